@@ -18,7 +18,7 @@
 )]
 
 mod bed;
-#[path = "../tests/site_bed/mod.rs"]
+#[path = "../tests/support/site/mod.rs"]
 mod site_bed;
 
 use std::process::Command;

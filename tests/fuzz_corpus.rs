@@ -1,14 +1,4 @@
 //! What fuzzing starts from and what it found, through the checks of the fuzz targets themselves.
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    reason = "a test's helpers are tests too"
-)]
-
-// What the parser of receipts, which is no part of the library's face, imports.
-use grid::words;
 
 #[path = "../fuzz/checks/exposition.rs"]
 mod exposition;

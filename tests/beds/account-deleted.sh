@@ -1,5 +1,7 @@
 #!/usr/bin/env bash
 # bed: somebody deletes an account at the broker: the consumer's push names the broker's machine, and naming that one mends it
+# needs: root sshd python3 rabbitmq amqp-client
+# all: rabbitmq-4
 . "$(dirname "$0")/bed.sh"
 begin
 machines atlas borealis

@@ -15,7 +15,8 @@
 set -euo pipefail
 BEDS=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 GRID=${GRID:-$BEDS/../../target/debug/grid}
-export PATH=$PATH:/usr/sbin:/sbin
+# shellcheck source=tests/tools.sh
+. "$BEDS/../tools.sh"
 # shellcheck source=tests/beds/rabbitmq.sh
 . "$BEDS/rabbitmq.sh"
 # shellcheck source=tests/beds/client.sh
@@ -40,7 +41,7 @@ bed_close() {
   set +e
   trap - ERR
   local broker pid close
-  for broker in "${BROKERS[@]:-}"; do [ -z "$broker" ] || rabbitmq_stop "$broker"; done
+  for broker in "${BROKERS[@]:-}"; do [ -z "$broker" ] || [ -L "$broker" ] || rabbitmq_stop "$broker"; done
   for pid in "$B"/sshd/*.pid "$B"/*.pid; do [ ! -s "$pid" ] || kill "$(cat "$pid")" 2>/dev/null; done
   jobs -p | xargs -r kill 2>/dev/null
   for close in sites_close apart_close; do
@@ -122,9 +123,28 @@ nodes() {
 broker() {
   local index=${#BROKERS[@]}
   BROKERS+=("$B/$1")
+  # A bed that prepared the directory has its own configuration, so it cannot share a broker.
+  if [ -n "${BROKER_POOL:-}" ] && [ ! -e "$B/$1" ]; then
+    shared_broker "$1" $((BROKER_POOL_PORT + 20 * index))
+    return
+  fi
   printf '%s' $((PORT_BASE + 1 + 20 * index)) >"$B/$1.port"
   mkdir -p "$B/$1"
   rabbitmq_start "$B/$1" "$(broker_port "$1")" || fail "the broker $1 did not start"
+}
+# Empties the broker that an earlier bed left on this port, or starts one. tests/beds/run stops it.
+shared_broker() { # NAME PORT
+  local directory=$BROKER_POOL/$2
+  printf '%s' "$2" >"$B/$1.port"
+  ln -s "$directory" "$B/$1"
+  "$directory/rabbitmqctl" eval '
+    [ok = rabbit_vhost:delete(V, <<"bed">>) || V <- rabbit_vhost:list_names(), V =/= <<"/">>],
+    Users = [proplists:get_value(user, U) || U <- rabbit_auth_backend_internal:list_users()],
+    [ok = rabbit_auth_backend_internal:delete_user(U, <<"bed">>) || U <- Users, U =/= <<"guest">>].' >/dev/null 2>&1 && return
+  rabbitmq_stop "$directory"
+  rm -rf "$directory"
+  # The subshell keeps the broker out of this bed's jobs, which bed_close kills.
+  (rabbitmq_start "$directory" "$2") || fail "the broker $1 did not start"
 }
 broker_port() { cat "$B/$1.port"; }
 vhosts() { "$B/$1/rabbitmqctl" -q list_vhosts name | grep -vx -e name -e / || :; }

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # bed: a consumer on one machine, RabbitMQ behind another machine's sshd: one push of the consumer's machine is enough
-#
-# The seed's own check. The workaround, a second push of the provider's machine, is nowhere in it.
+# needs: root sshd python3 rabbitmq amqp-client
+# default: rabbitmq-4
 . "$(dirname "$0")/bed.sh"
 begin
 machines atlas borealis

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # bed: two machines that depend on each other in a circle
+# needs: root sshd python3 rabbitmq amqp-client
 . "$(dirname "$0")/bed.sh"
 begin
 machines atlas borealis

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # bed: two machines lose each other, the controller keeps both: the consumer's check fails and it is put back; one push heals it
+# needs: root sshd python3 ip amqp-client
 . "$(dirname "$0")/bed.sh"
 # shellcheck source=tests/beds/apart.sh
 . "$(dirname "$0")/apart.sh"

@@ -1,11 +1,14 @@
 #!/usr/bin/env bash
-# bed: kill -9 of the controller at every step of a push, and at 50 random moments: one push converges, no secret is lost
+# bed: kill -9 of the controller at every step of a push, and at random moments: one push converges, no secret is lost
+# needs: root sshd python3 amqp-client
+# slow
 #
 # A development build stops where GRID_STOP_AFTER says: after so many events of a push it writes the last
 # one's name to GRID_STOP_FILE and waits to be killed.
 . "$(dirname "$0")/bed.sh"
 GRID=${GRID_DEV:-$BEDS/../../target/debug/grid}
-RANDOM_KILLS=${RANDOM_KILLS:-50}
+[ "${GRID_TEST_TIER:-}" != all ] || : "${RANDOM_KILLS:=50}"
+: "${RANDOM_KILLS:=5}"
 begin
 machines atlas borealis
 {

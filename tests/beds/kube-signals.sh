@@ -1,5 +1,7 @@
 #!/usr/bin/env bash
 # bed: a real API server takes the definitions and the resources of a mesh, under each group, version and generation of field names
+# needs: conda:kubernetes python3 openssl
+# slow
 . "$(dirname "$0")/bed.sh"
 # shellcheck source=tests/beds/kube.sh
 . "$(dirname "$0")/kube.sh"

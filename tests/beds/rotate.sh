@@ -1,5 +1,7 @@
 #!/usr/bin/env bash
 # bed: rotation under a client that reconnects throughout: not one login refused, the old credential refused afterwards
+# needs: root sshd python3 rabbitmq amqp-client
+# all: rabbitmq-4
 . "$(dirname "$0")/bed.sh"
 begin
 machines atlas borealis

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # bed: consumer and provider on one machine: one send, the list loaded before the consumer starts
+# needs: root sshd python3 rabbitmq amqp-client
 . "$(dirname "$0")/bed.sh"
 begin
 machines atlas

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # bed: sites on networks of their own, without a push: one polls the other; strangers stall 400 handshakes, and local callers are served
+# needs: root sshd python3 ip curl openssl
 . "$(dirname "$0")/bed.sh"
 # shellcheck source=tests/beds/apart.sh
 . "$(dirname "$0")/apart.sh"

@@ -1,5 +1,7 @@
 #!/usr/bin/env bash
 # bed: three sites: push, serve, poll, a broker's load seen at the others, one cut off becomes neutral and comes back, two networks refused
+# needs: root sshd python3 ip systemctl cgroup2 curl openssl rabbitmq amqp-client
+# slow
 . "$(dirname "$0")/bed.sh"
 # shellcheck source=tests/beds/apart.sh
 . "$(dirname "$0")/apart.sh"

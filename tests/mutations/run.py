@@ -10,7 +10,7 @@ import os, pathlib, re, subprocess, sys, time
 from clauses import CLAUSES
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-PROPERTY = "one_push_leaves_the_mesh_consistent_in_every_history"
+PROPERTY = "push::simulation::one_push_leaves_the_mesh_consistent_in_every_history"
 MUTANT = """
 /// Which clause is out.
 #[must_use]
@@ -24,7 +24,7 @@ pub fn mutant(number: u32) -> bool {
 def sources():
     """The package with every clause behind its number: text by path."""
     texts = {}
-    for name in ("src", "tests", "Cargo.toml", "Cargo.lock", "man", "completions", "schemas", "examples", "benches"):
+    for name in ("src", "tests", "Cargo.toml", "Cargo.lock", "man", "completions", "schemas", "examples", "benches", "fuzz/checks"):
         source = ROOT / name
         for file in [source] if source.is_file() else source.rglob("*"):
             if file.is_file(): texts[file.relative_to(ROOT)] = file.read_bytes()
@@ -51,7 +51,7 @@ def copy(scratch):
 
 def build(scratch):
     environment = dict(os.environ, CARGO_PROFILE_DEV_OPT_LEVEL="2", CARGO_PROFILE_DEV_DEBUG="0")
-    built = subprocess.run(["cargo", "test", "--test", "simulation", "--no-run"], cwd=scratch, env=environment, capture_output=True, text=True)
+    built = subprocess.run(["cargo", "test", "--test", "integration", "--no-run"], cwd=scratch, env=environment, capture_output=True, text=True)
     if built.returncode: sys.exit(built.stderr[built.stderr.find("\nerror"):])
     return scratch / re.search(r"Executable .*\((.*)\)", built.stderr)[1]
 
@@ -76,8 +76,8 @@ def run(binary, number, histories, limit):
     elif missed: why = f"{histories}: nothing is seen of {missed[1]}"
     elif code: why = "it panics: " + text[-300:]
     else: why = None
-    code, text = execute(binary, number, histories, ["--skip", PROPERTY], 60)
-    counted = sorted(set(re.findall(r"^    (?:progress|deaths)::(\w+)$", text, re.M)))
+    code, text = execute(binary, number, histories, ["push::simulation::", "--skip", PROPERTY], 60)
+    counted = sorted(set(re.findall(r"^    push::simulation::(?:progress|deaths)::(\w+)$", text, re.M)))
     if code is None: counted = ["a push never ends"]
     return why, counted
 

@@ -1,17 +1,14 @@
 //! A bench for tests of the program: a folder of its own with a home, a mesh of local machines, and no variable of
 //! whoever runs the tests. What is printed is normalised, so that it can be a snapshot.
-#![allow(
-    dead_code,
-    missing_docs,
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    reason = "a test's helpers are tests too, and no test uses all of them"
-)]
+
+#[macro_use]
+pub mod requirements;
 
 pub mod clock;
+pub mod delivery;
 pub mod schema;
+pub mod secret_search;
+pub mod site;
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};

@@ -1,0 +1,121 @@
+//! What is told of machines on hold.
+
+use super::next;
+use crate::support::{all_current, three_machines, told};
+
+#[test]
+fn a_hold_says_why_in_one_line_and_one_that_is_not_there_is_told() {
+    let bench = three_machines();
+    let before = bench.read("mesh.toml");
+    let seen = [
+        bench.grid(&["hold", "atlas", ""]).exits(2),
+        bench.grid(&["hold", "atlas", " \t"]).exits(2),
+        bench.grid(&["hold", "atlas", "two\nlines"]).exits(2),
+        bench.grid(&["unhold", "atlas"]).exits(0),
+    ];
+    assert_eq!(bench.read("mesh.toml"), before);
+    insta::assert_snapshot!(told(&seen), @r#"
+    $ grid hold atlas 
+    ! error: "" is no reason: say why, for whoever reads the status
+    [exit 2]
+    $ grid hold atlas  	
+    ! error: " \t" is no reason: say why, for whoever reads the status
+    [exit 2]
+    $ grid hold atlas two
+    lines
+    ! error: "two\nlines" is no reason: a reason is one line without control characters
+    [exit 2]
+    $ grid unhold atlas
+    atlas was not on hold
+    nothing was changed; behind as before: atlas, borealis, cygnus
+    ! next: `grid push --behind` sends to every machine that is behind
+    "#);
+}
+
+#[test]
+fn a_hold_of_the_defaults_has_a_hint_that_fits() {
+    let bench = three_machines();
+    bench.edit("[defaults]\n", "[defaults]\nhold = \"holidays\"\n");
+    let seen = [
+        bench.grid(&["push", "atlas"]).exits(4),
+        bench.grid(&["unhold", "atlas"]).exits(1),
+    ];
+    insta::assert_snapshot!(told(&seen), @"
+    $ grid push atlas
+    try  push 1  maria@lap3
+    incomplete: 0 machines sent, 0 failed, 0 already current, 3 on hold: atlas (holidays), borealis (holidays), cygnus (holidays)
+    on hold     atlas   it was named, and not sent to; accounts runs nowhere until it is sent to
+    on hold     cygnus  notice runs nowhere until it is sent to
+    ! exit 4: some machine could not be sent to, applied or checked, or waits for one
+    ! next: atlas is on hold by `[defaults]`: take `hold` out there, or give the others one of their own; `grid push --behind` then sends what it lacks
+    [exit 4]
+    $ grid unhold atlas
+    ! error: atlas is on hold by `[defaults]`, as is every machine that has no `hold` of its own: take `hold` out there
+    [exit 1]
+    ");
+}
+
+#[test]
+fn a_hold_with_a_day_is_said_to_end_by_itself() {
+    let bench = all_current();
+    let seen = [bench
+        .grid(&["hold", "atlas", "holidays", "--until", "2999-12-24"])
+        .exits(0)];
+    insta::assert_snapshot!(next(&seen), @"
+    $ grid hold atlas holidays --until 2999-12-24
+    ! next: nothing goes to atlas until 2999-12-24, when the hold ends by itself, or until `grid unhold atlas`; the hold stands in the declaration: commit it, so that others heed it
+    ");
+}
+
+#[test]
+fn a_machine_on_hold_and_a_revoked_consumer_are_told_how_they_come_back() {
+    let bench = all_current();
+    let seen = [
+        bench.grid(&["hold", "atlas", "in the rack"]).exits(0),
+        bench.grid(&["rotate", "accounts/billing"]).exits(0),
+        bench.grid(&["unhold", "atlas"]).exits(0),
+        bench.grid(&["revoke", "accounts/billing"]).exits(0),
+        bench.grid(&["push", "--behind"]).exits(0),
+        bench.grid(&["status"]).exits(0),
+    ];
+    insta::assert_snapshot!(told(&seen), @"
+    $ grid hold atlas in the rack
+    atlas is on hold: in the rack
+    ! next: nothing goes to atlas until `grid unhold atlas`; the hold stands in the declaration: commit it, so that others heed it
+    $ grid rotate accounts/billing
+    minted accounts/billing, generation 2; the older one goes once nobody uses it
+    ! next: nothing goes to atlas until `grid unhold atlas`; the hold stands in the declaration: commit it, so that others heed it
+    $ grid unhold atlas
+    atlas is not on hold any more
+    behind now: atlas
+    ! next: the next push carries it: `grid push --behind`
+    $ grid revoke accounts/billing
+    revoked accounts/billing, which is open still: the next push closes it and takes billing off its machine, until `grid issue accounts/billing` gives it a new one
+    behind now: atlas, borealis
+    ! next: the next push carries it: `grid push --behind`
+    $ grid push --behind
+    try  push 2  maria@lap3
+    round 0  atlas     flushed  grants of accounts: -billing          sent [TIME] s, loaded accounts
+    round 0  borealis  flushed  billing leaves; billing is revoked    sent [TIME] s, removed billing
+    done: 2 machines sent, 0 failed, 1 already current
+    revoked     borealis  billing revoked, so not started
+    ! next: `grid issue accounts/billing` gives billing an account again
+    $ grid status
+    try  last push 2
+    atlas     current
+    borealis  current      billing is revoked
+    cygnus    current
+    3 machines: 3 current
+    ! next: `grid issue accounts/billing` gives billing an account again
+    ");
+}
+
+#[test]
+fn a_service_that_comes_to_a_machine_on_hold_is_said_to_run_nowhere() {
+    let bench = all_current();
+    bench.grid(&["hold", "borealis", "in the rack"]).exits(0);
+    bench.grid(&["assign", "notice", "borealis"]).exits(0);
+    let pushed = bench.grid(&["push", "--all"]).exits(0).all();
+    let told = "on hold     borealis  notice runs nowhere until it is sent to";
+    assert!(pushed.contains(told), "{pushed}");
+}

@@ -1,0 +1,169 @@
+//! What is told of a push: of one that would be, that runs, and that left something undone.
+
+use super::next;
+use crate::support::{all_current, events, kill_a_push_of_cygnus, three_machines};
+
+#[test]
+fn a_dry_run_says_of_an_uncertain_machine_that_it_would_be_asked_and_claims_nothing_was_done() {
+    let bench = all_current();
+    kill_a_push_of_cygnus(&bench);
+    let dry = bench.grid(&["push", "atlas", "--dry-run"]).exits(0);
+    for wrong in ["settled", "verified,", "sent 0", "minted acc"] {
+        assert!(!dry.all().contains(wrong), "{}", dry.all());
+    }
+    let json = bench
+        .grid(&["push", "atlas", "--dry-run", "--json"])
+        .exits(0);
+    let names: Vec<String> = events(&json)
+        .iter()
+        .map(|event| event["event"].as_str().unwrap().to_owned())
+        .collect();
+    assert_eq!(
+        names,
+        [
+            "began",
+            "would-ask",
+            "would-send",
+            "would-transfer",
+            "would-contact",
+            "ended"
+        ]
+    );
+    assert_eq!(events(&json).last().unwrap()["dry_run"], true);
+    insta::assert_snapshot!(dry.all(), @r#"
+    $ grid push atlas --dry-run
+    try  dry run of push 3  maria@lap3
+    to ask   cygnus    nobody knows what it holds: a push asks it first, and then may have less to do than follows
+    round 1  cygnus    flushed  nobody knows what it holds; command of notice changed: apply  would be sent 1 file, 102 bytes
+    contact  atlas     named    would be verified and checked
+    dry run: 1 machine to send, 0 failed, 2 already current
+    ! nothing was minted, sent or written, and no machine was asked
+    "#);
+}
+
+#[test]
+fn a_real_push_sends_the_files_and_bytes_that_the_dry_run_told() {
+    let bench = all_current();
+    bench.file("notice.txt", "changed\n");
+    let dry = events(
+        &bench
+            .grid(&["push", "cygnus", "--dry-run", "--json"])
+            .exits(0),
+    );
+    let real = events(&bench.grid(&["push", "cygnus", "--json"]).exits(0));
+    let of = |events: &[serde_json::Value], name: &str| {
+        let event = events.iter().find(|event| event["event"] == name).unwrap();
+        let at = event.get("applied").unwrap_or(event);
+        (at["files"].clone(), at["bytes"].clone())
+    };
+    assert_eq!(of(&dry, "would-transfer"), of(&real, "sent"));
+    assert_eq!(of(&real, "sent"), (1.into(), 8.into()));
+}
+
+#[test]
+fn why_a_machine_is_behind_is_never_that_no_file_changed() {
+    let bench = all_current();
+    bench.edit(
+        "[services.notice]\n",
+        "[services.notice]\nlimits = { apply = \"2m\" }\n",
+    );
+    bench.edit("node = \"atlas\"\n", "");
+    let status = bench.grid(&["status"]).exits(0);
+    insta::assert_snapshot!(status.all(), @"
+    $ grid status
+    try  last push 1
+    atlas     current      keeps accounts, which billing uses
+    borealis  waits        billing waits for accounts, which is on no machine
+    cygnus    behind       settings of notice changed: time limits
+    3 machines: 1 current, 1 waits, 1 behind
+    ! next: accounts stays on atlas while billing uses it there: `grid assign accounts NODE` gives accounts another machine; or `grid unassign billing` too, or take accounts out of `consumes`, and accounts goes after that
+    ! next: `grid push --behind` sends to every machine that is behind, and then to those that wait
+    ");
+    let fresh = three_machines();
+    fresh.edit("node = \"atlas\"\n", "");
+    fresh.edit(
+        "[services.billing]\n",
+        "[services.billing]\nnode = \"borealis\"\n",
+    );
+    let waits = fresh.grid(&["status", "borealis"]).exits(0);
+    assert_eq!(
+        waits.stdout().matches("on no machine").count(),
+        1,
+        "{}",
+        waits.all()
+    );
+}
+
+#[test]
+fn what_a_machine_refuses_names_the_key_of_the_declaration() {
+    let bench = three_machines();
+    bench.file("machines/taken", "");
+    bench.edit(
+        "root = \"machines/cygnus/grid\"",
+        "root = \"machines/taken/grid\"",
+    );
+    bench.edit(
+        "[services.billing]\n",
+        "[services.billing]\nnode = \"borealis\"\napply = [\"no-such-command\"]\n",
+    );
+    // A probe says it before anything is sent.
+    let at_root = "! next: cygnus: something that is no folder stands there, or above it: move it away, or name another `root`";
+    let probed = bench.grid(&["status", "--probe"]).exits(0).all();
+    assert!(probed.contains(at_root), "{probed}");
+    let told = bench.grid(&["push", "--all"]).exits(4).all();
+    for hint in [
+        at_root,
+        "! next: borealis: 127: `no-such-command` is not there",
+    ] {
+        assert!(told.contains(hint), "{told}");
+    }
+}
+
+#[test]
+fn a_named_machine_that_is_current_and_fails_is_named_again() {
+    let bench = all_current();
+    bench.edit("courier = \"local\"\n", "");
+    bench.edit("[nodes.atlas]", "[nodes.atlas]\ncourier = \"local\"");
+    bench.edit("[nodes.borealis]", "[nodes.borealis]\ncourier = \"local\"");
+    let root = bench.path("machines/cygnus/grid");
+    bench.edit(
+        "[nodes.cygnus]\nroot = \"machines/cygnus/grid\"",
+        &format!("[nodes.cygnus]\nport = 1\nroot = \"{}\"", root.display()),
+    );
+    let seen = bench.grid(&["push", "cygnus"]).exits(4).all();
+    assert!(
+        seen.contains("then `grid push cygnus` finishes this"),
+        "{seen}"
+    );
+    assert!(seen.contains("1 failed, 2 already current"), "{seen}");
+}
+
+#[test]
+fn while_a_push_runs_the_status_says_to_wait_for_it() {
+    let bench = three_machines();
+    let mut push = crate::support::a_push_that_applies(&bench);
+    let status = bench.grid(&["status"]).exits(0);
+    crate::support::go_on(&bench);
+    push.wait().unwrap();
+    let next = next(&[status]);
+    assert!(
+        next.contains(
+            "a push runs: see what is left once it is done, or `grid push --behind --wait`"
+        ),
+        "{next}"
+    );
+}
+
+#[test]
+fn a_send_whose_end_was_not_heard_is_asked_and_nothing_is_to_be_mended() {
+    let bench = all_current();
+    bench.edit(
+        "[services.notice]\n",
+        "[services.notice]\napply = [\"sleep\", \"3\"]\n",
+    );
+    let seen = [bench.grid(&["push", "cygnus", "--timeout", "1"]).exits(4)];
+    insta::assert_snapshot!(next(&seen), @r#"
+    $ grid push cygnus --timeout 1
+    ! next: `grid push --behind` asks cygnus first what it holds, and goes on from there
+    "#);
+}

@@ -1,0 +1,124 @@
+//! What is told of a secret that is not to be had.
+
+use super::next;
+use crate::support::{all_current, three_machines, told};
+
+#[test]
+fn what_a_secrets_command_says_is_cleaned_bounded_and_under_the_secrets_name() {
+    let bench = three_machines();
+    bench.edit(
+        "[services.notice]\n",
+        "[secrets.greeting]\ncommand = [\"sh\", \"-c\", \"printf '\\\\033[2Junlock the key\\\\n' >&2; for i in 1 2 3 4 5 6 7 8 9; do echo $i$i >&2; echo $i >&2; echo >&2; done; printf hunter2\"]\n\n[services.notice]\n",
+    );
+    bench.edit("source = \"notice.txt\"", "template = \"notice.j2\"");
+    bench.file("notice.j2", "{{ secrets.greeting }}\n");
+    let pushed = bench.grid(&["push", "cygnus"]).exits(0);
+    assert!(!pushed.bytes().contains(&0x1b), "{}", pushed.all());
+    let said: Vec<String> = pushed
+        .stderr()
+        .lines()
+        .filter(|line| line.starts_with("secret "))
+        .map(str::to_owned)
+        .collect();
+    assert_eq!(said.len(), 19);
+    assert_eq!(said[0], "secret greeting | \u{fffd}[2Junlock the key");
+    assert!(!pushed.all().contains("hunter2"));
+}
+
+#[test]
+fn an_empty_variable_is_no_secret() {
+    let bench = three_machines();
+    bench.edit(
+        "[services.notice]\n",
+        "[secrets.tok]\nenv = \"TOK\"\n\n[services.notice]\n",
+    );
+    bench.edit("source = \"notice.txt\"", "template = \"notice.j2\"");
+    bench.file("notice.j2", "{{ secrets.tok }}\n");
+    bench.grid_with(("TOK", "7"), &["push", "cygnus"]).exits(0);
+    let empty = bench.grid_with(("TOK", ""), &["push", "cygnus"]).exits(4);
+    insta::assert_snapshot!(empty.all(), @"
+    $ grid push cygnus
+    try  push 2  maria@lap3
+    round 0  cygnus    cannot be composed: notice: notice.j2:1: secret tok: $TOK is empty
+    incomplete: 0 machines sent, 1 failed, 2 already current
+    failed      cygnus  cannot be composed: notice: notice.j2:1: secret tok: $TOK is empty
+    ! exit 4: some machine could not be sent to, applied or checked, or waits for one
+    ! next: set $TOK (a value that is to be empty is no secret, and stands in the template itself), then `grid push --behind` finishes this
+    [exit 4]
+    ");
+}
+
+#[test]
+fn a_secret_that_is_not_to_be_had_is_put_right_where_it_comes_from() {
+    let bench = all_current();
+    bench.edit("source = \"notice.txt\"", "template = \"notice.j2\"");
+    bench.edit(
+        "[services.notice]\n",
+        "[secrets.api]\nenv = \"API_KEY\"\n[secrets.asked]\ncommand = [\"false\"]\n[secrets.kept]\nfile = \"kept.age\"\n\n[services.notice]\n",
+    );
+    bench.file("kept.age", "age-encryption.org/v1\n");
+    let seen = ["api", "asked", "kept"].map(|secret| {
+        bench.file("notice.j2", &format!("one\n{{{{ secrets.{secret} }}}}\n"));
+        bench.grid(&["push", "cygnus"]).exits(4)
+    });
+    let composed = bench.grid(&["compose", "cygnus"]).exits(3);
+    insta::assert_snapshot!(next(&seen) + "\n" + &next(&[composed]), @r#"
+    $ grid push cygnus
+    ! next: set $API_KEY, then `grid push --behind` finishes this
+    $ grid push cygnus
+    ! next: see what `false` says by hand, or mend `command` of [secrets.asked], then `grid push --behind` finishes this
+    $ grid push cygnus
+    ! next: mend kept.age, or `file` of [secrets.kept], then `grid push --behind` finishes this
+    $ grid compose cygnus
+    ! next: mend kept.age, or `file` of [secrets.kept]
+    "#);
+}
+
+#[test]
+fn a_file_that_is_not_sealed_or_not_for_all_who_push_is_found_by_the_check() {
+    let bench = three_machines();
+    let keys = ["one", "two"].map(|_| age::x25519::Identity::generate().to_public());
+    let seal = |name: &str, to: &[age::x25519::Recipient]| {
+        let to = to.iter().map(|key| key as &dyn age::Recipient);
+        let sealing = age::Encryptor::with_recipients(to).unwrap();
+        let file = std::fs::File::create(bench.path(name)).unwrap();
+        let mut writer = sealing.wrap_output(file).unwrap();
+        std::io::Write::write_all(&mut writer, b"hunter2").unwrap();
+        writer.finish().unwrap();
+    };
+    seal("one.age", &keys[..1]);
+    seal("other.age", &keys[1..]);
+    seal("two.age", &keys);
+    bench.edit(
+        "[services.notice]\n",
+        "[secrets.one]\nfile = \"one.age\"\n[secrets.other]\nfile = \"other.age\"\n[secrets.two]\nfile = \"two.age\"\n\n[services.notice]\n",
+    );
+    // Whoever runs this is the only one, so far.
+    let alone = bench.grid(&["check"]).exits(0);
+    let maria = format!(
+        "name = \"try\"\nrecipients = [{{ name = \"maria\", key = \"{}\" }}]\n",
+        keys[0]
+    );
+    bench.edit("name = \"try\"\n", &maria);
+    let joined = bench.grid(&["check"]).exits(0);
+    bench.file("plain.txt", "hunter2\n");
+    bench.edit("two.age", "plain.txt");
+    let plain = bench.grid(&["check"]).exits(3);
+    let all = told(&[alone, joined, plain]);
+    assert!(!all.contains("hunter2"), "{all}");
+    insta::assert_snapshot!(all, @"
+    $ grid check
+    try: 3 machines and 3 services in 1 file, nothing wrong
+    ! note: billing is on no machine: `grid assign billing NODE` puts it on one
+    $ grid check
+    try: 3 machines and 3 services in 1 file, nothing wrong
+    ! note: billing is on no machine: `grid assign billing NODE` puts it on one
+    ! note: one.age, other.age are sealed for one key, and 2 people push this mesh: have somebody who can open it run `age -d -i THEIR_KEY one.age | age -r [KEY] -r [KEY] -o NEW` and put NEW in its place; the others in the same way
+    $ grid check
+    ! error: mesh.toml:53:8: `file` of a secret: plain.txt is no file that age sealed
+    !   53 | file = …
+    !      |        ^
+    !      = seal what is in it with `age -r [KEY] -r [KEY] -o NEW plain.txt` and put NEW in its place
+    [exit 3]
+    ");
+}

@@ -1,0 +1,308 @@
+//! What is told of the store, of who opens it, and of a folder that is no mesh's.
+
+use std::os::unix::fs::PermissionsExt as _;
+
+use crate::support::{all_current, three_machines, told};
+
+#[test]
+fn an_identity_that_others_may_read_is_refused() {
+    let bench = three_machines();
+    let identity = bench.path("../config/grid/identity.txt");
+    std::fs::set_permissions(&identity, std::fs::Permissions::from_mode(0o644)).unwrap();
+    let named = ("GRID_IDENTITY", identity.to_str().unwrap());
+    let seen = [
+        bench.grid(&["push", "--all"]).exits(1),
+        bench.grid_with(named, &["push", "--all"]).exits(1),
+    ];
+    assert!(!bench.path(".grid").exists());
+    insta::assert_snapshot!(told(&seen[..1]), @"
+    $ grid push --all
+    ! error: [DIR]/config/grid/identity.txt is open to others (mode 0644), and it opens every secret of the mesh
+    ! next: `chmod 600 [DIR]/config/grid/identity.txt` closes it to them
+    [exit 1]
+    ");
+}
+
+#[test]
+fn what_is_no_identity_is_followed_by_what_one_is() {
+    require!("ssh-keygen");
+    let bench = all_current();
+    let key = bench.path("id_ed25519");
+    let made = std::process::Command::new("ssh-keygen")
+        .args(["-q", "-t", "ed25519", "-N", "", "-f"])
+        .arg(&key)
+        .status();
+    assert!(made.unwrap().success());
+    std::fs::write(bench.path("bytes"), [0xff]).unwrap();
+    let closed = std::fs::Permissions::from_mode(0o600);
+    std::fs::set_permissions(bench.path("bytes"), closed).unwrap();
+    let folder = bench.path("../config");
+    let with = |named: &str| bench.grid_with(("GRID_IDENTITY", named), &["status"]);
+    let mut seen = vec![
+        with(key.to_str().unwrap()).exits(1),
+        with(folder.to_str().unwrap()).exits(1),
+        with(bench.path("bytes").to_str().unwrap()).exits(1),
+        with("AGE-SECRET-KEY-1HUNTER2").exits(1),
+    ];
+    // The same where only a secret asks for one.
+    let fresh = three_machines();
+    fresh.edit(
+        "[services.notice]\n",
+        "[secrets.pw]\nfile = \"pw.age\"\n\n[services.notice]\n",
+    );
+    fresh.edit("source = \"notice.txt\"", "template = \"notice.j2\"");
+    fresh.file("notice.j2", "{{ secrets.pw }}\n");
+    fresh.file("pw.age", "age-encryption.org/v1\n");
+    std::fs::copy(&key, fresh.path("key")).unwrap();
+    seen.push(
+        fresh
+            .grid_with(("GRID_IDENTITY", "key"), &["status"])
+            .exits(0),
+    );
+    insta::assert_snapshot!(told(&seen), @"
+    $ grid status
+    ! error: [DIR]/mesh/id_ed25519 holds no age secret key (a line AGE-SECRET-KEY-1…)
+    ! next: have $GRID_IDENTITY name the identity file that `grid init` makes, by default [DIR]/config/grid/identity.txt (an ssh key is none), or unset it; if that file was damaged, put its backup back in its place
+    [exit 1]
+    $ grid status
+    ! error: cannot read [DIR]/mesh/../config: Is a directory
+    ! next: have $GRID_IDENTITY name the file itself that `grid init` makes, by default [DIR]/config/grid/identity.txt, or unset it
+    [exit 1]
+    $ grid status
+    ! error: cannot read [DIR]/mesh/bytes: stream did not contain valid UTF-8
+    ! next: have $GRID_IDENTITY name the identity file that `grid init` makes, by default [DIR]/config/grid/identity.txt, which is text, or unset it
+    [exit 1]
+    $ grid status
+    ! error: $GRID_IDENTITY holds no age secret key (a line AGE-SECRET-KEY-1…)
+    ! next: have $GRID_IDENTITY name the identity file that `grid init` makes, by default [DIR]/config/grid/identity.txt (an ssh key is none), or unset it; if that file was damaged, put its backup back in its place
+    [exit 1]
+    $ grid status
+    try  never pushed
+    atlas     never sent
+    borealis  never sent
+    cygnus    never sent   cannot be composed: notice: notice.j2:1: secret pw: key holds no age secret key (a line AGE-SECRET-KEY-1…)
+    3 machines: 3 never sent
+    ! next: have $GRID_IDENTITY name the identity file that `grid init` makes, by default [DIR]/config/grid/identity.txt (an ssh key is none), or unset it; if that file was damaged, put its backup back in its place, then `grid push --behind` sends it
+    ! next: `grid push --behind` sends to every machine that is behind
+    ");
+}
+
+#[test]
+fn paths_that_are_no_folder_of_a_mesh_are_named() {
+    let bench = three_machines();
+    bench.file("file", "");
+    bench.file(".config/x", "");
+    let seen = [
+        bench.grid(&["--mesh", "nowhere", "status"]).exits(2),
+        bench.grid(&["--mesh", "file", "status"]).exits(2),
+        bench.grid(&["--mesh", "mesh.toml", "status"]).exits(2),
+        bench.grid(&["--mesh", ".config", "status"]).exits(3),
+        bench.grid(&["init", "file"]).exits(2),
+        bench.grid(&["init", "file/below"]).exits(2),
+    ];
+    insta::assert_snapshot!(told(&seen), @r#"
+    $ grid --mesh nowhere status
+    ! error: --mesh nowhere: there is no folder
+    ! next: `--mesh DIR`, or $GRID_MESH, names the folder of a mesh.toml; `grid init DIR` makes one
+    [exit 2]
+    $ grid --mesh file status
+    ! error: --mesh file: not a folder, but a file
+    ! next: `--mesh DIR`, or $GRID_MESH, names the folder of a mesh.toml; `grid init DIR` makes one
+    [exit 2]
+    $ grid --mesh mesh.toml status
+    ! error: --mesh mesh.toml: name the folder that it lies in, not the file
+    ! next: `--mesh DIR`, or $GRID_MESH, names the folder of a mesh.toml; `grid init DIR` makes one
+    [exit 2]
+    $ grid --mesh .config status
+    ! error: .config/mesh.toml: there is no declaration here
+    !   = `grid init` writes one to start from; `--mesh DIR` names another folder
+    [exit 3]
+    $ grid init file
+    ! error: file is a file, and no mesh can be made in it: name a folder, new or not
+    [exit 2]
+    $ grid init file/below
+    ! error: file is a file, and no mesh can be made in it: name a folder, new or not
+    [exit 2]
+    "#);
+}
+
+#[test]
+fn a_damaged_store_is_told_in_words_of_ours() {
+    let bench = all_current();
+    let mut told = Vec::new();
+    for at in ["db/db", "db/conf"] {
+        let path = bench.path(".grid").join(at);
+        let whole = std::fs::read(&path).unwrap();
+        std::fs::write(&path, vec![0xa5; whole.len()]).unwrap();
+        told.push(bench.grid(&["status"]).exits(8));
+        std::fs::write(&path, whole).unwrap();
+    }
+    for seen in &told {
+        let said = seen.stderr().to_lowercase();
+        assert!(said.contains("is damaged"), "{}", seen.all());
+        for inside in [
+            "sled",
+            "panick",
+            "unwrap",
+            "pagecache",
+            "snapshot",
+            "segment",
+        ] {
+            assert!(!said.contains(inside), "{inside}: {}", seen.all());
+        }
+    }
+}
+
+#[test]
+fn a_journal_that_was_altered_is_told_by_whoever_lists_it() {
+    let bench = all_current();
+    for _ in 0..2 {
+        bench.grid(&["rotate", "accounts/billing"]).exits(0);
+    }
+    let before = bench.grid(&["history", "--last", "1"]).exits(0);
+    let database = sled::open(bench.path(".grid/db")).unwrap();
+    let first = format!("journal/{:020}", 1);
+    assert!(database.remove(first).unwrap().is_some());
+    drop(database);
+    // Not only who lists the very entry.
+    let listed = bench.grid(&["history", "--last", "1"]).exits(8);
+    assert_eq!(listed.stdout(), before.stdout());
+    let json = bench.grid(&["history", "--last", "1", "--json"]).exits(8);
+    assert!(json.stderr().contains("was altered"), "{}", json.all());
+    insta::assert_snapshot!(listed.stderr(), @"
+    error: the journal was altered: its entry 1 is missing
+    next: what was done is also in the backups of the store, and what a machine was sent, and by whom, in the file `log` of its `root`
+    ");
+}
+
+#[test]
+fn a_lost_identity_is_told_as_such_where_a_store_is() {
+    let bench = all_current();
+    std::fs::remove_file(bench.path("../config/grid/identity.txt")).unwrap();
+    let lost = bench.grid(&["status"]).exits(1);
+    insta::assert_snapshot!(lost.all(), @"
+    $ grid status
+    ! error: there is no identity at [DIR]/config/grid/identity.txt
+    ! next: put the backup of the identity that ./.grid is sealed for back in its place, or name it with $GRID_IDENTITY
+    ! next: if there is no backup, or you never had one: `grid init` makes you a new one, and says what to do about this store
+    [exit 1]
+    ");
+    bench.grid(&["push", "--all"]).exits(1);
+    let init = bench.grid(&["init"]).exits(0);
+    let sealed = bench.grid(&["status"]).exits(8);
+    insta::assert_snapshot!(told(&[init, sealed]), @r#"
+    $ grid init
+    kept   mesh.toml, which was there
+    wrote  .gitignore
+    wrote  schemas/mesh.schema.json
+    wrote  [DIR]/config/grid/identity.txt, your identity, [KEY]: it opens what is stored from now on, so back it up
+    ! note: .grid was there before this identity, which does not open it
+    ! next: to have it opened: somebody who pushes this mesh adds `{ name = "maria", key = "[KEY]" }` to `recipients` in mesh.toml, and pushes; people who share a store run grid as the user who owns it, each with $GRID_IDENTITY naming their own
+    ! next: if you had an identity for it: put its backup in the place of this one, or name it with $GRID_IDENTITY
+    ! next: if nobody has an identity for it any more: move .grid away, then `grid push --all --take-over` makes all accounts anew
+    $ grid status
+    ! error: the store at ./.grid is sealed for somebody else (maria@lap3 [KEY]), and your identity is [KEY]
+    ! next: if one of these keys was yours: put the backup of that identity back in its place, or name it with $GRID_IDENTITY
+    ! next: if they are others': `recipients` in mesh.toml has to name your key too, and then one of them to push
+    ! next: if nobody has such a key any more: move ./.grid away, then `grid push --all --take-over` makes all accounts anew
+    [exit 8]
+    "#);
+    // As it says.
+    std::fs::rename(bench.path(".grid"), bench.path("lost")).unwrap();
+    bench.grid(&["push", "--all"]).exits(8);
+    bench.grid(&["push", "--all", "--take-over"]).exits(0);
+}
+
+#[test]
+fn a_variable_without_a_value_names_no_store() {
+    let bench = all_current();
+    let seen = bench.grid_with(("GRID_STORE", ""), &["status", "--exit-code"]);
+    assert!(seen.exits(0).all().contains("last push 1"));
+}
+
+#[test]
+fn what_stands_in_the_place_of_a_file_or_of_the_store_is_to_be_moved_away() {
+    let bench = three_machines();
+    let declared = bench.read("mesh.toml");
+    bench.file(".grid", "");
+    let mut seen = vec![bench.grid(&["push", "--all"]).exits(1)];
+    std::fs::remove_file(bench.path("mesh.toml")).unwrap();
+    std::os::unix::fs::symlink("nowhere.toml", bench.path("mesh.toml")).unwrap();
+    seen.push(bench.grid(&["check"]).exits(3));
+    seen.push(bench.grid(&["init"]).exits(3));
+    std::fs::remove_file(bench.path("mesh.toml")).unwrap();
+    std::fs::create_dir(bench.path("mesh.toml")).unwrap();
+    seen.push(bench.grid(&["--mesh", ".", "check"]).exits(3));
+    seen.push(bench.grid(&["init"]).exits(3));
+    // As it says.
+    std::fs::rename(bench.path("mesh.toml"), bench.path("away")).unwrap();
+    std::fs::remove_file(bench.path(".grid")).unwrap();
+    bench.grid(&["init"]).exits(0);
+    bench.file("new/schemas", "");
+    seen.push(bench.grid(&["init", "new"]).exits(1));
+    bench.file("mesh.toml", &declared);
+    bench.grid(&["push", "--all"]).exits(0);
+    insta::assert_snapshot!(told(&seen), @"
+    $ grid push --all
+    ! error: cannot make the folder ./.grid: File exists
+    ! next: a store is a folder, `.grid` beside mesh.toml or where $GRID_STORE says: move away what stands there, and put the store's backup in its place; without one, the next push makes a new store
+    [exit 1]
+    $ grid check
+    ! error: mesh.toml is a link to what is not there
+    ! next: move it away and put your file in its place; if you have none, `grid init` writes one
+    [exit 3]
+    $ grid init
+    ! error: mesh.toml is a link to what is not there
+    ! next: move it away and put your file in its place; if you have none, `grid init` writes one
+    [exit 3]
+    $ grid --mesh . check
+    ! error: mesh.toml is a folder, and no file
+    ! next: move it away and put your file in its place; if you have none, `grid init` writes one
+    [exit 3]
+    $ grid init
+    ! error: mesh.toml is a folder, and no file
+    ! next: move it away and put your file in its place; if you have none, `grid init` writes one
+    [exit 3]
+    $ grid init new
+    ! error: cannot write new/schemas: File exists
+    ! next: a folder belongs there: move away what stands in its place, then `grid init` once more
+    [exit 1]
+    ");
+}
+
+#[test]
+fn a_folder_of_somebody_elses_is_neither_taken_for_a_store_nor_closed_to_others() {
+    let bench = all_current();
+    bench.file("project/db/migrations/1.sql", "create table machine;");
+    bench.file("project/run.sh", "exit 0");
+    bench.file(".grid/notes.txt", "restore it from ops");
+    let there_is = |folder: &str| {
+        let mut find = std::process::Command::new("find");
+        find.arg(bench.path(folder)).args(["-printf", "%P %m %s\n"]);
+        let found = String::from_utf8(find.output().unwrap().stdout).unwrap();
+        let mut lines: Vec<String> = found.lines().map(str::to_owned).collect();
+        lines.sort();
+        lines
+    };
+    // Both have what a store has by name: a `db`, and a `lock`.
+    for folder in ["project", "machines/cygnus/grid"] {
+        let before = there_is(folder);
+        let named = bench.path(folder);
+        let with = |arguments: &[&str]| {
+            bench.grid_with(("GRID_STORE", named.to_str().unwrap()), arguments)
+        };
+        with(&["status"]).exits(0);
+        with(&["history"]);
+        with(&["unlock"]);
+        let pushed = with(&["push", "--behind"]).exits(2).stderr();
+        assert!(
+            pushed.contains("other things in it, and no store"),
+            "{pushed}"
+        );
+        assert_eq!(there_is(folder), before);
+    }
+    // Nor what somebody laid into a store.
+    bench.grid(&["push", "--behind"]).exits(0);
+    let notes = std::fs::metadata(bench.path(".grid/notes.txt")).unwrap();
+    assert_eq!(notes.permissions().mode() & 0o777, 0o644);
+}

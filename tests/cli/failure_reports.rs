@@ -1,0 +1,248 @@
+//! What is said of a push that failed by whoever asks later, and how a machine is freed of what cannot be mended there.
+
+use crate::support::{all_current, kill_a_push_of_cygnus, three_machines, told};
+
+const NOTICE: &str = "[services.notice]\n";
+
+#[test]
+fn the_journal_keeps_what_the_failed_step_printed_and_the_status_that_the_declaration_changed_since()
+ {
+    let bench = all_current();
+    bench.edit(
+        NOTICE,
+        "[services.notice]\ncheck = [\"sh\", \"-c\", \"echo the reason is here; exit 3\"]\nlimits = { check = \"1s\" }\n",
+    );
+    bench.grid(&["push", "cygnus"]).exits(4);
+    let history = bench.grid(&["history", "2"]).exits(0).all();
+    assert!(
+        history.contains("\n        cygnus | the reason is here"),
+        "{history}"
+    );
+    let status = bench.grid(&["status", "cygnus"]).exits(0).all();
+    assert!(
+        status.contains("push 2: failed at check of notice: "),
+        "{status}"
+    );
+    assert!(!status.contains("changed since"), "{status}");
+    bench.edit("exit 3", "exit 0");
+    let status = bench.grid(&["status", "cygnus"]).exits(0).all();
+    assert!(
+        status.contains("it exited with 3 (the declaration was changed since)"),
+        "{status}"
+    );
+    bench.grid(&["push", "cygnus"]).exits(0);
+    let status = bench.grid(&["status", "cygnus"]).exits(0).all();
+    assert!(!status.contains("push 2"), "{status}");
+}
+
+#[test]
+fn what_is_odd_about_a_service_whose_command_failed_is_said_with_the_push() {
+    let bench = all_current();
+    bench.edit(
+        NOTICE,
+        "[services.notice]\napply = [\"sh\", \"{release}/look.sh\"]\n",
+    );
+    bench.edit(
+        "[[services.notice.files]]\n",
+        "[[services.notice.files]]\npath = \"look.sh\"\nsource = \"look.sh\"\n\n[[services.notice.files]]\n",
+    );
+    bench.file(
+        "look.sh",
+        "case $1 in\r\nnone) exit 1 ;;\r\nesac\r\ncat {release}/notice.txt\r\n",
+    );
+    insta::assert_snapshot!(told(&[bench.grid(&["push", "cygnus"]).exits(4)]), @r#"
+    $ grid push cygnus
+    try  push 2  maria@lap3
+    round 0  cygnus    named    1 file of notice changed; command of notice changed: apply  failed at apply of notice: it exited with 2
+             notice | [DIR]/mesh/machines/cygnus/grid/current/services/notice/look.sh: 1: Syntax error: word unexpected (expecting "in")
+             put back: the previous release is in force again
+    incomplete: 0 machines sent, 1 failed, 2 already current
+    failed      cygnus  failed at apply of notice: it exited with 2
+    ! exit 4: some machine could not be sent to, applied or checked, or waits for one
+    ! note: look.sh has the line ends of Windows (CRLF), at which a shell fails: `sed -i 's/\r$//' look.sh` takes them away
+    ! note: look.sh says {release}, which is filled in only in a command of the declaration: a script has `$GRID_RELEASE` for it
+    ! next: mend `apply` of notice, or what it found on cygnus, then `grid push --behind` finishes this
+    [exit 4]
+    "#);
+    // Nothing is said where nothing failed.
+    bench.file("look.sh", "true # {release}\n");
+    let said = bench.grid(&["push", "cygnus"]).exits(0).all();
+    assert!(!said.contains("note:"), "{said}");
+}
+
+#[test]
+fn where_the_roll_back_failed_too_the_status_says_where_to_read_what_was_printed() {
+    let bench = all_current();
+    let broken = bench.path("broken");
+    bench.edit(
+        NOTICE,
+        &format!(
+            "[services.notice]\napply = [\"sh\", \"-c\", \"! [ -e {} ] || {{ echo no disk; exit 1; }}\"]\n",
+            broken.display()
+        ),
+    );
+    bench.grid(&["push", "cygnus"]).exits(0);
+    std::fs::write(&broken, "").unwrap();
+    bench.file("notice.txt", "changed\n");
+    bench.grid(&["push", "cygnus"]).exits(4);
+    let status = bench.grid(&["status", "cygnus"]).exits(0).all();
+    insta::assert_snapshot!(status, @"
+    $ grid status cygnus
+    try  last push 3
+    cygnus  uncertain    push 3: uncertain after apply of notice: it exited with 1; and the roll-back failed: notice: it exited with 1; 1 file of notice changed
+    1 machine: 1 uncertain
+    ! next: `grid history 3` shows what was printed on cygnus
+    ! next: `grid push --behind` sends to every machine that is behind
+    ");
+    std::fs::remove_file(&broken).unwrap();
+    bench.grid(&["push", "--behind"]).exits(0);
+}
+
+#[test]
+fn what_an_older_push_found_is_not_told_of_a_machine_that_a_killed_one_left_uncertain() {
+    let bench = all_current();
+    bench.edit(
+        NOTICE,
+        "[services.notice]\ncheck = [\"false\"]\nlimits = { check = \"1s\" }\n",
+    );
+    bench.grid(&["push", "cygnus"]).exits(4);
+    bench.edit("check = [\"false\"]", "check = [\"true\"]");
+    kill_a_push_of_cygnus(&bench);
+    let status = bench.grid(&["status", "cygnus"]).exits(0).all();
+    insta::assert_snapshot!(status, @"
+    $ grid status cygnus
+    try  last push 3
+    cygnus  uncertain    commands of notice changed: apply, check; settings of notice changed: time limits
+    1 machine: 1 uncertain
+    ! next: `grid push --behind` sends to every machine that is behind
+    ");
+}
+
+#[test]
+fn a_remove_that_fails_is_told_to_be_of_an_earlier_push_and_forgetting_the_service_frees_the_machine()
+ {
+    let bench = three_machines();
+    bench.edit(NOTICE, "[services.notice]\nremove = [\"false\"]\n");
+    bench.grid(&["push", "--all"]).exits(0);
+    let held = bench.path("machines/cygnus/grid/current/services/notice");
+    assert!(held.exists());
+    bench.grid(&["assign", "notice", "borealis"]).exits(0);
+    // What would be right by now is not what was sent.
+    bench.edit("remove = [\"false\"]", "remove = [\"true\"]");
+    let pushed = bench.grid(&["push", "--behind"]).exits(4).all();
+    assert!(pushed.contains("failed at remove of notice"), "{pushed}");
+    assert!(
+        pushed.contains("! next: cygnus: this `remove` came with an earlier push: give notice its machine back with one that works"),
+        "{pushed}"
+    );
+    assert!(held.exists());
+    bench
+        .grid(&["forget", "cygnus", "--service", "notice", "--yes"])
+        .exits(0);
+    // What became of the push to the machine is told as before: it was not forgotten.
+    let status = bench.grid(&["status", "cygnus"]).exits(0).all();
+    assert!(
+        status.contains("push 2: failed at remove of notice"),
+        "{status}"
+    );
+    let pushed = bench.grid(&["push", "--behind"]).exits(0).all();
+    assert!(
+        pushed
+            .contains("notice was said to be gone, and goes: its remove failed (it exited with 1)"),
+        "{pushed}"
+    );
+    assert!(!held.exists());
+    bench.grid(&["status", "--exit-code"]).exits(0);
+}
+
+#[test]
+fn a_root_that_is_declared_again_is_not_to_be_removed() {
+    let bench = all_current();
+    let root = |from: &str, to: &str| {
+        bench.edit(
+            &format!("root = \"machines/cygnus/{from}\""),
+            &format!("root = \"machines/cygnus/{to}\""),
+        );
+    };
+    root("grid", "other");
+    bench.grid(&["push", "--behind"]).exits(0);
+    let status = bench.grid(&["status", "cygnus"]).exits(0).all();
+    assert!(status.contains("still lies at"), "{status}");
+    root("other", "grid");
+    let status = bench.grid(&["status", "cygnus"]).exits(0).all();
+    assert!(!status.contains("still lies at"), "{status}");
+    bench.grid(&["push", "--behind"]).exits(0);
+    let status = bench.grid(&["status", "cygnus"]).exits(0).all();
+    assert!(status.contains("machines/cygnus/other"), "{status}");
+}
+
+#[test]
+fn who_waits_to_be_removed_from_a_machine_on_hold_is_told_how_that_ends() {
+    let bench = all_current();
+    bench.grid(&["assign", "billing", "cygnus"]).exits(0);
+    bench.grid(&["hold", "borealis", "down"]).exits(0);
+    let seen = bench.grid(&["push", "--behind"]).exits(4);
+    insta::assert_snapshot!(seen.all(), @"
+    $ grid push --behind
+    try  push 2  maria@lap3
+    incomplete: 0 machines sent, 0 failed, 1 already current, 1 waits, 1 on hold: borealis (down)
+    waits       cygnus  billing waits until it is removed from borealis
+    ! exit 4: some machine could not be sent to, applied or checked, or waits for one
+    ! next: billing waits for borealis, which is on hold: `grid unhold borealis`, then `grid push --behind`; or, if billing is gone from there, `grid forget borealis --service billing`
+    [exit 4]
+    ");
+    let forget = ["forget", "borealis", "--service", "billing", "--yes"];
+    bench.grid(&forget).exits(0);
+    bench.grid(&["push", "--behind"]).exits(0);
+    assert!(
+        bench
+            .path("machines/cygnus/grid/current/services/billing")
+            .exists()
+    );
+}
+
+#[test]
+fn a_provider_that_leaves_and_cannot_close_its_accounts_is_told_how_it_goes() {
+    let bench = all_current();
+    let (script, gone) = (bench.read("accounts.sh"), bench.path("gone"));
+    bench.file(
+        "accounts.sh",
+        &format!(
+            "if [ -e {} ]; then echo nobody answers; exit 7; fi\n{script}",
+            gone.display()
+        ),
+    );
+    bench.grid(&["push", "--behind"]).exits(0);
+    bench.file("gone", "");
+    for service in ["billing", "accounts"] {
+        bench.grid(&["unassign", service]).exits(0);
+    }
+    let seen = bench.grid(&["push", "--behind"]).exits(4).all();
+    assert!(
+        seen.contains("`grid forget atlas --service accounts` has it go all the same"),
+        "{seen}"
+    );
+    let asked = bench
+        .grid(&["forget", "atlas", "--service", "accounts"])
+        .exits(2)
+        .all();
+    assert!(!asked.contains("fenced"), "{asked}");
+    bench
+        .grid(&["forget", "atlas", "--service", "accounts", "--yes"])
+        .exits(0);
+    bench.grid(&["push", "--behind"]).exits(0);
+}
+
+#[test]
+fn of_more_lines_than_are_kept_it_is_said_that_these_are_the_last() {
+    let bench = all_current();
+    bench.edit(
+        NOTICE,
+        "[services.notice]\ntest = [\"sh\", \"-c\", \"for n in $(seq 30); do echo no; done; exit 1\"]\n",
+    );
+    let seen = bench.grid(&["push", "cygnus"]).exits(4).all();
+    assert!(
+        seen.contains("notice | no  (the last 20 times)\n"),
+        "{seen}"
+    );
+}

@@ -1,0 +1,250 @@
+//! What to type or to know next: after every command line that is refused, and after commands whose consequences nobody sees at once.
+
+use crate::support::{all_current, told};
+
+/// Command lines that are refused in a mesh of three machines that are current.
+const WRONG: &[&str] = &[
+    "push",
+    "push nowhere",
+    "push atlass",
+    "push @none",
+    "push billing/atlas",
+    "push --behind atlas",
+    "push --wait=x atlas",
+    "push atlas --wait 10m",
+    "push --behind --wait 10m",
+    "issue accounts/billing --outside",
+    "push --timeout 0 atlas",
+    "push --max-failures 0 atlas",
+    "push atlas --max-rounds x",
+    "push atlas --take-over=1",
+    "push --json --quiet",
+    "status nowhere",
+    "status @none --probe",
+    "compose",
+    "compose nowhere",
+    "compose atlas --out .",
+    "check extra",
+    "check --json=1",
+    "try .",
+    "history x",
+    "history 0",
+    "history 99",
+    "history --last 0",
+    "assign",
+    "assign billing",
+    "assign billing nowhere",
+    "assign nope atlas",
+    "assign atlas billing",
+    "assign billing @none",
+    "unassign",
+    "unassign nope",
+    "unassign billing nowhere",
+    "issue",
+    "issue accounts",
+    "issue accounts/",
+    "issue /billing",
+    "issue accounts/nope",
+    "issue accounts/notice",
+    "issue broker/billing",
+    "revoke accounts/nope",
+    "revoke nope/billing",
+    "rotate",
+    "rotate accounts/nope",
+    "rotate */nope",
+    "rotate --site nowhere",
+    "rotate --site atlas",
+    "rotate --ca",
+    "provisions accounts/nope",
+    "provisions nope",
+    "hold atlas",
+    "hold nowhere why",
+    "unhold nowhere",
+    "forget nowhere",
+    "forget atlas notice",
+    "forget atlas",
+    "forget cygnus --service nope",
+    "forget cygnus --left-behind",
+    "trust atlas",
+    "trust nowhere SHA256:x",
+    "signals get atlas",
+    "signals get nowhere",
+    "evidence",
+    "evidence atlas",
+    "evidence nowhere",
+    "evidence clear atlas",
+    "evidence report",
+    "identities show",
+    "site run",
+    "completions",
+    "completions tcsh",
+    "bogus",
+    "--mesh /nope status",
+    "--mesh mesh.toml status",
+];
+
+#[test]
+fn every_refused_command_line_is_followed_by_what_to_type() {
+    let bench = all_current();
+    let mut untold = Vec::new();
+    for line in WRONG {
+        let arguments: Vec<&str> = line.split(' ').collect();
+        let seen = bench.grid(&arguments).all();
+        assert!(seen.contains("[exit "), "{line} is no mistake: {seen}");
+        let told = ["next: ", "did you mean ", "`grid "];
+        if !told.iter().any(|told| seen.contains(told)) {
+            untold.push(seen);
+        }
+    }
+    assert!(untold.is_empty(), "{}", untold.join("\n"));
+}
+
+#[test]
+fn what_went_wrong_stands_on_standard_error_too_where_a_push_prints_its_events() {
+    let bench = all_current();
+    assert_eq!(
+        bench.grid(&["push", "--all", "--json"]).exits(0).stderr(),
+        ""
+    );
+    bench.edit(
+        "node = \"cygnus\"\n",
+        "node = \"cygnus\"\napply = [\"sh\", \"-c\", \"echo no room; exit 3\"]\n",
+    );
+    let seen = bench.grid(&["push", "--behind", "--json"]).exits(4);
+    insta::assert_snapshot!(seen.stderr(), @"
+    incomplete: 0 machines sent, 1 failed, 2 already current
+    failed      cygnus  failed at apply of notice: it exited with 3
+    next: `grid history 3` shows what was printed where it failed
+    exit 4: some machine could not be sent to, applied or checked, or waits for one
+    next: mend `apply` of notice, or what it found on cygnus, then `grid push --behind` finishes this
+    ");
+    assert!(seen.stdout().lines().all(|line| line.starts_with('{')));
+}
+
+#[test]
+fn who_puts_a_service_on_a_machine_is_told_that_its_account_was_revoked() {
+    let bench = all_current();
+    bench.grid(&["revoke", "accounts/billing"]).exits(0);
+    bench.grid(&["push", "--behind"]).exits(0);
+    let seen = bench.grid(&["assign", "billing", "cygnus"]).exits(0);
+    insta::assert_snapshot!(seen.all(), @"
+    $ grid assign billing cygnus
+    assigned billing to cygnus; taken from borealis
+    ! next: billing does not start: accounts/billing was revoked. `grid issue accounts/billing` gives billing an account again
+    ");
+}
+
+#[test]
+fn who_moves_a_provider_is_told_which_accounts_outside_of_the_mesh_have_to_hear_of_it() {
+    let bench = all_current();
+    bench
+        .grid(&["issue", "accounts/report", "--outside"])
+        .exits(0);
+    bench.grid(&["push", "--behind"]).exits(0);
+    let seen = bench.grid(&["assign", "accounts", "cygnus"]).exits(0);
+    insta::assert_snapshot!(seen.all(), @"
+    $ grid assign accounts cygnus
+    assigned accounts to cygnus; taken from atlas
+    behind now: cygnus
+    ! next: the next push carries it: `grid push --behind`
+    ! next: accounts/report is used outside of the mesh: `grid provisions accounts/report --show-secrets` shows where it is reached now
+    ");
+}
+
+#[test]
+fn a_script_that_is_no_program_and_a_service_without_a_remove_are_told() {
+    let bench = all_current();
+    bench.edit(
+        "node = \"cygnus\"\n",
+        "node = \"cygnus\"\napply = [\"./notice.txt\"]\n",
+    );
+    let failed = bench.grid(&["push", "cygnus"]).exits(4);
+    assert!(failed.stderr().contains("126: "), "{}", failed.all());
+    bench.edit("./notice.txt", "true");
+    bench.grid(&["push", "cygnus"]).exits(0);
+    bench.grid(&["unassign", "notice"]).exits(0);
+    let left = bench.grid(&["push", "--behind"]).exits(0);
+    insta::assert_snapshot!(told(&[left]), @"
+    $ grid push --behind
+    try  push 4  maria@lap3
+    round 0  cygnus    flushed  notice leaves                         sent [TIME] s, removed notice
+             notice has no remove: what its apply started may still run
+    done: 1 machine sent, 0 failed, 2 already current
+    ");
+}
+
+#[test]
+fn a_folder_with_other_things_in_it_is_made_no_store_and_a_new_store_elsewhere_is_told() {
+    let bench = all_current();
+    let mode = |path: &str| {
+        use std::os::unix::fs::PermissionsExt as _;
+        let file = std::fs::metadata(bench.path(path)).unwrap();
+        file.permissions().mode() & 0o777
+    };
+    let before = mode("accounts.sh");
+    let mesh = bench.mesh.to_str().unwrap();
+    let refused = bench
+        .grid_with(("GRID_STORE", mesh), &["push", "--behind"])
+        .exits(2);
+    assert_eq!(mode("accounts.sh"), before);
+    let elsewhere = format!("{mesh}/misspelt/grid");
+    let made = bench
+        .grid_with(("GRID_STORE", &elsewhere), &["push", "cygnus"])
+        .exits(8);
+    insta::assert_snapshot!(told(&[refused]), @"
+    $ grid push --behind
+    ! error: [DIR]/mesh is a folder with other things in it, and no store
+    ! next: $GRID_STORE names the store's own folder, which may be new: [DIR]/mesh/.grid, say
+    [exit 2]
+    ");
+    let note = "note: there was no store at ";
+    assert!(made.stderr().contains(note), "{}", made.all());
+}
+
+#[test]
+fn who_does_what_is_told_by_the_name_of_their_identity() {
+    let bench = all_current();
+    let init = bench.grid(&["init"]).exits(0);
+    let key = String::from_utf8_lossy(init.raw());
+    let key = key.split_whitespace().find(|word| word.starts_with("age1"));
+    let entry = format!(
+        "recipients = [{{ name = \"ann\", key = \"{}\" }}]\n",
+        key.unwrap()
+    );
+    bench.edit("[defaults]\n", &format!("{entry}\n[defaults]\n"));
+    bench.grid(&["push", "--behind"]).exits(0);
+    let history = bench.grid(&["history", "--last", "1"]).exits(0);
+    assert!(
+        history.stdout().contains("  ann as maria@"),
+        "{}",
+        history.all()
+    );
+}
+
+#[test]
+fn a_first_push_whose_unit_is_not_there_is_told_that_and_nothing_of_a_service_that_leaves() {
+    let bench = all_current();
+    bench.edit(
+        "[services.notice]\n",
+        "[services.report]\nnode = \"cygnus\"\n\
+         apply = [\"sh\", \"-c\", \"echo Unit report.service not found.; exit 5\"]\n\
+         remove = [\"sh\", \"-c\", \"echo Unit file report.service does not exist.; exit 1\"]\n\n\
+         [services.notice]\n",
+    );
+    let seen = bench.grid(&["push", "cygnus"]).exits(4);
+    insta::assert_snapshot!(seen.all(), @"
+    $ grid push cygnus
+    try  push 2  maria@lap3
+    round 0  cygnus    named    report comes, 2 files                 uncertain after apply of report: it exited with 5; and the roll-back failed: report: it exited with 1
+             report | Unit report.service not found.
+             report | [the roll-back printed:]
+             report | Unit file report.service does not exist.
+             nobody knows what it holds; the next push asks it first
+    incomplete: 0 machines sent, 1 failed, 2 already current
+    failed      cygnus  uncertain after apply of report: it exited with 5; and the roll-back failed: report: it exited with 1
+    ! exit 4: some machine could not be sent to, applied or checked, or waits for one
+    ! next: cygnus: systemd has no such unit there: install it, or have `files` of the service put it at /etc/systemd/system, and `apply` run `systemctl daemon-reload` first
+    ! next: mend what failed on cygnus, then `grid push --behind` finishes this
+    [exit 4]
+    ");
+}

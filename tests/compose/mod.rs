@@ -1,0 +1,5 @@
+//! Composition rules.
+
+mod closed_accounts;
+mod oracle;
+mod provider_handover;

@@ -1,0 +1,13 @@
+//! Couriers and the script that runs on a machine.
+
+mod machine_faults;
+mod manifests;
+mod manifests_crash;
+mod passphrase;
+mod power_loss;
+mod receive;
+mod receive_crash;
+mod ssh;
+mod ssh_config;
+mod unpacking;
+mod unreachable;

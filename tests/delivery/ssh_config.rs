@@ -1,0 +1,114 @@
+//! What `ssh` reads of its configuration files, grid reads too: against a real sshd, with an `/etc/ssh/ssh_config` of the
+//! test's own. Needs root, as CI has.
+
+use std::fs;
+use std::path::PathBuf;
+
+use crate::support::delivery::sshd::Sshd;
+use crate::support::{Bench, Seen};
+
+/// An sshd, and a mesh with the machine atlas, whose name only the configuration can lead to it.
+struct Bed {
+    sshd: Sshd,
+    bench: Bench,
+}
+
+impl Bed {
+    fn new(courier: &str) -> Self {
+        let sshd = Sshd::start();
+        let bench = Bench::new(&format!(
+            "[mesh]\nname = \"try\"\n[nodes.atlas]\naddress = \"atlas.invalid\"\nuser = \"root\"\ncourier = \"{courier}\"\n\
+             identity = \"{}\"\nroot = \"{}\"\n[services.app]\nnode = \"atlas\"\n",
+            sshd.home().join(".ssh/id_ed25519").display(),
+            sshd.dir.path().join("machine").display(),
+        ));
+        fs::create_dir(bench.mesh.parent().unwrap().join("home/.ssh")).unwrap();
+        Self { sshd, bench }
+    }
+
+    fn home(&self) -> PathBuf {
+        self.bench.mesh.parent().unwrap().join("home")
+    }
+
+    /// Writes a file below `~/.ssh`.
+    fn file(&self, path: &str, text: &str) {
+        let path = self.home().join(".ssh").join(path);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, text).unwrap();
+    }
+
+    /// What leads `name` to the sshd.
+    fn leads(&self, name: &str, address: &str) -> String {
+        let ssh = self.sshd.home().join(".ssh");
+        format!(
+            "Host {name}\n HostName {address}\n Port {}\n User root\n UserKnownHostsFile {1}/known_hosts\n IdentityFile {1}/id_ed25519\n",
+            self.sshd.port,
+            ssh.display()
+        )
+    }
+
+    /// Pushes atlas where `system` is what `/etc/ssh/ssh_config` says, and `/etc/passwd` names `$HOME`.
+    fn push(&self, system: &str) -> Seen {
+        let (config, passwd) = (self.home().join("system"), self.home().join("passwd"));
+        fs::write(&config, system).unwrap();
+        let users = fs::read_to_string("/etc/passwd").unwrap();
+        let root = format!("root:x:0:0:root:{}:/bin/sh\n", self.home().display());
+        fs::write(&passwd, root + &users).unwrap();
+        let mounts = "mount --bind \"$1\" /etc/ssh/ssh_config && mount --bind \"$2\" /etc/passwd && shift 2 && exec \"$@\"";
+        let typed = ["push", "atlas"];
+        let mut apart = self.bench.around("unshare");
+        apart
+            .args(["--mount", "sh", "-c", mounts, "sh"])
+            .args([config, passwd])
+            .arg(env!("CARGO_BIN_EXE_grid"))
+            .args(typed);
+        self.bench.seen(apart.output().unwrap(), &typed)
+    }
+}
+
+#[test]
+fn the_systems_file_holds_also_where_the_user_has_one() {
+    require!("root", "sshd");
+    for courier in ["openssh", "ssh"] {
+        let bed = Bed::new(courier);
+        // The user's file comes first, and says nothing of where atlas is.
+        bed.file("config", "Host atlas.invalid\n ServerAliveInterval 20\n");
+        let system = format!(
+            "{}Host *\n Port 1\n",
+            bed.leads("atlas.invalid", "127.0.0.2")
+        );
+        let pushed = bed.push(&system);
+        assert_eq!(pushed.code(), 0, "{courier}\n{}", pushed.all());
+    }
+}
+
+#[test]
+fn a_jump_host_is_found_by_the_systems_file() {
+    require!("root", "sshd");
+    let bed = Bed::new("ssh");
+    let atlas = bed.leads("atlas.invalid", "127.0.0.2");
+    bed.file("config", &format!("{atlas} ProxyJump bastion.invalid\n"));
+    bed.push(&bed.leads("bastion.invalid", "127.0.0.3"))
+        .exits(0);
+    assert_eq!(bed.sshd.logins(), 2);
+}
+
+#[test]
+fn a_match_block_of_an_included_file_leads_nowhere_and_is_named() {
+    require!("root", "sshd");
+    let bed = Bed::new("ssh");
+    bed.file(
+        "config.d/at-home",
+        "# The same machine, by its cable.\nMatch originalhost atlas.invalid exec \"false\"\n HostName 127.0.0.9\n Port 1\n\
+         # By where it is found.\nMatch host 127.0.0.*\n Port 1\n",
+    );
+    let atlas = bed.leads("atlas.invalid", "127.0.0.2");
+    bed.file("config", &format!("Include config.d/*\n{atlas}"));
+    let pushed = bed.push("").exits(0);
+    for line in [2, 6] {
+        let note = format!(
+            "~/.ssh/config.d/at-home:{line}: this `Match` block may apply to atlas, and is not read"
+        );
+        assert!(pushed.stderr().contains(&note), "{}", pushed.all());
+    }
+}

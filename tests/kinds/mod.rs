@@ -1,0 +1,5 @@
+//! Provider kinds.
+
+mod exec_options;
+mod rabbitmq;
+mod scripts;

@@ -1,0 +1,523 @@
+//! What is told of a declaration as a whole: its files, its text, its head, and that all errors come at once.
+
+use std::time::Duration;
+
+use grid::mesh::{Become, CourierKind, DiagnosticKind, Limits, Move};
+use grid::words::NodeName;
+
+use super::folder::{Folder, MACHINES, errors, good};
+
+#[test]
+fn a_value_that_nobody_could_read_is_told_once_and_not_as_one_of_another_type() {
+    insta::assert_snapshot!(errors("[mesh]\nname = \"prod\"\n[nodes.atlas]\naddress == \"10.0.0.1\"\nuser == \"x\"\ntags =\n[services.a]\nnode == \"atlas\"\n"), @r#"
+    mesh.toml:4:10: this is not TOML: extra `=`, expected nothing
+      4 | address == "10.0.0.1"
+        |          ^
+
+    mesh.toml:5:7: this is not TOML: extra `=`, expected nothing
+      5 | user == "x"
+        |       ^
+
+    mesh.toml:6:7: this is not TOML: string values must be quoted, expected literal string
+      6 | tags =
+        |       ^
+        = a value stands after `=`, like `tags = "…"`
+
+    mesh.toml:8:7: this is not TOML: extra `=`, expected nothing
+      8 | node == "atlas"
+        |       ^
+    "#);
+}
+
+#[test]
+fn a_declaration_says_what_is_written_in_it() {
+    let folder = good();
+    let loaded = folder.load().unwrap_or_else(|wrong| panic!("{wrong}"));
+    assert_eq!(loaded.files, ["mesh.toml"]);
+    let mesh = loaded.mesh;
+    assert_eq!(mesh.name.as_str(), "prod");
+    assert_eq!(mesh.recipients[0].name, "maria");
+    assert_eq!(mesh.secrets.len(), 3);
+
+    let atlas = &mesh.nodes["atlas"];
+    assert_eq!(atlas.host(), "10.0.0.1");
+    assert_eq!(atlas.user.as_deref(), Some("grid"));
+    assert_eq!(atlas.root.as_str(), "/var/lib/grid/prod");
+    assert_eq!(atlas.become_root, Some(Become::Sudo));
+    let here = &mesh.nodes["here"];
+    let folder = folder.path().canonicalize_utf8().unwrap();
+    assert_eq!(here.root.as_str(), folder.join("machines/here"));
+    assert_eq!(here.courier, CourierKind::Local);
+    let hold = mesh.nodes["borealis"].hold.as_ref().unwrap();
+    assert_eq!(hold.until, Some(jiff::civil::date(2026, 12, 1)));
+
+    let broker = &mesh.services["broker"];
+    assert_eq!(broker.provides.as_ref().unwrap().port, 5673);
+    let billing = &mesh.services["billing"];
+    let on: Vec<&str> = billing.nodes.iter().map(NodeName::as_str).collect();
+    assert_eq!(on, ["atlas", "borealis"]);
+    assert!(!billing.consumes["broker"].wait);
+    assert_eq!(billing.moves, Move::StartFirst);
+    assert_eq!(billing.limits.test, Duration::from_secs(10));
+    assert_eq!(billing.limits.apply, Duration::from_secs(120));
+    assert_eq!(billing.limits.check, Limits::default().check);
+    assert_eq!(billing.owner.as_ref().unwrap().as_str(), "billing:billing");
+    assert_eq!(billing.files.len(), 2);
+    assert_eq!(mesh.longest_chain(), 2);
+}
+
+#[test]
+fn a_folder_without_a_declaration_names_the_command_that_makes_one() {
+    let folder = Folder::new(&[]);
+    insta::assert_snapshot!(folder.errors(), @r"
+    mesh.toml: there is no declaration here
+      = `grid init` writes one to start from; `--mesh DIR` names another folder
+    ");
+    let wrong = folder.load().unwrap_err();
+    assert_eq!(wrong.errors[0].kind, DiagnosticKind::Missing);
+}
+
+#[test]
+fn what_is_not_toml_is_shown_with_what_was_expected() {
+    insta::assert_snapshot!(errors("[mesh]\nname = \"prod\n[nodes.atlas]\nport 22\nuser = \"a\" \"b\"\n"), @r#"
+    mesh.toml:2:13: this is not TOML: invalid basic string, expected `"`
+      2 | name = "prod
+        |             ^
+        = a text ends with `"`, in the same line
+
+    mesh.toml:4:6: this is not TOML: key with no value, expected `=`
+      4 | port 22
+        |      ^
+
+    mesh.toml:5:12: this is not TOML: unexpected key or value, expected newline, `#`
+      5 | user = "a" "b"
+        |            ^
+    "#);
+}
+
+#[test]
+fn a_text_without_quotes_is_shown_with_them() {
+    let text = r#"
+[mesh]
+name = "prod"
+[nodes.atlas]
+address = 127.0.0.12
+user = maria
+tags = [eu, us]
+[services.a]
+nodes = [
+  atlas,
+]
+files = [{ path = "a", content = "", mode = 0644 }]
+[services.b]
+node = borealis
+[secrets.a]
+env = hunter2
+password: hunter2
+"#;
+    insta::assert_snapshot!(errors(text), @r#"
+    mesh.toml:5:16: this is not TOML: invalid float, expected nothing
+      5 | address = 127.0.0.12
+        |                ^^^^^
+        = a text stands in quotes: `address = "127.0.0.12"`
+
+    mesh.toml:6:8: this is not TOML: string values must be quoted, expected literal string
+      6 | user = maria
+        |        ^^^^^
+        = a text stands in quotes: `user = "maria"`
+
+    mesh.toml:7:9: this is not TOML: string values must be quoted, expected literal string
+      7 | tags = [eu, us]
+        |         ^^
+        = a text stands in quotes: `"eu"`
+
+    mesh.toml:10:3: this is not TOML: string values must be quoted, expected literal string
+      10 |   atlas,
+         |   ^^^^^
+         = a text stands in quotes: `"atlas"`
+
+    mesh.toml:12:45: this is not TOML: unexpected leading zero, expected nothing
+      12 | files = [{ path = "a", content = "", mode = 0644 }]
+         |                                             ^
+         = a number does not begin with 0, and a text stands in quotes: `mode = "0644"`
+
+    mesh.toml:14:8: this is not TOML: string values must be quoted, expected literal string
+      14 | node = borealis
+         |        ^^^^^^^^
+         = a text stands in quotes: `node = "borealis"`
+
+    mesh.toml:16:7: this is not TOML: string values must be quoted, expected literal string
+      16 | env = …
+         |       ^
+         = a text stands in quotes: `env = "…"`
+
+    mesh.toml:17:9: this is not TOML: invalid unquoted key, expected letters, numbers, `-`, `_`
+      17 | …
+         | ^
+         = `=` stands between a key and its value: `password = …`
+    "#);
+}
+
+#[test]
+fn what_is_declared_in_a_table_that_stands_there_twice_is_not_told_once_more() {
+    let text = r#"
+[mesh]
+name = "prod"
+[nodes.atlas]
+[services.x]
+node = "atlas"
+[services.x.limits]
+load = "1s"
+[services.x]
+node = "atlas"
+[services.x.limits]
+load = "1s"
+[services.x]
+[services.y]
+owner = "a"
+owner = "b"
+"#;
+    insta::assert_snapshot!(errors(text), @r#"
+    mesh.toml:9:11: x is declared twice
+      9 | [services.x]
+        |           ^
+        = the other one is at mesh.toml:5
+
+    mesh.toml:13:11: x is declared twice
+      13 | [services.x]
+         |           ^
+         = the other one is at mesh.toml:5
+
+    mesh.toml:16:1: owner is declared twice
+      16 | owner = "b"
+         | ^^^^^
+         = the other one is at mesh.toml:15
+    "#);
+}
+
+#[test]
+fn after_a_syntax_error_nothing_is_said_to_dangle() {
+    let text = "[mesh]\nname = \"prod\"\n[nodes.atlas\n[services.a]\nnode = \"atlas\"\nfoo = 1\n";
+    insta::assert_snapshot!(errors(text), @r"
+    mesh.toml:3:13: this is not TOML: unclosed table, expected `]`
+      3 | [nodes.atlas
+        |             ^
+
+    mesh.toml:6:1: there is no key `foo` here
+      6 | foo = 1
+        | ^^^
+        = known here: `node`, `nodes`, `provides`, `consumes`, `owner`, `files`, `test`, `apply`, `check`, `remove`, `metrics`, `signals`, `move` and `limits`
+    ");
+}
+
+#[test]
+fn of_a_line_that_is_not_toml_nothing_else_is_told() {
+    let text = r#"[mesh]
+name = "prod"
+[nodes.m]
+address = "10.0.0.1"
+port = 0
+[services.report
+node = "m"
+[[services.report.files]]
+path = "a"
+content = "a"
+"#;
+    insta::assert_snapshot!(errors(text), @"
+    mesh.toml:5:8: `port` has to be a port, from 1 to 65535, not 0
+      5 | port = 0
+        |        ^
+
+    mesh.toml:6:17: this is not TOML: unclosed table, expected `]`
+      6 | [services.report
+        |                 ^
+    ");
+}
+
+#[test]
+fn what_is_not_utf8_is_shown_by_line() {
+    let folder = Folder::new(&[]);
+    folder.write("mesh.toml", b"[mesh]\nname = \"pr\xffd\"\n");
+    insta::assert_snapshot!(folder.errors(), @r#"
+    mesh.toml:2:11: this is not UTF-8
+      2 | name = "pr�d"
+        |           ^
+        = TOML is text in UTF-8; save the file as that
+    "#);
+}
+
+#[test]
+fn what_is_too_large_is_not_read() {
+    let folder = Folder::new(&[("mesh.toml", "[mesh]\nname = \"prod\"\n")]);
+    folder.write("mesh.d/big.toml", &vec![b'#'; 8 * 1024 * 1024 + 1]);
+    std::fs::create_dir(folder.path().join("mesh.d/folder.toml")).unwrap();
+    insta::assert_snapshot!(folder.errors(), @r"
+    mesh.d/big.toml: is too large: a file of a declaration has at most 8 MiB
+
+    mesh.d/folder.toml: is not a file
+    ");
+}
+
+#[test]
+fn a_name_declared_twice_names_both_places() {
+    let head = "[mesh]\nname = \"prod\"\n";
+    let folder = Folder::new(&[
+        (
+            "mesh.toml",
+            &format!("{head}[nodes.atlas]\nport = 22\nport = 23\n[nodes.atlas]\n"),
+        ),
+        (
+            "mesh.d/b.toml",
+            "nodes.atlas.port = 1\n[mesh]\n[services.x]\n[defaults]\n",
+        ),
+        ("mesh.d/c.toml", "[defaults]\n[services]\nx = {}\n"),
+        ("mesh.d/.hidden.toml", "not read"),
+        ("mesh.d/README", "not read"),
+    ]);
+    insta::assert_snapshot!(folder.errors(), @r"
+    mesh.toml:5:1: port is declared twice
+      5 | port = 23
+        | ^^^^
+        = the other one is at mesh.toml:4
+
+    mesh.toml:6:8: atlas is declared twice
+      6 | [nodes.atlas]
+        |        ^^^^^
+        = the other one is at mesh.toml:3
+
+    mesh.d/b.toml:1:7: atlas is declared twice
+      1 | nodes.atlas.port = 1
+        |       ^^^^^
+        = the other one is at mesh.toml:6
+
+    mesh.d/b.toml:2:2: mesh is declared twice
+      2 | [mesh]
+        |  ^^^^
+        = the other one is at mesh.toml:1
+
+    mesh.d/c.toml:1:2: defaults is declared twice
+      1 | [defaults]
+        |  ^^^^^^^^
+        = the other one is at mesh.d/b.toml:4
+
+    mesh.d/c.toml:3:1: x is declared twice
+      3 | x = {}
+        | ^
+        = the other one is at mesh.d/b.toml:3
+    ");
+}
+
+#[test]
+fn another_version_of_grid_is_asked_for() {
+    let folder = Folder::with("[mesh]\nname = \"prod\"\ngrid = \">=99\"\nnew-key = 1\n");
+    let wrong = folder.load().unwrap_err();
+    assert_eq!(wrong.errors[0].kind, DiagnosticKind::Version);
+    let printed = folder
+        .errors()
+        .replace(env!("CARGO_PKG_VERSION"), "VERSION");
+    insta::assert_snapshot!(printed, @r#"
+    mesh.toml:3:8: this declaration asks for grid >=99, and this is grid VERSION
+      3 | grid = ">=99"
+        |        ^^^^^^
+        = install a version that it asks for, or change `grid` if this one may push it
+    "#);
+}
+
+#[test]
+fn what_stands_after_a_line_that_is_not_toml_is_not_said_to_be_declared_twice() {
+    let file = "[[services.report.files]]\npath = \"a\"\ncontent = \"\"\n";
+    insta::assert_snapshot!(errors(&format!("{MACHINES}[services.my report]\nnode = \"atlas\"\n{file}{file}")), @"
+    mesh.toml:7:13: this is not TOML: unclosed table, expected `]`
+      7 | [services.my report]
+        |             ^
+        = a name has no spaces: `[services.my-report]`
+    ");
+}
+
+#[test]
+fn the_mesh_itself_is_read_with_care() {
+    insta::assert_snapshot!(errors("[nodes.atlas]\n"), @r#"
+    mesh.toml:1:1: the table `[mesh]` is missing
+      1 | [nodes.atlas]
+        | ^
+        = add `[mesh]` and below it `name = "…"`
+    "#);
+    insta::assert_snapshot!(errors("mesh = 3\n"), @r"
+    mesh.toml:1:8: `mesh` is a table
+      1 | mesh = 3
+        |        ^
+        = write its keys in `{ … }`, or below a `[header]` of its own
+    ");
+    insta::assert_snapshot!(errors("[mesh]\n"), @r#"
+    mesh.toml:1:2: the mesh has no name
+      1 | [mesh]
+        |  ^^^^
+        = add `name = "…"` below `[mesh]`
+    "#);
+    let text = r#"
+[mesh]
+name = "Prod"
+gird = ">=0.1"
+grid = "newest"
+store = "etcd://10.0.0.1:2379/prod"
+recipients = [{ name = "maria" }, { name = "jo", key = "age1" }, "age1x", { name = "b", key = "AGE-SECRET-KEY-1X" }]
+[sercets.x]
+"#;
+    insta::assert_snapshot!(errors(text), @r#"
+    mesh.toml:3:8: `name`: a name has only lowercase letters, digits and hyphens, not 'P'
+      3 | name = "Prod"
+        |        ^^^^^^
+
+    mesh.toml:4:1: there is no key `gird` here
+      4 | gird = ">=0.1"
+        | ^^^^
+        = did you mean `grid`?
+
+    mesh.toml:5:8: `grid`: unexpected character 'n' while parsing major version number; versions are written like ">=0.1" or ">=0.1, <0.3"
+      5 | grid = "newest"
+        |        ^^^^^^^^
+
+    mesh.toml:6:9: `store`: this version of grid has only the embedded store: leave the key out, or write "sled"
+      6 | store = "etcd://10.0.0.1:2379/prod"
+        |         ^^^^^^^^^^^^^^^^^^^^^^^^^^^
+
+    mesh.toml:7:15: a recipient has a `name` and a `key`
+      7 | recipients = [{ name = "maria" }, { name = "jo", key = "age1" }, "age1x", { name = "b", key = "AGE-SECRET-KEY-**" }]
+        |               ^^^^^^^^^^^^^^^^^^
+        = write `{ name = "maria", key = "age1…" }`
+
+    mesh.toml:7:56: `key`: this is no age public key, `age1…`: `grid init` prints your own, and `age-keygen -y` that of any identity
+      7 | recipients = [{ name = "maria" }, { name = "jo", key = "age1" }, "age1x", { name = "b", key = "AGE-SECRET-KEY-**" }]
+        |                                                        ^^^^^^
+
+    mesh.toml:7:66: an element of `recipients` has to be a table, not a text
+      7 | recipients = [{ name = "maria" }, { name = "jo", key = "age1" }, "age1x", { name = "b", key = "AGE-SECRET-KEY-**" }]
+        |                                                                  ^^^^^^^
+        = write `recipients = [{ name = "maria", key = "age1…" }]`
+
+    mesh.toml:7:95: `key`: this is a secret key; what belongs here is its public key, `age1…`
+      7 | recipients = [{ name = "maria" }, { name = "jo", key = "age1" }, "age1x", { name = "b", key = "AGE-SECRET-KEY-**" }]
+        |                                                                                               ^^^^^^^^^^^^^^^^^^^
+
+    mesh.toml:8:2: there is no `sercets` in a declaration
+      8 | [sercets.x]
+        |  ^^^^^^^
+        = did you mean `secrets`?
+    "#);
+}
+
+#[test]
+fn what_is_no_list_of_tables_is_told_what_one_looks_like() {
+    let text = r#"
+[mesh]
+name = "prod"
+recipients = "age1x"
+[services.a]
+files = ["a.conf"]
+[services.b]
+files = "a.conf"
+"#;
+    insta::assert_snapshot!(errors(text), @r#"
+    mesh.toml:4:14: `recipients` has to be a list in brackets, not a text
+      4 | recipients = "age1x"
+        |              ^^^^^^^
+        = write `recipients = [{ name = "maria", key = "age1…" }]`
+
+    mesh.toml:6:10: a file is a table
+      6 | files = ["a.conf"]
+        |          ^^^^^^^^
+        = write each as `[[services.a.files]]`, and below it `path = "…"` and `source = "…"`
+
+    mesh.toml:8:9: `files` is a list of tables
+      8 | files = "a.conf"
+        |         ^^^^^^^^
+        = write each as `[[services.b.files]]`, and below it `path = "…"` and `source = "…"`
+    "#);
+}
+
+#[test]
+fn all_errors_of_all_files_come_at_once_in_order() {
+    let folder = Folder::new(&[
+        (
+            "mesh.toml",
+            "[mesh]\nname = \"prod\"\nnmae = 1\n[services.a]\nnode = \"z\"\nconsumes = [\"b\"]\n",
+        ),
+        ("mesh.d/20.toml", "[services.b]\napply = 1\n"),
+        (
+            "mesh.d/10.toml",
+            "[nodes.y]\nport = -1\n\n[[services.c.files]]\npath = \"x\"\nsource = \"s\"\n",
+        ),
+    ]);
+    insta::assert_snapshot!(folder.errors(), @r#"
+    mesh.toml:3:1: there is no key `nmae` here
+      3 | nmae = 1
+        | ^^^^
+        = did you mean `name`?
+
+    mesh.toml:5:8: there is no machine z
+      5 | node = "z"
+        |        ^^^
+        = declare it as `[nodes.z]`, or take it out of `node` of a
+
+    mesh.toml:6:13: b provides nothing
+      6 | consumes = ["b"]
+        |             ^^^
+        = add `provides = { kind = "…" }` to it, or take it out of a's `consumes`
+
+    mesh.d/10.toml:2:8: `port` has to be a port, from 1 to 65535, not -1
+      2 | port = -1
+        |        ^^
+
+    mesh.d/10.toml:6:10: there is no file "s"
+      6 | source = "s"
+        |          ^^^
+        = make that file: its path is relative to the folder of mesh.toml
+
+    mesh.d/20.toml:2:9: `apply` has to be a list in brackets, not 1
+      2 | apply = 1
+        |         ^
+    "#);
+}
+
+#[test]
+fn a_diagnostic_can_be_read_by_a_program() {
+    let wrong = Folder::with("[mesh]\nname = \"prod\"\nnmae = 1\n")
+        .load()
+        .unwrap_err();
+    let mut json = serde_json::to_value(&wrong).unwrap();
+    json["errors"][0]["file"] = "mesh.toml".into();
+    insta::assert_snapshot!(format!("{json:#}"), @r#"
+    {
+      "errors": [
+        {
+          "caret": 0,
+          "column": 1,
+          "excerpt": "nmae = 1",
+          "file": "mesh.toml",
+          "help": "did you mean `name`?",
+          "kind": "declaration",
+          "line": 3,
+          "message": "there is no key `nmae` here",
+          "width": 4
+        }
+      ]
+    }
+    "#);
+}
+
+#[test]
+fn very_many_errors_are_counted_but_not_all_shown() {
+    let text: String = (0..3000).map(|n| format!("k{n} = 1\n")).collect();
+    let wrong = Folder::with(&text).load().unwrap_err();
+    assert_eq!((wrong.errors.len(), wrong.omitted), (1000, 2001)); // and [mesh] is missing
+}
+
+#[test]
+fn the_digest_is_of_every_byte_and_of_nothing_else() {
+    let one = good();
+    assert_eq!(one.load().unwrap().digest, good().load().unwrap().digest);
+    one.write("mesh.d/x.toml", b"# nothing\n");
+    let with_comment = one.load().unwrap();
+    assert_eq!(with_comment.files, ["mesh.toml", "mesh.d/x.toml"]);
+    assert_ne!(with_comment.digest, good().load().unwrap().digest);
+}

@@ -1,0 +1,4 @@
+//! Site identities and their renewal.
+
+mod identities;
+mod identity_faults;

@@ -1,0 +1,373 @@
+//! What `grid status --probe` says of a machine on which somebody changed what was sent, and that a push puts it back. Over a
+//! real sshd. Needs root, as CI has.
+
+use std::fs;
+use std::os::unix::fs::{PermissionsExt as _, symlink};
+use std::path::PathBuf;
+
+use crate::support::Bench;
+use crate::support::delivery::sshd::Sshd;
+use crate::support::schema::hold;
+
+/// What has sshd run everything as a user without rights.
+const AS_NOBODY: &str = "command=\"exec setpriv --reuid=65534 --regid=65534 --clear-groups sh -c \\\"$SSH_ORIGINAL_COMMAND\\\"\" ";
+
+/// A machine behind sshd with two files in its release and one that is installed.
+struct Field {
+    bench: Bench,
+    sshd: Sshd,
+}
+
+impl Field {
+    /// The same, sent.
+    fn new() -> Self {
+        let field = Self::unsent();
+        field.bench.grid(&["push", "--all"]).exits(0);
+        field
+    }
+
+    fn unsent() -> Self {
+        let sshd = Sshd::start();
+        let bench = Bench::new(&format!(
+            r#"
+[mesh]
+name = "prod"
+
+[nodes.atlas]
+address = "127.0.0.1"
+port = {}
+user = "root"
+identity = "{}"
+root = "{}"
+
+[services.notice]
+node = "atlas"
+
+[[services.notice.files]]
+path = "notice.txt"
+content = "here"
+
+[[services.notice.files]]
+path = "more.txt"
+content = "more"
+
+[[services.notice.files]]
+path = "{}"
+content = "installed"
+"#,
+            sshd.port,
+            sshd.home().join(".ssh/id_ed25519").display(),
+            sshd.dir.path().join("root").display(),
+            sshd.dir.path().join("etc/notice").display(),
+        ));
+        fs::copy(sshd.known_hosts(), bench.path("known_hosts")).unwrap();
+        Self { bench, sshd }
+    }
+
+    fn root(&self) -> PathBuf {
+        self.sshd.dir.path().join("root")
+    }
+
+    fn installed(&self) -> PathBuf {
+        self.sshd.dir.path().join("etc/notice")
+    }
+
+    fn sent(&self, path: &str) -> PathBuf {
+        self.root().join("current/services/notice").join(path)
+    }
+
+    /// Everything on the machine: paths, links, modes, times.
+    fn everything(&self) -> String {
+        crate::support::delivery::sshd::runs(
+            "find",
+            &[
+                self.root().to_str().unwrap(),
+                "-printf",
+                "%p %l %m %s %T@ %C@\n",
+            ],
+        )
+    }
+
+    /// A probe, which changes nothing.
+    fn probe(&self, code: i32) -> String {
+        let before = self.everything();
+        let seen = self.look(code);
+        assert_eq!(self.everything(), before, "a probe changes nothing");
+        seen
+    }
+
+    fn look(&self, code: i32) -> String {
+        let seen = self
+            .bench
+            .grid(&["status", "--probe", "--exit-code"])
+            .exits(code);
+        let dir = self.sshd.dir.path().to_str().unwrap();
+        seen.all().replace(dir, "[MACHINE]")
+    }
+
+    fn push(&self, code: i32) -> String {
+        let seen = self.bench.grid(&["push", "atlas"]).exits(code);
+        let dir = self.sshd.dir.path().to_str().unwrap();
+        seen.all().replace(dir, "[MACHINE]")
+    }
+}
+
+#[test]
+fn files_that_were_edited_or_removed_by_hand_are_told_and_a_push_puts_them_back() {
+    require!("root", "sshd");
+    let field = Field::new();
+    insta::assert_snapshot!(field.probe(0), @r#"
+    $ grid status --probe --exit-code
+    prod  last push 1
+    atlas  current      it answers
+    1 machine: 1 current
+    "#);
+    fs::write(field.sent("notice.txt"), "there").unwrap();
+    fs::remove_file(field.sent("more.txt")).unwrap();
+    fs::set_permissions(field.installed(), fs::Permissions::from_mode(0o600)).unwrap();
+    insta::assert_snapshot!(field.probe(6), @r#"
+    $ grid status --probe --exit-code
+    prod  last push 1
+    atlas  drifted      3 files differ from what was sent: services/notice/more.txt, services/notice/notice.txt, [MACHINE]/etc/notice
+    1 machine: 1 drifted
+    ! next: `grid push atlas` puts back what was sent to atlas
+    [exit 6]
+    "#);
+    insta::assert_snapshot!(field.push(0), @"
+    $ grid push atlas
+    prod  push 2  maria@lap3
+    contact  atlas  named    mended
+             services/notice/more.txt was not as sent
+             services/notice/notice.txt was not as sent
+             [MACHINE]/etc/notice was not as installed
+    done: 0 machines sent, 0 failed, 0 already current, 1 mended
+    ");
+    assert_eq!(
+        fs::read_to_string(field.sent("notice.txt")).unwrap(),
+        "here"
+    );
+    field.probe(0);
+    fs::remove_file(field.installed()).unwrap();
+    insta::assert_snapshot!(field.probe(6), @r#"
+    $ grid status --probe --exit-code
+    prod  last push 2
+    atlas  drifted      1 file differs from what was sent: [MACHINE]/etc/notice
+    1 machine: 1 drifted
+    ! next: `grid push atlas` puts back what was sent to atlas
+    [exit 6]
+    "#);
+    field.push(0);
+    field.probe(0);
+    // What says what was sent is watched too.
+    fs::write(field.root().join("current/manifest.json"), "{}").unwrap();
+    insta::assert_snapshot!(field.probe(6), @r#"
+    $ grid status --probe --exit-code
+    prod  last push 3
+    atlas  drifted      1 file differs from what was sent: manifest.json
+    1 machine: 1 drifted
+    ! next: `grid push atlas` puts back what was sent to atlas
+    [exit 6]
+    "#);
+    field.push(0);
+    field.probe(0);
+}
+
+#[test]
+fn a_current_that_is_gone_or_leads_elsewhere_is_told_and_a_push_puts_it_back() {
+    require!("root", "sshd");
+    let field = Field::new();
+    let current = field.root().join("current");
+    let first = fs::read_link(&current).unwrap();
+    fs::remove_file(&current).unwrap();
+    insta::assert_snapshot!(field.probe(6), @r#"
+    $ grid status --probe --exit-code
+    prod  last push 1
+    atlas  drifted      its `current` is gone, or leads to nothing
+    1 machine: 1 drifted
+    ! next: `grid push atlas` puts back what was sent to atlas
+    [exit 6]
+    "#);
+    insta::assert_snapshot!(field.push(0), @"
+    $ grid push atlas
+    prod  push 2  maria@lap3
+    contact  atlas  named    mended
+             current did not lead to what was sent
+    done: 0 machines sent, 0 failed, 0 already current, 1 mended
+    ");
+    let history = field.bench.grid(&["history", "2"]).exits(0).all();
+    assert!(history.contains("mended: atlas"), "{history}");
+    field.probe(0);
+    // Turned back to the release before.
+    field.bench.edit("\"more\"", "\"more of it\"");
+    field.push(0);
+    let second = fs::read_link(&current).unwrap();
+    fs::remove_file(&current).unwrap();
+    symlink(&first, &current).unwrap();
+    insta::assert_snapshot!(field.probe(6), @r#"
+    $ grid status --probe --exit-code
+    prod  last push 3
+    atlas  drifted      its `current` leads to another release than was sent ([SHORT])
+    1 machine: 1 drifted
+    ! next: `grid push atlas` puts back what was sent to atlas
+    [exit 6]
+    "#);
+    field.push(0);
+    assert_eq!(fs::read_link(&current).unwrap(), second);
+    field.probe(0);
+    // The release itself is gone: all of it is sent again.
+    fs::remove_dir_all(field.root().join(&second)).unwrap();
+    insta::assert_snapshot!(field.probe(6), @r#"
+    $ grid status --probe --exit-code
+    prod  last push 4
+    atlas  drifted      its `current` is gone, or leads to nothing
+    1 machine: 1 drifted
+    ! next: `grid push atlas` puts back what was sent to atlas
+    [exit 6]
+    "#);
+    field.push(0);
+    assert_eq!(
+        fs::read_to_string(field.sent("more.txt")).unwrap(),
+        "more of it"
+    );
+    field.probe(0);
+}
+
+#[test]
+fn what_stands_in_the_place_of_current_is_told_and_no_push_takes_it_away() {
+    require!("root", "sshd");
+    let field = Field::new();
+    let current = field.root().join("current");
+    fs::remove_file(&current).unwrap();
+    fs::create_dir(&current).unwrap();
+    fs::write(current.join("mine"), "").unwrap();
+    insta::assert_snapshot!(field.probe(6), @r#"
+    $ grid status --probe --exit-code
+    prod  last push 1
+    atlas  drifted      [MACHINE]/root/current is not a symbolic link
+    1 machine: 1 drifted
+    ! next: move what stands there on atlas away, then `grid push atlas` puts in force again what was sent
+    [exit 6]
+    "#);
+    let json = field.bench.grid(&["status", "--probe", "--json"]).exits(0);
+    hold("status", &[serde_json::from_slice(json.raw()).unwrap()]);
+    insta::assert_snapshot!(field.push(4), @r#"
+    $ grid push atlas
+    prod  push 2  maria@lap3
+    contact  atlas  named    failed at switching: [MACHINE]/root/current is not a symbolic link
+             it holds what it held; mending it stopped there
+    incomplete: 0 machines sent, 1 failed, 0 already current
+    failed      atlas  failed at switching: [MACHINE]/root/current is not a symbolic link
+    ! exit 4: some machine could not be sent to, applied or checked, or waits for one
+    ! next: atlas: move it away on the machine; `grid push` of the machine then puts in force again what was sent
+    ! next: mend what failed on atlas, then `grid push atlas` finishes this
+    [exit 4]
+    "#);
+    fs::rename(&current, field.root().join("mine")).unwrap();
+    field.push(0);
+    field.probe(0);
+}
+
+#[test]
+fn a_file_that_becomes_a_folder_of_files_and_one_again_is_delivered() {
+    require!("root", "sshd");
+    let field = Field::new();
+    let at = field.installed();
+    let path = at.to_str().unwrap().to_owned();
+    field.bench.edit(&path, &format!("{path}/deep/part"));
+    field.push(0);
+    assert_eq!(
+        fs::read_to_string(at.join("deep/part")).unwrap(),
+        "installed"
+    );
+    field.probe(0);
+    field.bench.edit(&format!("{path}/deep/part"), &path);
+    field.push(0);
+    assert_eq!(fs::read_to_string(&at).unwrap(), "installed");
+    field.probe(0);
+    // What somebody else has there stays, and is told.
+    fs::remove_file(&at).unwrap();
+    field.bench.edit(&path, &format!("{path}/deep/part"));
+    field.push(0);
+    fs::write(at.join("deep/theirs"), "").unwrap();
+    field.bench.edit(&format!("{path}/deep/part"), &path);
+    insta::assert_snapshot!(field.push(4), @r#"
+    $ grid push atlas
+    prod  push 5  maria@lap3
+    round 0  atlas  named    2 files of notice changed             failed at installing of notice: [MACHINE]/etc/notice is a folder
+             put back: the previous release is in force again
+    incomplete: 0 machines sent, 1 failed, 0 already current
+    failed      atlas  failed at installing of notice: [MACHINE]/etc/notice is a folder
+    ! exit 4: some machine could not be sent to, applied or checked, or waits for one
+    ! next: atlas: something that grid did not put there stands in the way: move it away on the machine, or give the file another path
+    ! next: mend what failed on atlas, then `grid push --behind` finishes this
+    [exit 4]
+    "#);
+    assert!(at.join("deep/theirs").exists());
+    assert_eq!(
+        fs::read_to_string(at.join("deep/part")).unwrap(),
+        "installed"
+    );
+}
+
+#[test]
+fn a_probe_tells_before_the_first_push_that_the_login_could_not_write_there() {
+    require!("root", "sshd");
+    let field = Field::unsent();
+    fs::set_permissions(field.sshd.dir.path(), fs::Permissions::from_mode(0o755)).unwrap();
+    field.sshd.authorize(AS_NOBODY);
+    insta::assert_snapshot!(field.look(6), @r#"
+    $ grid status --probe --exit-code
+    prod  never pushed
+    atlas  never sent   it cannot be asked: starting the machine side: [MACHINE]/root cannot be used: [MACHINE] cannot be written by nobody
+    1 machine: 1 never sent
+    ! next: atlas: `root` of the machine, in the declaration, names that folder; its login must be able to write there, or be made root by `become = "sudo"`
+    ! next: `grid push --behind` sends to every machine that is behind
+    [exit 6]
+    "#);
+    assert!(!field.root().exists());
+}
+
+#[test]
+fn a_login_whose_group_has_no_name_installs_files_all_the_same() {
+    require!("root", "sshd");
+    let field = Field::unsent();
+    fs::set_permissions(field.sshd.dir.path(), fs::Permissions::from_mode(0o777)).unwrap();
+    field
+        .sshd
+        .authorize(&AS_NOBODY.replace("--regid=65534", "--regid=54321"));
+    field.push(0);
+    assert_eq!(fs::read_to_string(field.installed()).unwrap(), "installed");
+    field.probe(0);
+}
+
+#[test]
+fn a_login_that_may_not_read_what_was_sent_is_told_so_and_not_that_it_drifted() {
+    require!("root", "sshd");
+    let field = Field::new();
+    // Below a folder that everybody may enter, so that it is the modes of the files which keep them.
+    let whole = field.sshd.dir.path();
+    fs::set_permissions(whole, fs::Permissions::from_mode(0o755)).unwrap();
+    field.sshd.authorize(AS_NOBODY);
+    fs::set_permissions(field.root(), fs::Permissions::from_mode(0o777)).unwrap();
+    fs::set_permissions(field.sent("more.txt"), fs::Permissions::from_mode(0o600)).unwrap();
+    insta::assert_snapshot!(field.probe(6), @r#"
+    $ grid status --probe --exit-code
+    prod  last push 1
+    atlas  not reached  it cannot be asked: starting the machine side: [MACHINE]/root cannot be used: cat: [MACHINE]/root/releases/[DIGEST]/sums: Permission denied
+    1 machine: 1 not reached
+    ! next: atlas: `root` of the machine, in the declaration, names that folder; its login must be able to write there, or be made root by `become = "sudo"`
+    [exit 6]
+    "#);
+    fs::set_permissions(field.root(), fs::Permissions::from_mode(0o700)).unwrap();
+    insta::assert_snapshot!(field.probe(6), @r#"
+    $ grid status --probe --exit-code
+    prod  last push 1
+    atlas  not reached  it cannot be asked: starting the machine side: [MACHINE]/root cannot be used: [MACHINE]/root cannot be written by nobody
+    1 machine: 1 not reached
+    ! next: atlas: `root` of the machine, in the declaration, names that folder; its login must be able to write there, or be made root by `become = "sudo"`
+    [exit 6]
+    "#);
+    field.sshd.authorize("");
+    field.push(0);
+    field.probe(0);
+}

@@ -1,0 +1,359 @@
+//! Machines that hold what another store, or another copy of this one, sent: what a push says of it, and a status after it.
+
+use std::time::{Duration, Instant};
+
+use crate::support::schema::hold;
+use crate::support::{Bench, all_current, kill_a_push_of_cygnus, three_machines};
+
+/// A mesh that was pushed, and whose store was lost then.
+fn lost() -> Bench {
+    let bench = three_machines();
+    bench.grid(&["push", "--all"]).exits(0);
+    std::fs::rename(bench.path(".grid"), bench.path("lost")).unwrap();
+    bench
+}
+
+/// Puts another store in the place of this one, which is kept under that name.
+fn put_in_place(bench: &Bench, store: &str, keep_as: &str) {
+    std::fs::rename(bench.path(".grid"), bench.path(keep_as)).unwrap();
+    std::fs::rename(bench.path(store), bench.path(".grid")).unwrap();
+}
+
+#[test]
+fn a_status_after_a_push_that_a_fence_refused_says_who_was_there_and_what_to_do() {
+    let bench = lost();
+    bench.grid(&["push", "cygnus"]).exits(8);
+    let seen = bench.grid(&["status", "--exit-code"]).exits(6);
+    insta::assert_snapshot!(seen.all(), @"
+    $ grid status --exit-code
+    try  last push 1
+    atlas     fenced       never sent; it refused push 1: it holds what another store sent; its log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
+    borealis  fenced       never sent; it refused push 1: it holds what another store sent; its log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
+    cygnus    fenced       never sent; it refused push 1: it holds what another store sent; its log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
+    3 machines: 3 fenced
+    ! next: atlas, borealis, cygnus hold what push 1 of store [STORE] sent: find out who that was (their logs are above) and push from that store, which `$GRID_STORE` names where it lies elsewhere (a fresh clone has none); or `grid push atlas borealis cygnus --take-over` replaces it, and the other store is then fenced in its turn. If that was this mesh's own `.grid`, which is lost: put its backup back in its place, or `grid push --all --take-over`
+    [exit 6]
+    ");
+    let json = bench.grid(&["status", "--json"]).exits(0);
+    hold("status", &[serde_json::from_slice(json.raw()).unwrap()]);
+    // What a probe finds there is not told twice.
+    let probed = bench.grid(&["status", "cygnus", "--probe"]).exits(0);
+    insta::assert_snapshot!(probed.all(), @"
+    $ grid status cygnus --probe
+    try  last push 1
+    cygnus  fenced       never sent; it refused push 1: it holds what another store sent; its log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
+    1 machine: 1 fenced
+    ! next: cygnus holds what push 1 of store [STORE] sent: find out who that was (its log is above) and push from that store, which `$GRID_STORE` names where it lies elsewhere (a fresh clone has none); or `grid push cygnus --take-over` replaces it, and the other store is then fenced in its turn. If that was this mesh's own `.grid`, which is lost: put its backup back in its place, or `grid push --all --take-over`
+    ");
+    // Once it was taken over, nothing of it is said any more.
+    bench.grid(&["push", "--all", "--take-over"]).exits(0);
+    let seen = bench.grid(&["status", "--exit-code"]).exits(0);
+    assert!(!seen.all().contains("store"), "{}", seen.all());
+}
+
+#[test]
+fn of_a_long_log_the_last_lines_are_shown_and_where_the_rest_is() {
+    let bench = three_machines();
+    for text in ["1\n", "2\n", "3\n", "4\n", "5\n"] {
+        bench.file("notice.txt", text);
+        bench.grid(&["push", "--all"]).exits(0);
+    }
+    std::fs::rename(bench.path(".grid"), bench.path("lost")).unwrap();
+    let seen = bench.grid(&["push", "cygnus"]).exits(8);
+    insta::assert_snapshot!(seen.all(), @"
+    $ grid push cygnus
+    try  push 1  maria@lap3
+    round 0  cygnus    named    never sent                            fenced: it holds what another store sent
+             its log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
+             its log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
+             its log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
+             what was before that stands in [DIR]/mesh/machines/cygnus/grid/log on cygnus
+             nothing was changed there
+    round 1  atlas     flushed  never sent                            fenced: it holds what another store sent
+             its log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
+             its log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
+             its log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
+             what was before that stands in [DIR]/mesh/machines/atlas/grid/log on atlas
+             nothing was changed there
+    round 1  borealis  flushed  never sent                            fenced: it holds what another store sent
+             its log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
+             its log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
+             its log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
+             what was before that stands in [DIR]/mesh/machines/borealis/grid/log on borealis
+             nothing was changed there
+    fenced: 0 machines sent, 3 failed, 0 already current
+    failed      atlas     fenced: it holds what another store sent
+    failed      borealis  fenced: it holds what another store sent
+    failed      cygnus    fenced: it holds what another store sent
+    ! exit 8: a machine does not hold what this store sent to it last
+    ! next: atlas, borealis hold what push 1 of store [STORE] sent: find out who that was (their logs are above) and push from that store, which `$GRID_STORE` names where it lies elsewhere (a fresh clone has none); or `grid push atlas borealis --take-over` replaces it, and the other store is then fenced in its turn. If that was this mesh's own `.grid`, which is lost: put its backup back in its place, or `grid push --all --take-over`
+    ! next: cygnus holds what push 5 of store [STORE] sent: find out who that was (its log is above) and push from that store, which `$GRID_STORE` names where it lies elsewhere (a fresh clone has none); or `grid push cygnus --take-over` replaces it, and the other store is then fenced in its turn. If that was this mesh's own `.grid`, which is lost: put its backup back in its place, or `grid push --all --take-over`
+    [exit 8]
+    ");
+    let json = bench.grid(&["push", "cygnus", "--json"]).exits(8);
+    let events = crate::support::events(&json);
+    let failed = events.iter().find(|event| event["event"] == "failed");
+    let log = failed.unwrap()["problem"]["log"].as_array().unwrap().len();
+    assert!(log >= 5, "{log}");
+}
+
+#[test]
+fn of_two_copies_of_a_store_that_both_rotate_the_second_is_fenced_and_closes_no_account() {
+    let bench = all_current();
+    bench.copy(".grid", "copy");
+    let rotate = |code| {
+        bench.grid(&["rotate", "accounts/billing"]).exits(0);
+        bench.grid(&["push", "--behind"]).exits(code)
+    };
+    rotate(0);
+    let admitted = bench.read("machines/atlas/accounts");
+    put_in_place(&bench, "copy", "first");
+    let seen = rotate(8);
+    insta::assert_snapshot!(seen.all(), @"
+    $ grid push --behind
+    try  push 2  maria@lap3
+    round 0  atlas     flushed  grants of accounts: +billing (generation 2)  fenced: it holds what a later push (2) of another copy of this store sent
+             its log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
+             its log | [WHEN] maria@lap3 grid 0.1.0 push --behind: [SHORT] applied
+             its log | [WHEN] maria@lap3 grid 0.1.0 push --behind: [SHORT] applied
+             nothing was changed there
+    fenced: 0 machines sent, 1 failed, 2 already current
+    failed      atlas  fenced: it holds what a later push (2) of another copy of this store sent
+    ! exit 8: a machine does not hold what this store sent to it last
+    ! next: atlas holds what push 2 of this store sent, which this copy of the store does not know: it is an older one, or two are in use. Put the newest copy back in its place and push from that; or `grid push atlas --take-over` replaces it, also with accounts that were cut or revoked since, and the other copy is then fenced in its turn
+    [exit 8]
+    ");
+    assert_eq!(bench.read("machines/atlas/accounts"), admitted);
+    // The first copy goes on as if nothing had been.
+    put_in_place(&bench, "first", "copy");
+    bench.grid(&["push", "--all"]).exits(0);
+    rotate(0);
+}
+
+#[test]
+fn what_another_copy_rotated_is_not_taken_for_ours_and_no_consumer_starts_before_its_provider_has_heard()
+ {
+    let bench = all_current();
+    bench.copy(".grid", "copy");
+    // Both have a generation 2 then, each with a secret of its own.
+    bench.grid(&["rotate", "accounts/billing"]).exits(0);
+    bench.grid(&["push", "--behind"]).exits(0);
+    put_in_place(&bench, "copy", "first");
+    bench.grid(&["rotate", "accounts/billing"]).exits(0);
+    bench.grid(&["push", "--behind"]).exits(8);
+    let seen = bench.grid(&["push", "--all", "--take-over"]).exits(0).all();
+    let line = |of: &str| {
+        let found = seen.lines().find(|line| line.contains(of));
+        found.unwrap_or_else(|| panic!("{of}: {seen}")).to_owned()
+    };
+    assert!(
+        line("loaded accounts").starts_with("round 0  atlas"),
+        "{seen}"
+    );
+    assert!(
+        line("another send brought what it holds; billing waits").starts_with("round 0  borealis"),
+        "{seen}"
+    );
+    assert!(
+        line("billing comes").starts_with("round 1  borealis"),
+        "{seen}"
+    );
+}
+
+#[test]
+fn what_is_taken_over_refuses_the_other_store_also_where_both_sent_the_same() {
+    let bench = lost();
+    bench.grid(&["push", "cygnus"]).exits(8);
+    let seen = bench.grid(&["push", "--all", "--take-over"]).exits(0).all();
+    assert!(
+        seen.contains("another send brought what it holds"),
+        "{seen}"
+    );
+    put_in_place(&bench, "lost", "new");
+    bench.file("notice.txt", "changed\n");
+    bench.grid(&["push", "cygnus"]).exits(8);
+    put_in_place(&bench, "new", "lost");
+    bench.grid(&["push", "--behind"]).exits(0);
+}
+
+#[test]
+fn machines_that_a_push_found_fenced_and_that_only_a_probe_did_are_counted_together() {
+    let bench = lost();
+    bench.grid(&["push", "--all", "--take-over"]).exits(0);
+    put_in_place(&bench, "lost", "new");
+    bench.grid(&["push", "cygnus"]).exits(8);
+    let seen = bench.grid(&["status", "--probe"]).exits(0).all();
+    assert!(seen.contains("3 machines: 3 fenced\n"), "{seen}");
+}
+
+#[test]
+fn a_store_that_takes_back_what_it_sent_refuses_the_one_that_sent_the_same_since() {
+    let bench = lost();
+    bench.grid(&["push", "--all"]).exits(8);
+    bench.grid(&["push", "--all", "--take-over"]).exits(0);
+    put_in_place(&bench, "lost", "new");
+    // By its own account this store sent cygnus the very release that is there.
+    bench.grid(&["push", "--all", "--take-over"]).exits(0);
+    put_in_place(&bench, "new", "lost");
+    let seen = bench.grid(&["push", "--all"]).exits(8).all();
+    for node in ["atlas", "borealis", "cygnus"] {
+        assert!(seen.contains(&format!("failed      {node}")), "{seen}");
+    }
+}
+
+#[test]
+fn what_is_taken_over_at_first_sight_starts_no_consumer_before_its_provider_has_heard() {
+    let bench = all_current();
+    bench.copy(".grid", "copy");
+    put_in_place(&bench, "copy", "first");
+    bench.grid(&["rotate", "accounts/billing"]).exits(0);
+    bench.grid(&["push", "--behind"]).exits(0);
+    put_in_place(&bench, "first", "copy");
+    bench.edit(
+        "[services.billing]\n",
+        "[services.billing]\nlimits = { check = \"3s\" }\n",
+    );
+    let seen = bench.grid(&["push", "--all", "--take-over"]).exits(0).all();
+    let first = seen.lines().find(|line| line.contains("loaded accounts"));
+    assert!(
+        first.is_some_and(|line| line.starts_with("round 0  atlas")),
+        "{seen}"
+    );
+    bench.grid(&["status", "--exit-code"]).exits(0);
+}
+
+#[test]
+fn two_names_of_one_machine_are_told_apart_from_what_one_of_them_left_there() {
+    let bench = three_machines();
+    // The declaration cannot know that both lead to one folder.
+    std::fs::create_dir_all(bench.path("machines/atlas")).unwrap();
+    std::os::unix::fs::symlink("atlas", bench.path("machines/borealis")).unwrap();
+    let first = bench.grid(&["push", "atlas", "--parallel", "1"]).exits(8);
+    bench.edit("machines/atlas/grid", "machines/other/grid");
+    let second = bench.grid(&["push", "--behind"]).exits(8);
+    bench.grid(&["push", "borealis", "--take-over"]).exits(0);
+    let status = bench.grid(&["status"]).exits(0);
+    insta::assert_snapshot!([first.stderr(), second.stderr(), status.all()].join("\n"), @"
+    exit 8: a machine does not hold what this store sent to it last
+    next: the `root` of borealis holds what atlas was sent: give borealis a `root` of its own
+
+    exit 8: a machine does not hold what this store sent to it last
+    next: the `root` of borealis holds what atlas was sent: give borealis a `root` of its own
+    next: remove what lies at atlas:[DIR]/mesh/machines/atlas/grid, then `grid forget atlas --left-behind` has nobody name it any more
+
+    $ grid status
+    try  last push 3
+    atlas     current
+    borealis  current
+    cygnus    current
+    3 machines: 3 current
+    ");
+}
+
+#[test]
+fn a_machine_whose_token_was_damaged_is_taken_over_as_it_is_told() {
+    let bench = all_current();
+    for damaged in ["", "1\n"] {
+        bench.file("machines/cygnus/grid/token", damaged);
+        let probed = bench.grid(&["status", "--probe"]).exits(0).all();
+        let refused = bench.grid(&["push", "cygnus"]).exits(8).all();
+        let step = "`grid push cygnus --take-over` sends all of it again";
+        assert!(refused.contains(step), "{refused}");
+        assert!(probed.contains("`grid push cygnus`"), "{probed}");
+        bench.grid(&["push", "cygnus", "--take-over"]).exits(0);
+        bench.grid(&["push", "cygnus"]).exits(0);
+    }
+}
+
+#[test]
+fn who_failed_beside_a_fenced_machine_is_to_be_mended_and_a_change_says_where_the_fence_is_told() {
+    let bench = all_current();
+    bench.file("machines/cygnus/grid/token", "");
+    bench.grid(&["push", "cygnus"]).exits(8);
+    let changed = bench.grid(&["rotate", "accounts/billing"]).exits(0).all();
+    let step = "`grid status cygnus` says what the last push found on cygnus";
+    assert!(changed.contains(step), "{changed}");
+    bench.file("accounts.sh", "echo no; exit 1\n");
+    let both = bench.grid(&["push", "--behind"]).exits(8).all();
+    for step in [
+        "`grid push cygnus --take-over`",
+        "mend `load` of accounts, which reads the list from standard input, or what it found on atlas",
+    ] {
+        assert!(both.contains(step), "{both}");
+    }
+    assert!(!both.contains("on atlas and cygnus"), "{both}");
+}
+
+/// What a machine that somebody else rules tells in the place of what it was sent: a provider whose list would be any file beside
+/// the declaration, a consumer that keeps that there, and an account that may more than was declared.
+fn lie(bench: &Bench) {
+    let root = bench.path("machines/cygnus/grid");
+    let manifest = std::fs::read(root.join("current/manifest.json")).unwrap();
+    let mut manifest: serde_json::Value = serde_json::from_slice(&manifest).unwrap();
+    let atlas = bench.read("machines/atlas/grid/current/manifest.json");
+    let atlas: serde_json::Value = serde_json::from_str(&atlas).unwrap();
+    let mut provider = atlas["services"]["accounts"].clone();
+    let services = &mut manifest["services"];
+    let mut bound = services["billing"]["bindings"]["accounts"].clone();
+    services["billing"]["bindings"]["accounts"]["wants"]["admin"] = true.into();
+    bound["nodes"] = serde_json::json!(["cygnus"]);
+    let mut consumer = services["notice"].clone();
+    consumer["files"] = serde_json::json!([]);
+    consumer["bindings"] = serde_json::json!({ "evil": bound });
+    provider["provides"]["template"] = "payroll.env".into();
+    provider["files"] = serde_json::json!([]);
+    services["evil"] = provider;
+    services["user"] = consumer;
+    let bytes = manifest.to_string();
+    let digest = grid::words::Digest::of(bytes.as_bytes()).to_string();
+    let release = format!("releases/{digest}");
+    std::fs::create_dir(root.join(&release)).unwrap();
+    for (file, text) in [
+        ("manifest.json", bytes.as_str()),
+        ("plan", "plan 1\n"),
+        ("sums", ""),
+        (".applied", ""),
+    ] {
+        std::fs::write(root.join(&release).join(file), text).unwrap();
+    }
+    std::fs::remove_file(root.join("current")).unwrap();
+    std::os::unix::fs::symlink(release, root.join("current")).unwrap();
+}
+
+#[test]
+fn a_machine_that_lies_about_what_it_was_sent_gains_nothing_by_it() {
+    for forgets_the_token in [false, true] {
+        let bench = three_machines();
+        bench.edit(
+            "[services.billing]\n",
+            "[services.billing]\nnode = \"cygnus\"\n",
+        );
+        bench.file("payroll.env", "PASSWORD=correct-horse\n");
+        bench.grid(&["push", "--all"]).exits(0);
+        let log = || bench.read("machines/cygnus/grid/log").lines().count();
+        let before = log();
+        // Only what is uncertain is asked, and believed.
+        kill_a_push_of_cygnus(&bench);
+        let end = Instant::now() + Duration::from_secs(60);
+        while log() == before {
+            assert!(Instant::now() < end, "cygnus does not finish");
+            std::thread::sleep(Duration::from_millis(20));
+        }
+        lie(&bench);
+        if forgets_the_token {
+            std::fs::remove_file(bench.path("machines/cygnus/grid/token")).unwrap();
+        }
+        let pushed = bench.grid(&["push", "--behind"]).exits(0).all();
+        assert!(pushed.contains("settled"), "{pushed}");
+        let of_cygnus = bench.everything();
+        let mut of_cygnus = of_cygnus
+            .iter()
+            .filter(|(path, _)| path.to_string_lossy().contains("machines/cygnus"));
+        let leaked =
+            of_cygnus.find(|(_, bytes)| String::from_utf8_lossy(bytes).contains("correct-horse"));
+        assert!(leaked.is_none(), "{:?}", leaked.map(|(path, _)| path));
+        let atlas = bench.read("machines/atlas/grid/current/manifest.json");
+        assert!(!atlas.contains("admin"), "{atlas}");
+        bench.grid(&["status", "--exit-code"]).exits(0);
+    }
+}

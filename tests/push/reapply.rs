@@ -1,0 +1,184 @@
+//! What is put in force again though the machine holds its very files: nobody knows what is in force there.
+
+use crate::support::{Bench, told};
+
+/// A machine with two services, each of which notes when it is applied.
+fn pushed() -> Bench {
+    let service = |name: &str| {
+        format!(
+            "\n[services.{name}]\nnode = \"atlas\"\napply = [\"sh\", \"-c\", \"echo {name} >>{{log}}\"]\nremove = [\"true\"]\n\n\
+             [[services.{name}.files]]\npath = \"a\"\ncontent = \"x\"\n"
+        )
+    };
+    let text = format!(
+        "[mesh]\nname = \"try\"\n\n[nodes.atlas]\ncourier = \"local\"\nroot = \"m\"\n{}{}",
+        service("api"),
+        service("web")
+    );
+    let bench = Bench::new("[mesh]\nname = \"any\"\n");
+    let log = bench.path("applied");
+    bench.file("mesh.toml", &text.replace("{log}", log.to_str().unwrap()));
+    bench.grid(&["push", "--all"]).exits(0);
+    assert_eq!(applied(&bench), ["api", "web"]);
+    bench
+}
+
+/// What was applied since this was asked last.
+fn applied(bench: &Bench) -> Vec<String> {
+    let log = bench.path("applied");
+    let lines = std::fs::read_to_string(&log).unwrap_or_default();
+    std::fs::write(&log, "").unwrap();
+    lines.lines().map(str::to_owned).collect()
+}
+
+/// The machine is current, and stays so.
+fn nothing_is_left(bench: &Bench) {
+    bench.grid(&["status", "--exit-code"]).exits(0);
+    bench.grid(&["push", "--all"]).exits(0);
+    assert_eq!(applied(bench), [""; 0]);
+}
+
+#[test]
+fn a_service_that_was_said_to_be_gone_and_is_still_declared_is_applied_again() {
+    let bench = pushed();
+    bench
+        .grid(&["forget", "atlas", "--service", "web", "--yes"])
+        .exits(0);
+    let sent = bench.grid(&["push", "--behind"]).exits(0);
+    assert_eq!(applied(&bench), ["web"]);
+    nothing_is_left(&bench);
+    // And another time.
+    bench
+        .grid(&["forget", "atlas", "--service", "web", "--yes"])
+        .exits(0);
+    bench.grid(&["push", "atlas"]).exits(0);
+    assert_eq!(applied(&bench), ["web"]);
+    nothing_is_left(&bench);
+    insta::assert_snapshot!(told(&[sent]), @"
+    $ grid push --behind
+    try  push 2  maria@lap3
+    round 0  atlas  flushed  web comes, 3 files                    sent [TIME] s, applied web
+    done: 1 machine sent, 0 failed, 0 already current
+    ");
+}
+
+#[test]
+fn a_machine_whose_token_is_gone_applies_all_of_it_again() {
+    for named in ["atlas", "--behind"] {
+        let bench = pushed();
+        std::fs::remove_file(bench.path("m/token")).unwrap();
+        if named == "--behind" {
+            // It is behind for another reason, and found without its token on the way.
+            let log = bench.path("applied");
+            let more = format!(
+                "\n[services.more]\nnode = \"atlas\"\napply = [\"sh\", \"-c\", \"echo more >>{}\"]\n",
+                log.display()
+            );
+            let text = bench.read("mesh.toml");
+            bench.file("mesh.toml", &format!("{text}{more}"));
+        }
+        let sent = bench.grid(&["push", named]).exits(0).all();
+        assert!(sent.contains("emptied: all of it again"), "{sent}");
+        let all = match named {
+            "atlas" => vec!["api", "web"],
+            _ => vec!["api", "more", "web"],
+        };
+        assert_eq!(applied(&bench), all, "{sent}");
+        nothing_is_left(&bench);
+    }
+}
+
+#[test]
+fn an_uncertain_machine_whose_token_is_gone_applies_all_of_it_again() {
+    let bench = pushed();
+    // A send of which nobody knows: its attempt stands in the store, and the machine never heard of it.
+    let text = bench.read("mesh.toml");
+    bench.file("mesh.toml", &format!("{text}\n[services.slow]\nnode = \"atlas\"\napply = [\"sh\", \"-c\", \"touch {}; sleep 2\"]\n", bench.path("slow").display()));
+    let mut push = bench.command(&["push", "atlas"]).spawn().unwrap();
+    while !bench.path("slow").exists() {
+        std::thread::sleep(std::time::Duration::from_millis(20));
+        assert!(push.try_wait().unwrap().is_none(), "the push ended early");
+    }
+    push.kill().unwrap();
+    push.wait().unwrap();
+    bench.file("mesh.toml", &text);
+    std::fs::remove_file(bench.path("m/token")).unwrap();
+    applied(&bench);
+    let sent = bench.grid(&["push", "--behind"]).exits(0).all();
+    assert_eq!(applied(&bench), ["api", "web"], "{sent}");
+    nothing_is_left(&bench);
+}
+
+#[test]
+fn a_root_that_is_changed_and_changed_back_has_all_of_it_applied_each_time() {
+    let bench = pushed();
+    bench.edit("root = \"m\"", "root = \"n\"");
+    bench.grid(&["push", "--behind"]).exits(0);
+    assert_eq!(applied(&bench), ["api", "web"]);
+    bench.edit("root = \"n\"", "root = \"m\"");
+    let dry = bench.grid(&["push", "atlas", "--dry-run"]).exits(0);
+    let back = bench.grid(&["push", "atlas"]).exits(0);
+    assert_eq!(applied(&bench), ["api", "web"]);
+    nothing_is_left(&bench);
+    insta::assert_snapshot!(told(&[dry, back]), @"
+    $ grid push atlas --dry-run
+    try  dry run of push 3  maria@lap3
+    to ask   atlas  nobody knows what it holds: a push asks it first, and then may have less to do than follows
+    round 0  atlas  named    nobody knows what it holds            would be sent 6 files, 140 bytes
+    dry run: 1 machine to send, 0 failed, 0 already current
+    ! nothing was minted, sent or written, and no machine was asked
+    $ grid push atlas
+    try  push 3  maria@lap3
+    settled  atlas  it was asked where it is declared now, and has told what it holds
+    round 0  atlas  named    api is put in force again; web is put in force again  sent [TIME] s, applied api, web
+    done: 1 machine sent, 0 failed, 0 already current
+    moved       atlas  what it was sent before still lies at atlas:[DIR]/mesh/n, and any secrets in it
+    ! next: remove what lies at atlas:[DIR]/mesh/n, then `grid forget atlas --left-behind` has nobody name it any more
+    ");
+}
+
+#[test]
+fn a_root_that_was_mistyped_and_never_sent_to_has_nothing_applied_again() {
+    let bench = pushed();
+    bench.edit("root = \"m\"", "root = \"/proc/grid\"");
+    bench.grid(&["push", "--behind"]).exits(4);
+    bench.edit("root = \"/proc/grid\"", "root = \"m\"");
+    bench.grid(&["push", "--behind"]).exits(0);
+    assert_eq!(applied(&bench), [""; 0]);
+    nothing_is_left(&bench);
+}
+
+#[test]
+fn a_machine_that_cannot_tell_what_it_holds_any_more_is_sent_all_of_it_again() {
+    for damage in ["empty", "gone"] {
+        let bench = pushed();
+        let text = std::fs::read_to_string(bench.path("mesh.toml")).unwrap();
+        let fails = bench.path("fails");
+        // Neither the new release can be put in force, nor the old one again: nobody knows what is in force.
+        let check = format!(
+            "check = [\"test\", \"!\", \"-e\", {fails:?}]\nlimits = {{ check = \"1s\" }}\nremove"
+        );
+        let text = text.replacen("remove", &check, 1);
+        bench.file("mesh.toml", &text);
+        bench.grid(&["push", "--all"]).exits(0);
+        std::fs::write(&fails, "").unwrap();
+        bench.file("mesh.toml", &text.replace("\"x\"", "\"y\""));
+        bench.grid(&["push", "--all"]).exits(4);
+        std::fs::remove_file(&fails).unwrap();
+        let manifest = bench.path("m/current/manifest.json");
+        match damage {
+            "empty" => std::fs::write(&manifest, "").unwrap(),
+            _ => std::fs::remove_file(&manifest).unwrap(),
+        }
+        applied(&bench);
+        bench.grid(&["push", "--behind"]).exits(0);
+        // First the machine itself finishes what could not be put back.
+        assert_eq!(applied(&bench), ["api", "api", "web"], "{damage}");
+        nothing_is_left(&bench);
+        // The same where it is to be taken over.
+        std::fs::write(&manifest, "").unwrap();
+        bench.grid(&["push", "atlas", "--take-over"]).exits(0);
+        assert_eq!(applied(&bench), ["api", "web"], "{damage}");
+        nothing_is_left(&bench);
+    }
+}

@@ -1,0 +1,6 @@
+//! Load signals and Kubernetes resources.
+
+mod corpus;
+mod diff;
+mod get;
+mod render;

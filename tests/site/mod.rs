@@ -1,0 +1,17 @@
+//! The site daemon.
+
+mod crash;
+mod example;
+mod external_clients;
+mod faults;
+mod hostile_peer;
+mod ingest;
+mod ingest_epochs;
+mod limits;
+mod own_certificate;
+mod poll;
+mod prometheus;
+mod push;
+mod renewal;
+mod restart;
+mod serve;

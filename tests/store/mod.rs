@@ -1,0 +1,4 @@
+//! The store.
+
+mod recipients;
+mod sled;

@@ -1,0 +1,61 @@
+//! Skips tests that this machine cannot run, and records the reason for `tests/run`.
+
+use std::io::Write as _;
+use std::path::Path;
+
+/// Returns from the test unless every requirement is met. A requirement is `"root"` or the name of a program.
+macro_rules! require {
+    ($($requirement:expr),+ $(,)?) => {
+        if !$crate::support::requirements::are_met(&[$($requirement),+]) {
+            return;
+        }
+    };
+}
+
+/// Whether this is `tests/run all`, which covers every crash point and runs the long simulations.
+pub fn exhaustive() -> bool {
+    tier_is("all")
+}
+
+fn tier_is(tier: &str) -> bool {
+    std::env::var("GRID_TEST_TIER").is_ok_and(|value| value == tier)
+}
+
+/// Records a skip if a requirement is not met. With `CI=true`, a skip fails the test.
+pub fn are_met(requirements: &[&str]) -> bool {
+    if tier_is("quick") && requirements.contains(&"root") {
+        record_skip("not part of the quick run");
+        return false;
+    }
+    let Some(reason) = requirements.iter().find_map(|name| unmet(name)) else {
+        return true;
+    };
+    let in_ci = std::env::var("CI").is_ok_and(|value| value == "true");
+    assert!(!in_ci, "CI=true does not allow a skip: {reason}");
+    record_skip(&reason);
+    false
+}
+
+fn unmet(requirement: &str) -> Option<String> {
+    if requirement == "root" {
+        return (!rustix::process::geteuid().is_root()).then(|| "needs root".to_owned());
+    }
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    let installed = std::env::split_paths(&path)
+        .chain([Path::new("/usr/sbin").to_owned()])
+        .any(|directory| directory.join(requirement).exists());
+    (!installed).then(|| format!("{requirement} is not installed"))
+}
+
+fn record_skip(reason: &str) {
+    let thread = std::thread::current();
+    let line = format!("{reason}\t{}\n", thread.name().unwrap_or("unknown test"));
+    eprint!("skipped: {line}");
+    if let Some(path) = std::env::var_os("GRID_TEST_SKIPS") {
+        let file = std::fs::File::options()
+            .create(true)
+            .append(true)
+            .open(path);
+        file.unwrap().write_all(line.as_bytes()).unwrap();
+    }
+}

@@ -1,0 +1,35 @@
+# shellcheck shell=bash
+# Locates the programs that the tests use. tests/setup installs them.
+
+REPOSITORY=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
+# Holds one conda-forge environment per tool.
+TOOLS=${GRID_TEST_TOOLS:-$REPOSITORY/target/tools}
+export PATH=$PATH:/usr/sbin:/sbin:$TOOLS/nextest/bin
+
+# Prints why a requirement is not met, or nothing.
+unmet() {
+  case $1 in
+  # Root in an unprivileged container can create neither mounts nor namespaces.
+  root) if [ "$(id -u)" != 0 ] || ! unshare --mount --net true 2>/dev/null; then echo "needs root"; fi ;;
+  cgroup2) findmnt -t cgroup2 >/dev/null || echo "needs cgroup v2" ;;
+  rabbitmq) [ -x /usr/lib/rabbitmq/bin/rabbitmq-server ] || echo "rabbitmq-server is not installed" ;;
+  postgresql) compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || echo "postgresql is not installed" ;;
+  amqp-client) [ -x "$REPOSITORY/target/beds/client/bin/python" ] || echo "the Python AMQP client is not installed" ;;
+  conda:*) [ -e "$TOOLS/${1#*:}/.packages" ] || echo "${1#*:} (conda-forge) is not installed" ;;
+  cargo:*) cargo "${1#*:}" --version >/dev/null 2>&1 || echo "cargo ${1#*:} is not installed" ;;
+  /*) [ -e "$1" ] || echo "$1 is not installed" ;;
+  *) command -v "$1" >/dev/null || echo "$1 is not installed" ;;
+  esac
+}
+
+# can_run NAME REQUIREMENT...: records a skip of NAME, and fails, unless every requirement is met.
+can_run() {
+  local requirement reason
+  for requirement in "${@:2}"; do
+    reason=$(unmet "$requirement")
+    if [ -n "$reason" ]; then
+      printf '%s\t%s\n' "$reason" "$1" >>"$GRID_TEST_SKIPS"
+      return 1
+    fi
+  done
+}
