@@ -263,7 +263,7 @@ impl Composer {
                 .map(|(provider, _)| provider.clone())
                 .collect(),
             provides: match &service.provides {
-                Some(provides) => Some(provides.provider.clone()),
+                Some(provides) => Some(provides.provider.without_tls().clone()),
                 None => lately.and_then(|held| held.provides.clone()),
             },
             endpoint: match lately {

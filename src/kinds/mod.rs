@@ -16,6 +16,7 @@ mod promises;
 pub mod rabbitmq;
 mod runs;
 mod template_error;
+mod tls;
 
 pub use blocks::of_blocks;
 pub use custom::{
@@ -32,6 +33,8 @@ pub use printed::{Names, no_text};
 pub use rabbitmq::{Permission, Rabbitmq, RabbitmqWants, Vhost, WantError};
 pub use runs::{Runs, UserName};
 pub use template_error::TemplateError;
+pub use tls::TlsProvider;
+pub(crate) use tls::{CaBundle, supports_tls};
 
 use serde::{Deserialize, Serialize};
 
@@ -42,6 +45,10 @@ macro_rules! kinds {
         #[serde(tag = "kind")]
         pub enum Provider {
             $($(#[$doc])* #[serde(rename = $name)] $variant($variant),)*
+            /// A provider declared with `tls = true`. Serializes as the provider that it wraps.
+            #[serde(untagged, skip_deserializing)]
+            #[schemars(skip)]
+            Tls(TlsProvider),
         }
 
         /// What one consumer wants of a provider, as in its `consumes` table: the kind's own words.
@@ -60,13 +67,13 @@ macro_rules! kinds {
             /// The kind's name, as the declaration writes it.
             #[must_use]
             pub fn name(&self) -> &'static str {
-                match self { $(Self::$variant(_) => $name,)* }
+                match self { $(Self::$variant(_) => $name,)* Self::Tls(tls) => tls.inner().name() }
             }
 
             /// What the kind does.
             #[must_use]
             pub fn kind(&self) -> &dyn ProviderKind {
-                match self { $(Self::$variant(settings) => settings,)* }
+                match self { $(Self::$variant(settings) => settings,)* Self::Tls(tls) => tls }
             }
 
             /// Reads the settings of the kind `name` from the rest of a `provides` table (without
@@ -83,13 +90,19 @@ macro_rules! kinds {
             /// # Errors
             /// When a key is unknown to this kind, or a value is wrong.
             pub fn read_wants<'de, D: serde::Deserializer<'de>>(&self, rest: D) -> Result<Wants, D::Error> {
-                match self { $(Self::$variant(_) => $wants::deserialize(rest).map(Wants::$variant),)* }
+                match self {
+                    $(Self::$variant(_) => $wants::deserialize(rest).map(Wants::$variant),)*
+                    Self::Tls(tls) => tls.inner().read_wants(rest),
+                }
             }
 
             /// What a consumer wants that says nothing about it.
             #[must_use]
             pub fn default_wants(&self) -> Wants {
-                match self { $(Self::$variant(_) => Wants::$variant($wants::default()),)* }
+                match self {
+                    $(Self::$variant(_) => Wants::$variant($wants::default()),)*
+                    Self::Tls(tls) => tls.inner().default_wants(),
+                }
             }
         }
 

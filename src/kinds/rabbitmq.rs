@@ -17,15 +17,24 @@ use serde::{Deserialize, Serialize};
 
 use super::Wants;
 use super::kind::{
-    Account, Binding, Endpoint, Entry, GrantList, KindError, Owner, ProviderKind, Script, Templates,
+    Account, Binding, Endpoint, Entry, GrantList, KindError, Owner, ProviderKind, Script,
+    Templates, Value,
 };
 use super::percent::encode;
+use super::tls::TlsProfile;
 use crate::words::{Command, Secret};
 
 /// The kind's name: in the declaration, and as the `type` of its bindings.
 const NAME: &str = "rabbitmq";
 /// AMQP 0-9-1 without TLS (IANA).
 const PORT: u16 = 5672;
+/// AMQP over TLS has its own port (IANA) and URI scheme.
+pub(super) const TLS: TlsProfile = TlsProfile {
+    default_port: 5671,
+    adapt: use_amqps,
+};
+/// The program that runs when the declaration names none.
+const RABBITMQCTL: &str = "rabbitmqctl";
 
 /// The settings of a RabbitMQ provider.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
@@ -43,12 +52,37 @@ impl Rabbitmq {
         let rabbitmqctl = self
             .rabbitmqctl
             .as_ref()
-            .map_or_else(|| "rabbitmqctl".to_owned(), Command::to_shell);
+            .map_or_else(|| RABBITMQCTL.to_owned(), Command::to_shell);
         Script(format!(
-            "mode={mode}\nmark={}\nctl() {{ LC_ALL=C.UTF-8 {rabbitmqctl} \"$@\"; }}\n{}",
+            "mode={mode}\nmark={}\nctl() {{ LC_ALL=C.UTF-8 {rabbitmqctl} \"$@\"; }}\n\
+             ctl_stdin() {{ ctl \"$1\"{}; }}\n{}",
             owner.mark(),
+            self.stdin_option(),
             include_str!("rabbitmq/admit.sh")
         ))
+    }
+
+    /// The option, if one is needed, that lets `eval` and `import_definitions` read standard input.
+    ///
+    /// RabbitMQ 4's launcher starts Erlang with `-noinput` unless the command is the only argument or some argument
+    /// contains `decode`. Both commands ignore the global option `--file`, so it can carry that word. Turning
+    /// `-n NODE` into an environment variable would not work through `docker exec`, `sudo` rules or wrapper scripts.
+    fn stdin_option(&self) -> &'static str {
+        let command = self.rabbitmqctl.as_ref();
+        match command.and_then(|command| command.words().last()) {
+            // An option, or the path of a script that may add options.
+            Some(word) if word != RABBITMQCTL => " --file=decode",
+            _ => "",
+        }
+    }
+}
+
+fn use_amqps(binding: &mut Binding) {
+    for entry in binding.entries.iter_mut().chain(&mut binding.env) {
+        if matches!(entry.name.as_str(), "uri" | "AMQP_URL") {
+            let uri = entry.value.expose().replacen("amqp:", "amqps:", 1);
+            entry.value = Value::Secret(Secret::new(uri));
+        }
     }
 }
 

@@ -86,7 +86,7 @@ fn one_broker_for_two_providers(
         let provides = service.provides.as_ref()?;
         let kind = match &provides.provider {
             Provider::Custom(_) => return None,
-            other => std::mem::discriminant(other),
+            other => other.name(),
         };
         let host = match &provides.host {
             Some(host) => host.as_str(),

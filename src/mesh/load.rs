@@ -119,7 +119,12 @@ impl From<Diagnostics> for Wrong {
 /// # Errors
 /// Those of [`load`].
 pub fn load_again(folder: &Utf8Path, before: Loaded) -> Result<Loaded, Diagnostics> {
-    if Sources::read(folder)?.digest == before.digest {
+    // The digest does not cover CA files.
+    let services = before.mesh.services.values();
+    let uses_tls = services
+        .filter_map(|service| service.provides.as_ref())
+        .any(|provides| matches!(provides.provider, crate::kinds::Provider::Tls(_)));
+    if !uses_tls && Sources::read(folder)?.digest == before.digest {
         return Ok(before);
     }
     load(folder)
@@ -161,7 +166,7 @@ fn load_all(folder: &Utf8Path, texts: &Texts) -> Result<Loaded, Wrong> {
         folder: &absolute,
     };
     let machines = Machines::read(&items, surroundings, &mut problems);
-    let mut drafts = service::read_all(&items.services, &mut problems);
+    let mut drafts = service::read_all(&items.services, &absolute, &mut problems);
     let signals = signals::read(&items, surroundings, &machines, &mut problems);
     // Where a file could not be parsed, what refers to something in it would seem to dangle.
     if parsed.whole {

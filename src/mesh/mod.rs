@@ -29,6 +29,7 @@ mod machine;
 mod names;
 mod other_names;
 mod place;
+mod provider_tls;
 mod raw;
 mod read_error;
 mod reader;

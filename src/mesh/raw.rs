@@ -27,8 +27,12 @@ pub(super) const TOP: &[&str] = &[
 ];
 /// The keys of `provides` that all kinds share.
 pub(super) const PROVIDES: &[&str] = &["as", "host", "kind", "port", "via"];
+/// The keys of `provides` that kinds with TLS support add.
+pub(super) const TLS: &[&str] = &["ca", "tls"];
+/// [`PROVIDES`] and [`TLS`] together.
+pub(super) const PROVIDES_WITH_TLS: &[&str] = &["as", "ca", "host", "kind", "port", "tls", "via"];
 /// The keys that are true or false.
-pub(super) const TRUE_OR_FALSE: &[&str] = &["existing", "special_addresses", "wait"];
+pub(super) const TRUE_OR_FALSE: &[&str] = &["existing", "special_addresses", "tls", "wait"];
 /// The keys of a consumption that all kinds share.
 pub(super) const CONSUMPTION: &[&str] = &["wait"];
 
@@ -329,6 +333,17 @@ pub(super) struct ProvidesCommon {
     /// Words before the commands that load and check its list, for a provider in a container, like
     /// `["podman", "exec", "-i", "broker"]`; absent: none.
     pub via: Option<Command>,
+}
+
+/// The TLS settings in `provides`.
+#[derive(Debug, Deserialize, JsonSchema)]
+pub(super) struct ProvidesTls {
+    /// Whether consumers connect over TLS; default: false. Changes the binding's URI and the default port. The
+    /// server's own TLS listener must be configured separately.
+    pub tls: Option<bool>,
+    /// A PEM file of CA certificates, relative to the declaration, that consumers receive as the binding entry
+    /// `certificates`. Requires `tls = true`.
+    pub ca: Option<At<LocalPath>>,
 }
 
 /// What a consumption says whatever the kind.

@@ -4,7 +4,7 @@ use schemars::generate::SchemaSettings;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde_json::{Map, Value, json};
 
-use super::raw::{ConsumptionCommon, Declaration, ProvidesCommon};
+use super::raw::{ConsumptionCommon, Declaration, ProvidesCommon, ProvidesTls};
 use crate::kinds;
 use crate::words::ServiceName;
 
@@ -68,7 +68,16 @@ fn settings(kind: &str) -> Option<Map<String, Value>> {
     let mut generator = SchemaSettings::draft2020_12().into_generator();
     let kinds = kinds::schemas(&mut generator);
     let (_, settings, _) = kinds.into_iter().find(|(name, _, _)| *name == kind)?;
-    Some(resolved(settings, &generator))
+    Some(kind_settings(kind, settings, &mut generator))
+}
+
+/// The keys of a kind: its own, and the TLS keys if it supports TLS.
+fn kind_settings(kind: &str, own: Schema, generator: &mut SchemaGenerator) -> Map<String, Value> {
+    let mut settings = resolved(own, generator);
+    if kinds::supports_tls(kind) {
+        join(&mut settings, &ProvidesTls::json_schema(generator));
+    }
+    settings
 }
 
 /// TOML has no null: what may be absent is absent.
@@ -134,7 +143,7 @@ impl JsonSchema for Provides {
         let choices: Vec<Value> = kinds
             .into_iter()
             .map(|(name, settings, _)| {
-                let mut kind = resolved(settings, generator);
+                let mut kind = kind_settings(name, settings, generator);
                 let description = format!("What it is: \"{name}\".");
                 join(&mut kind, &common);
                 property(

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use camino::Utf8Path;
 use toml::de::DeValue;
 
 use super::declaration::{Limits, Provides, Service};
@@ -12,6 +13,7 @@ use super::input::{Input, Table};
 use super::load::named;
 use super::machine::Machines;
 use super::place::{At, Place, Problem};
+use super::provider_tls;
 use super::raw;
 use super::read_error::{listed, missing_key, nearest_of_many, quoted};
 use super::reader::{read, read_table_with};
@@ -47,6 +49,7 @@ pub(super) struct Draft<'a> {
 /// Reads all services.
 pub(super) fn read_all<'a>(
     items: &BTreeMap<&'a str, Input<'a>>,
+    directory: &Utf8Path,
     problems: &mut Vec<Problem>,
 ) -> Drafts<'a> {
     let mut drafts = Vec::with_capacity(items.len());
@@ -64,12 +67,12 @@ pub(super) fn read_all<'a>(
             if let Some(table) = table {
                 // Only for what is wrong in it.
                 if let Ok(any) = ServiceName::new("service") {
-                    draft(any, input.key, Some(table), problems);
+                    draft(any, input.key, Some(table), directory, problems);
                 }
             }
             continue;
         };
-        let draft = draft(name.clone(), input.key, table, problems);
+        let draft = draft(name.clone(), input.key, table, directory, problems);
         drafts.push((name, draft));
     }
     let found = problems.get_mut(before..).unwrap_or_default();
@@ -83,6 +86,7 @@ fn draft<'a>(
     name: ServiceName,
     place: Place,
     table: Option<Table<'a>>,
+    directory: &Utf8Path,
     problems: &mut Vec<Problem>,
 ) -> Draft<'a> {
     let mut draft = Draft {
@@ -138,7 +142,7 @@ fn draft<'a>(
     if let Some(input) = table.get("provides") {
         draft.provides = Some(input.key);
         match input.table("`provides`") {
-            Ok(table) => provides(&mut draft, table, problems),
+            Ok(table) => provides(&mut draft, table, directory, problems),
             Err(problem) => problems.push(Problem {
                 help: Some("write `provides = { kind = \"…\" }`".into()),
                 ..problem
@@ -164,7 +168,12 @@ pub(super) fn limits(raw: Option<raw::Limits>) -> Limits {
     }
 }
 
-fn provides(draft: &mut Draft<'_>, table: Table<'_>, problems: &mut Vec<Problem>) {
+fn provides(
+    draft: &mut Draft<'_>,
+    table: Table<'_>,
+    directory: &Utf8Path,
+    problems: &mut Vec<Problem>,
+) {
     let before = problems.len();
     let Some(common) = read::<raw::ProvidesCommon>(table.only(raw::PROVIDES), problems) else {
         return;
@@ -179,7 +188,10 @@ fn provides(draft: &mut Draft<'_>, table: Table<'_>, problems: &mut Vec<Problem>
         }
         return;
     };
-    let rest = table.without(raw::PROVIDES);
+    let rest = table.without(match kinds::supports_tls(&kind.value) {
+        true => raw::PROVIDES_WITH_TLS,
+        false => raw::PROVIDES,
+    });
     let provider = match kinds::NAMES.contains(&kind.value.as_str()) {
         true => {
             let read = problems.len();
@@ -213,6 +225,7 @@ fn provides(draft: &mut Draft<'_>, table: Table<'_>, problems: &mut Vec<Problem>
         }
     };
     let Some(provider) = provider else { return };
+    let provider = provider_tls::apply(provider, table, directory, problems);
     draft.kind_sources = provider
         .kind()
         .sources()

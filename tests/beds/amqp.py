@@ -13,6 +13,7 @@ hold BINDING                    prints "open" and keeps the connection; for each
 
 import pathlib
 import select
+import ssl
 import sys
 
 import pika
@@ -38,9 +39,19 @@ def limited(parameters):
     return parameters
 
 
+def secured(parameters, entry):
+    """Enables TLS for an amqps binding, and verifies the broker against `certificates` if present."""
+    if entry.get("uri", "").startswith("amqps://"):
+        context = ssl.create_default_context(cadata=entry.get("certificates"))
+        parameters.ssl_options = pika.SSLOptions(context, parameters.host)
+    return parameters
+
+
 def by_uri(binding):
     """As a client that takes one URI connects."""
-    return pika.BlockingConnection(limited(pika.URLParameters(entries(binding)["uri"])))
+    entry = entries(binding)
+    parameters = pika.URLParameters(entry["uri"])
+    return pika.BlockingConnection(limited(secured(parameters, entry)))
 
 
 def by_entries(binding):
@@ -48,13 +59,10 @@ def by_entries(binding):
     entry = entries(binding)
     assert entry["type"] == "rabbitmq", entry["type"]
     credentials = pika.PlainCredentials(entry["username"], entry["password"])
-    return pika.BlockingConnection(
-        limited(
-            pika.ConnectionParameters(
-                entry["host"], int(entry["port"]), entry["virtual-host"], credentials
-            )
-        )
+    parameters = pika.ConnectionParameters(
+        entry["host"], int(entry["port"]), entry["virtual-host"], credentials
     )
+    return pika.BlockingConnection(limited(secured(parameters, entry)))
 
 
 def round_trip(channel, queue, text):

@@ -4,7 +4,7 @@
 # slow
 # all: rabbitmq-4
 #
-# The bed itself is tests/kind_rabbitmq, since it loads lists that the library writes.
+# The steps are in tests/kinds/rabbitmq, because the library generates the lists. GRID_TEST_TIER=all runs every step.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 cargo test --quiet --test integration kinds::rabbitmq -- --ignored --nocapture

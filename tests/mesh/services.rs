@@ -139,7 +139,7 @@ provides = { kind = "rabbitmq", template = "a.j2", load = ["true"], hots = "m", 
     mesh.toml:6:81: there is no key `colour` here
       6 | provides = { kind = "rabbitmq", template = "a.j2", load = ["true"], hots = "m", colour = "red" }
         |                                                                                 ^^^^^^
-        = known here: `rabbitmqctl`, `as`, `host`, `kind`, `port` and `via`
+        = known here: `rabbitmqctl`, `as`, `ca`, `host`, `kind`, `port`, `tls` and `via`
     "#);
 }
 

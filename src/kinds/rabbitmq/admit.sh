@@ -1,45 +1,42 @@
-# Makes a RabbitMQ broker admit exactly the grant list on standard input (mode=load), or reads back that
-# it does and changes nothing (mode=check). POSIX shell with sed, sort, tr, uniq, wc, base64 and `date +%s`. Before
-# this text stand `mode`, `mark` and `ctl`, which runs rabbitmqctl.
+# Makes a RabbitMQ broker match the grant list on standard input (mode=load), or reports the differences
+# without changing anything (mode=check). Needs a POSIX shell, sed, sort, tr, uniq, wc, base64 and `date +%s`.
+# A generated prelude defines `mode`, `mark` (the ownership tag), `ctl` (runs rabbitmqctl) and `ctl_stdin`
+# (runs a rabbitmqctl command that reads standard input).
 #
-# What it promises, in both ways of doing it:
-# - It refuses, by name and before it changes anything, a user that exists without the mark, a vhost of
-#   the list that exists without it, and a hand-made vhost that is not there.
-# - It adds and changes first, then closes accounts; only what differs is written, so a second run writes
-#   nothing. The broker closes the connections of a user that is deleted, and nobody else's.
-# - It deletes no vhost.
-# - Nothing of the list but names stands in an argument; nothing that it prints holds a hash.
-# - Where rabbitmqctl does not reach the broker, what it answers is told at once, and each line once.
+# - Before any change, the script fails if a listed user or vhost exists without the tag, or if a vhost
+#   declared with `existing = true` is missing.
+# - Users are created and updated before any is deleted. Only deleted users lose their connections.
+# - An existing vhost is never modified or deleted.
+# - A second run writes nothing, and a run after a timeout completes the remaining work.
+# - Password hashes appear in no argument and no output.
 #
-# One `eval` (half a second) does all of it, with functions of the broker's own that were seen on 3.10. A
-# broker that lacks one of them, or GRID_RABBITMQ=public in the environment, takes the public commands
-# instead: a process for each account that is closed, and a permission that is no regular expression shows
-# only while importing.
+# Normally one `rabbitmqctl eval` does the work with internal functions of RabbitMQ (tested on 3.10 and 4.2).
+# If a function is missing, or GRID_RABBITMQ=public is set, the script falls back to the public commands. The
+# fallback starts one process per deleted user, and detects an invalid permission only during the import.
 #
-# A load that runs out of time goes on inside the broker, and the next one does what it left: each writes
-# only what differs. A new vhost costs the broker some 80 ms of its own, a new user 2 ms (3.10).
+# Any edit to this file changes the release digest of every broker's machine.
 
-# Bytes are bytes, and sorted as such; `ctl` says its own locale.
+# Compare and sort bytewise. `ctl` sets its own locale.
 export LC_ALL=C
 newline='
 '
 escape=$(printf '\033')
-# For so many seconds a broker that is still starting is waited for: no try begins later. A try that takes longer is
-# told of, since the time limit of the load may come before its answer.
-patience=25
-# Seconds between tries.
+# Seconds during which retries may start. A single attempt that takes longer prints a warning, because the
+# load may time out before rabbitmqctl returns.
+retry_seconds=25
+# Seconds between attempts.
 pauses='1 2 3 4 5 5 5'
-# The lines about rabbitmqctl that were told.
-told=
+# Diagnostic lines printed so far.
+logged=
 
-# Prints its argument; unlike printf, never as the argument of a process.
+# Prints $1. An external printf would expose the text in the process list.
 emit() {
 	cat <<EOF
 $1
 EOF
 }
 
-# Prints its argument: of many lines the first 6 and the last 14, where the cause stands.
+# Prints $1, cut to the first 6 and last 14 lines. The cause of an error is usually at the end.
 shorten() {
 	lines=$(emit "$1" | wc -l)
 	if [ "$lines" -le 21 ]; then
@@ -47,30 +44,29 @@ shorten() {
 		return
 	fi
 	emit "$1" | sed 6q
-	echo "$((lines - 20)) lines are left out"
+	echo "$((lines - 20)) lines omitted"
 	emit "$1" | sed "1,$((lines - 14))d"
 }
 
-complain() {
+log_error() {
 	shorten "$1" >&2
 }
 
-# Prints those lines of its argument to standard error that were not told before.
-tell() {
+# Prints the lines of $1 to standard error, except those printed before.
+log_once() {
 	fresh=$(shorten "$1" | while IFS= read -r line; do
-		case $newline$told$newline in
+		case $newline$logged$newline in
 		*"$newline$line$newline"*) ;;
 		*) emit "$line" ;;
 		esac
 	done)
 	[ -z "$fresh" ] || emit "$fresh" >&2
-	told=$told$newline$fresh
+	logged=$logged$newline$fresh
 }
 
-# What rabbitmqctl said, without hashes (it prints one of the cookie when it finds no node) and without escape
-# sequences; where it has diagnostics, without the general advice before them and its own name, which is another one
-# each time.
-tell_of_ctl() {
+# Prints rabbitmqctl's output without hashes (including the cookie's), escape sequences, generic advice and
+# the CLI's own node name, which differs on every call.
+log_ctl_output() {
 	advice=''
 	case $1 in
 	*"${newline}DIAGNOSTICS$newline"*)
@@ -83,7 +79,7 @@ tell_of_ctl() {
 			/^ \* node name:/d'
 		;;
 	esac
-	tell "$(emit "$1" | sed -e "s|$escape\\[[0-?]*[ -/]*[@-~]||g" -e '/[Cc]ookie hash/d' -e '/^[[:space:]]*$/d' \
+	log_once "$(emit "$1" | sed -e "s|$escape\\[[0-?]*[ -/]*[@-~]||g" -e '/[Cc]ookie hash/d' -e '/^[[:space:]]*$/d' \
 		-e 's|[A-Za-z0-9+/]\{44,\}=*|[redacted]|g' -e "$advice")"
 }
 
@@ -91,14 +87,14 @@ clock() {
 	date +%s || echo 0
 }
 
-# Runs a command, and tells it when there is no answer for long; leaves $answer and $status.
+# Runs a command and warns if it is slow. Sets $answer and $status.
 attempt() {
 	(
 		trap 'kill "$sleeper"; exit' TERM
-		sleep "$patience" 3>&- &
+		sleep "$retry_seconds" 3>&- &
 		sleeper=$!
 		wait "$sleeper"
-		echo "rabbitmqctl has not answered for $patience s" >&3
+		echo "rabbitmqctl has not answered for $retry_seconds s" >&3
 	) 3>&2 2>/dev/null >/dev/null &
 	watch=$!
 	answer=$("$@" 2>&1)
@@ -109,41 +105,41 @@ attempt() {
 	} 2>/dev/null
 }
 
-# Runs a command until the broker has started or time is up; leaves $answer, $verdict and $status.
-patiently() {
+# Retries a command while the broker is unreachable or starting. Sets $answer, $verdict and $status.
+retry() {
 	began=$(clock)
 	for pause in $pauses ''; do
 		attempt "$@"
 		verdict=$(emit "$answer" | sed -n 's/^grid-verdict: //p')
 		case $verdict:$status in
-		starting:*) tell 'the node runs, but RabbitMQ has not started in it' ;;
-		:69) tell_of_ctl "$answer" ;;
+		starting:*) log_once 'the node is running, but the RabbitMQ application has not started' ;;
+		:69) log_ctl_output "$answer" ;;
 		*)
-			[ "$status" -ne 0 ] || [ -z "$told" ] || tell 'the broker answers now'
+			[ "$status" -ne 0 ] || [ -z "$logged" ] || log_once 'the broker is now reachable'
 			return
 			;;
 		esac
-		if [ -z "$pause" ] || [ "$(($(clock) - began + pause))" -gt "$patience" ]; then
+		if [ -z "$pause" ] || [ "$(($(clock) - began + pause))" -gt "$retry_seconds" ]; then
 			return
 		fi
-		tell 'it is tried again'
+		log_once 'retrying'
 		sleep "$pause"
 	done
 }
 
-# Tells what rabbitmqctl said, and ends.
+# Reports the last attempt's failure and exits.
 give_up() {
 	case $verdict in
 	starting) echo 'RabbitMQ did not start in time; nothing was changed' >&2 ;;
 	*)
-		tell_of_ctl "$answer"
+		log_ctl_output "$answer"
 		echo "rabbitmqctl failed (exit $status); nothing was changed" >&2
 		;;
 	esac
 	exit 1
 }
 
-# The expression: prints what it has to say, and a verdict.
+# Generates the Erlang expression for `eval`, which prints messages and then a verdict.
 expression() {
 	cat <<EOF
 Mode = $mode, Mark = <<"$mark">>, Encoded = <<"$(emit "$list" | base64 | tr -d '\n')">>,
@@ -190,7 +186,7 @@ Other = fun (Fields, Item, Held) ->
 end,
 Plan = fun () ->
     [Users, Vhosts, Permissions] = Index(rabbit_json:decode(base64:decode(Encoded))),
-    % Through JSON and back, so that both sides are of the same types.
+    % A round trip through JSON gives both sides the same types.
     [HeldUsers, HeldVhosts, HeldPermissions] = Index(rabbit_json:decode(rabbit_json:encode(#{
         <<"users">> => rabbit_definitions:list_users(),
         <<"vhosts">> => rabbit_definitions:list_vhosts(),
@@ -199,35 +195,35 @@ Plan = fun () ->
     Foreign = fun (Key, Held) -> maps:is_key(Key, Held) andalso not Ours(maps:get(Key, Held)) end,
     Verbs = [<<"configure">>, <<"write">>, <<"read">>],
     Refused =
-        [{"user ~ts exists, but without the mark ~ts", [N, Mark]}
+        [{"user ~ts exists but is not tagged ~ts", [N, Mark]}
             || {[N] = K, _} <- Items(Users), Foreign(K, HeldUsers)] ++
-        [{"vhost ~ts exists, but without the mark ~ts; existing = true takes it as it is", [N, Mark]}
+        [{"vhost ~ts exists but is not tagged ~ts; set existing = true to use it unchanged", [N, Mark]}
             || {[N] = K, _} <- Items(Vhosts), Foreign(K, HeldVhosts)] ++
-        [{"vhost ~ts is wanted as an existing one, but is not there", [V]}
+        [{"vhost ~ts is declared with existing = true but does not exist", [V]}
             || V <- lists:usort([V || [_, V] <- maps:keys(Permissions)]),
             not maps:is_key([V], Vhosts), not maps:is_key([V], HeldVhosts)] ++
-        [{"the ~ts permission of ~ts on vhost ~ts is no regular expression: ~ts", [F, U, V, Why]}
+        [{"the ~ts permission of ~ts on vhost ~ts is not a valid regular expression: ~ts", [F, U, V, Why]}
             || {[U, V], P} <- Items(Permissions), F <- Verbs,
             {error, {Why, _}} <- [re:compile(maps:get(F, P))]],
     Changes =
         [{user, W, {"user ~ts is missing", [N]}}
             || {[N] = K, W} <- Items(Users), not maps:is_key(K, HeldUsers)] ++
-        [{user, W, {"user ~ts has another password", [N]}}
+        [{user, W, {"user ~ts has a different password", [N]}}
             || {[N] = K, W} <- Items(Users), {ok, H} <- [maps:find(K, HeldUsers)],
             Other([<<"password_hash">>, <<"hashing_algorithm">>], W, H)] ++
-        [{user, W, {"user ~ts has other tags", [N]}}
+        [{user, W, {"user ~ts has different tags", [N]}}
             || {[N] = K, W} <- Items(Users), {ok, H} <- [maps:find(K, HeldUsers)],
             lists:sort(Tags(W)) =/= lists:sort(Tags(H))] ++
         [{vhost, W, {"vhost ~ts is missing", [N]}}
             || {[N] = K, W} <- Items(Vhosts), not maps:is_key(K, HeldVhosts)] ++
         [{permission, W, {"user ~ts has no permissions on vhost ~ts", K}}
             || {K, W} <- Items(Permissions), not maps:is_key(K, HeldPermissions)] ++
-        [{permission, W, {"user ~ts has other permissions on vhost ~ts", K}}
+        [{permission, W, {"user ~ts has different permissions on vhost ~ts", K}}
             || {K, W} <- Items(Permissions), {ok, H} <- [maps:find(K, HeldPermissions)],
             Other(Verbs, W, H)] ++
-        [{gone, N, {"user ~ts is not on the list", [N]}}
+        [{gone, N, {"user ~ts is not in the grant list", [N]}}
             || {[N] = K, H} <- Items(HeldUsers), Ours(H), not maps:is_key(K, Users)] ++
-        [{stale, K, {"user ~ts has permissions on vhost ~ts, which is not on the list", K}}
+        [{stale, K, {"user ~ts has permissions on vhost ~ts, which is not in the grant list", K}}
             || {[U, _] = K, _} <- Items(HeldPermissions),
             maps:is_key([U], Users), not maps:is_key(K, Permissions)],
     {Refused, Changes}
@@ -241,16 +237,16 @@ Load = fun (Changes) ->
             [rabbit_auth_backend_internal:clear_permissions(U, V, <<"grid">>) || [U, V] <- Of(stale)],
             case Plan() of
                 {[], []} ->
-                    Say({"users: ~b written, ~b closed; vhosts: ~b made; permissions: ~b set, ~b taken back",
+                    Say({"users: ~b written, ~b deleted; vhosts: ~b created; permissions: ~b set, ~b cleared",
                         [length(Of(K)) || K <- [user, gone, vhost, permission, stale]]}),
                     done;
                 {Refused, Left} ->
-                    Say({"the broker did not take all of the list:", []}),
+                    Say({"the broker still differs from the grant list after the import:", []}),
                     [Say(Line) || Line <- Refused ++ [L || {_, _, L} <- Left]],
                     failed
             end;
         Error ->
-            Say({"the broker refuses the list: ~ts", [Redacted(Error)]}),
+            Say({"the broker rejected the grant list: ~ts", [Redacted(Error)]}),
             failed
     end
 end,
@@ -261,7 +257,7 @@ Verdict = try
         true ->
             case Plan() of
                 {[], []} ->
-                    Say({"the broker admits exactly the list", []}),
+                    Say({"the broker matches the grant list", []}),
                     done;
                 {[_ | _] = Refused, _} ->
                     [Say(Line) || Line <- Refused],
@@ -274,21 +270,21 @@ Verdict = try
     end
 catch
     _:Reason ->
-        Say({"the broker failed: ~ts", [Redacted(Reason)]}),
+        Say({"evaluation failed on the broker: ~ts", [Redacted(Reason)]}),
         failed
 end,
 io:format("grid-verdict: ~ts~n", [Verdict]).
 EOF
 }
 
-ask() {
-	expression | ctl -q eval
+evaluate() {
+	expression | ctl_stdin eval
 }
 
 list=$(cat)
 
 if [ "${GRID_RABBITMQ:-}" != public ]; then
-	patiently ask
+	retry evaluate
 	says=$(emit "$answer" | sed -n 's/^grid-says: //p')
 	case $verdict in
 	done)
@@ -296,12 +292,12 @@ if [ "${GRID_RABBITMQ:-}" != public ]; then
 		exit 0
 		;;
 	refused)
-		complain "$says"
+		log_error "$says"
 		echo 'nothing was changed' >&2
 		exit 1
 		;;
 	differs | failed)
-		complain "$says"
+		log_error "$says"
 		exit 1
 		;;
 	unsupported) ;;
@@ -309,31 +305,30 @@ if [ "${GRID_RABBITMQ:-}" != public ]; then
 	esac
 fi
 
-# From here on: the public commands. Their JSON is taken apart by plain shell.
+# Fallback: public commands only. The JSON is parsed with sed, because jq may not be installed.
 
-# Characters that no name of ours has: they stand for the structure of a document and for what is escaped in
-# its strings, and they separate fields.
+# Control characters, which valid names cannot contain, stand in for JSON braces and escapes and separate fields.
 open=$(printf '\003')
 close=$(printf '\004')
 backslash=$(printf '\005')
 quote=$(printf '\006')
 sep=$(printf '\037')
 
-# Appends the string that the object has under a name, to the line that is being made of it.
+# Generates sed commands that append the object's string member $1 to the output line.
 field() {
 	emit "G; s/\\n.*\"$1\":\"\\([^\"]*\\)\".*\$/$sep\\1/"
 }
 
-# The definitions document on standard input as lines:
+# Converts the definitions document on standard input to records, one per line:
 #   user NAME HASH ALGORITHM "TAG","TAG"    vhost NAME "TAG"    permission USER VHOST CONFIGURE WRITE READ
 flatten() {
 	tr -d '\n\r' |
 		sed -e "s/\\\\\\\\/$backslash/g" -e "s/\\\\\"/$quote/g" |
-		# Now every quote ends or begins a string: odd lines are structure, even ones are strings.
+		# Every remaining quote delimits a string: odd lines are structure, even lines are strings.
 		tr '"' '\n' |
 		sed -e "s/{/$open/g; s/}/$close/g; s/[[:space:]]//g; n" |
 		tr '\n' '"' |
-		# An object under a name becomes part of the one that it is in; the rest get a line each.
+		# Inline nested objects into their parent, then put each remaining object on its own line.
 		sed -e ':again' -e "s/:$open\\([^$open$close]*\\)$close/:(\\1)/g" -e 't again' |
 		tr "$open" '\n' |
 		sed -n -e "/\"password_hash\":\"/ {
@@ -359,8 +354,8 @@ flatten() {
 		}"
 }
 
-# The lines of $1 of the kind $2, its first $3 fields; with $4, only what has the mark (yes) or has not (no).
-some() {
+# Prints the first $3 fields of the records of type $2 in $1. $4 selects tagged (yes) or untagged (no) records.
+records() {
 	marked="/\"$(emit "$mark" | sed 's/\./\\./g')\"/"
 	case ${4:-} in
 	yes) only="$marked!d" ;;
@@ -376,7 +371,7 @@ some() {
 	emit "$1" | sed -n -e "/^$2$sep/!d" -e "$only" -e "s/^$2$sep\\($fields\\).*\$/\\1/p" | sort -u
 }
 
-# The lines of $1 that $2 has not; each is a set.
+# Set difference: the lines of $1 that are not in $2.
 minus() {
 	{
 		emit "$1"
@@ -385,7 +380,7 @@ minus() {
 	} | sort | uniq -u | sed '/^$/d'
 }
 
-# The lines that both sets have.
+# Set intersection of the lines of $1 and $2.
 common() {
 	{
 		emit "$1"
@@ -393,7 +388,7 @@ common() {
 	} | sort | uniq -d | sed '/^$/d'
 }
 
-# Those pairs, user and vhost, of $1 whose user is in $2.
+# Prints the (user, vhost) pairs of $1 whose user is in $2.
 of_users() {
 	emit "$1" | while IFS= read -r pair; do
 		case $newline$2$newline in
@@ -406,8 +401,8 @@ count() {
 	emit "$1" | sed '/^$/d' | wc -l | tr -d ' '
 }
 
-# One line for each name or pair in $1: $2, the first field, $3, and of a pair the second field and $4.
-lines() {
+# Prints a message for each line of $1: "$2 NAME $3" for a name, "$2 USER $3 VHOST$4" for a pair.
+describe() {
 	emit "$1" | sed -e '/^$/d' -e "s|^\\([^$sep]*\\)$sep\\([^$sep]*\\).*\$|$2 \\1 $3 \\2${4:-}|" -e t \
 		-e "s|.*|$2 & $3|" | tr "$backslash$quote" '\\"'
 }
@@ -418,74 +413,91 @@ plan() {
 		exit 1
 	}
 	held=$(emit "$exported" | flatten)
-	users=$(some "$want" user 1)
-	vhosts=$(some "$want" vhost 1)
-	pairs=$(some "$want" permission 2)
+	users=$(records "$want" user 1)
+	vhosts=$(records "$want" vhost 1)
+	pairs=$(records "$want" permission 2)
 	granted=$(emit "$pairs" | sed "s/^[^$sep]*$sep//" | sort -u)
-	held_users=$(some "$held" user 1)
-	held_vhosts=$(some "$held" vhost 1)
-	held_pairs=$(some "$held" permission 2)
+	held_users=$(records "$held" user 1)
+	held_vhosts=$(records "$held" vhost 1)
+	held_pairs=$(records "$held" permission 2)
 	refused=$(
-		lines "$(common "$users" "$(some "$held" user 1 no)")" user "exists, but without the mark $mark"
-		lines "$(common "$vhosts" "$(some "$held" vhost 1 no)")" vhost \
-			"exists, but without the mark $mark; existing = true takes it as it is"
-		lines "$(minus "$(minus "$granted" "$vhosts")" "$held_vhosts")" vhost \
-			'is wanted as an existing one, but is not there'
+		describe "$(common "$users" "$(records "$held" user 1 no)")" user "exists but is not tagged $mark"
+		describe "$(common "$vhosts" "$(records "$held" vhost 1 no)")" vhost \
+			"exists but is not tagged $mark; set existing = true to use it unchanged"
+		describe "$(minus "$(minus "$granted" "$vhosts")" "$held_vhosts")" vhost \
+			'is declared with existing = true but does not exist'
 	)
 	new_users=$(minus "$users" "$held_users")
 	new_vhosts=$(minus "$vhosts" "$held_vhosts")
 	new_pairs=$(minus "$pairs" "$held_pairs")
-	written=$(minus "$(some "$want" user 4)" "$(some "$held" user 4)" | sed "s/$sep.*//")
-	rekeyed=$(minus "$(some "$want" user 3)" "$(some "$held" user 3)" | sed "s/$sep.*//")
-	set=$(minus "$(some "$want" permission 5)" "$(some "$held" permission 5)" |
+	written=$(minus "$(records "$want" user 4)" "$(records "$held" user 4)" | sed "s/$sep.*//")
+	rekeyed=$(minus "$(records "$want" user 3)" "$(records "$held" user 3)" | sed "s/$sep.*//")
+	set=$(minus "$(records "$want" permission 5)" "$(records "$held" permission 5)" |
 		sed "s/^\\([^$sep]*${sep}[^$sep]*\\)$sep.*/\\1/")
-	gone=$(minus "$(some "$held" user 1 yes)" "$users")
+	gone=$(minus "$(records "$held" user 1 yes)" "$users")
 	stale=$(minus "$(of_users "$held_pairs" "$users")" "$pairs")
 	changes=$(
-		lines "$new_users" user 'is missing'
-		lines "$(minus "$rekeyed" "$new_users")" user 'has another password'
-		lines "$(minus "$written" "$rekeyed")" user 'has other tags'
-		lines "$new_vhosts" vhost 'is missing'
-		lines "$new_pairs" user 'has no permissions on vhost'
-		lines "$(minus "$set" "$new_pairs")" user 'has other permissions on vhost'
-		lines "$gone" user 'is not on the list'
-		lines "$stale" user 'has permissions on vhost' ', which is not on the list'
+		describe "$new_users" user 'is missing'
+		describe "$(minus "$rekeyed" "$new_users")" user 'has a different password'
+		describe "$(minus "$written" "$rekeyed")" user 'has different tags'
+		describe "$new_vhosts" vhost 'is missing'
+		describe "$new_pairs" user 'has no permissions on vhost'
+		describe "$(minus "$set" "$new_pairs")" user 'has different permissions on vhost'
+		describe "$gone" user 'is not in the grant list'
+		describe "$stale" user 'has permissions on vhost' ', which is not in the grant list'
 	)
 }
 
-# Runs one command that changes something.
+# Prints the grant list with only the vhosts in $new_vhosts: importing an existing vhost would reset its
+# description, tags and default queue type. The list has one object per line, and its names need no escapes.
+without_existing_vhosts() {
+	emit "$list" | sed '/^"vhosts":\[/,$d'
+	echo '"vhosts":['
+	emit "$list" |
+		sed -n "s/^\\({\"name\":\"\\([^\"]*\\)\",\"metadata\":.*}\\)[],]*\$/\\2$sep\\1/p" |
+		while IFS=$sep read -r name object; do
+			case $newline$new_vhosts$newline in
+			*"$newline$name$newline"*) emit "$object" ;;
+			esac
+		done |
+		sed '$!s/$/,/'
+	echo '],'
+	emit "$list" | sed -n '/^"permissions":\[/,$p'
+}
+
+# Runs a rabbitmqctl command that modifies the broker, and exits on failure.
 change() {
 	answer=$(ctl -q "$@" 2>&1 </dev/null) || {
 		status=$?
-		tell_of_ctl "$answer"
+		log_ctl_output "$answer"
 		echo "rabbitmqctl $1 failed (exit $status)" >&2
 		exit 1
 	}
 }
 
-patiently ctl -q await_startup </dev/null
+retry ctl -q await_startup </dev/null
 [ "$status" -eq 0 ] || give_up
 want=$(emit "$list" | flatten)
 plan
 if [ -n "$refused" ]; then
-	complain "$refused"
+	log_error "$refused"
 	echo 'nothing was changed' >&2
 	exit 1
 fi
 if [ -z "$changes" ]; then
-	echo 'the broker admits exactly the list'
+	echo 'the broker matches the grant list'
 	exit 0
 fi
 if [ "$mode" = check ]; then
-	complain "$changes"
+	log_error "$changes"
 	exit 1
 fi
-report="users: $(count "$written") written, $(count "$gone") closed; vhosts: $(count "$new_vhosts") made;"
-report="$report permissions: $(count "$set") set, $(count "$stale") taken back"
+report="users: $(count "$written") written, $(count "$gone") deleted; vhosts: $(count "$new_vhosts") created;"
+report="$report permissions: $(count "$set") set, $(count "$stale") cleared"
 if [ -n "$written$new_vhosts$set" ]; then
-	answer=$(emit "$list" | ctl -q import_definitions 2>&1) || {
+	answer=$(without_existing_vhosts | ctl_stdin import_definitions 2>&1) || {
 		status=$?
-		tell_of_ctl "$answer"
+		log_ctl_output "$answer"
 		echo "rabbitmqctl import_definitions failed (exit $status)" >&2
 		exit 1
 	}
@@ -502,8 +514,8 @@ $stale
 EOF
 plan
 if [ -n "$refused$changes" ]; then
-	echo 'the broker did not take all of the list:' >&2
-	complain "$refused$newline$changes"
+	echo 'the broker still differs from the grant list after the import:' >&2
+	log_error "$refused$newline$changes"
 	exit 1
 fi
 emit "$report"

@@ -3,7 +3,7 @@
 //!
 //! Invariants:
 //! - Each object stands on a line of its own and each collection is sorted, so that equal accounts
-//!   give equal bytes and a difference is one of lines.
+//!   give equal bytes and a difference is one of lines. `admit.sh` relies on this layout to omit existing vhosts.
 //! - A vhost of ours carries the mark as a tag and stands under `vhosts`. One that was made by hand stands
 //!   nowhere but in permissions: importing it would mark it.
 //! - Users have no `limits`: what an operator limited by hand stays.

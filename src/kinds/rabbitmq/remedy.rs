@@ -5,11 +5,11 @@
 use crate::words::ServiceName;
 
 /// What is told of something that was made by somebody else, between its name and this mesh's mark.
-const FOREIGN: &str = " exists, but without the mark ";
+const FOREIGN: &str = " exists but is not tagged ";
 /// What is told of a vhost that was to be there.
-const NOT_THERE: &str = " is wanted as an existing one, but is not there";
+const NOT_THERE: &str = " is declared with existing = true but does not exist";
 /// What is told once a broker answers that did not before: what was said earlier is settled.
-const ANSWERS: &str = "the broker answers now";
+const ANSWERS: &str = "the broker is now reachable";
 /// How it begins that `rabbitmqctl` takes longer than a broker that answers.
 const SILENT: &str = "rabbitmqctl has not answered for ";
 /// How `rabbitmqctl` says that a short name has a dot.
@@ -26,9 +26,17 @@ const UNREACHED: &str = "unable to perform an operation on node '";
 /// What to do, if one of these lines is such a finding.
 #[must_use]
 pub fn remedy(provider: &ServiceName, output: &[String]) -> Option<String> {
+    let output: Vec<String> = output.iter().map(|line| current_wording(line)).collect();
     let settled = output.iter().rposition(|line| line == ANSWERS);
     let output = output.get(settled.map_or(0, |at| at + 1)..)?;
     of_names(provider, output).or_else(|| of_reach(provider, output))
+}
+
+/// Translates the messages of an earlier release's script, which a machine runs until its provider is updated.
+fn current_wording(line: &str) -> String {
+    line.replace(" exists, but without the mark ", FOREIGN)
+        .replace(" is wanted as an existing one, but is not there", NOT_THERE)
+        .replace("the broker answers now", ANSWERS)
 }
 
 fn of_names(provider: &ServiceName, output: &[String]) -> Option<String> {
@@ -149,14 +157,14 @@ mod tests {
     fn what_a_broker_has_that_is_not_ours_is_told_with_where_existing_goes() {
         let service = ServiceName::new("broker").unwrap();
         let hint = |line: &str| remedy(&service, &[line.to_owned()]);
-        let line = "vhost billing exists, but without the mark grid.prod.broker; existing = true takes it as it is";
+        let line = "vhost billing exists but is not tagged grid.prod.broker; set existing = true to use it unchanged";
         insta::assert_snapshot!(hint(line).unwrap(), @r#"a vhost is called after its consumer, where `vhost` says nothing else. If it was made by hand, or by a provider of this mesh under a former name: `existing = true` in `consumes = { broker = { … } }` of the consumer, beside its `vhost` if it has one, takes it as it is; if another mesh made it: `vhost = "…"` there gives this one another name"#);
-        let line = "user prod.billing.1 exists, but without the mark grid.prod.broker";
+        let line = "user prod.billing.1 exists but is not tagged grid.prod.broker";
         insta::assert_snapshot!(hint(line).unwrap(), @"a user is called after this mesh and its consumer, and carries its provider's mark as a tag (`rabbitmqctl list_users`). If broker was renamed, call it as before: under another name it is another provider, with accounts of its own. Else the user was made by hand, or by another mesh of this name: one of the two has to go");
-        let line = "vhost billing is wanted as an existing one, but is not there";
+        let line = "vhost billing is declared with existing = true but does not exist";
         insta::assert_snapshot!(hint(line).unwrap(), @"`existing = true` in `consumes = { broker = … }` of the consumer, in the declaration, says that it was made by hand: make it there, or put `vhost` right; without `existing`, grid makes it");
         assert_eq!(
-            hint("queue a is wanted as an existing one, but is not there"),
+            hint("queue a is declared with existing = true but does not exist"),
             None
         );
     }
@@ -172,7 +180,7 @@ mod tests {
         let login = ["Only root or rabbitmq should run rabbitmqctl", failed];
         insta::assert_snapshot!(hint(&login).unwrap(), @r#"`as = "rabbitmq"` of the service's `provides`, in the declaration, has that user load and check the list (a login that is not root needs `sudo` without a password for it); or `become = "sudo"` of the machine makes its login root"#);
         let error = "Error: unable to perform an operation on node 'rabbit@atlas'.";
-        let node = [error, "it is tried again", failed];
+        let node = [error, "retrying", failed];
         insta::assert_snapshot!(hint(&node).unwrap(), @r#"RabbitMQ must run on that machine, as the node rabbit@atlas: `via = ["env", "RABBITMQ_NODENAME=rabbit@HOST"]` of the service's `provides`, in the declaration, names another one, where HOST is a name that this machine itself resolves, whatever the machine is called in the declaration; where epmd has another port, `"ERL_EPMD_PORT=…"` stands beside it"#);
         let cookies = [
             "  * suggestion: check if the Erlang cookie is identical for all server nodes and CLI tools",
@@ -195,7 +203,7 @@ mod tests {
         ];
         assert!(hint(&not_there).unwrap().contains("the PATH"));
         let stopped = [
-            "the node runs, but RabbitMQ has not started in it",
+            "the node is running, but the RabbitMQ application has not started",
             "RabbitMQ did not start in time; nothing was changed",
         ];
         let dotted = [
@@ -207,10 +215,24 @@ mod tests {
         let silent = "rabbitmqctl has not answered for 25 s";
         insta::assert_snapshot!(hint(&[silent]).unwrap(), @r#"a node whose host is not resolved holds rabbitmqctl up: `via = ["env", "RABBITMQ_NODENAME=rabbit@HOST"]` of the service's `provides`, in the declaration, names another one, where HOST is a name that this machine itself resolves, whatever the machine is called in the declaration; where epmd has another port, `"ERL_EPMD_PORT=…"` stands beside it. If it only takes longer: `limits = { load = "…" }` of [services.broker] gives it more time"#);
         // What was said before the broker answered, or before something else failed, is not what is wrong.
-        let refused = "the broker refuses the list: []";
+        let refused = "the broker rejected the grant list: []";
         assert_eq!(hint(&[error, ANSWERS, refused]), None);
         assert_eq!(hint(&[silent, refused]), None);
         assert_eq!(hint(&[error, ANSWERS, error]), hint(&[error]));
+    }
+
+    #[test]
+    fn messages_of_an_earlier_script_get_hints() {
+        let service = ServiceName::new("broker").unwrap();
+        for line in [
+            "vhost a exists, but without the mark grid.prod.broker",
+            "vhost a is wanted as an existing one, but is not there",
+        ] {
+            let hint = remedy(&service, &[line.to_owned()]).unwrap();
+            assert!(hint.contains("`existing = true`"), "{hint}");
+            let settled = [line, "the broker answers now"].map(str::to_owned);
+            assert_eq!(remedy(&service, &settled), None);
+        }
     }
 
     #[test]

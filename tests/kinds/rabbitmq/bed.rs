@@ -155,7 +155,7 @@ impl Bed<'_> {
             self.way.name,
             said(&output)
         );
-        assert_eq!(said(&output), "the broker admits exactly the list\n");
+        assert_eq!(said(&output), "the broker matches the grant list\n");
     }
 
     /// The check fails and says so; the load mends it.

@@ -18,20 +18,25 @@ pub const APPLETS: [&str; 10] = [
 pub struct Broker {
     pub folder: PathBuf,
     pub port: u16,
+    pub node: String,
     pub shell: Child,
     pub stdin: Option<ChildStdin>,
     pub _temporary: tempfile::TempDir,
 }
 
 impl Broker {
-    pub fn start() -> Self {
+    /// `host` is the host part of the node name; a dot makes it a long name.
+    pub fn start(host: &str) -> Self {
         let temporary = tempfile::tempdir().unwrap();
         let folder = temporary.path().join("broker");
+        let first: u16 = std::env::var("PORT_BASE").map_or(27_000, |port| port.parse().unwrap());
         let port = (0..200)
-            .map(|n| 27_000 + n * 20)
+            .map(|n| first + n * 20)
             .find(|base| (0..20).all(|n| TcpListener::bind(("127.0.0.1", base + n)).is_ok()))
             .expect("twenty free ports in a row");
+        let node = format!("bed-{port}@{host}");
         let mut shell = Command::new("bash")
+            .env("GRID_RABBITMQ_NODE", &node)
             .arg("-c")
             .arg(
                 ". tests/beds/rabbitmq.sh && rabbitmq_start \"$1\" \"$2\" && echo up
@@ -68,6 +73,7 @@ impl Broker {
         Self {
             folder,
             port,
+            node,
             shell,
             stdin,
             _temporary: temporary,

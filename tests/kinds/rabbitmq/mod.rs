@@ -7,7 +7,10 @@
 mod bed;
 mod broker;
 mod client;
+mod node_names;
+mod settings;
 mod timeouts;
+mod tls;
 
 use std::fs;
 use std::process::Command;
@@ -16,14 +19,56 @@ use std::time::Instant;
 use grid::kinds::{Provider, Script};
 use grid::words::{MeshName, ServiceName};
 
+use crate::support::requirements::exhaustive;
 use bed::{Bed, Entry, Way, said};
 use broker::Broker;
 use client::hold_as_guest;
+use node_names::the_declared_command_can_name_the_node;
+use settings::a_rotation_preserves_vhost_settings_and_user_limits;
 
 /// A step of the bed.
 type Step = fn(&Bed<'_>);
 
-const EXACTLY: &str = "the broker admits exactly the list";
+/// The ways of loading, and their steps, that run outside `tests/run all` too.
+const CORE: &[(&str, &[&str])] = &[
+    (
+        "eval-dash",
+        &[
+            "list",
+            "no node",
+            "other version",
+            "drift",
+            "node-names",
+            "settings",
+        ],
+    ),
+    ("public-dash", &["list", "node-names", "settings"]),
+];
+
+/// Runs a step if the current test tier includes it.
+fn run_step(bed: &Bed<'_>, name: &str, step: Step) {
+    let is_core = CORE
+        .iter()
+        .any(|(way, steps)| *way == bed.way.name && steps.contains(&name));
+    if is_core || exhaustive() {
+        let began = Instant::now();
+        step(bed);
+        eprintln!("{}, {name}: {:.1?}", bed.way.name, began.elapsed());
+    }
+}
+
+/// Runs a step in a mesh of its own, so that the step need not delete its accounts.
+fn run_isolated(broker: &Broker, way: Way, name: &str, step: Step) {
+    let bed = Bed {
+        broker,
+        way,
+        mesh: MeshName::new(&format!("{}-{name}", way.name)).unwrap(),
+        service: ServiceName::new("broker").unwrap(),
+    };
+    run_step(&bed, name, step);
+}
+
+const EXACTLY: &str = "the broker matches the grant list";
 
 /// What stands on the lists of one bed: two consumers of one vhost, whose name is not ASCII, and a second
 /// generation of one of them.
@@ -73,16 +118,16 @@ fn a_list_is_added_rotated_revoked_and_emptied(bed: &Bed<'_>) {
     assert!(said(&output).starts_with(&missing), "{}", said(&output));
     bed.loads(
         &[cast.first(), cast.other()],
-        "users: 2 written, 0 closed; vhosts: 1 made; permissions: 2 set, 0 taken back",
+        "users: 2 written, 0 deleted; vhosts: 1 created; permissions: 2 set, 0 cleared",
     );
     bed.loads(&[cast.first(), cast.other()], EXACTLY);
     bed.loads(
         &[cast.first(), cast.second()],
-        "users: 1 written, 1 closed; vhosts: 0 made; permissions: 1 set, 0 taken back",
+        "users: 1 written, 1 deleted; vhosts: 0 created; permissions: 1 set, 0 cleared",
     );
     bed.loads(
         &[],
-        "users: 0 written, 2 closed; vhosts: 0 made; permissions: 0 set, 0 taken back",
+        "users: 0 written, 2 deleted; vhosts: 0 created; permissions: 0 set, 0 cleared",
     );
 }
 
@@ -92,7 +137,7 @@ fn clients_see_what_the_list_says_and_keep_their_connections(bed: &Bed<'_>) {
     let (first, second, other) = (cast.first(), cast.second(), cast.other());
     bed.loads(
         &[first, other],
-        "users: 2 written, 0 closed; vhosts: 0 made; permissions: 2 set, 0 taken back",
+        "users: 2 written, 0 deleted; vhosts: 0 created; permissions: 2 set, 0 cleared",
     );
     bed.round_trip(first);
     assert_eq!(bed.login(other), "open\n");
@@ -109,7 +154,7 @@ fn clients_see_what_the_list_says_and_keep_their_connections(bed: &Bed<'_>) {
     // Rotated: both generations log in.
     bed.loads(
         &[first, second, other],
-        "users: 1 written, 0 closed; vhosts: 0 made; permissions: 1 set, 0 taken back",
+        "users: 1 written, 0 deleted; vhosts: 0 created; permissions: 1 set, 0 cleared",
     );
     assert_eq!(bed.login(first), "open\n");
     assert_eq!(bed.login(second), "open\n");
@@ -119,7 +164,7 @@ fn clients_see_what_the_list_says_and_keep_their_connections(bed: &Bed<'_>) {
     // Revoked: no login, its connection closed, the others alive.
     bed.loads(
         &[second, other],
-        "users: 0 written, 1 closed; vhosts: 0 made; permissions: 0 set, 0 taken back",
+        "users: 0 written, 1 deleted; vhosts: 0 created; permissions: 0 set, 0 cleared",
     );
     let refused = "refused: ProbableAuthenticationError";
     assert!(bed.login(first).starts_with(refused));
@@ -131,17 +176,17 @@ fn clients_see_what_the_list_says_and_keep_their_connections(bed: &Bed<'_>) {
     let moved: Entry<'_> = (&cast.billing, 2, "read = '^orders$'");
     bed.loads(
         &[second, moved, other],
-        "users: 0 written, 0 closed; vhosts: 1 made; permissions: 1 set, 0 taken back",
+        "users: 0 written, 0 deleted; vhosts: 1 created; permissions: 1 set, 0 cleared",
     );
     bed.round_trip(moved);
     bed.loads(
         &[moved, other],
-        "users: 0 written, 0 closed; vhosts: 0 made; permissions: 0 set, 1 taken back",
+        "users: 0 written, 0 deleted; vhosts: 0 created; permissions: 0 set, 1 cleared",
     );
     assert!(bed.login(second).starts_with("refused: "));
     bed.loads(
         &[second, other],
-        "users: 0 written, 0 closed; vhosts: 0 made; permissions: 1 set, 1 taken back",
+        "users: 0 written, 0 deleted; vhosts: 0 created; permissions: 1 set, 1 cleared",
     );
 
     // The empty list cuts the rest of the mesh, and nobody else.
@@ -149,7 +194,7 @@ fn clients_see_what_the_list_says_and_keep_their_connections(bed: &Bed<'_>) {
     let of_second = bed.hold(second);
     bed.loads(
         &[],
-        "users: 0 written, 2 closed; vhosts: 0 made; permissions: 0 set, 0 taken back",
+        "users: 0 written, 2 deleted; vhosts: 0 created; permissions: 0 set, 0 cleared",
     );
     of_second.is_cut();
     of_other.is_cut();
@@ -167,7 +212,7 @@ fn what_drifted_is_named_and_mended(bed: &Bed<'_>) {
     };
     bed.loads(
         &entries,
-        "users: 2 written, 0 closed; vhosts: 0 made; permissions: 2 set, 0 taken back",
+        "users: 2 written, 0 deleted; vhosts: 0 created; permissions: 2 set, 0 cleared",
     );
     hand(&["change_password", &second, "by-hand"]);
     hand(&["set_user_tags", &other, &mark, "administrator"]);
@@ -192,12 +237,12 @@ fn what_drifted_is_named_and_mended(bed: &Bed<'_>) {
     bed.mends(
         &entries,
         &format!(
-            "user {second} has another password\n\
-             user {other} has other tags\n\
-             user {second} has other permissions on vhost {shared}\n\
-             user {stray} is not on the list\n\
-             user {second} has permissions on vhost {dashed}, which is not on the list\n\
-             user {second} has permissions on vhost /, which is not on the list"
+            "user {second} has a different password\n\
+             user {other} has different tags\n\
+             user {second} has different permissions on vhost {shared}\n\
+             user {stray} is not in the grant list\n\
+             user {second} has permissions on vhost {dashed}, which is not in the grant list\n\
+             user {second} has permissions on vhost /, which is not in the grant list"
         ),
     );
     hand(&["delete_user", &second]);
@@ -224,26 +269,26 @@ fn what_was_made_by_hand_is_refused_by_name_or_taken_as_it_is(bed: &Bed<'_>) {
     bed.refuses(
         &[second, (cron, 1, "")],
         &format!(
-            "user {foreign} exists, but without the mark {mark}\n\
-             vhost {cron} exists, but without the mark {mark}; existing = true takes it as it is"
+            "user {foreign} exists but is not tagged {mark}\n\
+             vhost {cron} exists but is not tagged {mark}; set existing = true to use it unchanged"
         ),
     );
     bed.broker.by_hand(&["delete_user", &foreign]);
     bed.refuses(
         &[second, (cron, 1, "existing = true\nvhost = 'nowhere'")],
-        "vhost nowhere is wanted as an existing one, but is not there",
+        "vhost nowhere is declared with existing = true but does not exist",
     );
     let taken: Entry<'_> = (cron, 1, "existing = true");
     let default: Entry<'_> = (cron, 2, "existing = true\nvhost = '/'");
     bed.loads(
         &[second, other, taken, default],
-        "users: 2 written, 0 closed; vhosts: 0 made; permissions: 2 set, 0 taken back",
+        "users: 2 written, 0 deleted; vhosts: 0 created; permissions: 2 set, 0 cleared",
     );
     bed.round_trip(taken);
     bed.round_trip(default);
     bed.loads(
         &[],
-        "users: 0 written, 4 closed; vhosts: 0 made; permissions: 0 set, 0 taken back",
+        "users: 0 written, 4 deleted; vhosts: 0 created; permissions: 0 set, 0 cleared",
     );
     // No vhost was deleted, and of those made by hand none was marked.
     let vhosts = bed.broker.by_hand(&["list_vhosts", "name", "tags"]);
@@ -279,7 +324,7 @@ fn three_hundred_users_load_at_once(bed: &Bed<'_>) {
     let took = began.elapsed();
     assert_eq!(
         said(&output),
-        "users: 300 written, 0 closed; vhosts: 30 made; permissions: 300 set, 0 taken back\n"
+        "users: 300 written, 0 deleted; vhosts: 30 created; permissions: 300 set, 0 cleared\n"
     );
     bed.holds(&entries);
     // No test fails on a clock: what a machine has for a load is for whoever reads this.
@@ -288,7 +333,7 @@ fn three_hundred_users_load_at_once(bed: &Bed<'_>) {
     assert!(bed.way.public || bed.load(&[]).status.success());
 }
 
-/// A permission that is no regular expression: told before anything changes, or, by the public commands,
+/// A permission that is not a valid regular expression: told before anything changes, or, by the public commands,
 /// while importing.
 fn a_permission_that_is_no_expression_fails_by_name(bed: &Bed<'_>) {
     let name = format!("wrong-{}", bed.way.name);
@@ -302,7 +347,7 @@ fn a_permission_that_is_no_expression_fails_by_name(bed: &Bed<'_>) {
         bed.refuses(
             &[entry],
             &format!(
-                "the read permission of {user} on vhost {name} is no regular expression: missing )"
+                "the read permission of {user} on vhost {name} is not a valid regular expression: missing )"
             ),
         );
     }
@@ -326,7 +371,7 @@ fn a_broker_of_another_version_is_loaded_by_the_public_commands(bed: &Bed<'_>) {
     let output = bed.run(&Script(changed), &bed.list(&[(&name, 1, "")]));
     assert_eq!(
         said(&output),
-        "users: 1 written, 0 closed; vhosts: 1 made; permissions: 1 set, 0 taken back\n"
+        "users: 1 written, 0 deleted; vhosts: 1 created; permissions: 1 set, 0 cleared\n"
     );
     assert_eq!(called(), before + 2);
     assert!(bed.load(&[]).status.success());
@@ -403,6 +448,7 @@ fn another_cookie_is_told_with_the_user_who_has_it(bed: &Bed<'_>) {
 
 /// The command in PATH, which Debian's package puts there, run by a login that is neither root nor rabbitmq.
 fn a_login_that_the_package_refuses_is_told_which_it_takes(bed: &Bed<'_>) {
+    require!("/usr/sbin/rabbitmqctl");
     let mut words = vec!["/usr/sbin/rabbitmqctl"];
     let id = Command::new("id").arg("-u").output().unwrap();
     if id.stdout == b"0\n" {
@@ -418,12 +464,12 @@ fn a_login_that_the_package_refuses_is_told_which_it_takes(bed: &Bed<'_>) {
     let (said, hint) = unreached(bed, &words);
     holds_all(
         &said,
-        &["lines are left out\n", "Only root or rabbitmq should run"],
+        &["lines omitted\n", "Only root or rabbitmq should run"],
     );
     holds_all(&hint, &["`as = \"rabbitmq\"`", "`become = \"sudo\"`"]);
 }
 
-/// It takes long where no name server answers.
+/// Slow: rabbitmqctl takes almost a minute to give up.
 fn a_host_that_does_not_resolve_is_told_with_what_does(bed: &Bed<'_>) {
     if bed.way.public {
         return;
@@ -441,14 +487,17 @@ fn a_host_that_does_not_resolve_is_told_with_what_does(bed: &Bed<'_>) {
 #[ignore = "starts a broker: tests/run beds kind-rabbitmq"]
 fn a_real_broker_admits_exactly_the_list() {
     let installed = Command::new("bash")
-        .args(["-c", "command -v rabbitmqctl busybox dash >/dev/null && . tests/beds/client.sh && client_install"])
+        .args([
+            "-c",
+            "command -v busybox dash >/dev/null && . tests/beds/client.sh && client_install",
+        ])
         .status()
         .unwrap();
     assert!(
         installed.success(),
         "rabbitmq-server, busybox, dash, python3 with venv, and pika"
     );
-    let broker = Broker::start();
+    let broker = Broker::start("localhost");
     let way = |name, shell, applets, public, thorough| Way {
         name,
         shell,
@@ -517,13 +566,31 @@ fn a_real_broker_admits_exactly_the_list() {
             .iter()
             .chain(if way.thorough { thorough } else { &[] })
         {
-            let began = Instant::now();
-            step(&bed);
-            eprintln!("{}, {name}: {:.1?}", way.name, began.elapsed());
+            run_step(&bed, name, *step);
+        }
+        run_isolated(
+            &broker,
+            way,
+            "settings",
+            a_rotation_preserves_vhost_settings_and_user_limits,
+        );
+    }
+    let long_named = exhaustive().then(|| Broker::start("127.0.0.1"));
+    for broker in std::iter::once(&broker).chain(&long_named) {
+        for (name, public) in [("eval-dash", false), ("public-dash", true)] {
+            let way = way(name, dash, false, public, false);
+            run_isolated(
+                broker,
+                way,
+                "node-names",
+                the_declared_command_can_name_the_node,
+            );
         }
     }
     let arguments = fs::read_to_string(broker.folder.join("arguments")).unwrap();
-    assert!(arguments.contains("-q eval\n") && arguments.contains("delete_user mesh-3."));
+    assert!(
+        arguments.contains("eval --file=decode\n") && arguments.contains("delete_user mesh-3.")
+    );
     assert!(!arguments.contains("planted-"), "a secret in an argument");
     let hash = |word: &str| {
         word.len() >= 40

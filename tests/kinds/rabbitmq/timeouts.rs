@@ -93,7 +93,10 @@ fn each_load(load: Run<'_>, look: impl Fn(&str, usize)) {
         let Script(text) = provider.kind().load(owner);
         let at_once = text.replace("pauses='1 2 3 4 5 5 5'", "pauses='0 0 0 0 0 0 0'");
         assert_ne!(text, at_once);
-        let patient = at_once.replace("patience=25", &format!("patience={}", load.patience));
+        let patient = at_once.replace(
+            "retry_seconds=25",
+            &format!("retry_seconds={}", load.patience),
+        );
         assert_eq!(at_once == patient, load.patience == 25);
         let script = clocked(folder, load.step, &patient);
         if !run(shell, &script, folder, load.public) {
@@ -154,7 +157,7 @@ fn a_node_that_does_not_run_is_told_of_once_and_tried_until_the_time_is_up() {
                                   no other nodes on atlas
                   * suggestion: start the node
                  * effective user's home directory: /var/lib/rabbitmq
-                it is tried again
+                retrying
                 rabbitmqctl failed (exit 69); nothing was changed
                 ");
                 }
@@ -189,16 +192,17 @@ fn the_first_answer_is_told_before_the_next_try() {
 fn a_broker_that_answers_later_is_told_too() {
     let answer = format!("[ $calls -lt 2 ] || {{ echo no such command; exit 64; }}\n{NOT_RUNNING}");
     each_load(answering(&answer), |said, _| {
-        assert!(!said.contains("the broker answers now"), "{said}");
+        assert!(!said.contains("the broker is now reachable"), "{said}");
         assert!(
             said.ends_with("no such command\nrabbitmqctl failed (exit 64); nothing was changed\n"),
             "{said}"
         );
     });
-    let refusal = "echo 'grid-says: user a exists, but without the mark b'; echo grid-verdict: refused; exit 0";
+    let refusal =
+        "echo 'grid-says: user a exists but is not tagged b'; echo grid-verdict: refused; exit 0";
     let answer = format!("[ $calls -lt 2 ] || {{ {refusal}; }}\n{NOT_RUNNING}");
     each_load(answering(&answer), |said, _| {
-        assert!(said.ends_with("it is tried again\nthe broker answers now\nuser a exists, but without the mark b\nnothing was changed\n"), "{said}");
+        assert!(said.ends_with("retrying\nthe broker is now reachable\nuser a exists but is not tagged b\nnothing was changed\n"), "{said}");
     });
 }
 
@@ -207,7 +211,7 @@ fn a_broker_that_does_not_start_is_told_in_words() {
     each_load(answering("echo grid-verdict: starting"), |said, calls| {
         assert_eq!(
             said,
-            "the node runs, but RabbitMQ has not started in it\nit is tried again\nRabbitMQ did not start in time; nothing was changed\n"
+            "the node is running, but the RabbitMQ application has not started\nretrying\nRabbitMQ did not start in time; nothing was changed\n"
         );
         assert_eq!(calls, 3);
     });
@@ -247,7 +251,7 @@ fn of_a_long_answer_the_beginning_and_the_end_are_told_without_escape_sequences(
             line 4
             line 5
             line 6
-            140 lines are left out
+            140 lines omitted
             line 147
             line 148
             line 149

@@ -72,12 +72,16 @@ pub(super) fn table(view: &ProvisionsView) -> Vec<Line> {
                 line = line.plain(", by hand");
             }
             lines.push(line);
-            let given = given(generation);
-            lines.extend(
-                given.map(|(name, value)| {
-                    Line::of(format!("{}{name:<14}{value}", " ".repeat(width)))
-                }),
-            );
+            let indent = " ".repeat(width);
+            for (name, value) in given(generation) {
+                if value.contains('\n') {
+                    // Not indented, so that PEM text can be pasted into a file.
+                    lines.push(Line::of(format!("{indent}{name}")));
+                    lines.extend(value.lines().map(|line| Line::of(line).verbatim()));
+                } else {
+                    lines.push(Line::of(format!("{indent}{name:<14}{value}")));
+                }
+            }
             label = String::new();
         }
     }

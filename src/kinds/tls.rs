@@ -1,0 +1,152 @@
+//! TLS between consumers and a provider: `tls` and `ca` in `provides`.
+//!
+//! TLS changes only the bindings and the default port. A kind supports it by adding a [`TlsProfile`] to [`profile`];
+//! parsing, the schema and the `certificates` entry are shared.
+
+use serde::Serialize;
+
+use super::kind::{
+    Account, Binding, Endpoint, Entry, GrantList, KindError, Owner, ProviderKind, Script, Templates,
+};
+use super::{Provider, rabbitmq};
+use crate::words::ReleasePath;
+
+/// How a kind's connections differ under TLS.
+pub(super) struct TlsProfile {
+    pub default_port: u16,
+    /// Rewrites a plaintext binding, to which `certificates` has already been added if declared.
+    pub adapt: fn(&mut Binding),
+}
+
+fn profile(kind: &str) -> Option<TlsProfile> {
+    match kind {
+        "rabbitmq" => Some(rabbitmq::TLS),
+        _ => None,
+    }
+}
+
+/// Whether the kind accepts `tls` and `ca`.
+pub(crate) fn supports_tls(kind: &str) -> bool {
+    profile(kind).is_some()
+}
+
+/// PEM text with one or more X.509 certificates and no other blocks.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct CaBundle(String);
+
+/// Why a file is not a CA bundle. No message quotes the file, which may contain a key.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum CaError {
+    #[error("contains a private key, which would be sent to every consumer")]
+    PrivateKey,
+    #[error("contains no PEM certificate")]
+    NoCertificate,
+    #[error("contains a malformed or truncated PEM block")]
+    Malformed,
+    #[error("contains a PEM block (number {0}) that is not an X.509 certificate")]
+    NotCertificate(usize),
+}
+
+impl CaBundle {
+    /// Keeps only the certificates: some clients reject comments that are not ASCII.
+    pub(crate) fn parse(bytes: &[u8]) -> Result<Self, CaError> {
+        let count = |text: &str| memchr::memmem::find_iter(bytes, text).count();
+        if count("PRIVATE KEY-----") > 0 {
+            return Err(CaError::PrivateKey);
+        }
+        let blocks = pem::parse_many(bytes).map_err(|_| CaError::Malformed)?;
+        // The parser skips a block that has no end.
+        if blocks.len() != count("-----BEGIN ") {
+            return Err(CaError::Malformed);
+        }
+        if blocks.is_empty() {
+            return Err(CaError::NoCertificate);
+        }
+        let config = pem::EncodeConfig::new().set_line_ending(pem::LineEnding::LF);
+        let mut text = String::new();
+        for (number, block) in (1..).zip(&blocks) {
+            let parsed = x509_parser::parse_x509_certificate(block.contents());
+            if block.tag() != "CERTIFICATE" || parsed.is_err() {
+                return Err(CaError::NotCertificate(number));
+            }
+            text.push_str(&pem::encode_config(block, config));
+        }
+        Ok(Self(text.trim_end().to_owned()))
+    }
+}
+
+/// A provider whose consumers connect over TLS.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(transparent)]
+#[non_exhaustive]
+pub struct TlsProvider {
+    inner: Box<Provider>,
+    #[serde(skip)]
+    ca: Option<CaBundle>,
+}
+
+impl TlsProvider {
+    /// The provider's kind and its own settings.
+    #[must_use]
+    pub fn inner(&self) -> &Provider {
+        &self.inner
+    }
+}
+
+impl Provider {
+    /// Enables TLS on a provider whose kind [`supports_tls`].
+    pub(crate) fn with_tls(self, ca: Option<CaBundle>) -> Self {
+        let inner = Box::new(self);
+        Self::Tls(TlsProvider { inner, ca })
+    }
+
+    /// The provider as manifests record it: TLS settings do not affect the provider's own machine.
+    pub(crate) fn without_tls(&self) -> &Self {
+        match self {
+            Self::Tls(tls) => tls.inner(),
+            plain => plain,
+        }
+    }
+}
+
+impl ProviderKind for TlsProvider {
+    fn default_port(&self) -> Option<u16> {
+        profile(self.inner.name()).map(|profile| profile.default_port)
+    }
+
+    fn sources(&self) -> Vec<&ReleasePath> {
+        self.inner.kind().sources()
+    }
+
+    fn list(
+        &self,
+        owner: Owner<'_>,
+        accounts: &[Account<'_>],
+        templates: Templates<'_>,
+    ) -> Result<GrantList, KindError> {
+        self.inner.kind().list(owner, accounts, templates)
+    }
+
+    fn load(&self, owner: Owner<'_>) -> Script {
+        self.inner.kind().load(owner)
+    }
+
+    fn check(&self, owner: Owner<'_>) -> Script {
+        self.inner.kind().check(owner)
+    }
+
+    fn binding(&self, endpoint: &Endpoint, account: &Account<'_>) -> Result<Binding, KindError> {
+        let kind = self.inner.name();
+        let profile = profile(kind).ok_or_else(|| KindError::Value {
+            consumer: account.consumer.clone(),
+            what: "the binding",
+            why: format!("the kind {kind} does not support TLS"),
+        })?;
+        let mut binding = self.inner.kind().binding(endpoint, account)?;
+        if let Some(CaBundle(text)) = &self.ca {
+            binding.entries.push(Entry::plain("certificates", text));
+        }
+        (profile.adapt)(&mut binding);
+        Ok(binding)
+    }
+}
