@@ -9,8 +9,9 @@
 //!   handshake that has lasted longer than half a second, and waits for a place otherwise (in the listener).
 //! - Handshakes from own addresses hold at most half of all: any user of the machine can begin them, without a certificate,
 //!   and peers are to have places all the same. One past that takes the place of another of them that stalls, or waits; and
-//!   where there is no room to wait, that of the oldest, however young. So nobody keeps a gateway out by holding them all.
-//! - 8 connections a site. One past its share keeps counting as the handshake that it was until it has its 503.
+//!   after half a second of waiting, that of the oldest, however young. So nobody keeps a gateway out by holding them all.
+//! - 8 connections a site. One past its share keeps counting as the handshake that it was until it has its 503,
+//!   and counts towards the 248.
 //! - Local callers have no quota of their own.
 
 use std::collections::{BTreeMap, HashMap};
@@ -24,7 +25,7 @@ use super::trust::Caller;
 use crate::words::NodeName;
 
 /// How long a handshake may last before its place can be taken by a caller from an own address.
-const STALLS: Duration = Duration::from_millis(500);
+pub const STALLS: Duration = Duration::from_millis(500);
 
 /// How many connections there may be.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -114,6 +115,8 @@ enum Standing {
     Foreign(Source),
     /// A handshake from an address of the site's own.
     Own,
+    /// A peer past its share, from an own address, that awaits its 503. It counts both as `Own` and as a peer.
+    OverShare,
     /// A peer.
     Peer(NodeName),
     /// This site.
@@ -134,7 +137,8 @@ pub struct Held {
 }
 
 impl Held {
-    fn all(self) -> u32 {
+    /// The total.
+    pub fn all(self) -> u32 {
         self.foreign + self.own + self.peers + self.local
     }
 }
@@ -144,6 +148,7 @@ impl Held {
 struct Account {
     limits: Limits,
     held: Held,
+    over_share: u32,
     sources: HashMap<Source, u32>,
     sites: HashMap<NodeName, u32>,
     /// Handshakes, the oldest first.
@@ -168,7 +173,9 @@ impl Account {
             .shaking
             .iter()
             .take_while(|(_, shaking)| now.saturating_duration_since(shaking.began) >= stalls)
-            .find(|(_, shaking)| !only_own || shaking.standing == Standing::Own)
+            .find(|(_, shaking)| {
+                !only_own || matches!(shaking.standing, Standing::Own | Standing::OverShare)
+            })
             .map(|(id, _)| *id);
         let Some(oldest) = oldest.and_then(|id| self.shaking.remove(&id)) else {
             return false;
@@ -181,7 +188,7 @@ impl Account {
     fn of(&mut self, standing: &Standing) -> &mut u32 {
         match standing {
             Standing::Foreign(_) => &mut self.held.foreign,
-            Standing::Own => &mut self.held.own,
+            Standing::Own | Standing::OverShare => &mut self.held.own,
             Standing::Peer(_) => &mut self.held.peers,
             Standing::Local => &mut self.held.local,
         }
@@ -192,6 +199,7 @@ impl Account {
         match standing {
             Standing::Foreign(source) => *self.sources.entry(*source).or_default() += 1,
             Standing::Peer(site) => *self.sites.entry(site.clone()).or_default() += 1,
+            Standing::OverShare => self.over_share += 1,
             Standing::Own | Standing::Local => {}
         }
     }
@@ -202,12 +210,14 @@ impl Account {
         match standing {
             Standing::Foreign(source) => one_less(&mut self.sources, source),
             Standing::Peer(site) => one_less(&mut self.sites, site),
+            Standing::OverShare => self.over_share = self.over_share.saturating_sub(1),
             Standing::Own | Standing::Local => {}
         }
     }
 
     fn has_room_for_peers(&self) -> bool {
-        self.held.foreign + self.held.peers < self.limits.all.saturating_sub(self.limits.local)
+        self.held.foreign + self.held.peers + self.over_share
+            < self.limits.all.saturating_sub(self.limits.local)
     }
 
     fn is_full_of_own(&self) -> bool {
@@ -233,12 +243,12 @@ impl Account {
 
     fn becomes(&self, from: &Standing, to: &Standing) -> Result<(), Refused> {
         if let Standing::Peer(site) = to {
-            if self.sites.get(site).copied().unwrap_or(0) >= self.limits.site {
-                return Err(Refused::Share);
-            }
             // One that shook hands from elsewhere is counted among them already.
             if *from == Standing::Own && !self.has_room_for_peers() {
                 return Err(Refused::PeersFull);
+            }
+            if self.sites.get(site).copied().unwrap_or(0) >= self.limits.site {
+                return Err(Refused::Share);
             }
         }
         Ok(())
@@ -269,6 +279,7 @@ impl Admission {
         let account = Account {
             limits,
             held: Held::default(),
+            over_share: 0,
             sources: HashMap::new(),
             sites: HashMap::new(),
             shaking: BTreeMap::new(),
@@ -320,6 +331,11 @@ impl Admission {
             return Err(Refused::Full);
         }
         self.admit(address, true, now, Duration::ZERO)
+    }
+
+    /// Evicts the oldest stalled handshake. Returns whether there was one.
+    pub fn evict_stalled(&self, now: Instant) -> bool {
+        self.account().evict(now, STALLS)
     }
 
     fn admit(
@@ -386,13 +402,23 @@ impl Place {
         let Some(id) = self.id.filter(|id| account.shaking.contains_key(id)) else {
             return Err(Refused::Full); // evicted in this very moment
         };
-        account.becomes(&self.standing, &to)?;
+        let admitted = account.becomes(&self.standing, &to);
+        if admitted == Err(Refused::Share) && self.standing == Standing::Own {
+            account.take(&self.standing);
+            self.standing = Standing::OverShare;
+            account.add(&self.standing);
+            if let Some(handshake) = account.shaking.get_mut(&id) {
+                handshake.standing = Standing::OverShare;
+            }
+        }
+        admitted?;
         account.shaking.remove(&id);
         account.take(&self.standing);
         account.add(&to);
         drop(account);
         self.id = None;
         self.standing = to;
+        self.admission.freed.notify_one();
         Ok(())
     }
 }

@@ -12,14 +12,16 @@ use hyper::body::Incoming;
 use hyper::service::service_fn;
 use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustls::pki_types::CertificateDer;
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
-use tokio::sync::{Semaphore, oneshot, watch};
+use tokio::sync::{oneshot, watch};
+use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout, timeout_at};
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 
-use super::admission::{Admission, Place, Refused};
+use super::admission::{Admission, Place, Refused, STALLS};
 use super::metrics::Metrics;
 use super::patient::Patient;
 use super::serve::{Reply, Served, Session, text};
@@ -35,11 +37,7 @@ const HEAD: usize = 16 * 1024;
 /// The most headers of a request.
 const HEADERS: usize = 64;
 
-/// How many callers from the site's own addresses may wait for a place. With the half of all connections that may shake hands
-/// from there, that is room for 320 that stall before any of them has to give way early.
-const WAITING: usize = 192;
-
-/// How often one that waits looks whether somebody stalls.
+/// How often a full listener looks for stalled handshakes.
 const LOOK: Duration = Duration::from_millis(100);
 
 /// How long is waited when the system has no more files for connections.
@@ -105,14 +103,18 @@ impl Listener {
         mut ending: watch::Receiver<bool>,
     ) -> Result<(), rustls::Error> {
         let acceptor = TlsAcceptor::from(Arc::new(self.credentials.server()?));
-        let waiting = Arc::new(Semaphore::new(WAITING));
-        let mut connections = tokio::task::JoinSet::new();
+        let mut connections = JoinSet::new();
+        let mut congested_since = None;
         loop {
+            congested_since = congested_since.filter(|_| has_backlog(&socket));
+            let next = async {
+                self.wait_for_capacity(&socket, &mut connections).await;
+                socket.accept().await
+            };
             let accepted = tokio::select! {
-                accepted = socket.accept() => accepted,
+                accepted = next => accepted,
                 _ = ending.wait_for(|ends| *ends) => break,
             };
-            while connections.try_join_next().is_some() {}
             let (stream, from) = match accepted {
                 Ok(accepted) => accepted,
                 Err(error) => {
@@ -127,34 +129,14 @@ impl Listener {
                 }
             };
             let is_own = is_own(&stream, from);
-            let arrival = Arrival {
-                listener: Arc::clone(&self),
-                acceptor: acceptor.clone(),
-                stream,
-                ending: ending.clone(),
-            };
-            match self.admission.arrive(from.ip(), is_own, now()) {
-                Ok(place) => {
-                    connections.spawn(arrival.run(place));
-                }
-                Err(Refused::Full) if is_own => {
-                    let Ok(seat) = Arc::clone(&waiting).try_acquire_owned() else {
-                        match self.admission.press(from.ip(), now()) {
-                            Ok(place) => {
-                                connections.spawn(arrival.run(place));
-                            }
-                            Err(refused) => self.metrics.connection(refused),
-                        }
-                        continue;
+            match self.admit(from.ip(), is_own, &mut congested_since).await {
+                Ok((place, evicted)) => {
+                    let connection = Connection {
+                        listener: Arc::clone(&self),
+                        place,
+                        ending: ending.clone(),
                     };
-                    connections.spawn(async move {
-                        let place = arrival.waits(from.ip()).await;
-                        drop(seat);
-                        match place {
-                            Some(place) => arrival.run(place).await,
-                            None => arrival.listener.metrics.connection(Refused::Full),
-                        }
-                    });
+                    connections.spawn(connection.run(acceptor.clone(), stream, evicted));
                 }
                 Err(refused) => self.metrics.connection(refused),
             }
@@ -164,6 +146,57 @@ impl Listener {
         let _ = timeout(LAST, all).await;
         Ok(())
     }
+
+    /// Waits until one more socket may be open. Meanwhile new callers stay in the kernel's backlog.
+    async fn wait_for_capacity(&self, socket: &TcpListener, connections: &mut JoinSet<()>) {
+        let mut blocked_since = None;
+        loop {
+            while connections.try_join_next().is_some() {}
+            // Each task owns one socket. An evicted connection has lost its place but is open until its task ends.
+            let is_closing = connections.len() > self.admission.held().all() as usize;
+            if !is_closing {
+                if connections.len() < self.settings.connections.max(1) as usize {
+                    return;
+                }
+                if has_backlog(socket) && !self.admission.evict_stalled(now()) {
+                    let blocked = blocked_since.get_or_insert_with(Instant::now).elapsed();
+                    if blocked >= self.settings.handshake_ms.duration() {
+                        self.metrics.connection(Refused::Full);
+                        blocked_since = None;
+                    }
+                }
+            }
+            let _ = timeout(LOOK, connections.join_next()).await;
+        }
+    }
+
+    /// Finds a place for an accepted connection. A caller from an own address waits for one, which delays the whole backlog, so
+    /// all callers share one deadline until the backlog is empty again.
+    async fn admit(
+        &self,
+        from: IpAddr,
+        is_own: bool,
+        congested_since: &mut Option<Instant>,
+    ) -> Result<(Place, oneshot::Receiver<()>), Refused> {
+        loop {
+            match self.admission.arrive(from, is_own, now()) {
+                Err(Refused::Full) if is_own => {}
+                result => return result,
+            }
+            if congested_since.get_or_insert_with(Instant::now).elapsed() >= STALLS {
+                // `press` refuses if a place was freed just now.
+                let pressed = self.admission.press(from, now());
+                return pressed.or_else(|_| self.admission.arrive(from, true, now()));
+            }
+            let _ = timeout(LOOK, self.admission.freed().notified()).await;
+        }
+    }
+}
+
+/// Whether a connection is waiting to be accepted.
+fn has_backlog(socket: &TcpListener) -> bool {
+    let mut sockets = [PollFd::new(socket, PollFlags::IN)];
+    poll(&mut sockets, Some(&Timespec::default())).is_ok_and(|ready| ready > 0)
 }
 
 /// Whether a connection comes from an address of the machine's own: then it has that address at both ends, or both are
@@ -180,40 +213,6 @@ fn now() -> std::time::Instant {
     std::time::Instant::now()
 }
 
-/// A connection that was accepted.
-struct Arrival {
-    listener: Arc<Listener>,
-    acceptor: TlsAcceptor,
-    stream: TcpStream,
-    ending: watch::Receiver<bool>,
-}
-
-impl Arrival {
-    /// Waits for a place, as long as a handshake may take.
-    async fn waits(&self, from: IpAddr) -> Option<(Place, oneshot::Receiver<()>)> {
-        let admission = &self.listener.admission;
-        let until = Instant::now() + self.listener.settings.handshake_ms.duration();
-        while Instant::now() < until && !*self.ending.borrow() {
-            let _ = timeout(LOOK, admission.freed().notified()).await;
-            match admission.arrive(from, true, now()) {
-                Ok(place) => return Some(place),
-                Err(Refused::Full) => {}
-                Err(_) => return None,
-            }
-        }
-        None
-    }
-
-    async fn run(self, (place, evicted): (Place, oneshot::Receiver<()>)) {
-        let connection = Connection {
-            listener: self.listener,
-            place,
-            ending: self.ending,
-        };
-        connection.run(self.acceptor, self.stream, evicted).await;
-    }
-}
-
 struct Connection {
     listener: Arc<Listener>,
     place: Place,
@@ -225,7 +224,7 @@ impl Connection {
         mut self,
         acceptor: TlsAcceptor,
         stream: TcpStream,
-        evicted: oneshot::Receiver<()>,
+        mut evicted: oneshot::Receiver<()>,
     ) {
         let began = Instant::now();
         let settings = &self.listener.settings;
@@ -234,7 +233,7 @@ impl Connection {
         let _ = stream.set_nodelay(true);
         let shaken = tokio::select! {
             shaken = timeout_at(until, acceptor.accept(stream)) => shaken,
-            Ok(()) = evicted => {
+            Ok(()) = &mut evicted => {
                 metrics.stranger("evicted");
                 return;
             }
@@ -265,7 +264,10 @@ impl Connection {
                 metrics.connection(refused);
                 if refused == Refused::Share {
                     let again = settings.handshake_ms.duration();
-                    let _ = timeout(again, over_share(stream, metrics)).await;
+                    tokio::select! {
+                        _ = timeout(again, over_share(stream, metrics)) => {}
+                        _ = evicted => {}
+                    }
                 }
             }
         }

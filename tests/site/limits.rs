@@ -213,3 +213,65 @@ fn connections_that_say_nothing_do_not_hide_the_metrics() {
         (is_held && is_closed).then_some(())
     });
 }
+
+/// The sockets that the daemon has open, as the kernel counts them.
+fn open_sockets(site: &Site) -> usize {
+    std::fs::read_dir(format!("/proc/{}/fd", site.pid()))
+        .unwrap()
+        .filter_map(|entry| std::fs::read_link(entry.ok()?.path()).ok())
+        .filter(|target| target.to_string_lossy().starts_with("socket:"))
+        .count()
+}
+
+/// A running site that closes no idle connection during a test.
+fn site_without_timeouts(peers: u32) -> (Site, Vec<Certified>) {
+    let (mut site, peers) = site(peers);
+    site.settings.push(("head_ms", "300000".to_owned()));
+    site.settings.push(("handshake_ms", "300000".to_owned()));
+    site.start();
+    (site, peers)
+}
+
+#[test]
+fn idle_peers_never_hold_more_than_248_sockets() {
+    for count in [1, 30] {
+        let (site, peers) = site_without_timeouts(count);
+        let baseline = open_sockets(&site);
+        let mut idle = Vec::new();
+        for peer in peers.iter().cycle().take(300) {
+            idle.push(Caller::connect(site.socket(), Some(peer)).unwrap());
+            let open = open_sockets(&site).saturating_sub(baseline);
+            assert!(open <= 256, "{open} sockets are open");
+        }
+        // Until its handshake is processed, a connection may be a local caller's.
+        until("peers hold at most 248 sockets", || {
+            (open_sockets(&site) <= baseline + 248).then_some(())
+        });
+        serves_nine_at_once(&site);
+    }
+}
+
+#[test]
+fn stalled_handshakes_never_raise_open_sockets_above_256() {
+    let (site, _) = site_without_timeouts(0);
+    let baseline = open_sockets(&site);
+    let connect = || {
+        let mut caller = Caller::connect(site.socket(), Some(&site.identity)).unwrap();
+        assert_eq!(caller.get(SIGNALS).unwrap().status, 200);
+        caller
+    };
+    let _held: Vec<Caller> = (0..200).map(|_| connect()).collect();
+    let _stalled: Vec<TcpStream> = (0..100)
+        .map(|_| TcpStream::connect(site.socket()).unwrap())
+        .collect();
+    std::thread::scope(|scope| {
+        let (to, identity) = (site.socket(), &site.identity);
+        let last = scope.spawn(move || get(to, identity, SIGNALS).unwrap().status);
+        while !last.is_finished() {
+            let open = open_sockets(&site).saturating_sub(baseline);
+            assert!(open <= 256, "{open} sockets are open");
+            std::thread::sleep(Duration::from_millis(10));
+        }
+        assert_eq!(last.join().unwrap(), 200);
+    });
+}
