@@ -16,4 +16,5 @@ pub mod push;
 pub mod signals;
 pub mod site;
 pub mod store;
+mod template;
 pub mod words;

@@ -17,6 +17,7 @@ use minijinja::value::{Object, Value};
 use super::sources::{SourceError, Sources};
 use crate::kinds::{self, Missing, TemplateError};
 use crate::mesh::{Mesh, Node, Service};
+use crate::template::{depth, limits};
 use crate::words::{SecretName, ServiceName};
 
 /// Why the text of a template does not parse.
@@ -35,6 +36,11 @@ pub struct Unparsed {
 /// # Errors
 /// Where it does not parse, and why.
 pub fn parse(source: &str) -> Result<(), Unparsed> {
+    depth::check(source).map_err(|error| Unparsed {
+        why: error.to_string(),
+        line: error.line,
+        range: Some(error.range),
+    })?;
     Environment::new()
         .template_from_str(source)
         .map(|_| ())
@@ -68,6 +74,9 @@ pub fn asks_as_a_template(text: &str) -> bool {
 
 /// The names that a text asks for, as a template; none, if it is not one.
 fn asked_by(text: &str) -> HashSet<String> {
+    if depth::check(text).is_err() {
+        return HashSet::new();
+    }
     let engine = Environment::new();
     let template = engine.template_from_str(text);
     template.map_or_else(
@@ -229,6 +238,7 @@ impl Templates {
     #[must_use]
     pub fn new(mesh: &Mesh, sources: Arc<dyn Sources>) -> Self {
         let mut engine = kinds::engine(names);
+        limits::set_budget(&mut engine, mesh.nodes.len() + mesh.services.len());
         let loader = Arc::clone(&sources);
         let declared: BTreeSet<String> = mesh.templates().map(ToString::to_string).collect();
         engine.set_loader(move |name| {
@@ -237,9 +247,10 @@ impl Templates {
             } else {
                 loader.included(name.into())
             };
-            read.map(Some).map_err(|error| {
+            let source = read.map_err(|error| {
                 minijinja::Error::new(minijinja::ErrorKind::InvalidOperation, error.to_string())
-            })
+            })?;
+            Ok(Some(limits::prepare(name, &source)?.into_owned()))
         });
         let nodes: BTreeMap<&str, Value> = mesh
             .nodes
@@ -305,7 +316,7 @@ impl Templates {
             secrets => secrets,
         };
         let render = |engine: &Environment<'static>, context: Value| {
-            engine.get_template(path)?.render(context)
+            limits::render(&engine.get_template(path)?, context)
         };
         let error = match render(&self.engine, context.clone()) {
             Ok(text) => {
@@ -316,6 +327,9 @@ impl Templates {
             }
             Err(error) => error,
         };
+        if let Some(exceeded) = limits::exceeded(&self.engine, path, &error) {
+            return Err(exceeded);
+        }
         let holds_secret = read.load(Ordering::Relaxed);
         let error = kinds::innermost(&error);
         let of = |error: &minijinja::Error| {

@@ -199,8 +199,13 @@ fn of_files(
         nodes.extend(mesh.nodes.values().next());
     }
     let secrets: Vec<SecretName> = mesh.secrets.keys().cloned().collect();
+    // A runaway template would use up its whole budget again on every machine.
+    let mut over_limit = BTreeSet::new();
     for node in nodes {
         for path in &paths {
+            if over_limit.contains(path) {
+                continue;
+            }
             let render = |is_number: bool| {
                 unasked.asked.store(false, Ordering::Relaxed);
                 unasked.is_number.store(is_number, Ordering::Relaxed);
@@ -215,6 +220,9 @@ fn of_files(
             let Err(error) = render(false) else {
                 continue;
             };
+            if error.is_limit() {
+                over_limit.insert(path);
+            }
             if !given.is_whole {
                 // Of what the missing ones have nothing is known, nor of what a template asks for after that.
                 let found = error.apart().into_iter();

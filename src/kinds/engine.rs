@@ -4,6 +4,7 @@ use minijinja::syntax::SyntaxConfig;
 use minijinja::{AutoEscape, Environment, UndefinedBehavior};
 
 use super::printed::{Names, print};
+use crate::template::{guards, limits};
 
 /// The filters that the engine has, for people; it shows them to nobody itself.
 pub(super) const FILTERS: [&str; 49] = [
@@ -105,6 +106,8 @@ pub fn engine(names: Names) -> Environment<'static> {
     engine.set_auto_escape_callback(|_| AutoEscape::None);
     engine.set_unknown_method_callback(minijinja_contrib::pycompat::unknown_method_callback);
     engine.set_formatter(move |out, state, value| print(out, state, value, names));
+    limits::set_budget(&mut engine, 0);
+    guards::register(&mut engine);
     let syntax = SyntaxConfig::builder().keep_trailing_newline(true).build();
     if let Ok(syntax) = syntax {
         engine.set_syntax(syntax);

@@ -234,9 +234,10 @@ pub fn missing(
                 None => None,
             }
         };
-        let Some(missing) = missing else {
+        let Some(mut missing) = missing else {
             break;
         };
+        missing.at = crate::template::guards::original_range(&source, &missing.at);
         // What does not go on from there would be told again.
         let is_same = |found: &Found| found.missing == missing && found.template == name;
         if all.iter().any(is_same) {

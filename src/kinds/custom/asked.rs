@@ -21,6 +21,9 @@ pub(super) struct Unknown {
 /// The names in the template `source` that are none of `known`, none of the engine's own, that it gives itself nowhere and that
 /// are asked for as if they were there, in the order in which they stand in it; none, if it does not parse.
 pub(super) fn unknown(engine: &Environment<'_>, source: &str, known: &[&str]) -> Vec<Unknown> {
+    if crate::template::depth::check(source).is_err() {
+        return Vec::new();
+    }
     let Ok(template) = engine.template_from_str(source) else {
         return Vec::new();
     };

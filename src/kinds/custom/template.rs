@@ -16,6 +16,7 @@ use super::super::printed::Names;
 use super::super::printed::no_text;
 use super::super::template_error::TemplateError;
 use super::asked::{self, Unknown};
+use crate::template::{depth, limits};
 use crate::words::Secret;
 
 /// The longest expression that an error quotes, in bytes.
@@ -31,6 +32,7 @@ pub struct Inline(String);
 impl TryFrom<String> for Inline {
     type Error = String;
     fn try_from(text: String) -> Result<Self, String> {
+        depth::check(&text).map_err(|error| error.to_string())?;
         engine(ITERATED)
             .template_from_str(&text)
             .map(|_| ())
@@ -86,23 +88,35 @@ pub(super) fn unknown(source: &str, known: &[&str]) -> Vec<Unknown> {
 /// # Errors
 /// When it does not parse, or says something of a value that is not there or not of that type.
 pub(super) fn render(name: &str, source: &str, values: Value) -> Result<Secret, TemplateError> {
-    let engine = engine(ITERATED);
+    let mut engine = engine(ITERATED);
+    let accounts = values.get_attr("accounts").ok().and_then(|list| list.len());
+    limits::set_budget(&mut engine, accounts.unwrap_or(0));
+    let invalid = |error| {
+        limits::exceeded(&engine, name, &error)
+            .unwrap_or_else(|| TemplateError::new(name, error.line(), unparsed(&error)))
+    };
+    let source = &*limits::prepare(name, source).map_err(invalid)?;
     let template = engine
-        .template_from_str(source)
-        .map_err(|error| TemplateError::new(name, error.line(), unparsed(&error)))?;
-    template.render(&values).map(Secret::new).map_err(|error| {
-        let of = |_: &minijinja::Error| (name.to_owned(), source.to_owned());
-        let again = |engine: &Environment<'static>, values: Value| {
-            engine.template_from_str(source)?.render(values)
-        };
-        let found = missing(&error, &engine, &values, ITERATED, of, again);
-        TemplateError::of_missing(found, |_| String::new()).unwrap_or_else(|| {
-            // Its values hold passwords, always.
-            let no_text = no_text(&error, source, false);
-            let why = no_text.unwrap_or_else(|| unrendered(&error, source));
-            TemplateError::new(name, error.line(), why)
+        .template_from_named_str(name, source)
+        .map_err(invalid)?;
+    limits::render(&template, values.clone())
+        .map(Secret::new)
+        .map_err(|error| {
+            if let Some(exceeded) = limits::exceeded(&engine, name, &error) {
+                return exceeded;
+            }
+            let of = |_: &minijinja::Error| (name.to_owned(), source.to_owned());
+            let again = |engine: &Environment<'static>, values: Value| {
+                limits::render(&engine.template_from_str(source)?, values)
+            };
+            let found = missing(&error, &engine, &values, ITERATED, of, again);
+            TemplateError::of_missing(found, |_| String::new()).unwrap_or_else(|| {
+                // Its values hold passwords, always.
+                let no_text = no_text(&error, source, false);
+                let why = no_text.unwrap_or_else(|| unrendered(&error, source));
+                TemplateError::new(name, error.line(), why)
+            })
         })
-    })
 }
 
 fn unparsed(error: &minijinja::Error) -> String {
@@ -242,6 +256,55 @@ mod tests {
             minijinja::context! { a => "<&>", b => "\"" },
         );
         assert_eq!(said.unwrap().expose(), "<&><&>\"\\\"\"\n");
+    }
+
+    fn assert_limits_change_nothing(source: &str, values: &Value) {
+        let mut unlimited = engine(ITERATED);
+        unlimited.set_fuel(None);
+        let expected = unlimited.render_str(source, values).unwrap();
+        let rendered = render("t", source, values.clone()).unwrap();
+        assert!(rendered.expose() == expected, "{source:.200}");
+    }
+
+    #[test]
+    fn a_list_of_50000_accounts_renders_unchanged() {
+        let account =
+            |n| minijinja::context! { username => format!("prod.s{n}.1"), password => PLANTED };
+        let accounts: Value = (0..50_000).map(account).collect();
+        assert_limits_change_nothing(
+            "{% set ns = namespace(n=0) %}{% for a in accounts|sort(attribute='username') %}{% set ns.n = ns.n + 1 %}\
+             {% for table in range(10) %}GRANT t{{ table }} TO {{ a.username|tojson }};\n{% endfor %}{% endfor %}{{ ns.n }}",
+            &minijinja::context! { accounts => accounts },
+        );
+    }
+
+    #[test]
+    fn templates_within_the_limits_render_unchanged() {
+        let values = minijinja::context! { x => 1 };
+        for source in [
+            &format!("{{{{ x{} }}}}", " + x".repeat(1000)),
+            &format!("{{{{ x{} }}}}", "|abs".repeat(1000)),
+            &format!("{{{{ {}x }}}}", "not ".repeat(1000)),
+            &format!("{{{{ {}x }}}}", "0 if none else ".repeat(1000)),
+            &format!("{{% if 0 %}}{}{{% endif %}}", "{% elif x %}a".repeat(1000)).repeat(2),
+            &format!("{{{{ [{}]|sum }}}}", "x + 1, ".repeat(50_000)),
+            "{% set n = namespace() %}é \n{%- set n.a = 'é%}' -%} \n{%set n.b=1,2%}\n{{ n|tojson }}\n",
+            "{% set n = namespace() %}{% set n.a, n.b = 1, 2 %}{% set n.c %}c{% endset %}{{ n|tojson }}",
+            "{% set n = namespace() %}{% set n.a = nothing %}{{ n.a is defined }}",
+            "{% set n = namespace() %}{% set n.a = 'a b'|split|reverse %}{% set n.b = n.a|zip(n.a) %}{{ n|tojson }}",
+            "{% set n = namespace() %}{% for a in 'abc' %}{% set n.a = loop %}{{ a }}{% endfor %}",
+            "{% raw %}{% set n.a = 1 %}{% endraw %}{{ '{% set n.a = 1 %}' }}{# {% set n.a = 1 %} #}",
+        ] {
+            assert_limits_change_nothing(source, &values);
+        }
+    }
+
+    #[test]
+    fn an_error_after_a_namespace_assignment_points_into_the_source_as_written() {
+        let source = "{% set n = namespace() %}{% set n.a = 1 %}\n{{ typo }}";
+        let error = render("t", source, minijinja::context! { x => 1 }).unwrap_err();
+        assert_eq!(error.line, Some(2));
+        assert_eq!(&source[error.missing.unwrap().at], "typo");
     }
 
     #[test]

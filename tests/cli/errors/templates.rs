@@ -632,3 +632,157 @@ fn what_is_wrong_with_any_secret_is_told_by_the_check_also_behind_one() {
     [exit 3]
     "#);
 }
+
+/// Resource limits, in every place that takes a template.
+mod limits {
+    use crate::support::{Bench, with_billing};
+
+    const LOOPS: &str = "{% for a in range(10000) %}{% for b in range(10000) %}{% for c in range(10000) %}\
+                         {% endfor %}{% endfor %}{% endfor %}";
+
+    /// Runs grid with 1 GiB of address space and a CPU limit, so that a regression cannot exhaust the machine.
+    fn assert_capped(bench: &Bench, arguments: &[&str], code: i32, message: &str) {
+        let output = bench
+            .around("sh")
+            .args([
+                "-c",
+                "ulimit -c 0; ulimit -v 1048576; ulimit -t 20; exec \"$@\"",
+                "sh",
+            ])
+            .arg(env!("CARGO_BIN_EXE_grid"))
+            .args(arguments)
+            .env("RAYON_NUM_THREADS", "2")
+            .output()
+            .unwrap();
+        let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        assert_eq!(
+            output.status.code(),
+            Some(code),
+            "{arguments:?} {message}: {text:.600}"
+        );
+        assert!(
+            text.contains(message),
+            "{arguments:?} {message}: {text:.600}"
+        );
+    }
+
+    fn with_template(source: &str) -> Bench {
+        let bench = with_billing();
+        bench.edit("source = \"notice.txt\"", "template = \"notice.j2\"");
+        bench.file("notice.j2", source);
+        bench
+    }
+
+    fn assert_refused(source: &str, message: &str) {
+        assert_capped(&with_template(source), &["check"], 3, message);
+    }
+
+    /// As a file, an include, a grant list and a binding.
+    fn assert_refused_everywhere(source: &str, message: &str) {
+        let bench = with_template(source);
+        assert_capped(&bench, &["check"], 3, message);
+        bench.file("part.j2", source);
+        bench.file("notice.j2", "{% include 'part.j2' %}");
+        assert_capped(
+            &bench,
+            &["compose", "cygnus"],
+            3,
+            "part.j2:1: template limit exceeded",
+        );
+        bench.file("notice.j2", "");
+        bench.file("accounts.list.j2", source);
+        assert_capped(&bench, &["check"], 3, message);
+        bench.file("accounts.list.j2", "");
+        bench.edit(
+            "kind = \"custom\"",
+            &format!("kind = \"custom\"\nuri = \"{source}\""),
+        );
+        assert_capped(&bench, &["check"], 3, message);
+    }
+
+    fn accumulate(first: &str, next: &str) -> String {
+        format!(
+            "{{% set n = namespace(v={first}) %}}{{% for i in range(100000) %}}{{% set n.v = {next} %}}{{% endfor %}}"
+        )
+    }
+
+    #[test]
+    fn work_is_limited() {
+        assert_refused_everywhere(LOOPS, "rendering takes more than 40");
+    }
+
+    #[test]
+    fn output_is_limited() {
+        assert_refused(
+            "{% for a in range(100000) %}{{ 'x' * 100000 }}{% endfor %}",
+            "output is larger than 64 MiB",
+        );
+    }
+
+    #[test]
+    fn intermediate_values_are_limited() {
+        assert_refused_everywhere(&accumulate("'x'", "n.v ~ n.v"), "template limit exceeded");
+        assert_refused(
+            &accumulate("''", "'x' * 70000000"),
+            "a string is larger than 64 MiB",
+        );
+        assert_refused(&accumulate("[1]", "n.v + n.v"), "more than 1000000 items");
+        for next in ["[n.v]", "{'a': n.v}", "n"] {
+            assert_refused(&accumulate("1", next), "nested more than 100 levels");
+        }
+    }
+
+    #[test]
+    fn nesting_is_limited() {
+        let sum = format!("{{{{ 1{} }}}}", "+1".repeat(50_000));
+        assert_refused_everywhere(&sum, "more than 1000 operators");
+        for link in [
+            "|abs",
+            ".a",
+            "[0]",
+            "()",
+            " if 1 else 1",
+            " and not 1",
+            "+[1, 2]",
+        ] {
+            assert_refused(
+                &format!("{{{{ node{} }}}}", link.repeat(50_000)),
+                "more than 1000 operators",
+            );
+        }
+        let branches = format!("{{% if 0 %}}{}{{% endif %}}", "{% elif 0 %}".repeat(50_000));
+        assert_refused(&branches, "more than 1000 `elif` branches");
+        assert_refused("{% include 'notice.j2' %}", "recurse too deeply");
+        assert_refused(
+            "{% macro m() %}{{ m() }}{% endmacro %}{{ m() }}",
+            "recurse too deeply",
+        );
+        // A lint parses plain files to see whether they look like templates.
+        let bench = with_billing();
+        bench.file("notice.txt", &format!("{{{{ {}1 }}}}", "-".repeat(50_000)));
+        assert_capped(&bench, &["check"], 0, "3 machines");
+    }
+
+    #[test]
+    fn a_template_over_10000_nodes_renders() {
+        let bench = with_template(
+            "{% set n = namespace(text='', names=[]) %}{% for name in mesh.nodes if name.startswith('node-') %}\
+             {% set n.text = n.text ~ name ~ ',' %}{% set n.names = n.names + [name] %}{% endfor %}\
+             {{ n.text }}{{ n.names|join(',') }}",
+        );
+        let names: Vec<String> = (0..10_000).map(|n| format!("node-{n:05}")).collect();
+        let nodes: String = names
+            .iter()
+            .map(|name| {
+                format!("[nodes.{name}]\ncourier = \"local\"\nroot = \"machines/{name}\"\n")
+            })
+            .collect();
+        bench.edit("[nodes.cygnus]", &format!("{nodes}[nodes.cygnus]"));
+        bench.grid(&["compose", "cygnus", "--out", "out"]).exits(0);
+        let rendered = bench.read("out/services/notice/notice.txt");
+        assert!(
+            rendered == format!("{0},{0}", names.join(",")),
+            "{rendered:.200}"
+        );
+    }
+}
