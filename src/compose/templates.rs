@@ -15,9 +15,12 @@ use minijinja::Environment;
 use minijinja::value::{Object, Value};
 
 use super::sources::{SourceError, Sources};
-use crate::kinds::{self, Missing, TemplateError};
+use crate::kinds;
 use crate::mesh::{Mesh, Node, Service};
-use crate::template::{depth, limits};
+use crate::template::engine::engine;
+use crate::template::error::TemplateError;
+use crate::template::missing::{Missing, innermost, missing};
+use crate::template::{blocks, depth, formatter, limits, redact};
 use crate::words::{SecretName, ServiceName};
 
 /// Why the text of a template does not parse.
@@ -47,7 +50,7 @@ pub fn parse(source: &str) -> Result<(), Unparsed> {
         .map_err(|error| Unparsed {
             line: error.line().unwrap_or(1),
             range: error.range(),
-            why: match (kinds::of_blocks(&error), error.detail()) {
+            why: match (blocks::of_blocks(&error), error.detail()) {
                 (Some(blocks), _) => format!("{}: {blocks}", error.kind()),
                 (None, Some(detail)) => format!("{}: {detail}", error.kind()),
                 (None, None) => error.kind().to_string(),
@@ -237,7 +240,7 @@ impl Templates {
     /// Templates of one declaration.
     #[must_use]
     pub fn new(mesh: &Mesh, sources: Arc<dyn Sources>) -> Self {
-        let mut engine = kinds::engine(names);
+        let mut engine = engine(names);
         limits::set_budget(&mut engine, mesh.nodes.len() + mesh.services.len());
         let loader = Arc::clone(&sources);
         let declared: BTreeSet<String> = mesh.templates().map(ToString::to_string).collect();
@@ -331,7 +334,7 @@ impl Templates {
             return Err(exceeded);
         }
         let holds_secret = read.load(Ordering::Relaxed);
-        let error = kinds::innermost(&error);
+        let error = innermost(&error);
         let of = |error: &minijinja::Error| {
             let name = error.name().unwrap_or(path);
             let template = self.engine.get_template(name).ok();
@@ -345,17 +348,17 @@ impl Templates {
                 ..TemplateError::new(name, error.line(), failed.to_string())
             });
         }
-        let found = kinds::missing(error, &self.engine, &context, names, of, render);
+        let found = missing(error, &self.engine, &context, names, of, render);
         let remark = |missing: &Missing| remark(missing, service);
         Err(TemplateError::of_missing(found, remark).unwrap_or_else(|| {
-            let no_text = kinds::no_text(error, &source, !holds_secret);
-            let blocks = kinds::of_blocks(error);
+            let no_text = formatter::no_text(error, &source, !holds_secret);
+            let blocks = blocks::of_blocks(error);
             let detail = error.detail().filter(|_| !holds_secret);
             let detail = blocks.as_deref().or(detail);
             let detail = detail
-                .or_else(|| kinds::of_types(error))
-                .or_else(|| kinds::of_include(error, &source));
-            let why = match (no_text, detail.or_else(|| kinds::quoted(error, &source))) {
+                .or_else(|| redact::of_types(error))
+                .or_else(|| redact::of_include(error, &source));
+            let why = match (no_text, detail.or_else(|| redact::quoted(error, &source))) {
                 (Some(no_text), _) => no_text,
                 (None, Some(more)) => format!("{}: {more}", error.kind()),
                 (None, None) => error.kind().to_string(),

@@ -1,14 +1,14 @@
 //! A provider of the operator's own: a template for the list, a command that loads it, and one that
 //! checks it. Both commands read the list from standard input, as every kind's do.
 
-mod asked;
 mod names;
 mod template;
 mod wants;
 
+#[doc(hidden)]
+pub use crate::template::redact::{of_include, of_types, quoted};
 pub use names::{BindingType, EntryName, Extension, NameError, Variable, WantName};
-pub(super) use template::is_quotable;
-pub use template::{Inline, of_include, of_types, quoted};
+pub use template::Inline;
 pub use wants::{CustomWants, WantValue};
 
 use std::collections::BTreeMap;
@@ -16,13 +16,13 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::Wants;
-use super::blocks::names_of_loops;
 use super::kind::{
     Account, Binding, Endpoint, Entry, GrantList, KindError, Owner, ProviderKind, Script,
     Templates, Value,
 };
-use super::missing::{Missing, Sort};
-use super::template_error::TemplateError;
+use crate::template::blocks::names_of_loops;
+use crate::template::error::TemplateError;
+use crate::template::missing::{Missing, Sort};
 use crate::words::{Command, Digest, Hasher, ReleasePath};
 
 /// The kind's name in the declaration.

@@ -9,8 +9,9 @@ use std::io;
 use minijinja::{Environment, Error, ErrorKind, Template, Value};
 
 use super::depth::{self, TooDeep};
+use super::error::TemplateError;
 use super::guards;
-use crate::kinds::{TemplateError, innermost};
+use super::missing::innermost;
 
 /// Steps that every rendering may take. A step is one instruction or 64 bytes of data, so this also bounds memory.
 const BASE_STEPS: u64 = 4_000_000;

@@ -1,5 +1,12 @@
 //! The Jinja2 template engine (minijinja), its resource limits and its diagnostics.
 
+pub(crate) mod blocks;
 pub(crate) mod depth;
-pub(crate) mod guards;
+pub(crate) mod engine;
+pub(crate) mod error;
+pub(crate) mod formatter;
+mod guards;
 pub(crate) mod limits;
+pub(crate) mod missing;
+pub(crate) mod redact;
+pub(crate) mod undeclared;

@@ -9,18 +9,17 @@ use minijinja::Environment;
 use minijinja::value::Value;
 use serde::{Deserialize, Serialize};
 
-use super::super::blocks::of_blocks;
-use super::super::engine::engine;
-use super::super::missing::missing;
-use super::super::printed::Names;
-use super::super::printed::no_text;
-use super::super::template_error::TemplateError;
-use super::asked::{self, Unknown};
+use crate::template::blocks::of_blocks;
+use crate::template::engine::engine;
+use crate::template::error::TemplateError;
+use crate::template::formatter::Names;
+use crate::template::formatter::no_text;
+use crate::template::missing::missing;
+use crate::template::redact::{of_types, quoted};
+use crate::template::undeclared::{self, Unknown};
 use crate::template::{depth, limits};
 use crate::words::Secret;
 
-/// The longest expression that an error quotes, in bytes.
-const LONGEST_QUOTE: usize = 60;
 /// Every value that these templates see gives its names when it is iterated over.
 const ITERATED: Names = |_| None;
 
@@ -80,7 +79,7 @@ impl schemars::JsonSchema for Inline {
 
 /// The names that the template `source` asks for and that neither it nor `known` fills in.
 pub(super) fn unknown(source: &str, known: &[&str]) -> Vec<Unknown> {
-    asked::unknown(&engine(ITERATED), source, known)
+    undeclared::unknown(&engine(ITERATED), source, known)
 }
 
 /// What the template `source` says of `values`. `name` is what an error calls it.
@@ -124,39 +123,6 @@ fn unparsed(error: &minijinja::Error) -> String {
     of_blocks(error)
         .or(detail)
         .unwrap_or_else(|| error.kind().to_string())
-}
-
-/// The expression of the template `source` that an error of rendering is about, if it is short and holds no quoted text.
-#[must_use]
-pub fn quoted<'a>(error: &minijinja::Error, source: &'a str) -> Option<&'a str> {
-    error
-        .range()
-        .and_then(|range| source.get(range))
-        .filter(|text| is_quotable(text))
-}
-
-/// What an error of rendering says of the types of values, and of no value.
-#[must_use]
-pub fn of_types(error: &minijinja::Error) -> Option<&str> {
-    let of_an_operator = |detail: &&str| {
-        detail.starts_with("tried to use ") && detail.contains(" operator on unsupported types ")
-    };
-    error.detail().filter(of_an_operator)
-}
-
-/// What an error of rendering says of a file that the template `source` includes by a name that stands in its text.
-#[must_use]
-pub fn of_include<'a>(error: &'a minijinja::Error, source: &str) -> Option<&'a str> {
-    let detail = error.detail()?;
-    let (name, _) = detail.split_once(": ")?;
-    let is_written = |quote: char| source.contains(&format!("{quote}{name}{quote}"));
-    (is_written('"') || is_written('\'')).then_some(detail)
-}
-
-/// Whether an expression of a template is short and holds no quoted text.
-pub(in crate::kinds) fn is_quotable(text: &str) -> bool {
-    let plain = |c: char| c.is_ascii_alphanumeric() || "_.|()[], ".contains(c);
-    text.len() <= LONGEST_QUOTE && text.chars().all(plain)
 }
 
 fn unrendered(error: &minijinja::Error, source: &str) -> String {

@@ -12,7 +12,7 @@ use minijinja::Environment;
 
 /// A name that is asked for and that nothing fills in.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Unknown {
+pub(crate) struct Unknown {
     pub name: String,
     /// Where it stands first, in bytes.
     pub at: Range<usize>,
@@ -20,7 +20,7 @@ pub(super) struct Unknown {
 
 /// The names in the template `source` that are none of `known`, none of the engine's own, that it gives itself nowhere and that
 /// are asked for as if they were there, in the order in which they stand in it; none, if it does not parse.
-pub(super) fn unknown(engine: &Environment<'_>, source: &str, known: &[&str]) -> Vec<Unknown> {
+pub(crate) fn unknown(engine: &Environment<'_>, source: &str, known: &[&str]) -> Vec<Unknown> {
     if crate::template::depth::check(source).is_err() {
         return Vec::new();
     }
@@ -221,7 +221,7 @@ mod tests {
     use super::*;
 
     fn found(source: &str) -> String {
-        let engine = crate::kinds::engine::engine(|_| None);
+        let engine = crate::template::engine::engine(|_| None);
         let unknown = unknown(&engine, source, &["accounts"]);
         let found = unknown.iter().map(|unknown| {
             assert_eq!(source[unknown.at.clone()], unknown.name);

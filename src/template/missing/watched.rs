@@ -281,6 +281,6 @@ pub(super) fn stand_in() -> Value {
 }
 
 /// Whether a value only stands where something was asked for in vain.
-pub(in crate::kinds) fn is_stand_in(value: &Value) -> bool {
+pub(in crate::template) fn is_stand_in(value: &Value) -> bool {
     value.downcast_object_ref::<StandIn>().is_some()
 }
