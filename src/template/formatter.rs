@@ -7,7 +7,6 @@ use std::fmt;
 use minijinja::value::{Value, ValueKind};
 use minijinja::{Error, ErrorKind, Output, State, escape_formatter};
 
-use super::missing::is_stand_in;
 use super::redact::is_quotable;
 
 /// The most names that are told of what has more.
@@ -45,7 +44,6 @@ pub(super) fn print(
     names: Names,
 ) -> Result<(), Error> {
     let wrong = match value.kind() {
-        _ if is_stand_in(value) => return Ok(()),
         ValueKind::Map => NoText::Map(names_in(value, names)),
         ValueKind::Seq | ValueKind::Iterable => NoText::List,
         _ => return escape_formatter(out, state, value),

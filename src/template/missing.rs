@@ -1,17 +1,11 @@
-//! What a template asked for that is not there, and what there is instead.
+//! Finds the first undefined name in a failed template, and the names available in its place.
 //!
-//! A template that failed is rendered once more over the same values, which now remember what they were asked for in vain. So what
-//! is missing is known at any depth and under any name that the template gave to what it asked. What is known to be missing is
-//! given something to stand there, and the template is rendered again: so all that it misses is told at once.
-//!
-//! Threat: a key may be computed, so that it may be a secret. Of keys that were asked for, only what stands in the template's own text is
-//! told.
+//! The template is rendered once more over values that record failed lookups, which works at any depth and through aliases.
+//! A computed key may be a secret, so a requested key is reported only if it appears in the template's source.
 
 mod hyphens;
 mod unknown;
 mod watched;
-
-pub(super) use watched::is_stand_in;
 
 use std::fmt;
 use std::ops::Range;
@@ -21,13 +15,11 @@ use minijinja::value::Value;
 use minijinja::{Environment, ErrorKind};
 
 use self::hyphens::hyphenated;
-use self::watched::{Asked, Filled, Log, Step, Watched};
+use self::watched::{Log, Step, Watched};
 use super::blocks::names_of_loops;
 use super::formatter::{Names, names_in, told};
 use crate::words::nearest;
 
-/// The most that one template is told to miss.
-const FOUND_MOST: usize = 16;
 /// From this many letters on, a name that begins or ends with what was asked for is likely meant.
 const TELLING: usize = 3;
 
@@ -171,9 +163,8 @@ pub fn innermost(error: &minijinja::Error) -> &minijinja::Error {
     }
 }
 
-/// All that a template was missing which failed with `error` over `context`, at most [`FOUND_MOST`], in the order in which it asks;
-/// empty if it failed at something else first. `template` says of which template an error is, and its text; `render` renders once
-/// more, with the `engine` that it is given.
+/// The undefined name that caused `error`: one item, or none if the cause was different. `template` returns the name and source
+/// of the template an error belongs to; `render` repeats the rendering.
 #[must_use]
 pub fn missing(
     error: &minijinja::Error,
@@ -185,77 +176,50 @@ pub fn missing(
 ) -> Vec<Found> {
     let log = Arc::new(Log::default());
     let mut engine = engine.clone();
-    let again = |engine: &Environment<'static>| {
-        log.vain().clear();
-        let root = Watched {
-            value: context.clone(),
-            path: Arc::default(),
-            log: Arc::clone(&log),
-        };
-        // What it says is of no interest, and may be a secret.
-        render(engine, Value::from_object(root))
-            .map(zeroize::Zeroizing::new)
-            .err()
+    // Only in debug mode does the engine name an undefined value that was passed to a filter.
+    engine.set_debug(true);
+    let root = Watched {
+        value: context.clone(),
+        path: Arc::default(),
+        log: Arc::clone(&log),
     };
-    let mut all = Vec::new();
-    let mut later = again(&engine);
-    let mut first = Some(error);
-    while all.len() < FOUND_MOST {
-        let Some(error) = first.take().or(later.as_ref()) else {
-            break;
-        };
-        let error = innermost(error);
-        let (name, source) = template(error);
-        let asked_for = |asked: &Asked, at: Range<usize>| {
-            let mut there = names_in(&asked.value, names);
-            if asked.path.is_empty() {
+    let repeated = render(&engine, Value::from_object(root))
+        .map(zeroize::Zeroizing::new)
+        .err();
+    let error = innermost(error);
+    let error = repeated
+        .as_ref()
+        .map(innermost)
+        .filter(|repeated| repeated.kind() == error.kind() && repeated.range() == error.range())
+        .unwrap_or(error);
+    let (template, source) = template(error);
+    let lookup = hyphenated(error, &source, &log).or_else(|| log.asked(error, &source));
+    let missing = match lookup {
+        Some((lookup, at)) => {
+            let mut there = names_in(&lookup.value, names);
+            if lookup.path.is_empty() {
                 there.extend(names_of_loops(&source, at.start));
             }
-            Missing {
+            let of = (!lookup.path.is_empty()).then(|| written(&lookup.path, &source));
+            Some(Missing {
                 sort: Sort::Value,
-                of: (!asked.path.is_empty()).then(|| written(&asked.path, &source)),
-                name: asked.key.clone(),
+                of,
+                name: lookup.key,
                 there,
                 at,
-            }
-        };
-        let is_told = |name: &str| all.iter().any(|found: &Found| found.missing.name == name);
-        let missing = if let Some(found) = hyphenated(error, &source, &log, is_told) {
-            log.filled().extend(found.filled);
-            Some(asked_for(&found.asked, found.at))
-        } else {
-            match Sort::of(error) {
-                Some(Sort::Value) => log.asked(error, &source).map(|(asked, at)| {
-                    let missing = asked_for(&asked, at);
-                    log.filled().push(asked.wherever(&source));
-                    missing
-                }),
-                Some(sort) => unknown::missing(sort, error, &engine, &source),
-                None => None,
-            }
-        };
-        let Some(mut missing) = missing else {
-            break;
-        };
-        missing.at = super::guards::original_range(&source, &missing.at);
-        // What does not go on from there would be told again.
-        let is_same = |found: &Found| found.missing == missing && found.template == name;
-        if all.iter().any(is_same) {
-            break;
+            })
         }
-        match missing.sort {
-            Sort::Value => {}
-            Sort::Function => log.filled().push(Filled::of_the_template(&missing.name)),
-            Sort::Filter | Sort::Test => unknown::fill_in(&mut engine, &missing),
-        }
-        all.push(Found {
-            template: name,
-            line: error.line(),
-            missing,
-        });
-        later = again(&engine);
-    }
-    all
+        None => Sort::of(error).and_then(|sort| unknown::missing(sort, error, &engine, &source)),
+    };
+    let Some(mut missing) = missing else {
+        return Vec::new();
+    };
+    missing.at = super::guards::original_range(&source, &missing.at);
+    vec![Found {
+        template,
+        line: error.line(),
+        missing,
+    }]
 }
 
 /// A path as a template writes it; a key that is not in its text, which a loop may have gone through, is not told.

@@ -58,7 +58,6 @@ impl Inline {
         render(name, &self.0, values).map_err(|mut error| {
             if self.0.lines().count() < 2 {
                 error.line = None;
-                error.more.iter_mut().for_each(|more| more.line = None);
             }
             error
         })

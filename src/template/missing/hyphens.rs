@@ -4,55 +4,35 @@ use std::ops::Range;
 
 use minijinja::ErrorKind;
 
-use super::watched::{Asked, Filled, Log, Stands};
+use super::watched::{Asked, Log};
 
-/// Such a name.
-pub(super) struct Hyphenated {
-    /// What was asked, with all of the name for its key.
-    pub asked: Asked,
-    /// The bytes of the template that ask, of the name alone.
-    pub at: Range<usize>,
-    /// What has rendering go on.
-    pub filled: Vec<Filled>,
-}
-
-/// The name with a hyphen that an error is about: the beginning of it was asked for in vain, and the rest stands right behind that. What is
-/// told already is not looked for.
+/// The failed lookup whose key continues with a hyphen on the line of `error`, extended to the whole name, and its byte range.
 pub(super) fn hyphenated(
     error: &minijinja::Error,
     source: &str,
     log: &Log,
-    is_told: impl Fn(&str) -> bool,
-) -> Option<Hyphenated> {
-    let is_such = matches!(
+) -> Option<(Asked, Range<usize>)> {
+    if !matches!(
         error.kind(),
         ErrorKind::InvalidOperation | ErrorKind::UndefinedError
-    );
-    let line = line_of(source, error.line().filter(|_| is_such)?)?;
-    let vain = log.vain();
-    let found = vain.iter().filter(|asked| !asked.path.is_empty());
-    let mut found = found.filter_map(|asked| {
-        let mut all = written(source, &line, &asked.key);
-        let at = all.find(|at| source.get(at.clone()).is_some_and(|name| !is_told(name)));
-        Some((asked, at?))
-    });
-    let (asked, at) = found.next()?;
-    let (name, behind) = (source.get(at.clone())?, source.get(at.end..)?);
-    let rest = name.get(asked.key.len()..)?.split('-');
-    let rest: Vec<&str> = rest.filter(|part| !part.is_empty()).collect();
-    let (last, between) = rest.split_last()?;
-    let last_stands = match behind.trim_start().starts_with(['.', '[']) {
-        true => Stands::Numbers,
-        false => Stands::Number,
-    };
-    let first = asked.clone().wherever(source).with(Stands::Number);
-    let between = between.iter().map(|part| (part, Stands::Number));
-    let rest = between.chain([(last, last_stands)]);
-    let rest = rest.map(|(part, stands)| Filled::of_the_template(part).with(stands));
-    let filled = std::iter::once(first).chain(rest).collect();
-    let mut asked = asked.clone();
-    asked.key = name.to_owned();
-    Some(Hyphenated { asked, at, filled })
+    ) {
+        return None;
+    }
+    let line = line_of(source, error.line()?)?;
+    log.vain()
+        .iter()
+        .filter(|lookup| !lookup.path.is_empty())
+        .find_map(|lookup| {
+            let at = written(source, &line, &lookup.key).next()?;
+            let key = source.get(at.clone())?.to_owned();
+            Some((
+                Asked {
+                    key,
+                    ..lookup.clone()
+                },
+                at,
+            ))
+        })
 }
 
 /// The bytes of a line, which is counted from 1.

@@ -7,6 +7,7 @@ const PLANTED: &str = "hunter2-hunter2";
 /// What a template is said to be missing, over one of each sort of value.
 fn said(source: &str) -> String {
     let mut engine = minijinja::Environment::new();
+    engine.set_debug(false); // as in a release build
     engine.set_undefined_behavior(minijinja::UndefinedBehavior::Strict);
     let template = engine.template_from_str(source).unwrap();
     let node = minijinja::context! { name => "atlas", address => "10.0.0.1", tags => vec!["eu"] };
@@ -56,19 +57,21 @@ fn what_is_missing_is_said_at_any_depth_and_under_any_name() {
         "{% if node.adress %}{% endif %}",
         "{{ nothing.at_all }}",
         "{{ zeus is defined }}{{ node.name }}{{ node.adress }}",
-        "{{ zeus }}{% for a in accounts %}{{ a.user|upper }}{% endfor %}{% for x in none_of %}{{ x }}{% endfor %}{{ maybe|default('') }}{{ hera.all ~ node.adress }}{{ zeus }}{{ last[0] }}",
-        "{% if zeus == 1 or not hera %}{{ node.adress }}{% endif %}",
-        "{{ zeus }}{{ node.name.first }}{{ hera }}",
-        "{{ node.name | uppr }}{{ zeus }}{{ zeus | lowr }}{{ nothing.x | xyz }}",
-        "{{ zeus | defalt('') }}{% if zeus is defned %}{{ zeus }}{% endif %}{{ hera }}",
-        "{% if zeus is not defned %}x{% else %}{{ zeus }}{% endif %}{% if node is strange %}{{ node.no }}{% else %}{{ node.yes }}{% endif %}",
-        "{% macro row(x) %}{{ x }}{% endmacro %}{{ rwo(1) }}{{ rnge(3) }}{{ zeus }}{{ zeus() }}",
-        "{% filter uppr %}{{ zeus }}{% endfilter %}{{ node.tags | jon(',') }}",
-        "{{ node.tags | map('uppr') | join }}{{ accounts | selectattr('username', \"defned\") | list }}{{ hera }}",
-        "{{ node.tags | map(secret) | join }}{{ hera }}",
-        "{{ mesh.bound.virtual-host }}{{ mesh.bound.vhost }}{{ mesh.bound.virtual-host }}",
-        "{{ mesh.bound.two-word-key }}{{ mesh.bound.two-word-kye }}{{ hera }}{{ mesh.bound.virtual-host.x ~ zeus }}{%- if mesh.bound.virtual-host['x'].y %}{% endif -%}{{ mesh.bound.a-}}",
-        "{{ mesh.nodes.m-07.address }}{{ mesh.nodes.m-07 }}{{ hera }}",
+        "{{ zeus }}{{ hera }}",
+        "{% for a in accounts %}{{ a.user|upper }}{% endfor %}",
+        "{{ node.name | uppr }}",
+        "{{ node.name | xyz }}",
+        "{% if zeus is not defned %}{% endif %}",
+        "{% macro row(x) %}{{ x }}{% endmacro %}{{ rwo(1) }}",
+        "{% filter uppr %}x{% endfilter %}",
+        "{{ node.tags | map('uppr') | join }}",
+        "{{ accounts | selectattr('username', 'defned') | list }}",
+        "{{ node.tags | map(secret) | join }}",
+        "{{ mesh.bound.virtual-host }}",
+        "{{ mesh.bound.vhost }}",
+        "{{ mesh.bound.two-word-kye }}",
+        "{{ mesh.bound.a-}}",
+        "{{ mesh.nodes.m-07.address }}",
         "{{ 3 - node.name }}",
     ];
     insta::assert_snapshot!(all.map(said).concat(), @r#"

@@ -3,11 +3,9 @@
 //! Threat: the name of one may be computed, as that which `map` applies. Only one that the engine says, which it has from the
 //! template's text, is told, or one that stands in quotes there.
 
-use minijinja::value::{Rest, ValueOrKwargs};
-use minijinja::{Environment, Error, ErrorKind, State};
+use minijinja::{Environment, Error};
 
 use super::super::engine::{FILTERS, TESTS};
-use super::watched::stand_in;
 use super::{Missing, Sort, words_in};
 
 /// What a template asked for that an error says the engine does not have.
@@ -69,46 +67,4 @@ fn functions(engine: &Environment<'_>, source: &str) -> Vec<String> {
     });
     let own = engine.globals().map(|(name, _)| name.to_owned());
     made.chain(own).collect()
-}
-
-/// Has an engine go on where it came to a filter or a test that it does not have: by the one that was likely meant; else a filter
-/// gives what only stands there, and a test fails.
-pub(super) fn fill_in(engine: &mut Environment<'static>, missing: &Missing) {
-    let (name, meant) = (missing.name.clone(), missing.meant());
-    match missing.sort {
-        Sort::Filter => engine.add_filter(
-            name,
-            move |state: &mut State<'_, '_>, values: Rest<ValueOrKwargs>| {
-                let values = values.into_values();
-                match &meant {
-                    Some(meant) => or_else(state.apply_filter(meant, &values), stand_in()),
-                    // Any filter of text says of what is undefined that it is.
-                    None => match values.iter().find(|value| value.is_undefined()) {
-                        Some(value) => state.apply_filter("upper", std::slice::from_ref(value)),
-                        None => Ok(stand_in()),
-                    },
-                }
-            },
-        ),
-        Sort::Test => engine.add_test(
-            name,
-            move |state: &mut State<'_, '_>, values: Rest<ValueOrKwargs>| {
-                let values = values.into_values();
-                match &meant {
-                    Some(meant) => or_else(state.perform_test(meant, &values), false),
-                    None => Ok(false),
-                }
-            },
-        ),
-        Sort::Value | Sort::Function => {}
-    }
-}
-
-/// That something is undefined is told; else what goes wrong follows from what is known already.
-fn or_else<T>(result: Result<T, Error>, instead: T) -> Result<T, Error> {
-    match result {
-        Err(error) if error.kind() == ErrorKind::UndefinedError => Err(error),
-        Err(_) => Ok(instead),
-        right => right,
-    }
 }

@@ -139,7 +139,7 @@ fn a_check_finds_what_templates_ask_for_in_vain_and_asks_nobody_for_a_secret() {
     );
     let unreached = bench.grid(&["check"]).exits(0);
     assert!(!bench.path("asked").exists());
-    // All of a template at once, and what it gives itself is not missing.
+    // The first undefined name of each template is reported.
     bench.file(
         "login.j2",
         "{{ nod.name }}\n{{ bindings.accounts.user|upper }} {{ serv }}\n{% if node.adress %}{{ mesh.nam }}{% else %}{{ missing|default(\"\") }}{% endif %}\n",
@@ -236,7 +236,7 @@ fn a_check_finds_what_templates_ask_for_in_vain_and_asks_nobody_for_a_secret() {
 }
 
 #[test]
-fn a_filter_a_test_and_a_function_that_are_not_there_are_told_beside_all_else() {
+fn the_first_unknown_filter_of_each_template_is_reported() {
     let bench = three_machines();
     bench.edit("source = \"notice.txt\"", "template = \"notice.j2\"");
     bench.file(
@@ -441,7 +441,7 @@ fn an_undefined_value_is_named_and_so_is_the_setting_that_asks_for_it() {
     // After a secret was read, only what stands in the template is quoted.
     bench.file("notice.j2", "{{ secrets.api }}\n{{ node.adress }}\n");
     let template = bench.grid(&["compose", "cygnus"]).exits(3);
-    // All at once, and nobody is asked for a secret only to say so.
+    // Reporting the error fetches no further secret.
     bench.edit(
         "[\"echo\", \"hunter2\"]",
         "[\"sh\", \"-c\", \"touch asked; echo hunter2\"]",
