@@ -19,7 +19,7 @@ use crate::kinds;
 use crate::mesh::{Mesh, Node, Service};
 use crate::template::engine::engine;
 use crate::template::error::TemplateError;
-use crate::template::missing::{Missing, innermost, missing};
+use crate::template::missing::{UndefinedName, innermost, missing};
 use crate::template::{blocks, depth, formatter, limits, redact};
 use crate::words::{SecretName, ServiceName};
 
@@ -50,7 +50,7 @@ pub fn parse(source: &str) -> Result<(), Unparsed> {
         .map_err(|error| Unparsed {
             line: error.line().unwrap_or(1),
             range: error.range(),
-            why: match (blocks::of_blocks(&error), error.detail()) {
+            why: match (blocks::describe_block_error(&error), error.detail()) {
                 (Some(blocks), _) => format!("{}: {blocks}", error.kind()),
                 (None, Some(detail)) => format!("{}: {detail}", error.kind()),
                 (None, None) => error.kind().to_string(),
@@ -218,7 +218,7 @@ fn names(value: &Value) -> Option<Vec<String>> {
 }
 
 /// How what a template is missing comes to be there, where that is not by another name.
-fn remark(missing: &Missing, service: &Service) -> String {
+fn remark(missing: &UndefinedName, service: &Service) -> String {
     match (missing.of.as_deref(), missing.meant()) {
         (Some("secrets"), None) => {
             format!("; `[secrets.{}]` in mesh.toml declares it", missing.name)
@@ -349,17 +349,20 @@ impl Templates {
             });
         }
         let found = missing(error, &self.engine, &context, names, of, render);
-        let remark = |missing: &Missing| remark(missing, service);
+        let remark = |missing: &UndefinedName| remark(missing, service);
         Err(TemplateError::of_missing(found, remark).unwrap_or_else(|| {
-            let no_text = formatter::no_text(error, &source, !holds_secret);
-            let blocks = blocks::of_blocks(error);
+            let unprintable = formatter::describe_unprintable(error, &source, !holds_secret);
+            let blocks = blocks::describe_block_error(error);
             let detail = error.detail().filter(|_| !holds_secret);
             let detail = blocks.as_deref().or(detail);
             let detail = detail
-                .or_else(|| redact::of_types(error))
-                .or_else(|| redact::of_include(error, &source));
-            let why = match (no_text, detail.or_else(|| redact::quoted(error, &source))) {
-                (Some(no_text), _) => no_text,
+                .or_else(|| redact::type_mismatch(error))
+                .or_else(|| redact::include_failure(error, &source));
+            let why = match (
+                unprintable,
+                detail.or_else(|| redact::failing_expression(error, &source)),
+            ) {
+                (Some(unprintable), _) => unprintable,
                 (None, Some(more)) => format!("{}: {more}", error.kind()),
                 (None, None) => error.kind().to_string(),
             };

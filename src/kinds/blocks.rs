@@ -1,4 +1,4 @@
 //! Released paths.
 
 #[doc(hidden)]
-pub use crate::template::blocks::of_blocks;
+pub use crate::template::blocks::describe_block_error as of_blocks;

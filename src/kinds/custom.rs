@@ -6,7 +6,9 @@ mod template;
 mod wants;
 
 #[doc(hidden)]
-pub use crate::template::redact::{of_include, of_types, quoted};
+pub use crate::template::redact::{
+    failing_expression as quoted, include_failure as of_include, type_mismatch as of_types,
+};
 pub use names::{BindingType, EntryName, Extension, NameError, Variable, WantName};
 pub use template::Inline;
 pub use wants::{CustomWants, WantValue};
@@ -20,9 +22,9 @@ use super::kind::{
     Account, Binding, Endpoint, Entry, GrantList, KindError, Owner, ProviderKind, Script,
     Templates, Value,
 };
-use crate::template::blocks::names_of_loops;
+use crate::template::blocks::loop_variables;
 use crate::template::error::TemplateError;
-use crate::template::missing::{Missing, Sort};
+use crate::template::missing::{NameKind, UndefinedName};
 use crate::words::{Command, Digest, Hasher, ReleasePath};
 
 /// The kind's name in the declaration.
@@ -91,14 +93,14 @@ impl Custom {
             let between = source.get(counted..unknown.at.start).unwrap_or("");
             line = line.saturating_add(between.matches('\n').count());
             counted = unknown.at.start;
-            let missing = Missing {
-                sort: Sort::Value,
+            let missing = UndefinedName {
+                sort: NameKind::Value,
                 of: None,
                 name: unknown.name,
                 there: LIST_NAMES
                     .map(str::to_owned)
                     .into_iter()
-                    .chain(names_of_loops(source, unknown.at.start))
+                    .chain(loop_variables(source, unknown.at.start))
                     .collect(),
                 at: unknown.at,
             };

@@ -1,4 +1,6 @@
 //! Released paths.
 
 #[doc(hidden)]
-pub use crate::template::missing::{Found, Missing, Sort, innermost, missing};
+pub use crate::template::missing::{
+    LocatedName as Found, NameKind as Sort, UndefinedName as Missing, innermost, missing,
+};

@@ -1,4 +1,4 @@
 //! Released paths.
 
 #[doc(hidden)]
-pub use crate::template::formatter::{Names, no_text};
+pub use crate::template::formatter::{KeyLister as Names, describe_unprintable as no_text};

@@ -1,8 +1,8 @@
-//! The blocks of a template that are not ended, and ends of none: what the engine says of them names neither.
+//! Describes unclosed blocks and unmatched end tags, which the engine's errors do not name.
 
 use minijinja::Error;
 
-/// Tags that an end of their own follows; `set` has one where it gives no value itself.
+/// Tags that need an end tag; `set` needs one only without `=`.
 const BLOCKS: [&str; 9] = [
     "autoescape",
     "block",
@@ -15,36 +15,36 @@ const BLOCKS: [&str; 9] = [
     "with",
 ];
 
-/// What is wrong with the blocks of a template that does not parse, if it is that.
+/// Describes a syntax error caused by mismatched block tags.
 #[must_use]
-pub fn of_blocks(error: &Error) -> Option<String> {
+pub fn describe_block_error(error: &Error) -> Option<String> {
     let (detail, source) = (error.detail()?, error.template_source()?);
     let Some(unknown) = detail.strip_prefix("unknown statement ") else {
         let is_at_end = detail.starts_with("unexpected end of input, expected end of block");
-        return is_at_end.then(|| needs_end(source)).flatten();
+        return is_at_end.then(|| describe_unclosed(source)).flatten();
     };
     if ["elseif", "elsif"].contains(&unknown) {
-        return Some(format!("there is no `{unknown}`: write `{{% elif … %}}`"));
+        return Some(format!("unknown tag `{unknown}`: use `{{% elif … %}}`"));
     }
     let before = source.get(..error.range()?.start)?;
     let is_end = unknown.starts_with("end");
     is_end.then(|| {
-        needs_end(before)
-            .unwrap_or_else(|| format!("`{{% {unknown} %}}` ends nothing that begins before it"))
+        describe_unclosed(before)
+            .unwrap_or_else(|| format!("`{{% {unknown} %}}` has no matching opening tag"))
     })
 }
 
-/// That the last block which is open at the end of a text has no end.
-fn needs_end(text: &str) -> Option<String> {
+/// Describes the innermost block still open at the end of `text`.
+fn describe_unclosed(text: &str) -> Option<String> {
     let Block { name, at, .. } = open_blocks(text)?.pop()?;
     let line = text.get(..at)?.matches('\n').count().saturating_add(1);
     Some(format!(
-        "the `{{% {name} %}}` of line {line} needs `{{% end{name} %}}`"
+        "`{{% {name} %}}` on line {line} is missing its `{{% end{name} %}}`"
     ))
 }
 
-/// The names that the loops around a byte of a template give to what they go through.
-pub(crate) fn names_of_loops(text: &str, at: usize) -> Vec<String> {
+/// The loop variables in scope at byte offset `at`.
+pub(crate) fn loop_variables(text: &str, at: usize) -> Vec<String> {
     let open = text.get(..at).and_then(open_blocks).unwrap_or_default();
     let loops = open.iter().filter(|block| block.name == "for");
     let names = loops.filter_map(|block| {
@@ -57,9 +57,9 @@ pub(crate) fn names_of_loops(text: &str, at: usize) -> Vec<String> {
 /// A block that is open.
 struct Block<'a> {
     name: &'a str,
-    /// Where it begins.
+    /// Byte offset of the opening tag.
     at: usize,
-    /// What stands in its tag.
+    /// The tag without its delimiters.
     inside: &'a str,
 }
 
@@ -82,7 +82,7 @@ fn open_blocks(text: &str) -> Option<Vec<Block<'_>>> {
     Some(open)
 }
 
-/// The next tag that is closed, from a byte on; comments are left out.
+/// The next complete block tag from offset `at`, skipping comments.
 fn next_tag(text: &str, mut at: usize) -> Option<(usize, &str)> {
     loop {
         let rest = text.get(at..)?;
@@ -103,12 +103,12 @@ fn next_tag(text: &str, mut at: usize) -> Option<(usize, &str)> {
 
 #[cfg(test)]
 mod tests {
-    use super::{names_of_loops, of_blocks};
+    use super::{describe_block_error, loop_variables};
 
     #[test]
-    fn the_names_of_a_loop_are_known_within_it() {
+    fn loop_variables_are_scoped_to_their_loop() {
         let text = "{% for a in x %}{% for key, value in a|items %}1{% endfor %}2{% endfor %}3";
-        let names = |at: char| names_of_loops(text, text.find(at).unwrap()).join(" ");
+        let names = |at: char| loop_variables(text, text.find(at).unwrap()).join(" ");
         assert_eq!(
             ["1", "2", "3"].map(|at| names(at.chars().next().unwrap())),
             ["a key value", "a", ""]
@@ -116,8 +116,8 @@ mod tests {
     }
 
     #[test]
-    fn the_block_without_an_end_is_named_with_its_line() {
-        let said = [
+    fn an_unclosed_block_is_reported_with_its_line() {
+        let messages = [
             "\n{% for a in [1] %}\n{{ a }}\n",
             "{% if a %}\n{%- for b in a -%}\nx{% end %}",
             "{% for a in [1] %}\n{% if a %}x{% endfor %}",
@@ -132,16 +132,16 @@ mod tests {
         .map(|source| {
             let engine = minijinja::Environment::new();
             let error = engine.template_from_str(source).unwrap_err();
-            of_blocks(&error).unwrap_or_else(|| "-".to_owned())
+            describe_block_error(&error).unwrap_or_else(|| "-".to_owned())
         });
-        insta::assert_snapshot!(said.join("\n"), @"
-        the `{% for %}` of line 2 needs `{% endfor %}`
-        the `{% for %}` of line 2 needs `{% endfor %}`
-        the `{% if %}` of line 2 needs `{% endif %}`
-        the `{% if %}` of line 2 needs `{% endif %}`
-        the `{% set %}` of line 1 needs `{% endset %}`
-        `{% endfor %}` ends nothing that begins before it
-        there is no `elseif`: write `{% elif … %}`
+        insta::assert_snapshot!(messages.join("\n"), @"
+        `{% for %}` on line 2 is missing its `{% endfor %}`
+        `{% for %}` on line 2 is missing its `{% endfor %}`
+        `{% if %}` on line 2 is missing its `{% endif %}`
+        `{% if %}` on line 2 is missing its `{% endif %}`
+        `{% set %}` on line 1 is missing its `{% endset %}`
+        `{% endfor %}` has no matching opening tag
+        unknown tag `elseif`: use `{% elif … %}`
         -
         -
         -

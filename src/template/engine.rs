@@ -1,12 +1,12 @@
-//! The template engine: Jinja2 (minijinja), strict about what is undefined, escaping nothing, keeping the last newline.
+//! Engine configuration: undefined values are errors, nothing is escaped, and the trailing newline is kept.
 
 use minijinja::syntax::SyntaxConfig;
 use minijinja::{AutoEscape, Environment, UndefinedBehavior};
 
-use super::formatter::{Names, print};
+use super::formatter::{KeyLister, print};
 use super::{guards, limits};
 
-/// The filters that the engine has, for people; it shows them to nobody itself.
+/// The built-in filters, for suggestions; minijinja has no API to list them.
 pub(super) const FILTERS: [&str; 49] = [
     "abs",
     "attr",
@@ -58,7 +58,7 @@ pub(super) const FILTERS: [&str; 49] = [
     "urlencode",
     "zip",
 ];
-/// The tests that it has, for people: those that are words.
+/// The built-in tests, without operators such as `==`.
 pub(super) const TESTS: [&str; 36] = [
     "boolean",
     "defined",
@@ -98,9 +98,9 @@ pub(super) const TESTS: [&str; 36] = [
     "upper",
 ];
 
-/// The engine for every template of the operator's, without any.
+/// A configured engine with no templates loaded.
 #[must_use]
-pub fn engine(names: Names) -> Environment<'static> {
+pub fn engine(names: KeyLister) -> Environment<'static> {
     let mut engine = Environment::new();
     engine.set_undefined_behavior(UndefinedBehavior::Strict);
     engine.set_auto_escape_callback(|_| AutoEscape::None);
@@ -119,10 +119,10 @@ pub fn engine(names: Names) -> Environment<'static> {
 mod tests {
     use super::*;
 
-    /// What the engine says it has, in the form of `{:?}`.
-    fn named(what: &str) -> Vec<String> {
-        let said = format!("{:?}", engine(|_| None));
-        let (_, rest) = said.split_once(&format!("{what}: [")).unwrap();
+    /// The names in one field of the engine's debug output.
+    fn registered(field: &str) -> Vec<String> {
+        let debug = format!("{:?}", engine(|_| None));
+        let (_, rest) = debug.split_once(&format!("{field}: [")).unwrap();
         let (names, _) = rest.split_once(']').unwrap();
         let names = names.split('"').skip(1).step_by(2).map(str::to_owned);
         names
@@ -131,8 +131,8 @@ mod tests {
     }
 
     #[test]
-    fn the_filters_and_tests_that_are_told_are_those_of_the_engine() {
-        assert_eq!(named("filters"), FILTERS);
-        assert_eq!(named("tests"), TESTS);
+    fn suggested_filters_and_tests_match_the_engine() {
+        assert_eq!(registered("filters"), FILTERS);
+        assert_eq!(registered("tests"), TESTS);
     }
 }

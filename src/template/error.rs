@@ -1,28 +1,28 @@
-//! Why a template of the operator's does not render.
+//! The error type of template rendering.
 
 use std::fmt;
 
-use super::missing::{Found, Missing};
+use super::missing::{LocatedName, UndefinedName};
 
-/// Why a template does not render.
+/// A failure to render a template.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TemplateError {
-    /// Which: its path, relative to the declaration, or a setting of the declaration.
+    /// The template's path, relative to the declaration, or the setting that contains it.
     pub template: String,
     /// The line, counted from 1.
     pub line: Option<usize>,
-    /// Why; it holds no secret.
+    /// The cause. Contains no secret.
     pub why: String,
-    /// What it asked for in vain, where that is known.
-    pub missing: Option<Box<Missing>>,
-    /// What else is asked for in vain there, or in what it includes; each has no more of its own.
+    /// The undefined name, if that is the cause.
+    pub missing: Option<Box<UndefinedName>>,
+    /// Further errors reported with this one; their own `more` is empty.
     pub more: Vec<TemplateError>,
-    /// What to do about it, as a clause, where it is not the template that is wrong.
+    /// A hint, as a clause, when the cause is outside the template.
     pub remedy: Option<String>,
 }
 
 impl TemplateError {
-    /// Of a template, for a reason that is no missing name.
+    /// An error that is not about an undefined name.
     #[must_use]
     pub fn new(template: impl Into<String>, line: Option<usize>, why: impl Into<String>) -> Self {
         Self {
@@ -35,9 +35,12 @@ impl TemplateError {
         }
     }
 
-    /// Of all that was asked for in vain, if it was anything; `remark` is said after each.
+    /// An error for the undefined names in `found`, if any, with `remark` appended to each message.
     #[must_use]
-    pub fn of_missing(found: Vec<Found>, remark: impl Fn(&Missing) -> String) -> Option<Self> {
+    pub fn of_missing(
+        found: Vec<LocatedName>,
+        remark: impl Fn(&UndefinedName) -> String,
+    ) -> Option<Self> {
         let all = found.into_iter().map(|found| {
             let missing = found.missing;
             let kind = missing.sort.error();
@@ -50,7 +53,7 @@ impl TemplateError {
         Self::together(all)
     }
 
-    /// Several as one, if there is any.
+    /// Combines errors into one; `None` if there are none.
     #[must_use]
     pub fn together(all: impl IntoIterator<Item = Self>) -> Option<Self> {
         let mut all = all.into_iter().flat_map(Self::apart);
@@ -59,27 +62,27 @@ impl TemplateError {
         Some(first)
     }
 
-    /// Each by itself.
+    /// Splits a combined error.
     #[must_use]
     pub fn apart(mut self) -> Vec<Self> {
         let more = std::mem::take(&mut self.more);
         std::iter::once(self).chain(more).collect()
     }
 
-    /// Where it is to be mended.
+    /// The templates and lines to fix.
     #[must_use]
     pub fn place(&self) -> String {
-        let mut places: Vec<(&str, Vec<usize>)> = Vec::new();
-        for wrong in std::iter::once(self).chain(&self.more) {
-            let at = places
+        let mut locations: Vec<(&str, Vec<usize>)> = Vec::new();
+        for error in std::iter::once(self).chain(&self.more) {
+            let at = locations
                 .iter()
-                .position(|(template, _)| *template == wrong.template);
-            match at.and_then(|at| places.get_mut(at)) {
-                Some((_, lines)) => lines.extend(wrong.line),
-                None => places.push((&wrong.template, wrong.line.into_iter().collect())),
+                .position(|(template, _)| *template == error.template);
+            match at.and_then(|at| locations.get_mut(at)) {
+                Some((_, lines)) => lines.extend(error.line),
+                None => locations.push((&error.template, error.line.into_iter().collect())),
             }
         }
-        let places = places.into_iter().map(|(template, mut lines)| {
+        let locations = locations.into_iter().map(|(template, mut lines)| {
             lines.sort_unstable();
             lines.dedup();
             let word = match lines.len() {
@@ -90,7 +93,7 @@ impl TemplateError {
             let lines: Vec<String> = lines.iter().map(usize::to_string).collect();
             format!("{template} ({word} {})", lines.join(", "))
         });
-        places.collect::<Vec<_>>().join(" and ")
+        locations.collect::<Vec<_>>().join(" and ")
     }
 }
 

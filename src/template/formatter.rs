@@ -1,6 +1,6 @@
-//! What a template prints: text, and no map or list in the engine's own notation.
+//! Prints values, refusing maps and lists, which would appear in the engine's debug notation.
 //!
-//! Threat: the keys of a map that a template makes may be secrets, so whoever holds one has them told to nobody.
+//! A template can use a secret as a map key, so errors list keys only if no secret was read.
 
 use std::fmt;
 
@@ -9,89 +9,88 @@ use minijinja::{Error, ErrorKind, Output, State, escape_formatter};
 
 use super::redact::is_quotable;
 
-/// The most names that are told of what has more.
-const TOLD_MOST: usize = 12;
+/// The most names that a message lists.
+const MAX_LISTED: usize = 12;
 
-/// The names that a value has, where iterating over it does not give them.
-pub type Names = fn(&Value) -> Option<Vec<String>>;
+/// Returns the keys of a value that cannot be iterated.
+pub type KeyLister = fn(&Value) -> Option<Vec<String>>;
 
-/// What was to be printed and is no text; the source of the engine's error.
+/// The source of the engine's error when a map or list is printed.
 #[derive(Debug)]
-enum NoText {
+enum Unprintable {
     Map(Vec<String>),
     List,
 }
 
-impl fmt::Display for NoText {
+impl fmt::Display for Unprintable {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Map(_) => "a map is no text",
-            Self::List => "a list is no text",
+            Self::Map(_) => "cannot print a map",
+            Self::List => "cannot print a list",
         })
     }
 }
 
-impl std::error::Error for NoText {}
+impl std::error::Error for Unprintable {}
 
 /// Prints a value, for [`minijinja::Environment::set_formatter`].
 ///
 /// # Errors
-/// Where it is a map or a list; [`no_text`] tells more of that error.
+/// If the value is a map or a list; see [`describe_unprintable`].
 pub(super) fn print(
     out: &mut Output<'_>,
     state: &mut State<'_, '_>,
     value: &Value,
-    names: Names,
+    names: KeyLister,
 ) -> Result<(), Error> {
-    let wrong = match value.kind() {
-        ValueKind::Map => NoText::Map(names_in(value, names)),
-        ValueKind::Seq | ValueKind::Iterable => NoText::List,
+    let unprintable = match value.kind() {
+        ValueKind::Map => Unprintable::Map(keys_of(value, names)),
+        ValueKind::Seq | ValueKind::Iterable => Unprintable::List,
         _ => return escape_formatter(out, state, value),
     };
-    Err(Error::new(ErrorKind::InvalidOperation, wrong.to_string()).with_source(wrong))
+    Err(Error::new(ErrorKind::InvalidOperation, unprintable.to_string()).with_source(unprintable))
 }
 
-/// What to say of an error of [`print`], and nothing of any other. `source` is the text of the template; the names in a map are
-/// told where `names_told`.
+/// Describes an error from the formatter; `None` for other errors. Map keys are listed only if `show_keys`.
 #[must_use]
-pub fn no_text(error: &Error, source: &str, names_told: bool) -> Option<String> {
-    let wrong = std::error::Error::source(error)?.downcast_ref::<NoText>()?;
+pub fn describe_unprintable(error: &Error, source: &str, show_keys: bool) -> Option<String> {
+    let unprintable = std::error::Error::source(error)?.downcast_ref::<Unprintable>()?;
     let inner = |text: &'static [char]| move |c: char| text.contains(&c) || c.is_whitespace();
     let expression = error
         .range()
         .and_then(|range| source.get(range))
         .map(|text| text.trim_matches(inner(&['{', '}', '-', '+'])))
         .filter(|text| !text.is_empty() && is_quotable(text));
-    let what = match expression {
+    let subject = match expression {
         Some(text) => format!("`{text}`"),
-        None => "what is printed here".to_owned(),
+        None => "this value".to_owned(),
     };
-    Some(match wrong {
-        NoText::List => {
-            let typed = expression.unwrap_or("…");
+    Some(match unprintable {
+        Unprintable::List => {
+            let example = expression.unwrap_or("…");
             format!(
-                "{what} is a list, and no text: `{typed} | join(\", \")` is its elements, and `{typed} | tojson` is JSON"
+                "{subject} is a list and cannot be printed; use `{example} | join(\", \")` or `{example} | tojson`"
             )
         }
-        NoText::Map(names) => {
-            let mut said = format!("{what} is a map, and no text");
-            if names_told && !names.is_empty() {
-                said.push_str("; it has ");
-                said.push_str(&told(names));
+        Unprintable::Map(names) => {
+            let mut message = format!("{subject} is a map and cannot be printed");
+            if show_keys && !names.is_empty() {
+                message.push_str("; available: ");
+                message.push_str(&list_names(names));
             }
             match expression {
                 Some(text) if names.iter().any(|name| name == "name") => {
-                    said.push_str(&format!("; did you mean `{text}.name`?"));
+                    message.push_str(&format!("; did you mean `{text}.name`?"));
                 }
-                _ => said.push_str("; say which of what it has"),
+                _ => message.push_str("; select one of its keys"),
             }
-            said
+            message
         }
     })
 }
 
-/// The names that a value has.
-pub(super) fn names_in(value: &Value, names: Names) -> Vec<String> {
+/// The string keys of a value.
+pub(super) fn keys_of(value: &Value, names: KeyLister) -> Vec<String> {
     names(value).unwrap_or_else(|| {
         let keys = value.try_iter().into_iter().flatten();
         keys.filter_map(|key| key.as_str().map(str::to_owned))
@@ -99,9 +98,9 @@ pub(super) fn names_in(value: &Value, names: Names) -> Vec<String> {
     })
 }
 
-/// Names as they are told: the first ones, and how many more there are.
-pub(super) fn told(names: &[String]) -> String {
-    let first = names.get(..TOLD_MOST).unwrap_or(names);
+/// Lists the first names and counts the rest.
+pub(super) fn list_names(names: &[String]) -> String {
+    let first = names.get(..MAX_LISTED).unwrap_or(names);
     let more = names.len().saturating_sub(first.len());
     match more {
         0 => first.join(", "),

@@ -3,9 +3,9 @@
 //! The template is rendered once more over values that record failed lookups, which works at any depth and through aliases.
 //! A computed key may be a secret, so a requested key is reported only if it appears in the template's source.
 
+mod callables;
 mod hyphens;
-mod unknown;
-mod watched;
+mod lookups;
 
 use std::fmt;
 use std::ops::Range;
@@ -15,18 +15,18 @@ use minijinja::value::Value;
 use minijinja::{Environment, ErrorKind};
 
 use self::hyphens::hyphenated;
-use self::watched::{Log, Step, Watched};
-use super::blocks::names_of_loops;
-use super::formatter::{Names, names_in, told};
+use self::lookups::{LookupLog, RecordingValue, Step};
+use super::blocks::loop_variables;
+use super::formatter::{KeyLister, keys_of, list_names};
 use crate::words::nearest;
 
-/// From this many letters on, a name that begins or ends with what was asked for is likely meant.
-const TELLING: usize = 3;
+/// The shortest shared prefix or suffix that makes a name a suggestion.
+const MIN_AFFIX: usize = 3;
 
-/// What sort of thing a template asked for.
+/// The kind of an undefined name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Sort {
-    /// A value: one of the template's own names, or what another value has.
+pub enum NameKind {
+    /// A variable, attribute or key.
     Value,
     /// A filter, `x | name`.
     Filter,
@@ -36,8 +36,8 @@ pub enum Sort {
     Function,
 }
 
-impl Sort {
-    /// Of an error of the engine that says that something of this sort is not there.
+impl NameKind {
+    /// The kind of name that `error` reports as undefined.
     fn of(error: &minijinja::Error) -> Option<Self> {
         match error.kind() {
             ErrorKind::UndefinedError => Some(Self::Value),
@@ -48,7 +48,7 @@ impl Sort {
         }
     }
 
-    /// The engine's error where something of this sort is not there.
+    /// The engine's error for an undefined name of this kind.
     pub(super) fn error(self) -> ErrorKind {
         match self {
             Self::Value => ErrorKind::UndefinedError,
@@ -59,68 +59,69 @@ impl Sort {
     }
 }
 
-/// Something that a template asked for in vain.
+/// An undefined name that a template used.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Missing {
-    /// Of which sort it would be.
-    pub sort: Sort,
-    /// What was asked, as a template writes it; absent: the template's own names.
+pub struct UndefinedName {
+    /// The kind of name.
+    pub sort: NameKind,
+    /// The parent value in template syntax; `None` for a top-level name.
     pub of: Option<String>,
-    /// What it was asked for.
+    /// The undefined name.
     pub name: String,
-    /// What it has.
+    /// The names available in its place.
     pub there: Vec<String>,
-    /// The bytes of the template that ask.
+    /// The byte range of the use in the template.
     pub at: Range<usize>,
 }
 
-impl Missing {
+impl UndefinedName {
     /// The name that was likely meant.
     #[must_use]
     pub fn meant(&self) -> Option<String> {
         let names = || self.there.iter().map(String::as_str);
-        let wrong = self.name.as_str();
-        nearest(wrong, names()).or_else(|| {
-            let alike = |name: &&str| {
-                let (short, long) = match wrong.len() < name.len() {
-                    true => (wrong, *name),
-                    false => (*name, wrong),
+        let requested = self.name.as_str();
+        nearest(requested, names()).or_else(|| {
+            let similar = |name: &&str| {
+                let (short, long) = match requested.len() < name.len() {
+                    true => (requested, *name),
+                    false => (*name, requested),
                 };
-                short.len() >= TELLING && (long.starts_with(short) || long.ends_with(short))
+                short.len() >= MIN_AFFIX && (long.starts_with(short) || long.ends_with(short))
             };
-            let mut alike = names().filter(alike);
-            let first = alike.next()?;
-            alike.next().is_none().then(|| first.to_owned())
+            let mut similar = names().filter(similar);
+            let first = similar.next()?;
+            similar.next().is_none().then(|| first.to_owned())
         })
     }
 }
 
-impl fmt::Display for Missing {
+impl fmt::Display for UndefinedName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.of {
-            // It is there, and the engine did not look for it.
+            // The key exists, but its hyphen was parsed as a minus.
             Some(of) if self.there.contains(&self.name) => {
                 return write!(
                     f,
-                    "`{of}.{}` is a subtraction; a name with a hyphen is written `{}`",
+                    "`{of}.{}` is parsed as a subtraction; use `{}`",
                     self.name,
                     member(of, &self.name)
                 );
             }
             Some(of) => write!(f, "`{of}` has no `{}`", self.name)?,
-            None => write!(f, "there is no `{}`", self.name)?,
+            None => write!(f, "`{}` is not defined", self.name)?,
         }
         let meant = self.meant();
         match (self.sort, &self.of) {
-            // The engine has many, and who sees the right one need not see them.
-            (Sort::Filter | Sort::Test, _) if meant.is_some() => {}
-            (Sort::Filter | Sort::Test, _) => write!(f, "; there are {}", self.there.join(", "))?,
+            // The full list is long, and a suggestion makes it unnecessary.
+            (NameKind::Filter | NameKind::Test, _) if meant.is_some() => {}
+            (NameKind::Filter | NameKind::Test, _) => {
+                write!(f, "; available: {}", self.there.join(", "))?
+            }
             _ if self.there.is_empty() => f.write_str("; it is empty")?,
-            (_, Some(_)) => write!(f, "; it has {}", told(&self.there))?,
-            (_, None) => write!(f, "; there are {}", told(&self.there))?,
+            _ => write!(f, "; available: {}", list_names(&self.there))?,
         }
         match (meant, &self.of) {
-            (Some(meant), Some(of)) if !is_plain(&meant) => {
+            (Some(meant), Some(of)) if !is_identifier(&meant) => {
                 write!(f, "; did you mean `{}`?", member(of, &meant))
             }
             (Some(meant), _) => write!(f, "; did you mean `{meant}`?"),
@@ -130,30 +131,30 @@ impl fmt::Display for Missing {
 }
 
 /// Whether a template may write a name after a dot.
-fn is_plain(name: &str) -> bool {
+fn is_identifier(name: &str) -> bool {
     name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
 }
 
-/// What a template writes for one of the names that something has.
+/// The template syntax for a member: `a.b` or `a["b-c"]`.
 fn member(of: &str, name: &str) -> String {
-    match is_plain(name) {
+    match is_identifier(name) {
         true => format!("{of}.{name}"),
         false => format!("{of}[\"{name}\"]"),
     }
 }
 
-/// Something missing, and where.
+/// An undefined name and its location.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Found {
-    /// In which template.
+pub struct LocatedName {
+    /// The template's name.
     pub template: String,
-    /// In which line of it, counted from 1.
+    /// The line, counted from 1.
     pub line: Option<usize>,
-    /// What.
-    pub missing: Missing,
+    /// The undefined name.
+    pub missing: UndefinedName,
 }
 
-/// What is wrong in the template that another one includes, and not that including it failed.
+/// The root cause of an error, such as the error inside an included template.
 #[must_use]
 pub fn innermost(error: &minijinja::Error) -> &minijinja::Error {
     let source = std::error::Error::source(error);
@@ -170,15 +171,15 @@ pub fn missing(
     error: &minijinja::Error,
     engine: &Environment<'static>,
     context: &Value,
-    names: Names,
+    names: KeyLister,
     template: impl Fn(&minijinja::Error) -> (String, String),
     render: impl Fn(&Environment<'static>, Value) -> Result<String, minijinja::Error>,
-) -> Vec<Found> {
-    let log = Arc::new(Log::default());
+) -> Vec<LocatedName> {
+    let log = Arc::new(LookupLog::default());
     let mut engine = engine.clone();
     // Only in debug mode does the engine name an undefined value that was passed to a filter.
     engine.set_debug(true);
-    let root = Watched {
+    let root = RecordingValue {
         value: context.clone(),
         path: Arc::default(),
         log: Arc::clone(&log),
@@ -193,37 +194,39 @@ pub fn missing(
         .filter(|repeated| repeated.kind() == error.kind() && repeated.range() == error.range())
         .unwrap_or(error);
     let (template, source) = template(error);
-    let lookup = hyphenated(error, &source, &log).or_else(|| log.asked(error, &source));
+    let lookup = hyphenated(error, &source, &log).or_else(|| log.cause_of(error, &source));
     let missing = match lookup {
         Some((lookup, at)) => {
-            let mut there = names_in(&lookup.value, names);
+            let mut there = keys_of(&lookup.value, names);
             if lookup.path.is_empty() {
-                there.extend(names_of_loops(&source, at.start));
+                there.extend(loop_variables(&source, at.start));
             }
-            let of = (!lookup.path.is_empty()).then(|| written(&lookup.path, &source));
-            Some(Missing {
-                sort: Sort::Value,
+            let of = (!lookup.path.is_empty()).then(|| redacted_path(&lookup.path, &source));
+            Some(UndefinedName {
+                sort: NameKind::Value,
                 of,
                 name: lookup.key,
                 there,
                 at,
             })
         }
-        None => Sort::of(error).and_then(|sort| unknown::missing(sort, error, &engine, &source)),
+        None => {
+            NameKind::of(error).and_then(|sort| callables::missing(sort, error, &engine, &source))
+        }
     };
     let Some(mut missing) = missing else {
         return Vec::new();
     };
     missing.at = super::guards::original_range(&source, &missing.at);
-    vec![Found {
+    vec![LocatedName {
         template,
         line: error.line(),
         missing,
     }]
 }
 
-/// A path as a template writes it; a key that is not in its text, which a loop may have gone through, is not told.
-fn written(path: &[Step], source: &str) -> String {
+/// Formats a path in template syntax, redacting keys that do not appear in `source`.
+fn redacted_path(path: &[Step], source: &str) -> String {
     let mut text = String::new();
     for step in path {
         match step {
@@ -243,7 +246,7 @@ fn has_word(text: &str, word: &str) -> bool {
     words_in(text, word).next().is_some()
 }
 
-/// Where `word` stands in a text as a word of its own.
+/// The offsets at which `word` occurs as a whole word.
 fn words_in(text: &str, word: &str) -> impl Iterator<Item = usize> {
     let inside = |c: char| c.is_ascii_alphanumeric() || c == '_' || c == '-';
     let edge = move |c: Option<char>| c.is_none_or(|c| !inside(c));

@@ -9,19 +9,19 @@ use minijinja::Environment;
 use minijinja::value::Value;
 use serde::{Deserialize, Serialize};
 
-use crate::template::blocks::of_blocks;
+use crate::template::blocks::describe_block_error;
 use crate::template::engine::engine;
 use crate::template::error::TemplateError;
-use crate::template::formatter::Names;
-use crate::template::formatter::no_text;
+use crate::template::formatter::KeyLister;
+use crate::template::formatter::describe_unprintable;
 use crate::template::missing::missing;
-use crate::template::redact::{of_types, quoted};
+use crate::template::redact::{failing_expression, type_mismatch};
 use crate::template::undeclared::{self, Unknown};
 use crate::template::{depth, limits};
 use crate::words::Secret;
 
 /// Every value that these templates see gives its names when it is iterated over.
-const ITERATED: Names = |_| None;
+const ITERATED: KeyLister = |_| None;
 
 /// A template that stands in the declaration itself. It parses.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -110,8 +110,8 @@ pub(super) fn render(name: &str, source: &str, values: Value) -> Result<Secret, 
             let found = missing(&error, &engine, &values, ITERATED, of, again);
             TemplateError::of_missing(found, |_| String::new()).unwrap_or_else(|| {
                 // Its values hold passwords, always.
-                let no_text = no_text(&error, source, false);
-                let why = no_text.unwrap_or_else(|| unrendered(&error, source));
+                let unprintable = describe_unprintable(&error, source, false);
+                let why = unprintable.unwrap_or_else(|| unrendered(&error, source));
                 TemplateError::new(name, error.line(), why)
             })
         })
@@ -119,13 +119,13 @@ pub(super) fn render(name: &str, source: &str, values: Value) -> Result<Secret, 
 
 fn unparsed(error: &minijinja::Error) -> String {
     let detail = error.detail().map(str::to_owned);
-    of_blocks(error)
+    describe_block_error(error)
         .or(detail)
         .unwrap_or_else(|| error.kind().to_string())
 }
 
 fn unrendered(error: &minijinja::Error, source: &str) -> String {
-    match of_types(error).or_else(|| quoted(error, source)) {
+    match type_mismatch(error).or_else(|| failing_expression(error, source)) {
         Some(more) => format!("{}: {more}", error.kind()),
         None => error.kind().to_string(),
     }
@@ -181,9 +181,9 @@ mod tests {
         ]
         .map(why);
         insta::assert_snapshot!(errors.join("\n"), @"
-        list.j2:2: undefined value: `accounts[…]` has no `nme`; it has username, password
-        list.j2:1: undefined value: there is no `passwort`; there are password, accounts, number; did you mean `password`?
-        list.j2:1: unknown filter: there is no `upcase`; there are abs, attr, batch, bool, capitalize, chain, count, d, default, dictsort, e, escape, first, float, format, groupby, indent, int, items, join, last, length, lines, list, lower, map, max, min, pprint, reject, rejectattr, replace, reverse, round, safe, select, selectattr, slice, sort, split, string, sum, title, tojson, trim, unique, upper, urlencode, zip
+        list.j2:2: undefined value: `accounts[…]` has no `nme`; available: username, password
+        list.j2:1: undefined value: `passwort` is not defined; available: password, accounts, number; did you mean `password`?
+        list.j2:1: unknown filter: `upcase` is not defined; available: abs, attr, batch, bool, capitalize, chain, count, d, default, dictsort, e, escape, first, float, format, groupby, indent, int, items, join, last, length, lines, list, lower, map, max, min, pprint, reject, rejectattr, replace, reverse, round, safe, select, selectattr, slice, sort, split, string, sum, title, tojson, trim, unique, upper, urlencode, zip
         list.j2:1: invalid operation: tried to use + operator on unsupported types string and number
         list.j2:1: invalid operation: int
         list.j2:1: invalid operation
@@ -200,8 +200,8 @@ mod tests {
         list.j2:1: unknown filter: map(password)
         list.j2:1: invalid operation: batch(password)
         list.j2:1: template not found: include password
-        list.j2:1: undefined value: there is no `nothing`; there are password, accounts, number
-        list.j2:1: unknown test: there is no `defind`; did you mean `defined`?
+        list.j2:1: undefined value: `nothing` is not defined; available: password, accounts, number
+        list.j2:1: unknown test: `defind` is not defined; did you mean `defined`?
         list.j2:1: invalid operation: dict(password)
         list.j2:1: invalid operation: namespace(password)
         list.j2:1: undefined value: password[password]

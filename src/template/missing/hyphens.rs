@@ -1,17 +1,17 @@
-//! Names with a hyphen that a template writes after a dot: `secrets.api-token`, which the engine reads as a subtraction.
+//! Detects hyphenated names after a dot, such as `secrets.api-token`, which the engine parses as a subtraction.
 
 use std::ops::Range;
 
 use minijinja::ErrorKind;
 
-use super::watched::{Asked, Log};
+use super::lookups::{FailedLookup, LookupLog};
 
 /// The failed lookup whose key continues with a hyphen on the line of `error`, extended to the whole name, and its byte range.
 pub(super) fn hyphenated(
     error: &minijinja::Error,
     source: &str,
-    log: &Log,
-) -> Option<(Asked, Range<usize>)> {
+    log: &LookupLog,
+) -> Option<(FailedLookup, Range<usize>)> {
     if !matches!(
         error.kind(),
         ErrorKind::InvalidOperation | ErrorKind::UndefinedError
@@ -19,14 +19,14 @@ pub(super) fn hyphenated(
         return None;
     }
     let line = line_of(source, error.line()?)?;
-    log.vain()
+    log.failures()
         .iter()
         .filter(|lookup| !lookup.path.is_empty())
         .find_map(|lookup| {
-            let at = written(source, &line, &lookup.key).next()?;
+            let at = occurrences(source, &line, &lookup.key).next()?;
             let key = source.get(at.clone())?.to_owned();
             Some((
-                Asked {
+                FailedLookup {
                     key,
                     ..lookup.clone()
                 },
@@ -44,8 +44,8 @@ fn line_of(source: &str, line: usize) -> Option<Range<usize>> {
     Some(start..end)
 }
 
-/// Where in a line names with a hyphen stand behind a dot, of which `key` is all before a hyphen.
-fn written<'a>(
+/// The ranges in `line` of names that follow a dot and start with `key` and a hyphen.
+fn occurrences<'a>(
     source: &'a str,
     line: &Range<usize>,
     key: &'a str,
@@ -53,13 +53,13 @@ fn written<'a>(
     let (start, text) = (line.start, source.get(line.clone()).unwrap_or(""));
     let found = text.match_indices(key).filter(|_| !key.is_empty());
     found.filter_map(move |(at, _)| {
-        let is_inside = |c: char| c.is_ascii_alphanumeric() || c == '_' || c == '-';
-        let behind = text.get(at.saturating_add(key.len())..)?;
-        let end = behind.find(|c| !is_inside(c)).unwrap_or(behind.len());
-        let rest = behind.get(..end)?.trim_end_matches('-'); // `-}}` ends a tag
-        let is_such = text.get(..at)?.ends_with('.') && rest.starts_with('-');
+        let is_name_char = |c: char| c.is_ascii_alphanumeric() || c == '_' || c == '-';
+        let after = text.get(at.saturating_add(key.len())..)?;
+        let end = after.find(|c| !is_name_char(c)).unwrap_or(after.len());
+        let rest = after.get(..end)?.trim_end_matches('-'); // `-}}` ends a tag
+        let is_hyphenated = text.get(..at)?.ends_with('.') && rest.starts_with('-');
         let start = start.saturating_add(at);
         let end = start.saturating_add(key.len()).saturating_add(rest.len());
-        is_such.then_some(start..end)
+        is_hyphenated.then_some(start..end)
     })
 }

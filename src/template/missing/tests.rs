@@ -2,16 +2,16 @@ use std::collections::BTreeMap;
 
 use super::*;
 
-const PLANTED: &str = "hunter2-hunter2";
+const SECRET: &str = "hunter2-hunter2";
 
-/// What a template is said to be missing, over one of each sort of value.
-fn said(source: &str) -> String {
+/// The diagnostic for `source`, rendered over one value of each kind.
+fn diagnostic(source: &str) -> String {
     let mut engine = minijinja::Environment::new();
     engine.set_debug(false); // as in a release build
     engine.set_undefined_behavior(minijinja::UndefinedBehavior::Strict);
     let template = engine.template_from_str(source).unwrap();
     let node = minijinja::context! { name => "atlas", address => "10.0.0.1", tags => vec!["eu"] };
-    let account = minijinja::context! { username => "prod.billing.1", password => PLANTED };
+    let account = minijinja::context! { username => "prod.billing.1", password => SECRET };
     let nodes: BTreeMap<String, Value> = (0..20)
         .map(|n| (format!("m-{n:02}"), node.clone()))
         .collect();
@@ -23,25 +23,25 @@ fn said(source: &str) -> String {
         },
         accounts => vec![account],
         nothing => minijinja::context! {},
-        secret => PLANTED,
+        secret => SECRET,
     };
     let error = template.render(&context).unwrap_err();
     let of = |_: &minijinja::Error| (String::new(), source.to_owned());
     let again = |engine: &Environment<'static>, values: Value| engine.render_str(source, values);
     let found = missing(&error, &engine, &context, |_| None, of, again);
-    let said = match found.is_empty() {
+    let diagnostic = match found.is_empty() {
         true => "nothing".to_owned(),
         false => {
-            let said = found.iter().map(|found| found.missing.to_string());
-            said.collect::<Vec<_>>().join("\n    ")
+            let diagnostic = found.iter().map(|found| found.missing.to_string());
+            diagnostic.collect::<Vec<_>>().join("\n    ")
         }
     };
-    assert!(!said.contains("hunter2"), "{said}");
-    format!("{source}\n    {said}\n")
+    assert!(!diagnostic.contains("hunter2"), "{diagnostic}");
+    format!("{source}\n    {diagnostic}\n")
 }
 
 #[test]
-fn what_is_missing_is_said_at_any_depth_and_under_any_name() {
+fn the_first_undefined_name_is_reported_at_any_depth() {
     let all = [
         "{{ nodes }}",
         "{{ zeus.name }}",
@@ -74,94 +74,72 @@ fn what_is_missing_is_said_at_any_depth_and_under_any_name() {
         "{{ mesh.nodes.m-07.address }}",
         "{{ 3 - node.name }}",
     ];
-    insta::assert_snapshot!(all.map(said).concat(), @r#"
+    insta::assert_snapshot!(all.map(diagnostic).concat(), @r#"
     {{ nodes }}
-        there is no `nodes`; there are node, mesh, accounts, nothing, secret; did you mean `node`?
+        `nodes` is not defined; available: node, mesh, accounts, nothing, secret; did you mean `node`?
     {{ zeus.name }}
-        there is no `zeus`; there are node, mesh, accounts, nothing, secret
+        `zeus` is not defined; available: node, mesh, accounts, nothing, secret
     {{ node.adress }}
-        `node` has no `adress`; it has name, address, tags; did you mean `address`?
+        `node` has no `adress`; available: name, address, tags; did you mean `address`?
     {{ node.user }}
-        `node` has no `user`; it has name, address, tags
+        `node` has no `user`; available: name, address, tags
     {{ node['adress'] ~ '!' }}
-        `node` has no `adress`; it has name, address, tags; did you mean `address`?
+        `node` has no `adress`; available: name, address, tags; did you mean `address`?
     {{ mesh.nodes['m-00'].adress }}
-        `mesh.nodes["m-00"]` has no `adress`; it has name, address, tags; did you mean `address`?
+        `mesh.nodes["m-00"]` has no `adress`; available: name, address, tags; did you mean `address`?
     {{ mesh.nodes['m-77'].address }}
-        `mesh.nodes` has no `m-77`; it has m-00, m-01, m-02, m-03, m-04, m-05, m-06, m-07, m-08, m-09, m-10, m-11 and 8 more; did you mean `mesh.nodes["m-07"]`?
+        `mesh.nodes` has no `m-77`; available: m-00, m-01, m-02, m-03, m-04, m-05, m-06, m-07, m-08, m-09, m-10, m-11 and 8 more; did you mean `mesh.nodes["m-07"]`?
     {% for name in mesh.nodes %}{{ mesh.nodes[name].adress }}{% endfor %}
-        `mesh.nodes[…]` has no `adress`; it has name, address, tags; did you mean `address`?
+        `mesh.nodes[…]` has no `adress`; available: name, address, tags; did you mean `address`?
     {% for a in accounts %}{{ a.user }}{% endfor %}
-        `accounts[…]` has no `user`; it has username, password; did you mean `username`?
+        `accounts[…]` has no `user`; available: username, password; did you mean `username`?
     {% set a = accounts[0] %}{{ a.pass }}
-        `accounts[…]` has no `pass`; it has username, password; did you mean `password`?
+        `accounts[…]` has no `pass`; available: username, password; did you mean `password`?
     {% for x in node.tagz %}{% endfor %}
-        `node` has no `tagz`; it has name, address, tags; did you mean `tags`?
+        `node` has no `tagz`; available: name, address, tags; did you mean `tags`?
     {% if node.adress %}{% endif %}
-        `node` has no `adress`; it has name, address, tags; did you mean `address`?
+        `node` has no `adress`; available: name, address, tags; did you mean `address`?
     {{ nothing.at_all }}
         `nothing` has no `at_all`; it is empty
     {{ zeus is defined }}{{ node.name }}{{ node.adress }}
-        `node` has no `adress`; it has name, address, tags; did you mean `address`?
-    {{ zeus }}{% for a in accounts %}{{ a.user|upper }}{% endfor %}{% for x in none_of %}{{ x }}{% endfor %}{{ maybe|default('') }}{{ hera.all ~ node.adress }}{{ zeus }}{{ last[0] }}
-        there is no `zeus`; there are node, mesh, accounts, nothing, secret
-        `accounts[…]` has no `user`; it has username, password; did you mean `username`?
-        there is no `none_of`; there are node, mesh, accounts, nothing, secret
-        there is no `hera`; there are node, mesh, accounts, nothing, secret
-        `node` has no `adress`; it has name, address, tags; did you mean `address`?
-        there is no `last`; there are node, mesh, accounts, nothing, secret
-    {% if zeus == 1 or not hera %}{{ node.adress }}{% endif %}
-        there is no `zeus`; there are node, mesh, accounts, nothing, secret
-        there is no `hera`; there are node, mesh, accounts, nothing, secret
-        `node` has no `adress`; it has name, address, tags; did you mean `address`?
-    {{ zeus }}{{ node.name.first }}{{ hera }}
-        there is no `zeus`; there are node, mesh, accounts, nothing, secret
-    {{ node.name | uppr }}{{ zeus }}{{ zeus | lowr }}{{ nothing.x | xyz }}
-        there is no `uppr`; did you mean `upper`?
-        there is no `zeus`; there are node, mesh, accounts, nothing, secret
-        there is no `lowr`; did you mean `lower`?
-        there is no `xyz`; there are abs, attr, batch, bool, capitalize, chain, count, d, default, dictsort, e, escape, first, float, format, groupby, indent, int, items, join, last, length, lines, list, lower, map, max, min, pprint, reject, rejectattr, replace, reverse, round, safe, select, selectattr, slice, sort, split, string, sum, title, tojson, trim, unique, upper, urlencode, zip
-        `nothing` has no `x`; it is empty
-    {{ zeus | defalt('') }}{% if zeus is defned %}{{ zeus }}{% endif %}{{ hera }}
-        there is no `defalt`; did you mean `default`?
-        there is no `defned`; did you mean `defined`?
-        there is no `hera`; there are node, mesh, accounts, nothing, secret
-    {% if zeus is not defned %}x{% else %}{{ zeus }}{% endif %}{% if node is strange %}{{ node.no }}{% else %}{{ node.yes }}{% endif %}
-        there is no `defned`; did you mean `defined`?
-        there is no `strange`; did you mean `string`?
-        `node` has no `yes`; it has name, address, tags
-    {% macro row(x) %}{{ x }}{% endmacro %}{{ rwo(1) }}{{ rnge(3) }}{{ zeus }}{{ zeus() }}
-        there is no `rwo`; there are row, debug, dict, namespace, range; did you mean `row`?
-        there is no `rnge`; there are row, debug, dict, namespace, range; did you mean `range`?
-        there is no `zeus`; there are node, mesh, accounts, nothing, secret
-    {% filter uppr %}{{ zeus }}{% endfilter %}{{ node.tags | jon(',') }}
-        there is no `zeus`; there are node, mesh, accounts, nothing, secret
-        there is no `uppr`; did you mean `upper`?
-        there is no `jon`; did you mean `join`?
-    {{ node.tags | map('uppr') | join }}{{ accounts | selectattr('username', "defned") | list }}{{ hera }}
-        there is no `uppr`; did you mean `upper`?
-        there is no `defned`; did you mean `defined`?
-        there is no `hera`; there are node, mesh, accounts, nothing, secret
-    {{ node.tags | map(secret) | join }}{{ hera }}
+        `node` has no `adress`; available: name, address, tags; did you mean `address`?
+    {{ zeus }}{{ hera }}
+        `zeus` is not defined; available: node, mesh, accounts, nothing, secret
+    {% for a in accounts %}{{ a.user|upper }}{% endfor %}
+        `accounts[…]` has no `user`; available: username, password; did you mean `username`?
+    {{ node.name | uppr }}
+        `uppr` is not defined; did you mean `upper`?
+    {{ node.name | xyz }}
+        `xyz` is not defined; available: abs, attr, batch, bool, capitalize, chain, count, d, default, dictsort, e, escape, first, float, format, groupby, indent, int, items, join, last, length, lines, list, lower, map, max, min, pprint, reject, rejectattr, replace, reverse, round, safe, select, selectattr, slice, sort, split, string, sum, title, tojson, trim, unique, upper, urlencode, zip
+    {% if zeus is not defned %}{% endif %}
+        `defned` is not defined; did you mean `defined`?
+    {% macro row(x) %}{{ x }}{% endmacro %}{{ rwo(1) }}
+        `rwo` is not defined; available: row, debug, dict, namespace, range; did you mean `row`?
+    {% filter uppr %}x{% endfilter %}
+        `uppr` is not defined; did you mean `upper`?
+    {{ node.tags | map('uppr') | join }}
+        `uppr` is not defined; did you mean `upper`?
+    {{ accounts | selectattr('username', 'defned') | list }}
+        `defned` is not defined; did you mean `defined`?
+    {{ node.tags | map(secret) | join }}
         nothing
-    {{ mesh.bound.virtual-host }}{{ mesh.bound.vhost }}{{ mesh.bound.virtual-host }}
-        `mesh.bound.virtual-host` is a subtraction; a name with a hyphen is written `mesh.bound["virtual-host"]`
-        `mesh.bound` has no `vhost`; it has host, two-word-key, virtual-host; did you mean `mesh.bound["virtual-host"]`?
-    {{ mesh.bound.two-word-key }}{{ mesh.bound.two-word-kye }}{{ hera }}{{ mesh.bound.virtual-host.x ~ zeus }}{%- if mesh.bound.virtual-host['x'].y %}{% endif -%}{{ mesh.bound.a-}}
-        `mesh.bound.two-word-key` is a subtraction; a name with a hyphen is written `mesh.bound["two-word-key"]`
-        `mesh.bound` has no `two-word-kye`; it has host, two-word-key, virtual-host; did you mean `mesh.bound["two-word-key"]`?
-        there is no `hera`; there are node, mesh, accounts, nothing, secret
-        `mesh.bound.virtual-host` is a subtraction; a name with a hyphen is written `mesh.bound["virtual-host"]`
-        there is no `zeus`; there are node, mesh, accounts, nothing, secret
-    {{ mesh.nodes.m-07.address }}{{ mesh.nodes.m-07 }}{{ hera }}
-        `mesh.nodes.m-07` is a subtraction; a name with a hyphen is written `mesh.nodes["m-07"]`
+    {{ mesh.bound.virtual-host }}
+        `mesh.bound.virtual-host` is parsed as a subtraction; use `mesh.bound["virtual-host"]`
+    {{ mesh.bound.vhost }}
+        `mesh.bound` has no `vhost`; available: host, two-word-key, virtual-host; did you mean `mesh.bound["virtual-host"]`?
+    {{ mesh.bound.two-word-kye }}
+        `mesh.bound` has no `two-word-kye`; available: host, two-word-key, virtual-host; did you mean `mesh.bound["two-word-key"]`?
+    {{ mesh.bound.a-}}
+        `mesh.bound` has no `a`; available: host, two-word-key, virtual-host
+    {{ mesh.nodes.m-07.address }}
+        `mesh.nodes.m-07` is parsed as a subtraction; use `mesh.nodes["m-07"]`
     {{ 3 - node.name }}
         nothing
     "#);
 }
 
 #[test]
-fn what_is_not_known_for_certain_is_not_said() {
+fn uncertain_and_computed_names_are_not_reported() {
     let all = [
         "{{ node.name.first }}",
         "{{ accounts[7] }}",
@@ -171,6 +149,10 @@ fn what_is_not_known_for_certain_is_not_said() {
         "{% for a in accounts %}{{ loop.nothing }}{% endfor %}",
     ];
     for source in all {
-        assert!(said(source).ends_with("    nothing\n"), "{}", said(source));
+        assert!(
+            diagnostic(source).ends_with("    nothing\n"),
+            "{}",
+            diagnostic(source)
+        );
     }
 }

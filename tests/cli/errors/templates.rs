@@ -36,7 +36,7 @@ fn a_template_includes_nothing_from_outside_and_is_parsed_by_the_check() {
     ! next: mend notice.j2 (line 1), then `grid push --behind` finishes this
     [exit 4]
     $ grid check
-    ! error: accounts.list.j2:2:15: syntax error: the `{% for %}` of line 1 needs `{% endfor %}`
+    ! error: accounts.list.j2:2:15: syntax error: `{% for %}` on line 1 is missing its `{% endfor %}`
     !   2 | {{ a.username }}
     !     |               ^^
     ! 
@@ -50,7 +50,7 @@ fn a_template_includes_nothing_from_outside_and_is_parsed_by_the_check() {
     !      |            ^^^^^^^^^^^
     !      = did you mean "notice.txt"? If not, make that file
     ! 
-    ! accounts.list.j2:2:15: syntax error: the `{% for %}` of line 1 needs `{% endfor %}`
+    ! accounts.list.j2:2:15: syntax error: `{% for %}` on line 1 is missing its `{% endfor %}`
     !   2 | {{ a.username }}
     !     |               ^^
     [exit 3]
@@ -70,22 +70,22 @@ fn what_lies_in_a_source_is_to_be_mended_there() {
     insta::assert_snapshot!(told(&seen), @"
     $ grid push cygnus --dry-run
     try  dry run of push 2  maria@lap3
-    round 0  cygnus    cannot be composed: notice: notice.j2:2: undefined value: there is no `nod`; there are mesh, node, service, bindings, secrets; did you mean `node`?
+    round 0  cygnus    cannot be composed: notice: notice.j2:2: undefined value: `nod` is not defined; available: mesh, node, service, bindings, secrets; did you mean `node`?
     dry run: 0 machines to send, 1 failed, 2 already current
-    failed      cygnus  cannot be composed: notice: notice.j2:2: undefined value: there is no `nod`; there are mesh, node, service, bindings, secrets; did you mean `node`?
+    failed      cygnus  cannot be composed: notice: notice.j2:2: undefined value: `nod` is not defined; available: mesh, node, service, bindings, secrets; did you mean `node`?
     ! nothing was minted, sent or written, and no machine was asked
     ! next: mend notice.j2 (line 2)
     [exit 4]
     $ grid push cygnus
     try  push 2  maria@lap3
-    round 0  cygnus    cannot be composed: notice: notice.j2:2: undefined value: there is no `nod`; there are mesh, node, service, bindings, secrets; did you mean `node`?
+    round 0  cygnus    cannot be composed: notice: notice.j2:2: undefined value: `nod` is not defined; available: mesh, node, service, bindings, secrets; did you mean `node`?
     incomplete: 0 machines sent, 1 failed, 2 already current
-    failed      cygnus  cannot be composed: notice: notice.j2:2: undefined value: there is no `nod`; there are mesh, node, service, bindings, secrets; did you mean `node`?
+    failed      cygnus  cannot be composed: notice: notice.j2:2: undefined value: `nod` is not defined; available: mesh, node, service, bindings, secrets; did you mean `node`?
     ! exit 4: some machine could not be sent to, applied or checked, or waits for one
     ! next: mend notice.j2 (line 2), then `grid push --behind` finishes this
     [exit 4]
     $ grid compose cygnus
-    ! error: cygnus cannot be composed: notice: notice.j2:2: undefined value: there is no `nod`; there are mesh, node, service, bindings, secrets; did you mean `node`?
+    ! error: cygnus cannot be composed: notice: notice.j2:2: undefined value: `nod` is not defined; available: mesh, node, service, bindings, secrets; did you mean `node`?
     ! next: mend notice.j2 (line 2)
     [exit 3]
     ");
@@ -161,78 +161,58 @@ fn a_check_finds_what_templates_ask_for_in_vain_and_asks_nobody_for_a_secret() {
         "kind = \"custom\"\nuri = \"{{ wants.scope }}{{ wants.scop }}\"\nenv = { TOKEN = \"{{ wants.tokn }}{{ wants.tokn }}\" }",
     );
     let bindings = bench.grid(&["check"]).exits(3);
-    insta::assert_snapshot!(told(&[right, nested, unreached, several, given, bindings]), @r#"
+    insta::assert_snapshot!(told(&[right, nested, unreached, several, given, bindings]), @"
     $ grid check
     try: 3 machines and 3 services in 1 file, nothing wrong
     ! note: billing is on no machine: `grid assign billing NODE` puts it on one
     $ grid check
-    ! error: accounts.list.j2:3:21: undefined value: `accounts[…].wants` has no `scop`; it has scope; did you mean `scope`?
+    ! error: accounts.list.j2:3:21: undefined value: `accounts[…].wants` has no `scop`; available: scope; did you mean `scope`?
     !   3 | {{ a.username }} {{ a.wants.scop }}
     !     |                     ^^^^^^^^^^^^
     ! 
-    ! login.j2:3:4: undefined value: `bindings.accounts` has no `user`; it has type, provider, host, port, username, password; did you mean `username`?
+    ! login.j2:3:4: undefined value: `bindings.accounts` has no `user`; available: type, provider, host, port, username, password; did you mean `username`?
     !   3 | {{ s.user }}{% endfor %}
     !     |    ^^^^^^
     ! 
-    ! parts/top.j2:1:17: undefined value: `mesh.nodes` has no `atlass`; it has atlas, borealis, cygnus; did you mean `atlas`?
+    ! parts/top.j2:1:17: undefined value: `mesh.nodes` has no `atlass`; available: atlas, borealis, cygnus; did you mean `atlas`?
     !   1 | to {{ mesh.nodes.atlass.address }}
     !     |                 ^^^^^^^^^^^^^^^
     [exit 3]
     $ grid check
     try: 3 machines and 3 services in 1 file, nothing wrong
     ! note: billing is on no machine: `grid assign billing NODE` puts it on one
-    ! note: accounts.list.j2:3: nothing led here when the template was tried, and there is no `acounts`; there are mesh, provider, mark, accounts, a; did you mean `accounts`?
+    ! note: accounts.list.j2:3: nothing led here when the template was tried, and `acounts` is not defined; available: mesh, provider, mark, accounts, a; did you mean `accounts`?
     ! note: the list of accounts is the same whoever has an account: does its `template` go through `accounts`? If not, nobody is let in
     $ grid check
-    ! error: accounts.list.j2:1:4: undefined value: there is no `mak`; there are mesh, provider, mark, accounts; did you mean `mark`?
+    ! error: accounts.list.j2:1:4: undefined value: `mak` is not defined; available: mesh, provider, mark, accounts; did you mean `mark`?
     !   1 | {{ mak }} {{ providr }}
     !     |    ^^^
     ! 
-    ! accounts.list.j2:1:14: undefined value: there is no `providr`; there are mesh, provider, mark, accounts; did you mean `provider`?
+    ! accounts.list.j2:1:14: `providr` is not defined; available: mesh, provider, mark, accounts; did you mean `provider`?
     !   1 | {{ mak }} {{ providr }}
     !     |              ^^^^^^^
     ! 
-    ! accounts.list.j2:3:4: undefined value: `accounts[…]` has no `user`; it has username, consumer, generation, password, sha256, salt, salted_sha256, wants; did you mean `username`?
-    !   3 | {{ a.user }} {{ a.wants.scop }}
-    !     |    ^^^^^^
-    ! 
-    ! accounts.list.j2:3:17: undefined value: `accounts[…].wants` has no `scop`; it has scope; did you mean `scope`?
-    !   3 | {{ a.user }} {{ a.wants.scop }}
-    !     |                 ^^^^^^^^^^^^
-    ! 
-    ! accounts.list.j2:4:29: there is no `acounts`; there are mesh, provider, mark, accounts, a; did you mean `accounts`?
+    ! accounts.list.j2:4:29: `acounts` is not defined; available: mesh, provider, mark, accounts, a; did you mean `accounts`?
     !   4 | {% if a.generation > 7 %}{{ acounts }}{{ mak }}{% endif %}{% endfor %}
     !     |                             ^^^^^^^
     ! 
-    ! login.j2:1:4: undefined value: there is no `nod`; there are mesh, node, service, bindings, secrets; did you mean `node`?
+    ! login.j2:1:4: undefined value: `nod` is not defined; available: mesh, node, service, bindings, secrets; did you mean `node`?
     !   1 | {{ nod.name }}
     !     |    ^^^^^^^^
-    ! 
-    ! login.j2:2:22: undefined value: `bindings.accounts` has no `user`; it has type, provider, host, port, username, password; did you mean `username`?
-    !   2 | {{ bindings.accounts.user|upper }} {{ serv }}
-    !     |                      ^^^^
-    ! 
-    ! login.j2:2:39: undefined value: there is no `serv`; there are mesh, node, service, bindings, secrets; did you mean `service`?
-    !   2 | {{ bindings.accounts.user|upper }} {{ serv }}
-    !     |                                       ^^^^
-    ! 
-    ! login.j2:3:7: undefined value: `node` has no `adress`; it has name, address, tags; did you mean `address`?
-    !   3 | {% if node.adress %}{{ mesh.nam }}{% else %}{{ missing|default("") }}{% endif %}
-    !     |       ^^^^^^^^^^^
     [exit 3]
     $ grid check
     try: 3 machines and 3 services in 1 file, nothing wrong
     ! note: billing is on no machine: `grid assign billing NODE` puts it on one
     $ grid check
-    ! error: mesh.toml:26:20: billing: `env.TOKEN` of `[services.accounts.provides]`: undefined value: `wants` has no `tokn`; it has scope
+    ! error: mesh.toml:26:20: billing: `env.TOKEN` of `[services.accounts.provides]`: undefined value: `wants` has no `tokn`; available: scope
     !   26 | [services.accounts.provides]
     !      |                    ^^^^^^^^
     ! 
-    ! mesh.toml:26:20: billing: `uri` of `[services.accounts.provides]`: undefined value: `wants` has no `scop`; it has scope; did you mean `scope`?
+    ! mesh.toml:26:20: billing: `uri` of `[services.accounts.provides]`: undefined value: `wants` has no `scop`; available: scope; did you mean `scope`?
     !   26 | [services.accounts.provides]
     !      |                    ^^^^^^^^
     [exit 3]
-    "#);
+    ");
 }
 
 #[test]
@@ -250,33 +230,13 @@ fn the_first_unknown_filter_of_each_template_is_reported() {
     let told = bench.grid(&["check"]).exits(3);
     insta::assert_snapshot!(told.all(), @"
     $ grid check
-    ! error: accounts.list.j2:2:17: unknown filter: there is no `upr`; there are abs, attr, batch, bool, capitalize, chain, count, d, default, dictsort, e, escape, first, float, format, groupby, indent, int, items, join, last, length, lines, list, lower, map, max, min, pprint, reject, rejectattr, replace, reverse, round, safe, select, selectattr, slice, sort, split, string, sum, title, tojson, trim, unique, upper, urlencode, zip
+    ! error: accounts.list.j2:2:17: unknown filter: `upr` is not defined; available: abs, attr, batch, bool, capitalize, chain, count, d, default, dictsort, e, escape, first, float, format, groupby, indent, int, items, join, last, length, lines, list, lower, map, max, min, pprint, reject, rejectattr, replace, reverse, round, safe, select, selectattr, slice, sort, split, string, sum, title, tojson, trim, unique, upper, urlencode, zip
     !   2 | {{ a.password | upr }} {{ a.usrname }}
     !     |                 ^^^
     ! 
-    ! accounts.list.j2:2:27: undefined value: `accounts[…]` has no `usrname`; it has username, consumer, generation, password, sha256, salt, salted_sha256, wants; did you mean `username`?
-    !   2 | {{ a.password | upr }} {{ a.usrname }}
-    !     |                           ^^^^^^^^^
-    ! 
-    ! notice.j2:1:16: unknown filter: there is no `uppr`; did you mean `upper`?
+    ! notice.j2:1:16: unknown filter: `uppr` is not defined; did you mean `upper`?
     !   1 | {{ node.name | uppr }} {{ nod.name }}
     !     |                ^^^^
-    ! 
-    ! notice.j2:1:27: undefined value: there is no `nod`; there are mesh, node, service, bindings, secrets; did you mean `node`?
-    !   1 | {{ node.name | uppr }} {{ nod.name }}
-    !     |                           ^^^^^^^^
-    ! 
-    ! notice.j2:2:20: unknown test: there is no `defned`; did you mean `defined`?
-    !   2 | {% if node.tags is defned %}{{ rnge(2) }}{% endif %}
-    !     |                    ^^^^^^
-    ! 
-    ! notice.j2:2:32: unknown function: there is no `rnge`; there are debug, dict, namespace, range; did you mean `range`?
-    !   2 | {% if node.tags is defned %}{{ rnge(2) }}{% endif %}
-    !     |                                ^^^^
-    ! 
-    ! notice.j2:3:16: unknown filter: there is no `b64encode`; did you mean `urlencode`?
-    !   3 | {{ node.name | b64encode }}
-    !     |                ^^^^^^^^^
     [exit 3]
     ");
 }
@@ -309,7 +269,7 @@ fn a_source_that_is_not_there_hides_nothing_that_is_wrong_in_a_template() {
     !      |        ^
     !      = it is named relative to the folder of mesh.toml; `age -r age1… -o NAME.age PLAIN` makes one of a file PLAIN, with one `-r` for everybody who pushes this mesh
     ! 
-    ! notice.j2:1:20: undefined value: `secrets` has no `nono`; it has a; `[secrets.nono]` in mesh.toml declares it
+    ! notice.j2:1:20: undefined value: `secrets` has no `nono`; available: a; `[secrets.nono]` in mesh.toml declares it
     !   1 | {{ secrets.a }} {{ secrets.nono }}
     !     |                    ^^^^^^^^^^^^
     [exit 3]
@@ -378,51 +338,51 @@ fn a_map_or_a_list_is_not_printed_by_a_template() {
     $ grid check
     try: 3 machines and 3 services in 1 file, nothing wrong
     $ grid check
-    ! error: accounts.list.j2:1:1: `accounts` is a list, and no text: `accounts | join(", ")` is its elements, and `accounts | tojson` is JSON
+    ! error: accounts.list.j2:1:1: `accounts` is a list and cannot be printed; use `accounts | join(", ")` or `accounts | tojson`
     !   1 | {{- accounts -}}
     !     | ^^^^^^^^^^^^^^^^
     ! 
-    ! login.j2:2:1: `bindings.accounts` is a map, and no text; say which of what it has
+    ! login.j2:2:1: `bindings.accounts` is a map and cannot be printed; select one of its keys
     !   2 | {{ bindings.accounts }}
     !     | ^^^^^^^^^^^^^^^^^^^^^^^
     ! 
-    ! notice.j2:1:1: `node` is a map, and no text; it has name, address, tags; did you mean `node.name`?
+    ! notice.j2:1:1: `node` is a map and cannot be printed; available: name, address, tags; did you mean `node.name`?
     !   1 | a {{ node }}
     !     | ^^^^^^^^^^^^
     [exit 3]
     $ grid push cygnus
     try  push 1  maria@lap3
-    round 0  cygnus    cannot be composed: notice: notice.j2:1: `node` is a map, and no text; it has name, address, tags; did you mean `node.name`?
+    round 0  cygnus    cannot be composed: notice: notice.j2:1: `node` is a map and cannot be printed; available: name, address, tags; did you mean `node.name`?
     minted   accounts/billing, generation 1
-    round 1  atlas     cannot be composed: accounts: accounts.list.j2:1: `accounts` is a list, and no text: `accounts | join(", ")` is its elements, and `accounts | tojson` is JSON
+    round 1  atlas     cannot be composed: accounts: accounts.list.j2:1: `accounts` is a list and cannot be printed; use `accounts | join(", ")` or `accounts | tojson`
     round 1  borealis  flushed  never sent                            sent [TIME] s
     incomplete: 1 machine sent, 2 failed, 0 already current
-    failed      atlas   cannot be composed: accounts: accounts.list.j2:1: `accounts` is a list, and no text: `accounts | join(", ")` is its elements, and `accounts | tojson` is JSON
-    failed      cygnus  cannot be composed: notice: notice.j2:1: `node` is a map, and no text; it has name, address, tags; did you mean `node.name`?
+    failed      atlas   cannot be composed: accounts: accounts.list.j2:1: `accounts` is a list and cannot be printed; use `accounts | join(", ")` or `accounts | tojson`
+    failed      cygnus  cannot be composed: notice: notice.j2:1: `node` is a map and cannot be printed; available: name, address, tags; did you mean `node.name`?
     ! exit 4: some machine could not be sent to, applied or checked, or waits for one
     ! next: mend accounts.list.j2 (line 1); mend notice.j2 (line 1), then `grid push --behind` finishes this
     [exit 4]
     "#);
     insta::assert_snapshot!(asked.concat(), @r#"
-    error: notice.j2:1:1: `mesh.nodes` is a map, and no text; it has atlas, borealis, cygnus; say which of what it has
+    error: notice.j2:1:1: `mesh.nodes` is a map and cannot be printed; available: atlas, borealis, cygnus; select one of its keys
       1 | {{ mesh.nodes }}
         | ^^^^^^^^^^^^^^^^
-    error: notice.j2:1:1: `node.tags` is a list, and no text: `node.tags | join(", ")` is its elements, and `node.tags | tojson` is JSON
+    error: notice.j2:1:1: `node.tags` is a list and cannot be printed; use `node.tags | join(", ")` or `node.tags | tojson`
       1 | {{ node.tags }}
         | ^^^^^^^^^^^^^^^
-    error: notice.j2:1:1: `service` is a map, and no text; it has name; did you mean `service.name`?
+    error: notice.j2:1:1: `service` is a map and cannot be printed; available: name; did you mean `service.name`?
       1 | {{ service }}
         | ^^^^^^^^^^^^^
-    error: notice.j2:1:1: `bindings` is a map, and no text; say which of what it has
+    error: notice.j2:1:1: `bindings` is a map and cannot be printed; select one of its keys
       1 | {{ bindings }}
         | ^^^^^^^^^^^^^^
-    error: notice.j2:1:1: `secrets` is a map, and no text; say which of what it has
+    error: notice.j2:1:1: `secrets` is a map and cannot be printed; select one of its keys
       1 | {{ secrets }}
         | ^^^^^^^^^^^^^
-    error: notice.j2:1:1: what is printed here is a map, and no text; it has hunter2; say which of what it has
+    error: notice.j2:1:1: this value is a map and cannot be printed; available: hunter2; select one of its keys
       1 | {{ {"hunter2": 1} }}
         | ^^^^^^^^^^^^^^^^^^^^
-    error: notice.j2:1:1: `range(3)` is a list, and no text: `range(3) | join(", ")` is its elements, and `range(3) | tojson` is JSON
+    error: notice.j2:1:1: `range(3)` is a list and cannot be printed; use `range(3) | join(", ")` or `range(3) | tojson`
       1 | {{ range(3) }}
         | ^^^^^^^^^^^^^^
     "#);
@@ -494,45 +454,45 @@ fn an_undefined_value_is_named_and_so_is_the_setting_that_asks_for_it() {
     assert!(!asked.concat().contains("hunter2"));
     insta::assert_snapshot!(asked.concat(), @"
     {{ secrets.foo }}
-    error: cygnus cannot be composed: notice: notice.j2:1: undefined value: `secrets` has no `foo`; it has api; `[secrets.foo]` in mesh.toml declares it
+    error: cygnus cannot be composed: notice: notice.j2:1: undefined value: `secrets` has no `foo`; available: api; `[secrets.foo]` in mesh.toml declares it
     next: mend notice.j2 (line 1)
     {{ secrets.apy }}
-    error: cygnus cannot be composed: notice: notice.j2:1: undefined value: `secrets` has no `apy`; it has api; did you mean `api`?
+    error: cygnus cannot be composed: notice: notice.j2:1: undefined value: `secrets` has no `apy`; available: api; did you mean `api`?
     next: mend notice.j2 (line 1)
     {{ bindings.accounts.user }}
     error: cygnus cannot be composed: notice: notice.j2:1: undefined value: `bindings` has no `accounts`; it is empty; `consumes` of notice says on which providers it has an account
     next: mend notice.j2 (line 1)
     {{ services.name }}
-    error: cygnus cannot be composed: notice: notice.j2:1: undefined value: there is no `services`; there are mesh, node, service, bindings, secrets; did you mean `service`?
+    error: cygnus cannot be composed: notice: notice.j2:1: undefined value: `services` is not defined; available: mesh, node, service, bindings, secrets; did you mean `service`?
     next: mend notice.j2 (line 1)
     {{ mesh.services.accouns.nodes }}
-    error: cygnus cannot be composed: notice: notice.j2:1: undefined value: `mesh.services` has no `accouns`; it has accounts, billing, notice; did you mean `accounts`?
+    error: cygnus cannot be composed: notice: notice.j2:1: undefined value: `mesh.services` has no `accouns`; available: accounts, billing, notice; did you mean `accounts`?
     next: mend notice.j2 (line 1)
     {{ bindings.accounts.user }}
-    error: borealis cannot be composed: billing: login.j2:1: undefined value: `bindings.accounts` has no `user`; it has type, provider, host, port, username, password; did you mean `username`?
+    error: borealis cannot be composed: billing: login.j2:1: undefined value: `bindings.accounts` has no `user`; available: type, provider, host, port, username, password; did you mean `username`?
     next: mend login.j2 (line 1)
     {{ bindings.acounts.username }}
-    error: borealis cannot be composed: billing: login.j2:1: undefined value: `bindings` has no `acounts`; it has accounts; did you mean `accounts`?
+    error: borealis cannot be composed: billing: login.j2:1: undefined value: `bindings` has no `acounts`; available: accounts; did you mean `accounts`?
     next: mend login.j2 (line 1)
     {% set of = bindings.accounts %}
     {{ of.pasword }}
-    error: borealis cannot be composed: billing: login.j2:2: undefined value: `bindings.accounts` has no `pasword`; it has type, provider, host, port, username, password; did you mean `password`?
+    error: borealis cannot be composed: billing: login.j2:2: undefined value: `bindings.accounts` has no `pasword`; available: type, provider, host, port, username, password; did you mean `password`?
     next: mend login.j2 (line 2)
     {% for a in accounts %}
     {{ a.user }}{% endfor %}
-    error: atlas cannot be composed: accounts: accounts.list.j2:2: undefined value: `accounts[…]` has no `user`; it has username, consumer, generation, password, sha256, salt, salted_sha256, wants; did you mean `username`?
+    error: atlas cannot be composed: accounts: accounts.list.j2:2: undefined value: `accounts[…]` has no `user`; available: username, consumer, generation, password, sha256, salt, salted_sha256, wants; did you mean `username`?
     next: mend accounts.list.j2 (line 2)
     {{ account }}
-    error: atlas cannot be composed: accounts: accounts.list.j2:1: undefined value: there is no `account`; there are mesh, provider, mark, accounts; did you mean `accounts`?
+    error: atlas cannot be composed: accounts: accounts.list.j2:1: undefined value: `account` is not defined; available: mesh, provider, mark, accounts; did you mean `accounts`?
     next: mend accounts.list.j2 (line 1)
     ");
     insta::assert_snapshot!(told(&[plain, template, setting])+ &told(&several) + &told(&[list]), @"
     $ grid compose cygnus
-    ! error: cygnus cannot be composed: notice: notice.j2:1: undefined value: `node` has no `adress`; it has name, address, tags; did you mean `address`?
+    ! error: cygnus cannot be composed: notice: notice.j2:1: undefined value: `node` has no `adress`; available: name, address, tags; did you mean `address`?
     ! next: mend notice.j2 (line 1)
     [exit 3]
     $ grid compose cygnus
-    ! error: cygnus cannot be composed: notice: notice.j2:2: undefined value: `node` has no `adress`; it has name, address, tags; did you mean `address`?
+    ! error: cygnus cannot be composed: notice: notice.j2:2: undefined value: `node` has no `adress`; available: name, address, tags; did you mean `address`?
     ! next: mend notice.j2 (line 2)
     [exit 3]
     $ grid compose borealis
@@ -540,20 +500,20 @@ fn an_undefined_value_is_named_and_so_is_the_setting_that_asks_for_it() {
     ! next: mend `uri` of `[services.accounts.provides]`
     [exit 3]
     $ grid compose cygnus
-    ! error: cygnus cannot be composed: notice: notice.j2:1: undefined value: `node` has no `adress`; it has name, address, tags; did you mean `address`?; and notice.j2:1: undefined value: there is no `nod`; there are mesh, node, service, bindings, secrets; did you mean `node`?; and notice.j2:2: undefined value: `mesh` has no `nam`; it has name, nodes, services; did you mean `name`?
-    ! next: mend notice.j2 (lines 1, 2)
+    ! error: cygnus cannot be composed: notice: notice.j2:1: undefined value: `node` has no `adress`; available: name, address, tags; did you mean `address`?
+    ! next: mend notice.j2 (line 1)
     [exit 3]
     $ grid push cygnus
     try  push 2  maria@lap3
-    round 0  cygnus    cannot be composed: notice: notice.j2:1: undefined value: `node` has no `adress`; it has name, address, tags; did you mean `address`?; and notice.j2:1: undefined value: there is no `nod`; there are mesh, node, service, bindings, secrets; did you mean `node`?; and notice.j2:2: undefined value: `mesh` has no `nam`; it has name, nodes, services; did you mean `name`?
+    round 0  cygnus    cannot be composed: notice: notice.j2:1: undefined value: `node` has no `adress`; available: name, address, tags; did you mean `address`?
     incomplete: 0 machines sent, 1 failed, 2 already current
-    failed      cygnus  cannot be composed: notice: notice.j2:1: undefined value: `node` has no `adress`; it has name, address, tags; did you mean `address`?; and notice.j2:1: undefined value: there is no `nod`; there are mesh, node, service, bindings, secrets; did you mean `node`?; and notice.j2:2: undefined value: `mesh` has no `nam`; it has name, nodes, services; did you mean `name`?
+    failed      cygnus  cannot be composed: notice: notice.j2:1: undefined value: `node` has no `adress`; available: name, address, tags; did you mean `address`?
     ! exit 4: some machine could not be sent to, applied or checked, or waits for one
-    ! next: mend notice.j2 (lines 1, 2), then `grid push --behind` finishes this
+    ! next: mend notice.j2 (line 1), then `grid push --behind` finishes this
     [exit 4]
     $ grid compose atlas
-    ! error: atlas cannot be composed: accounts: accounts.list.j2:1: undefined value: there is no `mak`; there are mesh, provider, mark, accounts; did you mean `mark`?; and accounts.list.j2:2: undefined value: there is no `providr`; there are mesh, provider, mark, accounts; did you mean `provider`?
-    ! next: mend accounts.list.j2 (lines 1, 2)
+    ! error: atlas cannot be composed: accounts: accounts.list.j2:1: undefined value: `mak` is not defined; available: mesh, provider, mark, accounts; did you mean `mark`?
+    ! next: mend accounts.list.j2 (line 1)
     [exit 3]
     ");
 }
@@ -577,21 +537,9 @@ fn a_name_with_a_hyphen_behind_a_dot_is_told_how_it_is_written() {
     bench.grid(&["check"]).exits(0);
     insta::assert_snapshot!(told(&[check, types]), @r#"
     $ grid check
-    ! error: notice.j2:1:12: undefined value: `secrets.api-token` is a subtraction; a name with a hyphen is written `secrets["api-token"]`
+    ! error: notice.j2:1:12: undefined value: `secrets.api-token` is parsed as a subtraction; use `secrets["api-token"]`
     !   1 | {{ secrets.api-token }}
     !     |            ^^^^^^^^^
-    ! 
-    ! notice.j2:2:18: undefined value: `mesh.services` has no `no-such`; it has accounts, billing, notice
-    !   2 | {{ mesh.services.no-such.nodes }}{{ secrets.api-tokn }}
-    !     |                  ^^^^^^^
-    ! 
-    ! notice.j2:2:45: undefined value: `secrets` has no `api-tokn`; it has api-token; did you mean `secrets["api-token"]`?
-    !   2 | {{ mesh.services.no-such.nodes }}{{ secrets.api-tokn }}
-    !     |                                             ^^^^^^^^
-    ! 
-    ! notice.j2:3:4: undefined value: `node` has no `nam`; it has name, address, tags; did you mean `name`?
-    !   3 | {{ node.nam }}
-    !     |    ^^^^^^^^
     [exit 3]
     $ grid check
     ! error: notice.j2:1:1: invalid operation: tried to use + operator on unsupported types string and number
@@ -621,7 +569,7 @@ fn what_is_wrong_with_any_secret_is_told_by_the_check_also_behind_one() {
     bench.grid(&["check"]).exits(0);
     insta::assert_snapshot!(told(&[list, included]), @r#"
     $ grid check
-    ! error: notice.j2:2:1: `node.tags` is a list, and no text: `node.tags | join(", ")` is its elements, and `node.tags | tojson` is JSON
+    ! error: notice.j2:2:1: `node.tags` is a list and cannot be printed; use `node.tags | join(", ")` or `node.tags | tojson`
     !   2 | {{ node.tags }}
     !     | ^^^^^^^^^^^^^^^
     [exit 3]

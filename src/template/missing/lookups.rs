@@ -1,4 +1,4 @@
-//! Values that remember what they were asked for in vain, and what stands there once that is known.
+//! Values that record failed lookups.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -9,68 +9,72 @@ use minijinja::value::{Enumerator, Object, ObjectRepr, Value, ValueKind};
 
 use super::{has_word, words_in};
 
-/// The most vain askings that are remembered; the last ones are.
-const REMEMBERED_MOST: usize = 64;
+/// How many of the latest failed lookups are kept.
+const MAX_RECORDED: usize = 64;
 
-/// One step from a value to one in it.
+/// One segment of the path to a nested value.
 #[derive(Debug, Clone)]
 pub(super) enum Step {
     Key(String),
-    /// Of a sequence, or by a key that is no text.
-    Some,
+    /// A list index, or a key that is not a string.
+    Index,
 }
 
-/// A vain asking, and what was asked.
+/// A key that was not found in `value`.
 #[derive(Clone)]
-pub(super) struct Asked {
+pub(super) struct FailedLookup {
     pub path: Arc<[Step]>,
     pub key: String,
     pub value: Value,
 }
 
-/// What was asked for in vain.
+/// The failed lookups of one rendering.
 #[derive(Default)]
-pub(super) struct Log {
-    vain: Mutex<VecDeque<Asked>>,
+pub(super) struct LookupLog {
+    failures: Mutex<VecDeque<FailedLookup>>,
 }
 
-impl Log {
-    pub fn vain(&self) -> MutexGuard<'_, VecDeque<Asked>> {
-        self.vain.lock().unwrap_or_else(PoisonError::into_inner)
+impl LookupLog {
+    pub fn failures(&self) -> MutexGuard<'_, VecDeque<FailedLookup>> {
+        self.failures.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The vain asking that an error is about, and the bytes of `source` that ask.
-    pub fn asked(&self, error: &minijinja::Error, source: &str) -> Option<(Asked, Range<usize>)> {
+    /// The failed lookup that caused `error`, and its byte range in `source`.
+    pub fn cause_of(
+        &self,
+        error: &minijinja::Error,
+        source: &str,
+    ) -> Option<(FailedLookup, Range<usize>)> {
         if error.kind() != minijinja::ErrorKind::UndefinedError {
             return None;
         }
         let at = error.range()?;
         let expression = source.get(at.clone())?;
-        // What goes through a filter is named beside the expression, which is the filter.
+        // For a filter, the range covers the filter and only the detail names its input.
         let named = error.detail().and_then(|detail| detail.split('`').nth(1));
         let named = named.unwrap_or("");
-        let vain = self.vain();
-        let asks = |asked: &&Asked| {
-            // What follows a dot was asked of something else than the template.
-            let is_asked = |text: &str| {
-                let mut places = words_in(text, &asked.key);
+        let failures = self.failures();
+        let is_cause = |lookup: &&FailedLookup| {
+            // A name after a dot is an attribute, not a top-level variable.
+            let uses_key = |text: &str| {
+                let mut places = words_in(text, &lookup.key);
                 places.any(|at| {
-                    !asked.path.is_empty()
+                    !lookup.path.is_empty()
                         || text.get(..at).is_some_and(|before| !before.ends_with('.'))
                 })
             };
-            is_asked(expression) || is_asked(named) && has_word(source, &asked.key)
+            uses_key(expression) || uses_key(named) && has_word(source, &lookup.key)
         };
-        let asked = vain.iter().rev().find(asks)?;
-        let at = match has_word(expression, &asked.key) {
+        let lookup = failures.iter().rev().find(is_cause)?;
+        let at = match has_word(expression, &lookup.key) {
             true => at,
-            false => last_before(source, at.start, &asked.key).unwrap_or(at),
+            false => last_before(source, at.start, &lookup.key).unwrap_or(at),
         };
-        Some((asked.clone(), at))
+        Some((lookup.clone(), at))
     }
 }
 
-/// Where a word stands last before a byte of a text, in the same line.
+/// The last occurrence of `word` before offset `end` on the same line.
 fn last_before(text: &str, end: usize, word: &str) -> Option<Range<usize>> {
     let before = text.get(..end)?;
     let line = before.rfind('\n').map_or(0, |line| line.saturating_add(1));
@@ -79,20 +83,20 @@ fn last_before(text: &str, end: usize, word: &str) -> Option<Range<usize>> {
     Some(start..start.saturating_add(word.len()))
 }
 
-/// A value that remembers what it was asked for in vain, as do those in it.
-pub(super) struct Watched {
+/// Wraps a value, and the values nested in it, to record failed lookups.
+pub(super) struct RecordingValue {
     pub value: Value,
     pub path: Arc<[Step]>,
-    pub log: Arc<Log>,
+    pub log: Arc<LookupLog>,
 }
 
-impl fmt::Debug for Watched {
+impl fmt::Debug for RecordingValue {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Watched")
+        f.write_str("RecordingValue")
     }
 }
 
-impl Object for Watched {
+impl Object for RecordingValue {
     fn repr(self: &Arc<Self>) -> ObjectRepr {
         match self.value.kind() {
             ValueKind::Seq => ObjectRepr::Seq,
@@ -104,11 +108,11 @@ impl Object for Watched {
         let found = self.value.get_item(key).ok()?;
         if found.is_undefined() {
             let key = key.as_str()?;
-            let mut vain = self.log.vain();
-            if vain.len() >= REMEMBERED_MOST {
-                vain.pop_front();
+            let mut failures = self.log.failures();
+            if failures.len() >= MAX_RECORDED {
+                failures.pop_front();
             }
-            vain.push_back(Asked {
+            failures.push_back(FailedLookup {
                 path: Arc::clone(&self.path),
                 key: key.to_owned(),
                 value: self.value.clone(),
@@ -119,7 +123,7 @@ impl Object for Watched {
             return Some(found);
         }
         let step = key.as_str().map(|key| Step::Key(key.to_owned()));
-        let step = std::iter::once(step.unwrap_or(Step::Some));
+        let step = std::iter::once(step.unwrap_or(Step::Index));
         Some(Value::from_object(Self {
             value: found,
             path: self.path.iter().cloned().chain(step).collect(),

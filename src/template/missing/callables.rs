@@ -1,40 +1,39 @@
-//! Filters, tests and functions that a template asks for and the engine does not have.
+//! Unknown filters, tests and functions.
 //!
-//! Threat: the name of one may be computed, as that which `map` applies. Only one that the engine says, which it has from the
-//! template's text, is told, or one that stands in quotes there.
+//! The name passed to `map` or `select` may be computed from a secret, so only names in the template's source are reported.
 
 use minijinja::{Environment, Error};
 
 use super::super::engine::{FILTERS, TESTS};
-use super::{Missing, Sort, words_in};
+use super::{NameKind, UndefinedName, words_in};
 
-/// What a template asked for that an error says the engine does not have.
+/// The unknown filter, test or function that caused `error`.
 pub(super) fn missing(
-    sort: Sort,
+    sort: NameKind,
     error: &Error,
     engine: &Environment<'_>,
     source: &str,
-) -> Option<Missing> {
+) -> Option<UndefinedName> {
     let range = error.range()?;
     let expression = source.get(range.clone())?;
     let detail = error
         .detail()
         .map(|detail| detail.strip_suffix(" is unknown"));
     let name = match (sort, detail) {
-        (Sort::Filter, Some(detail)) => detail?.strip_prefix("filter ")?,
-        (Sort::Test, Some(detail)) => detail?.strip_prefix("test ")?,
-        (Sort::Function, Some(detail)) => detail?,
-        (Sort::Filter | Sort::Test, None) => applied(expression)?,
-        (Sort::Value, _) | (Sort::Function, None) => return None,
+        (NameKind::Filter, Some(detail)) => detail?.strip_prefix("filter ")?,
+        (NameKind::Test, Some(detail)) => detail?.strip_prefix("test ")?,
+        (NameKind::Function, Some(detail)) => detail?,
+        (NameKind::Filter | NameKind::Test, None) => applied(expression)?,
+        (NameKind::Value, _) | (NameKind::Function, None) => return None,
     };
     let start = words_in(expression, name).next()?;
     let start = range.start.saturating_add(start);
     let there = match sort {
-        Sort::Filter => FILTERS.map(str::to_owned).to_vec(),
-        Sort::Test => TESTS.map(str::to_owned).to_vec(),
+        NameKind::Filter => FILTERS.map(str::to_owned).to_vec(),
+        NameKind::Test => TESTS.map(str::to_owned).to_vec(),
         _ => functions(engine, source),
     };
-    Some(Missing {
+    Some(UndefinedName {
         sort,
         of: None,
         name: name.to_owned(),
@@ -43,7 +42,7 @@ pub(super) fn missing(
     })
 }
 
-/// The filter or the test that `map("name")` or the like applies, where it is written there in quotes.
+/// The filter or test that `map("name")` or a similar filter applies, if it is a string literal.
 fn applied(expression: &str) -> Option<&str> {
     let (filter, arguments) = expression.split_once('(')?;
     let nth = match filter.trim() {
@@ -57,14 +56,14 @@ fn applied(expression: &str) -> Option<&str> {
     (!name.is_empty() && name.chars().all(is_name)).then_some(name)
 }
 
-/// The functions of the engine, and the macros that a template makes.
+/// The template's macros and the built-in functions.
 fn functions(engine: &Environment<'_>, source: &str) -> Vec<String> {
-    let is_inside = |c: char| c.is_ascii_alphanumeric() || c == '_';
-    let made = words_in(source, "macro").filter_map(|at| {
+    let is_name_char = |c: char| c.is_ascii_alphanumeric() || c == '_';
+    let macros = words_in(source, "macro").filter_map(|at| {
         let name = source.get(at..)?.strip_prefix("macro")?.trim_start();
-        let name = name.split(|c| !is_inside(c)).next()?;
+        let name = name.split(|c| !is_name_char(c)).next()?;
         (!name.is_empty()).then(|| name.to_owned())
     });
-    let own = engine.globals().map(|(name, _)| name.to_owned());
-    made.chain(own).collect()
+    let builtins = engine.globals().map(|(name, _)| name.to_owned());
+    macros.chain(builtins).collect()
 }
