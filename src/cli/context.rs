@@ -1,6 +1,7 @@
 //! What every command starts from: where the mesh is, who asks, and where its store lies. How that is opened stands in `opened`, which
 //! machines somebody means in `naming`.
 
+mod identity;
 mod naming;
 mod noted;
 mod older;
@@ -8,7 +9,6 @@ mod opened;
 pub(super) mod recipients;
 mod under_way;
 
-use std::ffi::OsString;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -22,8 +22,9 @@ use super::ui::{Line, Look, Ui};
 use super::{GlobalArgs, exported, folder, interrupt, who};
 use crate::delivery::Gate;
 use crate::mesh::{self, Loaded, Mesh, Recipient};
-use crate::store::{Holder, Identity, IdentityError, Place, running};
-pub(super) use older::{JOURNAL_READ, newer_one, superseded_by};
+use crate::store::{Holder, Identity, Place, running};
+use identity::IdentityLoader;
+pub(super) use older::{JOURNAL_READ, newer_one, record_checkout, superseded_by};
 pub(super) use opened::is_missing;
 pub use opened::{Reading, Writing};
 pub(super) use under_way::UnderWay;
@@ -43,48 +44,10 @@ pub struct Context {
     pub typed: String,
     mesh_dir: Option<Utf8PathBuf>,
     store_dir: Option<PathBuf>,
-    identity: IdentityFrom,
+    identity: IdentityLoader,
     interrupted: Option<Arc<AtomicBool>>,
     /// The machines whose send is under way, as a thread that is told to quit sees them.
     pub(super) under_way: UnderWay,
-}
-
-/// Where the operator's identity comes from.
-#[derive(Debug, Clone)]
-struct IdentityFrom {
-    given: Option<IdentityText>,
-    xdg_config_home: Option<OsString>,
-    home: Option<OsString>,
-}
-
-/// `$GRID_IDENTITY`, which may be a key.
-#[derive(Clone)]
-struct IdentityText(Arc<zeroize::Zeroizing<String>>);
-
-impl std::fmt::Debug for IdentityText {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("[redacted]")
-    }
-}
-
-impl IdentityFrom {
-    fn environment() -> Self {
-        Self {
-            given: std::env::var("GRID_IDENTITY")
-                .ok()
-                .map(|text| IdentityText(Arc::new(zeroize::Zeroizing::new(text)))),
-            xdg_config_home: std::env::var_os("XDG_CONFIG_HOME"),
-            home: std::env::var_os("HOME"),
-        }
-    }
-
-    fn find(&self) -> Result<Identity, IdentityError> {
-        Identity::find(
-            self.given.as_ref().map(|text| text.0.as_str()),
-            self.xdg_config_home.as_deref(),
-            self.home.as_deref(),
-        )
-    }
 }
 
 /// The folder of the store that $GRID_STORE names. An empty one names none: so a CI job sets a variable that nobody gave a value.
@@ -101,6 +64,9 @@ impl Context {
         ui.json = global.json;
         ui.verbose = global.verbose > 0;
         ui.quiet = global.quiet;
+        let given =
+            std::env::var_os("GRID_IDENTITY").map(|text| text.to_string_lossy().into_owned());
+        let identity = IdentityLoader::new(given, ui.asks_passphrases(&Gate::default()));
         Self {
             ui,
             yes: global.yes,
@@ -113,7 +79,7 @@ impl Context {
                 .clone()
                 .filter(|named| !named.as_str().is_empty() || !exported::names_mesh(named)),
             store_dir: named_store(),
-            identity: IdentityFrom::environment(),
+            identity,
             interrupted: None,
             under_way: UnderWay::default(),
         }
@@ -123,8 +89,7 @@ impl Context {
     pub(super) fn enter(&mut self, folder: &Utf8Path, identity: &Utf8Path) {
         self.mesh_dir = Some(folder.to_owned());
         self.store_dir = None;
-        let path = zeroize::Zeroizing::new(identity.to_string());
-        self.identity.given = Some(IdentityText(Arc::new(path)));
+        self.identity = IdentityLoader::new(Some(identity.to_string()), None);
     }
 
     /// Notes Ctrl-C from now on: whatever looks at this gate starts nothing any more. A second one quits.

@@ -1,6 +1,10 @@
 //! Where a declaration stands in git: the branch and the commit, if it is in a repository and git answers in time; and how that commit stands to
 //! another one.
 
+mod repository;
+
+pub(super) use repository::{GitRepository, has_replaced_content};
+
 use std::process::Command;
 use std::time::Duration;
 
@@ -76,12 +80,22 @@ pub fn kinship(folder: &Utf8Path, ours: &str, theirs: &str) -> Option<Kinship> {
 }
 
 fn ask(folder: &Utf8Path, asked: &[&str]) -> Option<String> {
+    String::from_utf8(run(folder, asked, DEADLINE, MOST)?).ok()
+}
+
+fn run(
+    folder: &Utf8Path,
+    arguments: &[&str],
+    timeout: Duration,
+    max_bytes: u64,
+) -> Option<Vec<u8>> {
     let mut git = Command::new("git");
     git.args(["-c", "core.fsmonitor=false", "-C", folder.as_str()])
-        .args(asked)
+        .args(arguments)
+        .env("GIT_LITERAL_PATHSPECS", "1")
         .env("GIT_OPTIONAL_LOCKS", "0");
-    let said = child::output(&mut git, DEADLINE, MOST, drop).ok()?;
-    String::from_utf8(said.to_vec()).ok()
+    let mut output = child::output(&mut git, timeout, max_bytes, drop).ok()?;
+    Some(std::mem::take(&mut *output))
 }
 
 fn parse(said: &str) -> Option<GitPlace> {

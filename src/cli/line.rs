@@ -7,6 +7,8 @@ use std::fmt::Display;
 
 use anstyle::{AnsiColor, Style};
 
+use super::redact;
+
 /// On a narrower terminal lines are broken as for this width, in columns.
 const NARROWEST: usize = 20;
 /// How far what goes on in a further line is indented where no column says so.
@@ -92,7 +94,8 @@ impl Line {
     /// Goes on in this look.
     #[must_use]
     pub fn look(mut self, look: Look, text: impl Display) -> Self {
-        self.pieces.push((look, clean(&text.to_string())));
+        self.pieces
+            .push((look, clean(&redact::keys(&text.to_string()))));
         self
     }
 

@@ -36,6 +36,7 @@ mod notes;
 mod passphrase;
 mod phrases;
 mod progress;
+mod redact;
 pub mod sources;
 #[cfg(debug_assertions)]
 mod stop_after;
@@ -156,7 +157,7 @@ fn typed(arguments: &[OsString]) -> String {
     let words: Vec<_> = arguments
         .iter()
         .skip(1)
-        .map(|word| quoted(&word.to_string_lossy()))
+        .map(|word| quoted(&redact::keys(&word.to_string_lossy())))
         .collect();
     words.join(" ")
 }

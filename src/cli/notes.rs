@@ -5,7 +5,10 @@ mod bare_name;
 mod not_executable;
 mod not_filled_in;
 mod not_sent;
+mod private_source;
 mod scripts;
+
+pub(super) use private_source::private_sources;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -43,23 +46,50 @@ pub(super) fn of(folder: &Utf8Path, loaded: &Loaded) -> Vec<String> {
     }
     notes.extend(read_by_no_shell(&of_secrets(mesh)));
     let services = mesh.services.values();
-    notes.extend(services.flat_map(|service| of_service(folder, service)));
+    notes.extend(
+        services
+            .flat_map(|service| of_service(folder, service))
+            .flatten(),
+    );
+    notes.extend(private_sources(folder, mesh));
     let misspelt = misspelt(loaded);
     notes.extend(nowhere(mesh, &misspelt));
     notes.extend(misspelt.into_values());
     notes
 }
 
-/// Those of what a service runs and what it is sent.
-pub(super) fn of_service(folder: &Utf8Path, service: &Service) -> Vec<String> {
-    let mut notes = not_rendered(service);
-    notes.extend(in_braces(service));
-    notes.extend(read_by_no_shell(&commands(service)));
-    notes.extend(not_sent::named(service));
-    notes.extend(bare_name::run(service));
-    notes.extend(not_executable::run(service));
-    notes.extend(scripts::run(folder, service));
-    notes
+/// The notes on a service's commands and files, grouped by lint.
+fn of_service(folder: &Utf8Path, service: &Service) -> [Vec<String>; 7] {
+    [
+        not_rendered(service),
+        in_braces(service),
+        read_by_no_shell(&commands(service)),
+        not_sent::named(service),
+        bare_name::run(service),
+        not_executable::run(service),
+        scripts::run(folder, service).into_iter().collect(),
+    ]
+}
+
+/// One line per lint for these services: its first note, and the number of further ones.
+pub(super) fn folded<'a>(
+    folder: &Utf8Path,
+    services: impl Iterator<Item = &'a Service>,
+) -> Vec<String> {
+    let mut by_lint: BTreeMap<usize, BTreeSet<String>> = BTreeMap::new();
+    for service in services {
+        for (lint, notes) in of_service(folder, service).into_iter().enumerate() {
+            by_lint.entry(lint).or_default().extend(notes);
+        }
+    }
+    let fold = |mut notes: BTreeSet<String>| {
+        let first = notes.pop_first()?;
+        Some(match notes.len() {
+            0 => first,
+            more => format!("{first} (and {more} more; `grid check` lists all)"),
+        })
+    };
+    by_lint.into_values().filter_map(fold).collect()
 }
 
 /// Services on no machine, which a push says nothing of, and who waits for them. No error: they may be assigned later.

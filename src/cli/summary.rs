@@ -36,6 +36,11 @@ pub(super) fn tell(
         held_by_default,
         ..
     } = loaded;
+    // Notes come first, so that they cannot scroll a failure away.
+    let gossip = phrases::gossip(mesh).map(str::to_owned);
+    for note in gossip.into_iter().chain(lint_notes(folder, mesh, report)) {
+        ui.note(&Line::note(note));
+    }
     let mut lines = vec![headline(mesh, report, dry_run)];
     lines.extend(named(mesh, report));
     if ui.json {
@@ -48,9 +53,6 @@ pub(super) fn tell(
         }
     } else {
         ui.results(&lines)?;
-    }
-    if let Some(what) = phrases::gossip(mesh) {
-        ui.note(&Line::note(what));
     }
     if mesh.nodes.is_empty() {
         ui.hint(phrases::NO_MACHINES);
@@ -81,24 +83,19 @@ pub(super) fn tell(
         };
         ui.note(&Line::of(format!("exit {}: {meaning}", exit.code())));
     }
-    for what in odd(folder, mesh, report) {
-        ui.note(&Line::note(what));
-    }
     for hint in hints(mesh, report, held_by_default, forgotten) {
         ui.hint(&hint);
     }
     Ok(())
 }
 
-/// What `grid check` would note of the services whose commands failed: it may be why.
-fn odd(folder: &Utf8Path, mesh: &Mesh, report: &Report) -> BTreeSet<String> {
+/// The lint notes of the services whose commands failed.
+fn lint_notes(folder: &Utf8Path, mesh: &Mesh, report: &Report) -> Vec<String> {
     let failures = report.failed.values().filter_map(phrases::failure_of);
     let failures = failures.filter(|failure| failure.step.runs_what_is_declared());
     let services: BTreeSet<&ServiceName> = failures.filter_map(|f| f.service.as_ref()).collect();
     let services = services.into_iter().filter_map(|it| mesh.services.get(it));
-    services
-        .flat_map(|service| notes::of_service(folder, service))
-        .collect()
+    notes::folded(folder, services)
 }
 
 /// Whether something was printed by the step that failed.

@@ -13,6 +13,7 @@ use super::excerpt::excerpt;
 use super::exit::CommandError;
 pub use super::line::{Line, Look, clean};
 use super::passphrase::Terminal;
+use super::redact;
 use crate::delivery::{AskPassphrase, Gate};
 
 /// When there is colour.
@@ -66,6 +67,14 @@ pub(super) fn causes(error: &anyhow::Error) -> String {
         }
     }
     text
+}
+
+fn to_json(value: &impl Serialize, one_line: bool) -> serde_json::Result<String> {
+    if one_line {
+        serde_json::to_string(value)
+    } else {
+        serde_json::to_string_pretty(value)
+    }
 }
 
 /// The program's streams.
@@ -166,11 +175,14 @@ impl Ui {
     /// # Errors
     /// Those of [`Ui::result`].
     pub fn json(&mut self, value: &impl Serialize, one_line: bool) -> Result<(), CommandError> {
-        let text = if one_line {
-            serde_json::to_string(value)
-        } else {
-            serde_json::to_string_pretty(value)
-        };
+        let text = to_json(value, one_line).and_then(|text| {
+            if redact::keys(&text) == text {
+                return Ok(text);
+            }
+            let mut value = serde_json::to_value(value)?;
+            redact::keys_in_json(&mut value);
+            to_json(&value, one_line)
+        });
         // JSON escapes control characters; what turns directions is escaped here.
         let mut text: String = text
             .map_err(|error| CommandError::new(super::exit::Exit::Failed, error))?
@@ -217,7 +229,8 @@ impl Ui {
 
     /// An error, with its causes and hints.
     pub fn error(&mut self, error: &CommandError) {
-        let text = causes(&error.cause);
+        // A PEM key spans lines, so it is masked before the text is split.
+        let text = redact::keys(&causes(&error.cause)).into_owned();
         let mut lines: &[&str] = &text.lines().collect::<Vec<_>>();
         let mut begin = Line::new().column(Look::Bad, "error:", 7);
         while let [line, rest @ ..] = lines {
@@ -237,7 +250,7 @@ impl Ui {
 
     /// What the argument parser refuses, with the parser's escapes.
     pub(super) fn usage(&mut self, text: &str) {
-        self.write_err(text.as_bytes());
+        self.write_err(redact::keys(text).as_bytes());
     }
 
     /// Help, or the version, as the argument parser styles it.

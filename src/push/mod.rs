@@ -31,6 +31,7 @@ pub use event::{Event, Summons};
 pub use fence::{Whose, whose};
 pub use older::{kept_admitted, shut_out, to_be_shut_out};
 pub use report::{Problem, Report, Verdict, Waiting, owes};
+pub(crate) use superseded::{History, Repository, compare_checkout, superseded_copy};
 pub use superseded::{Kinship, Origin, Superseded, superseded};
 
 use crate::compose::sources::Sources;

@@ -4,6 +4,10 @@
 //! Who undoes a change by hand also pushes what was pushed before, and means it. Two things tell these apart: what git knows of the two
 //! commits; and where it knows nothing, whether anybody touched the declaration since the last push.
 
+mod divergence;
+
+pub(crate) use divergence::{History, Repository, compare_checkout};
+
 use jiff::Timestamp;
 use semver::Version;
 
@@ -32,7 +36,7 @@ pub enum Kinship {
     Newer,
     /// Each has what the other one lacks.
     Apart,
-    /// The other one is not in this clone, which has all that leads to ours; ours was made then.
+    /// The other commit is not in our history, which is known to be up to date only until this time.
     Unpulled(Timestamp),
 }
 
@@ -66,9 +70,9 @@ pub enum Superseded {
         /// The one that is to be pushed, shortened.
         ours: String,
     },
-    /// The commit that was pushed last is not in this clone, and ours is older than that push.
+    /// The checkout lacks the commit that was pushed last.
     #[error(
-        "{later} was of commit {theirs}, which this clone does not have; the {ours} that is checked out here is older than that push, and may take back what it brought"
+        "{later} was of commit {theirs}, which is missing from this checkout ({ours}): pushing could undo its changes"
     )]
     Unpulled {
         /// By whom.
@@ -78,9 +82,9 @@ pub enum Superseded {
         /// The one that is to be pushed, shortened.
         ours: String,
     },
-    /// It was pushed before, another one was pushed since, and nobody touched this one.
+    /// The declaration, or a file that it reads, is an earlier version of the one pushed last.
     #[error(
-        "this declaration was pushed before, and {later} was of another one: to push this would take back what came in between"
+        "this declaration is an earlier version, and {later} was of another one: to push this would take back what came in between"
     )]
     Declaration {
         /// By whom.
@@ -160,6 +164,15 @@ pub fn superseded(
         }
     };
     was_pushed.then_some(Superseded::Declaration { later })
+}
+
+/// The refusal for a copy outside git that holds content which the push `last` replaced.
+pub(crate) fn superseded_copy(last: &Entry) -> Option<Superseded> {
+    let later = Later {
+        push: last.push?,
+        who: last.who.clone(),
+    };
+    Some(Superseded::Declaration { later })
 }
 
 #[cfg(test)]
@@ -253,7 +266,7 @@ mod tests {
     #[test]
     fn a_commit_that_was_pushed_before_another_one_is_superseded_where_git_cannot_tell() {
         let pushes = ["1 A x1", "2 B x2"];
-        insta::assert_snapshot!(judged(&pushes, &origin("A", Some("x1"), 9)).unwrap(), @"this declaration was pushed before, and push 2 of maria@lap3 was of another one: to push this would take back what came in between");
+        insta::assert_snapshot!(judged(&pushes, &origin("A", Some("x1"), 9)).unwrap(), @"this declaration is an earlier version, and push 2 of maria@lap3 was of another one: to push this would take back what came in between");
         assert!(judged(&["1 A a1", "2 B b1"], &origin("A", Some("a1"), 9)).is_some());
         assert_eq!(judged(&pushes, &origin("A", Some("x3"), 9)), None);
         assert_eq!(judged(&pushes, &origin("A", Some("x1+"), 9)), None);
@@ -262,7 +275,7 @@ mod tests {
     #[test]
     fn a_clone_that_nobody_pulled_since_the_last_push_is_superseded() {
         let pushes = ["1 A c1", "2 B c2", "3 B c3"];
-        insta::assert_snapshot!(judged(&pushes, &origin("A", Some("u1"), 9)).unwrap(), @"push 3 of maria@lap3 was of commit c3, which this clone does not have; the u1 that is checked out here is older than that push, and may take back what it brought");
+        insta::assert_snapshot!(judged(&pushes, &origin("A", Some("u1"), 9)).unwrap(), @"push 3 of maria@lap3 was of commit c3, which is missing from this checkout (u1): pushing could undo its changes");
         assert_eq!(judged(&pushes, &origin("A", Some("u3"), 9)), None);
     }
 

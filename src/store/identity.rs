@@ -4,6 +4,8 @@
 //! Threat: who has the identity has every secret of the mesh. The file is made 0600 in a folder 0700, is never
 //! overwritten, and neither it nor `$GRID_IDENTITY` is ever printed.
 
+mod protected;
+
 use std::ffi::OsStr;
 use std::fs::{self, DirBuilder};
 use std::io::{self, Read as _};
@@ -15,12 +17,20 @@ use age::x25519;
 use jiff::Timestamp;
 use zeroize::Zeroizing;
 
+use self::protected::PassphraseSource;
 use super::new_file::write_new;
 use super::place;
 use crate::words::Secret;
 
-/// How an age secret key begins.
-const KEY_PREFIX: &str = "AGE-SECRET-KEY-1";
+/// Text that marks a value as key material rather than a path.
+const KEY_MARKERS: [&str; 4] = [
+    "AGE-SECRET-KEY-1",
+    "AGE-SECRET-KEY-PQ-1",
+    "AGE-PLUGIN-",
+    "-----BEGIN ",
+];
+/// The length of an age secret key without its prefix.
+const BARE_KEY_LENGTH: usize = 58;
 /// The most bytes of an identity file.
 const FILE_MOST: u64 = 64 * 1024;
 /// The most bytes of a secret that an age file holds.
@@ -128,6 +138,7 @@ impl Identity {
             from: from.to_owned(),
         };
         let mut keys = text
+            .trim_start_matches('\u{feff}')
             .lines()
             .map(str::trim)
             .filter(|line| !line.is_empty() && !line.starts_with('#'))
@@ -142,6 +153,10 @@ impl Identity {
     /// # Errors
     /// When it is missing, not one, or, as ssh has it with its keys, a file of this user's that others may read.
     pub fn read(path: &Path) -> Result<Self, IdentityError> {
+        Self::read_with(path, &|_, _| Ok(None))
+    }
+
+    fn read_with(path: &Path, passphrases: PassphraseSource<'_>) -> Result<Self, IdentityError> {
         let io = |source: io::Error| match source.kind() {
             io::ErrorKind::NotFound => IdentityError::Missing {
                 path: path.to_owned(),
@@ -152,20 +167,42 @@ impl Identity {
                 source,
             },
         };
-        let mut text = Zeroizing::new(String::with_capacity(1024));
+        let mut bytes = Zeroizing::new(Vec::with_capacity(1024));
         let file = fs::File::open(path).map_err(io)?;
         let metadata = file.metadata().map_err(io)?;
         let mode = metadata.mode() & 0o7777;
         let is_ours = metadata.uid() == rustix::process::getuid().as_raw();
+        file.take(FILE_MOST).read_to_end(&mut bytes).map_err(io)?;
+        // `age -p -o` creates world-readable files; the passphrase protects those.
+        let is_plain = protected::encrypted(&bytes).is_none();
         // What somebody else owns was laid there for us (a mounted secret, say): it is theirs to close.
-        if metadata.is_file() && is_ours && mode & 0o077 != 0 {
+        if metadata.is_file() && is_ours && is_plain && mode & 0o077 != 0 {
             return Err(IdentityError::TooOpen {
                 path: path.to_owned(),
                 mode,
             });
         }
-        file.take(FILE_MOST).read_to_string(&mut text).map_err(io)?;
-        Self::parse(&text, &path.display().to_string())
+        Self::decode(&bytes, path, passphrases)
+    }
+
+    /// Parses a plain or passphrase-protected identity. `name` appears in errors and prompts.
+    fn decode(
+        bytes: &[u8],
+        name: &Path,
+        passphrases: PassphraseSource<'_>,
+    ) -> Result<Self, IdentityError> {
+        let failed = |doing, source| IdentityError::Io {
+            doing,
+            path: name.to_owned(),
+            source,
+        };
+        let decrypted = protected::encrypted(bytes)
+            .map(|file| protected::decrypt(file, name, passphrases))
+            .transpose()
+            .map_err(|source| failed("cannot decrypt the identity", source))?;
+        let plain = decrypted.as_ref().map_or(bytes, |plain| plain.as_slice());
+        let text = io::read_to_string(plain).map_err(|source| failed("cannot read", source))?;
+        Self::parse(&Zeroizing::new(text), &name.display().to_string())
     }
 
     /// The identity of this operator: `$GRID_IDENTITY` (a path, or the key itself), else the default file.
@@ -177,19 +214,29 @@ impl Identity {
         xdg_config_home: Option<&OsStr>,
         home: Option<&OsStr>,
     ) -> Result<Self, IdentityError> {
+        Self::find_with(grid_identity, xdg_config_home, home, &|_, _| Ok(None))
+    }
+
+    /// Like [`Self::find`], and also decrypts a passphrase-protected identity.
+    pub(crate) fn find_with(
+        grid_identity: Option<&str>,
+        xdg_config_home: Option<&OsStr>,
+        home: Option<&OsStr>,
+        passphrases: PassphraseSource<'_>,
+    ) -> Result<Self, IdentityError> {
         match grid_identity {
             Some(text) if !text.is_empty() => match Self::file_named(text) {
-                Some(path) => Self::read(path),
-                None => Self::parse(text, "$GRID_IDENTITY"),
+                Some(path) => Self::read_with(path, passphrases),
+                None => Self::decode(text.as_bytes(), Path::new("$GRID_IDENTITY"), passphrases),
             },
-            _ => Self::read(&default_path(xdg_config_home, home)?),
+            _ => Self::read_with(&default_path(xdg_config_home, home)?, passphrases),
         }
     }
 
     /// The file that `$GRID_IDENTITY` names; none where it is empty, or the key itself.
     #[must_use]
     pub fn file_named(grid_identity: &str) -> Option<&Path> {
-        let is_key = grid_identity.trim_start().starts_with(KEY_PREFIX);
+        let is_key = resembles_key(grid_identity) && !Path::new(grid_identity).exists();
         (!is_key && !grid_identity.is_empty()).then(|| Path::new(grid_identity))
     }
 
@@ -244,6 +291,17 @@ impl Identity {
             identity: self.public(),
         })
     }
+}
+
+/// Whether `value` looks like a key of any kind, also a base64-encoded one. Errors print paths, so it must not become one.
+fn resembles_key(value: &str) -> bool {
+    let value = value.trim();
+    let is_encoded = value.len() >= BARE_KEY_LENGTH
+        && !value.starts_with('/')
+        && value
+            .chars()
+            .all(|c| c.is_ascii_alphanumeric() || "+/=".contains(c));
+    is_encoded || value.contains('\n') || KEY_MARKERS.iter().any(|marker| value.contains(marker))
 }
 
 /// `None`: it is sealed for others than this key.

@@ -9,6 +9,7 @@
 
 mod blobs;
 mod chance;
+mod checkout;
 mod database;
 mod error;
 mod identity;
@@ -40,6 +41,7 @@ use crate::provision::{Authorities, Identities, Provision, ProvisionId, Provisio
 use crate::words::{Digest, Era, NodeName, StoreId};
 
 pub use chance::SystemChance;
+pub(crate) use checkout::{CheckoutRecord, FileVersion, FileVersions};
 pub use error::StoreError;
 pub use identity::{Identity, IdentityError, default_path, open_age_file};
 pub use journal::{BrokenLink, Entry, Fence, GitCommit, JournalRecord, Outcome, Touch, Touched};

@@ -13,9 +13,9 @@ use zeroize::Zeroizing;
 mod identities;
 mod machine;
 
-use super::StoreError;
 use super::journal::{Head, JournalRecord};
 use super::packed;
+use super::{CheckoutRecord, StoreError};
 use crate::compose::manifest::Manifest;
 use crate::provision::{Credential, Provision, ProvisionId, State};
 use crate::words::{Digest, Era, Generation, NodeName, Salt, Secret, StoreId};
@@ -39,6 +39,8 @@ pub(super) mod name {
     pub const HEAD: &str = "head";
     /// The mesh's certificate authorities, all of them.
     pub const AUTHORITIES: &str = "authorities";
+    /// The commit that was pushed last. Optional.
+    pub const CHECKOUT: &str = "checkout";
     pub const IDENTITIES: &str = "identity/";
     pub const PROVISIONS: &str = "provision/";
     pub const MACHINES: &str = "machine/";
@@ -89,6 +91,7 @@ macro_rules! versioned {
 }
 versioned!(
     Meta,
+    CheckoutRecord,
     HeadRecord,
     ProvisionRecord,
     AuthoritiesRecord,

@@ -17,7 +17,9 @@ use super::record::{self, Meta, SealedFor};
 use super::seal::Sealer;
 use super::transaction::{Transaction, Witness};
 use super::vault::{self, Known, Vault, damaged};
-use super::{BrokenLink, Change, Contents, Identity, JournalRecord, State, Store, StoreError};
+use super::{
+    BrokenLink, Change, CheckoutRecord, Contents, Identity, JournalRecord, State, Store, StoreError,
+};
 use crate::mesh::Recipient;
 use crate::words::{Digest, Era, StoreId};
 
@@ -271,6 +273,17 @@ impl SledStore {
         let transaction = Transaction::open(&self.place, &holder)?;
         let after = transaction.files()?;
         Ok(Compacted { before, after })
+    }
+
+    /// The record of the commit that was pushed last, if one was saved.
+    pub(crate) fn checkout(&mut self) -> Result<Option<CheckoutRecord>, StoreError> {
+        self.with(|_, vault| vault.checkout())
+    }
+
+    /// Replaces the checkout record. Requires the mesh lock.
+    pub(crate) fn save_checkout(&mut self, checkout: &CheckoutRecord) -> Result<(), StoreError> {
+        self.writer()?;
+        self.with(|transaction, vault| transaction.apply(vault.plan_checkout(checkout)))
     }
 
     /// Who writes; refused without the mesh lock.

@@ -16,7 +16,10 @@ use super::record::{
     SealedFor, name,
 };
 use super::seal::Sealer;
-use super::{BrokenLink, Change, Identity, IdentityError, JournalRecord, State, StoreError, many};
+use super::{
+    BrokenLink, Change, CheckoutRecord, Identity, IdentityError, JournalRecord, State, StoreError,
+    many,
+};
 use crate::compose::Release;
 use crate::compose::manifest::Manifest;
 use crate::mesh::Recipient;
@@ -225,6 +228,21 @@ impl<'a> Vault<'a> {
 
     pub fn content(&self, digest: &Digest) -> Result<Option<Zeroizing<Vec<u8>>>, StoreError> {
         self.get(&name::content(digest))
+    }
+
+    pub fn checkout(&self) -> Result<Option<CheckoutRecord>, StoreError> {
+        let plain = self.get(name::CHECKOUT)?;
+        plain
+            .map(|plain| record::decode(name::CHECKOUT, &plain))
+            .transpose()
+    }
+
+    /// The row that replaces the checkout record.
+    pub fn plan_checkout(&self, checkout: &CheckoutRecord) -> Changed {
+        let row = self
+            .sealer
+            .seal(name::CHECKOUT, &record::encode(checkout), &mut SystemChance);
+        Changed::from([(name::CHECKOUT.to_owned(), Some(row))])
     }
 
     pub fn journal(&self, last: usize) -> Result<Vec<JournalRecord>, StoreError> {

@@ -14,7 +14,7 @@ account=$(cat "$(binding borealis billing broker)/username")
 # A probe looks into no provider, and says nothing else than that the files are right.
 grid 0 status --probe --exit-code
 grid 4 push borealis
-says "\`grid push atlas\` looks there, and puts an account back that was changed or removed"
+says "\`grid push atlas\` verifies and repairs them"
 seen "$account was deleted by hand: exit 4, and atlas is named"
 grid 0 push atlas
 says "broker: its accounts differed from its list"

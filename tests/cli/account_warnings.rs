@@ -34,7 +34,7 @@ fn a_consumer_whose_account_was_removed_at_its_provider_has_that_one_named_and_n
     incomplete: 0 machines sent, 1 failed, 2 already current
     failed      borealis  failed at check of billing: it did not succeed within 1 s; it exited with 1
     ! exit 4: some machine could not be sent to, applied or checked, or waits for one
-    ! next: what billing printed says what its check found; if that is of accounts at atlas:7000: does that run? If it does, and borealis does not reach it, `host` or `port` of `provides`, or the `address` of the provider's machine, is wrong; if accounts refuses the account, log in with `username` and `password` of `$GRID_RELEASE/bindings/accounts`, or its `template` or `load` does not write what accounts reads; `grid push atlas` looks there, and puts an account back that was changed or removed
+    ! next: this push did not verify the accounts of billing: `grid push atlas` verifies and repairs them
     ! next: mend `check` of billing, or what it found on borealis, then `grid push borealis` finishes this
     [exit 4]
     ");
@@ -52,15 +52,18 @@ fn a_consumer_whose_account_was_removed_at_its_provider_has_that_one_named_and_n
     bench.file("machines/atlas/accounts", "");
     bench.file("login.sh", &format!("{}# edited\n", bench.read("login.sh")));
     let seen = bench.grid(&["push", "borealis"]).exits(4);
-    let hint =
-        "`grid push atlas` looks there, and puts an account back that was changed or removed";
+    let hint = "`grid push atlas` verifies and repairs them";
     assert!(seen.all().contains(hint), "{}", seen.all());
     bench.grid(&["push", "atlas"]).exits(4);
     bench.grid(&["push", "--behind"]).exits(0);
     // Who has looked there in this push has nothing to look for.
     bench.file("login.sh", "exit 1\n");
     let seen = bench.grid(&["push", "atlas", "borealis"]).exits(4);
-    assert!(!seen.all().contains("looks there"), "{}", seen.all());
+    assert!(
+        !seen.all().contains("verifies and repairs"),
+        "{}",
+        seen.all()
+    );
 }
 
 #[test]

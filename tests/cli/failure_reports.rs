@@ -58,9 +58,8 @@ fn what_is_odd_about_a_service_whose_command_failed_is_said_with_the_push() {
              put back: the previous release is in force again
     incomplete: 0 machines sent, 1 failed, 2 already current
     failed      cygnus  failed at apply of notice: it exited with 2
+    ! note: look.sh has the line ends of Windows (CRLF), at which a shell fails: `sed -i 's/\r$//' look.sh` takes them away (and 1 more; `grid check` lists all)
     ! exit 4: some machine could not be sent to, applied or checked, or waits for one
-    ! note: look.sh has the line ends of Windows (CRLF), at which a shell fails: `sed -i 's/\r$//' look.sh` takes them away
-    ! note: look.sh says {release}, which is filled in only in a command of the declaration: a script has `$GRID_RELEASE` for it
     ! next: mend `apply` of notice, or what it found on cygnus, then `grid push --behind` finishes this
     [exit 4]
     "#);

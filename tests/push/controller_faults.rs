@@ -415,9 +415,9 @@ fn a_declaration_that_a_later_push_superseded_is_refused_unless_it_is_meant() {
     git("", &["clone", "-q", "ops", "old"]);
     git("old", &["checkout", "-q", "HEAD~1"]);
     for (folder, why) in [
-        ("job", "which this clone does not have"),
+        ("job", "which is missing from this checkout"),
         ("old", "which is newer than the "),
-        ("shallow", "this declaration was pushed before"),
+        ("shallow", "which is missing from this checkout"),
     ] {
         for more in [&[][..], &["--dry-run"]] {
             let refused = push(folder, more).exits(7).all();

@@ -135,10 +135,7 @@ fn somebody_who_was_taken_out_of_the_recipients_opens_nothing_after_the_next_pus
     ! note: carol opens the store no more: all of it was sealed anew, under another key. What it held until now carol may know, and a copy of its folder from before still opens for that key: `grid rotate --all` and a push renew the accounts
     $ grid provisions
     ! error: the store at ./.grid is sealed for somebody else (maria@lap3 [KEY], otto [KEY]), and your identity is [KEY]
-    ! next: your identity is what $GRID_IDENTITY names: if that is left from another mesh, `unset GRID_IDENTITY` has grid take your own
-    ! next: if one of these keys was yours: put the backup of that identity back in its place, or name it with $GRID_IDENTITY
-    ! next: if they are others': `recipients` in mesh.toml has to name your key too, and then one of them to push
-    ! next: if nobody has such a key any more: move ./.grid away, then `grid push --all --take-over` makes all accounts anew
+    ! next: change or unset $GRID_IDENTITY to use a listed identity, or ask a listed operator to add your key to `recipients` in mesh.toml and push
     [exit 8]
     $ grid history --last 3
     [WHEN]  ok          maria@lap3  the store was sealed anew, as `grid push --behind` began

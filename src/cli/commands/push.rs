@@ -14,10 +14,11 @@ use journal::{Told, forgotten, write_down};
 
 use super::renamed::refuse_renamed;
 use crate::cli::begins::Begins;
-use crate::cli::context::{Context, recipients, superseded_by};
+use crate::cli::context::{Context, recipients, record_checkout, superseded_by};
 use crate::cli::duration::{parse_limit, parse_wait};
 use crate::cli::exit::{CommandError, Exit};
 use crate::cli::narrator::{Heading, Narrator};
+use crate::cli::notes::private_sources;
 use crate::cli::summary;
 use crate::cli::ui::Line;
 use crate::cli::view::PushEvent;
@@ -120,6 +121,10 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     let heading = heading(context, writing.git.as_ref(), false);
     let sources = context.sources(&writing.folder, &mesh, &writing.sealed_for);
     let mut told = Told::of(context.under_way.clone());
+    if let Some(warning) = private_sources(&writing.folder, &mesh) {
+        context.ui.note(&Line::note(warning));
+    }
+    record_checkout(&mut writing)?;
     let began = context.entry(&writing, Exit::Done);
     let mut store = Begins::new(&mut writing.store, began);
     let pushed = act(
@@ -167,6 +172,9 @@ fn dry_run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
         )?)?;
     }
     recipients::note(context, &reading);
+    if let Some(warning) = private_sources(&reading.folder, mesh) {
+        context.ui.note(&Line::note(warning));
+    }
     let orders = orders(
         context,
         (&reading.folder, mesh),

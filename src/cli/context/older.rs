@@ -1,13 +1,16 @@
 //! Whether a later push superseded the declaration at hand.
 
+use std::collections::BTreeSet;
+
 use camino::Utf8Path;
 use jiff::Timestamp;
 
+use super::Writing;
 use crate::cli::exit::CommandError;
-use crate::cli::git::{self, GitPlace};
-use crate::mesh::{Loaded, this_version};
-use crate::push::{Origin, Superseded, superseded};
-use crate::store::Store;
+use crate::cli::git::{self, GitPlace, GitRepository};
+use crate::mesh::{FileContent, Loaded, SecretSource, this_version};
+use crate::push::{Kinship, Origin, Superseded, compare_checkout, superseded, superseded_copy};
+use crate::store::{SledStore, Store as _};
 
 /// How many entries of the journal are looked through for what happened before.
 pub(in crate::cli) const JOURNAL_READ: usize = 1000;
@@ -22,7 +25,7 @@ pub(in crate::cli) fn superseded_by(
     folder: &Utf8Path,
     loaded: &Loaded,
     git: Option<&GitPlace>,
-    store: &mut dyn Store,
+    store: &mut SledStore,
 ) -> Result<Option<Superseded>, CommandError> {
     let lately = store.journal(LATELY)?;
     let mut pushes = lately.iter().rev().map(|record| &record.entry);
@@ -42,8 +45,84 @@ pub(in crate::cli) fn superseded_by(
         edited: edited(folder, loaded),
         version,
     };
-    let kinship = |theirs: &str| git::kinship(folder, &ours.commit.as_ref()?.hash, theirs);
-    Ok(superseded(&store.journal(JOURNAL_READ)?, &ours, kinship))
+    let journal = store.journal(JOURNAL_READ)?;
+    let mut entries = journal.iter().rev().map(|record| &record.entry);
+    let Some(last) = entries.find(|entry| entry.push.is_some()) else {
+        return Ok(None);
+    };
+    let saved = match &last.commit {
+        Some(commit) => store
+            .checkout()?
+            .filter(|saved| saved.commit == commit.hash),
+        None => None,
+    };
+    if git.is_none()
+        && saved
+            .as_ref()
+            .is_some_and(|saved| git::has_replaced_content(folder, saved))
+    {
+        return Ok(superseded_copy(last));
+    }
+    let kinship = |theirs: &str| {
+        let ours = &ours.commit.as_ref()?.hash;
+        let ancestry = git::kinship(folder, ours, theirs);
+        if matches!(ancestry, Some(Kinship::Newer | Kinship::Older)) {
+            return ancestry;
+        }
+        let compared = GitRepository::containing(folder).and_then(|repository| {
+            let record = saved.or_else(|| repository.record(theirs, &inputs(loaded)));
+            compare_checkout(&repository, ours, theirs, record.as_ref())
+        });
+        compared.or(ancestry)
+    };
+    Ok(superseded(&journal, &ours, kinship))
+}
+
+/// Saves a summary of the commit being pushed, for later comparison with other checkouts.
+pub(in crate::cli) fn record_checkout(writing: &mut Writing) -> Result<(), CommandError> {
+    let Some(GitPlace { commit, .. }) = &writing.git else {
+        return Ok(());
+    };
+    if writing
+        .store
+        .checkout()?
+        .is_some_and(|saved| saved.commit == commit.hash)
+    {
+        return Ok(());
+    }
+    let record = GitRepository::containing(&writing.folder)
+        .and_then(|repository| repository.record(&commit.hash, &inputs(&writing.loaded)));
+    if let Some(record) = record {
+        writing.store.save_checkout(&record)?;
+    }
+    Ok(())
+}
+
+/// The declaration's files with the sources, templates and secret files that they name.
+fn inputs(loaded: &Loaded) -> BTreeSet<&Utf8Path> {
+    let mut paths: BTreeSet<&Utf8Path> = loaded.files.iter().map(AsRef::as_ref).collect();
+    for service in loaded.mesh.services.values() {
+        paths.extend(service.files.iter().filter_map(|file| match &file.content {
+            FileContent::Source(path) | FileContent::Template(path) => Some(path.as_path()),
+            FileContent::Inline(_) => None,
+        }));
+        let provided = service
+            .provides
+            .iter()
+            .flat_map(|provides| provides.provider.kind().sources());
+        paths.extend(provided.map(|path| Utf8Path::new(path.as_str())));
+    }
+    paths.extend(
+        loaded
+            .mesh
+            .secrets
+            .values()
+            .filter_map(|secret| match secret {
+                SecretSource::AgeFile(path) => Some(path.as_path()),
+                _ => None,
+            }),
+    );
+    paths
 }
 
 /// What to do about a declaration that was superseded, unless it is meant.

@@ -20,7 +20,7 @@ impl From<StoreError> for CommandError {
                 .map(str::to_owned)
                 .into_iter()
                 .collect(),
-            StoreError::SealedForOthers { path, .. } => sealed(path),
+            StoreError::SealedForOthers { .. } => vec![sealed()],
             _ => Vec::new(),
         };
         hints.into_iter().fold(Self::new(exit, error), Self::hint)
@@ -54,21 +54,16 @@ impl From<LockError> for CommandError {
     }
 }
 
-/// What to do where the identity at hand opens a store's seal not: whether it is another one of the same person, nobody
-/// but them knows.
-fn sealed(store: &std::path::Path) -> Vec<String> {
-    let exported = exported::identity().map(|_| {
-        "your identity is what $GRID_IDENTITY names: if that is left from another mesh, `unset GRID_IDENTITY` has grid take your own".to_owned()
-    });
-    let others = [
-        "if one of these keys was yours: put the backup of that identity back in its place, or name it with $GRID_IDENTITY".to_owned(),
-        "if they are others': `recipients` in mesh.toml has to name your key too, and then one of them to push".to_owned(),
-        format!(
-            "if nobody has such a key any more: move {} away, then `grid push --all --take-over` makes all accounts anew",
-            store.display()
-        ),
-    ];
-    exported.into_iter().chain(others).collect()
+/// The hint for an identity that is not a recipient of the store.
+fn sealed() -> String {
+    let change = if exported::identity().is_some() {
+        "change or unset"
+    } else {
+        "set"
+    };
+    format!(
+        "{change} $GRID_IDENTITY to use a listed identity, or ask a listed operator to add your key to `recipients` in mesh.toml and push"
+    )
 }
 
 /// No identity is there, for a store that is: another one than the store was sealed for opens nothing of it.
@@ -77,21 +72,12 @@ pub(in crate::cli) fn identity_lost(error: IdentityError, store: &std::path::Pat
         IdentityError::Missing { path } => exported::identity().as_ref() == Some(path),
         _ => return error.into(),
     };
-    let error = CommandError::new(Exit::Failed, error);
-    let error = match is_exported {
-        true => error.hint(
-            "$GRID_IDENTITY names that file: if it is left from another mesh, `unset GRID_IDENTITY` has grid take your own",
-        ),
-        false => error,
+    let change = if is_exported {
+        "change or unset"
+    } else {
+        "set"
     };
-    error
-        .hint(format!(
-            "put the backup of the identity that {} is sealed for back in its place, or name it with $GRID_IDENTITY",
-            store.display()
-        ))
-        .hint(
-            "if there is no backup, or you never had one: `grid init` makes you a new one, and says what to do about this store",
-        )
+    CommandError::new(Exit::Failed, error).hint(format!("restore the identity that opens {}, or {change} $GRID_IDENTITY; new operators start with `grid init`", store.display()))
 }
 
 /// What to do where there is no identity to be had, as a clause; nothing for what is wrong with what an identity was to open.
@@ -122,8 +108,7 @@ pub(in crate::cli) fn for_an_identity(error: &IdentityError) -> Option<String> {
         }
         IdentityError::Exists { .. } => "`grid init` once more keeps it".to_owned(),
         IdentityError::NotAnIdentity { .. } => format!(
-            "have $GRID_IDENTITY name the identity file that `grid init` makes, {} (an ssh key is none), or unset it; if that file was \
-             damaged, put its backup back in its place",
+            "set $GRID_IDENTITY to the path or text of an age identity ({})",
             usual()
         ),
         IdentityError::Io { path, source, .. } => match source.kind() {
@@ -135,10 +120,11 @@ pub(in crate::cli) fn for_an_identity(error: &IdentityError) -> Option<String> {
                 "have $GRID_IDENTITY name the identity file that `grid init` makes, {}, which is text, or unset it",
                 usual()
             ),
-            _ => format!(
+            io::ErrorKind::PermissionDenied => format!(
                 "run grid as whoever may read and write {}, or have $GRID_IDENTITY name an identity file that you may",
                 path.display()
             ),
+_ => return None,
         },
         IdentityError::NotForUs { .. }
         | IdentityError::Passphrase

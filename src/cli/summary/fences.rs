@@ -81,11 +81,9 @@ fn fence(
             by.unwrap_or("a later push")
         ),
         Whose::EarlierPush => format!(
-            "if {names} {was_forgotten}had another name, had its `address` or `root` changed and changed back, or was put back from a backup or \
-             a snapshot, {take_over} sends to it again; if not, this `.grid` is an older copy (put the newest one back in its place), or \
-             another copy of it pushes too ({holds_of} above): find it, and keep one of the two",
+            "{names} {holds} an earlier push than this store expects{was_forgotten} ({holds_of} above): check that this is the newest and only copy of the store in use, then {take_over} replaces the release",
             was_forgotten = if forgotten {
-                "was forgotten here (`grid history` says when), "
+                " after `grid forget`"
             } else {
                 ""
             }

@@ -225,8 +225,7 @@ fn of_earlier(report: &Report) -> Option<String> {
     })
 }
 
-/// Where the check of a service failed that has accounts elsewhere, and nothing else is known of why: it may not reach them by what it was
-/// given, and what somebody changed there is not found on its own machine.
+/// Names the providers of a consumer whose check failed, if this push did not verify their accounts.
 fn at_providers(mesh: &Mesh, report: &Report) -> Vec<String> {
     let mut hints = Vec::new();
     for (node, problem) in &report.failed {
@@ -237,25 +236,6 @@ fn at_providers(mesh: &Mesh, report: &Report) -> Vec<String> {
         let Some(service) = service.filter(|service| !service.consumes.is_empty()) else {
             continue;
         };
-        let given = service.consumes.keys().filter_map(|provider| {
-            let endpoint = mesh.endpoint(provider)?;
-            Some(format!("{provider} at {}:{}", endpoint.host, endpoint.port))
-        });
-        let mut hint = format!(
-            "what {} printed says what its check found; if that is of {}: does that run? If it does, and {node} does not reach it, `host` or \
-             `port` of `provides`, or the `address` of the provider's machine, is wrong",
-            service.name,
-            phrases::list(given)
-        );
-        if let Some(refuses) = service.consumes.keys().next() {
-            hint += &format!(
-                "; if {refuses} refuses the account, log in with `username` and `password` of `$GRID_RELEASE/bindings/{refuses}`"
-            );
-            if is_custom(mesh, refuses) {
-                hint +=
-                    &format!(", or its `template` or `load` does not write what {refuses} reads");
-            }
-        }
         let on = service.consumes.keys();
         let on = on.filter_map(|provider| Some(&mesh.services.get(provider)?.nodes));
         // Those that this push looked at, or could not reach, are not to be named once more.
@@ -265,12 +245,15 @@ fn at_providers(mesh: &Mesh, report: &Report) -> Vec<String> {
         let on: BTreeSet<&NodeName> = on.flatten().filter(|on| !is_looked_at(on)).collect();
         if !on.is_empty() {
             let typed: Vec<&str> = on.iter().map(|on| on.as_str()).collect();
-            hint += &format!(
-                "; `grid push {}` looks there, and puts an account back that was changed or removed",
+            let hint = format!(
+                "this push did not verify the accounts of {}: `grid push {}` verifies and repairs them",
+                service.name,
                 typed.join(" ")
             );
+            if !hints.contains(&hint) {
+                hints.push(hint);
+            }
         }
-        hints.push(hint);
     }
     hints
 }

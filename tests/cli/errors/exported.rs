@@ -94,9 +94,7 @@ fn an_identity_that_a_variable_names_and_that_is_gone_is_told_as_such() {
     [exit 1]
     $ grid status
     ! error: there is no identity at gone.txt
-    ! next: $GRID_IDENTITY names that file: if it is left from another mesh, `unset GRID_IDENTITY` has grid take your own
-    ! next: put the backup of the identity that ./.grid is sealed for back in its place, or name it with $GRID_IDENTITY
-    ! next: if there is no backup, or you never had one: `grid init` makes you a new one, and says what to do about this store
+    ! next: restore the identity that opens ./.grid, or change or unset $GRID_IDENTITY; new operators start with `grid init`
     [exit 1]
     ");
 }

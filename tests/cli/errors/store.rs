@@ -62,7 +62,7 @@ fn what_is_no_identity_is_followed_by_what_one_is() {
     insta::assert_snapshot!(told(&seen), @"
     $ grid status
     ! error: [DIR]/mesh/id_ed25519 holds no age secret key (a line AGE-SECRET-KEY-1…)
-    ! next: have $GRID_IDENTITY name the identity file that `grid init` makes, by default [DIR]/config/grid/identity.txt (an ssh key is none), or unset it; if that file was damaged, put its backup back in its place
+    ! next: set $GRID_IDENTITY to the path or text of an age identity (by default [DIR]/config/grid/identity.txt)
     [exit 1]
     $ grid status
     ! error: cannot read [DIR]/mesh/../config: Is a directory
@@ -74,7 +74,7 @@ fn what_is_no_identity_is_followed_by_what_one_is() {
     [exit 1]
     $ grid status
     ! error: $GRID_IDENTITY holds no age secret key (a line AGE-SECRET-KEY-1…)
-    ! next: have $GRID_IDENTITY name the identity file that `grid init` makes, by default [DIR]/config/grid/identity.txt (an ssh key is none), or unset it; if that file was damaged, put its backup back in its place
+    ! next: set $GRID_IDENTITY to the path or text of an age identity (by default [DIR]/config/grid/identity.txt)
     [exit 1]
     $ grid status
     try  never pushed
@@ -82,7 +82,7 @@ fn what_is_no_identity_is_followed_by_what_one_is() {
     borealis  never sent
     cygnus    never sent   cannot be composed: notice: notice.j2:1: secret pw: key holds no age secret key (a line AGE-SECRET-KEY-1…)
     3 machines: 3 never sent
-    ! next: have $GRID_IDENTITY name the identity file that `grid init` makes, by default [DIR]/config/grid/identity.txt (an ssh key is none), or unset it; if that file was damaged, put its backup back in its place, then `grid push --behind` sends it
+    ! next: set $GRID_IDENTITY to the path or text of an age identity (by default [DIR]/config/grid/identity.txt), then `grid push --behind` sends it
     ! next: `grid push --behind` sends to every machine that is behind
     ");
 }
@@ -183,8 +183,7 @@ fn a_lost_identity_is_told_as_such_where_a_store_is() {
     insta::assert_snapshot!(lost.all(), @"
     $ grid status
     ! error: there is no identity at [DIR]/config/grid/identity.txt
-    ! next: put the backup of the identity that ./.grid is sealed for back in its place, or name it with $GRID_IDENTITY
-    ! next: if there is no backup, or you never had one: `grid init` makes you a new one, and says what to do about this store
+    ! next: restore the identity that opens ./.grid, or set $GRID_IDENTITY; new operators start with `grid init`
     [exit 1]
     ");
     bench.grid(&["push", "--all"]).exits(1);
@@ -202,9 +201,7 @@ fn a_lost_identity_is_told_as_such_where_a_store_is() {
     ! next: if nobody has an identity for it any more: move .grid away, then `grid push --all --take-over` makes all accounts anew
     $ grid status
     ! error: the store at ./.grid is sealed for somebody else (maria@lap3 [KEY]), and your identity is [KEY]
-    ! next: if one of these keys was yours: put the backup of that identity back in its place, or name it with $GRID_IDENTITY
-    ! next: if they are others': `recipients` in mesh.toml has to name your key too, and then one of them to push
-    ! next: if nobody has such a key any more: move ./.grid away, then `grid push --all --take-over` makes all accounts anew
+    ! next: set $GRID_IDENTITY to use a listed identity, or ask a listed operator to add your key to `recipients` in mesh.toml and push
     [exit 8]
     "#);
     // As it says.

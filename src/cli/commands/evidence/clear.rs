@@ -109,7 +109,7 @@ fn in_file(path: &Path, which: Which) -> Result<Vec<Epoch>, CommandError> {
     let failed = |error: HomeError| match error {
         HomeError::Document { source, .. } => unreadable(source, &path.display().to_string()),
         error @ HomeError::Locked { .. } => {
-            CommandError::new(Exit::Failed, error).hint("try again; the site daemon may be busy")
+            CommandError::new(Exit::Failed, error).hint("try again after the lock is released")
         }
         error => CommandError::new(Exit::Failed, error),
     };

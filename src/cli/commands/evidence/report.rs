@@ -298,7 +298,7 @@ fn tell(
             "it is kept in {state}; the next `grid evidence report` with this state repeats it"
         ))),
         Some(Stopped::Refused(why)) => Err(CommandError::failed(why).hint(format!(
-            "{state} may be a copy or an older one, or the certificate another site's; --new-process reports as another process"
+            "the site refused the report in {state}; --new-process reports as another process"
         ))),
     }
 }

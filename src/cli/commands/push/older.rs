@@ -13,7 +13,7 @@ pub(super) fn refuse(found: Option<Superseded>) -> Result<(), CommandError> {
         return Ok(());
     };
     let remedy = newer_one(&found);
-    Err(CommandError::new(Exit::Locked, found)
-        .hint(remedy)
-        .hint("if it is meant: the same command with `--older`"))
+    Err(CommandError::new(Exit::Locked, found).hint(format!(
+        "{remedy}; to deploy this version anyway, add `--older`"
+    )))
 }

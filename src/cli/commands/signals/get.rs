@@ -258,22 +258,25 @@ fn hint(error: &ReadError, name: &NodeName) -> Option<String> {
         return None;
     };
     match error {
-        PollError::Refused => Some(
-            "is the site daemon running there? `grid site check --config FILE` on the machine says; is the address the one that sites reach?"
-                .to_owned(),
-        ),
-        PollError::Timeout => Some(
-            "is the machine up, and is its signals port open to this one?".to_owned(),
-        ),
+        PollError::Refused => Some(format!(
+            "`grid site check --config FILE` on {name} shows the state of the site daemon"
+        )),
         PollError::Identity(_) => Some(format!(
-            "it is not the site that the store knows: `grid push {name}` gives it what it should be; or another site answers there"
+            "the site's certificate does not match the store: `grid push {name}` installs the current one"
         )),
-        PollError::Transport(why) if why.contains("alert") => Some(format!(
-            "it does not know the certificate that it was shown: `grid push {name}` gives it what it should be"
-        )),
-        PollError::TooLarge(_) | PollError::Answer(AnswerError::Exposition(_)) => Some(
-            "`--target PROVIDER` asks for the signals of one provider only".to_owned(),
-        ),
+        PollError::Transport(why)
+            if why.contains("alert")
+                && ["Certificate", "UnknownCA", "AccessDenied"]
+                    .iter()
+                    .any(|alert| why.contains(alert)) =>
+        {
+            Some(format!(
+                "the site rejected the client certificate: `grid push {name}` updates the certificates that it trusts"
+            ))
+        }
+        PollError::TooLarge(_) | PollError::Answer(AnswerError::Exposition(_)) => {
+            Some("`--target PROVIDER` asks for the signals of one provider only".to_owned())
+        }
         _ => None,
     }
 }

@@ -1,0 +1,66 @@
+//! A summary of the commit that was pushed last, so that a clone without that commit can be compared with it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+use super::record::FORMAT;
+
+/// The files that a declaration reads, by path from the top of the repository.
+pub(crate) type FileVersions = BTreeMap<String, FileVersion>;
+
+/// A commit with its ancestry and the fingerprints of its files. No file content is stored.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct CheckoutRecord {
+    pub(super) format: u32,
+    pub commit: String,
+    /// The committer time, in Unix seconds.
+    pub time: i64,
+    /// The commit and its most recent ancestors.
+    pub ancestors: BTreeSet<String>,
+    /// The declaration's directory from the top of the repository: empty, or ending in a slash.
+    pub prefix: String,
+    pub files: FileVersions,
+    /// The blob ids of each file's earlier versions.
+    pub replaced: BTreeMap<String, BTreeSet<String>>,
+}
+
+impl CheckoutRecord {
+    /// A record without ancestors or files.
+    pub fn new(commit: &str, time: i64) -> Self {
+        Self {
+            format: FORMAT,
+            commit: commit.to_owned(),
+            time,
+            ancestors: BTreeSet::new(),
+            prefix: String::new(),
+            files: FileVersions::new(),
+            replaced: BTreeMap::new(),
+        }
+    }
+}
+
+/// One version of a file. The default value stands for an absent file.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct FileVersion {
+    /// Git's id of the content.
+    pub blob: String,
+    /// How often each non-blank line occurs, by fingerprint. Empty for a binary or large file.
+    pub lines: BTreeMap<u32, u32>,
+}
+
+impl FileVersion {
+    pub fn new(blob: &str, content: &[u8]) -> Self {
+        let text = std::str::from_utf8(content).unwrap_or_default();
+        let mut lines = BTreeMap::new();
+        for line in text.lines().map(str::trim).filter(|line| !line.is_empty()) {
+            let digest = ring::digest::digest(&ring::digest::SHA256, line.as_bytes());
+            let fingerprint = digest.as_ref().first_chunk().copied().unwrap_or_default();
+            *lines.entry(u32::from_be_bytes(fingerprint)).or_default() += 1;
+        }
+        Self {
+            blob: blob.to_owned(),
+            lines,
+        }
+    }
+}

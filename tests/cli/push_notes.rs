@@ -1,0 +1,71 @@
+//! The warnings, lint notes and hints that accompany a push.
+
+use std::os::unix::fs::PermissionsExt as _;
+
+use crate::support::{all_current, three_machines};
+
+#[test]
+fn a_private_source_gets_a_warning_and_keeps_its_digest() {
+    let bench = all_current();
+    std::fs::set_permissions(
+        bench.path("notice.txt"),
+        std::fs::Permissions::from_mode(0o600),
+    )
+    .unwrap();
+    bench.grid(&["status", "--exit-code"]).exits(0);
+    let warns = |command: &[&str]| {
+        bench
+            .grid(command)
+            .exits(0)
+            .stderr()
+            .contains("notice.txt (mode 0600)")
+    };
+    assert!(warns(&["check"]));
+    assert!(warns(&["push", "cygnus"]));
+    assert!(warns(&["push", "cygnus", "--dry-run"]));
+    bench.edit(
+        "source = \"notice.txt\"",
+        "source = \"notice.txt\"\nmode = \"0644\"",
+    );
+    assert!(!warns(&["check"]));
+}
+
+#[test]
+fn a_failed_push_folds_lint_notes_and_ends_with_the_failure() {
+    require!("script");
+    let bench = three_machines();
+    let mut mesh =
+        bench.read("mesh.toml") + "\n[services.web]\nnode = \"cygnus\"\napply = [\"false\"]\n";
+    for n in 0..54 {
+        bench.file(&format!("{n}.j2"), "text");
+        mesh += &format!("[[services.web.files]]\npath = \"{n}\"\nsource = \"{n}.j2\"\n");
+    }
+    bench.file("mesh.toml", &mesh);
+    let output = bench.on_a_terminal(400, "maria", &["push", "cygnus"]);
+    assert_eq!(output.matches("note: ").count(), 1, "{output}");
+    let (_, end) = output.split_once("and 53 more").unwrap();
+    assert!(end.contains("failed at apply of web"), "{output}");
+    assert_eq!(
+        bench
+            .grid(&["check"])
+            .stderr()
+            .matches("renders it")
+            .count(),
+        54
+    );
+}
+
+#[test]
+fn a_failed_check_is_not_blamed_on_the_provider_s_address() {
+    let bench = all_current();
+    bench.file("login.sh", "echo disk full; exit 1\n");
+    bench.edit(
+        "[services.billing]\n",
+        "[services.billing]\nlimits = { check = \"1s\" }\n",
+    );
+    let seen = bench.grid(&["push", "borealis"]).exits(4);
+    assert!(seen.stdout().contains("disk full"), "{}", seen.all());
+    for guess in ["`address`", "`password`", "?"] {
+        assert!(!seen.stderr().contains(guess), "{}", seen.all());
+    }
+}

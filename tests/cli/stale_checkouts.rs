@@ -1,0 +1,184 @@
+//! Pushes from several clones of one real git repository that share a store.
+
+use std::cell::Cell;
+
+use crate::support::Bench;
+
+/// The repository `origin` with one commit, its full clone `clone`, and its shallow clone `shallow`.
+struct Clones {
+    bench: Bench,
+    /// Commit times increase and lie before every push, as in a CI queue.
+    clock: Cell<i64>,
+}
+
+impl Clones {
+    fn new() -> Self {
+        let bench = Bench::new("");
+        let mesh = format!(
+            "[mesh]\nname = \"ops\"\n[nodes.atlas]\ncourier = \"local\"\nroot = \"{}\"\n\
+             [services.web]\nnode = \"atlas\"\nfiles = [{{ path = \"a\", content = \"web1\" }}]\n\
+             [services.db]\nnode = \"atlas\"\nfiles = [{{ path = \"a\", content = \"db1\" }}]\n\
+             [services.page]\nnode = \"atlas\"\nfiles = [{{ path = \"a\", source = \"page\" }}]\n",
+            bench.path("machine").display()
+        );
+        bench.file("origin/ops/mesh.toml", &mesh);
+        bench.file("origin/ops/page", "page1");
+        let clones = Self {
+            bench,
+            clock: Cell::new(1_700_000_000),
+        };
+        clones.git("origin", "init -b main");
+        clones.git("origin", "add .");
+        clones.git("origin", "commit -m first");
+        clones.git("", "clone --no-local origin clone");
+        clones.git("", "clone --no-local --depth 1 origin shallow");
+        clones
+    }
+
+    /// Dates further commits after every push.
+    fn advance_clock(&self) {
+        self.clock.set(jiff::Timestamp::now().as_second() + 3600);
+    }
+
+    fn git(&self, clone: &str, arguments: &str) {
+        self.clock.update(|now| now + 1);
+        let output = self
+            .bench
+            .around("git")
+            .current_dir(self.bench.path(clone))
+            .env("GIT_COMMITTER_DATE", format!("{} +0000", self.clock.get()))
+            .args(["-c", "user.name=test", "-c", "user.email=test@example.org"])
+            .args(arguments.split(' '))
+            .output()
+            .unwrap();
+        assert!(output.status.success(), "{arguments}: {output:?}");
+    }
+
+    fn edit(&self, clone: &str, old: &str, new: &str) {
+        for file in ["mesh.toml", "page"] {
+            let path = format!("{clone}/ops/{file}");
+            self.bench
+                .file(&path, &self.bench.read(&path).replace(old, new));
+        }
+    }
+
+    fn commit(&self, clone: &str, old: &str, new: &str) {
+        self.edit(clone, old, new);
+        self.git(clone, "commit -am change");
+    }
+
+    /// Pushes, then checks the exit code and the files on the machine.
+    #[track_caller]
+    fn push(&self, clone: &str, code: i32, deployed: &str) {
+        let arguments = ["--mesh", &format!("{clone}/ops"), "push", "atlas"];
+        self.bench
+            .grid_with(("GRID_STORE", "store"), &arguments)
+            .exits(code);
+        let read = |service| {
+            self.bench
+                .read(&format!("machine/current/services/{service}/a"))
+        };
+        assert_eq!(["web", "db", "page"].map(read).join(" "), deployed);
+    }
+}
+
+#[test]
+fn a_shallow_clone_of_an_older_commit_is_refused() {
+    require!("git");
+    let clones = Clones::new();
+    clones.commit("origin", "web1", "web2");
+    clones.push("origin", 0, "web2 db1 page1");
+    clones.push("shallow", 7, "web2 db1 page1");
+}
+
+#[test]
+fn commit_times_decide_between_shallow_clones() {
+    require!("git");
+    let clones = Clones::new();
+    for (name, old, new) in [("second", "web1", "web2"), ("reverted", "web2", "web1")] {
+        clones.git("origin", "commit --allow-empty -m unrelated");
+        clones.commit("origin", old, new);
+        clones.git("", &format!("clone --no-local --depth 1 origin {name}"));
+    }
+    clones.push("second", 0, "web2 db1 page1");
+    clones.push("shallow", 7, "web2 db1 page1");
+    clones.push("reverted", 0, "web1 db1 page1");
+}
+
+#[test]
+fn an_unpulled_clone_with_its_own_commit_is_refused_until_it_pulls() {
+    require!("git");
+    for (old, new, deployed) in [
+        ("web1", "web2", "web2 db1 page1"),
+        ("page1", "page2", "web1 db1 page2"),
+    ] {
+        let clones = Clones::new();
+        clones.commit("origin", old, new);
+        clones.push("origin", 0, deployed);
+        clones.advance_clock();
+        for clone in ["clone", "shallow"] {
+            clones.commit(clone, "db1", "db2");
+            clones.push(clone, 7, deployed);
+        }
+        clones.commit("shallow", old, "conflicting");
+        clones.push("shallow", 7, deployed);
+        clones.git("clone", "fetch");
+        clones.push("clone", 7, deployed);
+        clones.git("clone", "pull --rebase");
+        clones.push("clone", 0, &deployed.replace("db1", "db2"));
+    }
+}
+
+#[test]
+fn an_older_copy_without_git_is_refused() {
+    require!("git");
+    let clones = Clones::new();
+    clones.commit("origin", "page1", "page2");
+    clones.push("origin", 0, "web1 db1 page2");
+    std::fs::remove_dir_all(clones.bench.path("clone/.git")).unwrap();
+    clones.push("clone", 7, "web1 db1 page2");
+    clones.edit("clone", "page1", "page3");
+    clones.push("clone", 0, "web1 db1 page3");
+}
+
+#[test]
+fn rebases_amendments_and_reverts_pass() {
+    require!("git");
+    let clones = Clones::new();
+    clones.commit("clone", "web1", "web2");
+    clones.push("clone", 0, "web2 db1 page1");
+    clones.commit("origin", "db1", "db2");
+    clones.git("clone", "pull --rebase");
+    clones.push("clone", 0, "web2 db2 page1");
+    clones.edit("clone", "web2", "web1");
+    clones.edit("clone", "page1", "page2");
+    clones.git("clone", "commit -a --amend --no-edit");
+    clones.push("clone", 0, "web1 db2 page2");
+    clones.git("clone", "revert --no-edit HEAD");
+    clones.push("clone", 0, "web1 db2 page1");
+}
+
+#[test]
+fn a_squash_merge_passes_in_a_clone_that_never_had_the_branch() {
+    require!("git");
+    for (depth, revert, deployed) in [
+        (1, false, "web3 db2 page1"),
+        (9, false, "web3 db2 page1"),
+        (9, true, "web1 db2 page1"),
+    ] {
+        let clones = Clones::new();
+        clones.commit("clone", "web1", "web2");
+        clones.push("clone", 0, "web2 db1 page1");
+        clones.advance_clock();
+        clones.commit("clone", "web2", "web3");
+        clones.commit("origin", "db1", "db2");
+        clones.git("origin", "fetch ../clone main");
+        clones.git("origin", "merge --squash FETCH_HEAD");
+        clones.git("origin", "commit -m squashed");
+        if revert {
+            clones.git("origin", "revert --no-edit HEAD");
+        }
+        clones.git("", &format!("clone --no-local --depth {depth} origin job"));
+        clones.push("job", 0, deployed);
+    }
+}
