@@ -127,7 +127,7 @@ fn a_site_with_an_identity_of_its_own_is_read_with_a_certificate_that_is_named()
     bench.file("own.key", &stranger.key);
     let refused = bench.grid(&named).exits(4).all();
     assert!(
-        refused.contains("does not know the certificate"),
+        refused.contains("rejected the client certificate"),
         "{refused}"
     );
     bench.file("own.pem", &"x".repeat(64 * 1024 + 1));
