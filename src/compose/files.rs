@@ -21,6 +21,11 @@ pub(super) fn mode_of(secret: bool, owner: Option<&Owner>) -> u16 {
     }
 }
 
+/// Whether [`mode_of`] can return `mode`.
+pub(super) fn is_default_mode(mode: u16) -> bool {
+    matches!(mode, 0o644 | 0o600 | 0o640)
+}
+
 /// The files of one service, while they are gathered.
 pub(super) struct Files<'a> {
     pub service: &'a ServiceName,

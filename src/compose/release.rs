@@ -1,17 +1,22 @@
 //! A manifest with the digest that names it, computed once: a push asks for it with every standing, every commit and
 //! every send, and a manifest is long.
 
+use std::collections::BTreeSet;
 use std::ops::Deref;
 
 use super::ComposeError;
+use super::files::is_default_mode;
 use super::manifest::Manifest;
-use crate::words::Digest;
+use crate::mesh::{FilePath, Mesh};
+use crate::words::{AbsolutePath, Digest};
 
 /// A manifest and its digest. It is read like the manifest, and cannot be changed.
 #[derive(Debug, Clone)]
 pub struct Release {
     manifest: Manifest,
     digest: Digest,
+    /// Installed paths with their declared `mode`. The manifest cannot tell one from an equal default without changing its digest.
+    declared_modes: BTreeSet<(AbsolutePath, u16)>,
 }
 
 impl Release {
@@ -19,7 +24,7 @@ impl Release {
     #[must_use]
     pub fn of(manifest: Manifest) -> Self {
         let digest = manifest.digest();
-        Self { manifest, digest }
+        Self::named(manifest, digest)
     }
 
     /// The same of what was just composed, and is to be kept in a store.
@@ -32,13 +37,41 @@ impl Release {
             return Err(ComposeError::TooLong(manifest.node));
         }
         let digest = Digest::of(&canonical);
-        Ok(Self { manifest, digest })
+        Ok(Self::named(manifest, digest))
     }
 
     /// Of a manifest whose digest is certain: it was just verified, or it was sealed under that name.
     #[must_use]
     pub fn named(manifest: Manifest, digest: Digest) -> Self {
-        Self { manifest, digest }
+        Self {
+            manifest,
+            digest,
+            declared_modes: BTreeSet::new(),
+        }
+    }
+
+    /// Notes which installed files have a `mode` in `mesh`.
+    pub(crate) fn with_declared_modes(mut self, mesh: &Mesh) -> Self {
+        let names = self.manifest.services.keys();
+        self.declared_modes = names
+            .filter_map(|name| mesh.services.get(name))
+            .flat_map(|service| &service.files)
+            .filter_map(|file| match (&file.path, file.mode) {
+                (FilePath::Absolute(path), Some(mode)) => Some((path.clone(), mode.bits())),
+                _ => None,
+            })
+            .collect();
+        self
+    }
+
+    /// The installed paths that get exactly their mode, even if the file they replace has a stricter one.
+    pub(crate) fn declared_modes(&self) -> impl Iterator<Item = &AbsolutePath> {
+        self.manifest.files().filter_map(|file| {
+            file.install.as_ref().filter(|&path| {
+                !is_default_mode(file.mode)
+                    || self.declared_modes.contains(&(path.clone(), file.mode))
+            })
+        })
     }
 
     /// The digest that names the bundle.

@@ -178,7 +178,8 @@ impl Composer {
             services,
             site,
         };
-        Ok((Release::composed(manifest)?, outline))
+        let release = Release::composed(manifest)?.with_declared_modes(world.mesh);
+        Ok((release, outline))
     }
 
     /// The machine's site, as the service that it is delivered as and what its manifest says.

@@ -1,17 +1,17 @@
 //! Hearing a machine side: one message after the other, each within its time, and what a silence or a break means.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
 use std::time::{Duration, Instant};
 
 use super::courier::Progress;
-use super::error::NO_SHELL;
 use super::link::Link;
-use super::message::{Message, clean};
+use super::message::{ErrorCode, Message, clean};
 use super::protocol::Parser;
 use super::receipt::{FailedStep, Failure};
 use super::redact::Secrets;
-use super::remedy::{hint_of, of_leaving};
+use super::remedy::{hint_of, of_leaving, of_login};
+use super::script::{READY, upload};
 use crate::compose::manifest::Manifest;
 use crate::words::ServiceName;
 
@@ -48,6 +48,10 @@ pub(super) enum Broken {
 /// The hearing side, common to sends and questions.
 pub(super) struct Ear<'a> {
     pub link: &'a mut dyn Link,
+    /// The script, until the machine has requested it.
+    script: Option<&'a str>,
+    /// The codes of the failure that is reported next.
+    codes: BTreeSet<ErrorCode>,
     parser: Parser,
     buffer: Vec<u8>,
     quiet: Duration,
@@ -67,6 +71,7 @@ pub(super) struct Ear<'a> {
 impl<'a> Ear<'a> {
     pub(super) fn new(
         link: &'a mut dyn Link,
+        script: &'a str,
         quiet: Duration,
         end: Instant,
         secrets: &'a Secrets,
@@ -74,6 +79,8 @@ impl<'a> Ear<'a> {
     ) -> Self {
         Self {
             link,
+            script: Some(script),
+            codes: BTreeSet::new(),
             parser: Parser::default(),
             buffer: vec![0; 32 * 1024],
             quiet,
@@ -90,8 +97,18 @@ impl<'a> Ear<'a> {
     /// The next message that is not mere progress.
     pub(super) fn next(&mut self) -> Result<Message, Broken> {
         loop {
-            let message = self.message()?.redacted(self.secrets);
-            match message {
+            let message = self.message()?;
+            if matches!(&message, Message::Noise(line) if line == READY)
+                && let Some(script) = self.script.take()
+            {
+                let deadline = self.end.min(Instant::now() + self.quiet);
+                upload(self.link, script, deadline).map_err(|_| Broken::Silent)?;
+                continue;
+            }
+            match message.redacted(self.secrets) {
+                Message::Code(code) => {
+                    self.codes.insert(code);
+                }
                 Message::Hello => self.begun = true,
                 Message::Noise(line) if line.is_empty() => {}
                 Message::Noise(line) => self.keep(None, line),
@@ -166,9 +183,10 @@ impl<'a> Ear<'a> {
             let wanted = self.wanted;
             step == FailedStep::Load && wanted.is_some_and(|w| !w.services.contains_key(*service))
         });
+        let codes = Vec::from_iter(std::mem::take(&mut self.codes));
         let hint = match leaves {
             Some(service) => Some(of_leaving(service)),
-            None => hint_of(step, service.as_ref(), &cause, &output),
+            None => hint_of(step, service.as_ref(), &codes, &cause, &output),
         };
         Failure {
             step,
@@ -229,16 +247,11 @@ impl<'a> Ear<'a> {
 
 /// The failure of a machine side that never began; `before`: what was said instead, which tells more than `cause`.
 pub(super) fn not_started(cause: String, before: Vec<String>) -> Failure {
-    let hint = if before.iter().any(|line| line.contains("sudo")) {
-        "the login needs `NOPASSWD` in sudoers for `become = \"sudo\"`; or say `become = \"none\"` of the machine, \
-         whose login then has to be able to write below its `root`"
-    } else {
-        NO_SHELL
-    };
+    let hint = of_login(&before).map(str::to_owned);
     let cause = telling(&before).map_or(cause, Clone::clone);
     Failure {
         output: before,
-        hint: Some(hint.to_owned()),
+        hint,
         ..failure(FailedStep::Start, cause)
     }
 }

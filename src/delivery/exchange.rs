@@ -43,7 +43,7 @@ pub(super) fn send(
 ) -> Outcome {
     let end = Instant::now() + prepared.steps + timeout.saturating_mul(4);
     let quiet = timeout.saturating_add(prepared.hashing());
-    let mut ear = Ear::new(link, quiet, end, &parcel.secrets, hear);
+    let mut ear = Ear::new(link, &prepared.script, quiet, end, &parcel.secrets, hear);
     ear.wanted = Some(&parcel.bundle.manifest);
     let mut received = Received::default();
     // May it go ahead without asking for anything?
@@ -83,10 +83,7 @@ pub(super) fn send(
                         may_act = true;
                     }
                     Err(Cut::Source(cause)) => {
-                        return Outcome::Refused(Failure {
-                            hint: Some("push again once the file rests".to_owned()),
-                            ..failure(FailedStep::Source, cause)
-                        });
+                        return Outcome::Refused(failure(FailedStep::Source, cause));
                     }
                     // Why it takes no more, it says itself, if it can.
                     Err(Cut::Link { error, at_the_end }) => {
@@ -326,7 +323,7 @@ mod tests {
             let (mut link, secrets) = (Takes(pieces), Secrets::default());
             let mut hear = |_| {};
             let end = Instant::now() + minute;
-            let mut ear = Ear::new(&mut link, minute, end, &secrets, &mut hear);
+            let mut ear = Ear::new(&mut link, "", minute, end, &secrets, &mut hear);
             let Err(cut) = transfer(&mut ear, &tar, minute) else {
                 break;
             };

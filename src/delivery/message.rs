@@ -34,6 +34,61 @@ pub(super) enum Framed {
     List(ServiceName),
 }
 
+/// A fact that the machine side observed about a failure. Hints depend on these, never on the wording of its messages.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum ErrorCode {
+    /// A required program is not installed.
+    MissingTools,
+    /// `/proc` cannot be read.
+    MissingProc,
+    /// A file operation under the machine's root failed.
+    RootIo,
+    /// The file system of the root has no free blocks.
+    DiskFull,
+    /// The login has no write permission.
+    Denied,
+    /// Not even the superuser can write.
+    ReadOnly,
+    /// A file is where a directory is needed, or the reverse.
+    Obstructed,
+    /// A running process holds the lock.
+    Locked,
+    /// `current` is not a link to a release.
+    BadCurrent,
+    /// A declared owner could not be set.
+    Chown,
+    /// The failed command was reading a grant list back.
+    ReadBack,
+    /// A service's command exceeded its time limit.
+    Timeout,
+    /// A service's command exited with this status.
+    Exit(u8),
+}
+
+impl ErrorCode {
+    fn parse(word: &str) -> Option<Self> {
+        Some(match word {
+            "missing-tools" => Self::MissingTools,
+            "missing-proc" => Self::MissingProc,
+            "root-io" => Self::RootIo,
+            "disk-full" => Self::DiskFull,
+            "denied" => Self::Denied,
+            "read-only" => Self::ReadOnly,
+            "obstructed" => Self::Obstructed,
+            "locked" => Self::Locked,
+            "bad-current" => Self::BadCurrent,
+            "chown" => Self::Chown,
+            "read-back" => Self::ReadBack,
+            "timeout" => Self::Timeout,
+            // ksh93 reports a signal as 256 plus its number.
+            _ => {
+                let status: u16 = word.strip_prefix("exit-")?.parse().ok()?;
+                Self::Exit(u8::try_from(status).unwrap_or(u8::MAX))
+            }
+        })
+    }
+}
+
 /// One thing that the machine side says.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Message {
@@ -58,6 +113,8 @@ pub(super) enum Message {
     Applied(ServiceName),
     Removed(ServiceName),
     Kept(ServiceName),
+    /// Describes the next `Fail`.
+    Code(ErrorCode),
     Fail {
         step: String,
         service: Option<ServiceName>,
@@ -149,6 +206,7 @@ pub(super) fn message(line: &str) -> Option<Message> {
         "removed" => Message::Removed(service(rest)?),
         "kept" => Message::Kept(service(rest)?),
         "unknown" => Message::Unknown(service(rest)?),
+        "code" => Message::Code(ErrorCode::parse(rest)?),
         "fail" => {
             let (step, rest) = rest.split_once(' ')?;
             let (name, cause) = rest.split_once(' ')?;

@@ -6,10 +6,10 @@ use super::courier::{Manner, Parcel, Question};
 use super::ear::failure;
 use super::plan::Plan;
 use super::receipt::{FailedStep, Failure};
-use super::script::{Launch, receiving};
+use super::script::{Launch, quote, receiving};
 use super::tar::Tar;
 use crate::compose::manifest::Manifest;
-use crate::words::Digest;
+use crate::words::{AbsolutePath, Digest};
 
 /// No machine hashes slower, in bytes a second.
 const SLOWEST_HASH: u64 = 8 * 1024 * 1024;
@@ -20,6 +20,8 @@ const RECEIVED: &str = "run/new";
 /// A send, all of it worked out before anybody is reached.
 pub(super) struct Prepared {
     launch: Launch,
+    /// The receiving script, after the values that may be too long for the command line.
+    pub script: String,
     /// What the machine lacks.
     pub delta: Tar,
     /// Everything.
@@ -53,7 +55,6 @@ impl Prepared {
         };
         let launch = Launch {
             become_root: parcel.target.node.become_root,
-            script: receiving(),
             arguments: vec![
                 "send".into(),
                 parcel.target.node.root.to_string(),
@@ -90,8 +91,14 @@ impl Prepared {
             .saturating_add(base_limits)
             .saturating_mul(2)
             .saturating_add(hashing.saturating_mul(4));
+        let declared: Vec<&str> = manifest
+            .declared_modes()
+            .map(AbsolutePath::as_str)
+            .collect();
+        let declared = quote(&declared.join("\n"));
         Ok(Self {
             launch,
+            script: format!("declared_modes={declared}\n{}", receiving()),
             delta,
             all,
             steps: Duration::from_secs(steps),
@@ -142,7 +149,6 @@ pub(super) fn question(
     };
     let mut launch = Launch {
         become_root: node.become_root,
-        script: receiving(),
         arguments: vec![
             mode.to_owned(),
             node.root.to_string(),

@@ -225,6 +225,8 @@ mod tests {
             "busy now",
             "differing some",
             "fail apply web",
+            "code",
+            "code exit-x",
             "frame list - 3",
         ] {
             let bytes = format!("{line}\n");

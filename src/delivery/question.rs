@@ -8,6 +8,7 @@ use super::ear::{Broken, Ear, failure};
 use super::link::Link;
 use super::message::{Ending, Framed, Message};
 use super::receipt::{Answer, FailedStep, Failure, Holding, Sight};
+use super::script::receiving;
 use crate::compose::Release;
 use crate::compose::manifest::{Grants, Manifest};
 use crate::words::{Digest, ServiceName};
@@ -22,7 +23,7 @@ pub(super) fn ask(
 ) -> Answer {
     let quiet = timeout.saturating_add(lock_wait);
     let end = Instant::now() + quiet.saturating_mul(2);
-    let mut ear = Ear::new(link, quiet, end, &question.secrets, hear);
+    let mut ear = Ear::new(link, receiving(), quiet, end, &question.secrets, hear);
     let mut holding = Holding::default();
     let mut current = None;
     let looks = matches!(question.manner, Manner::Look(_));

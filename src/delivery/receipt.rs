@@ -59,8 +59,8 @@ impl FailedStep {
     }
 }
 
-/// How the machine side says that a command of a service had no more time.
-pub(super) const NOT_DONE: &str = "it was not done within ";
+/// The wording of a timeout in a cause. Callers build a [`Failure`] from its fields, so it cannot carry an error code.
+const NOT_DONE: &str = "it was not done within ";
 
 /// Why a send failed.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -1,17 +1,17 @@
-# The machine side of a send and of a question (DESIGN.md, section 5).
+# The machine side of a send and of a question.
 #
-# It is sent as one command: comments and indentation are taken out, so that it stays below 30,000 bytes. It holds
-# no single quote outside comments, since it travels inside of them. A line "#@ NAME" is a place where a test can
-# kill it; what is sent has no trace of these.
+# It arrives on standard input, without comments and indentation (script.rs). A line "#@ NAME" marks a point where a test can
+# kill it. A send also sets $declared_modes: the installed paths whose mode is explicit, one per line.
 #
-#   sh -c SCRIPT grid send ROOT WAIT NAME SENDER TOKEN REPLACES TAKE_OVER DIGEST SUMS BASE DELTA ALL
-#   sh -c SCRIPT grid ask  ROOT WAIT NAME SENDER
-#   sh -c SCRIPT grid peek ROOT WAIT NAME SENDER DIGEST SUMS
+#   sh -c LOADER grid send ROOT WAIT NAME SENDER TOKEN REPLACES TAKE_OVER DIGEST SUMS BASE DELTA ALL
+#   sh -c LOADER grid ask  ROOT WAIT NAME SENDER
+#   sh -c LOADER grid peek ROOT WAIT NAME SENDER DIGEST SUMS
 #                                                    under no lock, and nothing is finished first: its token, and whether
 #                                                    release DIGEST lies there as it was sent. It writes nothing.
 #
 # Standard output is the protocol (protocol.rs reads it): a line is a word and its values. What a command of a service
 # prints comes as "out SERVICE LINE", so it can forge nothing.
+# A "fail" line is for people; the "code" lines before it identify the failure for the controller (ErrorCode in message.rs).
 #
 # What lies under ROOT:
 #
@@ -22,8 +22,11 @@
 #     .shut-out                      RELEASE/SERVICE of those whose check says nothing: an account of theirs is closed
 #     .said-gone                     services that leave whatever their remove says: the operator said that they are gone
 #     .former                        of a first release: other roots below which the machine lay before
+#     .permissions                 modes and owners that installed files keep from the files they replaced
+#     .pruned                      no longer a release: only its plan and the service directories in use remain
 #     .applied                       written last: all of it is in force
 #     .broken                        a roll-back to it failed; the next send applies all of its own
+#   in-use                           SERVICE APPLY-DIGEST RELEASE...: where each service was last applied; its last line counts
 #   undo                             a roll-back is under way: what to undo, why, which lists stay
 #   token                            the fence
 #   lists/DIGEST/PROVIDER/           a list newer than that of release DIGEST, kept from a roll-back to it
@@ -49,7 +52,7 @@
 # Cost. What a send costs a machine is the processes that it starts, 1 to 2 ms each; the shell itself hardly counts. So nothing here starts
 # one, a subshell included, for what the shell can do.
 #
-# shellcheck shell=sh disable=SC2086,SC2119,SC2120,SC3013
+# shellcheck shell=sh disable=SC2015,SC2086,SC2119,SC2120,SC3013
 set -uf
 umask 022
 nl="
@@ -63,6 +66,7 @@ shift 5
 releases=$root/releases
 run=$root/run new=$root/run/new
 f_step="" f_svc=- f_text="" used=0 runs=0 locked="" t_load="" t_apply="" loaded="" lost="" all=0 settling=0 mends=0 most="" made="" base=- trash="" kept_token="" placed="" plan_file="" plan="" plan_i="" other_file="" other_plan="" other_i="" stay="" drifted=""
+f_codes="" why_code="" permissions="" in_use="" declared_modes=${declared_modes-}
 
 say() { printf "%s\n" "$1"; }
 step() {
@@ -77,12 +81,20 @@ alive() {
 }
 # About this send; silent about an earlier one that is settled first.
 tell() { [ $settling = 1 ] || say "$1"; }
-# The cause of a failure: its first line, of at most 1,000 characters.
+# Records the first failure: step, service, cause (one line of at most 1,000 characters) and error codes.
 bad() {
-	[ "$f_step" ] || { f_step=$1 f_svc=$2 f_text=$(printf "%.1000s" "${3%%"$nl"*}"); }
+	[ "$f_step" ] || { f_step=$1 f_svc=$2 f_codes=${4-} f_text=$(printf "%.1000s" "${3%%"$nl"*}"); }
 	return 1
 }
-failed() { say "fail ${f_step:-start} $f_svc $f_text"; }
+failed() {
+	IFS=$ifs
+	# Shells and tar do not reliably name a full disk, so the file system is asked.
+	if has "$f_codes" root-io; then
+		case $(stat -f -c "%a %b" "$root") in "0 "[1-9]*) say "code disk-full" ;; esac
+	fi
+	for code in $f_codes; do say "code $code"; done
+	say "fail ${f_step:-start} $f_svc $f_text"
+}
 finish() {
 	[ "$mode" != send ] || journal "$1"
 	# Before the disk is waited for: whoever is killed there leaves nothing that somebody would look for.
@@ -115,10 +127,15 @@ now() {
 nap() { sleep "$1" || sleep 1; }
 # Whether mv can put one thing in the place of another.
 renames() { : >"$run/a" && mv -T -- "$run/a" "$run/b"; }
+# Removes the temporary file of a failed write, and fails.
+abandon() {
+	rm -f -- "$1" 2>/dev/null
+	return 1
+}
 # A small file, replaced at once.
-put() { printf "%s\n" "$2" >"$1.new" && mv -T -- "$1.new" "$1"; }
+put() { printf "%s\n" "$2" >"$1.new" && mv -T -- "$1.new" "$1" || abandon "$1.new"; }
 # The same, on disk with all that was written before it.
-put_safe() { printf "%s\n" "$2" >"$1.new" && flush && mv -T -- "$1.new" "$1"; }
+put_safe() { printf "%s\n" "$2" >"$1.new" && flush && mv -T -- "$1.new" "$1" || abandon "$1.new"; }
 # Has the disk take what was written below root, and in the folders $placed. It may have much of others to take: then this
 # goes on after a while, since a sync cannot be ended. So it is neither this shell that waits for it nor timeout, which is the command
 # itself in a busybox.
@@ -145,9 +162,10 @@ sweep() {
 	step tidy - 60
 	rm -rf -- "$@"
 }
-unfit() { die start - "$root cannot be used: $1"; }
+unfit() { die start - "$root cannot be used: $1" "root-io ${2-}"; }
 private() { [ -d "$1" ] || mkdir -m 700 "$1"; }
 there() { [ -e "$1" ] || [ -L "$1" ]; }
+is_directory() { [ -d "$1" ] && ! [ -L "$1" ]; }
 
 # --- the lock: whoever links the next number holds it, if the highest one belongs to nobody alive
 
@@ -190,13 +208,13 @@ lock() {
 	while :; do
 		if busy; then
 			now
-			[ "$now" -lt "$end" ] || die lock - "process $pid holds it: $who"
+			[ "$now" -lt "$end" ] || die lock - "process $pid holds it: $who" locked
 			nap 0.2
 			continue
 		fi
 		n=$((top + 1))
 		e=$({ printf "%s\n" "$mine" >"$root/lock/new.$$" && ln "$root/lock/new.$$" "$root/lock/$n"; } 2>&1) || {
-			there "$root/lock/$n" || die lock - "$root/lock cannot be written: ${e:-it is not said why}"
+			there "$root/lock/$n" || die lock - "$root/lock cannot be written: ${e:-it is not said why}" root-io
 			continue
 		}
 		top
@@ -204,6 +222,10 @@ lock() {
 		rm -f "$root/lock/$n"
 	done
 	locked=$n
+	# A send that was killed during an install left its temporary file outside the root.
+	if [ -f "$run/temporary" ] && IFS= read -r t <"$run/temporary"; then
+		case ${t##*/} in .grid-*) rm -f -- "$t" ;; esac
+	fi
 	# All that somebody left behind is rubbish now, and goes at once. What every lock leaves goes at the end (finish). An older grid
 	# received into releases/.new-NAME.
 	set +f
@@ -306,12 +328,12 @@ out() {
 	n=$((n + ${#1} + 80))
 }
 # Runs a command of service $1 for at most $2 seconds: file $3, in folder $4, with $5 on standard input. Why it failed
-# is then in $why. All that is shown of all commands stays below a megabyte: first as it comes, until $most or 700,000 bytes
+# is then in $why and $why_code. All that is shown of all commands stays below a megabyte: first as it comes, until $most or 700,000 bytes
 # are shown, and then only what a command that failed printed last.
 run() {
 	cap=$((${most:-700000} - used))
 	[ "$cap" -lt 65536 ] || cap=65536
-	runs=$((runs + 1))
+	runs=$((runs + 1)) why_code=""
 	[ -p "$run/o$runs" ] || mkfifo "$run/o$runs" || { why="no fifo can be made in $run" && return 1; }
 	# Opened both ways, since that never waits; and closed only once the relay has answered, so that it finds a writer.
 	exec 4<>"$run/o$runs"
@@ -334,8 +356,8 @@ run() {
 	}
 	# A command may end by itself as one does that was ended.
 	now
-	why="it exited with $rc"
-	case $rc in 124 | 137 | 143) [ $((now - at)) -lt "$2" ] || why="it was not done within $2 s" ;; esac
+	why="it exited with $rc" why_code=exit-$rc
+	case $rc in 124 | 137 | 143) [ $((now - at)) -lt "$2" ] || why="it was not done within $2 s" why_code=timeout ;; esac
 	[ "$most" ] || show_held
 	return 1
 }
@@ -352,16 +374,16 @@ until_holds() {
 	now
 	most=$((used + 65536))
 	[ $most -lt 700000 ] || most=700000
-	end=$((now + $2)) pause=0.2 told=""
+	end=$((now + $2)) pause=0.2 told="" told_code=""
 	while :; do
 		left=$((end - now))
 		[ "$left" -gt 0 ] || left=1
 		run "$1" "$left" "$3" "$4" "$5" && most="" && return 0
 		# What had to stop with the time says less than what ended by itself before.
-		case $why in "it was not done"*) ;; *) told=$why ;; esac
+		[ "$why_code" = timeout ] || told=$why told_code=$why_code
 		now
 		[ "$now" -lt "$end" ] || {
-			why="it did not succeed within $2 s;"" ${told:-$why}"
+			why="it did not succeed within $2 s; ${told:-$why}" why_code=${told_code:-$why_code}
 			most=""
 			show_held
 			return 1
@@ -408,8 +430,13 @@ lines() {
 	IFS=$nl
 	for l in $p; do case $l in "$1$tab"*) say "$l" ;; esac; done
 }
-# Forgets what was read of plans, since they changed; but for the one that was read last, if it lies at $1 now.
-plans_moved() { plan_file=${1-} other_file=""; }
+# Empties the cache of plans.
+plans_moved() { plan_file="" other_file=""; }
+# Updates the cache of plans after $new became the release $digest.
+plan_placed() {
+	case $plan_file in "$new/plan") plan_file=$releases/$digest/plan ;; "$releases/$digest/plan") plan_file="" ;; esac
+	case $other_file in "$new/plan") other_file=$releases/$digest/plan ;; "$releases/$digest/plan") other_file="" ;; esac
+}
 # The lines of the services of release $1 into $r; they come first.
 # S name steps list loads applies others test load apply check remove
 # F mode owner service path
@@ -505,6 +532,9 @@ entry() {
 	[ "$kind" = F ] || { hash=${x%%"$tab"*} && x=${x#*"$tab"}; }
 	owns=${x%%"$tab"*} x=${x#*"$tab"}
 	if [ "$kind" = F ]; then path=./$x; else path=${x%%"$tab"*} from=${x#*"$tab"}; fi
+	[ "$kind" = I ] && kept_permissions || return 0
+	hex=$k_hex
+	[ "$k_owner" = - ] || owner=$k_owner
 }
 compare() {
 	[ "$us" ] || set -- . "$@"
@@ -539,8 +569,8 @@ own() {
 		[ "$o" = - ] || set -- "$@" "$path"
 	done
 	IFS=$ifs
-	[ -z "$e" ] || die verify - "files cannot be given to $last: $e"
-	[ $# = 0 ] || e=$(cd "$new" && chown -h -- "$last" "$@" 2>&1) || die verify - "files cannot be given to $last: $e"
+	[ -z "$e" ] || die verify - "files cannot be given to $last: $e" chown
+	[ $# = 0 ] || e=$(cd "$new" && chown -h -- "$last" "$@" 2>&1) || die verify - "files cannot be given to $last: $e" chown
 	# Giving a file away takes these bits from it.
 	IFS=$nl
 	for l in $p; do
@@ -552,7 +582,7 @@ own() {
 # Receives $2 bytes of tar, "delta" or "all", into $new.
 receive() {
 	plans_moved
-	[ "$made" ] || e=$({ rm -rf "$new" && mkdir -m 700 "$new"; } 2>&1) || die unpack - "$e"
+	[ "$made" ] || e=$({ rm -rf "$new" && mkdir -m 700 "$new"; } 2>&1) || die unpack - "$e" root-io
 	made=""
 	say "want $1"
 	e=$(head -c "$2" | {
@@ -562,7 +592,7 @@ receive() {
 			false
 		}
 	}) || {
-		[ "$1" = delta ] || die unpack - "${e:-tar failed}"
+		[ "$1" = delta ] || die unpack - "${e:-tar failed}" root-io
 		# A file to carry over is gone; or the disk is full, and then the next one says so.
 		return 1
 	}
@@ -598,7 +628,65 @@ carry() {
 	IFS=$ifs
 }
 unverified() {
+	stat -c %f "$root" >/dev/null || die start - "this machine lacks: stat with -c" missing-tools
 	die verify - "$1 ${wrong%%"$nl"*} is not what was sent, or is missing"
+}
+
+# --- permissions that an installed file keeps from the file it replaced
+#
+# They depend on the machine, so they are stored beside the plan. A line has: the resulting mode (as in the plan), the mode of the
+# replaced file (octal), its UID:GID, the path. "-": not kept.
+
+read_permissions() {
+	permissions=""
+	[ ! -f "$1/.permissions" ] || while IFS= read -r k_line; do permissions=$permissions$k_line$nl; done <"$1/.permissions"
+}
+# Looks $path up in $permissions: $k_hex, $k_mode, $k_owner. IFS must be a newline.
+kept_permissions() {
+	k_mode=- k_owner=-
+	case $permissions in *"$tab$path$nl"*) ;; *) return 1 ;; esac
+	for k_line in $permissions; do case $k_line in *"$tab$path") break ;; esac done
+	IFS=$tab
+	set -- $k_line
+	IFS=$nl k_hex=$1 k_mode=${2--} k_owner=${3--}
+}
+# Reads $k_mode and $k_owner from the file at $path, where they differ from the defaults.
+existing_permissions() {
+	k_mode=- k_owner=-
+	[ -f "$path" ] && e=$(stat -L -c "%a$nl%u:%g" -- "$path" "$run") || return 0
+	set -- $e
+	[ $((0$1 & 0644)) = $((0644)) ] || k_mode=$1
+	[ "$owner" = - ] && [ "$2" != "$4" ] || return 0
+	# An unprivileged login can keep the group at most.
+	true >"$run/owner"
+	for k_owner in "$2" "${4%:*}:${2#*:}" -; do [ "$k_owner" = - ] || ! chown "$k_owner" "$run/owner" || break; done
+	[ "$k_owner" = "$2" ] || say "note $path cannot keep its owner $2: the login is not permitted to set it"
+}
+# Records the permissions for release $1, which follows release $2. A declared mode or owner replaces the kept one.
+record_permissions() {
+	both "$1" "$2"
+	[ "$i" ] || return 0
+	read_permissions "$releases/$2"
+	inherited=$permissions record=""
+	IFS=$nl
+	for l in $i; do
+		alive verify
+		permissions=""
+		entry "$l"
+		permissions=$inherited
+		if installed "$path"; then kept_permissions; else existing_permissions; fi
+		[ "$owner" = - ] || k_owner=-
+		[ "$k_mode" = - ] || case $nl$declared_modes$nl in
+		*"$nl$path$nl"*) k_mode=- ;;
+		*) hex=$(printf %x $((0x$hex & (0100000 | 0$k_mode)))) ;;
+		esac
+		[ "$k_mode$k_owner" = -- ] || record=$record$hex$tab$k_mode$tab$k_owner$tab$path$nl
+	done
+	IFS=$ifs
+	read_permissions "$releases/$1"
+	[ "$record" != "${permissions#"$nl"}" ] || return 0
+	step sync - 20
+	put_safe "$releases/$1/.permissions" "${record%"$nl"}" 2>&6 || why_not || unwritten "the permissions of installed files"
 }
 
 # --- installed files
@@ -639,6 +727,7 @@ install_all() {
 }
 # What the release in folder $1 installs and is not in place: added to $wrong.
 displaced() {
+	read_permissions "$1"
 	kind=I
 	e=$(sums_of_installed "$1" | sha256sum -c) || {
 		IFS=$nl
@@ -674,13 +763,18 @@ make_way() {
 	done
 }
 placed() { case $nl$placed in *"$nl$1$nl"*) ;; *) placed=$placed$1$nl ;; esac }
+# Names the temporary file in directory $1, into $t, and records it for the next holder of the lock.
+temporary() {
+	t=$1.grid-$name
+	say "$t" >"$run/temporary"
+}
 place() {
 	alive install
 	dir=${2%/*}/
-	[ -d "$2" ] && ! [ -L "$2" ] && { IFS=$ifs && bad install "$owns" "$2 is a folder" || return 1; }
-	t=$dir.grid-$name
+	[ -d "$2" ] && ! [ -L "$2" ] && { IFS=$ifs && bad install "$owns" "$2 is a folder" obstructed || return 1; }
+	temporary "$dir"
 	placed "$dir"
-	e=$({ mkdir -p "$dir" && cp -- "$1" "$t" && chown -- "$owner" "$t" && chmod "$(printf %o $((0x$hex & 07777)))" "$t" && mv -T -- "$t" "$2"; } 2>&1) && return
+	e=$({ mkdir -p "$dir" && umask 077 && cp -- "$1" "$t" && chown -- "$owner" "$t" && chmod "$(printf %o $((0x$hex & 07777)))" "$t" && mv -T -- "$t" "$2"; } 2>&1) && return
 	rm -f -- "$t"
 	IFS=$ifs
 	bad install "$owns" "$2: $e"
@@ -732,9 +826,9 @@ uninstall() {
 	there "$1" || saved "$1" || return 0
 	placed "${1%/*}/"
 	if saved "$1"; then
-		t=${1%/*}/.grid-$name
+		temporary "${1%/*}/"
 		# Where nothing could be put in its place, it stands there still.
-		e=$({ mkdir -p "${1%/*}/" && cp -pP -- "$root/saved$1" "$t" && mv -T -- "$t" "$1"; } 2>&1) || cmp -s "$root/saved$1" "$1"
+		e=$({ mkdir -p "${1%/*}/" && cp -pP -- "$root/saved$1" "$t" && mv -T -- "$t" "$1"; } 2>&1) || abandon "$t" || cmp -s "$root/saved$1" "$1"
 	else
 		e=$(rm -f -- "$1" 2>&1)
 	fi || { IFS=$ifs && bad install - "$1: $e"; }
@@ -771,18 +865,21 @@ load() {
 load_from() {
 	step load "$s" "$m_load"
 	#@ load
-	run "$s" "$m_load" "$it/load" "$1/services/$s" "$2" || bad load "$s" "$why" || return 1
+	run "$s" "$m_load" "$it/load" "$1/services/$s" "$2" || bad load "$s" "$why" "$why_code" || return 1
 	#@ loaded
 	[ -f "$it/verify" ] || return 0
 	step read-back "$s" "$m_load"
-	until_holds "$s" "$m_load" "$it/verify" "$1/services/$s" "$2" || bad check "$s" "the list was loaded, but reading it back: $why"
+	until_holds "$s" "$m_load" "$it/verify" "$1/services/$s" "$2" || bad check "$s" "the list was loaded, but reading it back: $why" "read-back $why_code"
 }
 apply() {
-	does a || return 0
-	step apply "$s" "$m_apply"
-	#@ apply
-	run "$s" "$m_apply" "$releases/$1/commands/$s/apply" "$root/current/services/$s" /dev/null || bad apply "$s" "$why"
-	#@ applied
+	if does a; then
+		step apply "$s" "$m_apply"
+		#@ apply
+		run "$s" "$m_apply" "$releases/$1/commands/$s/apply" "$root/current/services/$s" /dev/null || bad apply "$s" "$why" "$why_code" || return 1
+		#@ applied
+	fi
+	# find_in_use recovers from a missing line.
+	append_in_use "$s $d_apply $1$nl" || :
 }
 shut_out() {
 	with shut-out
@@ -795,7 +892,7 @@ check() {
 		return
 	fi
 	step check "$s" "$m_check"
-	until_holds "$s" "$m_check" "$releases/$1/commands/$s/check" "$root/current/services/$s" /dev/null || bad check "$s" "$why"
+	until_holds "$s" "$m_check" "$releases/$1/commands/$s/check" "$root/current/services/$s" /dev/null || bad check "$s" "$why" "$why_code"
 }
 # Shuts out whom the service admits, but where it goes on elsewhere.
 shut() {
@@ -828,7 +925,7 @@ leave() {
 	if does r; then
 		step remove "$s" "$m_remove"
 		#@ remove
-		run "$s" "$m_remove" "$it/remove" "$releases/$1/services/$s" /dev/null || bad remove "$s" "$why" || goes_anyway "its remove" || return 1
+		run "$s" "$m_remove" "$it/remove" "$releases/$1/services/$s" /dev/null || bad remove "$s" "$why" "$why_code" || goes_anyway "its remove" || return 1
 		#@ removed
 	elif does a; then
 		say "note $s has no remove: what its apply started may still run"
@@ -841,6 +938,112 @@ goes_anyway() {
 	has "$with" "$s" && [ "$f_svc" = "$s" ] || return 1
 	say "note $s was said to be gone, and goes: $1 failed ($f_text)"
 	f_step="" f_svc=- f_text=""
+}
+
+# --- pruning
+#
+# A daemon keeps the directory in which its service was applied as its working directory, or remembers the physical path. So that
+# directory stays, with its inode and path, until the service is next applied or removed. The rest of its release is deleted.
+
+# The file is private, since an apply digest is derived from secrets.
+append_in_use() {
+	umask 077
+	printf %s "$1" >>"$root/in-use"
+	umask 022
+}
+# Lists the directories in use as RELEASE/SERVICE in $in_use, and compacts the file in-use.
+find_in_use() {
+	in_use="" recorded="" record=""
+	[ ! -f "$root/in-use" ] || while read -r l; do recorded=$recorded$l$nl; done <"$root/in-use"
+	services_of "$cur"
+	IFS=$nl
+	for line in $r; do
+		service "$line"
+		key="$s $d_apply" listed="" dirs=""
+		IFS=$nl
+		for l in $recorded; do case $l in "$key "*) listed=${l#"$key "} ;; esac done
+		IFS=$ifs
+		for d in $listed; do [ ! -d "$releases/$d/services/$s" ] || dirs="$dirs $d"; done
+		[ "$dirs" ] || possibly_in_use
+		for d in $dirs; do in_use="$in_use $d/$s"; done
+		record=$record$key$dirs$nl
+	done
+	IFS=$ifs
+	[ "$record" = "$recorded" ] || { [ -z "$recorded" ] || true >"$root/in-use" && append_in_use "$record"; }
+}
+# Without a record (earlier versions of grid wrote none), service $s may run in any release that has its current files: into $dirs.
+possibly_in_use() {
+	set +f
+	set -- "$releases"/*
+	set -f
+	for d; do
+		[ -d "$d/services/$s" ] || continue
+		services_of "${d##*/}"
+		find "$r" "$s" && service "$found" && [ "$s $d_apply" = "$key" ] && dirs="$dirs ${d##*/}"
+	done
+}
+is_in_use() { case $in_use in *" $1/"*) ;; *) return 1 ;; esac }
+# Adds release $1 to $trash, except for the directories in $in_use.
+prune() {
+	pruned=$releases/$1
+	is_in_use "$1" || {
+		trash=$trash$pruned$nl
+		return
+	}
+	[ -f "$pruned/.pruned" ] || true >"$pruned/.pruned"
+	set +f
+	set -- "$pruned"/.[!.]* "$pruned"/* "$pruned"/services/*
+	set -f
+	for part; do
+		case ${part#"$pruned"/} in
+		.pruned | plan | services | *"$nl"*) continue ;;
+		services/*) ! has "$in_use" "${pruned##*/}/${part##*/}" || { refresh_list "${part##*/}"; continue; } ;;
+		esac
+		! there "$part" || trash=$trash$part$nl
+	done
+}
+# The grant list of provider $1 changes without an apply and holds secrets of other services, so $pruned gets the current list.
+refresh_list() {
+	set +f
+	set -- "$1" "$pruned/services/$1"/grants.*
+	set -f
+	[ -f "$2" ] || return 0
+	services_of "${pruned##*/}"
+	find "$r" "$1" && service "$found" && [ "$list" != - ] || return 0
+	[ "$pruned/$list" -ef "$releases/$cur/$list" ] || ln -f "$releases/$cur/$list" "$pruned/$list" || rm -f "$pruned/$list"
+}
+# Prunes release $1 now.
+discard() {
+	find_in_use
+	prune "$1"
+	throw_away
+}
+# Moves the contents of directory $1 into $2, keeping the directories that $2 already has.
+merge() {
+	set +f
+	for part in "$1"/* "$1"/.[!.]* "$1"/..?*; do
+		set -f
+		there "$part" || continue
+		into=$2/${part##*/}
+		alive unpack
+		if [ -d "$part" ] && is_directory "$into"; then
+			merge "$part" "$into" || return 1
+		elif [ -L "$into" ] || ! [ "$part" -ef "$into" ]; then
+			if there "$into" && { [ -d "$part" ] || [ -d "$into" ] || [ -L "$into" ]; }; then rm -rf -- "$into" 2>/dev/null; fi
+			mv -fT -- "$part" "$into" || return 1
+		fi
+	done
+}
+# Makes $new the release $digest. A reverted change brings back a release in which services may still run.
+place_release() {
+	printf "%s\n" "$old" >"$new/.previous" || return 1
+	if is_in_use "$digest"; then
+		discard "$digest" 2>/dev/null
+		merge "$new" "$releases/$digest" && rm -f "$releases/$digest/.pruned"
+	else
+		[ ! -d "$releases/$digest" ] || mv -T "$releases/$digest" "$releases/.old-$name"
+		mv -T "$new" "$releases/$digest"
+	fi
 }
 
 # --- forward and back
@@ -870,7 +1073,7 @@ flush_placed() {
 	step sync - 20
 	flush
 }
-unwritten() { bad switch - "$1 cannot be written: ${e:-it is not said why}"; }
+unwritten() { bad switch - "$1 cannot be written: ${e:-it is not said why}" root-io; }
 # Puts $digest in force, which is current; $old: the release before it. $all: as if nothing of it were in force yet.
 forward() {
 	services_of "$digest"
@@ -955,8 +1158,11 @@ tidy() {
 	[ "$r" ] || old=-
 	[ ! -f "$releases/$cur/.broken" ] || rm -f "$releases/$cur/.broken"
 	forget_saved "${old:--}" "$cur"
+	[ ! -f "$releases/$old/.pruned" ] || old=-
+	find_in_use
 	set +f
-	for f in "$releases"/* "$releases"/.old-*; do has "$cur ${old:--}" "${f##*/}" || ! there "$f" || trash=$trash$f$nl; done
+	for f in "$releases"/* "$releases"/.old-*; do has "$cur ${old:--}" "${f##*/}" || ! there "$f" || prune "${f##*/}"; done
+	set +f
 	for f in "$root"/lists/*; do [ "$f" = "$root/lists/$cur" ] || ! there "$f" || rm -rf "$f"; done
 	set -f
 	# What is settled first is followed by a send, which may bring one of them back.
@@ -1057,7 +1263,7 @@ undone() {
 	for s in $stay; do tell "kept $s"; done
 	rm -f "$root/undo"
 	forget_saved "$digest" "$old"
-	sweep "$releases/$digest"
+	discard "$digest"
 	plans_moved
 }
 # What a crash left behind is finished, or rolled back. Where neither can be done, the previous release is current,
@@ -1113,7 +1319,7 @@ look() {
 		if [ "$root/current" -ef "$releases/$base" ]; then leads=releases/$base; else leads=$(readlink "$root/current"); fi
 		cur=${leads#releases/}
 		case $cur in *[!0-9a-f]* | "") odd="$root/current points to $cur, which is no release" cur=- ;; esac
-		[ -d "$releases/$cur" ] || cur=-
+		[ -d "$releases/$cur" ] && ! [ -f "$releases/$cur/.pruned" ] || cur=-
 	elif [ -e "$root/current" ]; then
 		odd="$root/current is not a symbolic link"
 	fi
@@ -1121,7 +1327,7 @@ look() {
 # The same, where what is out of order cannot be gone on from.
 look_well() {
 	look
-	[ -z "$odd" ] || die switch - "$odd"
+	[ -z "$odd" ] || die switch - "$odd" bad-current
 }
 
 # --- a question
@@ -1159,8 +1365,11 @@ may_write() {
 		case $d in */*) d=${d%/*} ;; *) d=. ;; esac
 		d=${d:-/}
 	done
-	[ -d "$d" ] || unfit "$d: Not a directory"
-	[ -w "$d" ] || unfit "$d cannot be written by $(id -un)"
+	[ -d "$d" ] || unfit "$d: Not a directory" obstructed
+	[ ! -w "$d" ] || return 0
+	code=denied
+	[ "$(id -u)" != 0 ] || code=read-only
+	unfit "$d cannot be written by $(id -un)" $code
 }
 # Looks whether what is held lies there as it was sent, as a contact does. What is changed meanwhile by a send is no
 # difference.
@@ -1210,6 +1419,7 @@ contact() {
 		mend
 		plans_moved
 	}
+	[ ! -f "$releases/$cur/.permissions" ] || record_permissions "$cur" "$cur" || refuse
 	install_all "$cur" "$cur" again || refuse
 	IFS=$nl
 	for l in $wrong; do mended "$l was not as installed"; done
@@ -1267,7 +1477,7 @@ mend() {
 			[ -d "$here/$l" ] && ! [ -L "$here/$l" ] && rm -rf "${here:?}/$l"
 			case $l in */*) mkdir -p "$here/${l%/*}" ;; esac
 			mv -T -- "$new/$l" "$here/$l"
-		} 2>&1) || die verify - "$l cannot be put in place: $e"
+		} 2>&1) || die verify - "$l cannot be put in place: $e" root-io
 		mended "$l was not as sent"
 		drift "$run/plan" "$l"
 	done
@@ -1307,16 +1517,14 @@ send() {
 	fi || receive all "$all_size" || unverified "after all was sent,"
 	old=$cur
 	#@ verified
-	{
-		[ ! -d "$releases/$digest" ] || mv -T "$releases/$digest" "$releases/.old-$name"
-		printf "%s\n" "$old" >"$new/.previous" && mv -T "$new" "$releases/$digest"
-	} 2>&6 || {
+	find_in_use
+	place_release 2>&6 || {
 		why_not
 		renames || die start - "the mv of this machine has no -T, or cannot rename below $root: $e"
-		die unpack - "$e"
+		die unpack - "$e" root-io
 	}
 	#@ placed
-	plans_moved "$releases/$digest/plan"
+	plan_placed
 	if [ "$old" != - ]; then
 		[ -f "$releases/$old/.applied" ] || all=1
 		whole "$old" || {
@@ -1342,12 +1550,18 @@ send() {
 		[ "$was" ] && [ $all = 0 ] && [ "$w" = "$d_apply $d_other" ] && continue
 		step test "$s" "$m_test"
 		run "$s" "$m_test" "$releases/$digest/commands/$s/test" "$releases/$digest/services/$s" /dev/null || {
-			rm -rf "${releases:?}/$digest"
-			die test "$s" "$why"
+			bad test "$s" "$why" "$why_code"
+			discard "$digest"
+			refuse
 		}
 	done
 	IFS=$ifs
 	#@ tested
+	record_permissions "$digest" "$old" || {
+		failed
+		discard "$digest"
+		finish refused
+	}
 	put_token
 	#@ token
 	if switch "$digest"; then
@@ -1374,7 +1588,9 @@ missing=""
 for t in tar sha256sum mv ln rm rmdir cp cat head tail mkdir chmod chown stat timeout mkfifo dd date wc readlink sleep cut tr; do
 	command -v $t >/dev/null || missing="$missing $t"
 done
-[ -z "$missing" ] || die start - "this machine lacks:$missing"
+codes=${missing:+missing-tools}
+[ -r /proc/uptime ] && [ -r "/proc/$$/stat" ] || missing="$missing /proc" codes="$codes missing-proc"
+[ -z "$missing" ] || die start - "this machine lacks:$missing" "$codes"
 if [ "$mode" = peek ]; then
 	digest=$1 sums=$2
 	look

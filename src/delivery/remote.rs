@@ -13,7 +13,7 @@ use super::ear::{failure, not_started};
 use super::link::Link;
 use super::message::clean;
 use super::receipt::{FailedStep, Failure};
-use super::script::Launch;
+use super::script::{Launch, READY, upload};
 
 /// The machine side. What a site's machine has of grid may lie where a login that runs one command does not look.
 const SCRIPT: &str = r#"m=$1
@@ -67,7 +67,6 @@ impl Couriers {
         arguments.extend(command.words.iter().cloned());
         let launch = Launch {
             become_root: target.node.become_root,
-            script: SCRIPT,
             arguments,
         };
         self.worker()
@@ -85,8 +84,15 @@ fn hear(link: &mut dyn Link, mark: &str, command: &RemoteCommand) -> Result<Ran,
     let mut buffer = vec![0; 32 * 1024];
     // Where its output begins, once it has.
     let mut from = None;
+    let ready = format!("\n{READY}\n");
+    let mut is_uploaded = false;
     loop {
-        let n = match link.read(&mut buffer, until) {
+        let mut written = Ok(());
+        if !is_uploaded && from.is_none() && find(&heard, ready.as_bytes()).is_some() {
+            is_uploaded = true;
+            written = upload(link, SCRIPT, until);
+        }
+        let n = match written.and_then(|()| link.read(&mut buffer, until)) {
             Ok(0) => return Err(broken(link, from.is_some())),
             Ok(n) => n,
             Err(error) if error.kind() == io::ErrorKind::TimedOut => {

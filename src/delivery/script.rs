@@ -1,83 +1,57 @@
-//! What is run on a machine, as it is sent: one command line. Mostly it is the receiving script.
+//! Starts a script on a machine: a short command runs `sh`, and the script follows on standard input.
 //!
-//! Invariant: with everything that is added to it, the command stays below [`LONGEST`], since libssh2 sends it
-//! in one packet (DESIGN.md, section 5).
+//! The command is one line that Bourne shells, csh and fish all read alike, and is far below dropbear's limit of 9,000 bytes.
 
+use std::io;
 use std::sync::LazyLock;
+use std::time::Instant;
 
+use super::link::Link;
 use crate::mesh::Become;
 
-/// The longest command, in bytes, quoting included.
+/// The longest command, in bytes, quoting included: libssh2 sends it in one packet.
 pub(super) const LONGEST: usize = 30_000;
 
-/// The script without what only a reader needs: its comments, its indentation, some spaces, and the length of the names that it
-/// says most.
-static PACKED: LazyLock<String> = LazyLock::new(|| pack(include_str!("receive.sh")));
+/// The line with which [`LOADER`] requests the script. By then the login's start-up files have finished printing.
+pub(super) const READY: &str = "grid-ready";
 
-/// The receiving script.
+/// Reads a length and a script of that length, and runs the script. `head` may read ahead, so nothing more is written until the
+/// script asks for it. With `dd` as the fallback, the script can report a missing `head`.
+const LOADER: &str =
+    r#"echo; echo grid-ready; read -r n && eval "$(head -c "$n" || dd bs=1 count="$n")""#;
+
+/// The receiving script, without comments and indentation.
 pub(super) fn receiving() -> &'static str {
-    &PACKED
+    static STRIPPED: LazyLock<String> = LazyLock::new(|| {
+        let lines = include_str!("receive.sh").lines().map(str::trim_start);
+        let code = lines.filter(|line| !line.is_empty() && !line.starts_with('#'));
+        code.collect::<Vec<_>>().join("\n")
+    });
+    &STRIPPED
 }
 
-/// What is shortened, wherever it stands: no text that is shown may have it.
-const SHORTER: [(&str, &str); 9] = [
-    (" && ", "&&"),
-    (" || ", "||"),
-    (" | ", "|"),
-    ("; ", ";"),
-    (" ;;", ";;"),
-    ("plan_of", "G"),
-    ("plans_moved", "M"),
-    ("services_of", "S"),
-    ("uninstall_left", "U"),
-];
-
-/// Variables that have a letter for a name where they are sent.
-const NAMES: [(&str, &str); 12] = [
-    ("releases", "R"),
-    ("root", "T"),
-    ("digest", "D"),
-    ("cur", "C"),
-    ("ifs", "I"),
-    ("m_load", "L"),
-    ("path", "P"),
-    ("tab", "B"),
-    ("t_apply", "A"),
-    ("t_load", "O"),
-    ("theirs_s", "V"),
-    ("wrong", "W"),
-];
-
-fn pack(source: &str) -> String {
-    let mut packed = String::with_capacity(source.len());
-    for line in source.lines().map(str::trim_start) {
-        if !line.is_empty() && !line.starts_with('#') {
-            packed.push_str(line);
-            packed.push('\n');
-        }
+/// Answers [`READY`] with `script`.
+///
+/// # Errors
+/// On a timeout. After any other failure the next read reports how the command ended, which says more than a broken pipe.
+pub(super) fn upload(link: &mut dyn Link, script: &str, deadline: Instant) -> io::Result<()> {
+    match link.write(framed(script).as_bytes(), deadline) {
+        Err(error) if error.kind() == io::ErrorKind::TimedOut => Err(error),
+        _ => Ok(()),
     }
-    for (from, to) in SHORTER {
-        packed = packed.replace(from, to);
-    }
-    for (name, letter) in NAMES {
-        for (before, after) in [("$", ""), ("${", ""), ("", "="), ("read -r ", "")] {
-            let (from, to) = (
-                format!("{before}{name}{after}"),
-                format!("{before}{letter}{after}"),
-            );
-            packed = packed.replace(&from, &to);
-        }
-    }
-    packed
 }
 
-/// A machine side: what it runs, and with which arguments.
+/// The braces make a truncated script a syntax error, so that no part of it runs.
+fn framed(script: &str) -> String {
+    let group = format!("{{\n{script}\n}}");
+    format!("{}\n{group}", group.len())
+}
+
+/// The command that starts a machine side.
 #[derive(Debug, Clone)]
 pub(super) struct Launch {
     /// How it gains root.
     pub become_root: Option<Become>,
-    /// What the shell runs.
-    pub script: &'static str,
     /// The arguments of the script; none is secret, for all can be seen in the machine's process list.
     pub arguments: Vec<String>,
 }
@@ -92,7 +66,7 @@ impl Launch {
         sudo.iter()
             .map(|&word| word.to_owned())
             .chain(shell.iter().cloned())
-            .chain(["-c".to_owned(), self.script.to_owned(), "grid".to_owned()])
+            .chain(["-c".to_owned(), LOADER.to_owned(), "grid".to_owned()])
             .chain(self.arguments.iter().cloned())
             .collect()
     }
@@ -108,13 +82,20 @@ impl Launch {
     }
 }
 
-/// A word as it is typed into a shell.
+/// Quotes a word for any login shell. Inside single quotes csh still expands `!`, and fish still reads `\` as an escape.
 pub(super) fn quote(word: &str) -> String {
     let plain = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_' | b'/' | b'.' | b',');
     if !word.is_empty() && word.bytes().all(plain) {
         word.to_owned()
     } else {
-        format!("'{}'", word.replace('\'', "'\\''"))
+        let mut quoted = String::from("'");
+        for c in word.chars() {
+            match c {
+                '\'' | '\\' | '!' => quoted.extend(['\'', '\\', c, '\'']),
+                _ => quoted.push(c),
+            }
+        }
+        quoted + "'"
     }
 }
 
@@ -123,21 +104,49 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_command_fits_into_one_packet_with_the_longest_arguments() {
+    fn the_command_is_one_short_line() {
         let launch = Launch {
             become_root: Some(Become::Sudo),
-            script: receiving(),
-            arguments: vec!["x".repeat(3_000)],
+            arguments: Vec::new(),
         };
-        let length = launch.line().len();
-        assert!(length <= LONGEST, "{length}");
+        let line = launch.line();
+        assert!(line.len() < 200 && !line.contains('\n'), "{line}");
     }
 
     #[test]
-    fn the_script_has_no_single_quote_and_no_trace_of_test_hooks() {
-        assert!(!PACKED.contains('\''));
-        assert!(!PACKED.contains("#@"));
-        assert!(!PACKED.contains("GRID_TEST"));
+    fn no_part_of_a_truncated_script_runs() {
+        use std::io::Write as _;
+        use std::process::{Command, Stdio};
+
+        let input = framed("echo one\necho two");
+        for length in 0..=input.len() {
+            let mut child = Command::new("sh")
+                .args(["-c", LOADER])
+                .stdin(Stdio::piped())
+                .stdout(Stdio::piped())
+                .stderr(Stdio::null())
+                .spawn()
+                .unwrap();
+            child
+                .stdin
+                .take()
+                .unwrap()
+                .write_all(&input.as_bytes()[..length])
+                .unwrap();
+            let printed = child.wait_with_output().unwrap().stdout;
+            let ran = if length == input.len() {
+                "one\ntwo\n"
+            } else {
+                ""
+            };
+            assert_eq!(printed, format!("\n{READY}\n{ran}").as_bytes());
+        }
+    }
+
+    #[test]
+    fn the_script_has_no_trace_of_test_hooks() {
+        assert!(!receiving().contains("#@"));
+        assert!(!receiving().contains("GRID_TEST"));
         assert!(include_str!("receive.sh").contains("#@ switched"));
     }
 

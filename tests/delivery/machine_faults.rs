@@ -71,10 +71,7 @@ fn a_root_that_is_read_only_is_told_and_the_next_send_goes_on(shell: Shell) {
     // Nobody else sends there: the lock cannot be written, and that is what the hint is about.
     assert_eq!(refused.step, FailedStep::Lock);
     let hint = refused.hint.unwrap();
-    assert!(
-        hint.contains("its login must be able to write there"),
-        "{hint}"
-    );
+    assert!(hint.contains("mount that disk writable"), "{hint}");
     let answer = bed.answer();
     let Answer::Unknown(failure) = answer else {
         panic!("{answer:?}");
@@ -90,7 +87,7 @@ fn a_root_that_is_read_only_is_told_and_the_next_send_goes_on(shell: Shell) {
     let _ = fs::write(&filler, vec![0; 8 << 20]);
     let refused = bed.refused(&[app("2")]);
     let hint = refused.hint.as_deref().unwrap();
-    assert!(hint.contains("is there space left"), "{refused:?}");
+    assert!(hint.contains("free some space"), "{refused:?}");
     fs::remove_file(&filler).unwrap();
     bed.applied(&[app("2")]);
     assert_eq!(bed.read("services/app/a").unwrap(), "2");
@@ -125,7 +122,15 @@ fn a_mv_that_cannot_replace_a_link_is_told(shell: Shell) {
 
 #[test]
 fn each_tool_that_a_machine_lacks_is_named() {
-    for tool in ["tar", "sha256sum", "mv", "mkfifo", "timeout", "stat"] {
+    for tool in [
+        "head",
+        "tar",
+        "sha256sum",
+        "mv",
+        "mkfifo",
+        "timeout",
+        "stat",
+    ] {
         let mut bed = Bed::new(Shell::Dash);
         bed.lacks = vec![tool];
         let refused = bed.refused(&[service("app").file("a", "1")]);

@@ -34,8 +34,17 @@ const PLACES: &[(&str, bool)] = &[
     ("ending", true),
 ];
 
+/// Every crash point in an exhaustive run, otherwise `sample`.
+fn places(sample: [&str; 3]) -> impl Iterator<Item = (&'static str, bool)> {
+    let all = crate::support::requirements::exhaustive();
+    PLACES
+        .iter()
+        .copied()
+        .filter(move |(place, _)| all || sample.contains(place))
+}
+
 fn everything_killed_at_any_place_is_settled_by_the_next_question(shell: Shell) {
-    for &(place, new_in_force) in PLACES {
+    for (place, new_in_force) in places(["token", "installed", "after-applied"]) {
         let mut bed = Bed::new(shell);
         let at = bed.dir.path().join("installed");
         fs::write(&at, "before grid").unwrap();
@@ -82,7 +91,7 @@ fn everything_killed_at_any_place_is_settled_by_the_next_question(shell: Shell) 
 }
 
 fn everything_killed_at_any_place_is_settled_by_the_next_send(shell: Shell) {
-    for &(place, _) in PLACES {
+    for (place, _) in places(["placed", "switched", "remove"]) {
         let mut bed = Bed::new(shell);
         let broker = |consumers| service("broker").grants(consumers, &bed).logged(&bed);
         let old = [

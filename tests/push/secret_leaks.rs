@@ -289,7 +289,7 @@ fn a_secret_stands_nowhere_but_where_it_must_on_both_sides_of_ssh() {
     let mut theirs = Haystacks::default();
     theirs.add_tree(&folder);
     let commands = std::fs::read(&two.commands).unwrap();
-    assert!(holds(&commands, "grid-receive 1") && holds(&commands, "SSH_CONNECTION="));
+    assert!(holds(&commands, "grid-ready") && holds(&commands, "SSH_CONNECTION="));
     let release = std::fs::canonicalize(folder.join("borealis/a/b/c/current")).unwrap();
     let app = release.join("services/billing");
     let may = |name: &str| app.join(name).display().to_string();

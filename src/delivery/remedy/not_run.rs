@@ -13,17 +13,20 @@ const NOT_THERE: [&str; 3] = [
 ];
 
 /// What `sh` says of a script that was written for bash.
-const OF_BASH: [&str; 6] = [
+const OF_BASH: [&str; 5] = [
     ": [[: not found",
     ": source: not found",
     ": declare: not found",
     ": shopt: not found",
     "Illegal option -o pipefail",
-    "Syntax error: \"(\" unexpected",
 ];
 
-/// What to do about it, if that is what went wrong. `cause`: how the command ended.
-pub(super) fn remedy(service: &ServiceName, cause: &str, output: &[String]) -> Option<String> {
+/// What to do about it, if that is what went wrong. `status`: the command's exit status.
+pub(super) fn remedy(
+    service: &ServiceName,
+    status: Option<u8>,
+    output: &[String],
+) -> Option<String> {
     if output.iter().any(|line| has_windows_line_ends(line)) {
         return Some(
             "a script has Windows line ends (CRLF), which no shell reads: `grid check` says of one that is sent how they are taken away"
@@ -46,7 +49,9 @@ pub(super) fn remedy(service: &ServiceName, cause: &str, output: &[String]) -> O
                 .to_owned(),
         );
     }
-    if cause.contains("it exited with 127") && service.as_str() == SITE_SERVICE {
+    let missing = output.iter().rev().find_map(|line| missing(line));
+    let lacks_grid = missing.is_some_and(|name| name.rsplit('/').next() == Some("grid"));
+    if status == Some(127) && lacks_grid && service.as_str() == SITE_SERVICE {
         return Some(
             "127: `grid` is not there, which the site's commands run: install it on the machine, or have the push do it (`binary` \
              of `[signals]` names a file beside mesh.toml); `check` and `apply` of `[signals]` may name other commands"
@@ -78,21 +83,10 @@ pub(super) fn remedy(service: &ServiceName, cause: &str, output: &[String]) -> O
             table_of(service)
         ));
     }
-    if is_told(&|line| {
-        let unset = [": parameter not set", ": unbound variable"];
-        let name = unset.iter().find_map(|told| line.strip_suffix(told));
-        let name = name.and_then(|said| said.rsplit(": ").next());
-        name.is_some_and(|name| name.starts_with(|c: char| c.is_ascii_alphabetic()))
-    }) {
-        return Some(format!(
-            "a variable is not set that a script reads; those of accounts stand in a file: `. ./{service}.env` before it reads them"
-        ));
-    }
-    if cause.contains("it exited with 127") {
-        let missing = output.iter().rev().find_map(|line| missing(line));
+    if status == Some(127) {
         return Some(format!("127: {}", for_missing(missing)));
     }
-    cause.contains("it exited with 126").then(|| {
+    (status == Some(126)).then(|| {
         "126: something that was to be run is no program: put what runs it before a script, like `sh` or `python3`, or give its file `mode = \"0755\"` in the declaration"
             .to_owned()
     })
@@ -182,11 +176,10 @@ mod tests {
 
     fn hint(service: &str, exited: u8, line: &str) -> Option<String> {
         let service = ServiceName::new(service).unwrap();
-        let cause = format!("it did not succeed within 30 s; it exited with {exited}");
         let output = [line.to_owned()]
             .into_iter()
             .filter(|line| !line.is_empty());
-        remedy(&service, &cause, &output.collect::<Vec<_>>())
+        remedy(&service, Some(exited), &output.collect::<Vec<_>>())
     }
 
     #[test]
@@ -222,7 +215,7 @@ mod tests {
             assert_eq!(hint("billing", 1, line), told, "{line}");
         }
         let unset = hint("billing", 2, "apply.sh: 2: AMQP_URL: parameter not set");
-        insta::assert_snapshot!(unset.unwrap(), @"a variable is not set that a script reads; those of accounts stand in a file: `. ./billing.env` before it reads them");
+        assert_eq!(unset, None);
         let kept = hint(
             "billing",
             1,
@@ -271,7 +264,12 @@ mod tests {
 
     #[test]
     fn a_command_that_is_not_there_is_told_apart_for_the_site_which_needs_grid() {
-        insta::assert_snapshot!(hint("site", 127, "").unwrap(), @"127: `grid` is not there, which the site's commands run: install it on the machine, or have the push do it (`binary` of `[signals]` names a file beside mesh.toml); `check` and `apply` of `[signals]` may name other commands");
+        let other = hint("site", 127, "sh: 1: systemctl: not found").unwrap();
+        assert!(
+            other.starts_with("127: `systemctl` is not there"),
+            "{other}"
+        );
+        insta::assert_snapshot!(hint("site", 127, "sh: 1: exec: grid: not found").unwrap(), @"127: `grid` is not there, which the site's commands run: install it on the machine, or have the push do it (`binary` of `[signals]` names a file beside mesh.toml); `check` and `apply` of `[signals]` may name other commands");
     }
 
     #[test]

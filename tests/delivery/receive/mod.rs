@@ -3,9 +3,12 @@
 mod commands;
 mod failures;
 mod installing;
+mod permissions;
 mod providers;
+mod pruning;
 mod repair;
 mod sending;
+mod starting;
 
 use std::path::Path;
 
