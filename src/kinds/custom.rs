@@ -5,10 +5,6 @@ mod names;
 mod template;
 mod wants;
 
-#[doc(hidden)]
-pub use crate::template::redact::{
-    failing_expression as quoted, include_failure as of_include, type_mismatch as of_types,
-};
 pub use names::{BindingType, EntryName, Extension, NameError, Variable, WantName};
 pub use template::Inline;
 pub use wants::{CustomWants, WantValue};

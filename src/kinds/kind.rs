@@ -3,7 +3,7 @@
 use crate::words::{Generation, MeshName, ReleasePath, Salt, Secret, ServiceName};
 
 use super::Wants;
-use super::template_error::TemplateError;
+use crate::template::error::TemplateError;
 
 /// Whose list it is: what a kind marks on a provider so that it touches only that. Two meshes may
 /// share one provider, and one mesh may declare it twice.

@@ -4,37 +4,42 @@
 //! I/O: it says what a provider's machine is told, the shell that loads and reads it back, and what a
 //! consumer is given.
 
-mod blocks;
 mod custom;
-mod engine;
 mod kind;
-mod missing;
 mod percent;
-mod printed;
 #[cfg(test)]
 mod promises;
 pub mod rabbitmq;
 mod runs;
-mod template_error;
 mod tls;
 
-pub use blocks::of_blocks;
 pub use custom::{
     BINDING_NAMES, BindingType, Custom, CustomWants, EntryName, Extension, Inline, NameError,
-    Variable, WantName, WantValue, of_include, of_types, quoted,
+    Variable, WantName, WantValue,
 };
-pub use engine::engine;
 pub use kind::{
     Account, Binding, Endpoint, Entry, GrantList, KindError, Owner, ProviderKind, Script,
     Templates, Value,
 };
-pub use missing::{Found, Missing, Sort, innermost, missing};
-pub use printed::{Names, no_text};
 pub use rabbitmq::{Permission, Rabbitmq, RabbitmqWants, Vhost, WantError};
 pub use runs::{Runs, UserName};
-pub use template_error::TemplateError;
 pub use tls::TlsProvider;
 pub(crate) use tls::{CaBundle, supports_tls};
+
+// Released paths of the template engine.
+#[doc(hidden)]
+pub use crate::template::{
+    blocks::describe_block_error as of_blocks,
+    engine::engine,
+    error::TemplateError,
+    formatter::{KeyLister as Names, describe_unprintable as no_text},
+    missing::{
+        LocatedName as Found, NameKind as Sort, UndefinedName as Missing, innermost, missing,
+    },
+    redact::{
+        failing_expression as quoted, include_failure as of_include, type_mismatch as of_types,
+    },
+};
 
 use serde::{Deserialize, Serialize};
 

@@ -1,4 +1,0 @@
-//! Released paths.
-
-#[doc(hidden)]
-pub use crate::template::engine::engine;
