@@ -37,6 +37,7 @@ pub(super) struct Narrator<'a> {
     heading: Heading,
     columns: Columns,
     bars: Bars,
+    send_time: &'a dyn Fn(&NodeName) -> Option<Duration>,
     under_way: BTreeMap<NodeName, UnderWay>,
     /// The machines that are being asked what they hold.
     asked: BTreeSet<NodeName>,
@@ -56,7 +57,12 @@ struct UnderWay {
 
 impl<'a> Narrator<'a> {
     /// Tells a push of this mesh.
-    pub fn new(ui: &'a mut Ui, mesh: &'a Mesh, heading: Heading) -> Self {
+    pub fn new(
+        ui: &'a mut Ui,
+        mesh: &'a Mesh,
+        heading: Heading,
+        send_time: &'a dyn Fn(&NodeName) -> Option<Duration>,
+    ) -> Self {
         let columns = Columns::new(ui.width(), mesh);
         let bars = Bars::new(ui.show_bars());
         Self {
@@ -65,6 +71,7 @@ impl<'a> Narrator<'a> {
             heading,
             columns,
             bars,
+            send_time,
             under_way: BTreeMap::new(),
             asked: BTreeSet::new(),
             emptied: BTreeSet::new(),
@@ -194,8 +201,8 @@ impl<'a> Narrator<'a> {
                 round,
                 applied,
             } => {
-                let took = self.bars.end(node);
-                let outcome = self.sent(took, applied);
+                self.bars.end(node);
+                let outcome = self.sent((self.send_time)(node), applied);
                 self.settled(node, (*round, false), Look::Plain, &outcome);
                 self.details(&applied.mended);
                 self.details(&applied.notes);

@@ -62,13 +62,12 @@ impl Bars {
         }
     }
 
-    /// A machine has settled; returns how long it took.
-    pub fn end(&mut self, node: &NodeName) -> Option<Duration> {
-        let under_way = lock(&self.machines).remove(node)?;
-        if let Some(bar) = under_way.bar {
+    /// A machine has settled.
+    pub fn end(&mut self, node: &NodeName) {
+        let under_way = lock(&self.machines).remove(node);
+        if let Some(bar) = under_way.and_then(|under_way| under_way.bar) {
             bar.finish_and_clear();
         }
-        Some(under_way.since.elapsed())
     }
 }
 

@@ -11,6 +11,7 @@ use super::ear::failure;
 use super::receipt::{Answer, FailedStep, Failure, Outcome};
 use super::settings::CourierSettings;
 use super::worker::Worker;
+use crate::mesh::Loaded;
 use crate::words::NodeName;
 
 /// How long the end of a send waits for others to be recorded with, in one commit: so many times what recording took,
@@ -28,6 +29,26 @@ impl Couriers {
     #[must_use]
     pub fn new(settings: CourierSettings) -> Self {
         Self(Worker::new(settings))
+    }
+
+    /// Lets machines that declare no `courier` use the system's `ssh` when the built-in client lacks a feature that they
+    /// need. Otherwise such a connection is refused.
+    #[must_use]
+    pub fn with_ssh_fallback(mut self, loaded: &Loaded) -> Self {
+        self.0.allow_fallback(loaded.without_courier.clone());
+        self
+    }
+
+    /// The machines that have fallen back to the system's `ssh` so far, one line per reason.
+    #[must_use]
+    pub fn fallback_notes(&self) -> Vec<String> {
+        self.0.fallback_notes()
+    }
+
+    /// Looks up the duration of a machine's latest send, without its wait in the queue, also while sends are running.
+    pub(crate) fn send_times(&self) -> impl Fn(&NodeName) -> Option<Duration> + use<> {
+        let times = self.0.times.clone();
+        move |node| times.get(node)
     }
 
     pub(super) fn worker(&self) -> Worker {

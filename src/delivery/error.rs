@@ -5,11 +5,6 @@ use std::path::Path;
 use super::receipt::{FailedStep, Failure};
 use super::script::quote;
 
-/// What to do where a login lets in and runs nothing.
-pub(super) const NO_SHELL: &str = "the login needs a POSIX shell that may run commands: name another login with `user` of the machine, give this \
-     one a shell there (`chsh -s /bin/sh LOGIN`, as root), or take away what forces another command on it (`command=` in its \
-     `authorized_keys`, `ForceCommand` in sshd_config)";
-
 /// A key file that is not there, as it is told of a login.
 pub(super) fn absent(file: &Path) -> String {
     let shown = file.strip_prefix(".").unwrap_or(file);
@@ -29,56 +24,38 @@ pub fn prints_its_key(kind: Option<&str>) -> String {
     )
 }
 
-/// What would let somebody in who was not.
+/// The observed cause of an authentication failure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum NotLetIn {
+pub(super) enum AuthCause {
     /// There was no key to try.
     NoKey,
-    /// A key file that is named is not there.
-    NoFile,
-    /// The machine wants none of the keys, and some were an agent's.
-    OfAgent,
-    /// The same, and the agent has so many that the machine may have hung up before the right one.
-    OfFullAgent,
-    /// The agent did not answer, and nothing else let us in.
-    OfSilentAgent,
-    /// The machine wants none of the key files.
-    OfFiles,
+    /// A configured key file does not exist.
+    MissingFile,
+    /// The agent has more keys than the server allows attempts.
+    TooManyKeys,
+    /// The agent did not answer.
+    AgentTimeout,
+    /// The server rejected every key. The protocol does not say why.
+    Rejected,
 }
 
-impl NotLetIn {
-    /// What to do.
-    pub(super) fn hint(self) -> &'static str {
-        match self {
+impl AuthCause {
+    pub(super) fn hint(self) -> Option<&'static str> {
+        Some(match self {
             Self::NoKey => {
-                "set `identity` of the machine to a key file, or start an agent and `ssh-add` a key; where there is none yet, `ssh-keygen` makes \
-                 one, and its .pub goes into `authorized_keys` of that login"
+                "set the machine's `identity` to a key file, or load a key with `ssh-add`"
             }
-            Self::NoFile => {
-                "put the key there, or name the file where it is: `identity` of the machine, or IdentityFile in ~/.ssh/config; where there is none \
-                 yet, `ssh-keygen` makes one, and its .pub goes into `authorized_keys` of that login"
+            Self::MissingFile => {
+                "correct the key's path in the machine's `identity` or in `IdentityFile`"
             }
-            Self::OfAgent => {
-                "`ssh-add -l` shows what the agent holds: does `authorized_keys` of that login have one of them, and is `user` of the \
-                 machine the right login? If so, sshd's log there says why: the account is locked, or others may write `authorized_keys` or a \
-                 folder above it"
+            Self::TooManyKeys => {
+                "sshd limits attempts (MaxAuthTries, 6 by default); set the machine's `identity` to offer that key first"
             }
-            Self::OfFullAgent => {
-                "sshd takes only a few keys of a login (MaxAuthTries, 6 as a rule), and the agent has more: name the right one with \
-                 `identity` of the machine, a file with its .pub beside it, which is then tried first. If it was tried: does `authorized_keys` \
-                 of that login have it, and is `user` of the machine the right login? If so, sshd's log there says why: the account is locked, or \
-                 others may write `authorized_keys` or a folder above it"
+            Self::AgentTimeout => {
+                "check the agent with `ssh-add -l`, or set `IdentityAgent none` in ~/.ssh/config"
             }
-            Self::OfSilentAgent => {
-                "does `ssh-add -l` answer? If not, start that agent anew, or log in again where it is a forwarded one; `IdentityAgent none` in \
-                 ~/.ssh/config goes without it. If so, it waited for a touch, a confirmation or to be unlocked: push again and answer it in time, \
-                 with `--parallel 1` for one machine after the other"
-            }
-            Self::OfFiles => {
-                "does `authorized_keys` of that login have the key (what stands in its .pub), and is `user` of the machine the right login? \
-                 If so, sshd's log there says why: the account is locked, or others may write `authorized_keys` or a folder above it"
-            }
-        }
+            Self::Rejected => return None,
+        })
     }
 }
 
@@ -86,23 +63,22 @@ impl NotLetIn {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(super) enum DeliveryError {
     /// The name has no address.
-    #[error("{host} has no address: {why}")]
+    #[error("cannot resolve {host}: {why}")]
     Resolve { host: String, why: String },
-    /// Nobody answers there.
+    /// The TCP connection failed.
     #[error("{address}: {why}")]
     Connect { address: String, why: String },
-    /// The connection broke before the machine had shown its key and let somebody in.
-    #[error("{address}: the connection broke during the handshake: {why}")]
+    /// The connection failed before authentication ended.
+    #[error("SSH handshake with {address} failed: {why}")]
     Handshake { address: String, why: String },
-    /// The same, by way of something else, which may be at fault. `through` says what that is, as a question.
-    #[error("{address}: the connection broke during the handshake: {why}")]
-    OnTheWay {
-        address: String,
-        why: String,
-        through: String,
-    },
-    /// Both sides know no way to speak with each other.
-    #[error("{address}: no common way to speak ssh: {why}")]
+    /// The configuration needs a feature that only the system's `ssh` has.
+    #[error("the built-in SSH client does not support {feature}")]
+    Unsupported { feature: String },
+    /// Authentication failed, and the system's `ssh` has another credential to offer.
+    #[error("{failure}; the built-in SSH client does not support {feature}")]
+    UnsupportedCredential { failure: String, feature: String },
+    /// The client and the server did not agree on algorithms.
+    #[error("SSH algorithm negotiation with {address} failed: {why}")]
     Negotiate { address: String, why: String },
     /// `~/.ssh/config` cannot be used as it is.
     #[error("{file}: {why}")]
@@ -137,35 +113,41 @@ pub(super) enum DeliveryError {
         place: String,
     },
     /// Only an authority vouches for it, which libssh2 cannot check.
-    #[error("{place} trusts {host} by a certificate authority, which this courier cannot check")]
+    #[error(
+        "{place} trusts {host} by a certificate authority, which the built-in SSH client cannot check"
+    )]
     HostCertified { host: String, place: String },
     /// No key was accepted.
-    #[error("{user}@{host} was not let in; {tried}")]
+    #[error("SSH authentication failed for {user}@{host}: {tried}")]
     Authenticate {
         user: String,
         host: String,
         tried: String,
-        why: NotLetIn,
+        why: AuthCause,
     },
     /// The only key is locked.
-    #[error("{user}@{host} was not let in: the key {file} has a passphrase, and no agent holds it")]
+    #[error(
+        "SSH authentication failed for {user}@{host}: the key {file} has a passphrase, and no agent holds it"
+    )]
     EncryptedKey {
         user: String,
         host: String,
         file: String,
     },
     /// Its passphrase was not known to who was asked.
-    #[error("{user}@{host} was not let in: the passphrase of {file} was wrong three times")]
+    #[error(
+        "SSH authentication failed for {user}@{host}: the passphrase of {file} was wrong three times"
+    )]
     WrongPassphrase {
         user: String,
         host: String,
         file: String,
     },
     /// The machine let us in and then opened no session.
-    #[error("no session is opened: {why}")]
+    #[error("cannot open an SSH session: {why}")]
     Session { why: String },
     /// The machine let us in and then did not run a command.
-    #[error("no command can be run: {why}")]
+    #[error("cannot start the remote command: {why}")]
     Channel { why: String },
     /// The shell of this machine was not started.
     #[error("{program} cannot be started: {why}")]
@@ -175,10 +157,19 @@ pub(super) enum DeliveryError {
 impl DeliveryError {
     /// Whether the same again may work a moment later.
     pub(super) fn a_retry_can_help(&self) -> bool {
-        matches!(
-            self,
-            Self::Connect { .. } | Self::Handshake { .. } | Self::OnTheWay { .. }
-        )
+        matches!(self, Self::Connect { .. } | Self::Handshake { .. })
+    }
+
+    /// The feature that the built-in client lacked, if the system's `ssh` may succeed instead.
+    pub(super) fn missing_feature(&self) -> Option<String> {
+        match self {
+            Self::Unsupported { feature } | Self::UnsupportedCredential { feature, .. } => {
+                Some(feature.clone())
+            }
+            Self::Negotiate { .. } => Some("the server's algorithms".to_owned()),
+            Self::HostCertified { place, .. } => Some(format!("host certificates ({place})")),
+            _ => None,
+        }
     }
 
     fn step(&self) -> FailedStep {
@@ -186,7 +177,7 @@ impl DeliveryError {
             Self::Resolve { .. } => FailedStep::Resolve,
             Self::Connect { .. }
             | Self::Handshake { .. }
-            | Self::OnTheWay { .. }
+            | Self::Unsupported { .. }
             | Self::Negotiate { .. }
             | Self::Config { .. } => FailedStep::Connect,
             Self::KnownHosts { .. }
@@ -195,6 +186,7 @@ impl DeliveryError {
             | Self::HostRevoked { .. }
             | Self::HostCertified { .. } => FailedStep::HostKey,
             Self::Authenticate { .. }
+            | Self::UnsupportedCredential { .. }
             | Self::EncryptedKey { .. }
             | Self::WrongPassphrase { .. } => FailedStep::Authenticate,
             Self::Session { .. } | Self::Channel { .. } | Self::Spawn { .. } => FailedStep::Start,
@@ -207,16 +199,7 @@ impl DeliveryError {
                 "set `address` of the machine, or HostName in ~/.ssh/config".to_owned()
             }
             Self::Connect { .. } => {
-                "is it up, does sshd run there, are its `address` and `port` right, and what ~/.ssh/config says of that address? \
-                 `grid hold NODE \"why\"` keeps pushes from it until `grid unhold NODE`"
-                    .to_owned()
-            }
-            Self::Handshake { .. } | Self::Negotiate { .. } => {
-                "is it sshd that listens there (`port`, `address`)? If it is: look at its log on the machine (MaxStartups, a firewall)".to_owned()
-            }
-            Self::OnTheWay { through, .. } => through.clone(),
-            Self::Config { file, .. } | Self::KnownHosts { file, .. } => {
-                format!("{file} is on this machine: mend it here, or move it away")
+                "`grid hold NODE \"why\"` skips the machine until `grid unhold NODE`".to_owned()
             }
             Self::HostUnknown {
                 node,
@@ -224,7 +207,7 @@ impl DeliveryError {
                 fingerprint,
                 ..
             } => format!(
-                "compare it with what {} says at the machine's console; if it is the same: `grid trust {node} {fingerprint}`",
+                "run {} on the machine's console; if the fingerprint matches, run `grid trust {node} {fingerprint}`",
                 prints_its_key(Some(kind))
             ),
             Self::HostChanged {
@@ -233,35 +216,32 @@ impl DeliveryError {
                 fingerprint,
                 ..
             } => format!(
-                "if it was set up anew, compare the key with what {} says at its console; if it is the same: `grid trust {node} \
-                 {fingerprint}`. If not, do not trust it: somebody may stand in between",
+                "run {} on the machine's console; only if the fingerprint matches, run `grid trust {node} {fingerprint}`",
                 prints_its_key(Some(kind))
             ),
             Self::HostRevoked { .. } => {
                 "give the machine a new host key; a revoked one is never accepted".to_owned()
             }
-            Self::HostCertified { .. } => {
-                "use courier = \"openssh\", or put the machine's own key into known_hosts"
-                    .to_owned()
+            Self::Unsupported { .. }
+            | Self::UnsupportedCredential { .. }
+            | Self::Negotiate { .. }
+            | Self::HostCertified { .. } => {
+                "set `courier = \"openssh\"` to use the system ssh".to_owned()
             }
-            Self::Authenticate { why, .. } => why.hint().to_owned(),
-            Self::WrongPassphrase { file, .. } => format!(
-                "push again and type it, or `ssh-add {file}` gives the key to the agent; `ssh-keygen -y -f {file}` tells whether a passphrase \
-                 is the right one",
-                file = quote(file)
+            Self::Authenticate { why, .. } => why.hint()?.to_owned(),
+            Self::WrongPassphrase { file, .. } => {
+                format!("try again, or load the key with `ssh-add {}`", quote(file))
+            }
+            Self::EncryptedKey { file, .. } => format!(
+                "load the key with `ssh-add {}`, or run grid in a terminal to enter the passphrase",
+                quote(file)
             ),
-            Self::EncryptedKey { file, .. } => {
-                format!(
-                    "`ssh-add {}` gives it to the agent (where none runs: `eval \"$(ssh-agent)\"` first); or push at a terminal, which asks for the \
-                     passphrase",
-                    quote(file)
-                )
-            }
-            Self::Session { .. } => {
-                "sshd there lets that login in and refuses it a session: is `MaxSessions` in its sshd_config too low?".to_owned()
-            }
-            Self::Channel { .. } => NO_SHELL.to_owned(),
-            Self::Spawn { .. } => return None,
+            Self::Handshake { .. }
+            | Self::Config { .. }
+            | Self::KnownHosts { .. }
+            | Self::Session { .. }
+            | Self::Channel { .. }
+            | Self::Spawn { .. } => return None,
         })
     }
 }

@@ -4,25 +4,31 @@
 //! `ssh` ends with 255 both where it failed itself and where the command over there did. Its own messages go to a
 //! file of their own (`-E`), which no machine can write to: only where it says something did `ssh` fail.
 
-use std::fs::{self, OpenOptions};
+mod client;
+mod temp_file;
+
+use std::ffi::OsString;
 use std::io;
-use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::PathBuf;
-use std::process::Command;
 use std::time::Instant;
 
-use nix::unistd::{Uid, User};
-
+use self::client::quoted;
+pub(super) use self::client::{Client, EffectiveConfig, SYSTEM_CONFIG};
+use self::temp_file::TempFile;
 use super::courier::Target;
-use super::error::{DeliveryError, NotLetIn, absent};
+use super::error::{AuthCause, DeliveryError, absent};
 use super::link::{Courier, Link};
 use super::local::{Pipe, start};
 use super::receipt::{FailedStep, Failure};
 use super::script::{LONGEST, Launch};
 use super::settings::CourierSettings;
+use super::ssh::has_passphrase;
+use crate::mesh::Node;
 
-/// The longest of what `ssh` says that is kept, in bytes.
-const SAID: usize = 1000;
+/// The limit on one reported line of `ssh`, in characters.
+const MAX_LINE: usize = 500;
+/// The number of final lines that are reported: the last one alone often omits the cause.
+const MAX_LINES: usize = 3;
 
 /// How `ssh` begins what it says where nobody answered, or hung up before both had greeted each other: nothing was run there. Of
 /// any other end of a connection it says the same before and after a command was started.
@@ -39,43 +45,85 @@ pub(super) struct OpenSsh {
     pub settings: CourierSettings,
 }
 
-/// The system's `ssh`, as nobody's terminal uses it: it asks nothing, shares no connection, and trusts no new key.
-pub(super) fn ssh(settings: &CourierSettings) -> Command {
-    let mut command = Command::new("ssh");
-    // `ssh` takes the home that the system's users have, whatever `$HOME` says. Only where that is another one is the file
-    // named to it, since it then leaves /etc/ssh/ssh_config out.
-    let own = User::from_uid(Uid::current()).ok().flatten();
-    let is_elsewhere = |home: &&PathBuf| {
-        own.is_some_and(|own| own.dir.canonicalize().ok() != home.canonicalize().ok())
-    };
-    let elsewhere = settings.home.as_ref().filter(is_elsewhere);
-    let config = elsewhere.map(|home| home.join(".ssh/config"));
-    if let Some(config) = config.filter(|config| config.is_file()) {
-        command.arg("-F").arg(config);
+impl OpenSsh {
+    fn client(&self, node: &Node) -> Result<Client, DeliveryError> {
+        let mut arguments: Vec<OsString> = Vec::new();
+        if let Some(port) = node.port {
+            arguments.extend(["-p".into(), port.to_string().into()]);
+        }
+        if let Some(user) = &node.user {
+            arguments.extend(["-l".into(), user.into()]);
+        }
+        if let Some(identity) = self.settings.identity_of(node) {
+            arguments.extend(["-i".into(), identity.into()]);
+        }
+        arguments.extend(["--".into(), node.host().into()]);
+        Client::new(&self.settings, arguments)
     }
-    command.arg("-T");
-    for option in [
-        "BatchMode=yes",
-        "StrictHostKeyChecking=yes",
-        "UpdateHostKeys=no",
-        "ControlMaster=no",
-        "ControlPath=none",
-        "ForwardAgent=no",
-        "RemoteCommand=none",
-        "ServerAliveInterval=15",
-    ] {
-        command.args(["-o", option]);
+
+    /// The configuration that `ssh` would use for `node`.
+    pub(super) fn effective_config(
+        &self,
+        node: &Node,
+        deadline: Instant,
+    ) -> Option<EffectiveConfig> {
+        self.client(node).ok()?.effective_config(deadline)
     }
-    let own = settings.declaration_dir.join("known_hosts");
-    if let Ok(own) = camino::absolute_utf8(&own)
-        && !own
-            .as_str()
-            .contains(|c: char| c.is_whitespace() || c == '"')
-    {
-        let files = format!("GlobalKnownHostsFile=/etc/ssh/ssh_known_hosts {own}");
-        command.args(["-o", &files]);
+
+    fn spawn(
+        &self,
+        node: &Node,
+        options: &[&str],
+        remote_command: &str,
+        deadline: Instant,
+    ) -> Result<Line, DeliveryError> {
+        let client = self.client(node)?;
+        let log = TempFile::new("")?;
+        let left = deadline.saturating_duration_since(Instant::now());
+        let mut arguments: Vec<OsString> = vec![
+            "-E".into(),
+            log.path.clone().into(),
+            format!("-oConnectTimeout={}", left.as_secs().max(1)).into(),
+        ];
+        arguments.extend(options.iter().map(|option| format!("-o{option}").into()));
+        arguments.extend(client.known_hosts_option(deadline));
+        Ok(Line {
+            pipe: start(client.command(&arguments).arg(remote_command))?,
+            log,
+            identity: self.settings.identity_of(node),
+            has_output: false,
+            _client: client,
+        })
     }
-    command
+
+    /// The known_hosts line for the machine's key of one of `algorithms`. No credentials are offered.
+    pub(super) fn scan_host_key(&self, node: &Node, algorithms: &str) -> Result<String, Failure> {
+        let deadline = Instant::now() + self.settings.timeout;
+        let recorded = TempFile::new("")?;
+        let path = quoted(&recorded.path.to_string_lossy().replace('%', "%%"));
+        let options = [
+            &format!("UserKnownHostsFile={path}"),
+            &format!("HostKeyAlgorithms={algorithms}"),
+            "GlobalKnownHostsFile=/dev/null",
+            "StrictHostKeyChecking=accept-new",
+            "HashKnownHosts=no",
+            "CheckHostIP=no",
+            "PreferredAuthentications=none",
+        ];
+        let mut line = self.spawn(node, &options, "true", deadline)?;
+        let status = line.ended(deadline);
+        let text = recorded.text();
+        if !text.is_empty() {
+            return Ok(text);
+        }
+        Err(line.failed_itself().unwrap_or_else(|| {
+            let status = status.as_deref().unwrap_or("timed out");
+            Failure::from(DeliveryError::Handshake {
+                address: node.host().to_owned(),
+                why: format!("ssh received no host key ({status})"),
+            })
+        }))
+    }
 }
 
 impl Courier for OpenSsh {
@@ -94,82 +142,48 @@ impl Courier for OpenSsh {
                 ),
             });
         }
-        let node = &target.node;
-        let log = Log::new().map_err(|error| DeliveryError::Spawn {
-            program: "ssh".to_owned(),
-            why: format!("no file for what it says: {error}"),
-        })?;
-        let left = deadline.saturating_duration_since(Instant::now());
-        let mut command = ssh(&self.settings);
-        command.arg("-E").arg(&log.path);
-        command.args(["-o", &format!("ConnectTimeout={}", left.as_secs().max(1))]);
-        if let Some(port) = node.port {
-            command.args(["-p", &port.to_string()]);
-        }
-        if let Some(user) = &node.user {
-            command.args(["-l", user]);
-        }
-        let identity = self.settings.identity_of(node);
-        if let Some(identity) = &identity {
-            command.arg("-i").arg(identity);
-        }
-        command.args(["--", node.host(), &line]);
-        let pipe = start(command.env_remove("GRID_IDENTITY"))?;
-        Ok(Box::new(Line {
-            pipe,
-            log,
-            identity,
-        }))
+        Ok(Box::new(self.spawn(&target.node, &[], &line, deadline)?))
     }
 }
 
-/// Where a child of `ssh` writes what it has to say; gone with it.
-struct Log {
-    path: PathBuf,
-}
-
-impl Log {
-    fn new() -> io::Result<Self> {
-        let path = std::env::temp_dir().join(format!("grid-ssh-{:016x}", rand::random::<u64>()));
-        OpenOptions::new()
-            .write(true)
-            .create_new(true)
-            .mode(0o600)
-            .open(&path)?;
-        Ok(Self { path })
-    }
-
-    fn text(&self) -> Option<String> {
-        let text = fs::read(&self.path).ok()?;
-        Some(String::from_utf8_lossy(text.get(..text.len().min(64 * 1024))?).into_owned())
-    }
-
-    fn last_line(&self) -> Option<String> {
-        let text = self.text()?;
-        let line = text.lines().map(str::trim).rfind(|line| !line.is_empty())?;
-        let line: String = line.chars().take(SAID).collect();
-        Some(super::message::clean(&line))
-    }
-}
-
-impl Drop for Log {
-    fn drop(&mut self) {
-        // It is a file in a temporary folder, without anything that matters.
-        let _ = fs::remove_file(&self.path);
-    }
+/// The last lines of `ssh`'s messages as one line, without its banners; `None` if there are none.
+pub(super) fn summarize(messages: &str) -> Option<String> {
+    let lines = messages.lines().map(str::trim).rev();
+    let mut lines: Vec<String> = lines
+        .filter(|line| !line.is_empty() && !line.starts_with(['@', '*']))
+        .take(MAX_LINES)
+        .map(|line| line.trim_end_matches('.').chars().take(MAX_LINE).collect())
+        .collect();
+    lines.reverse();
+    (!lines.is_empty()).then(|| super::message::clean(&lines.join("; ")))
 }
 
 /// A child of `ssh` with the machine side at its other end.
 struct Line {
     pipe: Pipe,
-    log: Log,
+    log: TempFile,
     /// The key file that the declaration names.
     identity: Option<PathBuf>,
+    /// Whether the remote command has written anything.
+    has_output: bool,
+    _client: Client,
+}
+
+impl Line {
+    /// A proxy reports on standard error, not in the log. Once the remote command runs, that stream is the machine's.
+    fn proxy_messages(&self) -> String {
+        match self.has_output {
+            true => String::new(),
+            false => String::from_utf8_lossy(self.pipe.said()).into_owned(),
+        }
+    }
 }
 
 impl Link for Line {
     fn read(&mut self, buffer: &mut [u8], deadline: Instant) -> io::Result<usize> {
-        self.pipe.read(buffer, deadline)
+        let count = self.pipe.read(buffer, deadline)?;
+        self.has_output |= count > 0;
+        Ok(count)
     }
 
     fn said(&self) -> &[u8] {
@@ -186,41 +200,46 @@ impl Link for Line {
 
     fn failed_itself(&mut self) -> Option<Failure> {
         let is_own = self.pipe.code() == Some(255);
-        let said = self.log.last_line().filter(|_| is_own)?;
-        let step = step_of(&said);
-        let mut cause = format!("ssh says: {said}");
-        let identity = self.identity.as_ref();
-        let missing = identity.filter(|_| step == FailedStep::Authenticate);
-        let missing = missing.filter(|file| !file.exists());
-        if let Some(file) = missing {
-            cause = format!("{cause}; {}", absent(file));
+        let log = summarize(&self.log.text()).filter(|_| is_own)?;
+        let step = step_of(&log);
+        let mut cause = format!("ssh: {}", log.trim_start_matches("ssh: "));
+        let mut hint = None;
+        match (step, &self.identity) {
+            (FailedStep::Authenticate, Some(file)) if !file.exists() => {
+                cause = format!("{cause}; {}", absent(file));
+                hint = AuthCause::MissingFile.hint();
+            }
+            (FailedStep::Authenticate, Some(file)) if has_passphrase(file) => {
+                cause = format!("{cause}; {} has a passphrase", file.display());
+                hint = Some(
+                    "the system ssh runs without prompts, so load the key with `ssh-add` first",
+                );
+            }
+            (FailedStep::HostKey, _) if log.contains("host key is known for") => {
+                hint = Some(
+                    "read the host key's fingerprint on the machine's console, then run `grid trust NODE SHA256:…`",
+                );
+            }
+            (FailedStep::Connect, _) => {
+                if let Some(proxy) = summarize(&self.proxy_messages()) {
+                    cause = format!("{cause}; {proxy}");
+                }
+            }
+            _ => {}
         }
         Some(Failure {
             step,
             service: None,
             cause,
             output: Vec::new(),
-            hint: Some(match step {
-                FailedStep::HostKey => {
-                    "`ssh` to it by hand shows its key; or `grid trust` accepts exactly one"
-                        .to_owned()
-                }
-                FailedStep::Authenticate if missing.is_some() => NotLetIn::NoFile.hint().to_owned(),
-                FailedStep::Authenticate => format!(
-                    "{}; a passphrase is never asked for here",
-                    match std::env::var_os("SSH_AUTH_SOCK") {
-                        Some(_) => NotLetIn::OfAgent.hint(),
-                        None => NotLetIn::OfFiles.hint(),
-                    }
-                ),
-                _ => "try `ssh -v` to it by hand".to_owned(),
-            }),
+            hint: hint.map(str::to_owned),
         })
     }
 
     fn was_not_connected(&mut self) -> Option<String> {
         let own = self.failed_itself()?;
-        let is_passing = own.step == FailedStep::Connect && is_not_connected(&self.log.text()?);
+        let is_passing = own.step == FailedStep::Connect
+            && (is_not_connected(&self.log.text()) || is_not_connected(&self.proxy_messages()));
         is_passing.then_some(own.cause)
     }
 }

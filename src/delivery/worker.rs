@@ -3,8 +3,9 @@
 //! Retried is only what failed before the machine side was started, and of that only what a moment can change:
 //! from then on a second try could meet the first one.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -20,9 +21,10 @@ use super::prepared::{self, Prepared};
 use super::receipt::{Answer, FailedStep, Failure, Outcome};
 use super::script::Launch;
 use super::settings::CourierSettings;
-use super::ssh::Ssh;
+use super::ssh::{Fallback, HandshakeLimiter, Permit, Ssh};
 use super::{exchange, question};
 use crate::mesh::CourierKind;
+use crate::words::NodeName;
 
 /// The first pause before a connection is tried again; each further one is twice as long, give or take a half.
 const FIRST_PAUSE: Duration = Duration::from_millis(300);
@@ -36,6 +38,22 @@ fn pause_after(attempts: u32, chance: f64) -> Duration {
     doubled.mul_f64(0.5 + chance)
 }
 
+/// The duration of each machine's latest send, without its time in the queue. Clones share the data.
+#[derive(Debug, Clone, Default)]
+pub(super) struct SendTimes(Arc<Mutex<BTreeMap<NodeName, Duration>>>);
+
+impl SendTimes {
+    pub(super) fn get(&self, node: &NodeName) -> Option<Duration> {
+        let times = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        times.get(node).copied()
+    }
+
+    fn record(&self, node: &NodeName, time: Duration) {
+        let mut times = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        times.insert(node.clone(), time);
+    }
+}
+
 /// What reaches one machine after the other.
 #[derive(Debug, Clone)]
 pub(super) struct Worker {
@@ -43,6 +61,9 @@ pub(super) struct Worker {
     ssh: Arc<Ssh>,
     openssh: Arc<OpenSsh>,
     local: Arc<Local>,
+    fallback: Arc<Fallback>,
+    handshakes: Arc<HandshakeLimiter>,
+    pub times: SendTimes,
 }
 
 impl Worker {
@@ -57,6 +78,48 @@ impl Worker {
                 shell: settings.local_shell.clone(),
             }),
             settings: Arc::new(settings),
+            fallback: Arc::default(),
+            handshakes: Arc::default(),
+            times: SendTimes::default(),
+        }
+    }
+
+    pub(super) fn allow_fallback(&mut self, nodes: BTreeSet<NodeName>) {
+        self.fallback = Arc::new(Fallback::new(nodes));
+    }
+
+    pub(super) fn fallback_notes(&self) -> Vec<String> {
+        self.fallback.notes()
+    }
+
+    /// Waits until the machine's jump host, if it has one, can take another handshake.
+    fn queue(&self, target: &Target) -> Option<Permit<'_>> {
+        let uses_ssh = matches!(target.node.courier, CourierKind::Ssh | CourierKind::Openssh);
+        if !uses_ssh || self.settings.gate.is_shut() {
+            return None;
+        }
+        let hop = self.ssh.first_hop(target, &self.openssh)?;
+        Some(self.handshakes.acquire(hop))
+    }
+
+    fn courier(&self, target: &Target) -> Result<&dyn Courier, Failure> {
+        let node = &target.node;
+        match node.courier {
+            CourierKind::Ssh => {
+                if let Some(certificate) = self.ssh.certificate(target) {
+                    self.fallback.activate(&node.name, certificate);
+                }
+                match self.fallback.is_active(&node.name) {
+                    true => Ok(&*self.openssh),
+                    false => Ok(&*self.ssh),
+                }
+            }
+            CourierKind::Openssh => Ok(&*self.openssh),
+            CourierKind::Local => Ok(&*self.local),
+            CourierKind::Manifests => Err(failure(
+                FailedStep::Start,
+                "the manifests courier cannot run commands",
+            )),
         }
     }
 
@@ -76,26 +139,36 @@ impl Worker {
         launch: &Launch,
         end: Option<Instant>,
         hear: &mut dyn FnMut(Progress),
+        talk: impl FnMut(&mut dyn Link, &mut dyn FnMut(Progress)) -> T,
+    ) -> Result<T, Failure> {
+        self.connect(target, launch, self.queue(target), end, hear, talk)
+    }
+
+    /// [`Self::speak`] after the wait in the queue.
+    fn connect<T>(
+        &self,
+        target: &Target,
+        launch: &Launch,
+        mut permit: Option<Permit<'_>>,
+        end: Option<Instant>,
+        hear: &mut dyn FnMut(Progress),
         mut talk: impl FnMut(&mut dyn Link, &mut dyn FnMut(Progress)) -> T,
     ) -> Result<T, Failure> {
-        let courier: &dyn Courier = match target.node.courier {
-            CourierKind::Ssh => &*self.ssh,
-            CourierKind::Openssh => &*self.openssh,
-            CourierKind::Local => &*self.local,
-            CourierKind::Manifests => {
-                return Err(failure(FailedStep::Start, "nobody is reached by manifests"));
-            }
-        };
         let mut attempt = 1;
         loop {
             let now = Instant::now();
             let deadline = end.map_or(now + self.settings.timeout, |end| {
                 end.min(now + self.settings.timeout)
             });
-            let (told, why) = match courier.start(target, launch, deadline) {
+            let (told, why) = match self.courier(target)?.start(target, launch, deadline) {
                 Ok(link) => {
-                    let mut link = Limited { link, end };
+                    let mut link = Limited {
+                        link,
+                        end,
+                        permit: permit.take(),
+                    };
                     let told = talk(&mut link, hear);
+                    permit = link.permit.take();
                     match link.was_not_connected() {
                         Some(why) => (Ok(told), why),
                         None => return Ok(told),
@@ -105,7 +178,13 @@ impl Worker {
                     let why = error.to_string();
                     (Err(error.into()), why)
                 }
-                Err(error) => return Err(error.into()),
+                Err(error) => {
+                    let switch = |feature| self.fallback.activate(&target.node.name, feature);
+                    if error.missing_feature().is_some_and(switch) {
+                        continue;
+                    }
+                    return Err(error.into());
+                }
             };
             let is_over = end.is_some_and(|end| end <= Instant::now());
             if attempt >= self.settings.attempts || is_over || self.settings.gate.is_shut() {
@@ -122,14 +201,28 @@ impl Worker {
     }
 
     pub(super) fn send(&self, parcel: &Parcel, hear: &mut dyn FnMut(Progress)) -> Outcome {
+        let permit = self.queue(&parcel.target);
         if !self.settings.gate.admits(parcel.awaited) {
             return Outcome::KeptBack;
         }
+        let started = Instant::now();
+        let outcome = self.deliver(parcel, permit, hear);
+        self.times
+            .record(&parcel.target.node.name, started.elapsed());
+        outcome
+    }
+
+    fn deliver(
+        &self,
+        parcel: &Parcel,
+        permit: Option<Permit<'_>>,
+        hear: &mut dyn FnMut(Progress),
+    ) -> Outcome {
         if parcel.target.node.courier == CourierKind::Manifests {
             return manifests::send(parcel);
         }
         let end = self.end();
-        let mut outcome = self.send_until(parcel, end, hear);
+        let mut outcome = self.send_until(parcel, permit, end, hear);
         if let Outcome::NotReached(failure)
         | Outcome::Refused(failure)
         | Outcome::Uncertain(failure) = &mut outcome
@@ -157,6 +250,7 @@ impl Worker {
     fn send_until(
         &self,
         parcel: &Parcel,
+        permit: Option<Permit<'_>>,
         end: Option<Instant>,
         hear: &mut dyn FnMut(Progress),
     ) -> Outcome {
@@ -165,7 +259,7 @@ impl Worker {
             Err(failure) => return Outcome::NotReached(failure),
         };
         let (target, launch, timeout) = (&parcel.target, prepared.launch(), self.settings.timeout);
-        self.speak(target, launch, end, hear, |link, hear| {
+        self.connect(target, launch, permit, end, hear, |link, hear| {
             let outcome = exchange::send(link, parcel, &prepared, timeout, hear);
             match outcome {
                 Outcome::Refused(failure) if failure.step == FailedStep::Start => link
@@ -178,6 +272,7 @@ impl Worker {
     }
 
     pub(super) fn ask(&self, question: &Question, hear: &mut dyn FnMut(Progress)) -> Answer {
+        let permit = self.queue(&question.target);
         if self.settings.gate.is_shut() {
             return Answer::KeptBack;
         }
@@ -193,7 +288,7 @@ impl Worker {
         let waits = waits.saturating_add(prepared::hashing(&question.manner));
         let (target, timeout) = (&question.target, self.settings.timeout);
         let end = self.end();
-        let answer = self.speak(target, &launch, end, hear, |link, hear| {
+        let answer = self.connect(target, &launch, permit, end, hear, |link, hear| {
             let answer = question::ask(link, question, timeout, waits, hear);
             match answer {
                 Answer::Unknown(failure) if failure.step == FailedStep::Start => {
@@ -211,21 +306,27 @@ impl Worker {
 }
 
 /// A link on which nothing waits past the end of the whole send.
-struct Limited {
+struct Limited<'a> {
+    /// Held until the machine's first output, which proves that the handshake is over.
+    permit: Option<Permit<'a>>,
     link: Box<dyn Link>,
     end: Option<Instant>,
 }
 
-impl Limited {
+impl Limited<'_> {
     fn within(&self, deadline: Instant) -> Instant {
         self.end.map_or(deadline, |end| end.min(deadline))
     }
 }
 
-impl Link for Limited {
+impl Link for Limited<'_> {
     fn read(&mut self, buffer: &mut [u8], deadline: Instant) -> io::Result<usize> {
         let deadline = self.within(deadline);
-        self.link.read(buffer, deadline)
+        let count = self.link.read(buffer, deadline)?;
+        if count > 0 {
+            self.permit = None;
+        }
+        Ok(count)
     }
 
     fn said(&self) -> &[u8] {

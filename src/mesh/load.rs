@@ -29,6 +29,8 @@ pub struct Loaded {
     pub mesh: Mesh,
     /// The machines that are on hold by `[defaults]`, and not by a word of their own.
     pub held_by_default: BTreeSet<NodeName>,
+    /// The machines that declare no courier, directly or in `[defaults]`.
+    pub(crate) without_courier: BTreeSet<NodeName>,
     /// Of the bytes of all its files, in order.
     pub digest: Digest,
     /// Its files, relative to its folder: `mesh.toml`, then those of `mesh.d` in order of name.
@@ -216,6 +218,7 @@ fn load_all(folder: &Utf8Path, texts: &Texts) -> Result<Loaded, Wrong> {
             signals,
         },
         held_by_default: machines.held_by_default,
+        without_courier: machines.without_courier,
         digest: sources.digest,
         files: sources.files.into_iter().map(|file| file.path).collect(),
     };

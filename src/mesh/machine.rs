@@ -40,6 +40,8 @@ pub(super) struct Machines {
     pub pins: Vec<(NodeName, Vec<(Digest, Place)>)>,
     /// Those that are on hold by `[defaults]`.
     pub held_by_default: BTreeSet<NodeName>,
+    /// Those that declare no courier, directly or in `[defaults]`.
+    pub without_courier: BTreeSet<NodeName>,
     /// Who carries a tag.
     pub tagged: BTreeMap<Tag, Vec<NodeName>>,
 }
@@ -59,6 +61,7 @@ impl Machines {
         let (mut declared, mut nodes) = (Vec::new(), Vec::new());
         let (mut addresses, mut written_pins) = (Vec::new(), Vec::new());
         let mut held_by_default = BTreeSet::new();
+        let mut without_courier = BTreeSet::new();
         let mut tagged: BTreeMap<Tag, Vec<NodeName>> = BTreeMap::new();
         let (before, all) = (problems.len(), Headers::machines());
         for (name, input) in &items.nodes {
@@ -71,6 +74,9 @@ impl Machines {
                 held_by_default.insert(name.clone());
             }
             let raw = raw.over(&defaults);
+            if raw.courier.is_none() {
+                without_courier.insert(name.clone());
+            }
             for tag in raw.tags.iter().flatten() {
                 let carriers = tagged.entry(tag.clone()).or_default();
                 carriers.push(name.clone());
@@ -95,6 +101,7 @@ impl Machines {
             addresses: addresses.into_iter().collect(),
             pins: written_pins,
             held_by_default,
+            without_courier,
             tagged,
         }
     }

@@ -35,8 +35,8 @@ sshd_start() {
 		KbdInteractiveAuthentication no
 		PermitRootLogin prohibit-password
 		UseDNS no
-		MaxStartups 100:30:200
 	END
+	grep -qs '^MaxStartups' "$sshd_dir/more" || echo "MaxStartups 100:30:200" >>"$sshd_dir/config"
 	if grep -q '^0\{31\}1 ' /proc/net/if_inet6 2>/dev/null; then
 		echo "ListenAddress ::1" >>"$sshd_dir/config"
 	fi

@@ -1,5 +1,7 @@
 //! The courier `ssh` against a real sshd. Needs root, as CI has.
 
+mod queue;
+
 use std::fs;
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
@@ -455,16 +457,15 @@ fn a_machine_behind_jump_hosts_or_a_proxy_command_is_reached_through_them() {
     let (step, _, cause) = failure(&outcome);
     assert!(matches!(outcome, Outcome::NotReached(_)), "{outcome:?}");
     assert_eq!(step, FailedStep::Connect);
-    assert!(cause.contains("on the way there: no way"), "{cause}");
-    let hint = |outcome: &Outcome| match outcome {
-        Outcome::NotReached(failure) => failure.hint.clone().unwrap_or_default(),
-        other => panic!("{other:?}"),
-    };
-    assert!(hint(&outcome).contains("ProxyCommand"), "{outcome:?}");
+    assert!(cause.contains("the proxy reported: no way"), "{cause}");
+    assert!(cause.contains("through ProxyCommand"), "{cause}");
     sshd.config("Host atlas.invalid\n HostName 127.0.0.2\n ProxyJump root@bastion.invalid");
     let outcome = sshd.bed("atlas.invalid").send(&[service("app")]);
-    let asked = "`ssh root@bastion.invalid`";
-    assert!(hint(&outcome).contains(asked), "{outcome:?}");
+    let (_, _, cause) = failure(&outcome);
+    assert!(
+        cause.contains("through ProxyJump root@bastion.invalid"),
+        "{cause}"
+    );
 }
 
 /// A host without IPv6 has nothing to show here.
@@ -586,7 +587,7 @@ fn a_machine_is_trusted_by_exactly_the_key_that_was_named() {
     assert!(
         pushed
             .stderr()
-            .contains("~/.ssh/config:1: this `Match` block may apply to atlas, and is not read"),
+            .contains("does not support `Match` blocks (~/.ssh/config:1)"),
         "{}",
         pushed.all()
     );

@@ -1,6 +1,8 @@
 //! What `ssh` reads of its configuration files, grid reads too: against a real sshd, with an `/etc/ssh/ssh_config` of the
 //! test's own. Needs root, as CI has.
 
+mod fallback;
+
 use std::fs;
 use std::path::PathBuf;
 
@@ -15,7 +17,10 @@ struct Bed {
 
 impl Bed {
     fn new(courier: &str) -> Self {
-        let sshd = Sshd::start();
+        Self::with_server(courier, Sshd::start())
+    }
+
+    fn with_server(courier: &str, sshd: Sshd) -> Self {
         let bench = Bench::new(&format!(
             "[mesh]\nname = \"try\"\n[nodes.atlas]\naddress = \"atlas.invalid\"\nuser = \"root\"\ncourier = \"{courier}\"\n\
              identity = \"{}\"\nroot = \"{}\"\n[services.app]\nnode = \"atlas\"\n",
@@ -47,22 +52,25 @@ impl Bed {
         )
     }
 
-    /// Pushes atlas where `system` is what `/etc/ssh/ssh_config` says, and `/etc/passwd` names `$HOME`.
     fn push(&self, system: &str) -> Seen {
+        self.run(system, env!("CARGO_BIN_EXE_grid"), &["push", "atlas"])
+    }
+
+    /// Runs `program` where `system` is what `/etc/ssh/ssh_config` says, and `/etc/passwd` names `$HOME`.
+    fn run(&self, system: &str, program: &str, typed: &[&str]) -> Seen {
         let (config, passwd) = (self.home().join("system"), self.home().join("passwd"));
         fs::write(&config, system).unwrap();
         let users = fs::read_to_string("/etc/passwd").unwrap();
         let root = format!("root:x:0:0:root:{}:/bin/sh\n", self.home().display());
         fs::write(&passwd, root + &users).unwrap();
         let mounts = "mount --bind \"$1\" /etc/ssh/ssh_config && mount --bind \"$2\" /etc/passwd && shift 2 && exec \"$@\"";
-        let typed = ["push", "atlas"];
         let mut apart = self.bench.around("unshare");
         apart
             .args(["--mount", "sh", "-c", mounts, "sh"])
             .args([config, passwd])
-            .arg(env!("CARGO_BIN_EXE_grid"))
+            .arg(program)
             .args(typed);
-        self.bench.seen(apart.output().unwrap(), &typed)
+        self.bench.seen(apart.output().unwrap(), typed)
     }
 }
 
@@ -104,11 +112,20 @@ fn a_match_block_of_an_included_file_leads_nowhere_and_is_named() {
     );
     let atlas = bed.leads("atlas.invalid", "127.0.0.2");
     bed.file("config", &format!("Include config.d/*\n{atlas}"));
-    let pushed = bed.push("").exits(0);
+    let refused = bed.push("").exits(4).all();
+    assert!(
+        refused.contains("`Match` blocks (~/.ssh/config.d/at-home:2)"),
+        "{refused}"
+    );
+    let mut settings =
+        grid::delivery::CourierSettings::new(bed.bench.mesh.clone().try_into().unwrap());
+    settings.home = Some(bed.home());
+    let loaded = grid::mesh::load(&settings.declaration_dir).unwrap();
+    let notes = grid::delivery::match_blocks(&settings, loaded.mesh.nodes.values()).join("\n");
     for line in [2, 6] {
         let note = format!(
             "~/.ssh/config.d/at-home:{line}: this `Match` block may apply to atlas, and is not read"
         );
-        assert!(pushed.stderr().contains(&note), "{}", pushed.all());
+        assert!(notes.contains(&note), "{notes}");
     }
 }

@@ -121,16 +121,14 @@ fn line<'a>(text: &'a str, begins: &str) -> &'a str {
     found.unwrap_or_else(|| panic!("no line begins with {begins}: {text}"))
 }
 
-/// What is to be done on a machine, and perhaps on others that are told the same.
-#[track_caller]
+/// What is to be done on a machine, and perhaps on others that are told the same. Empty if there is no hint.
 fn to_do_on<'a>(text: &'a str, machine: &str) -> &'a str {
     let told = text
         .lines()
         .filter_map(|line| line.strip_prefix("! next: "));
     let mut told = told.filter_map(|told| told.split_once(": "));
     let found = told.find(|(nodes, _)| nodes.split(", ").any(|node| node == machine));
-    let (_, hint) = found.unwrap_or_else(|| panic!("nothing is to be done on {machine}: {text}"));
-    hint
+    found.map_or("", |(_, hint)| hint)
 }
 
 #[test]
@@ -191,20 +189,20 @@ fn each_way_not_to_reach_a_machine_has_its_own_message_and_the_others_are_sent()
     let expected = [
         (
             "absent",
-            "was not let in; there is no agent; [DIR]/mesh/../key3 does not exist",
-            "put the key there, or name the file where it is: `identity` of the machine",
+            "SSH authentication failed for root@127.0.0.2:[PORT]: there is no agent; [DIR]/mesh/../key3 does not exist",
+            "correct the key's path",
         ),
         (
             "absent-too",
             "; [DIR]/mesh/../key3 does not exist",
-            "put the key there, or name the file where it is: `identity` of the machine",
+            "correct the key's path",
         ),
         (
             "changed",
             "has changed: it shows ssh-ed25519 [FINGERPRINT], but known_hosts:2 has another",
-            "if it is the same: `grid trust changed [FINGERPRINT]`. If not, do not trust it",
+            "only if the fingerprint matches, run `grid trust changed [FINGERPRINT]`",
         ),
-        ("full", "no answer within 1 s", "is it up"),
+        ("full", "no answer within 1 s", "`grid hold "),
         (
             "locked",
             "mesh/locked has a passphrase, and no agent holds it",
@@ -213,18 +211,14 @@ fn each_way_not_to_reach_a_machine_has_its_own_message_and_the_others_are_sent()
         (
             "no-shell",
             "the machine side did not start: exit status: 1",
-            "POSIX shell",
+            "",
         ),
         (
             "nologin",
             "This account is currently not available.",
             "POSIX shell",
         ),
-        (
-            "refused",
-            "connection refused: nobody listens there",
-            "does sshd run there",
-        ),
+        ("refused", "connection refused", "`grid hold "),
         (
             "revoked",
             "is revoked at known_hosts:3: [FINGERPRINT]",
@@ -232,8 +226,8 @@ fn each_way_not_to_reach_a_machine_has_its_own_message_and_the_others_are_sent()
         ),
         (
             "stranger",
-            "was not let in; there is no agent; tried [DIR]/mesh/mine",
-            "does `authorized_keys` of that login have the key",
+            "SSH authentication failed for root@127.0.0.2:[PORT]: there is no agent; tried [DIR]/mesh/mine",
+            "",
         ),
         ("sudo", "sudo: a password is required", "NOPASSWD"),
         (
@@ -243,7 +237,7 @@ fn each_way_not_to_reach_a_machine_has_its_own_message_and_the_others_are_sent()
         ),
         (
             "unresolvable",
-            "nowhere.invalid has no address",
+            "cannot resolve nowhere.invalid",
             "set `address` of the machine",
         ),
     ];
@@ -251,7 +245,8 @@ fn each_way_not_to_reach_a_machine_has_its_own_message_and_the_others_are_sent()
         let failed = line(&told, &format!("failed {machine} "));
         assert!(failed.contains(cause), "{failed}");
         let next = to_do_on(&told, machine);
-        assert!(next.contains(hint), "{next}");
+        assert!(next.contains(hint), "{machine}: {next}");
+        assert_eq!(next.is_empty(), hint.is_empty(), "{machine}: {next}");
     }
     // What came of the push is not told once only: whoever asks later reads the same.
     let status = field.told(&field.bench.grid(&["status"]).exits(0));
@@ -388,7 +383,7 @@ fn a_machine_that_was_set_up_anew_shows_another_key_and_once_it_is_trusted_is_se
     assert!(
         line(&told, "failed atlas ").contains("has changed: it shows ssh-ed25519 [FINGERPRINT]")
     );
-    assert!(line(&told, "! next: atlas: ").contains("if it was set up anew, compare the key"));
+    assert!(line(&told, "! next: atlas: ").contains("only if the fingerprint matches"));
     // As it says: the key is trusted, and takes the place of the old one.
     field.bench.grid(&["trust", "atlas", &fingerprint]).exits(0);
     field.bench.grid(&["push", "atlas"]).exits(0);

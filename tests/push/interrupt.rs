@@ -401,9 +401,9 @@ fn a_probe_tells_who_answers_who_does_not_and_who_holds_what_another_sent() {
     atlas     current      it answers
     borealis  emptied      it holds nothing, or its `token` is gone, though it was sent to
     cygnus    fenced       it holds what an earlier push of this store, or of a copy of it, sent ([TOKEN])
-    dorado    never sent   it cannot be asked: connecting: 127.0.0.1:1: connection refused: nobody listens there
+    dorado    never sent   it cannot be asked: connecting: 127.0.0.1:1: connection refused
     4 machines: 1 current, 1 never sent, 1 emptied, 1 fenced
-    ! next: dorado: is it up, does sshd run there, are its `address` and `port` right, and what ~/.ssh/config says of that address? `grid hold dorado "why"` keeps pushes from it until `grid unhold dorado`
+    ! next: dorado: `grid hold dorado "why"` skips the machine until `grid unhold dorado`
     ! next: `grid push borealis` sends all of it to borealis again
     ! next: `grid push cygnus` changes nothing there, and says who sent that and what to do
     ! next: `grid push --behind` sends to every machine that is behind

@@ -74,7 +74,10 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
     let view = match source(arguments.site, arguments.file)? {
         Source::Site(site) => {
             let (folder, loaded) = context.load()?;
-            Machine::find(context, &folder, &loaded.mesh, &site)?.read()?
+            let machine = Machine::find(context, &folder, &loaded, &site)?;
+            let view = machine.read();
+            machine.note_fallback(&mut context.ui);
+            view?
         }
         Source::Stdin => EvidenceView::new(&from_stdin()?, Timestamp::now()),
         Source::File(path) => {

@@ -3,8 +3,8 @@
 mod journal;
 mod older;
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::time::{Duration, Instant};
+use std::collections::BTreeSet;
+use std::time::Duration;
 
 use camino::Utf8Path;
 use clap::Args;
@@ -22,7 +22,7 @@ use crate::cli::notes::private_sources;
 use crate::cli::summary;
 use crate::cli::ui::Line;
 use crate::cli::view::PushEvent;
-use crate::delivery::{CourierSettings, Couriers, Dispatch, Gate, match_blocks};
+use crate::delivery::{CourierSettings, Couriers, Dispatch, Gate};
 use crate::mesh::Mesh;
 use crate::push::{Event, Named, Orders, Ports, Pretend, Report, push};
 use crate::store::{Holder, MemoryStore, Store, SystemChance};
@@ -113,10 +113,8 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     settings.limit = arguments.timeout;
     settings.passphrases = context.ui.asks_passphrases(&gate);
     settings.gate = gate.clone();
-    for note in match_blocks(&settings, writing.loaded.mesh.nodes.values()) {
-        context.ui.chat(&Line::note(note));
-    }
-    let mut couriers = Couriers::new(settings);
+    let mut couriers = Couriers::new(settings).with_ssh_fallback(&writing.loaded);
+    let send_time = couriers.send_times();
     let mesh = writing.loaded.mesh.clone();
     let heading = heading(context, writing.git.as_ref(), false);
     let sources = context.sources(&writing.folder, &mesh, &writing.sealed_for);
@@ -137,9 +135,13 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
             couriers: &mut couriers,
             sources,
             gate,
+            send_time: &send_time,
             told: &mut told,
         },
     );
+    for note in couriers.fallback_notes() {
+        context.ui.chat(&Line::note(note));
+    }
     let exit = match &pushed {
         Ok(report) => Exit::from(report.verdict()),
         Err(error) => error.exit,
@@ -196,6 +198,7 @@ fn dry_run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
             couriers: &mut couriers,
             sources,
             gate: Gate::default(),
+            send_time: &|_| None,
             told: &mut told,
         },
     )?;
@@ -277,6 +280,7 @@ struct Acting<'a> {
     couriers: &'a mut dyn Dispatch,
     sources: std::sync::Arc<dyn crate::compose::sources::Sources>,
     gate: Gate,
+    send_time: &'a dyn Fn(&NodeName) -> Option<Duration>,
     told: &'a mut Told,
 }
 
@@ -292,20 +296,17 @@ fn act(
         couriers,
         sources,
         gate,
+        send_time,
         told,
     } = acting;
     let mut chance = SystemChance;
     if context.ui.json {
         let mut broken: Option<CommandError> = None;
-        let mut began: BTreeMap<NodeName, Instant> = BTreeMap::new();
         let mut hear = |event: Event| {
             told.hear(&event);
             let mut milliseconds = 0;
-            if let Event::Sending { node, .. } = &event {
-                began.insert(node.clone(), Instant::now());
-            }
             if let Event::Sent { node, .. } = &event {
-                let took = began.get(node).map(Instant::elapsed).unwrap_or_default();
+                let took = send_time(node).unwrap_or_default();
                 milliseconds = u64::try_from(took.as_millis()).unwrap_or(u64::MAX);
             }
             if let Some(view) = PushEvent::of(&event, milliseconds, heading.dry_run)
@@ -325,7 +326,7 @@ fn act(
         let report = push(mesh, orders, ports)?;
         return broken.map_or(Ok(report), Err);
     }
-    let mut narrator = Narrator::new(&mut context.ui, mesh, heading);
+    let mut narrator = Narrator::new(&mut context.ui, mesh, heading, send_time);
     #[cfg(debug_assertions)]
     let stop_after = crate::cli::stop_after::StopAfter::default();
     let mut hear = |event: Event| {

@@ -154,9 +154,10 @@ fn refused(name: &NodeName, seen: &[SeenKey]) -> CommandError {
         )
     });
     // One is enough, and the first is what ssh prefers.
-    shown.take(1).fold(error, CommandError::hint).hint(
-        "if none of these is what the machine itself prints, somebody may stand in between; do not trust it",
-    )
+    shown
+        .take(1)
+        .fold(error, CommandError::hint)
+        .hint("do not trust a key whose fingerprint differs from the one on the machine")
 }
 
 /// Why the key was not written, and what to do where something else stands in the place of the file.
@@ -222,7 +223,7 @@ mod tests {
         let error = refused(&NodeName::new("atlas").unwrap(), &seen);
         insta::assert_snapshot!(error.hints.join("\n"), @"
         if `ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub` (or the file that `HostKey` of its sshd_config names) says SHA256:of-ssh-ed25519 on atlas itself: `grid trust atlas SHA256:of-ssh-ed25519`
-        if none of these is what the machine itself prints, somebody may stand in between; do not trust it
+        do not trust a key whose fingerprint differs from the one on the machine
         ");
     }
 

@@ -18,6 +18,7 @@ use base64::engine::general_purpose::STANDARD;
 use super::super::error::DeliveryError;
 use super::auth::{Tried, accepted};
 use super::config::bounded;
+use super::host_key::kind_of;
 use super::route::Route;
 use super::wire::Wire;
 
@@ -89,7 +90,7 @@ impl Agents {
                 let _ = tell.send(Heard::Done(Box::new(answered)));
             })
             .map_err(|error| DeliveryError::Spawn {
-                program: "what speaks with the agent".to_owned(),
+                program: "the thread for the SSH agent".to_owned(),
                 why: error.to_string(),
             })?;
         let mut has_answered = false;
@@ -146,6 +147,9 @@ fn try_keys(
     }
     let wanted: Vec<Vec<u8>> = route.identities.iter().filter_map(|p| public(p)).collect();
     let mut identities = agent.identities().unwrap_or_default();
+    tried.has_agent_certificate = identities
+        .iter()
+        .any(|identity| kind_of(identity.blob()).contains("-cert-"));
     if route.identities_only {
         identities.retain(|identity| wanted.iter().any(|blob| blob == identity.blob()));
     }
@@ -170,7 +174,7 @@ fn try_keys(
 }
 
 /// The public half of a key file, as its blob: beside it, or the file itself where the private half is with an agent only.
-fn public(file: &Path) -> Option<Vec<u8>> {
+pub(super) fn public(file: &Path) -> Option<Vec<u8>> {
     let mut beside = file.as_os_str().to_owned();
     beside.push(".pub");
     [Path::new(&beside), file].into_iter().find_map(|path| {

@@ -7,7 +7,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use ssh2::ErrorCode;
 
-use super::super::error::{DeliveryError, NotLetIn, absent};
+use super::super::error::{AuthCause, DeliveryError, absent};
 use super::agent::{Agents, Asked};
 use super::config::bounded;
 use super::passphrase::{Passphrases, Unlocked};
@@ -94,7 +94,44 @@ pub(super) fn log_in(
             file: file.display().to_string(),
         });
     }
-    Err(tried.refused(route))
+    let refused = tried.refused(route);
+    let feature = match tried.has_agent_certificate {
+        true => Some("the certificate in the SSH agent".to_owned()),
+        false => other_method(&wire, route, deadline),
+    };
+    Err(with_credential(refused, feature))
+}
+
+/// Adds a credential that libssh2 could not offer to an authentication failure.
+pub(super) fn with_credential(error: DeliveryError, feature: Option<String>) -> DeliveryError {
+    match (&error, feature) {
+        (DeliveryError::Authenticate { .. }, Some(feature)) => {
+            DeliveryError::UnsupportedCredential {
+                failure: error.to_string(),
+                feature,
+            }
+        }
+        _ => error,
+    }
+}
+
+/// A method that the configuration enables and the server offers, but libssh2 lacks.
+fn other_method(wire: &Wire, route: &Route, deadline: Instant) -> Option<String> {
+    if route.other_methods.is_empty() {
+        return None;
+    }
+    let offered = wire
+        .drive(deadline, || wire.session.auth_methods(&route.user))
+        .ok()?;
+    let method = offered
+        .split(',')
+        .find(|method| route.other_methods.contains(method))?;
+    Some(format!("{method} authentication"))
+}
+
+/// Whether a private key file is encrypted.
+pub(in crate::delivery) fn has_passphrase(file: &Path) -> bool {
+    lock_of(file) == Lock::Encrypted
 }
 
 /// What was tried to be let in.
@@ -102,6 +139,8 @@ pub(super) fn log_in(
 pub(super) struct Tried {
     /// So many keys of the agent; `None`: there is no agent.
     pub agent: Option<usize>,
+    /// libssh2 can sign with only some types of certificate.
+    pub has_agent_certificate: bool,
     /// The socket of an agent that did not answer.
     silent: Option<PathBuf>,
     files: Vec<PathBuf>,
@@ -129,7 +168,7 @@ impl Tried {
                 format!("the agent at {} did not answer in time", socket.display())
             }
             (None, None) => "there is no agent".to_owned(),
-            (None, Some(0)) => "the agent has no key for it".to_owned(),
+            (None, Some(0)) => "the agent has no matching key".to_owned(),
             (None, Some(1)) => "a key of the agent was tried".to_owned(),
             (None, Some(n)) => format!("{n} keys of the agent were tried"),
         }];
@@ -144,33 +183,34 @@ impl Tried {
             parts.push(format!("{} has a passphrase", shown(&self.encrypted)));
         }
         parts.extend(self.absent.iter().map(|file| absent(file)));
-        if self.why() == NotLetIn::NoKey && self.unusable.is_empty() {
+        if self.why() == AuthCause::NoKey && self.unusable.is_empty() {
             parts.push("no key file was found in ~/.ssh".to_owned());
         }
         parts.extend(self.unusable.iter().cloned());
         parts.join("; ")
     }
 
-    fn why(&self) -> NotLetIn {
+    fn why(&self) -> AuthCause {
         if self.silent.is_some() {
-            NotLetIn::OfSilentAgent
+            AuthCause::AgentTimeout
         } else if !self.absent.is_empty() {
-            NotLetIn::NoFile
+            AuthCause::MissingFile
         } else if self.agent.is_some_and(|keys| keys >= FULL) {
-            NotLetIn::OfFullAgent
-        } else if self.agent.is_some_and(|keys| keys > 0) {
-            NotLetIn::OfAgent
-        } else if self.files.is_empty() && self.encrypted.is_empty() {
-            NotLetIn::NoKey
+            AuthCause::TooManyKeys
+        } else if self.agent.unwrap_or(0) == 0 && self.files.is_empty() && self.encrypted.is_empty()
+        {
+            AuthCause::NoKey
         } else {
-            NotLetIn::OfFiles
+            AuthCause::Rejected
         }
     }
 
     /// The same, where the machine hung up before all were tried.
-    fn why_hung_up(&self) -> NotLetIn {
+    fn why_hung_up(&self) -> AuthCause {
         match self.why() {
-            NotLetIn::OfAgent => NotLetIn::OfFullAgent,
+            AuthCause::Rejected if self.agent.is_some_and(|keys| keys > 0) => {
+                AuthCause::TooManyKeys
+            }
             why => why,
         }
     }
@@ -191,7 +231,7 @@ pub(super) fn accepted(
             _ if tried.offered >= PATIENCE => Err(DeliveryError::Authenticate {
                 user: route.user.clone(),
                 host: route.shown(),
-                tried: format!("{}; then it hung up", tried.told()),
+                tried: format!("{}; then the server disconnected", tried.told()),
                 why: tried.why_hung_up(),
             }),
             _ => Err(DeliveryError::Handshake {
@@ -245,7 +285,7 @@ fn files(
                     "{} is a public key, name the private one beside it",
                     file.display()
                 ),
-                _ => format!("{} is no private key", file.display()),
+                _ => format!("{} is not a usable private key", file.display()),
             }),
         }
     }
@@ -319,21 +359,21 @@ mod tests {
             ..Tried::default()
         };
         for (tried, why) in [
-            (files(&[], &[], None), NotLetIn::NoKey),
-            (files(&[], &[], Some(0)), NotLetIn::NoKey),
-            (files(&["/k/a"], &[], Some(0)), NotLetIn::OfFiles),
-            (files(&["/k/a"], &[], None), NotLetIn::OfFiles),
-            (files(&["/k/a"], &[], Some(2)), NotLetIn::OfAgent),
-            (files(&["/k/a"], &[], Some(6)), NotLetIn::OfAgent),
-            (files(&["/k/a"], &[], Some(7)), NotLetIn::OfFullAgent),
-            (files(&[], &["/k/d"], Some(2)), NotLetIn::NoFile),
+            (files(&[], &[], None), AuthCause::NoKey),
+            (files(&[], &[], Some(0)), AuthCause::NoKey),
+            (files(&["/k/a"], &[], Some(0)), AuthCause::Rejected),
+            (files(&["/k/a"], &[], None), AuthCause::Rejected),
+            (files(&["/k/a"], &[], Some(2)), AuthCause::Rejected),
+            (files(&["/k/a"], &[], Some(6)), AuthCause::Rejected),
+            (files(&["/k/a"], &[], Some(7)), AuthCause::TooManyKeys),
+            (files(&[], &["/k/d"], Some(2)), AuthCause::MissingFile),
         ] {
             assert_eq!(tried.why(), why, "{}", tried.told());
         }
         // Whoever hangs up early had enough of them.
         let hung_up = |agent| files(&["/k/a"], &[], agent).why_hung_up();
-        assert_eq!(hung_up(Some(3)), NotLetIn::OfFullAgent);
-        assert_eq!(hung_up(None), NotLetIn::OfFiles);
+        assert_eq!(hung_up(Some(3)), AuthCause::TooManyKeys);
+        assert_eq!(hung_up(None), AuthCause::Rejected);
         insta::assert_snapshot!(Tried::default().told(), @"there is no agent; no key file was found in ~/.ssh");
     }
 
@@ -341,6 +381,7 @@ mod tests {
     fn what_was_tried_is_told() {
         let tried = Tried {
             agent: Some(2),
+            has_agent_certificate: false,
             silent: None,
             files: vec!["/k/a".into()],
             absent: vec!["./../k/d".into()],
@@ -352,7 +393,7 @@ mod tests {
             silent: Some("/run/agent".into()),
             ..Tried::default()
         };
-        assert_eq!(silent.why(), NotLetIn::OfSilentAgent);
+        assert_eq!(silent.why(), AuthCause::AgentTimeout);
         insta::assert_snapshot!(silent.told(), @"the agent at /run/agent did not answer in time");
         insta::assert_snapshot!(tried.told(), @"2 keys of the agent were tried; tried /k/a; /k/b has a passphrase; ../k/d does not exist; /k/c: permission denied");
     }

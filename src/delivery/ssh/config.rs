@@ -8,7 +8,9 @@ use nix::unistd::{Uid, User};
 use super::super::courier::Target;
 use super::super::error::DeliveryError;
 use super::super::settings::{CourierSettings, within};
+use super::algorithms::Algorithms;
 use super::config_files::ConfigFiles;
+use super::credentials;
 use super::route::Route;
 use super::setting::{Said, Setting};
 use crate::mesh::Node;
@@ -44,6 +46,10 @@ pub(super) fn route(
 ) -> Result<Route, DeliveryError> {
     let node = &target.node;
     let said = config.of(node.host());
+    if let Some(feature) = config.unsupported(node.host(), &host_name(node, &said)?) {
+        return Err(DeliveryError::Unsupported { feature });
+    }
+    let family = said.of("addressfamily").map(Setting::word).transpose()?;
     let home = settings.home.as_deref();
     let ours = std::env::var("USER").or_else(|_| std::env::var("LOGNAME"));
     let ours = ours.or_else(|_| {
@@ -65,6 +71,11 @@ pub(super) fn route(
     let mut route = Route {
         name: node.host().to_owned(),
         proxy: said.proxy(),
+        algorithms: Algorithms::read(&said)?,
+        ipv6: family
+            .filter(|family| !family.eq_ignore_ascii_case("any"))
+            .map(|family| family.eq_ignore_ascii_case("inet6")),
+        other_methods: credentials::other_methods(&said),
         alive: time("serveraliveinterval")?,
         alive_count: said
             .of("serveralivecountmax")
@@ -248,7 +259,7 @@ mod tests {
     #[test]
     fn a_match_block_does_not_pass_for_the_host_before_it() {
         let route = routed(
-            "Host atlas\n User deploy\nMatch user root\n Port 99\nHost *\n Port 23\n",
+            "Host atlas\n User deploy\nMatch host borealis\n Port 99\nHost *\n Port 23\n",
             None,
         )
         .unwrap();

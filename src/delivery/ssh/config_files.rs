@@ -1,8 +1,7 @@
 //! The files of ssh's configuration, as `ssh` reads them (ssh_config(5)): the user's own, then the system's, each with what it
 //! includes in its place. Of a keyword the first value holds.
 //!
-//! `Match` blocks are not read: libssh2 has no part in evaluating them, and what stands under a condition that is not known
-//! must not apply. Those that would say how a machine is reached are kept, to be named.
+//! Conditional `Match` blocks are not evaluated. They are recorded with the other lines that need the system's `ssh`.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -10,33 +9,16 @@ use std::path::{Path, PathBuf};
 use glob::{MatchOptions, Pattern, glob_with};
 
 use super::super::error::DeliveryError;
+use super::super::openssh::SYSTEM_CONFIG;
 use super::config::bounded;
-use super::host_key::any_match;
+use super::host_key::{any_match, names_match};
+use super::keywords::{Support, classify, needs_expansion};
 use super::setting::{self, Said, Setting};
 
-/// The system's own file.
-const SYSTEM: &str = "/etc/ssh/ssh_config";
 /// How deep files may include each other, as for `ssh`.
 const DEEPEST: usize = 16;
 /// The most that all files say together, in bytes.
 const LARGEST: usize = 16 * 1024 * 1024;
-/// What is taken from them, in lower case.
-const TAKEN: [&str; 14] = [
-    "connecttimeout",
-    "globalknownhostsfile",
-    "hostkeyalias",
-    "hostname",
-    "identitiesonly",
-    "identityagent",
-    "identityfile",
-    "port",
-    "proxycommand",
-    "proxyjump",
-    "serveralivecountmax",
-    "serveraliveinterval",
-    "user",
-    "userknownhostsfile",
-];
 
 /// What all the files say.
 #[derive(Debug, Default)]
@@ -46,6 +28,18 @@ pub(super) struct ConfigFiles {
     /// Those of the user's files, in their order. What the system's say nobody at a terminal can change, and it would be said of every
     /// push.
     pub matches: Vec<MatchBlock>,
+    unsupported: Vec<UnsupportedLine>,
+}
+
+/// A line that the built-in client cannot honour.
+#[derive(Debug)]
+struct UnsupportedLine {
+    /// The feature with its file and line.
+    feature: String,
+    /// The enclosing `Host` lines.
+    hosts: Vec<Vec<String>>,
+    /// The host patterns of the enclosing `Match` line, if it has any.
+    match_hosts: Option<String>,
 }
 
 /// Lines under the same conditions.
@@ -54,7 +48,7 @@ struct Section {
     file: String,
     /// `Host` lines: each must be about the machine.
     hosts: Vec<Vec<String>>,
-    /// Keywords of [`TAKEN`], with their values as written.
+    /// Supported keywords, with their values as written.
     lines: Vec<(&'static str, String)>,
 }
 
@@ -93,7 +87,7 @@ impl ConfigFiles {
     /// # Errors
     /// When one cannot be read, or includes itself.
     pub(super) fn read(home: Option<&Path>) -> Result<Self, DeliveryError> {
-        Self::with_system(home, Path::new(SYSTEM))
+        Self::with_system(home, Path::new(SYSTEM_CONFIG))
     }
 
     pub(super) fn with_system(home: Option<&Path>, system: &Path) -> Result<Self, DeliveryError> {
@@ -153,6 +147,10 @@ impl ConfigFiles {
                     scope.hosts.push(words()?);
                     self.begin(&shown, &scope);
                 }
+                "match" if value.eq_ignore_ascii_case("all") => {
+                    scope = around.clone();
+                    self.begin(&shown, &scope);
+                }
                 "match" => {
                     scope = around.clone();
                     scope.block = scope.block.or(Some(self.matches.len()));
@@ -167,6 +165,12 @@ impl ConfigFiles {
                         "line {number}: files include each other more than {DEEPEST} deep"
                     )));
                 }
+                "include" if needs_expansion("include", value) => {
+                    self.record_unsupported(
+                        format!("expansions in `Include` ({shown}:{number})"),
+                        &scope,
+                    );
+                }
                 "include" => {
                     for name in words()? {
                         let files = self
@@ -178,7 +182,21 @@ impl ConfigFiles {
                     }
                     self.begin(&shown, &scope);
                 }
-                _ => self.line(&keyword, value, &scope),
+                _ => match classify(&keyword, value) {
+                    Support::Irrelevant => {}
+                    Support::Read(keyword) if scope.block.is_none() => {
+                        if let Some(section) = self.sections.last_mut() {
+                            section.lines.push((keyword, value.to_owned()));
+                        }
+                    }
+                    _ => {
+                        let written = line.trim().get(..keyword.len()).unwrap_or(&keyword);
+                        self.record_unsupported(
+                            format!("the `{written}` setting ({shown}:{number})"),
+                            &scope,
+                        );
+                    }
+                },
             }
         }
         Ok(())
@@ -192,22 +210,28 @@ impl ConfigFiles {
         });
     }
 
-    fn line(&mut self, keyword: &str, value: &str, scope: &Scope) {
-        let Some(keyword) = TAKEN.into_iter().find(|taken| *taken == keyword) else {
-            return;
+    fn record_unsupported(&mut self, feature: String, scope: &Scope) {
+        let mut line = UnsupportedLine {
+            feature,
+            hosts: scope.hosts.clone(),
+            match_hosts: None,
         };
-        match scope.block {
-            Some(block) => {
-                if let Some(block) = self.matches.get_mut(block) {
-                    block.matters = true;
-                }
-            }
-            None => {
-                if let Some(section) = self.sections.last_mut() {
-                    section.lines.push((keyword, value.to_owned()));
-                }
-            }
+        if let Some(block) = scope.block.and_then(|block| self.matches.get_mut(block)) {
+            block.matters = true;
+            line.feature = format!("`Match` blocks ({})", block.place);
+            line.match_hosts.clone_from(&block.hosts);
         }
+        self.unsupported.push(line);
+    }
+
+    /// The first unsupported feature that may apply to `host`, whose `HostName` is `host_name`.
+    pub(super) fn unsupported(&self, host: &str, host_name: &str) -> Option<String> {
+        let names = [host, host_name].map(str::to_lowercase);
+        let is_matched = |patterns: &str| names.iter().any(|name| names_match(patterns, name));
+        let line = self.unsupported.iter().find(|line| {
+            all_match(&line.hosts, host) && line.match_hosts.as_deref().is_none_or(is_matched)
+        })?;
+        Some(line.feature.clone())
     }
 
     /// The files that an `Include` names, in the order of their names.
@@ -245,18 +269,21 @@ impl ConfigFiles {
 
     /// What is said of `host`, as the declaration names it.
     pub(super) fn of(&self, host: &str) -> Said<'_> {
-        let is_about = |section: &&Section| {
-            let mut lists = section.hosts.iter();
-            lists.all(|patterns| any_match(patterns.iter().map(String::as_str), host))
-        };
         Said(
             self.sections
                 .iter()
-                .filter(is_about)
+                .filter(|section| all_match(&section.hosts, host))
                 .flat_map(Section::settings)
                 .collect(),
         )
     }
+}
+
+/// Whether each of the nested `Host` lines matches `host`.
+fn all_match(lines: &[Vec<String>], host: &str) -> bool {
+    lines
+        .iter()
+        .all(|patterns| any_match(patterns.iter().map(String::as_str), host))
 }
 
 /// `ssh` passes over what an `Include` names and is not there, or is a folder.
@@ -361,7 +388,7 @@ mod tests {
         let home = home(&[
             (
                 "config",
-                "Include at-home\nMatch final all\n Ciphers +aes128-cbc\nMatch originalhost=\"C\" exec \"host x\"\n Include port\nHost *\n Port 3\n",
+                "Include at-home\nMatch final all\n ForwardX11 yes\nMatch originalhost=\"C\" exec \"host x\"\n Include port\nHost *\n Port 3\n",
             ),
             ("at-home", "Match user root host *.example.org,b\n Port 1\n"),
             ("port", "Host *\n Port 2\n"),

@@ -1,6 +1,6 @@
 //! Whether a machine is the one that it says it is.
 //!
-//! Invariant: nobody logs in anywhere before the machine's key was found, for exactly this name and port, in a
+//! Invariant: nobody logs in anywhere before the machine's key was found, for this name, in a
 //! known_hosts file. Files are parsed here, since libssh2 passes over ports, `@revoked` and `@cert-authority`; it is only
 //! asked whether a hashed name is this one.
 
@@ -96,17 +96,18 @@ impl Known {
         }
         let kind = kind_of(key);
         let first = |marker| self.entries.iter().find(move |e| e.marker == marker);
-        Err(if let Some(entry) = first(Marker::None) {
+        // As in `ssh`, a valid certificate outranks an outdated plain key.
+        Err(if let Some(entry) = first(Marker::Authority) {
+            DeliveryError::HostCertified {
+                host,
+                place: entry.place.clone(),
+            }
+        } else if let Some(entry) = first(Marker::None) {
             DeliveryError::HostChanged {
                 host,
                 node: node.to_owned(),
                 kind,
                 fingerprint,
-                place: entry.place.clone(),
-            }
-        } else if let Some(entry) = first(Marker::Authority) {
-            DeliveryError::HostCertified {
-                host,
                 place: entry.place.clone(),
             }
         } else {
@@ -275,20 +276,10 @@ mod tests {
 
     fn route(host: &str, port: u16) -> Route {
         Route {
-            alias: None,
-            agent: None,
             name: host.into(),
-            proxy: None,
-            alive: None,
-            alive_count: None,
             host: host.into(),
             port,
-            user: "root".into(),
-            identities: vec![],
-            identities_named: false,
-            identities_only: false,
-            known_hosts: vec![],
-            connect_timeout: None,
+            ..Route::default()
         }
     }
 

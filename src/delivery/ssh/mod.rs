@@ -1,10 +1,15 @@
-//! The courier `ssh`: libssh2, one connection and one channel a send (DESIGN.md, section 5).
+//! The courier `ssh`: libssh2, one connection and one channel a send.
 
 mod agent;
+mod algorithms;
 mod auth;
 mod config;
 mod config_files;
+mod credentials;
+mod fallback;
+mod handshakes;
 mod host_key;
+mod keywords;
 mod match_blocks;
 mod passphrase;
 mod proxy;
@@ -23,17 +28,21 @@ use std::time::{Duration, Instant};
 use ssh2::{Channel, ErrorCode, MethodType};
 
 use self::agent::Agents;
+pub(super) use self::auth::has_passphrase;
 use self::config_files::ConfigFiles;
+pub(super) use self::fallback::Fallback;
+pub(super) use self::handshakes::{FirstHop, HandshakeLimiter, Permit};
 use self::host_key::Known;
 pub use self::match_blocks::match_blocks;
 pub use self::passphrase::AskPassphrase;
 use self::passphrase::Passphrases;
-use self::route::Route;
+use self::route::{Proxy, Route};
 pub use self::seen::{SeenKey, host_keys};
 use self::wire::{Socket, Stop, Wire};
 use super::courier::Target;
 use super::error::DeliveryError;
 use super::link::{Courier, Link, READS, keep_said};
+use super::openssh::OpenSsh;
 use super::script::{LONGEST, Launch};
 use super::settings::CourierSettings;
 
@@ -73,6 +82,37 @@ impl Ssh {
         }
     }
 
+    fn config(&self) -> Result<&ConfigFiles, DeliveryError> {
+        let read = || ConfigFiles::read(self.settings.home.as_deref());
+        self.config.get_or_init(read).as_ref().map_err(Clone::clone)
+    }
+
+    /// A user certificate for which the system's `ssh` is preferable from the start: servers penalise failed logins. With
+    /// an encrypted key the built-in client goes first, since only it can prompt.
+    pub(super) fn certificate(&self, target: &Target) -> Option<String> {
+        let config = self.config().ok()?;
+        let route = config::route(target, config, &self.settings).ok()?;
+        let certificate = credentials::certificate(&route, &config.of(&route.name))?;
+        let may_prompt =
+            route.agent.is_none() && route.identities.iter().any(|key| has_passphrase(key));
+        (!may_prompt).then_some(certificate)
+    }
+
+    /// The first hop towards `target`; `None` for a direct connection. `system` evaluates unsupported configurations.
+    pub(super) fn first_hop(&self, target: &Target, system: &OpenSsh) -> Option<FirstHop> {
+        let config = self.config().ok()?;
+        let proxy = match config::route(target, config, &self.settings) {
+            Ok(route) => route.proxy,
+            Err(_) => {
+                let deadline = Instant::now() + self.settings.timeout;
+                let effective = system.effective_config(&target.node, deadline)?;
+                let jump = effective.get("proxyjump").and_then(Proxy::jump);
+                jump.or_else(|| Proxy::command(effective.get("proxycommand")?))
+            }
+        };
+        Some(proxy::first_hop(proxy?, config))
+    }
+
     /// Connects, makes sure of the machine, and logs in. Says until when the rest of it may take: what a person took to
     /// type a passphrase does not count.
     fn connect(
@@ -80,11 +120,7 @@ impl Ssh {
         target: &Target,
         deadline: Instant,
     ) -> Result<(Wire, Instant), DeliveryError> {
-        let config = self
-            .config
-            .get_or_init(|| ConfigFiles::read(self.settings.home.as_deref()))
-            .as_ref()
-            .map_err(Clone::clone)?;
+        let config = self.config()?;
         let route = config::route(target, config, &self.settings)?;
         let meet = || {
             let mut wire = wire(&route, &self.settings, deadline)?;
@@ -95,11 +131,28 @@ impl Ssh {
             }
             shake_hands(&mut wire, &route, deadline)?;
             let key = wire.session.host_key().map(|(key, _)| key.to_vec());
-            known.judge(&route, target.node.name.as_str(), &key.unwrap_or_default())?;
+            let (node, key) = (target.node.name.as_str(), key.unwrap_or_default());
+            match known.judge(&route, node, &key) {
+                // Like `ssh`, accept an entry without a port when there is none for this port.
+                Err(unknown @ DeliveryError::HostUnknown { .. }) => {
+                    let portless = Route {
+                        port: 22,
+                        ..route.clone()
+                    };
+                    let known = Known::read(&portless, &wire.session)?;
+                    known.judge(&portless, node, &key).map_err(|_| unknown)?;
+                }
+                verdict => verdict?,
+            }
             Ok(wire)
         };
         let secrets = (&self.agents, &self.passphrases);
-        auth::log_in(meet()?, &route, secrets, deadline, meet)
+        auth::log_in(meet()?, &route, secrets, deadline, meet).map_err(|error| {
+            let (config, home) = (config.of(&route.name), self.settings.home.as_deref());
+            let unused = credentials::certificate(&route, &config)
+                .or_else(|| credentials::hardware_key(&route, &config, home));
+            auth::with_credential(error, unused)
+        })
     }
 }
 
@@ -112,14 +165,16 @@ fn wire(
     let socket = match &route.proxy {
         None => Socket::Tcp(open(route, deadline)?),
         Some(proxy) => {
-            let (socket, lead) = proxy::start(proxy, route, settings)?;
+            let (socket, lead) = proxy::start(proxy, route, settings, deadline)?;
             Socket::Led(socket, lead)
         }
     };
-    Wire::new(socket, route).map_err(|error| DeliveryError::Connect {
+    let wire = Wire::new(socket, route).map_err(|error| DeliveryError::Connect {
         address: route.shown(),
         why: error.to_string(),
-    })
+    })?;
+    route.algorithms.apply(&wire.session)?;
+    Ok(wire)
 }
 
 fn shake_hands(wire: &mut Wire, route: &Route, deadline: Instant) -> Result<(), DeliveryError> {
@@ -134,9 +189,8 @@ fn shake_hands(wire: &mut Wire, route: &Route, deadline: Instant) -> Result<(), 
                     DeliveryError::Negotiate { address, why }
                 }
                 _ => match &route.proxy {
-                    Some(proxy) => DeliveryError::OnTheWay {
-                        through: proxy.asked(&address, &why),
-                        address,
+                    Some(proxy) => DeliveryError::Handshake {
+                        address: format!("{address} through {}", proxy.shown()),
                         why,
                     },
                     None => DeliveryError::Handshake { address, why },
@@ -153,18 +207,24 @@ fn resolve(route: &Route, deadline: Instant) -> Result<Vec<SocketAddr>, Delivery
     };
     let (tell, told) = mpsc::channel();
     let name = (route.host.clone(), route.port);
+    let ipv6 = route.ipv6;
+    let is_allowed = move |address: &SocketAddr| ipv6.is_none_or(|ipv6| address.is_ipv6() == ipv6);
     thread::Builder::new()
         .spawn(move || {
-            let found = name.to_socket_addrs().map(Iterator::collect::<Vec<_>>);
+            let found = name
+                .to_socket_addrs()
+                .map(|all| all.filter(is_allowed).collect::<Vec<_>>());
             let _ = tell.send(found);
         })
         .map_err(|error| unknown(error.to_string()))?;
     let left = deadline.saturating_duration_since(Instant::now());
     match told.recv_timeout(left) {
         Ok(Ok(found)) if !found.is_empty() => Ok(found),
-        Ok(Ok(_)) => Err(unknown("no address stands there".to_owned())),
+        Ok(Ok(_)) => Err(unknown(
+            "no address of the configured `AddressFamily`".to_owned(),
+        )),
         Ok(Err(error)) => Err(unknown(error.to_string())),
-        Err(_) => Err(unknown("no answer in time".to_owned())),
+        Err(_) => Err(unknown("timed out".to_owned())),
     }
 }
 
@@ -194,10 +254,10 @@ fn open(route: &Route, deadline: Instant) -> Result<TcpStream, DeliveryError> {
 
 fn told(error: &io::Error, wait: Duration) -> String {
     match error.kind() {
-        io::ErrorKind::ConnectionRefused => "connection refused: nobody listens there".to_owned(),
+        io::ErrorKind::ConnectionRefused => "connection refused".to_owned(),
         io::ErrorKind::TimedOut => format!("no answer within {} s", wait.as_secs().max(1)),
         io::ErrorKind::HostUnreachable | io::ErrorKind::NetworkUnreachable => {
-            "no route to it".to_owned()
+            "no route to host".to_owned()
         }
         _ => error.to_string(),
     }

@@ -3,6 +3,7 @@
 //! The child speaks over a socket pair, so that libssh2 takes it for a connection. A jump is done by `ssh` itself, nested
 //! ones included: whose key a jump host has, and how it is logged in to, is then as `ssh` knows it.
 
+use std::ffi::OsString;
 use std::io::{self, Read as _};
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
@@ -13,23 +14,28 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use super::super::error::DeliveryError;
-use super::super::openssh;
+use super::super::openssh::{Client, summarize};
 use super::super::settings::CourierSettings;
+use super::config_files::ConfigFiles;
+use super::handshakes::FirstHop;
 use super::route::{Proxy, Route};
 
 /// What a child says on standard error, in bytes that are kept.
 const SAID: u64 = 4096;
 /// How long a child that ends may take to say why.
 const LAST_WORDS: Duration = Duration::from_secs(1);
+/// The limit on jump hosts that are followed through the configuration, which may contain a loop.
+const MAX_HOPS: usize = 8;
 
 /// A child that leads to the machine; ended with its connection.
 pub(super) struct Lead {
     child: Child,
     said: Arc<Mutex<Vec<u8>>>,
+    _client: Option<Client>,
 }
 
 impl Lead {
-    /// The last line that the child printed for people, once its connection has broken.
+    /// The last lines that the child printed for people, once its connection has broken.
     pub(super) fn said(&self) -> Option<String> {
         // Whoever reads it holds it too, until there is no more; a child that goes on is not waited for.
         let end = Instant::now() + LAST_WORDS;
@@ -37,9 +43,7 @@ impl Lead {
             thread::sleep(Duration::from_millis(5));
         }
         let said = self.said.lock().unwrap_or_else(PoisonError::into_inner);
-        let text = String::from_utf8_lossy(&said).into_owned();
-        let line = text.lines().map(str::trim).rfind(|line| !line.is_empty())?;
-        Some(super::super::message::clean(line))
+        summarize(&String::from_utf8_lossy(&said))
     }
 }
 
@@ -59,14 +63,19 @@ pub(super) fn start(
     proxy: &Proxy,
     route: &Route,
     settings: &CourierSettings,
+    deadline: Instant,
 ) -> Result<(UnixStream, Lead), DeliveryError> {
-    let mut command = match proxy {
+    let (mut command, client) = match proxy {
         Proxy::Command(line) => {
             let mut command = Command::new("sh");
             command.args(["-c", &format!("exec {}", route.filled(line, |_| None))]);
-            command
+            (command, None)
         }
-        Proxy::Jump(jumps) => jump(jumps, route, settings)?,
+        Proxy::Jump(jumps) => {
+            let client = Client::new(settings, jump(jumps, route)?)?;
+            let known_hosts = client.known_hosts_option(deadline);
+            (client.command(known_hosts.as_slice()), Some(client))
+        }
     };
     let program = command.get_program().to_string_lossy().into_owned();
     let failed = |error: io::Error| DeliveryError::Spawn {
@@ -99,15 +108,41 @@ pub(super) fn start(
             }
         });
     }
-    Ok((ours, Lead { child, said }))
+    Ok((
+        ours,
+        Lead {
+            child,
+            said,
+            _client: client,
+        },
+    ))
 }
 
-/// `a,b`: to `b` by way of `a`, and from there to the machine.
-fn jump(
-    jumps: &[String],
-    route: &Route,
-    settings: &CourierSettings,
-) -> Result<Command, DeliveryError> {
+/// The host that a connection through `proxy` reaches first, after aliases and the jump hosts' own proxies.
+pub(super) fn first_hop(mut proxy: Proxy, config: &ConfigFiles) -> FirstHop {
+    for _ in 0..MAX_HOPS {
+        let Proxy::Jump(jumps) = &proxy else { break };
+        let first = jumps
+            .first()
+            .map_or("", |jump| jump.trim_start_matches("ssh://"));
+        let address = first.rsplit('@').next().unwrap_or(first);
+        let alias = match address.strip_prefix('[') {
+            Some(bracketed) => bracketed.split(']').next(),
+            None => address.split(':').next(),
+        };
+        let alias = alias.unwrap_or(address);
+        let settings = config.of(alias);
+        let Some(earlier) = settings.proxy() else {
+            let name = settings.of("hostname").and_then(|name| name.word().ok());
+            return FirstHop::JumpHost(name.as_deref().unwrap_or("%h").replace("%h", alias));
+        };
+        proxy = earlier;
+    }
+    FirstHop::Command
+}
+
+/// The arguments of `ssh` for `a,b`: to `b` by way of `a`, and from there to the machine.
+fn jump(jumps: &[String], route: &Route) -> Result<Vec<OsString>, DeliveryError> {
     let wrong = || DeliveryError::Config {
         file: "~/.ssh/config".to_owned(),
         why: format!("ProxyJump {} names no host", jumps.join(",")),
@@ -126,23 +161,21 @@ fn jump(
     } else {
         format!("{}:{}", route.host, route.port)
     };
-    let mut command = openssh::ssh(settings);
+    let mut arguments = Vec::new();
     if !before.is_empty() {
-        command.args(["-J", &before.join(",")]);
+        arguments.extend(["-J", &before.join(",")].map(OsString::from));
     }
     // `user@host:port` or a URI; only in the latter form ssh takes a port.
     let last = match last.strip_prefix("ssh://") {
         Some(_) => last.clone(),
         None => format!("ssh://{last}"),
     };
-    command.args(["-W", &to, "--", &last]);
-    Ok(command)
+    arguments.extend(["-W", &to, "--", &last].map(OsString::from));
+    Ok(arguments)
 }
 
 #[cfg(test)]
 mod tests {
-    use std::path::PathBuf;
-
     use super::*;
 
     fn route() -> Route {
@@ -151,16 +184,7 @@ mod tests {
             host: "fe80::1".into(),
             port: 2222,
             user: "deploy".into(),
-            alias: None,
-            agent: None,
-            identities: vec![],
-            identities_named: false,
-            identities_only: false,
-            known_hosts: vec![],
-            connect_timeout: None,
-            alive: None,
-            alive_count: None,
-            proxy: None,
+            ..Route::default()
         }
     }
 
@@ -174,13 +198,11 @@ mod tests {
 
     #[test]
     fn nested_jumps_go_in_their_order_and_what_looks_like_an_option_is_refused() {
-        let mut settings = CourierSettings::new("/mesh".into());
-        settings.home = Some(PathBuf::from("/nowhere"));
         let jumps = |text: &str| -> Vec<String> { text.split(',').map(str::to_owned).collect() };
-        let command = jump(&jumps("a,u@b:22"), &route(), &settings).unwrap();
-        let words: Vec<_> = command.get_args().map(|a| a.to_str().unwrap()).collect();
+        let command = jump(&jumps("a,u@b:22"), &route()).unwrap();
+        let words: Vec<_> = command.iter().map(|a| a.to_str().unwrap()).collect();
         assert!(words.ends_with(&["-J", "a", "-W", "[fe80::1]:2222", "--", "ssh://u@b:22"]));
-        assert!(jump(&jumps("a,-oProxyCommand=x"), &route(), &settings).is_err());
-        assert!(jump(&jumps(""), &route(), &settings).is_err());
+        assert!(jump(&jumps("a,-oProxyCommand=x"), &route()).is_err());
+        assert!(jump(&jumps(""), &route()).is_err());
     }
 }

@@ -3,8 +3,10 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use super::algorithms::Algorithms;
+
 /// How a machine is reached.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Route {
     /// As the declaration names it.
     pub name: String,
@@ -31,6 +33,11 @@ pub(super) struct Route {
     pub alive_count: Option<u32>,
     /// The child that leads there.
     pub proxy: Option<Proxy>,
+    pub algorithms: Algorithms,
+    /// `AddressFamily`: whether addresses must be IPv6 or must not be. `None` allows both.
+    pub ipv6: Option<bool>,
+    /// Enabled authentication methods that libssh2 lacks.
+    pub other_methods: Vec<&'static str>,
 }
 
 /// A child that leads to a machine.
@@ -57,30 +64,11 @@ impl Proxy {
         (!hosts.eq_ignore_ascii_case("none")).then(|| Self::Jump(list().collect()))
     }
 
-    /// What to ask of it where the machine at `address` is not reached through it.
-    pub(super) fn asked(&self, address: &str, said: &str) -> String {
+    /// For error messages. A command is not shown, since it may hold a password.
+    pub(super) fn shown(&self) -> String {
         match self {
-            Self::Jump(hosts) if said.contains("jumphost loop") => {
-                let last = hosts.last().map_or("", String::as_str);
-                format!(
-                    "~/.ssh/config has {last} reached through itself: `Host * !{last}` before that ProxyJump takes it out"
-                )
-            }
-            Self::Command(_) => format!(
-                "~/.ssh/config leads there by a ProxyCommand: does that work by hand, and reach {address}?"
-            ),
-            Self::Jump(hosts) => {
-                let last = hosts.last().map_or("", String::as_str);
-                // `ssh` itself takes a port in this form only.
-                let scheme = match last.contains(':') && !last.starts_with("ssh://") {
-                    true => "ssh://",
-                    false => "",
-                };
-                let hosts = hosts.join(", then ");
-                format!(
-                    "~/.ssh/config leads there through {hosts} (ProxyJump): does `ssh {scheme}{last}` let you in, and does that machine reach {address}?"
-                )
-            }
+            Self::Command(_) => "ProxyCommand".to_owned(),
+            Self::Jump(hosts) => format!("ProxyJump {}", hosts.join(",")),
         }
     }
 }

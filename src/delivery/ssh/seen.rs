@@ -7,6 +7,8 @@ use base64::engine::general_purpose::STANDARD;
 use ssh2::MethodType;
 
 use super::super::courier::Target;
+use super::super::error::DeliveryError;
+use super::super::openssh::OpenSsh;
 use super::super::receipt::Failure;
 use super::super::settings::CourierSettings;
 use super::config_files::ConfigFiles;
@@ -50,6 +52,52 @@ pub fn host_keys(
     settings: &CourierSettings,
     wanted: &str,
 ) -> Result<Vec<SeenKey>, Failure> {
+    match scan_with_libssh2(target, settings, wanted) {
+        Err(error) if error.missing_feature().is_some() => scan_with_ssh(target, settings, wanted),
+        result => Ok(result?),
+    }
+}
+
+fn scan_with_ssh(
+    target: &Target,
+    settings: &CourierSettings,
+    wanted: &str,
+) -> Result<Vec<SeenKey>, Failure> {
+    let ssh = OpenSsh {
+        settings: settings.clone(),
+    };
+    let (mut seen, mut refused) = (Vec::new(), None);
+    for kinds in KINDS {
+        match ssh.scan_host_key(&target.node, kinds) {
+            Ok(line) => seen.extend(parse_line(&line)),
+            Err(failure) => refused = refused.or(Some(failure)),
+        }
+        if seen.iter().any(|key| key.fingerprint == wanted) {
+            break;
+        }
+    }
+    match refused {
+        Some(failure) if seen.is_empty() => Err(failure),
+        _ => Ok(seen),
+    }
+}
+
+fn parse_line(line: &str) -> Option<SeenKey> {
+    let mut words = line.split_whitespace().map(str::to_owned);
+    let (name, kind, key) = (words.next()?, words.next()?, words.next()?);
+    Some(SeenKey {
+        name,
+        kind,
+        fingerprint: fingerprint(&STANDARD.decode(&key).ok()?),
+        key,
+    })
+}
+
+fn scan_with_libssh2(
+    target: &Target,
+    settings: &CourierSettings,
+    wanted: &str,
+) -> Result<Vec<SeenKey>, DeliveryError> {
     let config = ConfigFiles::read(settings.home.as_deref())?;
     let route = config::route(target, &config, settings)?;
     let mut seen: Vec<SeenKey> = Vec::new();
@@ -87,7 +135,7 @@ pub fn host_keys(
         }
     }
     match refused {
-        Some(error) if seen.is_empty() => Err(error.into()),
+        Some(error) if seen.is_empty() => Err(error),
         _ => Ok(seen),
     }
 }

@@ -43,7 +43,7 @@ impl fmt::Display for Stop {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Refused(error) if error.message() == NO_BANNER => {
-                f.write_str("what answers there does not greet as sshd does")
+                f.write_str("no SSH banner was received")
             }
             Self::Refused(error) => f.write_str(error.message()),
             Self::TimedOut => f.write_str("timed out"),
@@ -146,7 +146,7 @@ impl Wire {
     pub(super) fn lead_said(&self) -> String {
         self.socket
             .said()
-            .map_or_else(String::new, |said| format!("; on the way there: {said}"))
+            .map_or_else(String::new, |said| format!("; the proxy reported: {said}"))
     }
 
     /// Does `step` again until it no longer would block.

@@ -29,6 +29,17 @@ impl Sshd {
         Self::start_in(tempfile::tempdir().unwrap())
     }
 
+    /// With additional lines of sshd_config.
+    pub fn with_config(lines: &str) -> Self {
+        let dir = tempfile::tempdir().unwrap();
+        fs::write(dir.path().join("more"), format!("{lines}\n")).unwrap();
+        Self::start_in(dir)
+    }
+
+    pub fn log(&self) -> String {
+        fs::read_to_string(self.dir.path().join("log")).unwrap_or_default()
+    }
+
     /// With a host key, and more lines of configuration, that are in the folder already.
     pub fn start_in(dir: tempfile::TempDir) -> Self {
         for _ in 0..5 {
@@ -111,8 +122,7 @@ impl Sshd {
 
     /// How often somebody logged in.
     pub fn logins(&self) -> usize {
-        let log = fs::read_to_string(self.dir.path().join("log")).unwrap_or_default();
-        log.matches("Accepted publickey").count()
+        self.log().matches("Accepted publickey").count()
     }
 }
 

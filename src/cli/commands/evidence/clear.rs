@@ -166,19 +166,20 @@ fn on_machine(
 ) -> Result<ClearedView, CommandError> {
     let (folder, loaded) = context.load()?;
     let read = loaded.digest;
-    let mut machine = Machine::find(context, &folder, &loaded.mesh, site)?;
+    let mut machine = Machine::find(context, &folder, &loaded, site)?;
     // Reaching it may ask for a passphrase. No push has to wait for that: under the lock it is known.
     if context.ui.interactive {
         machine.knock()?;
     }
     let mut writing = context.writing_to(folder, loaded, "evidence clear", Duration::ZERO)?;
     if writing.loaded.digest != read {
-        machine = Machine::find(context, &writing.folder, &writing.loaded.mesh, site)?;
+        machine = Machine::find(context, &writing.folder, &writing.loaded, site)?;
     }
     let mut begun = context.entry(&writing, Exit::Done);
     (begun.ended, begun.outcome) = (None, Outcome::Begun);
     writing.store.commit(&[Change::Journal(begun)])?;
     let cleared = machine.clear(which);
+    machine.note_fallback(&mut context.ui);
     let (exit, how, why) = match &cleared {
         Ok(view) if view.cleared.is_empty() => (Exit::Done, None, None),
         Ok(view) => (

@@ -13,13 +13,13 @@ use super::{document, is_missing};
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandError, Exit};
 use crate::cli::phrases;
-use crate::cli::ui::without_number;
+use crate::cli::ui::{Line, Ui, without_number};
 use crate::cli::view::{ClearedView, EvidenceView};
 use crate::delivery::{
     CourierSettings, Couriers, FailedStep, Failure, Gate, Ran, RemoteCommand, Target,
 };
 use crate::evidence::DOCUMENT_MOST;
-use crate::mesh::{Mesh, Node, Signals};
+use crate::mesh::{Loaded, Node, Signals};
 use crate::site::evidence_in;
 use crate::words::NodeName;
 
@@ -58,9 +58,10 @@ impl Machine {
     pub(super) fn find(
         context: &Context,
         folder: &Utf8Path,
-        mesh: &Mesh,
+        loaded: &Loaded,
         site: &str,
     ) -> Result<Self, CommandError> {
+        let mesh = &loaded.mesh;
         let chosen = context.choose(folder, mesh, &[site.to_owned()])?;
         let mut nodes = chosen.iter().filter_map(|node| mesh.nodes.get(node));
         let (Some(node), None) = (nodes.next(), nodes.next()) else {
@@ -96,11 +97,18 @@ impl Machine {
                 mesh: mesh.name.clone(),
                 node: Arc::new(node.clone()),
             },
-            couriers: Couriers::new(settings),
+            couriers: Couriers::new(settings).with_ssh_fallback(loaded),
             file: evidence_in(state),
             program: signals.program().to_owned(),
             signals: signals.clone(),
         })
+    }
+
+    /// Prints a note if the connection fell back to the system's `ssh`.
+    pub(super) fn note_fallback(&self, ui: &mut Ui) {
+        for note in self.couriers.fallback_notes() {
+            ui.chat(&Line::note(note));
+        }
     }
 
     /// Its name.

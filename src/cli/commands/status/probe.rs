@@ -10,6 +10,7 @@ use std::time::Duration;
 use super::Stands;
 use crate::cli::context::{Context, Reading};
 use crate::cli::phrases::{self, count};
+use crate::cli::ui::Line;
 use crate::cli::view::{CurrentView, DriftView, MachineState, ProbeView};
 use crate::compose::sent::Machine;
 use crate::delivery::{
@@ -26,7 +27,7 @@ const NAMED: usize = 3;
 
 /// Looks at the chosen machines that are not on hold, and changes nothing there.
 pub(super) fn probe(
-    context: &Context,
+    context: &mut Context,
     reading: &Reading,
     is_chosen: &dyn Fn(&NodeName) -> bool,
     standings: &mut BTreeMap<NodeName, Stands>,
@@ -54,7 +55,8 @@ pub(super) fn probe(
     settings.ask_waits = Duration::ZERO;
     settings.attempts = 1;
     settings.passphrases = context.ui.asks_passphrases(&Gate::default());
-    Couriers::new(settings).ask(questions, &mut |node, heard| {
+    let mut couriers = Couriers::new(settings).with_ssh_fallback(&reading.loaded);
+    couriers.ask(questions, &mut |node, heard| {
         let Heard::Answered(answer) = heard else {
             return;
         };
@@ -74,6 +76,9 @@ pub(super) fn probe(
             stands.probe = Some(found);
         }
     });
+    for note in couriers.fallback_notes() {
+        context.ui.chat(&Line::note(note));
+    }
 }
 
 /// What was seen of a machine, against what is known of it.
