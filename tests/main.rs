@@ -24,9 +24,11 @@ mod kinds;
 mod mesh;
 mod provision;
 mod push;
+mod released_api;
 mod signals;
 mod site;
 mod store;
+mod upgrade;
 
 // `fuzz_corpus` compiles the library's private receipt parser, which imports this module from the crate root.
 use grid::words;

@@ -1,0 +1,180 @@
+//! Data written by a released grid opens whole. `fixtures/upgrade/generate.sh` describes the fixture.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::path::PathBuf;
+use std::process::{Child, Command};
+
+use serde_json::Value;
+
+use crate::support::delivery::sshd::runs;
+use crate::support::site::until;
+use crate::support::{Bench, Seen, clock};
+
+/// The store records absolute roots, so the fixture works at this path only.
+const DIRECTORY: &str = "/tmp/grid-upgrade-fixture";
+const ARCHIVE: &str = concat!(
+    env!("CARGO_MANIFEST_DIR"),
+    "/tests/fixtures/upgrade/de2d415.tar.gz"
+);
+const SITE_CONFIG: &str = "machines/atlas/grid/current/services/site/site.toml";
+
+struct Fixture {
+    bench: Bench,
+    /// Sets the clock to a minute after the fixture was written, so that its certificates never expire.
+    clock_offset: String,
+    daemon: Option<Child>,
+    _lock: File,
+}
+
+impl Fixture {
+    fn unpack() -> Self {
+        let lock_path = format!("{DIRECTORY}.lock");
+        // The file may belong to another user, and a lock needs only read access.
+        let lock = File::open(&lock_path)
+            .or_else(|_| File::create(&lock_path))
+            .unwrap();
+        until("the fixture directory is free", || lock.try_lock().ok());
+        let _ = fs::remove_dir_all(DIRECTORY);
+        fs::create_dir(DIRECTORY).unwrap();
+        runs("tar", &["-xpzf", ARCHIVE, "-C", DIRECTORY]);
+        let mut bench = Bench::bare();
+        bench.mesh = DIRECTORY.into();
+        let written: i64 = bench.read("expected/time").trim().parse().unwrap();
+        let offset = written + 60 - jiff::Timestamp::now().as_second();
+        Self {
+            bench,
+            clock_offset: format!("{offset:+}"),
+            daemon: None,
+            _lock: lock,
+        }
+    }
+
+    fn command(&self, arguments: &[&str]) -> Command {
+        let mut command = self.bench.command(arguments);
+        command
+            .env("GRID_IDENTITY", self.bench.path("identity.txt"))
+            .env("FAKETIME_DONT_FAKE_MONOTONIC", "1")
+            .envs(clock::off_by(&self.clock_offset));
+        command
+    }
+
+    #[track_caller]
+    fn grid(&self, arguments: &[&str]) -> Seen {
+        self.bench
+            .seen(self.command(arguments).output().unwrap(), arguments)
+            .exits(0)
+    }
+
+    fn json(&self, arguments: &[&str]) -> Value {
+        serde_json::from_slice(self.grid(&[arguments, &["--json"]].concat()).raw()).unwrap()
+    }
+
+    fn json_file(&self, path: &str) -> Value {
+        serde_json::from_str(&self.bench.read(path)).unwrap()
+    }
+
+    /// The files of every service on every machine: bindings, grant lists and site keys among them.
+    fn service_files(&self) -> BTreeMap<PathBuf, String> {
+        let pattern = format!("{DIRECTORY}/machines/*/grid/current/services/**/*");
+        let files = glob::glob(&pattern)
+            .unwrap()
+            .flatten()
+            .filter(|path| path.is_file());
+        files
+            .map(|path| (path.clone(), fs::read_to_string(path).unwrap()))
+            .collect()
+    }
+}
+
+impl Drop for Fixture {
+    fn drop(&mut self) {
+        if let Some(daemon) = &mut self.daemon {
+            let _ = daemon.kill();
+            let _ = daemon.wait();
+        }
+        let _ = fs::remove_dir_all(DIRECTORY);
+    }
+}
+
+#[test]
+fn a_push_after_an_upgrade_changes_no_secret_and_restarts_no_service() {
+    require!("faketime");
+    let fixture = Fixture::unpack();
+    let bench = &fixture.bench;
+    assert_eq!(
+        fixture.json(&["history"]),
+        fixture.json_file("expected/history.json")
+    );
+    let provisions = fixture.json_file("expected/provisions.json");
+    let files = fixture.service_files();
+    assert!(files.len() > 30, "{:?}", files.keys());
+
+    fixture.grid(&["push", "atlas", "borealis"]);
+    assert_eq!(bench.read("applied"), "");
+    assert_eq!(fixture.service_files(), files);
+    assert_eq!(fixture.json(&["provisions", "--show-secrets"]), provisions);
+
+    // The rotation completes with the secret that the release minted.
+    assert!(
+        bench
+            .read("machines/atlas/accounts")
+            .contains("prod.reports.1")
+    );
+    fixture.grid(&["unhold", "cygnus"]);
+    fixture.grid(&["push", "--behind"]);
+    assert_eq!(bench.read("applied"), "reports\n");
+    assert_eq!(
+        bench.read("machines/cygnus/grid/current/services/reports/bindings/accounts/password"),
+        provisions["provisions"][2]["generations"][1]["secret"]
+    );
+    assert!(
+        !bench
+            .read("machines/atlas/accounts")
+            .contains("prod.reports.1")
+    );
+    fixture.grid(&["status", "--probe", "--exit-code"]);
+
+    // The machine still has the file that the release replaced.
+    fixture.grid(&["unassign", "billing"]);
+    fixture.grid(&["push", "--behind"]);
+    assert_eq!(bench.read("installed.conf"), "original\n");
+}
+
+#[test]
+fn a_site_keeps_its_evidence_and_a_reporter_delivers_its_pending_report_after_an_upgrade() {
+    require!("faketime");
+    let mut fixture = Fixture::unpack();
+    let stored = fixture.json_file("site/evidence.json");
+    let daemon = fixture
+        .command(&["site", "run", "--config", SITE_CONFIG])
+        .spawn()
+        .unwrap();
+    let pid = fixture.daemon.insert(daemon).id();
+    until("the daemon runs", || {
+        let status: Value = serde_json::from_str(&fixture.bench.read("site/status.json")).ok()?;
+        (status["pid"] == pid).then_some(())
+    });
+    fixture.grid(&["site", "check", "--config", SITE_CONFIG]);
+    assert_eq!(
+        fixture.json_file("site/evidence.json")["epochs"],
+        stored["epochs"]
+    );
+
+    fixture.grid(&[
+        "evidence",
+        "report",
+        "--state",
+        "reporter.json",
+        "--config",
+        SITE_CONFIG,
+    ]);
+    let evidence = fixture.json(&["evidence", "--file", "site/evidence.json"]);
+    assert_eq!(evidence["condition"]["reason"], "Rejected");
+    assert_eq!(evidence["processes"].as_array().unwrap().len(), 1);
+    assert_eq!(
+        evidence["processes"][0]["epoch"],
+        stored["epochs"][0]["epoch"]
+    );
+    assert_eq!(evidence["processes"][0]["rejected"], "4");
+}
