@@ -139,6 +139,11 @@ fn a_failed_push_says_what_failed_what_was_put_back_and_what_was_not_started() {
 #[test]
 fn once_the_cause_is_gone_pushing_who_is_behind_heals_what_was_rolled_back() {
     let bench = three_machines();
+    // The read-back is retried for as long as the load may take.
+    bench.edit(
+        "[services.accounts]\n",
+        "[services.accounts]\nlimits = { load = \"5s\" }\n",
+    );
     bench.grid(&["push", "--all"]).exits(0);
     bench.grid(&["assign", "billing", "borealis"]).exits(0);
     // The provider is down: nothing that is composed changes when it comes back.

@@ -8,8 +8,7 @@
 //! oracle in one, here: a machine with lists that are newer than its release is behind until a release holds them.
 //! What the oracle leaves out (`wait = false`, wants, addresses, files, fences, eras), `simulation.rs` has.
 //!
-//! `GRID_ORACLE_HISTORIES=n` sets how many. Needs python3; without it the test fails where `CI=true`, and else says that it
-//! was skipped.
+//! `GRID_ORACLE_HISTORIES=n` sets how many.
 
 use crate::push::simulation::declared;
 
@@ -303,15 +302,7 @@ fn the_rules_compose_what_the_model_composes() {
         .args(["-B", driver, &histories])
         .stdout(Stdio::piped())
         .spawn();
-    let mut model = match model {
-        Ok(model) => model,
-        Err(error) => {
-            let in_ci = std::env::var("CI").is_ok_and(|ci| ci == "true");
-            assert!(!in_ci, "python3: {error}");
-            eprintln!("skipped: python3: {error}");
-            return;
-        }
-    };
+    let mut model = model.unwrap();
     let mut composed = Composed::default();
     let (mut states, mut waits, mut attempts, mut lists) = (0, 0, 0, 0);
     for line in BufReader::new(model.stdout.take().unwrap()).lines() {

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::process::Output;
 
 use crate::support::Bench;
+use crate::support::requirements::by_tier;
 
 /// The folder of the site, below the declaration's.
 const FOLDER: &str = "gitops/eridanus";
@@ -72,7 +73,7 @@ fn at_each_call(how: &str, is_reverted: bool) {
     for call in CALLS {
         let mut nth = 1;
         while tampered(&bench, &mut older, (call, nth), how, is_reverted) {
-            nth += 1;
+            nth += by_tier(7, 3, 1);
             assert!(nth < CALLS_MOST, "{call}");
         }
         assert!(nth > 1, "{call} is none of a send's calls");

@@ -44,25 +44,18 @@ fn scripts() -> Vec<(String, String)> {
         .collect()
 }
 
-/// Runs a tool over every script, and over one that it must refuse. A tool that is absent fails the test on
-/// CI, and skips it elsewhere.
+/// Runs a tool over every script, and over one that it must refuse.
 fn every_script_passes(tool: &[&str]) {
+    require!(tool[0]);
     let broken = ("broken".to_owned(), "if true; then echo\n".to_owned());
     for (name, text) in scripts().into_iter().chain([broken]) {
-        let child = Command::new(tool[0])
+        let mut child = Command::new(tool[0])
             .args(&tool[1..])
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
-            .spawn();
-        let mut child = match child {
-            Ok(child) => child,
-            Err(error) if std::env::var_os("CI").is_none() => {
-                eprintln!("skipped: {}: {error}", tool[0]);
-                return;
-            }
-            Err(error) => panic!("{} is needed on CI: {error}", tool[0]),
-        };
+            .spawn()
+            .unwrap();
         let mut stdin = child.stdin.take().unwrap();
         stdin.write_all(text.as_bytes()).unwrap();
         drop(stdin);

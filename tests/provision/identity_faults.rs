@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::Arc;
 
+use crate::support::requirements::by_tier;
 use camino::Utf8PathBuf;
 use grid::cli::sources::FsSources;
 use grid::compose::Release;
@@ -434,7 +435,9 @@ fn node(index: usize) -> NodeName {
 
 fn cases() -> u32 {
     let asked = std::env::var("GRID_CASES").ok();
-    asked.and_then(|cases| cases.parse().ok()).unwrap_or(60)
+    asked
+        .and_then(|cases| cases.parse().ok())
+        .unwrap_or(by_tier(10, 20, 60))
 }
 
 proptest! {

@@ -2,6 +2,7 @@
 
 use std::io::Write as _;
 use std::path::Path;
+use std::process::Command;
 
 /// Returns from the test unless every requirement is met. A requirement is `"root"` or the name of a program.
 macro_rules! require {
@@ -15,6 +16,17 @@ macro_rules! require {
 /// Whether this is `tests/run all`, which covers every crash point and runs the long simulations.
 pub fn exhaustive() -> bool {
     tier_is("all")
+}
+
+/// Chooses the size of a test for `tests/run quick`, `tests/run` and `tests/run all`.
+pub fn by_tier<T>(quick: T, default: T, all: T) -> T {
+    if exhaustive() {
+        all
+    } else if tier_is("quick") {
+        quick
+    } else {
+        default
+    }
 }
 
 fn tier_is(tier: &str) -> bool {
@@ -38,7 +50,12 @@ pub fn are_met(requirements: &[&str]) -> bool {
 
 fn unmet(requirement: &str) -> Option<String> {
     if requirement == "root" {
-        return (!rustix::process::geteuid().is_root()).then(|| "needs root".to_owned());
+        // Root in an unprivileged container can create neither mounts nor namespaces.
+        let probe = Command::new("unshare")
+            .args(["--mount", "--net", "true"])
+            .output();
+        let privileged = probe.is_ok_and(|output| output.status.success());
+        return (!privileged).then(|| "needs root".to_owned());
     }
     let path = std::env::var_os("PATH").unwrap_or_default();
     let installed = std::env::split_paths(&path)

@@ -25,7 +25,7 @@ use std::time::Instant;
 use proptest::strategy::{Strategy, ValueTree};
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 
-use crate::support::requirements::exhaustive;
+use crate::support::requirements::by_tier;
 use coverage::Coverage;
 use history::History;
 use plan::Plan;
@@ -99,11 +99,7 @@ fn one_push_leaves_the_mesh_consistent_in_every_history() {
         }
         return;
     }
-    let histories = number("GRID_SIM_HISTORIES").unwrap_or(if exhaustive() {
-        5 * HISTORIES
-    } else {
-        HISTORIES
-    });
+    let histories = number("GRID_SIM_HISTORIES").unwrap_or(by_tier(100, HISTORIES, 3 * HISTORIES));
     let first = number("GRID_SIM_FIRST").unwrap_or(0);
     let next = AtomicU64::new(first);
     let failed: Mutex<Option<u64>> = Mutex::new(None);

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
+use crate::support::requirements::by_tier;
 use grid::store::{Change, Holder, Identity, MeshLock, Place, SledStore, Store};
 
 use super::fixture::{Home, NOW, content, entry, holder, machine, node, push};
@@ -54,10 +55,11 @@ fn number(line: &str) -> Option<u64> {
 }
 
 #[test]
-fn fifty_deaths_in_the_middle_of_commits_lose_nothing_that_was_committed() {
+fn kills_in_the_middle_of_commits_lose_nothing_that_was_committed() {
     let home = Home::new();
     let mut committed = 0;
-    for round in 0..50 {
+    let rounds = (0..50).step_by(by_tier(5, 4, 1));
+    for round in rounds.clone() {
         let mut child = child(&home);
         let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();
         let stop_after = committed + 1 + round % 3;
@@ -108,7 +110,7 @@ fn fifty_deaths_in_the_middle_of_commits_lose_nothing_that_was_committed() {
         );
         committed = state.push;
     }
-    assert!(committed >= 50);
+    assert!(committed >= rounds.count() as u64);
 }
 
 #[test]

@@ -5,6 +5,7 @@ use std::os::unix::process::ExitStatusExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use crate::support::requirements::by_tier;
 use grid::mesh::Recipient;
 use grid::store::{Change, Holder, Identity, MeshLock, Place, SledStore, State, Store, StoreError};
 
@@ -87,7 +88,7 @@ fn whoever_is_killed_while_taking_somebody_out_leaves_a_whole_store_and_the_next
     let there = files(home.path());
     let (mut still_in, mut already_out) = (0, 0);
     for call in CALLS {
-        for nth in 1.. {
+        for nth in (1..).step_by(by_tier(3, 3, 1)) {
             let dir = tempfile::tempdir().unwrap();
             let folder = dir.path();
             copy(home.place().path(), &folder.join(".grid"));
