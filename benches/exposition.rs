@@ -1,11 +1,10 @@
-//! How fast a body of metrics is read, by what it is made of: MB/s, and how long 64 bodies of 1 MiB take, which is what a
-//! site with 64 peers reads a round.
+//! Metrics parsing speed for several kinds of body: MB/s, and the time for 64 bodies of 1 MiB (one poll of 64 peers).
 //!
 //! `cargo bench --bench exposition`
 #![allow(
     clippy::unwrap_used,
     clippy::print_stdout,
-    reason = "a benchmark may fall and prints"
+    reason = "benchmarks may panic and print"
 )]
 
 #[path = "../src/signals/exposition/tests/dear.rs"]

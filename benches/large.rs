@@ -1,13 +1,12 @@
-//! A source of 1 GiB through the courier ssh: how much memory grid has at most, and whether the file is sent again
-//! when another one of that machine changes.
+//! Pushes a 1 GiB file over SSH. Measures peak memory, and whether the file is resent when another file changes.
 //!
-//! `cargo bench --bench large`; needs root, openssh-server, and 3 GiB below the temporary folder.
+//! `cargo bench --bench large`; needs root, openssh-server, and 3 GiB in the temporary directory.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
     clippy::panic,
     clippy::print_stdout,
-    reason = "a benchmark may fall and prints"
+    reason = "benchmarks may panic and print"
 )]
 
 mod bed;
@@ -50,13 +49,13 @@ fn main() {
     operator.write("small", "two");
     let second = push(&operator, "the small file changes");
     println!(
-        "peak {:.1} MiB of 150; the second push sends {:.6} × the first's bytes",
+        "peak {:.1} MiB (target: 150); the second push sent {:.6} × the bytes of the first",
         first.0.peak,
         second.1 / first.1
     );
 }
 
-/// Pushes; what it used, and how many bytes it says it sent.
+/// Runs a push and returns its resource usage and the bytes it reports as sent.
 fn push(operator: &Operator, what: &str) -> (Used, f64) {
     let used = operator.grid(&["push", "m", "--json"]);
     let printed = operator.printed();

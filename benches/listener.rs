@@ -1,10 +1,9 @@
-//! The signals listener of a real daemon that is pinned to one core, with all its 256 connections held: GET/s and their
-//! 99th percentile, and durable reports a second. What a second of the daemon's own processor time gives stands beside
-//! it: that figure does not depend on what else the machine does.
+//! Measures the signals listener of a daemon pinned to one core, with all 256 connections open: GETs per second, p99
+//! latency and durable reports per second. Rates are also given per CPU second, which is independent of other load.
 //!
-//! `cargo bench --bench listener`; GETs are made by ab (Debian: apache2-utils), if it is there, else by this program.
+//! `cargo bench --bench listener` uses ab (Debian: apache2-utils) if installed, otherwise a built-in client.
 //!
-//! `cargo bench --bench listener -- --minutes 60` keeps the daemon under load for so long, and prints its memory.
+//! `cargo bench --bench listener -- --minutes 60` runs a soak test and prints the daemon's memory usage.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -14,7 +13,7 @@
     clippy::cast_precision_loss,
     clippy::cast_possible_truncation,
     clippy::cast_sign_loss,
-    reason = "a benchmark may fall, prints, and counts in floating point"
+    reason = "benchmarks may panic, print and use lossy casts"
 )]
 
 mod bed;
@@ -29,13 +28,13 @@ use site_bed::client::{Caller, post, report};
 use site_bed::{Authority, Certified, Provider, Site, until};
 
 const SIGNALS: &str = "/v1/site/signals";
-/// How long each part takes.
+/// Duration of each phase.
 const SECONDS: u64 = 15;
-/// Connections that make load; the others of the 256 ask once in some seconds, as peers do.
+/// Connections that generate load. The rest of the 256 send a request every few seconds, like peers.
 const LOAD: usize = 64;
 /// Sites that hold eight connections each.
 const PEERS: usize = 24;
-/// Own providers of the site, and the rows of each.
+/// Number of local providers, each with `ROWS` samples.
 const PROVIDERS: usize = 4;
 const ROWS: usize = 12;
 
@@ -71,7 +70,7 @@ fn main() {
         (page.body.lines().count() == PROVIDERS * ROWS).then_some(page)
     });
     println!(
-        "the daemon on the cores {}; {} rows, {} bytes a GET",
+        "daemon on cores {}; {} rows, {} bytes per GET",
         status(&site, "Cpus_allowed_list:"),
         PROVIDERS * ROWS,
         page.body.len()
@@ -93,7 +92,7 @@ fn main() {
             }
         }
         println!(
-            "{} connections were held beside these, and {} were lost",
+            "{} background connections, {} dropped",
             held.now.load(Ordering::Relaxed),
             held.lost.load(Ordering::Relaxed)
         );
@@ -111,7 +110,7 @@ fn minutes() -> Option<u64> {
     Some(arguments[at + 1].parse().expect("--minutes is a number"))
 }
 
-/// Has what is started from here on run on one core; false where there is but one, or no taskset.
+/// Pins this thread and its future children to `core`. Returns false on a single core or without taskset.
 fn pin(core: usize) -> bool {
     let own = std::process::id().to_string();
     std::thread::available_parallelism().is_ok_and(|cores| cores.get() > 1 || core == 1)
@@ -121,7 +120,7 @@ fn pin(core: usize) -> bool {
             .is_ok_and(|output| output.status.success())
 }
 
-/// Connections of peers that ask now and then.
+/// Mostly idle peer connections.
 #[derive(Default)]
 struct Held {
     now: AtomicU64,
@@ -137,7 +136,7 @@ impl Held {
         while !self.ends.load(Ordering::Relaxed) {
             for caller in &mut callers {
                 if caller.get(SIGNALS).is_err() {
-                    // Its age is bounded, so a new one takes its place; the next round, if it is refused now.
+                    // Connections have a maximum lifetime. Reconnect, or retry on the next pass if refused.
                     self.lost.fetch_add(1, Ordering::Relaxed);
                     if let Ok(next) = connect() {
                         *caller = next;
@@ -152,7 +151,7 @@ impl Held {
     }
 }
 
-/// What the daemon used of the processor, in seconds.
+/// The daemon's CPU time in seconds.
 fn used(site: &Site) -> f64 {
     let stat = std::fs::read_to_string(format!("/proc/{}/stat", site.pid())).unwrap();
     let fields: Vec<&str> = stat
@@ -165,10 +164,10 @@ fn used(site: &Site) -> f64 {
     ticks / 100.0 // the kernel's USER_HZ
 }
 
-/// Prints what was done in a time, beside what the daemon used for it.
+/// Prints throughput per wall-clock second and per CPU second.
 fn figures(what: &str, count: f64, wall: f64, cpu: f64, target: f64, more: &str) {
     println!(
-        "{what:<28} {:>8.0}/s  {:>8.0} a second of its processor time ({:.2} cores)  {:>5.2} × the target of {target:.0}{more}",
+        "{what:<28} {:>8.0}/s  {:>8.0} per CPU second ({:.2} cores)  {:>5.2} × the target of {target:.0}{more}",
         count / wall,
         count / cpu,
         cpu / wall,
@@ -200,19 +199,19 @@ fn gets(site: &Site) {
             .unwrap_or_else(|| panic!("ab: {said}{}", String::from_utf8_lossy(&output.stderr)));
         assert!(
             counted() - counted_before >= count,
-            "ab counts what was not answered"
+            "ab counted more requests than the daemon answered"
         );
         let other = of("Non-2xx responses:").unwrap_or_default() + of("Failed requests:").unwrap();
         let more = format!("; p99 {} ms; {other} failed", of("99%").unwrap());
-        figures("GET, by ab", count, wall, cpu, 5_000.0, &more);
+        figures("GET (ab)", count, wall, cpu, 5_000.0, &more);
     } else {
-        println!("there is no ab: GETs are made by this program");
+        println!("ab not found; using the built-in client");
         let mut waits = parallel(
             |caller, _, _| caller.get(SIGNALS).unwrap().status == 200,
             site,
         );
         let (wall, cpu) = (began.elapsed().as_secs_f64(), used(site) - before);
-        told("GET, by this program", &mut waits, (wall, cpu), 5_000.0);
+        told("GET (built-in client)", &mut waits, (wall, cpu), 5_000.0);
     }
 }
 
@@ -222,7 +221,7 @@ fn reports(site: &Site) {
         |caller, epoch, sequence| {
             let asked = post(&report(&format!("{epoch:032x}"), sequence, 0, true));
             let answer = caller.ask(&asked).unwrap();
-            // Durable: 204, with what was persisted.
+            // A report is durable if the 204 echoes its sequence.
             answer.status == 204
                 && answer.header("x-grid-ingest-sequence") == Some(&sequence.to_string())
         },
@@ -232,7 +231,7 @@ fn reports(site: &Site) {
     told("durable reports", &mut waits, (wall, cpu), 500.0);
 }
 
-/// Prints what came of what took so long each.
+/// Prints throughput and p99 latency.
 fn told(what: &str, waits: &mut [Duration], (wall, cpu): (f64, f64), least: f64) {
     waits.sort_unstable();
     let p99 = waits[waits.len() * 99 / 100].as_secs_f64() * 1e3;
@@ -240,7 +239,7 @@ fn told(what: &str, waits: &mut [Duration], (wall, cpu): (f64, f64), least: f64)
     figures(what, waits.len() as f64, wall, cpu, least, &more);
 }
 
-/// Has as many callers as make load ask one thing after the other, and says how long each that succeeded took.
+/// Sends back-to-back requests on `LOAD` connections and returns the latencies of those that succeeded.
 fn parallel(ask: impl Fn(&mut Caller, usize, u64) -> bool + Sync, site: &Site) -> Vec<Duration> {
     let end = Instant::now() + Duration::from_secs(SECONDS);
     let ask = &ask;
@@ -269,7 +268,7 @@ fn parallel(ask: impl Fn(&mut Caller, usize, u64) -> bool + Sync, site: &Site) -
     })
 }
 
-/// Keeps the daemon busy with GETs, with reports and with connections that come and go, and prints its memory.
+/// Loads the daemon with GETs, reports and short-lived connections, and prints its memory usage.
 fn under_load(site: &Site, minutes: u64) {
     let end = Instant::now() + Duration::from_secs(minutes * 60);
     let done = [const { AtomicU64::new(0) }; 3];
@@ -325,7 +324,7 @@ fn resident(site: &Site) -> u64 {
     resident.trim_end_matches(" kB").parse().unwrap()
 }
 
-/// What the kernel says of the daemon.
+/// A field of the daemon's `/proc/PID/status`.
 fn status(site: &Site, of: &str) -> String {
     let status = std::fs::read_to_string(format!("/proc/{}/status", site.pid())).unwrap();
     let line = status.lines().find_map(|line| line.strip_prefix(of));

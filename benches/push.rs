@@ -1,5 +1,5 @@
-//! One push, against the least that could be done: grid, a bare ssh2 program, and xargs with ssh and tar, to 1, 16 and 64
-//! machines that are addresses of one sshd. Each gets 20 files of 64 KiB in all, and one activation.
+//! Compares `grid push` with a minimal ssh2 program and with xargs, ssh and tar, on 1, 16 and 64 machines served by one
+//! sshd. Each machine gets 20 files totalling 64 KiB and one activation.
 //!
 //! `cargo bench --bench push`; needs root, openssh-server and tar.
 #![allow(
@@ -10,7 +10,7 @@
     clippy::print_stdout,
     clippy::cast_precision_loss,
     clippy::cast_possible_truncation,
-    reason = "a benchmark may fall, prints, and counts in floating point"
+    reason = "benchmarks may panic, print and use lossy casts"
 )]
 
 #[path = "bed/bare.rs"]
@@ -21,7 +21,7 @@ use std::time::Instant;
 
 use bed::{Operator, Sshd, Used, addresses, conditions, measure, middle, until};
 
-/// Machines at a time, for all three.
+/// Concurrent machines, for all three tools.
 const PARALLEL: usize = 16;
 const FILES: usize = 20;
 const BYTES: usize = 64 * 1024;
@@ -32,7 +32,7 @@ fn main() {
     }
     conditions();
     println!(
-        "{FILES} files of 64 KiB in all, one activation, {PARALLEL} machines at a time; the middle of the runs"
+        "{FILES} files totalling 64 KiB, one activation, {PARALLEL} machines at a time; median of the runs"
     );
     println!(
         "{:>8}  {:<22} {:>9} {:>12} {:>9} {:>9}",
@@ -80,7 +80,7 @@ fn compare(count: usize, until: Instant) {
         ];
         for (of, used) in runs.iter_mut().zip(used) {
             assert_eq!(used.code, 0, "{}", operator.printed());
-            // The first run makes the store and the machines' folders.
+            // Discard the first run, which creates the store and the machines' directories.
             if run > 0 {
                 of.push(used);
             }
@@ -140,7 +140,7 @@ fn declare(operator: &Operator, sshd: &Sshd, addresses: &[String]) {
     write_files(operator, 0);
 }
 
-/// Other bytes for every run, so that all is sent again.
+/// Writes different content for each run, so that every file is resent.
 fn write_files(operator: &Operator, run: usize) {
     for file in 0..FILES {
         let mut seed = (run * FILES + file) as u64 | 1 << 40;

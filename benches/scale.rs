@@ -1,14 +1,14 @@
-//! Large meshes, without a machine: `push --behind` with nothing behind at 1,000 machines, `status` at 5,000 and 10,000
-//! machines with five accounts each, `--version`.
+//! Controller performance on large meshes: a no-op `push --behind` at 1,000 machines, `status` at 5,000 and 10,000
+//! machines with five accounts each, and `--version`.
 //!
-//! `cargo bench --bench scale`. The state is made by real pushes through the library, to machines that take everything.
+//! `cargo bench --bench scale`. The store is filled by pushing to simulated machines that accept every send.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
     clippy::panic,
     clippy::print_stdout,
     clippy::cast_precision_loss,
-    reason = "a benchmark may fall, prints, and counts in floating point"
+    reason = "benchmarks may panic, print and use lossy casts"
 )]
 
 mod bed;
@@ -25,9 +25,9 @@ use grid::push::{Named, Orders, Ports, Pretend, Verdict, push};
 use grid::store::{Holder, Identity, MeshLock, Place, SledStore, SystemChance};
 use jiff::Timestamp;
 
-/// Accounts of each machine.
+/// Accounts per machine.
 const ACCOUNTS: usize = 5;
-/// Machines for each group of providers: so long are their lists.
+/// Machines per group of providers, which sets the length of the grant lists.
 const GROUP: usize = 200;
 
 fn main() {
@@ -50,7 +50,7 @@ fn main() {
     let whole = several(&of_machines(10_000), &["status", "--quiet"], 3);
     show("status, 10,000 machines, 50,000 accounts", whole);
     println!(
-        "twice the machines: {:.2} × the CPU, {:.2} × the wall, {:.2} × the memory",
+        "twice the machines: {:.2} × CPU time, {:.2} × wall time, {:.2} × memory",
         whole.cpu / half.cpu,
         whole.wall / half.wall,
         whole.peak / half.peak
@@ -69,7 +69,7 @@ fn show(what: &str, used: Used) {
     );
 }
 
-/// A mesh of so many machines, a consumer of five providers on each; all of it is current.
+/// A fully pushed mesh of `count` machines, in which each consumer uses five providers.
 fn of_machines(count: usize) -> Operator {
     let operator = Operator::new();
     operator.write("mesh.toml", declaration(count));
@@ -106,7 +106,7 @@ fn of_machines(count: usize) -> Operator {
     operator
 }
 
-/// How many machines are there for providers; each has five of them.
+/// The number of provider machines. Each runs five providers.
 fn providers(count: usize) -> usize {
     count / GROUP
 }

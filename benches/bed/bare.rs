@@ -1,5 +1,5 @@
-//! The least that a push could be: connect, check the host key, sign, one exec, one tar. The same ssh2, the same key
-//! exchange, and as careful about acknowledgements as grid is.
+//! The baseline for a push: connect, verify the host key, authenticate and unpack one tar archive. Uses the same ssh2
+//! library, key exchange and TCP acknowledgement settings as grid.
 
 use std::io::{self, Read as _, Write as _};
 use std::net::TcpStream;
@@ -9,10 +9,10 @@ use std::sync::Mutex;
 use rustix::event::{PollFd, PollFlags, poll};
 use ssh2::{BlockDirections, CheckResult, KnownHostFileKind, MethodType, Session};
 
-/// The first argument that makes a benchmark this program.
+/// The first argument that makes a benchmark binary run as the baseline.
 pub const BARE: &str = "--bare";
 
-/// What is run on the machine: unpack beside, switch, activate.
+/// The remote command: unpack into a new directory, switch to it and activate.
 pub fn line(folder: &Path) -> String {
     let folder = folder.display();
     format!(
@@ -21,8 +21,7 @@ pub fn line(folder: &Path) -> String {
     )
 }
 
-/// If this process was started as the bare program (`--bare PORT PARALLEL FOLDER ADDRESS…`, in the folder of the mesh):
-/// does all of it, and returns true.
+/// Runs the baseline and returns true if invoked as `--bare PORT PARALLEL DIRECTORY ADDRESS…` in the mesh directory.
 pub fn asked() -> bool {
     let arguments: Vec<String> = std::env::args().collect();
     if arguments.get(1).is_none_or(|first| first != BARE) {

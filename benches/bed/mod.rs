@@ -1,7 +1,6 @@
-//! What the benchmarks stand on: measured children, a real sshd on every address of 127.0.0.0/8, and a folder of
-//! an operator's own.
+//! Benchmark fixtures: child process measurement, an sshd on 127.0.0.0/8 and an isolated operator environment.
 //!
-//! Nothing here fails on a clock: what is printed are figures of one run on one machine, and their ratios.
+//! Benchmarks print measurements and ratios, and never assert on timing.
 #![allow(
     dead_code,
     unreachable_pub,
@@ -14,7 +13,7 @@
     clippy::cast_precision_loss,
     clippy::cast_possible_truncation,
     clippy::cast_sign_loss,
-    reason = "a benchmark may fall, prints, and counts in floating point; no benchmark uses all of this"
+    reason = "benchmarks may panic, print and use lossy casts; no benchmark uses all of this"
 )]
 
 use std::ffi::OsString;
@@ -25,24 +24,24 @@ use std::time::{Duration, Instant};
 
 use nix::sys::resource::{UsageWho, getrusage};
 
-/// What a program used, its children included.
+/// Resource usage of a program and its children.
 #[derive(Debug, Clone, Copy)]
 pub struct Used {
-    /// From its start to its end, in ms.
+    /// Wall time in ms.
     pub wall: f64,
-    /// Processor time of its own and of all its children, in ms.
+    /// CPU time in ms.
     pub cpu: f64,
-    /// The most memory that it, or one of its children, had at a time, in MiB.
+    /// Peak resident memory of the largest process, in MiB.
     pub peak: f64,
-    /// Its exit code.
+    /// Exit code.
     pub code: i32,
 }
 
-/// The first argument that makes a benchmark run another program and say what that used: only a process without other
-/// children can tell.
+/// The first argument that makes a benchmark binary run and measure another program. This needs a separate process
+/// because `getrusage` covers all children.
 const MEASURE: &str = "--measure";
 
-/// If this process was started to measure: does so, and returns true. Every benchmark calls this first.
+/// Handles `--measure` and returns true if it was given. Call this first in `main`.
 pub fn measured() -> bool {
     let arguments: Vec<OsString> = std::env::args_os().collect();
     if arguments.get(1).is_none_or(|first| first != MEASURE) {
@@ -64,7 +63,7 @@ pub fn measured() -> bool {
     true
 }
 
-/// Runs `program`, which inherits the environment and folder of `like`, and says what it used.
+/// Runs `program` in the operator's environment and returns its resource usage.
 pub fn measure(operator: &Operator, program: &Path, arguments: &[&str]) -> Used {
     let out = operator.dir.path().join("used");
     let log = fs::File::create(operator.dir.path().join("out")).unwrap();
@@ -90,7 +89,7 @@ pub fn measure(operator: &Operator, program: &Path, arguments: &[&str]) -> Used 
     }
 }
 
-/// The middle one by `of`.
+/// The median by the key `of`.
 pub fn middle(mut all: Vec<Used>, of: fn(&Used) -> f64) -> Used {
     all.sort_by(|a, b| of(a).total_cmp(&of(b)));
     all[all.len() / 2]
@@ -101,7 +100,7 @@ pub fn grid() -> &'static Path {
     Path::new(env!("CARGO_BIN_EXE_grid"))
 }
 
-/// An operator with a home, an identity and a mesh; nothing of whoever runs the benchmark.
+/// A temporary home directory, identity and mesh, isolated from the user running the benchmark.
 pub struct Operator {
     pub dir: tempfile::TempDir,
     pub home: PathBuf,
@@ -129,7 +128,7 @@ impl Operator {
         operator
     }
 
-    /// A program in the folder of the mesh, with this operator's environment.
+    /// A command that runs in the mesh directory with this operator's environment.
     pub fn command(&self, program: &Path) -> Command {
         let mut command = Command::new(program);
         command
@@ -151,12 +150,12 @@ impl Operator {
         fs::write(path, content).unwrap();
     }
 
-    /// What the last measured program printed.
+    /// The output of the last measured program.
     pub fn printed(&self) -> String {
         fs::read_to_string(self.dir.path().join("out")).unwrap_or_default()
     }
 
-    /// Measures grid; it must end with 0.
+    /// Measures a grid command, which must succeed.
     pub fn grid(&self, arguments: &[&str]) -> Used {
         let used = measure(self, grid(), arguments);
         assert_eq!(used.code, 0, "grid {arguments:?}: {}", self.printed());
@@ -164,14 +163,14 @@ impl Operator {
     }
 }
 
-/// One sshd that answers on all of 127.0.0.0/8, as root; stopped when it goes.
+/// An sshd that runs as root and serves all of 127.0.0.0/8. Stopped on drop.
 pub struct Sshd {
     pub dir: tempfile::TempDir,
     pub port: u16,
 }
 
 impl Sshd {
-    /// Starts it, and makes `operator` know it under `addresses` and able to log in.
+    /// Starts sshd and gives `operator` a login key and `known_hosts` entries for `addresses`.
     pub fn start(operator: &Operator, addresses: &[String]) -> Self {
         let dir = tempfile::tempdir().unwrap();
         for _ in 0..5 {
@@ -184,7 +183,7 @@ impl Sshd {
                 return sshd;
             }
         }
-        panic!("sshd does not start: it needs root, openssh-server and ssh-keygen");
+        panic!("failed to start sshd: root, openssh-server and ssh-keygen are required");
     }
 
     fn introduce(&self, operator: &Operator, addresses: &[String]) {
@@ -218,19 +217,19 @@ fn bed(line: &str) -> bool {
     status.is_ok_and(|status| status.success())
 }
 
-/// The addresses of so many machines.
+/// Loopback addresses for `count` machines.
 pub fn addresses(count: usize) -> Vec<String> {
     (0..count)
         .map(|n| format!("127.0.{}.{}", 1 + n / 200, 1 + n % 200))
         .collect()
 }
 
-/// Until when a benchmark may begin a further repetition.
+/// The deadline for starting another repetition.
 pub fn until(seconds: u64) -> Instant {
     Instant::now() + Duration::from_secs(seconds)
 }
 
-/// The machine's load, which the figures depend on.
+/// Prints the core count and load average, which affect the results.
 pub fn conditions() {
     let load = fs::read_to_string("/proc/loadavg").unwrap_or_default();
     let load = load.split(' ').take(3).collect::<Vec<_>>().join(" ");

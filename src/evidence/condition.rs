@@ -1,48 +1,48 @@
-//! The condition `GatewayIngest`: what the ledger amounts to, as Kubernetes conditions are.
+//! The `GatewayIngest` condition: a Kubernetes-style summary of the ledger.
 //!
-//! A reason has one status, so none is kept beside it. The time of the last transition is of the status, not of the
-//! reason: it has to be carried from one condition to the next.
+//! The reason determines the status. The transition time tracks changes of status, not of reason, so it is carried
+//! over from the previous condition.
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::ledger::{FRESH, Ledger, Record};
+use super::ledger::{Ledger, MAX_FRESH_AGE, Record};
 
-/// The longest message, in bytes.
-pub const MESSAGE_MOST: usize = 1024;
+/// Maximum length of a condition message in bytes.
+pub const MAX_MESSAGE_BYTES: usize = 1024;
 
-/// How many processes a message names at most.
-const NAMED: usize = 3;
+/// Maximum number of processes listed in a message.
+const MAX_LISTED: usize = 3;
 
-/// What is so: `status` of a Kubernetes condition.
+/// The `status` of a Kubernetes condition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub enum Status {
-    /// No evidence is in force, and some process reported lately.
+    /// There are no active rejections and at least one process reported recently.
     True,
-    /// Some process rejected ingests.
+    /// At least one process rejected ingests.
     False,
-    /// Nobody reported lately.
+    /// No process reported recently.
     Unknown,
 }
 
-/// Why it is so.
+/// The reason for the condition's status.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub enum Reason {
-    /// `True`: no evidence is in force, and some record is fresh.
+    /// `True`: there are no active rejections and at least one record is fresh.
     Clean,
-    /// `False`: the evidence of at least one epoch is in force, however old it is.
+    /// `False`: at least one epoch has an active rejection, of any age.
     Rejected,
-    /// `Unknown`: nothing is held.
+    /// `Unknown`: no reports have been recorded.
     NoReports,
     /// `Unknown`: no record is fresh.
     Stale,
 }
 
 impl Reason {
-    /// All of them.
+    /// All reasons.
     pub const ALL: [Self; 4] = [Self::Clean, Self::Rejected, Self::NoReports, Self::Stale];
 
-    /// As the condition says it.
+    /// The name used in the condition.
     #[must_use]
     pub const fn label(self) -> &'static str {
         match self {
@@ -53,7 +53,7 @@ impl Reason {
         }
     }
 
-    /// The status that it gives.
+    /// The status that this reason implies.
     #[must_use]
     pub fn status(self) -> Status {
         match self {
@@ -64,20 +64,21 @@ impl Reason {
     }
 }
 
-/// What a ledger amounts to at one moment.
+/// The reason and message derived from a ledger at a point in time.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Finding {
     reason: Reason,
     message: String,
 }
 
-impl Finding {
-    /// What `ledger` amounts to.
-    pub(super) fn of(ledger: &Ledger, now: Timestamp) -> Self {
-        let known = ledger.records().len();
-        let rejected: Vec<&Record> = ledger.records().filter(|r| r.is_rejected()).collect();
-        let fresh = ledger.records().filter(|r| r.is_fresh(now)).count();
-        let last = ledger.last();
+impl Ledger {
+    /// Evaluates the `GatewayIngest` condition at `now`.
+    #[must_use]
+    pub fn condition(&self, now: Timestamp) -> Finding {
+        let known = self.records().len();
+        let rejected: Vec<&Record> = self.records().filter(|r| r.is_rejected()).collect();
+        let fresh = self.records().filter(|r| r.is_fresh(now)).count();
+        let last = self.last();
         let (reason, message) = match last {
             _ if !rejected.is_empty() => (Reason::Rejected, rejections(rejected, known)),
             None => (
@@ -88,92 +89,94 @@ impl Finding {
                 Reason::Stale,
                 format!(
                     "no gateway process reported within {} s; the last one was {replica}, at {received:.0}",
-                    FRESH.as_secs()
+                    MAX_FRESH_AGE.as_secs()
                 ),
             ),
             Some(_) => (
                 Reason::Clean,
                 format!(
-                    "no rejected evidence is in force; {fresh} of {known} gateway processes reported within {} s",
-                    FRESH.as_secs()
+                    "no active rejections; {fresh} of {known} gateway processes reported within {} s",
+                    MAX_FRESH_AGE.as_secs()
                 ),
             ),
         };
-        Self { reason, message }
+        Finding { reason, message }
     }
+}
 
-    /// What is so.
+impl Finding {
+    /// The condition's status.
     #[must_use]
     pub fn status(&self) -> Status {
         self.reason.status()
     }
 
-    /// Why.
+    /// The reason for the status.
     #[must_use]
     pub fn reason(&self) -> Reason {
         self.reason
     }
 
-    /// The same for people; at most [`MESSAGE_MOST`] bytes.
+    /// A human-readable explanation of at most [`MAX_MESSAGE_BYTES`] bytes.
     #[must_use]
     pub fn message(&self) -> &str {
         &self.message
     }
 }
 
-/// Names the processes, who reported last first.
+/// Lists the processes with active rejections, most recent report first.
 fn rejections(mut rejected: Vec<&Record>, known: usize) -> String {
     rejected.sort_by_key(|record| std::cmp::Reverse(record.received()));
     let named: Vec<String> = rejected
         .iter()
-        .take(NAMED)
+        .take(MAX_LISTED)
         .map(|record| {
             let report = record.report();
             format!(
-                "{} (epoch {}, {} rejected in all)",
+                "{} (epoch {}, {} rejected in total)",
                 report.replica(),
                 report.epoch(),
                 report.rejected()
             )
         })
         .collect();
-    let more = match rejected.len().saturating_sub(NAMED) {
+    let more = match rejected.len().saturating_sub(MAX_LISTED) {
         0 => String::new(),
         more => format!(" and {more} more"),
     };
     format!(
-        "rejected evidence is in force from {}{more}, of {known} gateway processes",
+        "active rejections from {}{more}, of {known} gateway processes",
         named.join(", ")
     )
 }
 
-/// The one type of condition.
+/// The condition type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 enum Type {
     GatewayIngest,
 }
 
-/// The condition `GatewayIngest`, in the words of a Kubernetes condition.
+/// The `GatewayIngest` condition, in Kubernetes format.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Condition {
     /// `GatewayIngest`.
     #[serde(rename = "type")]
     kind: Type,
-    /// What is so.
+    /// Whether gateway ingests are succeeding.
     status: Status,
-    /// Why.
+    /// Machine-readable reason for the status.
     reason: Reason,
-    /// The same for people.
-    #[schemars(length(max = MESSAGE_MOST))]
+    /// Human-readable explanation.
+    #[schemars(length(max = MAX_MESSAGE_BYTES))]
     message: String,
-    /// Since when the status is what it is; whole seconds.
+    /// Time the status last changed, in whole seconds.
     #[schemars(with = "String")]
     last_transition_time: Timestamp,
 }
 
 impl Condition {
-    /// The condition that follows `previous`: the time of the last transition stays unless the status changed.
+    /// Builds the successor of `previous`, keeping the transition time unless the status changed.
     #[must_use]
     pub fn following(previous: Option<&Self>, finding: Finding, now: Timestamp) -> Self {
         let Finding { reason, message } = finding;
@@ -190,41 +193,41 @@ impl Condition {
         }
     }
 
-    /// What is so.
+    /// The condition's status.
     #[must_use]
     pub fn status(&self) -> Status {
         self.status
     }
 
-    /// Why.
+    /// The reason for the status.
     #[must_use]
     pub fn reason(&self) -> Reason {
         self.reason
     }
 
-    /// The same for people; at most [`MESSAGE_MOST`] bytes, without control characters.
+    /// A human-readable explanation of at most [`MAX_MESSAGE_BYTES`] bytes, without control characters.
     #[must_use]
     pub fn message(&self) -> &str {
         &self.message
     }
 
-    /// Since when the status is what it is.
+    /// The time the status last changed.
     #[must_use]
     pub fn last_transition_time(&self) -> Timestamp {
         self.last_transition_time
     }
 
-    /// Why it cannot have been written for `ledger`; `None`: it can.
-    pub(super) fn contradiction(&self, ledger: &Ledger) -> Option<&'static str> {
+    /// Describes why this condition is invalid for `ledger`, or returns `None` if it is valid.
+    pub(super) fn inconsistency(&self, ledger: &Ledger) -> Option<&'static str> {
         let rejected = ledger.records().any(Record::is_rejected);
         let empty = ledger.records().len() == 0;
         if self.status != self.reason.status() {
-            Some("the condition's status is not that of its reason")
+            Some("the condition's status does not match its reason")
         } else if rejected != (self.reason == Reason::Rejected) {
-            Some("the condition contradicts the evidence in force")
+            Some("the condition does not match the active rejections")
         } else if empty != (self.reason == Reason::NoReports) {
-            Some("the condition contradicts which epochs are held")
-        } else if self.message.len() > MESSAGE_MOST {
+            Some("the condition does not match the recorded epochs")
+        } else if self.message.len() > MAX_MESSAGE_BYTES {
             Some("the condition's message is too long")
         } else if self.message.contains(char::is_control) {
             Some("the condition's message has control characters")
@@ -234,7 +237,7 @@ impl Condition {
     }
 }
 
-/// Kubernetes dates conditions in whole seconds.
+/// Kubernetes condition timestamps have a resolution of one second.
 fn whole_seconds(time: Timestamp) -> Timestamp {
     Timestamp::from_second(time.as_second()).unwrap_or(time)
 }
@@ -318,7 +321,7 @@ mod tests {
             ledger.report(&report, at(0));
         }
         let message = ledger.condition(at(0)).message;
-        assert!(message.len() < MESSAGE_MOST, "{}", message.len());
+        assert!(message.len() < MAX_MESSAGE_BYTES, "{}", message.len());
         assert!(
             message.ends_with("and 61 more, of 64 gateway processes"),
             "{message}"

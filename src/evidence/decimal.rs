@@ -1,39 +1,36 @@
-//! Canonical decimals: how a sequence and a counter are written, in headers and in the document alike.
+//! Canonical decimal strings for sequences and counters, in both headers and JSON.
 //!
-//! One number has one spelling, so that who compares texts and who compares numbers agree. In JSON it is a text:
-//! many readers of JSON, Kubernetes among them, cannot hold an integer past 2^63 or even 2^53.
+//! Each number has one representation, so string and numeric equality agree. JSON uses strings because many readers,
+//! including Kubernetes, cannot represent integers above 2^63 or even 2^53.
 
 use serde::{Deserialize, Serialize};
 
-/// Why a text is not a canonical decimal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(super) enum DecimalError {
     /// Empty, or with a sign, a leading zero, a space, or anything else that is not a digit.
     #[error("not a plain decimal number, written without sign, space or leading zero")]
-    Form,
-    /// Past `u64::MAX`.
+    Malformed,
     #[error("greater than {}", u64::MAX)]
-    TooGreat,
+    Overflow,
 }
 
-/// The number that `text` writes.
 pub(super) fn parse(text: &[u8]) -> Result<u64, DecimalError> {
     let canonical = match text {
         [] | [b'0', _, ..] => false,
         digits => digits.iter().all(u8::is_ascii_digit),
     };
     if !canonical {
-        return Err(DecimalError::Form);
+        return Err(DecimalError::Malformed);
     }
     text.iter()
         .try_fold(0_u64, |sum, digit| {
             let digit = u64::from(digit.wrapping_sub(b'0'));
             sum.checked_mul(10)?.checked_add(digit)
         })
-        .ok_or(DecimalError::TooGreat)
+        .ok_or(DecimalError::Overflow)
 }
 
-/// A number that JSON holds as a text.
+/// A number serialized as a string.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub(super) struct Decimal(pub u64);
@@ -75,19 +72,19 @@ mod tests {
     fn a_number_has_one_spelling() {
         assert_eq!(parse(b"0"), Ok(0));
         assert_eq!(parse(b"18446744073709551615"), Ok(u64::MAX));
-        assert_eq!(parse(b"18446744073709551616"), Err(DecimalError::TooGreat));
-        assert_eq!(parse(&[b'9'; 128]), Err(DecimalError::TooGreat));
-        for wrong in [
+        assert_eq!(parse(b"18446744073709551616"), Err(DecimalError::Overflow));
+        assert_eq!(parse(&[b'9'; 128]), Err(DecimalError::Overflow));
+        for invalid in [
             "", "00", "01", "+1", "-1", " 1", "1 ", "1\t", "0x1", "1f", "1e3", "1.0", "1_0", "1,2",
             "١",
         ] {
             assert_eq!(
-                parse(wrong.as_bytes()),
-                Err(DecimalError::Form),
-                "{wrong:?}"
+                parse(invalid.as_bytes()),
+                Err(DecimalError::Malformed),
+                "{invalid:?}"
             );
         }
-        assert_eq!(parse(b"\xff"), Err(DecimalError::Form));
+        assert_eq!(parse(b"\xff"), Err(DecimalError::Malformed));
     }
 
     proptest! {

@@ -1,159 +1,154 @@
-//! The status document: the ledger and the condition that follows from it, persisted together (DESIGN.md, section 7).
+//! The status document: the ledger and its condition, persisted together as versioned JSON.
 //!
-//! One document with two homes. Its JSON is versioned: `format: 1`. Whoever rewrites a document would lose what it does
-//! not know, so an unknown field and a newer format are refused, never dropped.
-//! Threat: a document comes from a disk, a cluster or a pipe. Its size is bounded before it is parsed, what it says is
-//! checked against the ledger's own invariants, and what is said of a damaged one is bounded and without control
-//! characters. The same document has the same bytes.
+//! Unknown fields and newer formats are rejected, because rewriting the document would drop them. Input is untrusted:
+//! its size is limited before parsing, its content is checked against the ledger's invariants, and parse errors are
+//! truncated and sanitized. Serialization is deterministic.
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::decimal::Decimal;
-use super::ledger::{CAPACITY, Ledger, Record, Standing};
-use super::versioned::{self, Unreadable};
+use super::ledger::{CAPACITY, EvidenceState, Ledger, Record};
+use super::versioned::{self, ParseError};
 use super::{Condition, Epoch, Report};
 use crate::words::Replica;
 
-/// The format that this grid writes.
+/// The document format version that this release writes.
 pub const FORMAT: u64 = 1;
 
-/// The most bytes of a document: 1 MiB. One of 64 epochs has some 30 KiB.
-pub const DOCUMENT_MOST: usize = 1024 * 1024;
+/// Maximum document size: 1 MiB. A document with 64 epochs is about 30 KiB.
+pub const MAX_DOCUMENT_BYTES: usize = 1024 * 1024;
 
-/// The status document of a site: what gateways reported of their completed ingests, and what it amounts to.
+/// A site's status document: the gateways' ingest reports and the condition derived from them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
-#[serde(try_from = "Written", into = "Written")]
-#[schemars(with = "Written", rename = "EvidenceStatus")]
+#[serde(try_from = "StoredDocument", into = "StoredDocument")]
+#[schemars(with = "StoredDocument", rename = "EvidenceStatus")]
 pub struct Document {
     ledger: Ledger,
     condition: Condition,
 }
 
-/// Why a document was not read.
+/// An error parsing a status document.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum DocumentError {
-    /// Not what grid writes.
-    #[error("it is damaged: {why}")]
+    /// The JSON is malformed or inconsistent.
+    #[error("corrupt data: {why}")]
     Damaged {
-        /// What was found.
+        /// The parse or validation error.
         why: String,
     },
-    /// A newer grid wrote it.
-    #[error(
-        "it has format {format}, this grid reads format {FORMAT}: a newer grid wrote it, use that one"
-    )]
+    /// The document was written by a newer version of grid.
+    #[error("unsupported format {format} (expected {FORMAT}); upgrade grid to read it")]
     Newer {
-        /// Which format it has.
+        /// The document's format version.
         format: u64,
     },
-    /// More than [`DOCUMENT_MOST`] bytes.
-    #[error("it has more than {DOCUMENT_MOST} bytes, which no status document has")]
+    /// More than [`MAX_DOCUMENT_BYTES`] bytes.
+    #[error("size exceeds the limit of {MAX_DOCUMENT_BYTES} bytes")]
     TooLarge,
 }
 
 impl Document {
-    /// The document of a ledger, with the condition that it amounts to `now`. `previous` is the condition that was
-    /// persisted before.
+    /// Builds a document from `ledger` and its condition at `now`. `previous` is the last persisted condition.
     #[must_use]
     pub fn new(ledger: Ledger, previous: Option<&Condition>, now: Timestamp) -> Self {
         let condition = Condition::following(previous, ledger.condition(now), now);
         Self { ledger, condition }
     }
 
-    /// What is held of each epoch.
+    /// The per-epoch records.
     #[must_use]
     pub fn ledger(&self) -> &Ledger {
         &self.ledger
     }
 
-    /// What that amounted to when it was written.
+    /// The condition at the time the document was written.
     #[must_use]
     pub fn condition(&self) -> &Condition {
         &self.condition
     }
 
-    /// Reads a document.
+    /// Parses a document.
     ///
     /// # Errors
-    /// When it is too large, of a newer format, or damaged. An empty text is damaged, not an empty document.
+    /// Fails if the input is too large, corrupt or in a newer format. Empty input counts as corrupt.
     pub fn from_json(json: &[u8]) -> Result<Self, DocumentError> {
-        Ok(versioned::from_json(json, DOCUMENT_MOST, FORMAT)?)
+        Ok(versioned::from_json(json, MAX_DOCUMENT_BYTES, FORMAT)?)
     }
 
-    /// Writes it: for people too, each field on a line.
+    /// Serializes the document as pretty-printed JSON.
     ///
     /// # Errors
-    /// Never, but for a fault in the writer of JSON.
+    /// Fails only if the JSON serializer does.
     pub fn to_json(&self) -> Result<Vec<u8>, serde_json::Error> {
         versioned::to_json(self)
     }
 }
 
-impl From<Unreadable> for DocumentError {
-    fn from(why: Unreadable) -> Self {
+impl From<ParseError> for DocumentError {
+    fn from(why: ParseError) -> Self {
         match why {
-            Unreadable::Damaged(why) => Self::Damaged { why },
-            Unreadable::Newer(format) => Self::Newer { format },
-            Unreadable::TooLarge => Self::TooLarge,
+            ParseError::Damaged(why) => Self::Damaged { why },
+            ParseError::Newer(format) => Self::Newer { format },
+            ParseError::TooLarge => Self::TooLarge,
         }
     }
 }
 
-/// The fields of a [`Document`].
+/// The serialized form of a status document.
 #[derive(Clone, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
-struct Written {
-    /// 1. A grid that knows only lower ones refuses the document.
+struct StoredDocument {
+    /// Format version, currently 1. grid rejects versions newer than its own.
     #[schemars(range(min = 1, max = 1))]
     format: u64,
-    /// `GatewayIngest`, as it was when the document was written.
+    /// The `GatewayIngest` condition at the time the document was written.
     condition: Condition,
-    /// What is held of each epoch, by epoch; at most 64.
+    /// One record per epoch, sorted by epoch. At most 64.
     #[schemars(length(max = CAPACITY))]
     epochs: Vec<Entry>,
 }
 
-/// What is held of one run of a gateway's process.
+/// The evidence for one run of a gateway process.
 #[derive(Clone, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "EpochEvidence")]
 struct Entry {
-    /// The run: drawn at the process's start.
+    /// Random ID of the run, generated when the process starts.
     epoch: Epoch,
-    /// The sequence of its last accepted report, in decimal.
+    /// Sequence number of the last accepted report, as a decimal string.
     sequence: Decimal,
-    /// How many ingests it has rejected since its start, in decimal.
+    /// Number of ingests rejected since the process started, as a decimal string.
     rejected: Decimal,
-    /// Whether that report called itself clean.
+    /// The `clean` flag of the last accepted report.
     clean: bool,
-    /// What the process calls itself; diagnostic.
+    /// Self-reported name of the process, for diagnostics only.
     replica: Replica,
-    /// When the report was received.
+    /// Time the report was received.
     #[schemars(with = "String")]
     received: Timestamp,
-    /// What that says against the process.
-    standing: Word,
-    /// When an operator cleared its evidence; only beside `cleared`.
+    /// State of the evidence.
+    standing: StoredState,
+    /// Time an operator cleared the evidence. Present only if `standing` is `cleared`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "String")]
     cleared: Option<Timestamp>,
 }
 
-/// What an epoch's evidence says against its process.
+/// The state of an epoch's evidence.
 #[derive(Clone, Copy, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 #[schemars(rename = "Standing")]
-enum Word {
-    /// Nothing: its last report was clean.
+enum StoredState {
+    /// The last report was clean.
     Clean,
-    /// It rejected ingests; does not age out.
+    /// The process rejected ingests. This state does not expire.
     Rejected,
-    /// It rejected ingests, and an operator cleared that.
+    /// The process rejected ingests and an operator cleared the evidence.
     Cleared,
 }
 
-impl From<Document> for Written {
+impl From<Document> for StoredDocument {
     fn from(document: Document) -> Self {
         Self {
             format: FORMAT,
@@ -167,9 +162,9 @@ impl From<&Record> for Entry {
     fn from(record: &Record) -> Self {
         let report = record.report();
         let (standing, cleared) = match record.standing() {
-            Standing::Clean => (Word::Clean, None),
-            Standing::Rejected => (Word::Rejected, None),
-            Standing::Cleared { at } => (Word::Cleared, Some(at)),
+            EvidenceState::Clean => (StoredState::Clean, None),
+            EvidenceState::Rejected => (StoredState::Rejected, None),
+            EvidenceState::Cleared { at } => (StoredState::Cleared, Some(at)),
         };
         Self {
             epoch: report.epoch(),
@@ -198,38 +193,38 @@ impl TryFrom<Entry> for Record {
             cleared,
         } = entry;
         let standing = match (standing, cleared) {
-            (Word::Clean, None) => Standing::Clean,
-            (Word::Rejected, None) => Standing::Rejected,
-            (Word::Cleared, Some(at)) => Standing::Cleared { at },
+            (StoredState::Clean, None) => EvidenceState::Clean,
+            (StoredState::Rejected, None) => EvidenceState::Rejected,
+            (StoredState::Cleared, Some(at)) => EvidenceState::Cleared { at },
             _ => {
                 return Err(format!(
-                    "epoch {epoch}: `cleared` stands beside `cleared`, and only there"
+                    "epoch {epoch}: `cleared` must be set if and only if `standing` is `cleared`"
                 ));
             }
         };
         let report = Report::new(epoch, sequence, rejected, clean, replica)
-            .map_err(|refusal| format!("epoch {epoch}: {refusal}"))?;
-        Self::kept(report, received, standing)
-            .ok_or_else(|| format!("epoch {epoch}: clean, and its report was not"))
+            .map_err(|error| format!("epoch {epoch}: {error}"))?;
+        Self::from_stored(report, received, standing)
+            .ok_or_else(|| format!("epoch {epoch}: `standing` is `clean` but `clean` is false"))
     }
 }
 
-impl TryFrom<Written> for Document {
+impl TryFrom<StoredDocument> for Document {
     type Error = String;
-    fn try_from(written: Written) -> Result<Self, String> {
-        let Written {
+    fn try_from(written: StoredDocument) -> Result<Self, String> {
+        let StoredDocument {
             format,
             condition,
             epochs,
         } = written;
         if format != FORMAT {
-            return Err(format!("there is no format {format}"));
+            return Err(format!("unknown format {format}"));
         }
         let records: Result<Vec<Record>, String> =
             epochs.into_iter().map(Record::try_from).collect();
-        let ledger = Ledger::of(records?)
-            .ok_or_else(|| format!("an epoch stands twice, or there are more than {CAPACITY}"))?;
-        if let Some(why) = condition.contradiction(&ledger) {
+        let ledger = Ledger::from_stored(records?)
+            .ok_or_else(|| format!("duplicate epoch, or more than {CAPACITY} epochs"))?;
+        if let Some(why) = condition.inconsistency(&ledger) {
             return Err(why.to_owned());
         }
         Ok(Self { ledger, condition })

@@ -1,29 +1,29 @@
-//! The epoch: which run of a gateway's process reports.
+//! The epoch, which identifies one run of a gateway process.
 
 use std::fmt;
 use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-use crate::words::Chance;
+use crate::words::RandomSource;
 
-/// One run of a reporting process: 16 random bytes drawn at its start, written as 32 lowercase hexadecimal digits
-/// (DESIGN.md, section 7). Within an epoch sequences rise and the counter never falls.
+/// The ID of one run of a reporting process: 16 random bytes, written as 32 lowercase hexadecimal digits. Within an
+/// epoch, sequence numbers increase and the counter never decreases.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Epoch([u8; 16]);
 
-/// A text that is not 32 lowercase hexadecimal digits.
+/// An invalid epoch string.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("an epoch is 32 lowercase hexadecimal digits")]
+#[error("an epoch must be 32 lowercase hexadecimal digits")]
 pub struct EpochError;
 
 impl Epoch {
-    /// Draws the epoch of a process that starts.
+    /// Generates a random epoch.
     #[must_use]
-    pub fn draw(chance: &mut dyn Chance) -> Self {
+    pub fn draw(rng: &mut dyn RandomSource) -> Self {
         let mut bytes = [0; 16];
-        chance.fill(&mut bytes);
+        rng.fill(&mut bytes);
         Self(bytes)
     }
 
@@ -33,10 +33,10 @@ impl Epoch {
         Self(bytes)
     }
 
-    /// Reads the 32 digits.
+    /// Parses an epoch.
     ///
     /// # Errors
-    /// When `text` is anything else; uppercase digits are.
+    /// Fails unless `text` is exactly 32 lowercase hexadecimal digits.
     pub fn parse(text: &[u8]) -> Result<Self, EpochError> {
         if text.len() != 32 {
             return Err(EpochError);
@@ -113,7 +113,7 @@ mod tests {
         let text = "0123456789abcdef00ff10a5deadbeef";
         let epoch: Epoch = text.parse().unwrap();
         assert_eq!(epoch.to_string(), text);
-        for wrong in [
+        for invalid in [
             "",
             "0123456789abcdef00ff10a5deadbee",
             "0123456789abcdef00ff10a5deadbeef0",
@@ -122,7 +122,7 @@ mod tests {
             " 123456789abcdef00ff10a5deadbeef",
             "éééééééééééééééé",
         ] {
-            assert_eq!(wrong.parse::<Epoch>(), Err(EpochError), "{wrong:?}");
+            assert_eq!(invalid.parse::<Epoch>(), Err(EpochError), "{invalid:?}");
         }
     }
 }

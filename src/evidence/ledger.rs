@@ -1,133 +1,131 @@
-//! The ledger: what is held of each epoch, and how a report changes it (DESIGN.md, section 7, the table).
+//! The ledger: a pure state machine that keeps the last accepted report of each epoch.
 //!
-//! Pure. Every `now` is the wall clock of whoever keeps the ledger, at the moment of the call.
+//! | report, compared with the epoch's record | result |
+//! |---|---|
+//! | all fields equal, including the replica | no change |
+//! | same sequence with other content, lower sequence, or lower counter | conflict |
+//! | higher sequence, and a higher counter or `clean: false` | accepted; the epoch is rejected |
+//! | higher sequence, same counter, `clean: true` | accepted; the epoch is clean |
 //!
-//! Corners that the table leaves open, and what holds here:
-//!
-//! - The first report of an epoch is held against the counter 0: `rejected > 0` is rejected whatever the flag; counter 0
-//!   with `clean: true` is clean; counter 0 with `clean: false` is rejected.
-//! - *Identical* means all of it: epoch, sequence, counter, flag and replica. A newer report may name another replica.
-//! - The greatest sequence is terminal: nothing newer can follow. After the greatest counter nothing can be clean, since
-//!   a report with it cannot say so. Only an operator clears either.
-//! - *Clear* keeps the record: sequence, counter, flag, replica and time of receipt. The report that was cleared, sent
-//!   again, is identical and brings nothing back. The next report is judged by the table as ever: a higher counter,
-//!   or the same one with `clean: false`, is rejected again.
-//! - Nothing is in force in a record that is clean or cleared. Such a record, once stale, makes room for a new epoch
-//!   when the ledger is full: the one that was received first, of several the one with the smallest epoch. Its process,
-//!   should it still live, then reports as a first of its epoch, against the counter 0.
-//! - An age is never negative: a record that was received after `now` (the clock jumped back) is of age 0, so fresh.
-//!   [`Ledger::redate`] keeps such a record from being fresh until the clock is there again.
-//! - A record is fresh up to and including [`FRESH`].
+//! - An epoch's first report is compared with a counter of 0. Later reports may change the replica name.
+//! - No report can follow a sequence of `u64::MAX`, and no clean report can follow a counter of `u64::MAX`. Only an
+//!   operator can clear such an epoch.
+//! - Clearing keeps the report and its receipt time as the baseline. Resending that report changes nothing, and newer
+//!   reports follow the table.
+//! - A full ledger evicts the oldest stale record that is clean or cleared; ties go to the smallest epoch. If the
+//!   evicted process reports again, that counts as its first report.
+//! - `now` is the caller's wall clock. If the clock jumps back, records dated in the future have age 0 and are fresh;
+//!   [`Ledger::redate`] lets them expire normally.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jiff::Timestamp;
 
-use super::condition::Finding;
 use super::{Epoch, Report};
 use crate::words::Replica;
 
-/// How many epochs are held at most.
+/// Maximum number of epochs in a ledger.
 pub const CAPACITY: usize = 64;
 
-/// How old a fresh record is at most: 300 s.
-pub const FRESH: Duration = Duration::from_secs(300);
+/// A record is fresh up to and including this age.
+pub const MAX_FRESH_AGE: Duration = Duration::from_secs(300);
 
-/// What a record says against its process.
+/// The state of an epoch's evidence.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Standing {
-    /// Nothing: its last report was clean.
+pub enum EvidenceState {
+    /// The last report was clean.
     Clean,
-    /// It rejected ingests. Does not age out.
+    /// The process rejected ingests. This state does not expire.
     Rejected,
-    /// It rejected ingests, and an operator cleared that.
+    /// The process rejected ingests and an operator cleared the evidence.
     Cleared {
-        /// When.
+        /// The time the evidence was cleared.
         at: Timestamp,
     },
 }
 
-/// What is held of one epoch.
-///
-/// Invariants: a clean record's report said clean; whatever said clean has neither the greatest sequence nor the
-/// greatest counter ([`Report`]).
+/// The evidence for one epoch. A record can be clean only if its report has the `clean` flag.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Record {
     report: Report,
     received: Timestamp,
-    standing: Standing,
+    standing: EvidenceState,
 }
 
 impl Record {
-    /// A record as it was kept; `None`: a clean one whose report did not say clean.
-    pub(super) fn kept(report: Report, received: Timestamp, standing: Standing) -> Option<Self> {
-        let may_be = report.clean() || standing != Standing::Clean;
-        may_be.then_some(Self {
+    /// Restores a stored record. `None` if the record is clean but its report is not.
+    pub(super) fn from_stored(
+        report: Report,
+        received: Timestamp,
+        standing: EvidenceState,
+    ) -> Option<Self> {
+        let is_valid = report.clean() || standing != EvidenceState::Clean;
+        is_valid.then_some(Self {
             report,
             received,
             standing,
         })
     }
 
-    /// The last report that was accepted: what the next one is held against.
+    /// The last accepted report, which is the baseline for the next one.
     #[must_use]
     pub fn report(&self) -> &Report {
         &self.report
     }
 
-    /// When that was.
+    /// The time the report was received.
     #[must_use]
     pub fn received(&self) -> Timestamp {
         self.received
     }
 
-    /// What it says against the process.
+    /// The state of the evidence.
     #[must_use]
-    pub fn standing(&self) -> Standing {
+    pub fn standing(&self) -> EvidenceState {
         self.standing
     }
 
-    /// How long ago it was received; zero where the clock jumped back.
+    /// The time since the report was received, or zero if the clock jumped back.
     #[must_use]
     pub fn age(&self, now: Timestamp) -> Duration {
         Duration::try_from(now.duration_since(self.received)).unwrap_or(Duration::ZERO)
     }
 
-    /// Whether it is at most [`FRESH`] old.
+    /// Whether the record is no older than [`MAX_FRESH_AGE`].
     #[must_use]
     pub fn is_fresh(&self, now: Timestamp) -> bool {
-        self.age(now) <= FRESH
+        self.age(now) <= MAX_FRESH_AGE
     }
 
-    /// Whether its evidence is in force.
+    /// Whether the record has an active rejection.
     #[must_use]
     pub fn is_rejected(&self) -> bool {
-        self.standing == Standing::Rejected
+        self.standing == EvidenceState::Rejected
     }
 }
 
-/// What became of a report.
+/// The result of applying a report to the ledger.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Verdict {
-    /// It is held now. Once that is persisted: 204.
+    /// The report was recorded. HTTP 204, once persisted.
     Accepted {
-        /// Whether the epoch stands otherwise than before; that of a new epoch does.
+        /// Whether the epoch's state changed. Always true for a new epoch.
         changed: bool,
     },
-    /// It is held already; nothing is written, nothing is fresher. 204.
+    /// The report is already recorded, and its receipt time is not updated. HTTP 204.
     Identical,
-    /// It contradicts what is held. 409.
+    /// The report conflicts with the epoch's record. HTTP 409.
     Conflict {
-        /// How.
-        why: Contradiction,
+        /// The kind of conflict.
+        why: ConflictReason,
     },
-    /// A new epoch, and no room for it. 507.
+    /// The epoch is new and the ledger is full. HTTP 507.
     Overflow,
 }
 
 impl Verdict {
-    /// The HTTP status that says so.
+    /// The HTTP status of the response.
     #[must_use]
     pub fn status(self) -> u16 {
         match self {
@@ -138,10 +136,10 @@ impl Verdict {
     }
 }
 
-/// How a report contradicts what is held of its epoch.
+/// The way a report conflicts with its epoch's record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Contradiction {
-    /// The sequence that is held, with something else in it.
+pub enum ConflictReason {
+    /// The same sequence with different content.
     Changed,
     /// A lower sequence: a replay.
     Replayed,
@@ -149,32 +147,32 @@ pub enum Contradiction {
     Decreased,
 }
 
-/// What became of an operator's wish to clear an epoch.
+/// The result of clearing an epoch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Clearing {
-    /// Its evidence is in force no more.
+pub enum ClearOutcome {
+    /// The active rejection was cleared.
     Cleared,
-    /// There was none in force.
+    /// The epoch had no active rejection.
     NothingInForce,
-    /// No such epoch is held.
+    /// The epoch was not found.
     Unknown,
 }
 
-/// What is held of each epoch: at most [`CAPACITY`] of them.
+/// The records of up to [`CAPACITY`] epochs.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Ledger {
     records: BTreeMap<Epoch, Record>,
 }
 
 impl Ledger {
-    /// Holds nothing.
+    /// Creates an empty ledger.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// From records that were kept; `None`: two of one epoch, or more than [`CAPACITY`].
-    pub(super) fn of(records: impl IntoIterator<Item = Record>) -> Option<Self> {
+    /// Restores a stored ledger. `None` if an epoch is duplicated or there are more than [`CAPACITY`].
+    pub(super) fn from_stored(records: impl IntoIterator<Item = Record>) -> Option<Self> {
         let mut ledger = Self::new();
         for record in records {
             let epoch = record.report.epoch();
@@ -185,7 +183,7 @@ impl Ledger {
         Some(ledger)
     }
 
-    /// The records, by epoch.
+    /// The records, sorted by epoch.
     pub fn records(&self) -> impl ExactSizeIterator<Item = &Record> {
         self.records.values()
     }
@@ -196,35 +194,35 @@ impl Ledger {
         self.records.get(&epoch)
     }
 
-    /// Holds a report against what is held, and holds it from now on, if it is accepted.
+    /// Compares `report` with its epoch's record, and records it if accepted.
     pub fn report(&mut self, report: &Report, now: Timestamp) -> Verdict {
-        let held = self.records.get(&report.epoch());
-        let counter = match held.map(Record::report) {
-            Some(held) if report == held => return Verdict::Identical,
-            Some(held) => {
-                let why = if report.sequence() == held.sequence() {
-                    Some(Contradiction::Changed)
-                } else if report.sequence() < held.sequence() {
-                    Some(Contradiction::Replayed)
-                } else if report.rejected() < held.rejected() {
-                    Some(Contradiction::Decreased)
+        let stored = self.records.get(&report.epoch());
+        let counter = match stored.map(Record::report) {
+            Some(stored) if report == stored => return Verdict::Identical,
+            Some(stored) => {
+                let why = if report.sequence() == stored.sequence() {
+                    Some(ConflictReason::Changed)
+                } else if report.sequence() < stored.sequence() {
+                    Some(ConflictReason::Replayed)
+                } else if report.rejected() < stored.rejected() {
+                    Some(ConflictReason::Decreased)
                 } else {
                     None
                 };
                 if let Some(why) = why {
                     return Verdict::Conflict { why };
                 }
-                held.rejected()
+                stored.rejected()
             }
             None => 0,
         };
         let standing = if report.rejected() > counter || !report.clean() {
-            Standing::Rejected
+            EvidenceState::Rejected
         } else {
-            Standing::Clean
+            EvidenceState::Clean
         };
-        let changed = held.is_none_or(|held| held.standing != standing);
-        if held.is_none() && !self.makes_room(now) {
+        let changed = stored.is_none_or(|stored| stored.standing != standing);
+        if stored.is_none() && !self.make_room(now) {
             return Verdict::Overflow;
         }
         let record = Record {
@@ -236,56 +234,49 @@ impl Ledger {
         Verdict::Accepted { changed }
     }
 
-    /// Whether one more epoch has room now: at the capacity the oldest stale record without evidence in force goes.
-    fn makes_room(&mut self, now: Timestamp) -> bool {
+    /// Returns whether another epoch fits. If full, evicts the oldest stale record without an active rejection.
+    fn make_room(&mut self, now: Timestamp) -> bool {
         if self.records.len() < CAPACITY {
             return true;
         }
-        let goes = self
+        let evicted = self
             .records
             .values()
             .filter(|record| !record.is_rejected() && !record.is_fresh(now))
             .map(|record| (record.received, record.report.epoch()))
             .min();
-        goes.is_some_and(|(_, epoch)| self.records.remove(&epoch).is_some())
+        evicted.is_some_and(|(_, epoch)| self.records.remove(&epoch).is_some())
     }
 
-    /// An operator's act: the evidence of `epoch` is in force no more. Sequence, counter and time of receipt stay.
-    pub fn clear(&mut self, epoch: Epoch, now: Timestamp) -> Clearing {
+    /// Clears the active rejection of `epoch`, keeping its sequence, counter and receipt time.
+    pub fn clear(&mut self, epoch: Epoch, now: Timestamp) -> ClearOutcome {
         match self.records.get_mut(&epoch) {
-            None => Clearing::Unknown,
+            None => ClearOutcome::Unknown,
             Some(record) if record.is_rejected() => {
-                record.standing = Standing::Cleared { at: now };
-                Clearing::Cleared
+                record.standing = EvidenceState::Cleared { at: now };
+                ClearOutcome::Cleared
             }
-            Some(_) => Clearing::NothingInForce,
+            Some(_) => ClearOutcome::NothingInForce,
         }
     }
 
-    /// An operator's act: clears all evidence in force whose process has not reported for longer than [`FRESH`]. Says of
-    /// which epochs.
+    /// Clears the active rejections of all records older than [`MAX_FRESH_AGE`] and returns their epochs.
     pub fn clear_stale(&mut self, now: Timestamp) -> Vec<Epoch> {
         let mut cleared = Vec::new();
         for (epoch, record) in &mut self.records {
             if record.is_rejected() && !record.is_fresh(now) {
-                record.standing = Standing::Cleared { at: now };
+                record.standing = EvidenceState::Cleared { at: now };
                 cleared.push(*epoch);
             }
         }
         cleared
     }
 
-    /// What `GatewayIngest` is now.
-    #[must_use]
-    pub fn condition(&self, now: Timestamp) -> Finding {
-        Finding::of(self, now)
-    }
-
-    /// After the clock jumped back: what was received after `now` counts as received now. Else a record that a wrong
-    /// clock dated a year ahead would be fresh for a year. Says whether there was any.
+    /// Resets receipt times in the future to `now`, and returns whether there were any. Otherwise a record dated a year
+    /// ahead by a faulty clock would stay fresh for a year.
     ///
-    /// For the daemon alone, whose clock dates the records: an operator's machine, with a slow clock, would make them
-    /// older than they are.
+    /// Only the daemon may call this, since its clock dates the records. A slow clock on an operator's machine would
+    /// age them prematurely.
     pub fn redate(&mut self, now: Timestamp) -> bool {
         let mut any = false;
         for record in self.records.values_mut() {
@@ -297,7 +288,7 @@ impl Ledger {
         any
     }
 
-    /// Of the record that was received last: by whom, and when.
+    /// The replica and receipt time of the most recent report.
     pub(super) fn last(&self) -> Option<(&Replica, Timestamp)> {
         let last = self.records.values().max_by_key(|record| record.received)?;
         Some((last.report.replica(), last.received))

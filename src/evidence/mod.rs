@@ -1,20 +1,13 @@
-//! Evidence: what gateways reported of their completed ingests, as persisted (DESIGN.md, section 7, "Ingest feedback").
+//! Evidence: the persisted record of gateways' reports on their completed ingests.
 //!
-//! Pure, but for [`homes`]; time is an argument. Of the other rooms this one imports only [`crate::words`].
+//! Only [`storage`] does I/O, and the time is always passed in. A report is handled in these steps:
 //!
-//! From a request to its answer:
+//! 1. [`headers::parse`] turns the request headers into a [`Report`] or a [`ReportError`].
+//! 2. [`Writer::take`] applies a batch of reports to the stored [`Ledger`], publishes the [`Document`] (the ledger and
+//!    its [`Condition`]) in one write, and returns an [`Answer`] for each report.
+//! 3. [`Writer::refresh`], called every few seconds, marks the condition stale when reports stop.
 //!
-//! 1. [`headers::parse`] makes a [`Report`] of the request's headers, or refuses it ([`Refusal::status`]).
-//! 2. [`Writer::take`] applies the reports that wait together to the [`Ledger`] that its [`homes::Home`] holds, publishes
-//!    the [`Document`] (the ledger and the [`Condition`] that follows from it) by one write, and gives each an
-//!    [`Answer`] ([`Answer::status`]).
-//! 3. [`Writer::refresh`], called every few seconds, lets the condition go stale.
-//!
-//! The other side, a gateway that is driven by scripts, is [`reporter`].
-//!
-//! # The ledger, for who tests it against the table
-//!
-//! The state machine alone is five calls, without I/O:
+//! [`reporter`] implements the client side. The ledger can also be used on its own:
 //!
 //! ```
 //! use grid::evidence::{Epoch, Ledger, Reason, Report, Verdict};
@@ -22,38 +15,44 @@
 //!
 //! let now: jiff::Timestamp = "2026-12-01T00:00:00Z".parse()?;
 //! let epoch: Epoch = "0123456789abcdef0123456789abcdef".parse()?;
-//! // epoch, sequence, counter, clean, replica; refuses clean with the greatest sequence or counter.
+//! // Arguments: epoch, sequence, rejected count, clean flag, replica.
 //! let report = Report::new(epoch, 1, 0, true, Replica::new("gw-0")?)?;
 //!
 //! let mut ledger = Ledger::new();
 //! assert_eq!(ledger.report(&report, now), Verdict::Accepted { changed: true });
 //! assert_eq!(ledger.report(&report, now), Verdict::Identical);
 //! assert_eq!(ledger.condition(now).reason(), Reason::Clean);
-//! ledger.clear(epoch, now); // an operator's act, on one epoch
-//! ledger.clear_stale(now); // the same, on all whose process is silent
+//! ledger.clear(epoch, now); // clears one epoch's rejection
+//! ledger.clear_stale(now); // clears those of all processes that stopped reporting
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
-//!
-//! [`Verdict`] is `Accepted { changed }` (204), `Identical` (204), `Conflict { why }` (409) or `Overflow` (507).
-//! [`Ledger::condition`] gives reason, status and message. What is held can be seen by [`Ledger::records`].
-//! The corners that the table leaves open stand at the top of `ledger.rs`.
 
 mod condition;
 mod decimal;
 mod document;
 mod epoch;
 pub mod headers;
-pub mod homes;
 mod ledger;
-mod publication;
 mod report;
 pub mod reporter;
+pub mod storage;
 mod versioned;
+mod writer;
 
-pub use condition::{Condition, Finding, MESSAGE_MOST, Reason, Status};
-pub use document::{DOCUMENT_MOST, Document, DocumentError, FORMAT};
+pub use condition::{Condition, Finding, MAX_MESSAGE_BYTES, Reason, Status};
+pub use document::{Document, DocumentError, FORMAT, MAX_DOCUMENT_BYTES};
 pub use epoch::{Epoch, EpochError};
-pub use headers::Refusal;
-pub use ledger::{CAPACITY, Clearing, Contradiction, FRESH, Ledger, Record, Standing, Verdict};
-pub use publication::{Answer, BUDGET, Event, Failure, Outcome, Writer};
+pub use headers::ReportError;
+pub use ledger::{
+    CAPACITY, ClearOutcome, ConflictReason, EvidenceState, Ledger, MAX_FRESH_AGE, Record, Verdict,
+};
 pub use report::Report;
+pub use writer::{Answer, Event, Failure, OPERATION_TIMEOUT, Outcome, Writer};
+
+// Paths released in 0.1.0.
+#[doc(hidden)]
+pub use self::{
+    ClearOutcome as Clearing, ConflictReason as Contradiction, EvidenceState as Standing,
+    MAX_DOCUMENT_BYTES as DOCUMENT_MOST, MAX_FRESH_AGE as FRESH, MAX_MESSAGE_BYTES as MESSAGE_MOST,
+    OPERATION_TIMEOUT as BUDGET, ReportError as Refusal, storage as homes,
+};

@@ -1,123 +1,117 @@
-//! The reporter: what a gateway that is driven by scripts keeps between two reports (DESIGN.md, section 7).
+//! The client side of ingest reporting, for gateways driven by scripts.
 //!
-//! Pure: chance is an argument, and who keeps the state on disk stands elsewhere. The order is: change the state
-//! ([`Reporter::observe`], [`Reporter::next`]), put it on disk, send the report, and tell the state what was answered. So
-//! a process that dies repeats the identical report.
+//! This is a pure state machine. The caller updates it ([`Reporter::observe`], [`Reporter::next`]), persists it, sends
+//! the report and then records the response. That order ensures the identical report is resent after a crash.
 //!
-//! # What follows a report that was not acknowledged
+//! # Unacknowledged reports
 //!
-//! It is repeated as it is until it is acknowledged, and only then is the next one sent. The table would let a later one
-//! take its place: one with a higher sequence and no lower counter is never refused. But what that came to would hang on
-//! whether the former had arrived:
+//! A report is resent unchanged until acknowledged, and only then is the next one sent. The ledger would accept a later
+//! report in its place, but the result would depend on whether the first had arrived:
 //!
-//! | the former, lost | the later one | arrived | did not arrive |
+//! | first report | second report | if the first arrived | if the first was lost |
 //! |---|---|---|---|
-//! | counter 5 after 4 | counter 5, clean | rejected, then cleared | rejected: the later one is the increase |
-//! | counter 4 again, not clean | counter 4, clean | rejected, then cleared | clean: nobody ever saw the rejection |
+//! | counter 5 after 4 | counter 5, clean | rejected, then clean | stays rejected although the process is clean |
+//! | counter 4 again, not clean | counter 4, clean | rejected, then clean | the rejection is never seen |
 //!
-//! In the first case a process that is clean stays rejected, in the second a rejection is lost. Settling the former first
-//! leaves one outcome.
+//! Observations made meanwhile have no sequence number yet, so they are coalesced into the latest count and flag. A
+//! rejection followed by a clean observation becomes two reports, so that the site sees both. At most two are queued.
 //!
-//! What was observed meanwhile has no sequence yet and was never sent, so it may be drawn together: into the last count and
-//! the last flag, and, where a rejection is followed by a clean report, into two reports, so that the rejection is seen and
-//! then ends. There are never more than two.
+//! # Restarts
 //!
-//! # Another process
-//!
-//! A process that starts has an epoch of its own. What the one before it did not get acknowledged stays its own, and is
-//! sent first: as evidence of a process that is gone it is for an operator to clear.
+//! Each process has its own epoch. Unacknowledged reports of earlier processes keep their epochs and are sent first.
+//! An operator must clear any rejection left by a process that has exited.
 
-mod answer;
+mod response;
 mod state;
 
 use serde::{Deserialize, Serialize};
 
 use super::{Epoch, Report};
-use crate::words::{Chance, Replica};
+use crate::words::{RandomSource, Replica};
 
-pub use answer::Meaning;
-use state::Written;
-pub use state::{STATE_MOST, StateError};
+pub use response::ResponseKind;
+use state::StoredReporter;
+pub use state::{MAX_STATE_BYTES, StateError};
 
-/// Of how many earlier processes something may wait.
-const EARLIER_MOST: usize = 16;
+/// Maximum number of earlier processes with pending reports.
+const MAX_EARLIER_RUNS: usize = 16;
 
-/// The last sequence that is given. The greatest is for terminal rejected evidence, and nobody counts as far.
-const LAST: u64 = u64::MAX - 1;
+/// The highest sequence number assigned. `u64::MAX` is reserved for terminal rejections.
+const MAX_SEQUENCE: u64 = u64::MAX - 1;
 
-/// What a gateway's process has rejected in all.
+/// An update to a process's count of rejected ingests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Count {
-    /// So many since it started.
+    /// The total since the process started.
     To(u64),
-    /// So many more than last time.
+    /// The increase since the last observation.
     By(u64),
 }
 
-/// What a gateway keeps between two reports.
+/// The state that a gateway keeps between reports.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
-#[serde(try_from = "Written", into = "Written")]
-#[schemars(with = "Written", rename = "ReporterState")]
+#[serde(try_from = "StoredReporter", into = "StoredReporter")]
+#[schemars(with = "StoredReporter", rename = "ReporterState")]
 pub struct Reporter {
     current: Run,
-    /// Processes that are gone, of which something waits; the oldest first.
+    /// Exited processes that still have pending reports, oldest first.
     earlier: Vec<Run>,
 }
 
-/// Why an observation is not taken up. Nothing is changed then.
+/// An invalid update to the reporter. The state is left unchanged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum ReporterError {
-    /// The count is lower than it was.
-    #[error("{said} rejected in all is fewer than the {known} that this process counted before")]
+    /// The count decreased.
+    #[error("the rejected count of a process cannot decrease from {known} to {said}")]
     Decreased {
-        /// What was counted before.
+        /// The previous count.
         known: u64,
-        /// What is said now.
+        /// The new count.
         said: u64,
     },
-    /// The count would be past `u64::MAX`.
-    #[error("the count of rejected ingests would be past {}", u64::MAX)]
+    /// The count would overflow.
+    #[error("the rejected count would exceed {}", u64::MAX)]
     TooGreat,
-    /// The greatest count cannot be clean.
-    #[error("with a count of {} a process cannot be clean any more", u64::MAX)]
+    /// A clean report cannot have a count of `u64::MAX`.
+    #[error("a process with a rejected count of {} cannot report clean", u64::MAX)]
     Terminal,
-    /// No sequence is left.
-    #[error("this process has used up its sequences")]
+    /// No sequence numbers are left.
+    #[error("this process has run out of sequence numbers")]
     Exhausted,
-    /// Too many processes left rejections behind.
+    /// Too many earlier processes have unacknowledged rejections.
     #[error(
-        "rejections of {EARLIER_MOST} earlier processes wait to be acknowledged, and no more are kept"
+        "too many earlier processes have unacknowledged rejections (limit: {MAX_EARLIER_RUNS})"
     )]
     TooManyProcesses,
 }
 
-/// One run of a gateway's process, and what of it waits.
+/// One run of a gateway process and its pending reports.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Run {
     epoch: Epoch,
     replica: Replica,
-    /// The last sequence that was given; 0: none yet.
+    /// The last assigned sequence number, or 0 before the first report.
     sequence: u64,
-    /// What it has rejected in all.
+    /// Total number of rejected ingests.
     rejected: u64,
     /// The count of the last acknowledged report.
     acknowledged: u64,
-    /// What may have been sent, with the last sequence.
+    /// The unacknowledged report with the last sequence number, which may have been sent.
     sent: Option<Report>,
-    /// What was not: the flags of at most two reports, with the count as it is.
+    /// The `clean` flags of up to two queued reports. Both use the current count.
     unsent: Vec<bool>,
 }
 
-/// What waits to be acknowledged.
+/// A report that has not been acknowledged.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Waiting {
-    /// Of which process.
+pub struct PendingReport {
+    /// The epoch of the reporting process.
     pub epoch: Epoch,
-    /// Its sequence; `None`: it was never sent.
+    /// The sequence number. `None` if the report was never sent.
     pub sequence: Option<u64>,
-    /// The process's count.
+    /// Total number of rejected ingests.
     pub rejected: u64,
-    /// Its flag.
+    /// The report's `clean` flag.
     pub clean: bool,
 }
 
@@ -134,14 +128,14 @@ impl Run {
         }
     }
 
-    /// The count that the site holds once what may have been sent is acknowledged.
+    /// The count that the site will have once `sent` is acknowledged.
     fn base(&self) -> u64 {
         self.sent
             .as_ref()
             .map_or(self.acknowledged, Report::rejected)
     }
 
-    /// Whether what was not sent begins with a rejection.
+    /// Whether the first queued report is a rejection.
     fn unsent_rejects(&self) -> bool {
         let first = self.unsent.first();
         first.is_some_and(|clean| !clean || self.rejected > self.base())
@@ -158,7 +152,7 @@ impl Run {
 
     fn observe(&mut self, count: Count, clean: bool) -> Result<(), ReporterError> {
         let rejected = match count {
-            Count::To(said) => said,
+            Count::To(total) => total,
             Count::By(more) => self
                 .rejected
                 .checked_add(more)
@@ -173,8 +167,8 @@ impl Run {
         if clean && rejected == u64::MAX {
             return Err(ReporterError::Terminal);
         }
-        // Room for the two that may wait.
-        if self.sequence >= LAST.saturating_sub(1) {
+        // Reserve sequence numbers for two queued reports.
+        if self.sequence >= MAX_SEQUENCE.saturating_sub(1) {
             return Err(ReporterError::Exhausted);
         }
         if rejected > self.rejected || !clean {
@@ -199,14 +193,14 @@ impl Run {
         self.sent.clone()
     }
 
-    fn waiting(&self) -> impl Iterator<Item = Waiting> + '_ {
-        let sent = self.sent.iter().map(|report| Waiting {
+    fn waiting(&self) -> impl Iterator<Item = PendingReport> + '_ {
+        let sent = self.sent.iter().map(|report| PendingReport {
             epoch: self.epoch,
             sequence: Some(report.sequence()),
             rejected: report.rejected(),
             clean: report.clean(),
         });
-        sent.chain(self.unsent.iter().map(|clean| Waiting {
+        sent.chain(self.unsent.iter().map(|clean| PendingReport {
             epoch: self.epoch,
             sequence: None,
             rejected: self.rejected,
@@ -214,28 +208,28 @@ impl Run {
         }))
     }
 
-    /// Why it cannot be what was kept; `None`: it can.
-    fn contradiction(&self) -> Option<&'static str> {
-        let is_one = |report: &Report| {
+    /// Describes the first violated invariant, or returns `None` if the run is valid.
+    fn inconsistency(&self) -> Option<&'static str> {
+        let is_latest = |report: &Report| {
             report.sequence() == self.sequence
                 && (self.acknowledged..=self.rejected).contains(&report.rejected())
         };
-        if self.sequence > LAST {
-            Some("its sequence is too great")
+        if self.sequence > MAX_SEQUENCE {
+            Some("the sequence number is too large")
         } else if self.acknowledged > self.rejected {
-            Some("its count is lower than what was acknowledged")
+            Some("the rejected count is lower than the acknowledged count")
         } else if self.sequence == 0 && (self.sent.is_some() || self.acknowledged > 0) {
-            Some("it has no sequence, and something was sent")
-        } else if !self.sent.as_ref().is_none_or(is_one) {
-            Some("what was sent is not the last report")
+            Some("a report was sent but the sequence number is 0")
+        } else if !self.sent.as_ref().is_none_or(is_latest) {
+            Some("the sent report does not match the sequence number or counts")
         } else if self.unsent.is_empty() && self.rejected > self.base() {
-            Some("it counts more than it reports")
+            Some("the rejected count increased but no report is queued")
         } else if self.rejected == u64::MAX && self.unsent.contains(&true) {
-            Some("with the greatest count it cannot be clean")
+            Some("a clean report is queued with the maximum rejected count")
         } else if !matches!(self.unsent.as_slice(), [] | [_] | [_, true]) {
-            Some("more waits than may")
+            Some("the queue of unsent reports is invalid")
         } else if self.unsent.len() == 2 && !self.unsent_rejects() {
-            Some("two clean reports wait")
+            Some("two clean reports are queued")
         } else {
             None
         }
@@ -243,69 +237,68 @@ impl Run {
 }
 
 impl Reporter {
-    /// The reporter of a process that starts.
+    /// Creates the reporter for a new process.
     #[must_use]
-    pub fn new(replica: Replica, chance: &mut dyn Chance) -> Self {
+    pub fn new(replica: Replica, rng: &mut dyn RandomSource) -> Self {
         Self {
-            current: Run::new(Epoch::draw(chance), replica),
+            current: Run::new(Epoch::draw(rng), replica),
             earlier: Vec::new(),
         }
     }
 
-    /// The run that reports now.
+    /// The epoch of the current process.
     #[must_use]
     pub fn epoch(&self) -> Epoch {
         self.current.epoch
     }
 
-    /// What its process has rejected in all.
+    /// The total number of ingests that the current process has rejected.
     #[must_use]
     pub fn rejected(&self) -> u64 {
         self.current.rejected
     }
 
-    /// Another process starts, with the name of the last one. Says whether it did: of one that never reported nothing is
-    /// to be told apart.
+    /// Starts a new epoch under the same replica name. Returns `false` and keeps the current epoch if it is unused.
     ///
     /// # Errors
-    /// When rejections of too many earlier ones wait.
-    pub fn start(&mut self, chance: &mut dyn Chance) -> Result<bool, ReporterError> {
+    /// Fails if too many earlier processes have unacknowledged rejections.
+    pub fn start(&mut self, rng: &mut dyn RandomSource) -> Result<bool, ReporterError> {
         if self.current.sequence == 0 && self.current.is_settled() {
             return Ok(false);
         }
         if !self.current.is_settled() {
-            if self.earlier.len() >= EARLIER_MOST {
-                // What is merely clean is no evidence: without it that of its process stays, which is on the safe side.
+            if self.earlier.len() >= MAX_EARLIER_RUNS {
+                // Dropping only clean reports is safe: at worst, an earlier rejection stays active.
                 let idle = |run: &Run| !run.sent_rejects() && !run.unsent_rejects();
-                let goes = self.earlier.iter().position(idle);
+                let evicted = self.earlier.iter().position(idle);
                 self.earlier
-                    .remove(goes.ok_or(ReporterError::TooManyProcesses)?);
+                    .remove(evicted.ok_or(ReporterError::TooManyProcesses)?);
             }
             self.earlier.push(self.current.clone());
         }
         let replica = self.current.replica.clone();
-        self.current = Run::new(Epoch::draw(chance), replica);
+        self.current = Run::new(Epoch::draw(rng), replica);
         Ok(true)
     }
 
-    /// The process calls itself something else from its next report on.
+    /// Sets the replica name for subsequent reports.
     pub fn rename(&mut self, replica: Replica) {
         self.current.replica = replica;
     }
 
-    /// Takes up what the process says of itself.
+    /// Records the process's rejection count and `clean` flag.
     ///
     /// # Errors
-    /// When that cannot be reported; nothing is changed then.
+    /// Fails, leaving the state unchanged, if the observation cannot form a valid report.
     pub fn observe(&mut self, count: Count, clean: bool) -> Result<(), ReporterError> {
         self.current.observe(count, clean)
     }
 
-    /// The report that is to be sent next, of the processes that are not among `passed`; the same one until it is
-    /// acknowledged. The state has to be on disk before it is sent. `None`: nothing waits.
-    pub fn next(&mut self, passed: &[Epoch]) -> Option<Report> {
+    /// Returns the next report outside the `skipped` epochs, or `None` if none is pending. The same report is returned
+    /// until it is acknowledged. Persist the state before sending it.
+    pub fn next(&mut self, skipped: &[Epoch]) -> Option<Report> {
         self.runs_mut()
-            .filter(|run| !passed.contains(&run.epoch))
+            .filter(|run| !skipped.contains(&run.epoch))
             .find_map(Run::next)
     }
 
@@ -315,7 +308,7 @@ impl Reporter {
             .chain(std::iter::once(&mut self.current))
     }
 
-    /// The site has persisted `report`.
+    /// Records that the site persisted `report`.
     pub fn acknowledged(&mut self, report: &Report) {
         for run in self.runs_mut() {
             if run.sent.as_ref() == Some(report) {
@@ -326,17 +319,17 @@ impl Reporter {
         self.earlier.retain(|run| !run.is_settled());
     }
 
-    /// The site refuses `report` for good. Of an earlier process nothing more can be done, and what waits of it is given
-    /// up; says whether that was so. The present one's stays, until another process starts.
+    /// Records that the site permanently refused `report`. For an earlier process, drops its pending reports and
+    /// returns `true`. The current process keeps its reports until a new process starts.
     pub fn refused(&mut self, report: &Report) -> bool {
         let before = self.earlier.len();
         self.earlier.retain(|run| run.epoch != report.epoch());
         self.earlier.len() < before
     }
 
-    /// What waits to be acknowledged, in the order in which it is sent.
+    /// The pending reports, in sending order.
     #[must_use]
-    pub fn waiting(&self) -> Vec<Waiting> {
+    pub fn waiting(&self) -> Vec<PendingReport> {
         let runs = self.earlier.iter().chain(std::iter::once(&self.current));
         runs.flat_map(Run::waiting).collect()
     }
@@ -344,3 +337,7 @@ impl Reporter {
 
 #[cfg(test)]
 mod tests;
+
+// Paths released in 0.1.0.
+#[doc(hidden)]
+pub use self::{MAX_STATE_BYTES as STATE_MOST, PendingReport as Waiting, ResponseKind as Meaning};

@@ -1,55 +1,52 @@
-//! JSON that says its format: bounded, and a newer one is told from a damaged one.
+//! Size-limited JSON with a `format` field, which distinguishes a newer format from corruption.
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-/// How much of a parser's words is repeated, in characters.
-const WHY_MOST: usize = 200;
+/// Parser messages are truncated to this many characters.
+const MAX_ERROR_CHARS: usize = 200;
 
-/// Why a text is not what it should be.
 #[derive(Debug)]
-pub(super) enum Unreadable {
-    /// Not what grid writes; what was found.
+pub(super) enum ParseError {
     Damaged(String),
-    /// A newer grid wrote it, in this format.
+    /// Written by a newer version of grid, in this format.
     Newer(u64),
-    /// Past the bound.
     TooLarge,
 }
 
-/// Reads a value that has a field `format`, of at most `newest`, from at most so many bytes.
+/// Parses at most `max` bytes of JSON whose `format` is no greater than `newest`.
 pub(super) fn from_json<T: DeserializeOwned>(
     json: &[u8],
-    most: usize,
+    max: usize,
     newest: u64,
-) -> Result<T, Unreadable> {
+) -> Result<T, ParseError> {
     #[derive(serde::Deserialize)]
     struct Head {
         format: u64,
     }
-    if json.len() > most {
-        return Err(Unreadable::TooLarge);
+    if json.len() > max {
+        return Err(ParseError::TooLarge);
     }
     let head: Head = serde_json::from_slice(json).map_err(damaged)?;
     if head.format > newest {
-        return Err(Unreadable::Newer(head.format));
+        return Err(ParseError::Newer(head.format));
     }
     serde_json::from_slice(json).map_err(damaged)
 }
 
-/// Writes a value: for people too, each field on a line.
+/// Serializes `value` as pretty-printed JSON with a trailing newline.
 pub(super) fn to_json<T: Serialize>(value: &T) -> Result<Vec<u8>, serde_json::Error> {
     let mut json = serde_json::to_vec_pretty(value)?;
     json.push(b'\n');
     Ok(json)
 }
 
-/// What a parser says, which repeats what it read: bounded, and without control characters.
+/// Truncates a parser error and replaces control characters, because the error quotes untrusted input.
 #[expect(clippy::needless_pass_by_value, reason = "for map_err")]
-fn damaged(error: serde_json::Error) -> Unreadable {
-    let said = error.to_string();
-    let clean = said.chars().take(WHY_MOST);
-    Unreadable::Damaged(
+fn damaged(error: serde_json::Error) -> ParseError {
+    let message = error.to_string();
+    let clean = message.chars().take(MAX_ERROR_CHARS);
+    ParseError::Damaged(
         clean
             .map(|c| if c.is_control() { '\u{fffd}' } else { c })
             .collect(),

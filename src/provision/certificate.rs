@@ -1,8 +1,7 @@
-//! Keys and certificates of sites and of the mesh's own authority (DESIGN.md, section 7; the certificate's shape is
-//! that of reference/signals-contract.md, *Identity*).
+//! Keys and certificates for sites and for the mesh's certificate authority (CA).
 //!
-//! Pure: a key is drawn from the chance that is passed in, and signatures are those of RFC 6979, which need no further
-//! chance. Threat: a key never leaves this file but as PEM for the machine that it belongs to.
+//! Keys come from the caller's random source and signatures are deterministic (RFC 6979). A private key is exported
+//! only for storage, or as PEM for the machine that owns it.
 
 use jiff::civil::Date;
 use p256::SecretKey;
@@ -15,11 +14,11 @@ use rcgen::{
 };
 use zeroize::Zeroizing;
 
-use crate::words::{Chance, Digest, MeshName, NodeName, Secret};
+use crate::words::{Digest, MeshName, NodeName, RandomSource, Secret};
 
-/// What every certificate names as its organisation.
+/// The organisation (`O`) in every certificate's subject.
 const ORGANISATION: &str = "ai-grid";
-/// The domain of sites' names and SPIFFE ids.
+/// The domain of sites' DNS names and SPIFFE IDs.
 pub const DOMAIN: &str = "grid.internal";
 
 /// The SPIFFE id of a site.
@@ -28,17 +27,15 @@ pub fn spiffe_id(site: &NodeName) -> String {
     format!("spiffe://{DOMAIN}/site/{site}")
 }
 
-/// Why a certificate cannot be made.
+/// An error encoding a certificate or key.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("the certificate of {of} cannot be made: {why}")]
+#[error("failed to create the certificate for {subject}: {cause}")]
 pub struct CertificateError {
-    /// Of which site, or of the authority.
-    of: String,
-    /// What the encoder says.
-    why: String,
+    subject: String,
+    cause: String,
 }
 
-/// A private key: a scalar of P-256.
+/// A P-256 private key.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Key(Zeroizing<[u8; 32]>);
 
@@ -49,20 +46,20 @@ impl std::fmt::Debug for Key {
 }
 
 impl Key {
-    /// Draws one.
+    /// Generates a random key.
     #[must_use]
-    pub fn draw(chance: &mut dyn Chance) -> Self {
+    pub fn draw(rng: &mut dyn RandomSource) -> Self {
         loop {
             let mut bytes = Zeroizing::new([0; 32]);
-            chance.fill(&mut *bytes);
-            // A draw is no scalar about once in 2^32 times.
+            rng.fill(&mut *bytes);
+            // About one in 2^32 candidates is not a valid scalar.
             if let Some(key) = Self::from_bytes(bytes) {
                 return key;
             }
         }
     }
 
-    /// A key as it was stored; `None`: these bytes are none.
+    /// Restores a stored key. `None` if the bytes are not a valid scalar.
     #[must_use]
     pub fn from_bytes(bytes: Zeroizing<[u8; 32]>) -> Option<Self> {
         SecretKey::from_slice(&*bytes)
@@ -70,34 +67,34 @@ impl Key {
             .then_some(Self(bytes))
     }
 
-    /// To store it.
+    /// The raw key bytes, for storage.
     #[must_use]
     pub fn expose(&self) -> &[u8; 32] {
         &self.0
     }
 
-    /// As a PKCS #8 file.
+    /// Encodes the key as PKCS #8 PEM.
     ///
     /// # Errors
-    /// When the encoder fails.
+    /// Fails if encoding fails.
     pub fn pem(&self) -> Result<Secret, CertificateError> {
         let encoded = SecretKey::from_slice(&*self.0)
             .map_err(|e| e.to_string())
             .and_then(|key| key.to_pkcs8_pem(LineEnding::LF).map_err(|e| e.to_string()));
-        let pem = encoded.map_err(|why| failed("a key", why))?;
+        let pem = encoded.map_err(|cause| failed("a key", cause))?;
         Ok(Secret::new(String::clone(&pem)))
     }
 }
 
-/// A key that signs, and its public point.
-struct Pair {
+/// A signing key and its public point.
+struct KeyPair {
     key: P256,
     public: Vec<u8>,
 }
 
-impl Pair {
-    fn of(key: &Key, of: &str) -> Result<Self, CertificateError> {
-        let key = P256::from_slice(&*key.0).map_err(|e| failed(of, e))?;
+impl KeyPair {
+    fn new(key: &Key, subject: &str) -> Result<Self, CertificateError> {
+        let key = P256::from_slice(&*key.0).map_err(|e| failed(subject, e))?;
         let public = key.verifying_key().to_sec1_point(false).as_bytes().to_vec();
         Ok(Self { key, public })
     }
@@ -109,7 +106,7 @@ impl Pair {
     }
 }
 
-impl PublicKeyData for Pair {
+impl PublicKeyData for KeyPair {
     fn der_bytes(&self) -> &[u8] {
         &self.public
     }
@@ -118,7 +115,7 @@ impl PublicKeyData for Pair {
     }
 }
 
-impl rcgen::SigningKey for Pair {
+impl rcgen::SigningKey for KeyPair {
     fn sign(&self, message: &[u8]) -> Result<Vec<u8>, rcgen::Error> {
         let signature: Signature = self
             .key
@@ -128,65 +125,65 @@ impl rcgen::SigningKey for Pair {
     }
 }
 
-/// From when to when a certificate is good; both days count from midnight UTC.
+/// A certificate's validity period. Both dates mean 00:00 UTC.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Validity {
     /// The first day.
     pub from: Date,
-    /// The day on which it expires.
+    /// The expiry date.
     pub until: Date,
 }
 
-/// The certificate of a mesh's authority, as DER: `number` tells those of one mesh apart.
+/// Creates a self-signed CA certificate as DER. `number` distinguishes the CAs of one mesh.
 ///
 /// # Errors
-/// When the encoder fails.
+/// Fails if encoding fails.
 pub fn of_authority(
     mesh: &MeshName,
     number: u32,
     key: &Key,
     validity: Validity,
 ) -> Result<Vec<u8>, CertificateError> {
-    let of = "the authority";
-    let pair = Pair::of(key, of)?;
-    let mut params = authority(mesh, number, &pair);
-    set(&mut params, &pair, validity)?;
-    let made = params.self_signed(&pair).map_err(|e| failed(of, e))?;
-    Ok(made.der().to_vec())
+    let subject = "the CA";
+    let pair = KeyPair::new(key, subject)?;
+    let mut params = ca_params(mesh, number, &pair);
+    set_common_params(&mut params, &pair, validity)?;
+    let certificate = params.self_signed(&pair).map_err(|e| failed(subject, e))?;
+    Ok(certificate.der().to_vec())
 }
 
-fn authority(mesh: &MeshName, number: u32, pair: &Pair) -> CertificateParams {
+fn ca_params(mesh: &MeshName, number: u32, pair: &KeyPair) -> CertificateParams {
     let mut params = CertificateParams::default();
-    params.distinguished_name = named(&format!("{mesh} grid authority {number}"));
+    params.distinguished_name = distinguished_name(&format!("{mesh} grid authority {number}"));
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
     params.key_identifier_method = pair.id();
     params
 }
 
-/// The certificate of a site, as DER, issued directly by the authority of this number and key: DNS and SPIFFE names of
-/// the site, for server and client, no authority, digitalSignature only.
+/// Creates a site's leaf certificate as DER, signed by the CA with the given number and key. It carries the site's DNS
+/// name and SPIFFE ID, is valid for server and client authentication, and allows only `digitalSignature`.
 ///
 /// # Errors
-/// When the encoder fails.
+/// Fails if encoding fails.
 pub fn of_site(
     mesh: &MeshName,
-    authority_is: (u32, &Key),
+    ca: (u32, &Key),
     site: &NodeName,
     key: &Key,
     validity: Validity,
 ) -> Result<Vec<u8>, CertificateError> {
-    let of = site.as_str();
-    let issuing = Pair::of(authority_is.1, "the authority")?;
-    let issuer_params = authority(mesh, authority_is.0, &issuing);
+    let subject = site.as_str();
+    let issuing = KeyPair::new(ca.1, "the CA")?;
+    let issuer_params = ca_params(mesh, ca.0, &issuing);
     let issuer = Issuer::from_params(&issuer_params, issuing);
-    let pair = Pair::of(key, of)?;
+    let pair = KeyPair::new(key, subject)?;
     let mut params = CertificateParams::default();
-    params.distinguished_name = named(of);
+    params.distinguished_name = distinguished_name(subject);
     let dns = format!("{site}.{DOMAIN}");
     params.subject_alt_names = vec![
-        SanType::DnsName(dns.try_into().map_err(|e| failed(of, e))?),
-        SanType::URI(spiffe_id(site).try_into().map_err(|e| failed(of, e))?),
+        SanType::DnsName(dns.try_into().map_err(|e| failed(subject, e))?),
+        SanType::URI(spiffe_id(site).try_into().map_err(|e| failed(subject, e))?),
     ];
     params.is_ca = IsCa::ExplicitNoCa;
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
@@ -195,17 +192,17 @@ pub fn of_site(
         ExtendedKeyUsagePurpose::ClientAuth,
     ];
     params.use_authority_key_identifier_extension = true;
-    set(&mut params, &pair, validity)?;
-    let made = params
+    set_common_params(&mut params, &pair, validity)?;
+    let certificate = params
         .signed_by(&pair, &issuer)
-        .map_err(|e| failed(of, e))?;
-    Ok(made.der().to_vec())
+        .map_err(|e| failed(subject, e))?;
+    Ok(certificate.der().to_vec())
 }
 
-/// What every certificate has: its validity, its key's identifier, and a number made of the key, so never given twice.
-fn set(
+/// Sets the validity, key identifier and serial number. The serial is derived from the key, which makes it unique.
+fn set_common_params(
     params: &mut CertificateParams,
-    pair: &Pair,
+    pair: &KeyPair,
     validity: Validity,
 ) -> Result<(), CertificateError> {
     params.key_identifier_method = pair.id();
@@ -227,28 +224,28 @@ fn set(
         Some(rcgen::date_time_ymd(i32::from(date.year()), month, day))
     };
     let (Some(from), Some(until)) = (at(validity.from), at(validity.until)) else {
-        return Err(failed("a date", "it is before the year 0"));
+        return Err(failed("the validity period", "date out of range"));
     };
     params.not_before = from;
     params.not_after = until;
     Ok(())
 }
 
-fn named(common: &str) -> DistinguishedName {
+fn distinguished_name(common: &str) -> DistinguishedName {
     let mut name = DistinguishedName::new();
     name.push(DnType::OrganizationName, ORGANISATION);
     name.push(DnType::CommonName, common);
     name
 }
 
-fn failed(of: &str, why: impl std::fmt::Display) -> CertificateError {
+fn failed(subject: &str, cause: impl std::fmt::Display) -> CertificateError {
     CertificateError {
-        of: of.to_owned(),
-        why: why.to_string(),
+        subject: subject.to_owned(),
+        cause: cause.to_string(),
     }
 }
 
-/// A certificate as PEM.
+/// Encodes a DER certificate as PEM.
 #[must_use]
 pub fn pem(der: &[u8]) -> String {
     let lines = ::pem::EncodeConfig::new().set_line_ending(::pem::LineEnding::LF);

@@ -6,16 +6,16 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use crate::mesh::Mesh;
-use crate::words::{Chance, Era, Generation, Salt, Secret, ServiceName};
+use crate::words::{Era, Generation, RandomSource, Salt, Secret, ServiceName};
 
-/// Names a provision: `PROVIDER/CONSUMER`.
+/// The ID of a provision: `PROVIDER/CONSUMER`.
 #[derive(
     Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, schemars::JsonSchema,
 )]
 pub struct ProvisionId {
-    /// Who gives the account.
+    /// The service that provides the account.
     pub provider: ServiceName,
-    /// Who has it.
+    /// The service that uses the account.
     pub consumer: ServiceName,
 }
 
@@ -25,60 +25,60 @@ impl fmt::Display for ProvisionId {
     }
 }
 
-/// The state of a generation. Only a live one is ever on a grant list.
+/// The state of a generation. Only live generations appear on a grant list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum State {
-    /// It admits its consumer, while it is the newest or in use.
+    /// The generation grants access while it is the newest or in use.
     Live,
     /// `grid revoke` closed the account.
     Revoked,
-    /// `grid rotate --cut` closed this generation; a newer one took its place at once.
+    /// `grid rotate --cut` closed this generation and replaced it immediately.
     Cut,
 }
 
 /// One generation of a provision.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Credential {
-    /// Which.
+    /// The generation's number and era.
     pub generation: Generation,
-    /// Whether it may be on a list.
+    /// Determines whether the generation may appear on a grant list.
     pub state: State,
-    /// The plain secret.
+    /// The plaintext secret.
     pub secret: Secret,
-    /// Makes its verifier.
+    /// The salt for the password verifier.
     pub salt: Salt,
 }
 
 impl Credential {
-    fn draw(number: u32, era: Era, chance: &mut dyn Chance) -> Self {
+    fn draw(number: u32, era: Era, rng: &mut dyn RandomSource) -> Self {
         Self {
             generation: Generation { number, era },
             state: State::Live,
-            secret: Secret::draw(chance),
-            salt: Salt::draw(chance),
+            secret: Secret::draw(rng),
+            salt: Salt::draw(rng),
         }
     }
 }
 
-/// What issuing an account came to.
+/// The result of issuing an account.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Issued {
-    /// It was minted.
+    /// A new credential was minted.
     Minted,
-    /// There was one; it stands by hand now.
+    /// The account already existed and is now marked as manually issued.
     ByHand,
-    /// There was one, and the declaration asks for it: nothing was changed.
+    /// The account already existed and is declared. Nothing changed.
     Already,
 }
 
-/// What cannot be done to a provision.
+/// An error rotating or revoking a provision.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ProvisionError {
     /// No such provision.
     #[error("{0} has no account yet")]
     Absent(ProvisionId),
-    /// It is revoked.
+    /// The account is revoked.
     #[error("{0} is revoked")]
     Revoked(ProvisionId),
 }
@@ -86,7 +86,7 @@ pub enum ProvisionError {
 /// One consumer's account on one provider. It has at least one generation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Provision {
-    /// Whether an operator issued it by hand, so that it stands without a consumption.
+    /// Whether the account was issued manually, and so stays granted without a `consumes` entry.
     pub by_hand: bool,
     older: Vec<Credential>,
     newest: Credential,
@@ -95,15 +95,15 @@ pub struct Provision {
 impl Provision {
     /// Mints a first generation.
     #[must_use]
-    pub fn draw(by_hand: bool, era: Era, chance: &mut dyn Chance) -> Self {
+    pub fn draw(by_hand: bool, era: Era, rng: &mut dyn RandomSource) -> Self {
         Self {
             by_hand,
             older: Vec::new(),
-            newest: Credential::draw(1, era, chance),
+            newest: Credential::draw(1, era, rng),
         }
     }
 
-    /// A provision as it was stored; `None` without a generation.
+    /// Restores a stored provision. `None` if `generations` is empty.
     #[must_use]
     pub fn from_stored(by_hand: bool, mut generations: Vec<Credential>) -> Option<Self> {
         generations.sort_by_key(|credential| credential.generation);
@@ -126,30 +126,30 @@ impl Provision {
         self.older.iter().chain(std::iter::once(&self.newest))
     }
 
-    /// A generation, if it is kept.
+    /// Looks up a generation. `None` if it is unknown or was pruned.
     #[must_use]
     pub fn get(&self, generation: Generation) -> Option<&Credential> {
         self.generations()
             .find(|credential| credential.generation == generation)
     }
 
-    /// Whether a generation may be on a list.
+    /// Whether a generation may appear on a grant list.
     #[must_use]
     pub fn is_live(&self, generation: Generation) -> bool {
         self.get(generation)
             .is_some_and(|credential| credential.state == State::Live)
     }
 
-    /// Whether the account is revoked: its newest generation is.
+    /// Whether the newest generation, and therefore the account, is revoked.
     #[must_use]
     pub fn is_revoked(&self) -> bool {
         self.newest.state == State::Revoked
     }
 
-    /// Mints a further generation; the older ones stay as they are.
-    fn renew(&mut self, era: Era, chance: &mut dyn Chance) {
+    /// Mints a new generation without changing the older ones.
+    fn renew(&mut self, era: Era, rng: &mut dyn RandomSource) {
         let number = self.newest.generation.number.saturating_add(1);
-        let next = Credential::draw(number, era, chance);
+        let next = Credential::draw(number, era, rng);
         self.older.push(std::mem::replace(&mut self.newest, next));
     }
 
@@ -175,13 +175,13 @@ impl Provision {
 pub struct Provisions(BTreeMap<ServiceName, BTreeMap<ServiceName, Provision>>);
 
 impl Provisions {
-    /// A provision.
+    /// Looks up the provision of `consumer` on `provider`.
     #[must_use]
     pub fn get(&self, provider: &ServiceName, consumer: &ServiceName) -> Option<&Provision> {
         self.0.get(provider)?.get(consumer)
     }
 
-    /// Takes a provision as it was stored, or as it was changed.
+    /// Inserts or replaces a provision.
     pub fn insert(&mut self, id: ProvisionId, provision: Provision) {
         self.0
             .entry(id.provider)
@@ -210,13 +210,13 @@ impl Provisions {
         })
     }
 
-    /// How many there are.
+    /// The number of provisions.
     #[must_use]
     pub fn len(&self) -> usize {
         self.0.values().map(BTreeMap::len).sum()
     }
 
-    /// Whether there is none.
+    /// Whether there are no provisions.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.values().all(BTreeMap::is_empty)
@@ -229,23 +229,23 @@ impl Provisions {
             .ok_or_else(|| ProvisionError::Absent(id.clone()))
     }
 
-    /// `grid issue`: mints an account where there is none or a revoked one. An account that the declaration asks for goes with
-    /// it; any other one stands by hand, until it is revoked.
+    /// Mints an account if it is missing or revoked (`grid issue`). A declared account lasts as long as it is declared.
+    /// Any other is marked as manually issued and lasts until revoked.
     pub fn issue(
         &mut self,
         mesh: &Mesh,
         id: &ProvisionId,
         era: Era,
-        chance: &mut dyn Chance,
+        rng: &mut dyn RandomSource,
     ) -> Issued {
         let by_hand = !mesh.declares(&id.provider, &id.consumer);
         let Ok(provision) = self.get_mut(id) else {
-            self.insert(id.clone(), Provision::draw(by_hand, era, chance));
+            self.insert(id.clone(), Provision::draw(by_hand, era, rng));
             return Issued::Minted;
         };
         if provision.is_revoked() {
             provision.by_hand = by_hand;
-            provision.renew(era, chance);
+            provision.renew(era, rng);
             return Issued::Minted;
         }
         provision.by_hand |= by_hand;
@@ -256,16 +256,16 @@ impl Provisions {
         }
     }
 
-    /// `grid rotate`: mints a further generation. With `cut` the older ones are closed at once.
+    /// Mints a new generation (`grid rotate`). With `cut`, older generations are closed immediately.
     ///
     /// # Errors
-    /// When there is no account, or a revoked one.
+    /// Fails if the account is missing or revoked.
     pub fn rotate(
         &mut self,
         id: &ProvisionId,
         cut: bool,
         era: Era,
-        chance: &mut dyn Chance,
+        rng: &mut dyn RandomSource,
     ) -> Result<Generation, ProvisionError> {
         let provision = self.get_mut(id)?;
         if provision.is_revoked() {
@@ -274,14 +274,14 @@ impl Provisions {
         if cut {
             provision.close(State::Cut);
         }
-        provision.renew(era, chance);
+        provision.renew(era, rng);
         Ok(provision.newest.generation)
     }
 
-    /// `grid revoke`: closes the account, every generation of it.
+    /// Revokes every generation of the account (`grid revoke`).
     ///
     /// # Errors
-    /// When there is no account.
+    /// Fails if the account does not exist.
     pub fn revoke(&mut self, id: &ProvisionId) -> Result<(), ProvisionError> {
         self.get_mut(id)?.close(State::Revoked);
         Ok(())
@@ -293,7 +293,7 @@ mod tests {
     use super::*;
 
     struct Counting(u8);
-    impl Chance for Counting {
+    impl RandomSource for Counting {
         fn fill(&mut self, bytes: &mut [u8]) {
             for byte in bytes {
                 self.0 = self.0.wrapping_add(1);
@@ -309,7 +309,7 @@ mod tests {
         }
     }
 
-    /// A declaration that asks for no account.
+    /// A mesh that declares no accounts.
     fn mesh() -> Mesh {
         Mesh {
             name: crate::words::MeshName::new("prod").unwrap(),
@@ -333,13 +333,13 @@ mod tests {
 
     #[test]
     fn rotating_keeps_the_older_generation_live_and_cutting_closes_it() {
-        let (mut all, mut chance) = (Provisions::default(), Counting(0));
-        let first = all.issue(&mesh(), &id(), Era(1), &mut chance);
-        let second = all.issue(&mesh(), &id(), Era(1), &mut chance);
+        let (mut all, mut rng) = (Provisions::default(), Counting(0));
+        let first = all.issue(&mesh(), &id(), Era(1), &mut rng);
+        let second = all.issue(&mesh(), &id(), Era(1), &mut rng);
         assert_eq!((first, second), (Issued::Minted, Issued::ByHand));
-        all.rotate(&id(), false, Era(1), &mut chance).unwrap();
+        all.rotate(&id(), false, Era(1), &mut rng).unwrap();
         assert_eq!(states(&all), [(1, State::Live), (2, State::Live)]);
-        all.rotate(&id(), true, Era(2), &mut chance).unwrap();
+        all.rotate(&id(), true, Era(2), &mut rng).unwrap();
         assert_eq!(
             states(&all),
             [(1, State::Cut), (2, State::Cut), (3, State::Live)]
@@ -348,16 +348,16 @@ mod tests {
 
     #[test]
     fn revoking_closes_every_generation_and_issuing_again_mints_a_new_one() {
-        let (mut all, mut chance) = (Provisions::default(), Counting(0));
+        let (mut all, mut rng) = (Provisions::default(), Counting(0));
         assert_eq!(all.revoke(&id()), Err(ProvisionError::Absent(id())));
-        all.issue(&mesh(), &id(), Era(1), &mut chance);
-        all.rotate(&id(), false, Era(1), &mut chance).unwrap();
+        all.issue(&mesh(), &id(), Era(1), &mut rng);
+        all.rotate(&id(), false, Era(1), &mut rng).unwrap();
         all.revoke(&id()).unwrap();
         assert_eq!(
-            all.rotate(&id(), false, Era(1), &mut chance),
+            all.rotate(&id(), false, Era(1), &mut rng),
             Err(ProvisionError::Revoked(id()))
         );
-        let again = all.issue(&mesh(), &id(), Era(1), &mut chance);
+        let again = all.issue(&mesh(), &id(), Era(1), &mut rng);
         assert_eq!(again, Issued::Minted);
         assert_eq!(
             states(&all),
@@ -367,9 +367,9 @@ mod tests {
 
     #[test]
     fn every_generation_has_a_secret_and_a_salt_of_its_own() {
-        let (mut all, mut chance) = (Provisions::default(), Counting(0));
-        all.issue(&mesh(), &id(), Era(1), &mut chance);
-        all.rotate(&id(), false, Era(1), &mut chance).unwrap();
+        let (mut all, mut rng) = (Provisions::default(), Counting(0));
+        all.issue(&mesh(), &id(), Era(1), &mut rng);
+        all.rotate(&id(), false, Era(1), &mut rng).unwrap();
         let provision = all.get(&id().provider, &id().consumer).unwrap();
         let all: Vec<_> = provision.generations().collect();
         assert_ne!(all[0].secret.expose(), all[1].secret.expose());

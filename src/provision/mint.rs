@@ -1,10 +1,10 @@
-//! Minting: which accounts a push has to make (DESIGN.md, section 4).
+//! Determines which accounts a push must mint.
 
 use std::collections::BTreeSet;
 
 use super::{Provision, ProvisionId, Provisions};
 use crate::mesh::{Mesh, Service};
-use crate::words::{Chance, Era, NodeName};
+use crate::words::{Era, NodeName, RandomSource};
 
 fn consumptions<'a>(service: &'a Service) -> impl Iterator<Item = ProvisionId> + 'a {
     service.consumes.keys().map(|provider| ProvisionId {
@@ -17,8 +17,7 @@ fn lacks(provisions: &Provisions, id: &ProvisionId) -> bool {
     provisions.get(&id.provider, &id.consumer).is_none()
 }
 
-/// The accounts that the services of a machine need and do not have. While there is one, the machine is
-/// behind: needing a mint is being behind.
+/// The accounts that `services` consume but do not have yet. A machine with a missing account is behind.
 #[must_use]
 pub fn missing<'a>(
     services: impl Iterator<Item = &'a Service>,
@@ -30,8 +29,7 @@ pub fn missing<'a>(
         .collect()
 }
 
-/// The accounts to mint before `nodes` are composed: what their services need, and what the consumers of
-/// their services need, wherever these are.
+/// The accounts to mint before composing `nodes`: every missing account whose consumer or provider runs on one of them.
 #[must_use]
 pub fn wanted_by(
     mesh: &Mesh,
@@ -56,9 +54,9 @@ pub fn mint(
     provisions: &mut Provisions,
     wanted: &[ProvisionId],
     era: Era,
-    chance: &mut dyn Chance,
+    rng: &mut dyn RandomSource,
 ) {
     for id in wanted {
-        provisions.insert(id.clone(), Provision::draw(false, era, chance));
+        provisions.insert(id.clone(), Provision::draw(false, era, rng));
     }
 }

@@ -1,8 +1,7 @@
-//! Provisions: the accounts that consumers have on providers (DESIGN.md, sections 1, 3 and 4), and the identities of
-//! sites (section 7).
+//! Provisions (the accounts that consumers have on providers) and site identities.
 //!
-//! Pure: chance, the day and the store's era are passed in. What is minted here is on disk before anything is sent;
-//! the push sees to that.
+//! This module is pure: randomness, the date and the store's era are passed in. The caller must persist anything minted
+//! here before sending it.
 
 pub mod certificate;
 mod generation;
@@ -13,7 +12,14 @@ pub use generation::{
     Credential, Issued, Provision, ProvisionError, ProvisionId, Provisions, State,
 };
 pub use identity::{
-    Authorities, Authority, GOES_ON_DAYS, Identities, Identity, Need, RENEWED_DAYS, SiteIdentity,
-    days_left, goes_on_from,
+    Authorities, Authority, FORCED_RENEWAL_DAYS, Identities, Identity, Need, RENEWAL_WINDOW_DAYS,
+    SiteIdentity, days_left, forced_renewal_date,
 };
 pub use mint::{mint, missing, wanted_by};
+
+// Paths released in 0.1.0.
+#[doc(hidden)]
+pub use self::{
+    FORCED_RENEWAL_DAYS as GOES_ON_DAYS, RENEWAL_WINDOW_DAYS as RENEWED_DAYS,
+    forced_renewal_date as goes_on_from,
+};

@@ -1,9 +1,9 @@
-//! Which addresses no peer has. Threat: a member that advertises the address of a service of this machine, or of its
-//! cloud's metadata, has the site send requests there.
+//! Addresses that peers may not use. This prevents request forgery (SSRF) by a member that advertises a local service
+//! or a cloud metadata endpoint.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-/// Metadata and control addresses of clouds, besides the link-local ones.
+/// Cloud metadata and control addresses outside the link-local range.
 const METADATA_V4: [Ipv4Addr; 3] = [
     Ipv4Addr::new(100, 100, 100, 200),
     Ipv4Addr::new(168, 63, 129, 16),
@@ -14,7 +14,7 @@ const METADATA_V6: [Ipv6Addr; 2] = [
     Ipv6Addr::new(0xfd20, 0xce, 0, 0, 0, 0, 0, 0x254),
 ];
 
-/// Whether an address is loopback, link-local, unspecified, cloud metadata, or no one machine's.
+/// Whether an address is loopback, link-local, unspecified, multicast, broadcast or a cloud metadata endpoint.
 #[must_use]
 pub fn is_special(address: IpAddr) -> bool {
     match address.to_canonical() {
@@ -29,7 +29,7 @@ pub fn is_special(address: IpAddr) -> bool {
         }
         IpAddr::V6(address) => {
             let embedded = match address.segments() {
-                // NAT64 (RFC 6052): what it stands for counts.
+                // NAT64 (RFC 6052): check the embedded IPv4 address.
                 [0x64, 0xff9b, 0, 0, 0, 0, high, low] => {
                     Some(Ipv4Addr::from_bits(u32::from(high) << 16 | u32::from(low)))
                 }

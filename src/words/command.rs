@@ -1,14 +1,13 @@
 //! Commands that run on a machine.
 //!
-//! Threat: a command is turned into a line of shell on the machine. It is an argument vector, never a
-//! text for a shell, and [`Command::to_shell`] is the only place where it is quoted.
+//! To prevent shell injection, a command is always an argument vector, quoted only by [`Command::to_shell`].
 
 use serde::{Deserialize, Serialize};
 
-/// Stands for the service's own folder in the release, and is filled in on the machine.
+/// Placeholder for the service's directory in the release, expanded on the machine.
 const RELEASE: &str = "{release}";
 
-/// A program and its arguments; never empty, without NUL.
+/// A program and its arguments. Must not be empty or contain NUL bytes.
 #[derive(
     Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, schemars::JsonSchema,
 )]
@@ -16,14 +15,14 @@ const RELEASE: &str = "{release}";
 #[schemars(with = "Vec<String>")]
 pub struct Command(Vec<String>);
 
-/// Why a list is not a command.
+/// An invalid command.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CommandError {
-    /// No program, or an empty one.
-    #[error("a command names at least a program")]
+    /// The program name is missing or empty.
+    #[error("a command must start with a program name")]
     Empty,
-    /// A NUL byte, which no argument can carry.
-    #[error("a command cannot carry a NUL byte")]
+    /// An argument contains a NUL byte.
+    #[error("a command cannot contain a NUL byte")]
     Nul,
 }
 
@@ -31,33 +30,33 @@ impl Command {
     /// A command from its program and arguments.
     ///
     /// # Errors
-    /// When there is no program, or a NUL byte in it.
-    pub fn new(words: Vec<String>) -> Result<Self, CommandError> {
-        if words.first().is_none_or(String::is_empty) {
+    /// Fails if the program name is missing or an argument contains a NUL byte.
+    pub fn new(arguments: Vec<String>) -> Result<Self, CommandError> {
+        if arguments.first().is_none_or(String::is_empty) {
             return Err(CommandError::Empty);
         }
-        if words.iter().any(|word| word.contains('\0')) {
+        if arguments.iter().any(|argument| argument.contains('\0')) {
             return Err(CommandError::Nul);
         }
-        Ok(Self(words))
+        Ok(Self(arguments))
     }
 
-    /// The program and its arguments, `{release}` not filled in.
+    /// The program and its arguments, with `{release}` unexpanded.
     #[must_use]
     pub fn words(&self) -> &[String] {
         &self.0
     }
 
-    /// One line of POSIX shell that runs it; `{release}` becomes `$GRID_RELEASE`.
+    /// Quotes the command for a POSIX shell. `{release}` becomes `$GRID_RELEASE`.
     #[must_use]
     pub fn to_shell(&self) -> String {
-        let quoted: Vec<String> = self.0.iter().map(|word| quote(word)).collect();
+        let quoted: Vec<String> = self.0.iter().map(|argument| quote(argument)).collect();
         quoted.join(" ")
     }
 }
 
-fn quote(word: &str) -> String {
-    let parts: Vec<String> = word
+fn quote(argument: &str) -> String {
+    let parts: Vec<String> = argument
         .split(RELEASE)
         .map(|part| {
             if part.is_empty() {
@@ -77,8 +76,8 @@ fn quote(word: &str) -> String {
 
 impl TryFrom<Vec<String>> for Command {
     type Error = CommandError;
-    fn try_from(words: Vec<String>) -> Result<Self, CommandError> {
-        Self::new(words)
+    fn try_from(arguments: Vec<String>) -> Result<Self, CommandError> {
+        Self::new(arguments)
     }
 }
 
@@ -88,7 +87,7 @@ impl From<Command> for Vec<String> {
     }
 }
 
-/// What runs a script, by the end of its name; mostly a shell.
+/// Guesses a script's interpreter from its file extension. Default: `sh`.
 #[must_use]
 pub fn interpreter_of(script: &str) -> &'static str {
     match script.rsplit('.').next() {
@@ -106,8 +105,8 @@ pub fn interpreter_of(script: &str) -> &'static str {
 mod tests {
     use super::*;
 
-    fn shell(words: &[&str]) -> String {
-        Command::new(words.iter().map(|&w| w.to_owned()).collect())
+    fn shell(arguments: &[&str]) -> String {
+        Command::new(arguments.iter().map(|&w| w.to_owned()).collect())
             .unwrap()
             .to_shell()
     }

@@ -11,9 +11,9 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Digest([u8; 32]);
 
-/// A text that is not 64 lowercase hexadecimal digits.
+/// An invalid digest string.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("a digest is 64 lowercase hexadecimal digits")]
+#[error("a digest must be 64 lowercase hexadecimal digits")]
 pub struct DigestError;
 
 impl Digest {
@@ -25,11 +25,10 @@ impl Digest {
         hasher.finish()
     }
 
-    /// The digest of everything that `reader` yields, and how many bytes that was; the content is
-    /// never held in memory as a whole.
+    /// Streams `reader` to its end and returns the digest and the number of bytes read.
     ///
     /// # Errors
-    /// When reading fails.
+    /// Fails if reading fails.
     pub fn of_reader(reader: &mut impl std::io::Read) -> std::io::Result<(Self, u64)> {
         let mut hasher = Hasher::default();
         let mut buffer = vec![0; 64 * 1024];
@@ -50,7 +49,7 @@ impl Digest {
         &self.0
     }
 
-    /// Its digits. Manifests are full of digests, so these are written without a text of their own.
+    /// Passes the hex digits to `take` without allocating, since manifests contain many digests.
     fn with_digits<T>(self, take: impl FnOnce(&str) -> T) -> T {
         let mut digits = [0; 64];
         for (pair, byte) in digits.chunks_exact_mut(2).zip(self.0) {
@@ -61,14 +60,14 @@ impl Digest {
         take(std::str::from_utf8(&digits).unwrap_or_default()) // digits are UTF-8
     }
 
-    /// The first twelve digits, for people.
+    /// The first twelve digits, for display.
     #[must_use]
     pub fn short(&self) -> String {
         self.to_string().chars().take(12).collect()
     }
 }
 
-/// Finds the digest of bytes that come piece by piece.
+/// Computes a digest incrementally.
 #[derive(Clone)]
 pub struct Hasher(Context);
 
@@ -79,16 +78,15 @@ impl Default for Hasher {
 }
 
 impl Hasher {
-    /// Takes the next piece.
+    /// Adds bytes to the input.
     pub fn update(&mut self, piece: &[u8]) {
         self.0.update(piece);
     }
 
-    /// The digest of all that came.
+    /// Returns the digest of the input.
     #[must_use]
     pub fn finish(self) -> Digest {
         let mut digest = [0; 32];
-        // SHA-256 has 32 bytes, and so both are as long.
         for (to, from) in digest.iter_mut().zip(self.0.finish().as_ref()) {
             *to = *from;
         }

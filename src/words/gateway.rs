@@ -1,27 +1,27 @@
-//! Where a site's gateway is reached, and how.
+//! The endpoint of a site's gateway.
 
 use super::{ObjectName, Seed};
 
-/// A gateway's port where its address names none.
+/// The default gateway port.
 pub const GATEWAY_PORT: u16 = 443;
 
-/// How a gateway's endpoint is spoken to.
+/// The TLS mode of a gateway endpoint.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum EndpointTls {
-    /// Mutual TLS; the server shows a certificate for this name.
+    /// Mutual TLS.
     Mutual {
-        /// The name: no address.
+        /// The DNS name expected in the server's certificate. Not an IP address.
         server_name: ObjectName,
     },
     /// Without TLS.
     Plaintext,
 }
 
-/// Where a site's gateway is reached.
+/// The endpoint of a site's gateway.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GatewayEndpoint {
-    /// Its host and port.
+    /// The host and port.
     pub address: Seed,
-    /// How it is spoken to, if that is said.
+    /// The TLS mode, if declared.
     pub tls: Option<EndpointTls>,
 }

@@ -1,12 +1,12 @@
-//! Generations of an account, and the era of the store that minted them (DESIGN.md, sections 3, 4).
+//! Generations of an account, and the era of the store that minted them.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// The era of a store: drawn when it is made and again, higher, by each `store import`. A generation
-/// that a lost store minted is thereby told apart from one of the same number minted after it.
-/// In seconds since 1970 on the clock that drew it; only its order has a meaning.
+/// The era of a store, set at creation and increased by each `store import`. It distinguishes a generation minted by a
+/// lost store from one with the same number minted after the restore. The value is a Unix timestamp, but only its order
+/// matters.
 #[derive(
     Debug,
     Clone,
@@ -23,20 +23,19 @@ use serde::{Deserialize, Serialize};
 #[serde(transparent)]
 pub struct Era(pub u64);
 
-/// One generation of a provision: its number, counted from 1 and never used again, and the era
-/// that minted it. Written `3@1764444387`, so that it can be a key in JSON.
+/// One generation of a provision. Serialized as `NUMBER@ERA`, such as `3@1764444387`, so that it can be a JSON key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Generation {
-    /// Counted from 1 within a provision.
+    /// Starts at 1 for each provision and is never reused.
     pub number: u32,
-    /// Of the store that minted it.
+    /// The era of the store that minted the generation.
     pub era: Era,
 }
 
-/// A text that is not `NUMBER@ERA`.
+/// An invalid generation string.
 #[derive(Debug, thiserror::Error)]
-#[error("a generation is written NUMBER@ERA")]
+#[error("invalid generation: expected NUMBER@ERA")]
 pub struct GenerationError;
 
 impl fmt::Display for Generation {

@@ -1,25 +1,25 @@
-//! Where something on the network is: an address or a name.
+//! Network hosts: IP addresses and DNS names.
 
 use std::fmt;
 use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
-/// The longest DNS name, in bytes (RFC 1035, section 2.3.4, without the root's dot).
-const LONGEST_HOST: usize = 253;
+/// Maximum length of a DNS name without the trailing dot (RFC 1035, section 2.3.4).
+pub(super) const MAX_HOST_BYTES: usize = 253;
 
-/// Why a text is no host.
+/// An invalid host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("a host is an IP address without brackets or port, or a DNS name")]
+#[error("a host must be a DNS name or an IP address, without brackets or a port")]
 pub struct HostError;
 
-/// Where a peer is: an IP address or a DNS name, without a port.
+/// A peer's IP address or DNS name, without a port.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub enum PeerHost {
-    /// An address.
+    /// An IP address.
     Address(IpAddr),
-    /// A name, lowercase, that is resolved anew for every connection.
+    /// A lowercase DNS name, resolved on every connection.
     Name(Box<str>),
 }
 
@@ -27,7 +27,7 @@ impl PeerHost {
     /// Parses a host.
     ///
     /// # Errors
-    /// When it is neither an address nor a name.
+    /// Fails if `text` is neither an IP address nor a DNS name.
     pub fn new(text: &str) -> Result<Self, HostError> {
         if let Ok(address) = text.parse() {
             return Ok(Self::Address(address));
@@ -40,9 +40,9 @@ impl PeerHost {
                 && !part.ends_with('-')
         };
         let name = text.strip_suffix('.').unwrap_or(text);
-        // A last part of digits is a mistyped address, and resolvers read some of these as one.
+        // A numeric last label is a mistyped address, which some resolvers would still parse as one.
         let last = name.rsplit('.').next().unwrap_or_default();
-        let is_name = (1..=LONGEST_HOST).contains(&name.len())
+        let is_name = (1..=MAX_HOST_BYTES).contains(&name.len())
             && name.split('.').all(is_part)
             && !last.bytes().all(|b| b.is_ascii_digit());
         if is_name {

@@ -1,12 +1,11 @@
-//! Words of Kubernetes: names of objects, versions of an API, and under which names our resources are written (the signals
-//! contract, *Resources*).
+//! Kubernetes object names and API versions.
 //!
-//! Group and version moved over time, and so did the names of fields: an [`ApiGeneration`] says which are meant.
+//! The group, version and field names of the grid resources vary between releases. [`ApiGeneration`] selects them.
 
 use serde::{Deserialize, Serialize};
 
 use super::MeshName;
-use super::metric::{LONGEST_SUBDOMAIN, MetricNameError, check_subdomain};
+use super::metric::{MAX_SUBDOMAIN_BYTES, MetricNameError, check_subdomain};
 use super::name::name;
 
 name!(
@@ -15,12 +14,12 @@ name!(
     check_subdomain,
     MetricNameError,
     "^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$",
-    LONGEST_SUBDOMAIN
+    MAX_SUBDOMAIN_BYTES
 );
 
-/// A text that is no version of an API.
+/// An invalid API version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("a version is written as v1, v1beta2 or v1alpha1")]
+#[error("invalid API version: expected a form such as v1, v1beta2 or v1alpha1")]
 pub struct ApiVersionError;
 
 fn check_version(text: &str) -> Result<(), ApiVersionError> {
@@ -31,11 +30,11 @@ fn check_version(text: &str) -> Result<(), ApiVersionError> {
     };
     let rest = text.strip_prefix('v').ok_or(ApiVersionError)?;
     let mut stages = ["alpha", "beta"].into_iter();
-    let is_right = match stages.find_map(|stage| rest.split_once(stage)) {
+    let is_valid = match stages.find_map(|stage| rest.split_once(stage)) {
         Some((major, minor)) => is_number(major) && is_number(minor),
         None => is_number(rest),
     };
-    if is_right {
+    if is_valid {
         Ok(())
     } else {
         Err(ApiVersionError)
@@ -51,7 +50,7 @@ name!(
     24
 );
 
-/// Which names fields have. They changed together, in the release that also renamed others which grid does not render.
+/// The set of field names to use in Kubernetes resources. These fields were renamed together in one release.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, Hash, Default, Serialize, Deserialize, schemars::JsonSchema,
 )]
@@ -64,19 +63,19 @@ pub enum FieldNames {
     New,
 }
 
-/// Under which group, version and names the resources are written.
+/// The API group, version and field names used to render resources.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ApiGeneration {
     /// The group: `grid.praxis-proxy.io`, later `grid.praxis.fast`.
     pub group: ObjectName,
     /// The version.
     pub version: ApiVersion,
-    /// Which names fields have.
+    /// The set of field names.
     pub field_names: FieldNames,
 }
 
 impl Default for ApiGeneration {
-    /// `grid.praxis-proxy.io/v1alpha1` with the new names: what operators run whose release takes both.
+    /// `grid.praxis-proxy.io/v1alpha1` with the new field names, for Kubernetes operators that accept both sets.
     fn default() -> Self {
         Self {
             group: ObjectName::known("grid.praxis-proxy.io"),
@@ -87,15 +86,15 @@ impl Default for ApiGeneration {
 }
 
 impl ObjectName {
-    /// A name that is written in this house, and that a test holds to the rule.
+    /// Wraps a literal without validation. A test must check that the literal is valid.
     pub(crate) fn known(text: &'static str) -> Self {
         Self(text.into())
     }
 
-    /// `grid-<mesh>-<what>`, for objects of which each mesh has one: a label between fixed labels is a name.
+    /// `grid-<mesh>-<suffix>`, for per-mesh objects. Needs no validation because the mesh name is a DNS label.
     #[must_use]
-    pub(crate) fn of_mesh(mesh: &MeshName, what: &'static str) -> Self {
-        Self(format!("grid-{mesh}-{what}").into())
+    pub(crate) fn of_mesh(mesh: &MeshName, suffix: &'static str) -> Self {
+        Self(format!("grid-{mesh}-{suffix}").into())
     }
 }
 
@@ -124,10 +123,10 @@ mod tests {
         for good in ["v1", "v12", "v1alpha1", "v2beta10"] {
             assert_eq!(ApiVersion::new(good).unwrap().as_str(), good);
         }
-        for wrong in [
+        for invalid in [
             "", "1", "v", "v0", "v01", "v1alpha", "valpha1", "v1gamma1", "v1/x", "v1 ",
         ] {
-            assert!(ApiVersion::new(wrong).is_err(), "{wrong}");
+            assert!(ApiVersion::new(invalid).is_err(), "{invalid}");
         }
     }
 }

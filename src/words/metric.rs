@@ -1,42 +1,45 @@
-//! Names on a line of metrics, and of who is measured.
+//! Names of metrics, labels and observed providers.
 //!
-//! A name is written without quotes or escapes, on a line and into a manifest: it holds nothing but the characters that
-//! its rule allows.
+//! Their character sets make them safe to write unquoted in metrics output and manifests.
 
 use super::ServiceName;
 use super::name::name;
 
-/// The longest name of a metric or a label, in bytes.
-pub const LONGEST_NAME: usize = 256;
+/// Maximum length of a metric or label name in bytes.
+pub const MAX_METRIC_NAME_BYTES: usize = 256;
 
-/// The longest DNS-1123 subdomain, in bytes.
-pub(super) const LONGEST_SUBDOMAIN: usize = 253;
+/// Maximum length of a DNS-1123 subdomain.
+pub(super) const MAX_SUBDOMAIN_BYTES: usize = 253;
 
-/// Why a text is not a name.
+/// An invalid metric name, label name or DNS subdomain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum MetricNameError {
     /// More than this many bytes.
-    #[error("a name has at most {0} characters")]
+    #[error("a name must be at most {0} characters long")]
     TooLong(usize),
-    /// No metric.
-    #[error("the name of a metric is letters, digits, underscores and colons, and no digit first")]
-    Metric,
-    /// No label.
-    #[error("the name of a label is letters, digits and underscores, and no digit first")]
-    Label,
-    /// No subdomain.
+    /// An invalid metric name.
     #[error(
-        "a name is lowercase letters, digits, hyphens and dots, and each part starts and ends with a letter or a digit"
+        "a metric name must consist of letters, digits, underscores and colons, and cannot start with a digit"
+    )]
+    Metric,
+    /// An invalid label name.
+    #[error(
+        "a label name must consist of letters, digits and underscores, and cannot start with a digit"
+    )]
+    Label,
+    /// An invalid DNS-1123 subdomain.
+    #[error(
+        "a name must consist of lowercase letters, digits, hyphens and dots, and each part must start and end with a letter or digit"
     )]
     Subdomain,
 }
 
-/// Whether a byte may stand in a metric's name after its first one.
+/// Whether `byte` is allowed in a metric name after the first position.
 pub const fn is_metric_byte(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || byte == b'_' || byte == b':'
 }
 
-/// Whether a byte may stand in a label's name after its first one.
+/// Whether `byte` is allowed in a label name after the first position.
 pub const fn is_label_byte(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || byte == b'_'
 }
@@ -46,8 +49,8 @@ fn check(
     allowed: fn(u8) -> bool,
     otherwise: MetricNameError,
 ) -> Result<(), MetricNameError> {
-    if text.len() > LONGEST_NAME {
-        return Err(MetricNameError::TooLong(LONGEST_NAME));
+    if text.len() > MAX_METRIC_NAME_BYTES {
+        return Err(MetricNameError::TooLong(MAX_METRIC_NAME_BYTES));
     }
     match text.as_bytes() {
         [first, ..] if !first.is_ascii_digit() && text.bytes().all(allowed) => Ok(()),
@@ -64,8 +67,8 @@ fn check_label(text: &str) -> Result<(), MetricNameError> {
 }
 
 pub(super) fn check_subdomain(text: &str) -> Result<(), MetricNameError> {
-    if text.len() > LONGEST_SUBDOMAIN {
-        return Err(MetricNameError::TooLong(LONGEST_SUBDOMAIN));
+    if text.len() > MAX_SUBDOMAIN_BYTES {
+        return Err(MetricNameError::TooLong(MAX_SUBDOMAIN_BYTES));
     }
     let is_part = |part: &str| {
         let edge =
@@ -89,7 +92,7 @@ name!(
     check_metric,
     MetricNameError,
     "^[a-zA-Z_:][a-zA-Z0-9_:]*$",
-    LONGEST_NAME
+    MAX_METRIC_NAME_BYTES
 );
 name!(
     /// The name of a label: `[a-zA-Z_][a-zA-Z0-9_]*`, at most 256 bytes.
@@ -97,16 +100,16 @@ name!(
     check_label,
     MetricNameError,
     "^[a-zA-Z_][a-zA-Z0-9_]*$",
-    LONGEST_NAME
+    MAX_METRIC_NAME_BYTES
 );
 name!(
-    /// The name of a provider as a site observes it: a DNS-1123 subdomain, at most 253 bytes. Ours are services; those of
-    /// a Kubernetes site may hold dots.
+    /// The name of a provider observed by a site: a DNS-1123 subdomain, at most 253 bytes. grid uses service names;
+    /// names from a Kubernetes site may contain dots.
     ProviderName,
     check_subdomain,
     MetricNameError,
     "^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$",
-    LONGEST_SUBDOMAIN
+    MAX_SUBDOMAIN_BYTES
 );
 impl From<&ServiceName> for ProviderName {
     fn from(service: &ServiceName) -> Self {
@@ -123,11 +126,11 @@ mod tests {
         for good in ["a", "_", ":", "vllm:num_requests_waiting", "A9_:"] {
             assert_eq!(MetricName::new(good).unwrap().as_str(), good);
         }
-        for wrong in ["", "9a", "a-b", "a b", "é", "a\n"] {
+        for invalid in ["", "9a", "a-b", "a b", "é", "a\n"] {
             assert_eq!(
-                MetricName::new(wrong),
+                MetricName::new(invalid),
                 Err(MetricNameError::Metric),
-                "{wrong:?}"
+                "{invalid:?}"
             );
         }
         assert!(LabelName::new("model_name").is_ok());
@@ -145,13 +148,13 @@ mod tests {
         for good in ["broker", "0", "pool.team-a", "a-b.c"] {
             assert!(ProviderName::new(good).is_ok(), "{good}");
         }
-        for wrong in [
+        for invalid in [
             "", ".", "a.", ".a", "a..b", "-a", "a-", "a-.b", "A", "a_b", "a/b",
         ] {
             assert_eq!(
-                ProviderName::new(wrong),
+                ProviderName::new(invalid),
                 Err(MetricNameError::Subdomain),
-                "{wrong:?}"
+                "{invalid:?}"
             );
         }
         assert_eq!(

@@ -1,7 +1,6 @@
-//! The words that every room speaks: names, digests, generations, secrets, fence tokens.
+//! Shared value types: names, paths, digests, generations, secrets and fence tokens.
 //!
-//! The lowest room of the house: it imports no other one. A value of these types is correct once it
-//! exists; the constructors are the only place where their rules are stated.
+//! This is the lowest layer and imports no other module. Constructors validate their input, so other code need not.
 
 mod address;
 mod command;
@@ -10,11 +9,11 @@ mod gateway;
 mod generation;
 mod host;
 mod kubernetes;
+mod location;
 mod metric;
 mod name;
 mod nearest;
 mod path;
-mod place;
 mod secret;
 mod seed;
 mod settings;
@@ -30,24 +29,32 @@ pub use gateway::{EndpointTls, GATEWAY_PORT, GatewayEndpoint};
 pub use generation::{Era, Generation};
 pub use host::{HostError, PeerHost};
 pub use kubernetes::{ApiGeneration, ApiVersion, ApiVersionError, FieldNames, ObjectName};
+pub use location::{GridId, LocationError, Region, Zone};
 pub use metric::{
-    LONGEST_NAME, LabelName, MetricName, MetricNameError, ProviderName, is_label_byte,
+    LabelName, MAX_METRIC_NAME_BYTES, MetricName, MetricNameError, ProviderName, is_label_byte,
     is_metric_byte,
 };
 pub use name::{MeshName, NameError, NodeName, Replica, SecretName, ServiceName, Tag};
 pub use nearest::nearest;
 pub use path::{AbsolutePath, MachinePath, PathError, ReleasePath, below_bindings};
-pub use place::{GridId, PlaceError, Region, Zone};
 pub use secret::{Salt, Secret};
 pub use seed::{SWIM_PORT, Seed, SeedError};
-pub use settings::{Milliseconds, READINGS_LIVE_MS, Settings, SettingsError};
-pub use signal::{Capacity, CapacityError, MOST_MAPS, Signal, Strategy};
+pub use settings::{Milliseconds, READING_TTL_MS, Settings, SettingsError};
+pub use signal::{Capacity, CapacityError, MAX_METRIC_MAPPINGS, Signal, Strategy};
 pub use token::{StoreId, Token};
-pub use transport::{METRICS_PORT, MOST_PINS, PeerTrust, SIGNALS_PORT, SignalMode, TransportError};
+pub use transport::{MAX_PINS, METRICS_PORT, PeerTrust, SIGNALS_PORT, SignalMode, TransportError};
 pub use url::{ScrapeUrl, UrlError};
 
-/// Draws chance: the system's source in the binary, a seeded one in tests (DESIGN.md, section 8).
-pub trait Chance {
-    /// Fills `bytes` with random ones.
+/// A source of randomness: the operating system in production, a seeded generator in tests.
+pub trait RandomSource {
+    /// Fills `bytes` with random data.
     fn fill(&mut self, bytes: &mut [u8]);
 }
+
+// Paths released in 0.1.0.
+#[doc(hidden)]
+pub use self::{
+    LocationError as PlaceError, MAX_METRIC_MAPPINGS as MOST_MAPS,
+    MAX_METRIC_NAME_BYTES as LONGEST_NAME, MAX_PINS as MOST_PINS,
+    READING_TTL_MS as READINGS_LIVE_MS, RandomSource as Chance,
+};

@@ -1,25 +1,25 @@
-//! Names: DNS-1123 labels (RFC 1123, section 2.1; DESIGN.md, section 2).
+//! Names, which are DNS-1123 labels (RFC 1123, section 2.1).
 //!
-//! A name ends up in file names, host names, account names and log lines, unquoted. That is safe
-//! because nothing but `[a-z0-9-]` can be in one; every other room relies on it.
+//! Other modules rely on names containing only `[a-z0-9-]` to use them unquoted in paths, host names, account names and
+//! logs.
 
-/// The longest DNS-1123 label, in bytes.
-const LONGEST: usize = 63;
+/// Maximum length of a DNS-1123 label.
+const MAX_BYTES: usize = 63;
 
-/// Why a text is not a name.
+/// An invalid name.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum NameError {
-    /// Nothing at all.
+    /// The name is empty.
     #[error("a name cannot be empty")]
     Empty,
     /// More than 63 bytes.
-    #[error("a name has at most {LONGEST} characters, this one has {0}")]
+    #[error("a name must be at most {MAX_BYTES} characters long, got {0}")]
     TooLong(usize),
     /// A character outside `[a-z0-9-]`.
-    #[error("a name has only lowercase letters, digits and hyphens, not {0:?}")]
+    #[error("a name may contain only lowercase letters, digits and hyphens, not {0:?}")]
     Character(char),
-    /// A hyphen first or last.
-    #[error("a name starts and ends with a letter or a digit")]
+    /// A leading or trailing hyphen.
+    #[error("a name must start and end with a letter or digit")]
     Edge,
 }
 
@@ -33,7 +33,7 @@ fn check(text: &str) -> Result<(), NameError> {
     {
         return Err(NameError::Character(c));
     }
-    if text.len() > LONGEST {
+    if text.len() > MAX_BYTES {
         return Err(NameError::TooLong(text.len()));
     }
     if text.starts_with('-') || text.ends_with('-') {
@@ -42,9 +42,9 @@ fn check(text: &str) -> Result<(), NameError> {
     Ok(())
 }
 
-/// A type of names: the check of its rule, what that refuses with, and the rule as a schema says it.
+/// Defines a validated string type from a check function, its error type, and the schema's pattern and length limit.
 macro_rules! name {
-    ($(#[$doc:meta])* $name:ident, $check:ident, $error:ident, $pattern:literal, $longest:expr) => {
+    ($(#[$doc:meta])* $name:ident, $check:ident, $error:ident, $pattern:literal, $max_length:expr) => {
         $(#[$doc])*
         #[derive(
             Clone, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize,
@@ -56,7 +56,7 @@ macro_rules! name {
             /// Parses a name.
             ///
             /// # Errors
-            /// When `text` does not follow the rule.
+            /// Fails if `text` is not a valid name of this type.
             pub fn new(text: &str) -> Result<Self, $error> {
                 $check(text)?;
                 Ok(Self(text.into()))
@@ -118,7 +118,7 @@ macro_rules! name {
                 schemars::json_schema!({
                     "type": "string",
                     "pattern": $pattern,
-                    "maxLength": $longest
+                    "maxLength": $max_length
                 })
             }
         }
@@ -130,7 +130,7 @@ macro_rules! label {
     ($(#[$doc:meta])* $name:ident) => {
         name!(
             $(#[$doc])*
-            $name, check, NameError, "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$", LONGEST
+            $name, check, NameError, "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$", MAX_BYTES
         );
     };
 }
@@ -148,15 +148,15 @@ label!(
     ServiceName
 );
 label!(
-    /// The name of a secret of the operator's.
+    /// The name of an operator-supplied secret.
     SecretName
 );
 label!(
-    /// A tag: `@tag` names every machine that carries it.
+    /// A tag. `@tag` selects every machine with that tag.
     Tag
 );
 label!(
-    /// What a gateway's process calls itself. Diagnostic: it authorizes nothing.
+    /// The self-reported name of a gateway process. For diagnostics only, never for authorization.
     Replica
 );
 

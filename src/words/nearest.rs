@@ -1,39 +1,39 @@
-//! What a misspelt name was meant to be.
+//! "Did you mean" suggestions.
 
 use std::collections::BTreeSet;
 
-/// The name nearest to `wrong`, if one is near enough to be meant: it is of several words, which `wrong` abbreviates, or a third of its
-/// letters may differ, but not all of them.
+/// The closest match for `input`, if any. A name matches if `input` abbreviates its words, or if up to a third of the
+/// characters (but not all of them) differ.
 #[must_use]
-pub fn nearest<'a>(wrong: &str, names: impl Iterator<Item = &'a str>) -> Option<String> {
-    let length = wrong.chars().count();
+pub fn nearest<'a>(input: &str, names: impl Iterator<Item = &'a str>) -> Option<String> {
+    let length = input.chars().count();
     names
         .filter_map(|name| {
-            if is_abbreviated(wrong, name) {
+            if is_abbreviated(input, name) {
                 return Some((0, name));
             }
             let other = name.chars().count();
-            let most = 1.max(length.max(other) / 3).min(length.saturating_sub(1));
-            if length.abs_diff(other) > most {
-                return None; // so that the distance, which costs much more, is not needed
+            let max_distance = 1.max(length.max(other) / 3).min(length.saturating_sub(1));
+            if length.abs_diff(other) > max_distance {
+                return None; // skip the expensive edit distance
             }
-            let distance = strsim::damerau_levenshtein(wrong, name);
-            (distance <= most).then_some((distance, name))
+            let distance = strsim::damerau_levenshtein(input, name);
+            (distance <= max_distance).then_some((distance, name))
         })
         .min()
         .map(|(_, name)| name.to_owned())
 }
 
-/// Whether `short` is made of the beginnings of all words of a name that has several: `vhost` of `virtual-host`.
+/// Whether `short` joins a prefix of every word of a multi-word name, as `vhost` does for `virtual-host`.
 fn is_abbreviated(short: &str, name: &str) -> bool {
     let mut words = name.split(['-', '_']).peekable();
-    let mut ends = BTreeSet::from([0]); // where in `short` the beginnings so far may end
+    let mut ends = BTreeSet::from([0]); // offsets in `short` at which the prefixes so far can end
     let first = words.next();
     if words.peek().is_none() {
         return false;
     }
     for word in first.into_iter().chain(words) {
-        let beginnings = ends.iter().flat_map(|&start| {
+        let prefixes = ends.iter().flat_map(|&start| {
             let rest = short.get(start..).unwrap_or("");
             let common = word.chars().zip(rest.chars());
             let common = common.take_while(|(one, other)| one == other);
@@ -42,7 +42,7 @@ fn is_abbreviated(short: &str, name: &str) -> bool {
                 Some(*end)
             })
         });
-        ends = beginnings.collect();
+        ends = prefixes.collect();
     }
     ends.contains(&short.len())
 }
@@ -57,7 +57,7 @@ mod tests {
         assert_eq!(nearest("vhost", names()), Some("virtual-host".into()));
         assert_eq!(nearest("virtualhost", names()), Some("virtual-host".into()));
         assert_eq!(nearest("hosts", names()), Some("host".into()));
-        // A word of which it has no letter is not meant.
+        // An abbreviation must cover every word.
         assert_eq!(nearest("virt", names()), None);
     }
 

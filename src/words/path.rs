@@ -1,9 +1,8 @@
 //! Paths inside a release, and absolute paths on a machine.
 //!
-//! Threat: a path is written into the receiving script's lists and unpacked by `tar` as root. Neither
-//! type can hold `..`, an empty or `.` component, a control character (so no newline can forge a line
-//! of a list), or a backslash (which `sha256sum` writes in another way). Spaces, quotes, a leading dash and
-//! any other character are allowed: the script prefixes `./` and quotes.
+//! Paths are written to the receiving script's line-based lists and unpacked by `tar` as root. They therefore cannot
+//! contain empty, `.` or `..` components, control characters (a newline could forge a list entry) or backslashes (which
+//! `sha256sum` escapes). Spaces, quotes and leading dashes are safe, because the script quotes paths and prefixes `./`.
 
 use std::fmt;
 
@@ -11,27 +10,29 @@ use serde::{Deserialize, Serialize};
 
 use super::nearest;
 
-/// The longest path, in bytes: what every file system and `tar` (with a long-name header) takes.
-const LONGEST: usize = 1024;
-/// The longest component, in bytes (`NAME_MAX`).
-const LONGEST_COMPONENT: usize = 255;
+/// A path length supported by all file systems and by `tar` with long-name headers.
+const MAX_BYTES: usize = 1024;
+/// `NAME_MAX`.
+const MAX_COMPONENT_BYTES: usize = 255;
 
-/// Why a text is not such a path.
+/// An invalid path.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum PathError {
-    /// Nothing at all, or only slashes.
+    /// The path is empty or just `/`.
     #[error("a path cannot be empty")]
     Empty,
     /// `..`, `.`, or two slashes in a row.
-    #[error("a path has no empty, '.' or '..' part")]
+    #[error("a path cannot contain an empty, '.' or '..' component")]
     Part,
     /// A control character or a backslash.
-    #[error("a path has no control character and no backslash")]
+    #[error("a path cannot contain control characters or backslashes")]
     Character,
-    /// Longer than any machine takes.
-    #[error("a path has at most {LONGEST} bytes and each part at most {LONGEST_COMPONENT}")]
+    /// The path or one of its components is too long.
+    #[error(
+        "path too long: the limit is {MAX_BYTES} bytes, and {MAX_COMPONENT_BYTES} per component"
+    )]
     TooLong,
-    /// Absolute where a relative one is meant, or the reverse.
+    /// An absolute path where a relative one is required, or the reverse.
     #[error("{0}")]
     Root(&'static str),
 }
@@ -40,17 +41,17 @@ fn check(relative: &str) -> Result<(), PathError> {
     if relative.is_empty() {
         return Err(PathError::Empty);
     }
-    // Nearly all paths are plain; each is looked at twice only where it is not.
+    // Fast path: printable ASCII needs no UTF-8 decoding.
     let is_plain = |b: u8| (b' '..=b'~').contains(&b) && b != b'\\';
     if !relative.bytes().all(is_plain) && relative.chars().any(|c| c.is_control() || c == '\\') {
         return Err(PathError::Character);
     }
-    let (mut is_long, mut is_odd) = (relative.len() > LONGEST, false);
+    let (mut is_long, mut has_invalid_part) = (relative.len() > MAX_BYTES, false);
     for part in relative.split('/') {
-        is_long |= part.len() > LONGEST_COMPONENT;
-        is_odd |= matches!(part, "" | "." | "..");
+        is_long |= part.len() > MAX_COMPONENT_BYTES;
+        has_invalid_part |= matches!(part, "" | "." | "..");
     }
-    match (is_long, is_odd) {
+    match (is_long, has_invalid_part) {
         (true, _) => Err(PathError::TooLong),
         (false, true) => Err(PathError::Part),
         (false, false) => Ok(()),
@@ -58,7 +59,7 @@ fn check(relative: &str) -> Result<(), PathError> {
 }
 
 macro_rules! path {
-    ($(#[$doc:meta])* $name:ident, $strip:expr, $wrong:literal) => {
+    ($(#[$doc:meta])* $name:ident, $strip:expr, $invalid:literal) => {
         $(#[$doc])*
         #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
         #[serde(try_from = "String", into = "String")]
@@ -68,18 +69,18 @@ macro_rules! path {
             /// Parses a path.
             ///
             /// # Errors
-            /// When `text` is no such path.
+            /// Fails if `text` is not a valid path of this type.
             pub fn new(text: &str) -> Result<Self, PathError> {
                 Self::try_from(text.to_owned())
             }
 
-            /// Takes a text as a path, without a copy.
+            /// Converts a string to a path without copying.
             ///
             /// # Errors
-            /// When `text` is no such path; it is given back.
+            /// Returns the error together with `text` if the path is invalid.
             pub fn of(text: String) -> Result<Self, (PathError, String)> {
                 let strip: fn(&str) -> Option<&str> = $strip;
-                let checked = strip(&text).ok_or(PathError::Root($wrong)).and_then(check);
+                let checked = strip(&text).ok_or(PathError::Root($invalid)).and_then(check);
                 match checked {
                     Ok(()) => Ok(Self(text)),
                     Err(error) => Err((error, text)),
@@ -92,10 +93,10 @@ macro_rules! path {
                 &self.0
             }
 
-            /// The path below this one.
+            /// Appends a relative path.
             ///
             /// # Errors
-            /// When `below` is not a relative path.
+            /// Fails if `below` is not a valid relative path or the result is too long.
             pub fn join(&self, below: &str) -> Result<Self, PathError> {
                 check(below)?;
                 Self::try_from(format!("{}/{below}", self.0))
@@ -142,32 +143,32 @@ macro_rules! path {
                 stringify!($name).into()
             }
             fn json_schema(_: &mut schemars::SchemaGenerator) -> schemars::Schema {
-                schemars::json_schema!({ "type": "string", "minLength": 1, "maxLength": LONGEST })
+                schemars::json_schema!({ "type": "string", "minLength": 1, "maxLength": MAX_BYTES })
             }
         }
     };
 }
 
 path!(
-    /// A relative path, below a release or below one service of it.
+    /// A path relative to a release, or to a service's directory in a release.
     ReleasePath,
     |text| if text.starts_with('/') { None } else { Some(text) },
-    "a path in a release is relative"
+    "a path in a release must be relative"
 );
 path!(
     /// An absolute path on a machine.
     AbsolutePath,
     |text| text.strip_prefix('/'),
-    "an absolute path starts with /"
+    "an absolute path must start with /"
 );
 
-/// A path on a machine: absolute, or relative to the file that names it.
+/// A path on a machine: absolute, or relative to the file that refers to it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub enum MachinePath {
-    /// Below the folder of the file that names it.
+    /// Relative to the directory of the referring file.
     Beside(ReleasePath),
-    /// Wherever it is.
+    /// An absolute path.
     At(AbsolutePath),
 }
 
@@ -199,11 +200,12 @@ impl From<MachinePath> for String {
     }
 }
 
-/// What a path names below `bindings/`, the folder that a service has its accounts in; also where that folder is misspelt.
+/// Strips a leading `bindings/` (the directory of a service's credentials) or a misspelling of it. `None` if the path
+/// starts with neither.
 #[must_use]
 pub fn below_bindings(path: &str) -> Option<&str> {
-    let (folder, below) = path.split_once('/')?;
-    nearest(folder, ["bindings"].into_iter()).map(|_| below)
+    let (directory, below) = path.split_once('/')?;
+    nearest(directory, ["bindings"].into_iter()).map(|_| below)
 }
 
 #[cfg(test)]

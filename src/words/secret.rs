@@ -1,8 +1,7 @@
 //! Secrets and salts.
 //!
-//! Invariant: a [`Secret`] prints as `[redacted]` in every format and cannot be serialized by
-//! accident; who needs the text says [`Secret::expose`], and every such place is to be read with
-//! care. Memory is wiped when it is dropped.
+//! A [`Secret`] always formats as `[redacted]`, is not serializable and is zeroed on drop. The plaintext is available
+//! only through [`Secret::expose`], so review each call to it carefully.
 
 use std::fmt;
 
@@ -10,25 +9,25 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use zeroize::Zeroizing;
 
-use super::Chance;
+use super::RandomSource;
 
-/// How many random bytes a minted secret has: 256 bits, where the design asks for at least 160.
+/// Entropy of a minted secret. Must be at least 160 bits.
 const SECRET_BYTES: usize = 32;
 
-/// A secret text.
+/// A secret string.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Secret(Zeroizing<String>);
 
 impl Secret {
-    /// Draws a secret of 43 characters from `[A-Za-z0-9_-]`, so that no URL needs to escape it.
+    /// Generates a URL-safe secret of 43 characters from `[A-Za-z0-9_-]`.
     #[must_use]
-    pub fn draw(chance: &mut dyn Chance) -> Self {
+    pub fn draw(rng: &mut dyn RandomSource) -> Self {
         let mut bytes = Zeroizing::new([0; SECRET_BYTES]);
-        chance.fill(bytes.as_mut());
+        rng.fill(bytes.as_mut());
         Self(Zeroizing::new(URL_SAFE_NO_PAD.encode(bytes.as_slice())))
     }
 
-    /// Takes a secret that was made elsewhere.
+    /// Wraps an existing secret.
     #[must_use]
     pub fn new(text: String) -> Self {
         Self(Zeroizing::new(text))
@@ -53,17 +52,17 @@ impl fmt::Display for Secret {
     }
 }
 
-/// What makes a verifier of one generation differ from all others. Kept with the provision, so that
-/// a grant list has the same bytes each time (reference, `providers.md`). Not secret.
+/// The salt of one generation's password verifier. Not secret. It is stored with the provision so that grant lists are
+/// reproducible.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Salt(pub [u8; 16]);
 
 impl Salt {
-    /// Draws a salt.
+    /// Generates a random salt.
     #[must_use]
-    pub fn draw(chance: &mut dyn Chance) -> Self {
+    pub fn draw(rng: &mut dyn RandomSource) -> Self {
         let mut bytes = [0; 16];
-        chance.fill(&mut bytes);
+        rng.fill(&mut bytes);
         Self(bytes)
     }
 }
@@ -73,7 +72,7 @@ mod tests {
     use super::*;
 
     struct Counting(u8);
-    impl Chance for Counting {
+    impl RandomSource for Counting {
         fn fill(&mut self, bytes: &mut [u8]) {
             for byte in bytes {
                 *byte = self.0;

@@ -1,27 +1,27 @@
-//! Where a site is reached: `host:port`, `[v6]:port`, or a DNS name, with a port or without.
+//! Endpoints for SWIM seeds and gateways: `host[:port]` or `[ipv6][:port]`.
 //!
-//! Used for the SWIM seeds and for a gateway's endpoint. A name is kept as it is: it is resolved each time it is used, so
-//! that a seed may move (operators stumble over seeds that have to be addresses).
+//! DNS names are stored unresolved and looked up on each use, so that a seed can change its address.
 
 use std::fmt;
 use std::net::{IpAddr, Ipv6Addr};
 
 use serde::{Deserialize, Serialize};
 
-/// SWIM's port, and a seed's where it names none.
+use super::host::{MAX_HOST_BYTES, PeerHost};
+
+/// The default port for SWIM seeds.
 pub const SWIM_PORT: u16 = 7946;
 
-/// The longest host name, in bytes (RFC 1035, section 2.3.4).
-const LONGEST_HOST: usize = 253;
-
-/// Why a text is no seed.
+/// An invalid `host:port` endpoint.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SeedError {
-    /// No host, or one that is neither a name nor an address.
-    #[error("{0:?} is no host: a DNS name, an IPv4 address, or an IPv6 address in brackets")]
+    /// The host is missing or malformed.
+    #[error(
+        "invalid host {0:?}: expected a DNS name, an IPv4 address, or an IPv6 address in brackets"
+    )]
     Host(String),
-    /// No port from 1 on.
-    #[error("{0:?} is no port: a number from 1 to 65535")]
+    /// The port is malformed or out of range.
+    #[error("invalid port {0:?}: expected a number from 1 to 65535")]
     Port(String),
 }
 
@@ -40,31 +40,31 @@ enum Host {
 }
 
 impl Seed {
-    /// Reads a seed; where it names no port it has `port`.
+    /// Parses an endpoint, using `port` as the default port.
     ///
     /// # Errors
-    /// When the host is none, or the port.
+    /// Fails if the host or port is invalid.
     pub fn parse(text: &str, port: u16) -> Result<Self, SeedError> {
         let (host, rest) = match text.strip_prefix('[') {
             Some(inner) => {
                 let (address, rest) = inner
                     .split_once(']')
-                    .ok_or_else(|| SeedError::Host(shown(text)))?;
+                    .ok_or_else(|| SeedError::Host(truncate(text)))?;
                 let address: Ipv6Addr = address
                     .parse()
-                    .map_err(|_| SeedError::Host(shown(address)))?;
+                    .map_err(|_| SeedError::Host(truncate(address)))?;
                 (Host::Address(address.into()), rest)
             }
             None => {
                 let end = text.find(':').unwrap_or(text.len());
                 let (host, rest) = text.split_at_checked(end).unwrap_or((text, ""));
-                (read_host(host)?, rest)
+                (parse_host(host)?, rest)
             }
         };
         let port = match rest.strip_prefix(':') {
             None if rest.is_empty() => port,
-            Some(digits) => read_port(digits)?,
-            None => return Err(SeedError::Port(shown(rest))),
+            Some(digits) => parse_port(digits)?,
+            None => return Err(SeedError::Port(truncate(rest))),
         };
         Ok(Self { host, port })
     }
@@ -85,36 +85,24 @@ impl Seed {
     }
 }
 
-/// A text in an error: at most as long as a host may be.
-fn shown(text: &str) -> String {
-    text.chars().take(LONGEST_HOST).collect()
+/// Truncates input for use in an error message.
+fn truncate(text: &str) -> String {
+    text.chars().take(MAX_HOST_BYTES).collect()
 }
 
-fn read_port(digits: &str) -> Result<u16, SeedError> {
+fn parse_port(digits: &str) -> Result<u16, SeedError> {
     let is_canonical = digits.bytes().all(|b| b.is_ascii_digit()) && !digits.starts_with('0');
     let port = digits.parse().ok().filter(|_| is_canonical);
-    port.ok_or_else(|| SeedError::Port(shown(digits)))
+    port.ok_or_else(|| SeedError::Port(truncate(digits)))
 }
 
-fn read_host(host: &str) -> Result<Host, SeedError> {
-    if let Ok(address) = host.parse::<IpAddr>() {
-        return Ok(Host::Address(address));
+fn parse_host(host: &str) -> Result<Host, SeedError> {
+    match PeerHost::new(host) {
+        Ok(PeerHost::Address(address)) => Ok(Host::Address(address)),
+        // Unlike a peer's name, a seed keeps its case and trailing dot.
+        Ok(PeerHost::Name(_)) => Ok(Host::Name(host.into())),
+        Err(_) => Err(SeedError::Host(truncate(host))),
     }
-    let is_label = |label: &str| {
-        let allowed = |b: u8| b.is_ascii_alphanumeric() || b == b'-' || b == b'_';
-        (1..=63).contains(&label.len())
-            && label.bytes().all(allowed)
-            && !label.starts_with('-')
-            && !label.ends_with('-')
-    };
-    let name = host.strip_suffix('.').unwrap_or(host);
-    // The last label of a name is no number: `10.0.0.256` is a mistyped address.
-    let last = name.rsplit('.').next().unwrap_or_default();
-    let is_number = last.bytes().all(|b| b.is_ascii_digit());
-    if name.len() > LONGEST_HOST || is_number || !name.split('.').all(is_label) {
-        return Err(SeedError::Host(shown(host)));
-    }
-    Ok(Host::Name(host.into()))
 }
 
 impl fmt::Display for Seed {
@@ -175,7 +163,7 @@ mod tests {
 
     #[test]
     fn what_cannot_be_dialled_is_none() {
-        for wrong in [
+        for invalid in [
             "",
             ":",
             ":80",
@@ -202,7 +190,7 @@ mod tests {
             "é",
             "a\n",
         ] {
-            assert!(Seed::parse(wrong, SWIM_PORT).is_err(), "{wrong:?}");
+            assert!(Seed::parse(invalid, SWIM_PORT).is_err(), "{invalid:?}");
         }
         assert!(Seed::parse(&format!("{}.de", "a".repeat(64)), 1).is_err());
     }

@@ -1,21 +1,21 @@
-//! Intervals and limits of the site daemon, each with the contract's value where nothing is said.
+//! Intervals and limits of the site daemon.
 //!
-//! The declaration says them once for the mesh (`[signals.settings]`) and every `site.toml` carries them, by the same keys.
-//! The resources in Kubernetes have no fields for them (the contract's section on resources).
+//! They are declared once per mesh in `[signals.settings]` and copied to every `site.toml` under the same keys. The
+//! Kubernetes resources have no equivalent fields.
 
 use std::net::{IpAddr, Ipv6Addr};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-/// The longest interval, in milliseconds: a day.
-const LONGEST_MS: u32 = 24 * 60 * 60 * 1000;
+/// One day.
+const MAX_INTERVAL_MS: u32 = 24 * 60 * 60 * 1000;
 
-/// How long readings live, in milliseconds (the contract's section on the poller).
-pub const READINGS_LIVE_MS: u64 = 120_000;
+/// Time after which a reading expires, in milliseconds.
+pub const READING_TTL_MS: u64 = 120_000;
 
 impl SettingsError {
-    /// The keys that are wrong; of two that contradict each other, either may be written and the other left out.
+    /// The keys involved. If two keys conflict, the declaration may contain only one of them.
     #[must_use]
     pub fn keys(&self) -> [&'static str; 2] {
         match self {
@@ -27,68 +27,70 @@ impl SettingsError {
     }
 }
 
-/// Why settings are refused.
+/// An invalid setting or combination of settings.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum SettingsError {
-    /// A number outside its bounds.
+    /// A value is out of range.
     #[error("{key} = {value} is not between {least} and {most}")]
     Range {
-        /// Which.
+        /// The setting's key.
         key: &'static str,
-        /// What it is.
+        /// The configured value.
         value: u64,
-        /// The least that it may be.
+        /// The minimum.
         least: u64,
-        /// The most that it may be.
+        /// The maximum.
         most: u64,
     },
-    /// A time that is part of another one, and longer.
-    #[error("{key} = {value} is more than {of} = {most}, within which it ends")]
+    /// A timeout is longer than the period that contains it.
+    #[error("{key} = {value} must not exceed {of} = {most}")]
     Above {
-        /// The part.
+        /// The timeout's key.
         key: &'static str,
-        /// How long it is.
+        /// The timeout in milliseconds.
         value: u64,
-        /// The whole.
+        /// The key of the enclosing period.
         of: &'static str,
-        /// How long that is.
+        /// The enclosing period in milliseconds.
         most: u64,
     },
-    /// An interval as long as what is read in it lives.
+    /// An interval is so long that readings expire before they are refreshed.
     #[error(
-        "{key} = {value}, and what is read lives {READINGS_LIVE_MS} ms: signals would be missing in between, so it is less than that"
+        "{key} = {value} must be less than {READING_TTL_MS}, or readings would expire before they are refreshed"
     )]
     Outlives {
-        /// Which.
+        /// The setting's key.
         key: &'static str,
-        /// How long it is.
+        /// The interval in milliseconds.
         value: u64,
     },
-    /// A share of the connections that is more than peers have in all.
+    /// A per-peer limit exceeds the connections available to all peers.
     #[error(
-        "{key} = {value} is more than peers have in all: connections = {all}, {local} of them kept for local callers"
+        "{key} = {value} exceeds the connections available to peers: connections = {all}, with {local} reserved for local clients"
     )]
     Share {
-        /// Which.
+        /// The setting's key.
         key: &'static str,
-        /// How many it is.
+        /// The configured value.
         value: u64,
-        /// How many connections there are.
+        /// The total connection limit.
         all: u32,
-        /// What is kept for local callers.
+        /// Connections reserved for local clients.
         local: u32,
     },
     /// No connection is left for peers.
-    #[error("local_connections = {local} leaves nothing of connections = {all} for peers")]
+    #[error(
+        "local_connections = {local} must be less than connections = {all}, or peers cannot connect"
+    )]
     Local {
-        /// What is kept for local callers.
+        /// Connections reserved for local clients.
         local: u32,
-        /// All of them.
+        /// The total connection limit.
         all: u32,
     },
 }
 
-/// A time, in whole milliseconds, up to a day.
+/// A duration in whole milliseconds, up to one day.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, schemars::JsonSchema,
 )]
@@ -96,13 +98,13 @@ pub enum SettingsError {
 pub struct Milliseconds(u32);
 
 impl Milliseconds {
-    /// So many milliseconds.
+    /// Wraps a number of milliseconds.
     #[must_use]
     pub const fn new(milliseconds: u32) -> Self {
         Self(milliseconds)
     }
 
-    /// As a duration.
+    /// Converts to a [`Duration`].
     #[must_use]
     pub const fn duration(self) -> Duration {
         Duration::from_millis(self.0 as u64)
@@ -120,10 +122,10 @@ macro_rules! settings {
                 #[schemars(extend("minimum" = $bounds.0, "maximum" = $bounds.1))]
                 pub $key: $type,
             )*
-            /// Where to listen; every address of the machine, IPv6 and IPv4, unless said otherwise.
+            /// Address to listen on. Default: all IPv6 and IPv4 addresses.
             pub listen: IpAddr,
-            /// Whether peers may be at loopback, link-local, unspecified and cloud-metadata addresses. For tests on one
-            /// machine.
+            /// Allow peers at loopback, link-local, unspecified and cloud metadata addresses. Intended for tests on a
+            /// single machine.
             pub special_addresses: bool,
         }
 
@@ -138,14 +140,13 @@ macro_rules! settings {
         }
 
         impl Settings {
-            /// Every one that is outside its bounds.
             fn out_of_bounds(&self) -> Vec<SettingsError> {
-                let mut wrong = Vec::new();
+                let mut errors = Vec::new();
                 $(
                     let (least, most): (u32, u32) = $bounds;
                     let value = u64::from(self.$key.number());
                     if !(u64::from(least)..=u64::from(most)).contains(&value) {
-                        wrong.push(SettingsError::Range {
+                        errors.push(SettingsError::Range {
                             key: stringify!($key),
                             value,
                             least: least.into(),
@@ -153,52 +154,52 @@ macro_rules! settings {
                         });
                     }
                 )*
-                wrong
+                errors
             }
         }
     };
 }
 
 impl Settings {
-    /// Whether a daemon can run by them.
+    /// Checks that a daemon can run with these settings.
     ///
     /// # Errors
-    /// The first thing that is wrong.
+    /// Returns the first error found.
     pub fn check(&self) -> Result<(), SettingsError> {
-        self.unusable().into_iter().next().map_or(Ok(()), Err)
+        self.fatal_errors().into_iter().next().map_or(Ok(()), Err)
     }
 
-    /// All for which no daemon could run by them.
-    fn unusable(&self) -> Vec<SettingsError> {
-        let mut wrong = self.out_of_bounds();
+    /// All errors that prevent a daemon from running.
+    fn fatal_errors(&self) -> Vec<SettingsError> {
+        let mut errors = self.out_of_bounds();
         if self.local_connections >= self.connections {
             let (local, all) = (self.local_connections, self.connections);
-            wrong.push(SettingsError::Local { local, all });
+            errors.push(SettingsError::Local { local, all });
         }
-        wrong
+        errors
     }
 
-    /// All for which nobody should declare them: what no daemon could run by; and, where that is right, what contradicts
-    /// itself or the contract. A daemon that is told such things by hand runs all the same, as well as that goes.
+    /// Validates the settings for a declaration. Returns all errors that prevent a daemon from running or, if there are
+    /// none, all inconsistencies. A manually configured daemon tolerates inconsistencies.
     #[must_use]
     pub fn undeclarable(&self) -> Vec<SettingsError> {
-        let unusable = self.unusable();
-        match unusable.is_empty() {
-            true => self.contradictions(),
-            false => unusable,
+        let fatal_errors = self.fatal_errors();
+        match fatal_errors.is_empty() {
+            true => self.inconsistencies(),
+            false => fatal_errors,
         }
     }
 
-    fn contradictions(&self) -> Vec<SettingsError> {
-        let mut wrong = Vec::new();
+    fn inconsistencies(&self) -> Vec<SettingsError> {
+        let mut errors = Vec::new();
         let intervals = [
             ("poll_interval_ms", self.poll_interval_ms),
             ("scrape_interval_ms", self.scrape_interval_ms),
         ];
         for (key, interval) in intervals {
             let value = u64::from(interval.number());
-            if value >= READINGS_LIVE_MS {
-                wrong.push(SettingsError::Outlives { key, value });
+            if value >= READING_TTL_MS {
+                errors.push(SettingsError::Outlives { key, value });
             }
         }
         let parts = [
@@ -218,7 +219,7 @@ impl Settings {
         for (key, part, of, whole) in parts {
             if part > whole {
                 let (value, most) = (part.number().into(), whole.number().into());
-                wrong.push(SettingsError::Above {
+                errors.push(SettingsError::Above {
                     key,
                     value,
                     of,
@@ -234,7 +235,7 @@ impl Settings {
         for (key, share) in shares {
             if share > all.saturating_sub(local) {
                 let value = share.into();
-                wrong.push(SettingsError::Share {
+                errors.push(SettingsError::Share {
                     key,
                     value,
                     all,
@@ -242,7 +243,7 @@ impl Settings {
                 });
             }
         }
-        wrong
+        errors
     }
 }
 
@@ -262,47 +263,47 @@ impl Number for Milliseconds {
     }
 }
 
-/// A shorter time would end what goes well on a network.
-const TIME: (u32, u32) = (100, LONGEST_MS);
+/// Bounds for timeouts. Anything shorter would abort healthy network operations.
+const TIMEOUT_RANGE: (u32, u32) = (100, MAX_INTERVAL_MS);
 
 settings! {
-    /// How often the site's own providers are scraped: 5 s.
-    scrape_interval_ms: Milliseconds = Milliseconds(5_000), (100, LONGEST_MS);
-    /// How long a scrape may take: 4 s.
-    scrape_timeout_ms: Milliseconds = Milliseconds(4_000), TIME;
-    /// The largest answer of a provider that is read, in bytes: 8 MiB.
+    /// Interval between scrapes of the site's own providers. Default: 5 s.
+    scrape_interval_ms: Milliseconds = Milliseconds(5_000), (100, MAX_INTERVAL_MS);
+    /// Timeout for one scrape. Default: 4 s.
+    scrape_timeout_ms: Milliseconds = Milliseconds(4_000), TIMEOUT_RANGE;
+    /// Maximum size of a provider's response in bytes. Default: 8 MiB.
     scrape_bytes: u32 = 8 * 1024 * 1024, (1024, 64 * 1024 * 1024);
-    /// How often peers are polled: 30 s.
-    poll_interval_ms: Milliseconds = Milliseconds(30_000), (100, LONGEST_MS);
-    /// How many peers are polled at a time: 8.
+    /// Interval between polls of each peer. Default: 30 s.
+    poll_interval_ms: Milliseconds = Milliseconds(30_000), (100, MAX_INTERVAL_MS);
+    /// Number of peers polled concurrently. Default: 8.
     poll_parallel: u32 = 8, (1, 256);
-    /// How often a poll is tried: 3 times.
+    /// Maximum attempts per poll. Default: 3.
     poll_attempts: u32 = 3, (1, 16);
-    /// How long one attempt may take: 5 s.
-    poll_attempt_ms: Milliseconds = Milliseconds(5_000), TIME;
-    /// How long a poll may take with all its attempts: 10 s.
-    poll_total_ms: Milliseconds = Milliseconds(10_000), TIME;
-    /// The largest answer of a peer that is read, in bytes: 1 MiB.
+    /// Timeout for one poll attempt. Default: 5 s.
+    poll_attempt_ms: Milliseconds = Milliseconds(5_000), TIMEOUT_RANGE;
+    /// Timeout for a poll, including all attempts. Default: 10 s.
+    poll_total_ms: Milliseconds = Milliseconds(10_000), TIMEOUT_RANGE;
+    /// Maximum size of a peer's response in bytes. Default: 1 MiB.
     poll_bytes: u32 = 1024 * 1024, (1024, 64 * 1024 * 1024);
-    /// How many connections the listener holds: 256.
+    /// Maximum open connections to the listener. Default: 256.
     connections: u32 = 256, (2, 65_536);
-    /// How many of them neither peers nor unknown handshakes may take: 8.
+    /// Connections reserved for local clients, unavailable to peers and unidentified handshakes. Default: 8.
     local_connections: u32 = 8, (1, 65_535);
-    /// How many connections one peer may hold: 8.
+    /// Maximum connections per peer. Default: 8.
     site_connections: u32 = 8, (1, 65_535);
-    /// How many handshakes one source address (of IPv6: one /64) may have at a time: 8.
+    /// Maximum concurrent TLS handshakes per source address (per /64 for IPv6). Default: 8.
     source_handshakes: u32 = 8, (1, 65_535);
-    /// How long a handshake may take: 3 s.
-    handshake_ms: Milliseconds = Milliseconds(3_000), TIME;
-    /// How long a request's head may take: 10 s.
-    head_ms: Milliseconds = Milliseconds(10_000), TIME;
-    /// How long a write may stall: 10 s.
-    write_ms: Milliseconds = Milliseconds(10_000), TIME;
-    /// How old a connection may become: 300 s.
-    connection_ms: Milliseconds = Milliseconds(300_000), (1000, LONGEST_MS);
-    /// How long a gateway's report may take in all: 5 s.
-    ingest_ms: Milliseconds = Milliseconds(5_000), TIME;
-    /// How often the files are looked at: 2 s.
+    /// Timeout for a TLS handshake. Default: 3 s.
+    handshake_ms: Milliseconds = Milliseconds(3_000), TIMEOUT_RANGE;
+    /// Timeout for reading request headers. Default: 10 s.
+    head_ms: Milliseconds = Milliseconds(10_000), TIMEOUT_RANGE;
+    /// Timeout for a stalled write. Default: 10 s.
+    write_ms: Milliseconds = Milliseconds(10_000), TIMEOUT_RANGE;
+    /// Maximum lifetime of a connection. Default: 300 s.
+    connection_ms: Milliseconds = Milliseconds(300_000), (1000, MAX_INTERVAL_MS);
+    /// Total timeout for handling a gateway's report. Default: 5 s.
+    ingest_ms: Milliseconds = Milliseconds(5_000), TIMEOUT_RANGE;
+    /// Interval between checks for changed configuration files. Default: 2 s.
     reread_ms: Milliseconds = Milliseconds(2_000), (50, 60_000);
 }
 
@@ -310,16 +311,16 @@ settings! {
 mod tests {
     use super::*;
 
-    fn wrong(change: impl FnOnce(&mut Settings)) -> Vec<String> {
+    fn errors(change: impl FnOnce(&mut Settings)) -> Vec<String> {
         let mut settings = Settings::default();
         change(&mut settings);
-        let wrong = settings.undeclarable();
-        wrong.iter().map(ToString::to_string).collect()
+        let errors = settings.undeclarable();
+        errors.iter().map(ToString::to_string).collect()
     }
 
     #[test]
     fn the_usual_settings_contradict_nothing() {
-        assert_eq!(wrong(|_| ()), [""; 0]);
+        assert_eq!(errors(|_| ()), [""; 0]);
         assert_eq!(Settings::default().check(), Ok(()));
     }
 
@@ -333,7 +334,7 @@ mod tests {
             settings.site_connections = 249;
             settings.source_handshakes = 300;
         };
-        insta::assert_snapshot!(wrong(change).join("\n"), @"
+        insta::assert_snapshot!(errors(change).join("\n"), @"
         poll_interval_ms = 120000, and what is read lives 120000 ms: signals would be missing in between, so it is less than that
         scrape_interval_ms = 600000, and what is read lives 120000 ms: signals would be missing in between, so it is less than that
         poll_attempt_ms = 5000 is more than poll_total_ms = 4999, within which it ends
@@ -345,10 +346,10 @@ mod tests {
         change(&mut settings);
         assert_eq!(settings.check(), Ok(()));
         assert_eq!(
-            wrong(|s| s.poll_interval_ms = Milliseconds(119_999)),
+            errors(|s| s.poll_interval_ms = Milliseconds(119_999)),
             [""; 0]
         );
-        assert_eq!(wrong(|s| s.site_connections = 248), [""; 0]);
+        assert_eq!(errors(|s| s.site_connections = 248), [""; 0]);
     }
 
     #[test]
@@ -358,7 +359,7 @@ mod tests {
             settings.poll_parallel = 0;
             settings.local_connections = 256;
         };
-        insta::assert_snapshot!(wrong(change).join("\n"), @"
+        insta::assert_snapshot!(errors(change).join("\n"), @"
         poll_parallel = 0 is not between 1 and 256
         handshake_ms = 1 is not between 100 and 86400000
         local_connections = 256 leaves nothing of connections = 256 for peers

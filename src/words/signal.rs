@@ -1,29 +1,27 @@
-//! What may be said of a provider's signals, in the declaration and to the site daemon.
-//!
-//! What a signal is made of and how a provider is scored is the room `signals`' to say.
+//! Signal and scoring options shared by the declaration and the site daemon. The `signals` module computes the values.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// The most metrics that are mapped for one provider.
-pub const MOST_MAPS: usize = 16;
+/// Maximum number of metric mappings per provider.
+pub const MAX_METRIC_MAPPINGS: usize = 16;
 
-/// What is observed of a provider.
+/// A measurement of a provider's load or readiness.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "kebab-case")]
 pub enum Signal {
-    /// How many requests or messages wait.
+    /// Number of queued requests or messages.
     QueueDepth,
-    /// Which part of the KV cache is in use, from 0 to 1.
+    /// Fraction of the KV cache in use, from 0 to 1.
     KvCachePressure,
-    /// Whether, or which part of it, is ready: from 0 to 1.
+    /// Fraction of the provider that is ready, from 0 to 1.
     Ready,
 }
 
 impl Signal {
-    /// Whether its values are a part of a whole, from 0 to 1; else they are amounts.
+    /// Whether values are fractions from 0 to 1 rather than counts.
     #[must_use]
     pub fn is_part(self) -> bool {
         match self {
@@ -33,21 +31,21 @@ impl Signal {
     }
 }
 
-/// How many may wait until a provider is full: finite and more than 0.
+/// The queue depth at which a provider is full. Must be finite and greater than 0.
 #[derive(Debug, Clone, Copy, PartialEq, PartialOrd, Serialize, Deserialize, JsonSchema)]
 #[serde(try_from = "f64", into = "f64")]
 pub struct Capacity(#[schemars(extend("exclusiveMinimum" = 0))] f64);
 
-/// A number that is no capacity.
+/// An invalid capacity.
 #[derive(Debug, Clone, Copy, PartialEq, thiserror::Error)]
-#[error("a capacity is more than 0 and finite, and {0} is not")]
+#[error("a capacity must be finite and greater than 0, got {0}")]
 pub struct CapacityError(f64);
 
 impl Capacity {
-    /// Takes a number.
+    /// Validates a capacity.
     ///
     /// # Errors
-    /// When it is not more than 0, or infinite.
+    /// Fails unless `value` is finite and greater than 0.
     pub fn new(value: f64) -> Result<Self, CapacityError> {
         if value.is_finite() && value > 0.0 {
             Ok(Self(value))
@@ -76,18 +74,18 @@ impl From<Capacity> for f64 {
     }
 }
 
-/// By what a provider is scored.
+/// The method used to score a provider.
 #[derive(Debug, Clone, Copy, PartialEq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", tag = "by")]
 pub enum Strategy {
-    /// By nothing: it has no score.
+    /// The provider is not scored.
     #[default]
     None,
-    /// By how many wait, against how many may.
+    /// Score by queue depth relative to capacity.
     QueueDepth {
-        /// How many may wait until it is full.
+        /// The queue depth at which the provider is full.
         capacity: Capacity,
     },
-    /// By the pressure on its KV cache.
+    /// Score by KV cache usage.
     KvCachePressure,
 }

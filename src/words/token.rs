@@ -1,26 +1,25 @@
-//! The fence token (DESIGN.md, section 4, "Fence").
+//! Fence tokens.
 //!
-//! A machine keeps the token of the send that it last took. A send names the token that it means to
-//! replace; a machine that holds another one changes nothing. Thus no two stores, nor a store and an
-//! older copy of it, can overwrite each other unawares.
+//! A machine stores the token of the last send it accepted. Each send names the token it expects to replace, and the
+//! machine refuses a mismatch. This stops two stores, or a store and an old copy, from silently overwriting each other.
 
 use std::fmt;
 use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Chance, Era};
+use super::{Era, RandomSource};
 
-/// The identity of a store: 8 random bytes, drawn when it is made.
+/// The ID of a store: 8 random bytes generated at creation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct StoreId(pub [u8; 8]);
 
 impl StoreId {
-    /// Draws an identity.
+    /// Generates a random ID.
     #[must_use]
-    pub fn draw(chance: &mut dyn Chance) -> Self {
+    pub fn draw(rng: &mut dyn RandomSource) -> Self {
         let mut bytes = [0; 8];
-        chance.fill(&mut bytes);
+        rng.fill(&mut bytes);
         Self(bytes)
     }
 }
@@ -31,33 +30,32 @@ impl fmt::Display for StoreId {
     }
 }
 
-/// The token of one send: store id, era, push number, and a random part of its own.
-/// Written `STORE-ERA-PUSH-RANDOM` in hexadecimal, decimal, decimal, hexadecimal: only `[0-9a-f-]`,
-/// at most 76 bytes.
+/// The fence token of one send, written `STORE-ERA-PUSH-RANDOM`. `STORE` and `RANDOM` are hexadecimal and the others
+/// decimal, so a token is at most 76 bytes of `[0-9a-f-]`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Token {
-    /// Which store.
+    /// The sending store.
     pub store: StoreId,
-    /// Its era.
+    /// The store's era.
     pub era: Era,
-    /// The number of the push, counted from 1 in a store.
+    /// The push number, starting at 1 for each store.
     pub push: u64,
-    /// Tells this send from a copy of the store that counts the same number.
+    /// Distinguishes sends from copies of a store that reach the same push number.
     pub random: [u8; 8],
 }
 
-/// A text that is not a token.
+/// An invalid token string.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("not a fence token")]
+#[error("invalid fence token")]
 pub struct TokenError;
 
 impl Token {
-    /// Draws the token of a new send.
+    /// Generates the token for a new send.
     #[must_use]
-    pub fn draw(store: StoreId, era: Era, push: u64, chance: &mut dyn Chance) -> Self {
+    pub fn draw(store: StoreId, era: Era, push: u64, rng: &mut dyn RandomSource) -> Self {
         let mut random = [0; 8];
-        chance.fill(&mut random);
+        rng.fill(&mut random);
         Self {
             store,
             era,
@@ -142,14 +140,14 @@ mod tests {
         let text = token.to_string();
         assert_eq!(text, "abababababababab-1764444387-413-0101010101010101");
         assert_eq!(text.parse(), Ok(token));
-        for wrong in [
+        for invalid in [
             "",
             "none",
             "abababababababab-01-413-0101010101010101",
             "abababababababab-1-413-0101010101010101-",
             "abababababababab-1-+413-0101010101010101",
         ] {
-            assert_eq!(wrong.parse::<Token>(), Err(TokenError), "{wrong}");
+            assert_eq!(invalid.parse::<Token>(), Err(TokenError), "{invalid}");
         }
     }
 }

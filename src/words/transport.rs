@@ -1,20 +1,20 @@
-//! How signals cross sites, and how sites know each other (DESIGN.md, section 7).
+//! Signal transport and peer authentication modes.
 
 use std::fmt;
 use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-/// Where sites listen unless the declaration says otherwise (the signals contract).
+/// The default port of the signals listener.
 pub const SIGNALS_PORT: u16 = 9091;
 
-/// Where a site's daemon shows its own metrics, on its machine's loopback, where nothing else is said.
+/// The default loopback port for the site daemon's own metrics.
 pub const METRICS_PORT: u16 = 9092;
 
-/// The most pins of a site: a renewal overlaps with what it replaces (the signals contract, *Identity*).
-pub const MOST_PINS: usize = 2;
+/// Maximum pins per site: the old and the new certificate overlap during a renewal.
+pub const MAX_PINS: usize = 2;
 
-/// How provider load crosses sites, mesh-wide. SWIM membership runs under both.
+/// The mesh-wide transport for provider load signals between sites. SWIM membership runs in both modes.
 #[derive(
     Debug,
     Clone,
@@ -31,14 +31,14 @@ pub const MOST_PINS: usize = 2;
 )]
 #[serde(rename_all = "kebab-case")]
 pub enum SignalMode {
-    /// Each site scrapes and scores; samples ride the SWIM and CRDT overlay. What holds where nothing is said.
+    /// Each site scrapes and scores its providers, and samples spread over the SWIM and CRDT overlay. The default.
     #[default]
     Gossip,
-    /// Each site serves what it scraped over mutual TLS, pulls its peers' and scores nothing.
+    /// Each site serves its scraped metrics over mutual TLS and polls its peers, without scoring.
     Poll,
 }
 
-/// By what a site knows a peer's certificate.
+/// The method a site uses to verify a peer's certificate.
 #[derive(
     Debug,
     Clone,
@@ -55,31 +55,29 @@ pub enum SignalMode {
 )]
 #[serde(rename_all = "kebab-case")]
 pub enum PeerTrust {
-    /// By its SHA-256, pinned. What holds where nothing is said.
+    /// Compare the certificate's SHA-256 digest with a pin. The default.
     #[default]
     Pin,
-    /// By its chain to the mesh's authority and its SPIFFE identity.
+    /// Verify the chain to the mesh's CA and the SPIFFE ID.
     Spiffe,
 }
 
-/// A word that names no mode or no trust.
+/// An invalid signal mode or trust mode.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TransportError {
-    /// The membership protocol, which is not a choice.
-    #[error(
-        "\"swim\" is no mode: SWIM membership runs in both modes, and `mode` says only how load crosses sites: gossip or poll"
-    )]
+    /// `swim` names the membership protocol, not a mode.
+    #[error("invalid mode \"swim\": expected gossip or poll (SWIM membership runs in both modes)")]
     Swim,
-    /// No mode.
-    #[error("a mode is gossip or poll, not {0:?}")]
+    /// An unknown signal mode.
+    #[error("invalid mode {0:?}: expected gossip or poll")]
     Mode(String),
-    /// No trust.
-    #[error("a trust is pin or spiffe, not {0:?}")]
+    /// An unknown trust mode.
+    #[error("invalid trust mode {0:?}: expected pin or spiffe")]
     Trust(String),
 }
 
 impl SignalMode {
-    /// The word in the declaration and in `spec.signalTransport.mode`.
+    /// The value used in the declaration and in `spec.signalTransport.mode`.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
@@ -90,7 +88,7 @@ impl SignalMode {
 }
 
 impl PeerTrust {
-    /// The word in the declaration and in `spec.peerTrust.mode`.
+    /// The value used in the declaration and in `spec.peerTrust.mode`.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {

@@ -1,23 +1,22 @@
-//! Where a provider shows its metrics.
+//! The URL of a provider's metrics endpoint.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// The longest URL, in bytes.
-const LONGEST: usize = 2048;
+const MAX_BYTES: usize = 2048;
 
-/// Why a text is no such URL.
+/// An invalid metrics URL.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum UrlError {
-    /// Another scheme.
+    /// The scheme is not `http`.
     #[error(
-        "a site scrapes http:// only: it scrapes its own machine's providers, on the loopback or a private network"
+        "a metrics URL must start with http:// (a site scrapes only its own providers, over loopback or a private network)"
     )]
     Scheme,
-    /// Anything else.
+    /// The URL is malformed or too long.
     #[error(
-        "a URL of metrics is http://HOST[:PORT]/PATH, at most {LONGEST} bytes, without a user, a blank or a fragment"
+        "invalid metrics URL: expected http://HOST[:PORT]/PATH of at most {MAX_BYTES} bytes, without credentials, spaces or a fragment"
     )]
     Form,
 }
@@ -35,12 +34,12 @@ impl ScrapeUrl {
     /// Parses a URL.
     ///
     /// # Errors
-    /// When it is no `http://` URL.
+    /// Fails if `text` is not a valid `http://` URL.
     pub fn new(text: &str) -> Result<Self, UrlError> {
         let is_plain =
             |b: u8| (b'!'..=b'~').contains(&b) && !matches!(b, b'#' | b'"' | b'\\' | b'<' | b'>');
         let rest = text.strip_prefix("http://").ok_or(UrlError::Scheme)?;
-        if text.len() > LONGEST || !rest.bytes().all(is_plain) {
+        if text.len() > MAX_BYTES || !rest.bytes().all(is_plain) {
             return Err(UrlError::Form);
         }
         let (authority, path) = match rest.find(['/', '?']) {
@@ -102,7 +101,7 @@ impl ScrapeUrl {
         &self.path
     }
 
-    /// The value of the header `Host`.
+    /// The value for the `Host` header.
     #[must_use]
     pub fn authority(&self) -> String {
         if self.host.contains(':') {

@@ -1,4 +1,4 @@
-//! `grid evidence` and `grid evidence clear` on a file, beside the real daemon.
+//! `grid evidence` and `grid evidence clear` on a local file, including while the daemon runs.
 
 use std::io::Write as _;
 use std::path::Path;
@@ -148,8 +148,7 @@ fn what_is_no_document_is_told_with_what_to_do_and_steers_no_terminal() {
         let seen = piped(&bench, &["evidence", "-"], input).exits(1);
         assert!(!seen.bytes().contains(&0x1b));
         let text = seen.all();
-        let does = text.contains("a newer grid wrote it, use that one")
-            || text.contains("! next: look at it");
+        let does = text.contains("upgrade grid to read it") || text.contains("! next: look at it");
         assert!(does, "{text}");
         assert!(
             text.contains("standard input holds no status document"),
@@ -186,7 +185,7 @@ fn a_message_that_turns_directions_is_shown_without_doing_so() {
     let path = bench.path("evidence.json");
     document(&path);
     let text = std::fs::read_to_string(&path).unwrap();
-    let turned = text.replace("rejected evidence is", "rejected \u{202e}evidence is");
+    let turned = text.replace("active rejections", "active \u{202e}rejections");
     let seen = piped(&bench, &["evidence", "-"], turned.as_bytes()).exits(0);
     assert!(!seen.all().contains('\u{202e}'));
     let seen = piped(&bench, &["evidence", "-", "--json"], turned.as_bytes()).exits(0);

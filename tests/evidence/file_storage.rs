@@ -1,5 +1,4 @@
-//! The file home against a real file system: killed writers, racing ones, a full disk, one that nobody can write to, a
-//! file that belongs to somebody else. Needs root, as CI has.
+//! Status file storage on a real file system: killed and concurrent writers, full and read-only disks, and ownership.
 
 use std::fs;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown};
@@ -151,7 +150,7 @@ fn a_full_disk_is_told_and_leaves_what_was_there() {
     let Some(Failure::Home(full @ HomeError::Full { .. })) = outcome.failure else {
         panic!("{:?}", outcome.failure);
     };
-    assert!(full.to_string().contains("make room"), "{full}");
+    assert!(full.to_string().contains("free some space"), "{full}");
     assert_eq!(fs::read(&path).unwrap(), before);
     assert!(!disk.at.join("status.json.next").exists());
     disk.empty();

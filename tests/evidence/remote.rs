@@ -1,5 +1,4 @@
-//! `grid evidence SITE` and `grid evidence clear SITE` from the controller, over a real sshd and beside a real daemon. Needs
-//! root, as CI has.
+//! `grid evidence SITE` and `grid evidence clear SITE` over a real sshd while the daemon runs. Needs root.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
@@ -236,5 +235,5 @@ fn a_login_that_may_not_read_it_is_told_so_and_becomes_root_where_that_is_declar
     // A damaged one is the machine's matter.
     std::fs::write(controller.site.state("evidence.json"), "{").unwrap();
     let seen = controller.grid(&["evidence", "atlas"], 4).all();
-    assert!(seen.contains("it is damaged"), "{seen}");
+    assert!(seen.contains("corrupt data"), "{seen}");
 }

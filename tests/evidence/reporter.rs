@@ -1,5 +1,4 @@
-//! `grid evidence report` against the real daemon: lost answers, killed reporters, and sites that do not acknowledge. Needs
-//! root, as CI has.
+//! `grid evidence report` against a real daemon: lost responses, killed reporters and missing acknowledgements.
 
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
@@ -572,7 +571,7 @@ fn what_cannot_be_kept_is_not_sent() {
     let before = gateway.state();
     disk.fill(0);
     let seen = gateway.reports(&["--add", "1", "--not-clean"], 1).all();
-    assert!(seen.contains("no room to write"), "{seen}");
+    assert!(seen.contains("disk full or quota exceeded"), "{seen}");
     assert!(seen.contains("nothing more was sent"), "{seen}");
     assert_eq!(
         (gateway.state(), held(&site)),

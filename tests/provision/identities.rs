@@ -1,5 +1,4 @@
-//! Identities of sites through whole pushes: who is given which, who admits whom, and who blocks a renewal (DESIGN.md,
-//! section 7). The machines take everything; the rules are the real ones.
+//! Site identities across whole pushes to simulated machines: issuance, peer trust and blocked renewals.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -434,7 +433,7 @@ fn an_identity_made_elsewhere_is_declared_whole() {
     );
     let relative = refused("site = { certificate = \"a\", key = \"/b\" }");
     assert!(
-        relative.contains("an absolute path starts with /"),
+        relative.contains("an absolute path must start with /"),
         "{relative}"
     );
 }

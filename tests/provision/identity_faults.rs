@@ -1,7 +1,7 @@
-//! Identities through random histories with faults: whatever fails, no site is given an identity that a peer which knew it
-//! refuses, and in the end one push leaves every site with its newest one (DESIGN.md, section 7).
+//! Identity renewal under random faults. A site never gets an identity that a previously trusting peer would reject,
+//! and one final push gives every site its newest identity.
 //!
-//! What machines hold is looked at by itself: pins against certificates, not by what the store thinks.
+//! Checks compare the pins and certificates on the machines, independently of the store.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,4 +1,4 @@
-//! What is written is read back, and nothing else is read.
+//! Round trips and validation of status documents.
 
 use super::*;
 use proptest::prelude::*;
@@ -19,7 +19,7 @@ fn of(number: u8, sequence: u64, rejected: u64, clean: bool) -> Report {
     .unwrap()
 }
 
-/// A clean one, a rejected one with the greatest numbers, one that was cleared.
+/// A document with a clean epoch, a rejected epoch with maximum values, and a cleared epoch.
 fn document() -> Document {
     let mut ledger = Ledger::new();
     ledger.report(&of(1, 1, 0, true), at(0));
@@ -119,12 +119,12 @@ fn a_damaged_document_is_refused_and_never_taken_for_an_empty_one() {
         ),
         ("\"replica\": \"gw-1\"", "\"replica\": \"GW\""),
         ("\"epoch\": \"0101", "\"epoch\": \"0X01"),
-        // Three of them now.
+        // A duplicate epoch.
         (
             "\"epoch\": \"01010101010101010101010101010101\"",
             "\"epoch\": \"03030303030303030303030303030303\"",
         ),
-        // Evidence that is in force, without the condition that says so, and the reverse.
+        // Records and conditions that are inconsistent.
         ("\"standing\": \"clean\"", "\"standing\": \"cleared\""),
         ("\"standing\": \"rejected\"", "\"standing\": \"clean\""),
         ("\"status\": \"False\"", "\"status\": \"True\""),
@@ -133,9 +133,9 @@ fn a_damaged_document_is_refused_and_never_taken_for_an_empty_one() {
         ("\"message\": \"", "\"message\": \"\\u001b[2J"),
         ("\"type\": \"GatewayIngest\"", "\"type\": \"Ready\""),
     ] {
-        let wrong = whole.replace(old, new);
-        assert_ne!(wrong, whole, "{old}");
-        let refused = Document::from_json(wrong.as_bytes());
+        let invalid = whole.replace(old, new);
+        assert_ne!(invalid, whole, "{old}");
+        let refused = Document::from_json(invalid.as_bytes());
         assert!(
             matches!(refused, Err(DocumentError::Damaged { .. })),
             "{new}: {refused:?}"
@@ -146,7 +146,7 @@ fn a_damaged_document_is_refused_and_never_taken_for_an_empty_one() {
 #[test]
 fn a_document_is_bounded() {
     let mut large = document().to_json().unwrap();
-    large.resize(DOCUMENT_MOST, b' ');
+    large.resize(MAX_DOCUMENT_BYTES, b' ');
     assert_eq!(Document::from_json(&large), Ok(document()));
     large.push(b' ');
     assert_eq!(Document::from_json(&large), Err(DocumentError::TooLarge));
@@ -168,8 +168,8 @@ fn a_document_is_bounded() {
 #[test]
 fn the_words_about_a_damaged_document_are_bounded_and_clean() {
     let field = format!("\\u001b[2J{}", "a".repeat(5000));
-    let wrong = text().replace("\"format\": 1", &format!("\"format\": 1, \"{field}\": 1"));
-    let why = why(&wrong);
+    let invalid = text().replace("\"format\": 1", &format!("\"format\": 1, \"{field}\": 1"));
+    let why = why(&invalid);
     assert!(!why.contains(char::is_control), "{why:?}");
     assert!(why.chars().count() < 300, "{why}");
 }
@@ -185,7 +185,7 @@ fn the_fullest_document_is_far_below_its_bound() {
         ledger.clear(epoch, at(0));
     }
     let json = Document::new(ledger, None, at(0)).to_json().unwrap();
-    assert!(json.len() < DOCUMENT_MOST / 16, "{}", json.len());
+    assert!(json.len() < MAX_DOCUMENT_BYTES / 16, "{}", json.len());
 }
 
 proptest! {

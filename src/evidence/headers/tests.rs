@@ -1,4 +1,4 @@
-//! Each way in which a header can be wrong.
+//! Validation of report headers.
 
 use super::*;
 use proptest::prelude::*;
@@ -19,7 +19,7 @@ fn good() -> Vec<(&'static str, Vec<u8>)> {
     .to_vec()
 }
 
-fn read(headers: &[(&str, Vec<u8>)]) -> Result<Report, Refusal> {
+fn read(headers: &[(&str, Vec<u8>)]) -> Result<Report, ReportError> {
     parse(
         headers
             .iter()
@@ -27,8 +27,8 @@ fn read(headers: &[(&str, Vec<u8>)]) -> Result<Report, Refusal> {
     )
 }
 
-/// A good report but for one value.
-fn with(header: Header, value: impl AsRef<[u8]>) -> Result<Report, Refusal> {
+/// Parses a valid report with one value replaced.
+fn with(header: Header, value: impl AsRef<[u8]>) -> Result<Report, ReportError> {
     let mut headers = good();
     for (name, old) in &mut headers {
         if *name == header.name() {
@@ -61,13 +61,13 @@ fn each_header_is_there_exactly_once() {
     for header in Header::ALL {
         let mut without = good();
         without.retain(|(name, _)| *name != header.name());
-        assert_eq!(read(&without), Err(Refusal::Missing { header }));
+        assert_eq!(read(&without), Err(ReportError::Missing { header }));
         for again in [header.name().to_owned(), header.name().to_uppercase()] {
             let twice = good();
             let same = twice.iter().find(|(name, _)| *name == header.name());
             let mut twice = twice.clone();
             twice.push((&again, same.unwrap().1.clone()));
-            assert_eq!(read(&twice), Err(Refusal::Repeated { header }));
+            assert_eq!(read(&twice), Err(ReportError::Repeated { header }));
         }
         let joined = [
             (header, "1,1"),
@@ -76,7 +76,7 @@ fn each_header_is_there_exactly_once() {
             (header, "true,"),
         ];
         for (header, value) in joined {
-            assert_eq!(with(header, value), Err(Refusal::Repeated { header }));
+            assert_eq!(with(header, value), Err(ReportError::Repeated { header }));
         }
     }
 }
@@ -84,26 +84,26 @@ fn each_header_is_there_exactly_once() {
 #[test]
 fn a_number_is_a_canonical_decimal() {
     for header in [Header::Sequence, Header::Rejected] {
-        for wrong in [
+        for invalid in [
             "", " ", " 7", "7 ", "\t7", "+7", "-7", "-0", "07", "00", "0x7", "7f", "7.0", "7e1",
             "٧",
         ] {
             assert_eq!(
-                with(header, wrong),
-                Err(Refusal::NotDecimal { header }),
-                "{wrong:?}"
+                with(header, invalid),
+                Err(ReportError::NotDecimal { header }),
+                "{invalid:?}"
             );
         }
         assert_eq!(
             with(header, b"\xff\xfe"),
-            Err(Refusal::NotDecimal { header })
+            Err(ReportError::NotDecimal { header })
         );
         for past in [
             "18446744073709551616",
             "99999999999999999999",
-            &"9".repeat(VALUE_MOST),
+            &"9".repeat(MAX_VALUE_BYTES),
         ] {
-            assert_eq!(with(header, past), Err(Refusal::TooGreat { header }));
+            assert_eq!(with(header, past), Err(ReportError::TooGreat { header }));
         }
         assert!(with(header, "18446744073709551614").is_ok());
         assert!(with(header, "0").is_ok());
@@ -112,24 +112,28 @@ fn a_number_is_a_canonical_decimal() {
 
 #[test]
 fn every_other_value_has_one_spelling_too() {
-    for wrong in ["", "2", "0", "01", "1.0", " 1", "1 ", "v1", "one"] {
+    for invalid in ["", "2", "0", "01", "1.0", " 1", "1 ", "v1", "one"] {
         assert_eq!(
-            with(Header::Version, wrong),
-            Err(Refusal::Version),
-            "{wrong:?}"
+            with(Header::Version, invalid),
+            Err(ReportError::Version),
+            "{invalid:?}"
         );
     }
     let upper = EPOCH.to_uppercase();
-    for wrong in [
+    for invalid in [
         "",
         &EPOCH[1..],
         &format!("{EPOCH}0"),
         &format!(" {EPOCH}"),
         &upper,
     ] {
-        assert_eq!(with(Header::Epoch, wrong), Err(Refusal::Epoch), "{wrong:?}");
+        assert_eq!(
+            with(Header::Epoch, invalid),
+            Err(ReportError::Epoch),
+            "{invalid:?}"
+        );
     }
-    for wrong in [
+    for invalid in [
         "",
         "True",
         "TRUE",
@@ -139,10 +143,14 @@ fn every_other_value_has_one_spelling_too() {
         " false",
         "falsetrue",
     ] {
-        assert_eq!(with(Header::Clean, wrong), Err(Refusal::Clean), "{wrong:?}");
+        assert_eq!(
+            with(Header::Clean, invalid),
+            Err(ReportError::Clean),
+            "{invalid:?}"
+        );
     }
     let long = "a".repeat(64);
-    for wrong in [
+    for invalid in [
         "",
         "-gw",
         "gw-",
@@ -154,29 +162,29 @@ fn every_other_value_has_one_spelling_too() {
         &long,
     ] {
         assert_eq!(
-            with(Header::Replica, wrong),
-            Err(Refusal::Replica),
-            "{wrong:?}"
+            with(Header::Replica, invalid),
+            Err(ReportError::Replica),
+            "{invalid:?}"
         );
     }
     assert!(with(Header::Replica, "a".repeat(63)).is_ok());
-    for (header, refusal) in [
-        (Header::Version, Refusal::Version),
-        (Header::Epoch, Refusal::Epoch),
-        (Header::Clean, Refusal::Clean),
-        (Header::Replica, Refusal::Replica),
+    for (header, error) in [
+        (Header::Version, ReportError::Version),
+        (Header::Epoch, ReportError::Epoch),
+        (Header::Clean, ReportError::Clean),
+        (Header::Replica, ReportError::Replica),
     ] {
-        assert_eq!(with(header, b"\xff\x00\xfe"), Err(refusal));
+        assert_eq!(with(header, b"\xff\x00\xfe"), Err(error));
     }
 }
 
 #[test]
 fn the_version_is_judged_before_what_another_version_may_not_have() {
     let headers = [(Header::Version.name(), b"2".to_vec())];
-    assert_eq!(read(&headers), Err(Refusal::Version));
+    assert_eq!(read(&headers), Err(ReportError::Version));
     assert_eq!(
         read(&[]),
-        Err(Refusal::Missing {
+        Err(ReportError::Missing {
             header: Header::Version
         })
     );
@@ -185,41 +193,46 @@ fn the_version_is_judged_before_what_another_version_may_not_have() {
 #[test]
 fn a_value_beyond_the_bound_is_431_a_body_413_and_all_else_400() {
     for header in Header::ALL {
-        for bytes in [VALUE_MOST + 1, 1 << 20] {
-            let refusal = with(header, vec![b','; bytes]).unwrap_err();
-            assert_eq!(refusal, Refusal::Oversized { header, bytes });
-            assert_eq!(refusal.status(), 431);
+        for bytes in [MAX_VALUE_BYTES + 1, 1 << 20] {
+            let error = with(header, vec![b','; bytes]).unwrap_err();
+            assert_eq!(error, ReportError::Oversized { header, bytes });
+            assert_eq!(error.status(), 431);
         }
         assert_ne!(
-            with(header, vec![b'z'; VALUE_MOST]).unwrap_err().status(),
+            with(header, vec![b'z'; MAX_VALUE_BYTES])
+                .unwrap_err()
+                .status(),
             431
         );
-        assert_eq!(Refusal::Missing { header }.status(), 400);
-        assert_eq!(Refusal::Repeated { header }.status(), 400);
-        assert_eq!(Refusal::NotDecimal { header }.status(), 400);
-        assert_eq!(Refusal::TooGreat { header }.status(), 400);
-        assert_eq!(Refusal::TerminalClean { header }.status(), 400);
+        assert_eq!(ReportError::Missing { header }.status(), 400);
+        assert_eq!(ReportError::Repeated { header }.status(), 400);
+        assert_eq!(ReportError::NotDecimal { header }.status(), 400);
+        assert_eq!(ReportError::TooGreat { header }.status(), 400);
+        assert_eq!(ReportError::TerminalClean { header }.status(), 400);
     }
-    for refusal in [
-        Refusal::Version,
-        Refusal::Epoch,
-        Refusal::Clean,
-        Refusal::Replica,
+    for error in [
+        ReportError::Version,
+        ReportError::Epoch,
+        ReportError::Clean,
+        ReportError::Replica,
     ] {
-        assert_eq!(refusal.status(), 400);
+        assert_eq!(error.status(), 400);
     }
-    assert_eq!(Refusal::Body.status(), 413);
+    assert_eq!(ReportError::Body.status(), 413);
 }
 
 #[test]
 fn the_greatest_sequence_and_counter_are_for_rejected_evidence() {
-    let most = u64::MAX.to_string();
+    let max = u64::MAX.to_string();
     for header in [Header::Sequence, Header::Rejected] {
-        assert_eq!(with(header, &most), Err(Refusal::TerminalClean { header }));
+        assert_eq!(
+            with(header, &max),
+            Err(ReportError::TerminalClean { header })
+        );
         let mut rejected = good();
         for (name, value) in &mut rejected {
             if *name == header.name() {
-                *value = most.clone().into_bytes();
+                *value = max.clone().into_bytes();
             } else if *name == Header::Clean.name() {
                 *value = b"false".to_vec();
             }

@@ -1,4 +1,4 @@
-//! Each row of the table, and its corners.
+//! The ledger's transition rules and edge cases.
 
 use proptest::prelude::*;
 
@@ -35,23 +35,23 @@ fn after(reports: &[Report]) -> Ledger {
     ledger
 }
 
-/// How an epoch stands; `None`: it is not held.
-fn standing(ledger: &Ledger, number: u8) -> Option<Standing> {
+/// The state of an epoch, or `None` if it is not recorded.
+fn standing(ledger: &Ledger, number: u8) -> Option<EvidenceState> {
     ledger.record(epoch(number)).map(Record::standing)
 }
 
 #[test]
 fn the_first_report_of_an_epoch_is_held_against_the_counter_0() {
     for (first, then) in [
-        (report(0, 0, true), Standing::Clean),
-        (report(9, 0, true), Standing::Clean),
-        (report(0, 0, false), Standing::Rejected),
-        (report(0, 1, true), Standing::Rejected),
-        (report(0, 1, false), Standing::Rejected),
-        (report(MAX, 0, false), Standing::Rejected),
-        (report(0, MAX, false), Standing::Rejected),
-        (report(MAX, MAX, false), Standing::Rejected),
-        (report(MAX - 1, 0, true), Standing::Clean),
+        (report(0, 0, true), EvidenceState::Clean),
+        (report(9, 0, true), EvidenceState::Clean),
+        (report(0, 0, false), EvidenceState::Rejected),
+        (report(0, 1, true), EvidenceState::Rejected),
+        (report(0, 1, false), EvidenceState::Rejected),
+        (report(MAX, 0, false), EvidenceState::Rejected),
+        (report(0, MAX, false), EvidenceState::Rejected),
+        (report(MAX, MAX, false), EvidenceState::Rejected),
+        (report(MAX - 1, 0, true), EvidenceState::Clean),
     ] {
         let mut ledger = Ledger::new();
         assert_eq!(
@@ -92,7 +92,7 @@ fn the_same_sequence_with_anything_else_different_is_a_conflict() {
         report(4, MAX, false),
         Report::new(epoch(1), 4, 3, false, other_replica).unwrap(),
     ] {
-        let why = Contradiction::Changed;
+        let why = ConflictReason::Changed;
         assert_eq!(ledger.report(&changed, at(1)), Verdict::Conflict { why });
     }
     assert_eq!(ledger, before);
@@ -103,12 +103,12 @@ fn a_lower_sequence_or_a_lower_counter_is_a_conflict() {
     let mut ledger = after(&[report(3, 1, false), report(4, 3, false)]);
     let before = ledger.clone();
     for (late, why) in [
-        (report(3, 1, false), Contradiction::Replayed),
-        (report(3, 3, true), Contradiction::Replayed),
-        (report(0, 9, false), Contradiction::Replayed),
-        (report(5, 2, true), Contradiction::Decreased),
-        (report(5, 0, false), Contradiction::Decreased),
-        (report(MAX, 2, false), Contradiction::Decreased),
+        (report(3, 1, false), ConflictReason::Replayed),
+        (report(3, 3, true), ConflictReason::Replayed),
+        (report(0, 9, false), ConflictReason::Replayed),
+        (report(5, 2, true), ConflictReason::Decreased),
+        (report(5, 0, false), ConflictReason::Decreased),
+        (report(MAX, 2, false), ConflictReason::Decreased),
     ] {
         assert_eq!(ledger.report(&late, at(1)), Verdict::Conflict { why });
     }
@@ -121,7 +121,7 @@ fn a_newer_report_with_a_higher_counter_is_rejected_whatever_the_flag_says() {
         let mut ledger = after(&[report(4, 0, true)]);
         let verdict = ledger.report(&report(5, 1, clean), at(1));
         assert_eq!(verdict, Verdict::Accepted { changed: true });
-        assert_eq!(standing(&ledger, 1), Some(Standing::Rejected));
+        assert_eq!(standing(&ledger, 1), Some(EvidenceState::Rejected));
         let verdict = ledger.report(&report(6, 2, clean), at(2));
         assert_eq!(verdict, Verdict::Accepted { changed: false });
         assert_eq!(ledger.record(epoch(1)).unwrap().received(), at(2));
@@ -133,8 +133,8 @@ fn a_newer_clean_report_with_the_same_counter_clears_its_epochs_evidence_and_no_
     let mut ledger = after(&[report(4, 3, false), of(2, 1, 3, false)]);
     let verdict = ledger.report(&report(5, 3, true), at(1));
     assert_eq!(verdict, Verdict::Accepted { changed: true });
-    assert_eq!(standing(&ledger, 1), Some(Standing::Clean));
-    assert_eq!(standing(&ledger, 2), Some(Standing::Rejected));
+    assert_eq!(standing(&ledger, 1), Some(EvidenceState::Clean));
+    assert_eq!(standing(&ledger, 2), Some(EvidenceState::Rejected));
     let verdict = ledger.report(&report(6, 3, true), at(2));
     assert_eq!(verdict, Verdict::Accepted { changed: false });
     assert_eq!(ledger.record(epoch(1)).unwrap().received(), at(2));
@@ -145,7 +145,7 @@ fn a_newer_report_with_the_same_counter_that_is_not_clean_is_rejected() {
     let mut ledger = after(&[report(4, 0, true)]);
     let verdict = ledger.report(&report(5, 0, false), at(1));
     assert_eq!(verdict, Verdict::Accepted { changed: true });
-    assert_eq!(standing(&ledger, 1), Some(Standing::Rejected));
+    assert_eq!(standing(&ledger, 1), Some(EvidenceState::Rejected));
 }
 
 #[test]
@@ -157,15 +157,18 @@ fn nothing_newer_follows_the_greatest_sequence_and_nothing_clean_the_greatest_co
             Verdict::Conflict { .. }
         ));
     }
-    assert_eq!(ledger.clear(epoch(1), at(2)), Clearing::Cleared);
+    assert_eq!(ledger.clear(epoch(1), at(2)), ClearOutcome::Cleared);
     assert_eq!(
         ledger.report(&report(MAX, 3, false), at(3)),
         Verdict::Identical
     );
-    assert_eq!(standing(&ledger, 1), Some(Standing::Cleared { at: at(2) }));
+    assert_eq!(
+        standing(&ledger, 1),
+        Some(EvidenceState::Cleared { at: at(2) })
+    );
 
     let mut ledger = after(&[report(1, MAX, false)]);
-    let why = Contradiction::Decreased;
+    let why = ConflictReason::Decreased;
     let verdict = ledger.report(&report(2, MAX - 1, true), at(1));
     assert_eq!(verdict, Verdict::Conflict { why });
     let verdict = ledger.report(&report(2, MAX, false), at(1));
@@ -204,7 +207,7 @@ fn the_65th_epoch_has_no_room_while_all_records_are_fresh() {
     let verdict = ledger.report(&of(64, 1, 0, true), at(300));
     assert_eq!((verdict, verdict.status()), (Verdict::Overflow, 507));
     assert_eq!(ledger, before);
-    // Who is held already needs no room.
+    // A known epoch needs no free slot.
     let verdict = ledger.report(&of(3, 2, 0, true), at(300));
     assert_eq!(verdict, Verdict::Accepted { changed: false });
 }
@@ -216,11 +219,11 @@ fn the_oldest_stale_clean_record_makes_room() {
     assert_eq!(verdict, Verdict::Accepted { changed: true });
     assert_eq!(ledger.records().len(), 64);
     assert_eq!(standing(&ledger, 0), None);
-    assert_eq!(standing(&ledger, 1), Some(Standing::Clean));
+    assert_eq!(standing(&ledger, 1), Some(EvidenceState::Clean));
     // The next oldest is still fresh.
     let verdict = ledger.report(&of(65, 1, 0, true), at(301));
     assert_eq!(verdict, Verdict::Overflow);
-    // Of several it is the oldest, of several as old the one with the smallest epoch.
+    // The oldest record is evicted; ties go to the smallest epoch.
     let mut several = ledger.clone();
     several.report(&of(2, 2, 0, true), at(305));
     several.report(&of(1, 2, 0, true), at(305));
@@ -228,7 +231,7 @@ fn the_oldest_stale_clean_record_makes_room() {
         let verdict = several.report(&of(new, 1, 0, true), at(320));
         assert_eq!(verdict, Verdict::Accepted { changed: true });
         assert_eq!(standing(&several, gone), None);
-        assert_eq!(standing(&several, gone + 1), Some(Standing::Clean));
+        assert_eq!(standing(&several, gone + 1), Some(EvidenceState::Clean));
     }
     let mut as_old = Ledger::new();
     for number in 0..64 {
@@ -237,10 +240,10 @@ fn the_oldest_stale_clean_record_makes_room() {
     as_old.report(&of(64, 1, 0, true), at(301));
     assert_eq!(standing(&as_old, 0), None);
     assert_eq!(as_old.records().len(), 64);
-    // Who had to go comes back as a first of its epoch.
+    // An evicted epoch's next report counts as its first.
     let verdict = ledger.report(&of(0, 2, 1, true), at(302));
     assert_eq!(verdict, Verdict::Accepted { changed: true });
-    assert_eq!(standing(&ledger, 0), Some(Standing::Rejected));
+    assert_eq!(standing(&ledger, 0), Some(EvidenceState::Rejected));
 }
 
 #[test]
@@ -251,7 +254,7 @@ fn rejected_evidence_makes_no_room_until_it_is_cleared() {
     }
     let late = at(1_000_000);
     assert_eq!(ledger.report(&of(64, 1, 0, true), late), Verdict::Overflow);
-    assert_eq!(ledger.clear(epoch(7), late), Clearing::Cleared);
+    assert_eq!(ledger.clear(epoch(7), late), ClearOutcome::Cleared);
     let verdict = ledger.report(&of(64, 1, 0, true), late);
     assert_eq!(verdict, Verdict::Accepted { changed: true });
     assert_eq!(standing(&ledger, 7), None);
@@ -261,18 +264,24 @@ fn rejected_evidence_makes_no_room_until_it_is_cleared() {
 #[test]
 fn what_an_operator_clears_keeps_its_baseline() {
     let mut ledger = after(&[report(4, 3, false), of(2, 1, 0, true)]);
-    assert_eq!(ledger.clear(epoch(9), at(1)), Clearing::Unknown);
-    assert_eq!(ledger.clear(epoch(2), at(1)), Clearing::NothingInForce);
-    assert_eq!(ledger.clear(epoch(1), at(1)), Clearing::Cleared);
-    assert_eq!(ledger.clear(epoch(1), at(2)), Clearing::NothingInForce);
-    assert_eq!(standing(&ledger, 1), Some(Standing::Cleared { at: at(1) }));
+    assert_eq!(ledger.clear(epoch(9), at(1)), ClearOutcome::Unknown);
+    assert_eq!(ledger.clear(epoch(2), at(1)), ClearOutcome::NothingInForce);
+    assert_eq!(ledger.clear(epoch(1), at(1)), ClearOutcome::Cleared);
+    assert_eq!(ledger.clear(epoch(1), at(2)), ClearOutcome::NothingInForce);
+    assert_eq!(
+        standing(&ledger, 1),
+        Some(EvidenceState::Cleared { at: at(1) })
+    );
     assert_eq!(ledger.record(epoch(1)).unwrap().received(), at(0));
 
     assert_eq!(
         ledger.report(&report(4, 3, false), at(3)),
         Verdict::Identical
     );
-    assert_eq!(standing(&ledger, 1), Some(Standing::Cleared { at: at(1) }));
+    assert_eq!(
+        standing(&ledger, 1),
+        Some(EvidenceState::Cleared { at: at(1) })
+    );
     for late in [report(3, 3, false), report(4, 3, true), report(5, 2, true)] {
         assert!(matches!(
             ledger.report(&late, at(3)),
@@ -280,9 +289,9 @@ fn what_an_operator_clears_keeps_its_baseline() {
         ));
     }
     for (next, then) in [
-        (report(5, 4, true), Standing::Rejected),
-        (report(5, 3, false), Standing::Rejected),
-        (report(5, 3, true), Standing::Clean),
+        (report(5, 4, true), EvidenceState::Rejected),
+        (report(5, 3, false), EvidenceState::Rejected),
+        (report(5, 3, true), EvidenceState::Clean),
     ] {
         let mut ledger = ledger.clone();
         let verdict = ledger.report(&next, at(4));
@@ -297,8 +306,8 @@ fn clearing_what_is_stale_leaves_what_is_fresh_in_force() {
     ledger.report(&of(3, 1, 1, false), at(1));
     assert_eq!(ledger.clear_stale(at(300)), []);
     assert_eq!(ledger.clear_stale(at(301)), [epoch(1)]);
-    assert_eq!(standing(&ledger, 3), Some(Standing::Rejected));
-    assert_eq!(standing(&ledger, 2), Some(Standing::Clean));
+    assert_eq!(standing(&ledger, 3), Some(EvidenceState::Rejected));
+    assert_eq!(standing(&ledger, 2), Some(EvidenceState::Clean));
     assert_eq!(ledger.clear_stale(at(302)), [epoch(3)]);
 }
 
@@ -328,8 +337,8 @@ fn a_record_from_the_future_is_not_fresh_until_then() {
 }
 
 proptest! {
-    /// Whatever comes: at most 64 are held, a held sequence only rises and a counter never falls, only clear and a newer
-    /// clean report end evidence, and what is refused changes nothing.
+    /// For any reports: at most 64 records exist, sequences increase, counters never decrease, only a newer clean
+    /// report ends a rejection, and a refused report changes nothing.
     #[test]
     fn what_is_held_only_moves_forward(
         steps in proptest::collection::vec((0_u8..70, 0_u64..4, 0_u64..3, any::<bool>(), -400_i64..900), 0..300)
@@ -339,18 +348,18 @@ proptest! {
             let report = of(number, sequence, rejected, clean);
             let before = ledger.clone();
             let verdict = ledger.report(&report, at(second));
-            let held = before.record(epoch(number));
+            let stored = before.record(epoch(number));
             match verdict {
                 Verdict::Accepted { .. } => {
                     let now = ledger.record(epoch(number)).unwrap();
                     prop_assert_eq!(now.report(), &report);
-                    if let Some(held) = held {
-                        prop_assert!(report.sequence() > held.report().sequence());
-                        prop_assert!(report.rejected() >= held.report().rejected());
+                    if let Some(stored) = stored {
+                        prop_assert!(report.sequence() > stored.report().sequence());
+                        prop_assert!(report.rejected() >= stored.report().rejected());
                     }
-                    if now.standing() == Standing::Clean {
+                    if now.standing() == EvidenceState::Clean {
                         prop_assert!(clean);
-                        prop_assert_eq!(rejected, held.map_or(0, |held| held.report().rejected()));
+                        prop_assert_eq!(rejected, stored.map_or(0, |stored| stored.report().rejected()));
                     }
                     let gone = before.records().filter(|was| ledger.record(was.report().epoch()).is_none());
                     for gone in gone {
@@ -361,7 +370,7 @@ proptest! {
             }
             prop_assert!(ledger.records().len() <= CAPACITY);
             prop_assert_eq!(ledger.report(&report, at(second)) == Verdict::Identical,
-                ledger.record(epoch(number)).is_some_and(|held| held.report() == &report));
+                ledger.record(epoch(number)).is_some_and(|stored| stored.report() == &report));
         }
     }
 }

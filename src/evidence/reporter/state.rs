@@ -1,95 +1,95 @@
-//! The reporter's state as it is kept: versioned JSON, bounded, and checked before it is believed.
+//! The reporter's stored state: versioned, size-limited JSON that is validated on load.
 
 use serde::{Deserialize, Serialize};
 
-use super::{EARLIER_MOST, Reporter, Run};
+use super::{MAX_EARLIER_RUNS, Reporter, Run};
 use crate::evidence::decimal::Decimal;
-use crate::evidence::versioned::{self, Unreadable};
-use crate::evidence::{Epoch, Refusal, Report};
+use crate::evidence::versioned::{self, ParseError};
+use crate::evidence::{Epoch, Report, ReportError};
 use crate::words::Replica;
 
-/// The format that this grid writes.
+/// The state format version that this release writes.
 pub const FORMAT: u64 = 1;
 
-/// The most bytes of a state: 64 KiB. One of seventeen processes has some 9 KiB.
-pub const STATE_MOST: usize = 64 * 1024;
+/// Maximum size of the stored state: 64 KiB. A full state of 17 processes is about 9 KiB.
+pub const MAX_STATE_BYTES: usize = 64 * 1024;
 
-/// A state that cannot be read.
+/// An error parsing the reporter's state.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum StateError {
-    /// Not what grid writes.
-    #[error("it is damaged: {0}")]
+    /// The JSON is malformed or inconsistent.
+    #[error("corrupt data: {0}")]
     Damaged(String),
-    /// A newer grid wrote it.
-    #[error("it has format {0}, this grid reads format {FORMAT}: a newer grid wrote it")]
+    /// The state was written by a newer version of grid.
+    #[error("unsupported format {0} (expected {FORMAT}), written by a newer version of grid")]
     Newer(u64),
-    /// More than [`STATE_MOST`] bytes.
-    #[error("it has more than {STATE_MOST} bytes, which no reporter's state has")]
+    /// More than [`MAX_STATE_BYTES`] bytes.
+    #[error("size exceeds the limit of {MAX_STATE_BYTES} bytes")]
     TooLarge,
 }
 
 impl Reporter {
-    /// Reads a state.
+    /// Parses stored state.
     ///
     /// # Errors
-    /// When it is too large, of a newer format, or damaged.
+    /// Fails if the input is too large, corrupt or in a newer format.
     pub fn from_json(json: &[u8]) -> Result<Self, StateError> {
-        Ok(versioned::from_json(json, STATE_MOST, FORMAT)?)
+        Ok(versioned::from_json(json, MAX_STATE_BYTES, FORMAT)?)
     }
 
-    /// Writes it, each field on a line.
+    /// Serializes the state as pretty-printed JSON.
     ///
     /// # Errors
-    /// Never, but for a fault in the writer of JSON.
+    /// Fails only if the JSON serializer does.
     pub fn to_json(&self) -> Result<Vec<u8>, serde_json::Error> {
         versioned::to_json(self)
     }
 }
 
-impl From<Unreadable> for StateError {
-    fn from(why: Unreadable) -> Self {
+impl From<ParseError> for StateError {
+    fn from(why: ParseError) -> Self {
         match why {
-            Unreadable::Damaged(why) => Self::Damaged(why),
-            Unreadable::Newer(format) => Self::Newer(format),
-            Unreadable::TooLarge => Self::TooLarge,
+            ParseError::Damaged(why) => Self::Damaged(why),
+            ParseError::Newer(format) => Self::Newer(format),
+            ParseError::TooLarge => Self::TooLarge,
         }
     }
 }
 
-/// The fields of a [`Reporter`].
+/// The serialized form of the reporter's state.
 #[derive(Clone, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(super) struct Written {
-    /// 1. A grid that knows only lower ones refuses the state.
+pub(super) struct StoredReporter {
+    /// Format version, currently 1. grid rejects versions newer than its own.
     #[schemars(range(min = 1, max = 1))]
     format: u64,
-    /// The process that reports now.
-    current: WrittenRun,
-    /// Processes that are gone, of which something waits; the oldest first.
+    /// The current process.
+    current: StoredRun,
+    /// Exited processes that still have pending reports, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    #[schemars(length(max = EARLIER_MOST))]
-    earlier: Vec<WrittenRun>,
+    #[schemars(length(max = MAX_EARLIER_RUNS))]
+    earlier: Vec<StoredRun>,
 }
 
-/// One run of a gateway's process.
+/// One run of a gateway process.
 #[derive(Clone, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "ReporterRun")]
-struct WrittenRun {
-    /// The run: drawn when it first reported.
+struct StoredRun {
+    /// Random ID of the run, generated for its first report.
     epoch: Epoch,
-    /// What the process calls itself.
+    /// Self-reported name of the process.
     replica: Replica,
-    /// The last sequence that was given, in decimal; 0: none yet.
+    /// Last assigned sequence number, as a decimal string. 0 before the first report.
     sequence: Decimal,
-    /// What it has rejected in all, in decimal.
+    /// Total number of rejected ingests, as a decimal string.
     rejected: Decimal,
-    /// The count that the site acknowledged last, in decimal.
+    /// Rejection count last acknowledged by the site, as a decimal string.
     acknowledged: Decimal,
-    /// The report with that sequence, as long as it is not acknowledged.
+    /// The report with the last sequence number, until it is acknowledged.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    sent: Option<WrittenReport>,
-    /// What was observed since: the flags of at most two reports.
+    sent: Option<StoredReport>,
+    /// The `clean` flags of up to two queued reports.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 2))]
     unsent: Vec<bool>,
@@ -99,16 +99,16 @@ struct WrittenRun {
 #[derive(Clone, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "SentReport")]
-struct WrittenReport {
-    /// Its count, in decimal.
+struct StoredReport {
+    /// Total number of rejected ingests, as a decimal string.
     rejected: Decimal,
-    /// Its flag.
+    /// The report's `clean` flag.
     clean: bool,
-    /// What the process called itself in it.
+    /// Name of the process in this report.
     replica: Replica,
 }
 
-impl From<Run> for WrittenRun {
+impl From<Run> for StoredRun {
     fn from(run: Run) -> Self {
         Self {
             epoch: run.epoch,
@@ -116,7 +116,7 @@ impl From<Run> for WrittenRun {
             sequence: Decimal(run.sequence),
             rejected: Decimal(run.rejected),
             acknowledged: Decimal(run.acknowledged),
-            sent: run.sent.map(|report| WrittenReport {
+            sent: run.sent.map(|report| StoredReport {
                 rejected: Decimal(report.rejected()),
                 clean: report.clean(),
                 replica: report.replica().clone(),
@@ -126,10 +126,10 @@ impl From<Run> for WrittenRun {
     }
 }
 
-impl TryFrom<WrittenRun> for Run {
+impl TryFrom<StoredRun> for Run {
     type Error = String;
-    fn try_from(written: WrittenRun) -> Result<Self, String> {
-        let WrittenRun {
+    fn try_from(stored: StoredRun) -> Result<Self, String> {
+        let StoredRun {
             epoch,
             replica,
             sequence: Decimal(sequence),
@@ -137,14 +137,14 @@ impl TryFrom<WrittenRun> for Run {
             acknowledged: Decimal(acknowledged),
             sent,
             unsent,
-        } = written;
+        } = stored;
         let sent = sent.map(|sent| {
             let Decimal(rejected) = sent.rejected;
             Report::new(epoch, sequence, rejected, sent.clean, sent.replica)
         });
         let sent = sent
             .transpose()
-            .map_err(|refusal: Refusal| format!("epoch {epoch}: {refusal}"))?;
+            .map_err(|error: ReportError| format!("epoch {epoch}: {error}"))?;
         let run = Self {
             epoch,
             replica,
@@ -154,43 +154,43 @@ impl TryFrom<WrittenRun> for Run {
             sent,
             unsent,
         };
-        match run.contradiction() {
+        match run.inconsistency() {
             Some(why) => Err(format!("epoch {epoch}: {why}")),
             None => Ok(run),
         }
     }
 }
 
-impl From<Reporter> for Written {
+impl From<Reporter> for StoredReporter {
     fn from(reporter: Reporter) -> Self {
         Self {
             format: FORMAT,
             current: reporter.current.into(),
-            earlier: reporter.earlier.into_iter().map(WrittenRun::from).collect(),
+            earlier: reporter.earlier.into_iter().map(StoredRun::from).collect(),
         }
     }
 }
 
-impl TryFrom<Written> for Reporter {
+impl TryFrom<StoredReporter> for Reporter {
     type Error = String;
-    fn try_from(written: Written) -> Result<Self, String> {
-        if written.format != FORMAT {
-            return Err(format!("there is no format {}", written.format));
+    fn try_from(stored: StoredReporter) -> Result<Self, String> {
+        if stored.format != FORMAT {
+            return Err(format!("unknown format {}", stored.format));
         }
         let earlier: Result<Vec<Run>, String> =
-            written.earlier.into_iter().map(Run::try_from).collect();
-        let (current, earlier) = (Run::try_from(written.current)?, earlier?);
+            stored.earlier.into_iter().map(Run::try_from).collect();
+        let (current, earlier) = (Run::try_from(stored.current)?, earlier?);
         let mut epochs: Vec<Epoch> = earlier.iter().map(|run| run.epoch).collect();
         epochs.push(current.epoch);
         epochs.sort();
         epochs.dedup();
-        if epochs.len() <= earlier.len() || earlier.len() > EARLIER_MOST {
+        if epochs.len() <= earlier.len() || earlier.len() > MAX_EARLIER_RUNS {
             return Err(format!(
-                "an epoch stands twice, or there are more than {EARLIER_MOST} earlier processes"
+                "duplicate epoch, or more than {MAX_EARLIER_RUNS} earlier processes"
             ));
         }
         if earlier.iter().any(Run::is_settled) {
-            return Err("an earlier process of which nothing waits".to_owned());
+            return Err("an earlier process has no pending reports".to_owned());
         }
         Ok(Self { current, earlier })
     }

@@ -4,12 +4,12 @@ use jiff::Timestamp;
 use proptest::prelude::*;
 
 use super::*;
-use crate::evidence::{Ledger, Standing, Verdict};
+use crate::evidence::{EvidenceState, Ledger, Verdict};
 
-/// Epochs in a row.
+/// Generates consecutive epochs.
 struct Counted(u8);
 
-impl Chance for Counted {
+impl RandomSource for Counted {
     fn fill(&mut self, bytes: &mut [u8]) {
         self.0 += 1;
         bytes.fill(self.0);
@@ -28,7 +28,7 @@ fn fresh() -> Reporter {
     Reporter::new(replica(), &mut Counted(0))
 }
 
-/// What is sent next: its sequence, its count, its flag.
+/// The sequence, count and flag of the next report.
 fn next(reporter: &mut Reporter) -> (u64, u64, bool) {
     let report = reporter.next(&[]).unwrap();
     (report.sequence(), report.rejected(), report.clean())
@@ -61,13 +61,13 @@ fn what_was_not_sent_is_drawn_together_and_its_rejection_is_seen() {
     let mut reporter = fresh();
     reporter.observe(Count::To(0), true).unwrap();
     reporter.next(&[]).unwrap();
-    // Not clean with the same count, then clean: the rejection is reported, and ends.
+    // Not clean at the same count, then clean: both the rejection and the recovery are queued.
     reporter.observe(Count::By(0), true).unwrap();
     reporter.observe(Count::By(0), false).unwrap();
     reporter.observe(Count::By(0), true).unwrap();
     reporter.observe(Count::By(0), true).unwrap();
     assert_eq!(reporter.waiting().len(), 3);
-    // A rejection after that outlasts it, and one that says clean is one.
+    // A later rejection replaces both. A higher count is a rejection even with the clean flag.
     reporter.observe(Count::To(4), true).unwrap();
     reporter.observe(Count::To(6), true).unwrap();
     assert_eq!(reporter.waiting().len(), 2);
@@ -92,14 +92,14 @@ fn what_cannot_be_reported_changes_nothing() {
         assert_eq!(reporter.observe(count, clean), Err(why));
         assert_eq!(reporter, before);
     }
-    // The greatest count itself can be said, and after it only that.
+    // The maximum count is valid, but can never be clean.
     reporter.observe(Count::To(u64::MAX), false).unwrap();
     assert_eq!(
         reporter.observe(Count::By(0), true),
         Err(ReporterError::Terminal)
     );
     assert_eq!(settle(&mut reporter), [(1, u64::MAX, false)]);
-    reporter.current.sequence = LAST - 1;
+    reporter.current.sequence = MAX_SEQUENCE - 1;
     assert_eq!(
         reporter.observe(Count::By(0), false),
         Err(ReporterError::Exhausted)
@@ -117,11 +117,11 @@ fn what_a_process_left_is_sent_before_the_next_ones_and_stays_its_own() {
     reporter.observe(Count::By(0), true).unwrap();
     assert_ne!(reporter.epoch(), first);
     assert_eq!(reporter.rejected(), 0);
-    // One for which there is no room holds up nobody.
+    // A skipped epoch does not block the others.
     assert_eq!(reporter.next(&[first]).unwrap().epoch(), reporter.epoch());
     let left = reporter.next(&[]).unwrap();
     assert_eq!((left.epoch(), left.rejected()), (first, 2));
-    // One that is refused for good is given up, once its process is gone.
+    // A refused report is dropped only if its process has exited.
     let own = reporter.next(&[first]).unwrap();
     assert!(!reporter.refused(&own));
     assert!(reporter.refused(&left));
@@ -131,23 +131,23 @@ fn what_a_process_left_is_sent_before_the_next_ones_and_stays_its_own() {
 #[test]
 fn of_many_processes_rejections_are_kept_and_merely_clean_ones_go() {
     let mut reporter = fresh();
-    let mut chance = Counted(1);
-    for process in 0..EARLIER_MOST {
+    let mut rng = Counted(1);
+    for process in 0..MAX_EARLIER_RUNS {
         reporter.observe(Count::By(0), process == 3).unwrap();
-        assert_eq!(reporter.start(&mut chance), Ok(true));
+        assert_eq!(reporter.start(&mut rng), Ok(true));
     }
     reporter.observe(Count::By(0), false).unwrap();
-    assert_eq!(reporter.start(&mut chance), Ok(true));
+    assert_eq!(reporter.start(&mut rng), Ok(true));
     assert!(reporter.waiting().iter().all(|waiting| !waiting.clean));
     reporter.observe(Count::By(0), false).unwrap();
     let before = reporter.clone();
     assert_eq!(
-        reporter.start(&mut chance),
+        reporter.start(&mut rng),
         Err(ReporterError::TooManyProcesses)
     );
     assert_eq!(reporter, before);
     let json = reporter.to_json().unwrap();
-    assert!(json.len() < STATE_MOST / 4, "{}", json.len());
+    assert!(json.len() < MAX_STATE_BYTES / 4, "{}", json.len());
     assert_eq!(Reporter::from_json(&json), Ok(reporter));
 }
 
@@ -157,14 +157,14 @@ fn a_204_is_believed_only_with_the_echo_of_this_very_report() {
     let epoch = "01".repeat(16);
     let of = |lines: &[(&str, &str)]| {
         let lines = lines.iter().map(|(name, value)| (*name, value.as_bytes()));
-        Meaning::of(&report, 204, lines)
+        ResponseKind::of(&report, 204, lines)
     };
     let (e, s) = ("X-Grid-Ingest-Epoch", "x-grid-ingest-sequence");
     assert_eq!(
         of(&[(s, "7"), (e, &epoch), ("date", "x")]),
-        Meaning::Acknowledged
+        ResponseKind::Acknowledged
     );
-    for wrong in [
+    for invalid in [
         &[][..],
         &[(s, "7")],
         &[(e, &epoch)],
@@ -174,17 +174,17 @@ fn a_204_is_believed_only_with_the_echo_of_this_very_report() {
         &[(e, &epoch), (s, "7"), (s, "8")],
         &[(e, &"02".repeat(16)), (s, "7")],
     ] {
-        assert_eq!(of(wrong), Meaning::NotEchoed, "{wrong:?}");
+        assert_eq!(of(invalid), ResponseKind::NotEchoed, "{invalid:?}");
     }
-    let status = |status| Meaning::of(&report, status, []);
-    assert_eq!(status(503), Meaning::Unknown);
-    assert_eq!([status(404), status(405)], [Meaning::Unsupported; 2]);
-    assert_eq!([status(400), status(409)], [Meaning::Refused; 2]);
+    let status = |status| ResponseKind::of(&report, status, []);
+    assert_eq!(status(503), ResponseKind::Unknown);
+    assert_eq!([status(404), status(405)], [ResponseKind::Unsupported; 2]);
+    assert_eq!([status(400), status(409)], [ResponseKind::Refused; 2]);
     assert_eq!(
         (status(507), status(403)),
-        (Meaning::NoRoom, Meaning::NotLocal)
+        (ResponseKind::NoRoom, ResponseKind::NotLocal)
     );
-    assert_eq!([status(200), status(301)], [Meaning::Strange; 2]);
+    assert_eq!([status(200), status(301)], [ResponseKind::Strange; 2]);
 }
 
 #[test]
@@ -206,11 +206,11 @@ fn a_state_that_grid_did_not_write_is_refused() {
         ("[\n      false\n    ]", "[ ]"),
         ("\"gw-0\"", "\"GW\""),
     ] {
-        let wrong = json.replace(old, new);
-        assert_ne!(wrong, json, "{old}");
+        let invalid = json.replace(old, new);
+        assert_ne!(invalid, json, "{old}");
         assert!(
             matches!(
-                Reporter::from_json(wrong.as_bytes()),
+                Reporter::from_json(invalid.as_bytes()),
                 Err(StateError::Damaged(_))
             ),
             "{new}"
@@ -221,26 +221,26 @@ fn a_state_that_grid_did_not_write_is_refused() {
         Err(StateError::Newer(2))
     );
     assert_eq!(
-        Reporter::from_json(&vec![b' '; STATE_MOST + 1]),
+        Reporter::from_json(&vec![b' '; MAX_STATE_BYTES + 1]),
         Err(StateError::TooLarge)
     );
     assert!(Reporter::from_json(b"").is_err());
 }
 
-/// What becomes of one run of the reporter.
+/// The way one invocation of the reporter ends.
 #[derive(Debug, Clone, Copy)]
 enum End {
-    /// It dies before its state is on disk.
+    /// Crash before persisting the state.
     BeforeDisk,
-    /// It dies once its state is there, before it sends.
+    /// Crash after persisting, before sending.
     BeforeSend,
-    /// Its report is lost.
+    /// The report is lost.
     Lost,
-    /// Its report arrives, the answer is lost.
+    /// The report arrives but the response is lost.
     Unanswered,
-    /// It dies with the answer in its hands.
+    /// Crash after the response, before persisting it.
     Answered,
-    /// All goes well, and it goes on with what waits.
+    /// All pending reports are sent and acknowledged.
     Well,
 }
 
@@ -283,20 +283,20 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
     proptest::collection::vec(step, 1..60)
 }
 
-/// What is known of one process.
+/// The expected state of one process.
 #[derive(Debug, Default)]
 struct Expected {
     count: u64,
-    /// A rejection of its that the ledger has not shown yet.
+    /// Whether a rejection has yet to reach the ledger.
     unseen: bool,
-    /// Whether its last observation was one.
+    /// Whether the last observation was a rejection.
     rejects: bool,
     is_cleared: bool,
 }
 
 struct World {
     disk: Vec<u8>,
-    chance: Counted,
+    rng: Counted,
     ledger: Ledger,
     now: i64,
     expected: BTreeMap<Epoch, Expected>,
@@ -311,8 +311,8 @@ impl World {
                 (Some((more, clean)), end)
             }
             Step::Start { end } => {
-                if self.expected.len() < EARLIER_MOST {
-                    reporter.start(&mut self.chance).unwrap();
+                if self.expected.len() < MAX_EARLIER_RUNS {
+                    reporter.start(&mut self.rng).unwrap();
                 }
                 (None, end)
             }
@@ -326,7 +326,7 @@ impl World {
         };
         let mut report = reporter.next(&[]);
         if matches!(end, End::BeforeDisk) {
-            return; // nobody was told that it was taken up
+            return; // the observation was never confirmed to the caller
         }
         self.disk = reporter.to_json().unwrap();
         if let Some((more, clean)) = observed {
@@ -361,7 +361,7 @@ impl World {
             "{verdict:?}: {report:?}"
         );
         let record = self.ledger.record(report.epoch()).unwrap();
-        if record.standing() == Standing::Rejected {
+        if record.standing() == EvidenceState::Rejected {
             self.expected.entry(report.epoch()).or_default().unseen = false;
         }
     }
@@ -370,11 +370,11 @@ impl World {
 proptest! {
     #[test]
     fn whatever_dies_and_is_lost_no_report_is_a_contradiction_and_no_rejection_is_lost(steps in steps()) {
-        let mut chance = Counted(0);
-        let disk = Reporter::new(replica(), &mut chance).to_json().unwrap();
+        let mut rng = Counted(0);
+        let disk = Reporter::new(replica(), &mut rng).to_json().unwrap();
         let mut world = World {
             disk,
-            chance,
+            rng,
             ledger: Ledger::new(),
             now: 0,
             expected: BTreeMap::new(),
@@ -392,7 +392,7 @@ proptest! {
             prop_assert_eq!(record.report().rejected(), expected.count);
             prop_assert!(!expected.unseen, "{}: {:?}", epoch, expected);
             if !expected.is_cleared {
-                prop_assert_eq!(record.standing() == Standing::Rejected, expected.rejects);
+                prop_assert_eq!(record.standing() == EvidenceState::Rejected, expected.rejects);
             }
         }
     }

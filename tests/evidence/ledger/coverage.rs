@@ -1,4 +1,4 @@
-//! What the interleavings came to.
+//! Counts the ledger rules and edge cases that the interleavings exercised.
 
 use std::collections::BTreeMap;
 

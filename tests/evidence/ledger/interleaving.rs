@@ -1,4 +1,4 @@
-//! One interleaving, through the ledger and through the model.
+//! Runs one interleaving through both the ledger and the model.
 
 mod compared;
 

@@ -1,8 +1,7 @@
-//! The ledger against a second reading of its text: random interleavings of reporting processes, an operator and a clock
-//! go through `Ledger` and through the model in `evidence_model/model.rs`, and after each step every verdict, every
-//! record and the condition are the same.
+//! Model-based test of the ledger. Random interleavings of reports, operator commands and clock changes run through
+//! `Ledger` and `model.rs`. Verdicts, records and the condition must match after every step.
 //!
-//! `GRID_CASES=n` runs n interleavings (default below), `GRID_SEED=n` other ones. What fails is shrunk before it is shown.
+//! `GRID_CASES` sets the number of interleavings and `GRID_SEED` the random seed. Failures are shrunk.
 
 mod coverage;
 mod interleaving;

@@ -1,24 +1,18 @@
-//! What the ledger has to do, read out of DESIGN.md, section 7 ("Ingest feedback"), a second time and apart from
-//! `src/evidence/`: whole numbers, no type of the package, and instead of a state that is changed the whole history of a
-//! process, out of which everything is read.
+//! A reference model of the ledger, independent of `src/evidence/`. It uses plain integers and derives every result
+//! from each process's full history rather than from mutable state.
 //!
-//! What the text leaves open, and what is held here:
+//! Edge cases:
 //!
-//! - *Which* stale clean record makes room. Held: the one that was received first; of several the smallest epoch.
-//! - Whether a *cleared* record is a clean one there. "It keeps epoch, sequence and counter as the baseline" speaks
-//!   against it. Held: it is. Otherwise 64 processes that died rejected would leave no room for ever, and nothing that an
-//!   operator could do about it. What is lost with the baseline errs to the safe side: a process that still lives is a
-//!   first of its epoch, and its counter is held against 0.
-//! - Whether a record is fresh at 300 s, to the nanosecond. Held: yes.
-//! - What a record is that was received after now, because the clock jumped back. Held: it has no age, so it is fresh;
-//!   after [`Model::redate`] it was received at that moment.
-//! - Whether a process that was cleared is *fresh*. Held: by its last report, as any other; a clear is not one. So a
-//!   ledger of cleared records alone is `Clean` while one is fresh and `Stale` after.
-//! - What a cleared process has to say next. Held: the table, as if nothing was cleared. The cleared report again is
-//!   identical, and brings nothing back; a newer one at the same counter that does not say clean is rejected.
-//! - Whether clearing again moves the time of the clearing. Held: no, nothing was in force.
-//! - A lower counter in the *same* sequence stands in two rows, both 409. Held: it is a changed duplicate. So does a
-//!   lower sequence with a lower counter. Held: it is a replay.
+//! - The oldest stale clean record is evicted first; ties go to the smallest epoch.
+//! - Cleared records can be evicted too, or 64 exited processes could fill the ledger forever. Losing the baseline is
+//!   safe: if the process reports again, its counter is compared with 0.
+//! - A record aged exactly 300 s is fresh.
+//! - A record dated in the future has age 0. [`Model::redate`] resets its receipt time to the present.
+//! - Clearing does not affect freshness. A ledger of cleared records is `Clean` while one is fresh, then `Stale`.
+//! - Clearing does not change how later reports are judged. Resending the cleared report changes nothing, and a newer
+//!   report with the same counter is a rejection unless it is clean.
+//! - Clearing twice keeps the time of the first clearing.
+//! - A lower counter is a changed duplicate at the same sequence and a replay at a lower sequence. Both give 409.
 
 use std::collections::BTreeMap;
 

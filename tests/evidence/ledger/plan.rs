@@ -1,4 +1,4 @@
-//! What happens in an interleaving: reporting processes, an operator, a clock.
+//! Generates interleavings of reports, operator commands and clock changes.
 
 use proptest::prelude::*;
 use proptest::sample::select;

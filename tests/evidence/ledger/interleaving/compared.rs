@@ -1,4 +1,4 @@
-//! What the ledger holds and finds, against the model.
+//! Compares the ledger's records and condition with the model.
 
 use grid::evidence::{Epoch, MESSAGE_MOST, Reason, Record, Status};
 use proptest::prelude::*;

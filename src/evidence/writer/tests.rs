@@ -1,12 +1,12 @@
-//! The writer: what it writes, acknowledges and counts. A home that fails stands in `failing`.
+//! The writer's publications, answers and events, including under storage faults.
 
-mod failing;
+use std::cell::Cell;
 
 use proptest::prelude::*;
 
 use super::*;
-use crate::evidence::homes::{Fault, MemoryHome};
-use crate::evidence::{Contradiction, Reason};
+use crate::evidence::storage::{Fault, MemoryStatusStore};
+use crate::evidence::{ConflictReason, Reason};
 use crate::words::Replica;
 
 const ACCEPTED: Answer = Answer::Known(Verdict::Accepted { changed: true });
@@ -24,34 +24,34 @@ fn of(number: u8, sequence: u64, rejected: u64, clean: bool) -> Report {
 }
 
 fn plenty() -> Duration {
-    BUDGET
+    OPERATION_TIMEOUT
 }
 
-fn writer(faults: impl IntoIterator<Item = Fault>) -> Writer<MemoryHome> {
-    Writer::new(MemoryHome {
+fn writer(faults: impl IntoIterator<Item = Fault>) -> Writer<MemoryStatusStore> {
+    Writer::new(MemoryStatusStore {
         faults: faults.into_iter().collect(),
-        ..MemoryHome::default()
+        ..MemoryStatusStore::default()
     })
 }
 
-fn take(writer: &mut Writer<MemoryHome>, reports: &[Report], second: i64) -> Outcome {
+fn take(writer: &mut Writer<MemoryStatusStore>, reports: &[Report], second: i64) -> Outcome {
     writer.take(reports, at(second), &plenty)
 }
 
-/// What somebody else, who read `held`, publishes on top of it.
-fn by_another(held: Option<&Document>, report: &Report) -> Document {
-    let mut ledger = held.map_or_else(Ledger::new, |held| held.ledger().clone());
+/// The document that another writer would publish after applying `report`.
+fn by_another(stored: Option<&Document>, report: &Report) -> Document {
+    let mut ledger = stored.map_or_else(Ledger::new, |stored| stored.ledger().clone());
     ledger.report(report, at(0));
-    Document::new(ledger, held.map(Document::condition), at(0))
+    Document::new(ledger, stored.map(Document::condition), at(0))
 }
 
-fn persisted(writer: &Writer<MemoryHome>) -> &Document {
+fn persisted(writer: &Writer<MemoryStatusStore>) -> &Document {
     writer.home().document.as_ref().unwrap()
 }
 
-fn holds(writer: &Writer<MemoryHome>, report: &Report) -> bool {
-    let held = writer.home().document.as_ref();
-    let record = held.and_then(|held| held.ledger().record(report.epoch()));
+fn holds(writer: &Writer<MemoryStatusStore>, report: &Report) -> bool {
+    let stored = writer.home().document.as_ref();
+    let record = stored.and_then(|stored| stored.ledger().record(report.epoch()));
     record.is_some_and(|record| record.report() == report)
 }
 
@@ -68,7 +68,7 @@ fn reports_that_wait_together_are_applied_in_order_by_one_write() {
     ];
     let outcome = take(&mut writer, &reports, 0);
     let replayed = Verdict::Conflict {
-        why: Contradiction::Replayed,
+        why: ConflictReason::Replayed,
     };
     let expected = [
         ACCEPTED,
@@ -146,7 +146,7 @@ fn each_overflow_is_counted_once() {
 fn the_condition_goes_stale_without_a_report() {
     let mut writer = writer([]);
     let mut events = Vec::new();
-    let mut refresh = |writer: &mut Writer<MemoryHome>, second| {
+    let mut refresh = |writer: &mut Writer<MemoryStatusStore>, second| {
         writer.refresh(at(second), &plenty, &mut events).unwrap();
         let condition = persisted(writer).condition();
         (
@@ -161,7 +161,7 @@ fn the_condition_goes_stale_without_a_report() {
     assert_eq!(refresh(&mut writer, 310), (Reason::Clean, at(10), 2));
     assert_eq!(refresh(&mut writer, 311), (Reason::Stale, at(311), 3));
     assert_eq!(refresh(&mut writer, 400), (Reason::Stale, at(311), 3));
-    // The clock jumps back: what was received is dated anew, once, and goes stale from there.
+    // The clock jumps back: records are redated once and age from then on.
     assert_eq!(refresh(&mut writer, -1000), (Reason::Clean, at(-1000), 4));
     assert_eq!(refresh(&mut writer, -999), (Reason::Clean, at(-1000), 4));
     assert_eq!(refresh(&mut writer, -699), (Reason::Stale, at(-699), 5));
@@ -176,7 +176,7 @@ fn a_report_after_the_clock_jumped_back_dates_the_others_anew() {
     let records = persisted(&writer).ledger().records();
     let received: Vec<Timestamp> = records.map(|record| record.received()).collect();
     assert_eq!(received, [at(-1000), at(-1000)]);
-    // An operator's machine, whose clock may be slow, dates nothing anew.
+    // Clearing never redates records, since the operator's clock may be slow.
     take(&mut writer, &[of(3, 1, 1, false)], -900);
     let epoch = Epoch::from_bytes([3; 16]);
     writer.clear(epoch, at(-2000), &plenty).unwrap();
@@ -193,21 +193,21 @@ fn an_operators_clearing_is_persisted_with_its_condition() {
         0,
     );
     let epoch = |number| Epoch::from_bytes([number; 16]);
-    let clearing = |writer: &mut Writer<MemoryHome>, number, second| {
+    let clearing = |writer: &mut Writer<MemoryStatusStore>, number, second| {
         writer.clear(epoch(number), at(second), &plenty).unwrap()
     };
-    assert_eq!(clearing(&mut writer, 4, 1), Clearing::Unknown);
-    assert_eq!(clearing(&mut writer, 3, 1), Clearing::NothingInForce);
+    assert_eq!(clearing(&mut writer, 4, 1), ClearOutcome::Unknown);
+    assert_eq!(clearing(&mut writer, 3, 1), ClearOutcome::NothingInForce);
     assert_eq!(writer.home().writes, 1);
-    assert_eq!(clearing(&mut writer, 1, 1), Clearing::Cleared);
+    assert_eq!(clearing(&mut writer, 1, 1), ClearOutcome::Cleared);
     assert_eq!(persisted(&writer).condition().reason(), Reason::Rejected);
     assert_eq!(writer.clear_stale(at(300), &plenty).unwrap(), []);
     assert_eq!(writer.clear_stale(at(301), &plenty).unwrap(), [epoch(2)]);
     assert_eq!(persisted(&writer).condition().reason(), Reason::Stale);
-    // The daemon's next report is judged against the baseline.
+    // The next reports are compared with the retained baseline.
     let outcome = take(&mut writer, &[of(1, 1, 1, false), of(2, 2, 1, true)], 302);
     assert_eq!(outcome.answers, [IDENTICAL, ACCEPTED]);
-    // A clearing that fails says so.
+    // A failure to clear is reported.
     take(&mut writer, &[of(1, 2, 2, false)], 303);
     writer.home_mut().faults.push_back(Fault::FailBefore);
     assert!(writer.clear(epoch(1), at(304), &plenty).is_err());
@@ -230,8 +230,8 @@ fn the_labels_are_the_five_and_each_its_own() {
 }
 
 proptest! {
-    /// Whatever fails, and whoever writes in between: a 204 is said only of what is persisted, with a condition that fits;
-    /// every failure is told and counted; and once nothing fails, a repeated report is known.
+    /// Under any faults and concurrent writes: 204 implies the report is persisted with a matching condition, every
+    /// failure is reported and counted, and a retry without faults gets a verdict.
     #[test]
     fn what_is_acknowledged_is_persisted(
         batches in proptest::collection::vec(
@@ -274,8 +274,8 @@ proptest! {
             prop_assert_eq!(told, unknown);
             for (report, answer) in reports.iter().zip(&outcome.answers) {
                 if answer.status() == 204 {
-                    let held = persisted(&writer).ledger().record(report.epoch());
-                    prop_assert!(held.unwrap().report().sequence() >= report.sequence());
+                    let stored = persisted(&writer).ledger().record(report.epoch());
+                    prop_assert!(stored.unwrap().report().sequence() >= report.sequence());
                 }
             }
             if let Some(document) = &writer.home().document {
@@ -287,5 +287,175 @@ proptest! {
             let again = take(&mut writer, &reports, second);
             prop_assert!(again.failure.is_none() && !again.answers.contains(&Answer::Unknown));
         }
+    }
+}
+
+#[test]
+fn reports_are_reapplied_after_a_concurrent_write() {
+    let other = by_another(None, &of(1, 5, 0, true));
+    let mut writer = writer([Fault::Overtaken(Box::new(other))]);
+    let outcome = take(
+        &mut writer,
+        &[of(1, 5, 0, true), of(1, 4, 0, true), of(2, 1, 0, true)],
+        0,
+    );
+    let replayed = Verdict::Conflict {
+        why: ConflictReason::Replayed,
+    };
+    assert_eq!(
+        outcome.answers,
+        [IDENTICAL, Answer::Known(replayed), ACCEPTED]
+    );
+    assert_eq!(outcome.events, [Event::Conflict]);
+    assert!(holds(&writer, &of(1, 5, 0, true)) && holds(&writer, &of(2, 1, 0, true)));
+}
+
+#[test]
+fn three_conflicts_exhaust_the_attempts() {
+    let mut stored = None;
+    let faults: Vec<Fault> = (1..=3)
+        .map(|sequence| {
+            let other = by_another(stored.as_ref(), &of(9, sequence, 0, true));
+            stored = Some(other.clone());
+            Fault::Overtaken(Box::new(other))
+        })
+        .collect();
+    let mut writer = writer(faults);
+    let outcome = take(&mut writer, &[of(1, 1, 0, true)], 0);
+    assert_eq!(outcome.answers, [Answer::Unknown]);
+    assert_eq!(
+        outcome.events,
+        [
+            Event::Conflict,
+            Event::Conflict,
+            Event::Conflict,
+            Event::ConflictExhausted
+        ]
+    );
+    assert!(matches!(outcome.failure, Some(Failure::Overtaken)));
+    assert!(!holds(&writer, &of(1, 1, 0, true)));
+    // The reporter repeats it.
+    let outcome = take(&mut writer, &[of(1, 1, 0, true)], 1);
+    assert_eq!(outcome.answers, [ACCEPTED]);
+    assert!(holds(&writer, &of(1, 1, 0, true)) && holds(&writer, &of(9, 3, 0, true)));
+}
+
+#[test]
+fn a_failed_write_is_unknown_and_the_identical_report_is_answered_by_what_is_there() {
+    for (fault, again) in [
+        (Fault::FailBefore, ACCEPTED),
+        (Fault::ShowsOld, ACCEPTED),
+        (Fault::FailAfter, IDENTICAL),
+    ] {
+        let mut writer = writer([fault]);
+        let report = of(1, 1, 4, false);
+        let outcome = take(&mut writer, std::slice::from_ref(&report), 0);
+        assert_eq!(outcome.answers, [Answer::Unknown]);
+        assert_eq!(outcome.answers[0].status(), 503);
+        assert_eq!(outcome.events, [Event::WriteFailure]);
+        assert!(outcome.failure.is_some());
+        let outcome = take(&mut writer, std::slice::from_ref(&report), 1);
+        assert_eq!(outcome.answers, [again]);
+        assert!(holds(&writer, &report));
+    }
+}
+
+#[test]
+fn what_may_not_be_durable_is_published_once_more_before_it_is_acknowledged() {
+    let report = of(1, 1, 0, true);
+    let mut writer = writer([Fault::FailAfter, Fault::FailBefore]);
+    take(&mut writer, std::slice::from_ref(&report), 0);
+    let before = persisted(&writer).clone();
+    // The report is stored but not known to be durable, and republishing fails too.
+    let outcome = take(&mut writer, std::slice::from_ref(&report), 500);
+    assert_eq!(outcome.answers, [Answer::Unknown]);
+    let outcome = take(&mut writer, std::slice::from_ref(&report), 500);
+    assert_eq!(
+        (outcome.answers, writer.home().writes),
+        (vec![IDENTICAL], 2)
+    );
+    assert_eq!(persisted(&writer), &before);
+    let outcome = take(&mut writer, std::slice::from_ref(&report), 500);
+    assert_eq!(
+        (outcome.answers, writer.home().writes),
+        (vec![IDENTICAL], 2)
+    );
+    // Another failed write makes durability uncertain again.
+    let next = of(1, 2, 0, true);
+    writer.home_mut().faults.push_back(Fault::FailAfter);
+    take(&mut writer, std::slice::from_ref(&next), 501);
+    let before = persisted(&writer).clone();
+    let outcome = take(&mut writer, std::slice::from_ref(&next), 502);
+    assert_eq!(
+        (outcome.answers, writer.home().writes),
+        (vec![IDENTICAL], 4)
+    );
+    let report = next;
+    // So does a daemon restart.
+    let mut writer = Writer::new(std::mem::take(writer.home_mut()));
+    let outcome = take(&mut writer, std::slice::from_ref(&report), 500);
+    assert_eq!(
+        (outcome.answers, writer.home().writes),
+        (vec![IDENTICAL], 5)
+    );
+    assert_eq!(persisted(&writer), &before);
+}
+
+#[test]
+fn a_failed_write_leaves_known_what_did_not_depend_on_it() {
+    let mut writer = writer([]);
+    take(&mut writer, &[of(1, 5, 0, true)], 0);
+    writer.home_mut().faults.push_back(Fault::FailBefore);
+    let reports = [
+        of(1, 5, 0, true), // identical to what is persisted
+        of(1, 4, 0, true), // a replay
+        of(2, 1, 0, true), // needs the write
+        of(2, 1, 0, true), // identical to what was not persisted
+        of(1, 4, 0, true),
+    ];
+    let outcome = take(&mut writer, &reports, 1);
+    let replayed = Answer::Known(Verdict::Conflict {
+        why: ConflictReason::Replayed,
+    });
+    let unknown = Answer::Unknown;
+    assert_eq!(
+        outcome.answers,
+        [IDENTICAL, replayed, unknown, unknown, unknown]
+    );
+}
+
+#[test]
+fn a_home_that_cannot_be_read_makes_all_unknown_and_is_not_written() {
+    let mut writer = writer([]);
+    writer.home_mut().unreadable = true;
+    let outcome = take(&mut writer, &[of(1, 1, 0, true), of(2, 1, 0, true)], 0);
+    assert_eq!(outcome.answers, [Answer::Unknown, Answer::Unknown]);
+    assert_eq!(outcome.events, [Event::WriteFailure]);
+    assert_eq!(writer.home().writes, 0);
+    writer.home_mut().unreadable = false;
+    assert_eq!(
+        take(&mut writer, &[of(1, 1, 0, true)], 1).answers,
+        [ACCEPTED]
+    );
+}
+
+#[test]
+fn past_the_deadline_nothing_more_is_begun() {
+    // The deadline passes after `steps` steps.
+    for (steps, reads) in [(0, 0), (1, 1)] {
+        let mut writer = writer([]);
+        let steps = Cell::new(steps);
+        let left = || match steps.get() {
+            0 => Duration::ZERO,
+            more => {
+                steps.set(more - 1);
+                OPERATION_TIMEOUT
+            }
+        };
+        let outcome = writer.take(&[of(1, 1, 0, true)], at(0), &left);
+        assert_eq!(outcome.answers, [Answer::Unknown]);
+        assert!(matches!(outcome.failure, Some(Failure::Late)));
+        assert!(outcome.events.is_empty());
+        assert_eq!((writer.home().reads, writer.home().writes), (reads, 0));
     }
 }

@@ -1,32 +1,32 @@
-//! What a site's answer means for the report that it answers.
+//! Classifies a site's HTTP response to a report.
 
 use crate::evidence::Report;
 use crate::evidence::headers::Header;
 
-/// What an answer to a report means.
+/// The meaning of a site's response to a report.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Meaning {
-    /// It was persisted.
+pub enum ResponseKind {
+    /// The report was persisted.
     Acknowledged,
-    /// Unknown whether it was: the identical report is repeated.
+    /// The report may or may not have been persisted, and must be resent unchanged.
     Unknown,
-    /// 204, without the echo that makes it one of this report.
+    /// HTTP 204 that does not echo the report's epoch and sequence.
     NotEchoed,
-    /// It was judged, and is refused for good.
+    /// The report was permanently refused.
     Refused,
-    /// There is no room for another process's evidence just now.
+    /// The site's ledger is currently full.
     NoRoom,
-    /// The caller is not the site itself.
+    /// The client did not present the site's own certificate.
     NotLocal,
-    /// Whoever answers takes no reports: an older site daemon.
+    /// The server does not accept reports, for example an older site daemon.
     Unsupported,
-    /// An answer that a site daemon does not give.
+    /// A status that a site daemon never returns.
     Strange,
 }
 
-impl Meaning {
-    /// What this status means for `report`; `headers` are those of the answer. 204 is believed only with the epoch and
-    /// the sequence of the report, each exactly once.
+impl ResponseKind {
+    /// Classifies the response to `report`. A 204 is an acknowledgement only if `headers` echo the report's epoch and
+    /// sequence, each exactly once.
     #[must_use]
     pub fn of<'a>(
         report: &Report,
@@ -55,7 +55,7 @@ fn is_echo<'a>(report: &Report, headers: impl IntoIterator<Item = (&'a str, &'a 
     for (name, value) in headers {
         for ((header, text), seen) in expected.iter().zip(&mut seen) {
             if header.name().eq_ignore_ascii_case(name) {
-                // Another value makes two of it, right one or not.
+                // A mismatch counts twice, so that it fails the exactly-once check.
                 *seen = seen.saturating_add(if value == text.as_bytes() { 1 } else { 2 });
             }
         }

@@ -1,48 +1,48 @@
-//! A home in memory, for tests: it can be told to fail, or to show what was not written.
+//! In-memory storage with fault injection, for tests.
 
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use super::{Held, Home, HomeError, PublishError, Version};
+use super::{PublishError, Snapshot, StatusStore, StorageError, Version};
 use crate::evidence::Document;
 
-/// What happens at a publish.
+/// A fault to inject into one `publish` call.
 #[derive(Debug, Clone)]
 pub enum Fault {
-    /// It works.
+    /// The call succeeds.
     None,
-    /// Somebody else published this in between.
+    /// Another writer publishes this document first.
     Overtaken(Box<Document>),
-    /// It fails, and nothing was written.
+    /// The call fails before writing.
     FailBefore,
-    /// It was written, and fails then: the answer is lost.
+    /// The call fails after writing.
     FailAfter,
-    /// It is answered with what was there before.
+    /// The call returns the previous state without writing.
     ShowsOld,
 }
 
-/// A home in memory.
+/// In-memory storage.
 #[derive(Debug, Default)]
-pub struct MemoryHome {
-    /// What is there.
+pub struct MemoryStatusStore {
+    /// The stored document.
     pub document: Option<Document>,
-    /// What happens at the next publishes; past the last one they work.
+    /// Faults for the next `publish` calls. Later calls succeed.
     pub faults: VecDeque<Fault>,
     /// Whether reading fails.
     pub unreadable: bool,
-    /// How often it was read.
+    /// Number of reads.
     pub reads: u64,
-    /// How often something was written.
+    /// Number of writes.
     pub writes: u64,
 }
 
-impl MemoryHome {
-    fn held(&self) -> Held {
+impl MemoryStatusStore {
+    fn stored(&self) -> Snapshot {
         let version = match self.document {
             None => Version::Absent,
             Some(_) => Version::At(self.writes.to_string().into()),
         };
-        Held {
+        Snapshot {
             document: self.document.clone(),
             version,
         }
@@ -54,13 +54,13 @@ impl MemoryHome {
     }
 }
 
-impl Home for MemoryHome {
-    fn read(&mut self, _within: Duration) -> Result<Held, HomeError> {
+impl StatusStore for MemoryStatusStore {
+    fn read(&mut self, _within: Duration) -> Result<Snapshot, StorageError> {
         self.reads += 1;
         if self.unreadable {
-            return Err(HomeError::Simulated);
+            return Err(StorageError::Simulated);
         }
-        Ok(self.held())
+        Ok(self.stored())
     }
 
     fn publish(
@@ -68,22 +68,22 @@ impl Home for MemoryHome {
         document: &Document,
         expected: &Version,
         _within: Duration,
-    ) -> Result<Held, PublishError> {
-        let before = self.held();
+    ) -> Result<Snapshot, PublishError> {
+        let before = self.stored();
         match self.faults.pop_front().unwrap_or(Fault::None) {
             Fault::Overtaken(other) => self.write(&other),
-            Fault::FailBefore => return Err(HomeError::Simulated.into()),
+            Fault::FailBefore => return Err(StorageError::Simulated.into()),
             Fault::FailAfter => {
                 self.write(document);
-                return Err(HomeError::Simulated.into());
+                return Err(StorageError::Simulated.into());
             }
             Fault::ShowsOld => return Ok(before),
             Fault::None => {}
         }
-        if self.held().version != *expected {
+        if self.stored().version != *expected {
             return Err(PublishError::Conflict);
         }
         self.write(document);
-        Ok(self.held())
+        Ok(self.stored())
     }
 }
