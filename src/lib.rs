@@ -10,6 +10,7 @@ pub mod compose;
 pub mod delivery;
 pub mod evidence;
 pub mod kinds;
+pub mod kube;
 pub mod mesh;
 pub mod provision;
 pub mod push;

@@ -1,12 +1,12 @@
-//! Times as they stand on a line of metrics: milliseconds of the epoch; and as they stand in HTTP's `Date`.
+//! Timestamps of samples (Unix milliseconds), the HTTP `Date` format, and monotonic time.
 //!
-//! A stamp comes from another machine, so it may be anything an `i64` holds: nothing here overflows.
+//! A timestamp from another machine can be any `i64`, so all arithmetic saturates.
 
 use jiff::Timestamp;
 use jiff::fmt::rfc2822::{DateTimeParser, DateTimePrinter};
 use serde::{Deserialize, Serialize};
 
-/// A moment, in milliseconds since 1970-01-01T00:00:00Z; before it, negative.
+/// Milliseconds since 1970-01-01T00:00:00Z. Negative for earlier times.
 #[derive(
     Debug,
     Clone,
@@ -23,14 +23,14 @@ use serde::{Deserialize, Serialize};
 #[serde(transparent)]
 pub struct EpochMs(i64);
 
-/// The last millisecond that a `Date` is written for: past it `jiff` has no time.
-const LAST: i64 = 253_402_207_200_000;
+/// The latest time that `jiff` can represent.
+const MAX_DATE_MS: i64 = 253_402_207_200_000;
 
-/// How long `Sun, 06 Nov 1994 08:49:37 GMT` is, the one form that RFC 9110 (section 5.6.7) lets a sender write.
-const HTTP_DATE: usize = 29;
+/// Length of `Sun, 06 Nov 1994 08:49:37 GMT`, the only format that RFC 9110 (section 5.6.7) allows senders to use.
+const HTTP_DATE_LEN: usize = 29;
 
 impl EpochMs {
-    /// The moment that many milliseconds after the epoch.
+    /// Creates a timestamp from milliseconds since the epoch.
     #[must_use]
     pub const fn new(milliseconds: i64) -> Self {
         Self(milliseconds)
@@ -42,37 +42,36 @@ impl EpochMs {
         self.0
     }
 
-    /// How many milliseconds lie between `earlier` and this: negative where `earlier` is the later one.
+    /// Milliseconds since `earlier`. Negative if `earlier` is after `self`.
     #[must_use]
     pub const fn since(self, earlier: Self) -> i64 {
         self.0.saturating_sub(earlier.0)
     }
 
-    /// How old this is at `now`, in milliseconds: nothing is younger than 0.
+    /// Age at `now` in milliseconds, or 0 for a timestamp in the future.
     #[must_use]
     pub fn age_at(self, now: Self) -> u64 {
         u64::try_from(now.since(self)).unwrap_or(0)
     }
 
-    /// This, moved back by so many milliseconds.
+    /// Subtracts `milliseconds`.
     #[must_use]
     pub const fn before(self, milliseconds: i64) -> Self {
         Self(self.0.saturating_sub(milliseconds))
     }
 
-    /// The moment as HTTP's `Date`, in whole seconds (RFC 9110, section 5.6.7). A moment before 1970 is written as
-    /// 1970, one past the year 9999 as its end: no clock of a machine that serves is there.
+    /// Formats an HTTP `Date` (RFC 9110, section 5.6.7) in whole seconds, clamped to the years 1970 to 9999.
     #[must_use]
     pub fn http_date(self) -> String {
-        Timestamp::from_millisecond(self.0.clamp(0, LAST))
+        Timestamp::from_millisecond(self.0.clamp(0, MAX_DATE_MS))
             .and_then(|moment| DateTimePrinter::new().timestamp_to_rfc9110_string(&moment))
             .unwrap_or_default() // the clamped moment has a year of four digits
     }
 
-    /// Reads HTTP's `Date`, in the one form that senders write; the two obsolete ones are refused.
+    /// Parses an HTTP `Date`. The two obsolete formats are rejected.
     #[must_use]
     pub fn from_http_date(text: &str) -> Option<Self> {
-        if text.len() != HTTP_DATE || !text.ends_with(" GMT") {
+        if text.len() != HTTP_DATE_LEN || !text.ends_with(" GMT") {
             return None;
         }
         let moment = DateTimeParser::new().parse_timestamp(text).ok()?;
@@ -80,42 +79,41 @@ impl EpochMs {
     }
 }
 
-/// A moment on a clock that nobody sets: milliseconds since the machine started, or since whenever else it began.
+/// A reading of a monotonic clock, in milliseconds since an arbitrary origin such as boot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Steady(u64);
+pub struct MonotonicMs(u64);
 
-impl Steady {
-    /// The moment that many milliseconds after the clock's start.
+impl MonotonicMs {
+    /// Creates a reading from milliseconds since the clock's origin.
     #[must_use]
     pub const fn new(milliseconds: u64) -> Self {
         Self(milliseconds)
     }
 
-    /// How many milliseconds passed from this until `now`.
+    /// Milliseconds elapsed between this reading and `now`.
     #[must_use]
     pub const fn age_at(self, now: Self) -> u64 {
         now.0.saturating_sub(self.0)
     }
 }
 
-/// One moment by both clocks of a machine: that which says what time it is, and may be set, and that which says how much
-/// time passed.
+/// Simultaneous readings of the wall clock and the monotonic clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Moment {
-    /// What time it is: what stamps and `Date` say.
+    /// Wall-clock time, used for timestamps and `Date`.
     pub wall: EpochMs,
-    /// How much time passed.
-    pub steady: Steady,
+    /// Monotonic time, used for durations.
+    pub steady: MonotonicMs,
 }
 
 impl Moment {
-    /// By how many milliseconds the time was set since `earlier`: back where it is negative.
+    /// How far the wall clock was stepped since `earlier`, in milliseconds. Negative if it was set back.
     #[must_use]
     pub fn set_since(self, earlier: Self) -> i64 {
-        let passed = i128::from(self.steady.0) - i128::from(earlier.steady.0);
-        let told = i128::from(self.wall.0) - i128::from(earlier.wall.0);
-        let set = told - passed;
-        i64::try_from(set).unwrap_or(if set < 0 { i64::MIN } else { i64::MAX })
+        let elapsed = i128::from(self.steady.0) - i128::from(earlier.steady.0);
+        let wall_elapsed = i128::from(self.wall.0) - i128::from(earlier.wall.0);
+        let step = wall_elapsed - elapsed;
+        i64::try_from(step).unwrap_or(if step < 0 { i64::MIN } else { i64::MAX })
     }
 }
 
@@ -124,6 +122,10 @@ impl From<Timestamp> for EpochMs {
         Self(moment.as_millisecond())
     }
 }
+
+// Paths released in 0.1.0.
+#[doc(hidden)]
+pub use self::MonotonicMs as Steady;
 
 #[cfg(test)]
 mod tests {
@@ -141,7 +143,7 @@ mod tests {
 
     #[test]
     fn a_date_in_another_form_is_none() {
-        for wrong in [
+        for invalid in [
             "",
             "Sunday, 06-Nov-94 08:49:37 GMT",
             "Sun Nov  6 08:49:37 1994",
@@ -151,7 +153,7 @@ mod tests {
             "Sun, 06 Nov 1994 08:49:37 GMT ",
             "Sun, 06 Nov 1994 08:49:3\u{e9} GMT",
         ] {
-            assert_eq!(EpochMs::from_http_date(wrong), None, "{wrong:?}");
+            assert_eq!(EpochMs::from_http_date(invalid), None, "{invalid:?}");
         }
     }
 
@@ -159,14 +161,14 @@ mod tests {
     fn a_clock_that_is_set_is_told_from_time_that_passes() {
         let at = |wall, steady| Moment {
             wall: EpochMs::new(wall),
-            steady: Steady::new(steady),
+            steady: MonotonicMs::new(steady),
         };
         assert_eq!(at(2_000, 1_500).set_since(at(1_000, 500)), 0);
         assert_eq!(at(-9_000, 1_500).set_since(at(1_000, 500)), -11_000);
         assert_eq!(at(9_000, 1_500).set_since(at(1_000, 500)), 7_000);
         assert_eq!(at(i64::MAX, 0).set_since(at(i64::MIN, 0)), i64::MAX);
         assert_eq!(at(i64::MIN, u64::MAX).set_since(at(0, 0)), i64::MIN);
-        assert_eq!(Steady::new(5).age_at(Steady::new(3)), 0);
+        assert_eq!(MonotonicMs::new(5).age_at(MonotonicMs::new(3)), 0);
     }
 
     #[test]
@@ -177,6 +179,6 @@ mod tests {
         assert_eq!(last.age_at(first), 0);
         assert_eq!(first.before(1), first);
         assert_eq!(first.http_date(), "Thu, 01 Jan 1970 00:00:00 GMT");
-        assert_eq!(last.http_date().len(), HTTP_DATE);
+        assert_eq!(last.http_date().len(), HTTP_DATE_LEN);
     }
 }

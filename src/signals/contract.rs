@@ -1,53 +1,120 @@
-//! What crosses sites: which metrics a peer takes, and which samples a site serves of what it scraped.
+//! Rules for which scraped samples a site serves and which metrics it accepts from peers.
 //!
-//! Only gauges and untyped samples are served, of a metric by whatever name; of a peer's, only those by an accepted name
-//! are taken. A name that ends in `_bucket`, `_sum` or `_count` is not served, whatever its type: it is part of a
-//! distribution, or looks so to whoever reads it. A metric whose `TYPE` lines contradict each other is not served.
+//! A site serves all gauges and untyped samples, but accepts only listed metric names from peers. It does not serve
+//! a metric with conflicting `TYPE` lines, or a name ending in `_bucket`, `_sum` or `_count`, which clients would read
+//! as part of a histogram or summary.
 //!
-//! Who is measured is said by the server: `grid_site` and `grid_provider` are its own. A label of these names that the
-//! provider wrote is kept as `exported_grid_site` and `exported_grid_provider`; where that is taken too, `exported_` is
-//! put before it again until it is free, as Prometheus does it.
+//! The server sets the `grid_site` and `grid_provider` labels. A provider's own label of either name is prefixed with
+//! `exported_` until it is unique, as in Prometheus.
 //!
-//! A stamp that the provider wrote is kept unless it lies after the scrape: then the scrape's holds, since no clock but
-//! this machine's may put a sample in the future. One older than 24 hours is left out: peers would, and the response's
-//! `Age` speaks of what is of use.
-
-mod accepted;
-
-pub use accepted::{Accepted, Scale};
+//! A provider's timestamp is kept, but capped at the scrape time. Samples older than 24 hours are dropped: peers would
+//! reject them, and they would distort the response's `Age` header.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::clock::EpochMs;
 use super::counts::Counts;
-use super::exposition::{ExpositionError, Flaw, Item, Kind, Label, Limits, Reader, Sample};
+use super::exposition::{ExpositionError, Item, Kind, Label, Limits, LineError, Reader, Sample};
 use super::row::{Labels, PROVIDER, Row, SITE};
 use crate::words::NodeName;
 use crate::words::{LabelName, MetricName, ProviderName};
 
-/// The oldest row that is served or taken, in milliseconds: 24 hours.
-pub const OLDEST_MS: i64 = 24 * 60 * 60 * 1000;
+/// Maximum age of a row that is served or accepted: 24 hours.
+pub const MAX_AGE_MS: i64 = 24 * 60 * 60 * 1000;
 
-/// Why a sample that was read is not served.
+/// The valid range of a metric received from a peer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Withheld {
-    /// It is a counter's, a histogram's, a summary's, or of contradicting types.
+pub enum Scale {
+    /// Any non-negative number, such as a count or a duration.
+    Amount,
+    /// A ratio from 0 to 1.
+    Part,
+}
+
+impl Scale {
+    /// Whether `value` is in range. NaN and infinities never are.
+    #[must_use]
+    pub fn holds(self, value: f64) -> bool {
+        match self {
+            Self::Amount => value.is_finite() && value >= 0.0,
+            Self::Part => (0.0..=1.0).contains(&value),
+        }
+    }
+}
+
+/// The metrics that are always accepted from peers.
+const BUILT_IN: [(&str, Scale); 18] = [
+    ("grid_provider_ready", Scale::Part),
+    ("grid_provider_ready_endpoints", Scale::Amount),
+    ("grid_provider_in_flight_requests", Scale::Amount),
+    ("grid_provider_ttft_p50_seconds", Scale::Amount),
+    ("grid_provider_ttft_p90_seconds", Scale::Amount),
+    ("grid_provider_tpot_seconds", Scale::Amount),
+    ("grid_provider_error_ratio", Scale::Part),
+    ("inference_pool_average_queue_size", Scale::Amount),
+    ("inference_pool_average_running_requests", Scale::Amount),
+    ("inference_pool_average_kv_cache_utilization", Scale::Part),
+    ("llm_d_epp_average_queue_size", Scale::Amount),
+    ("llm_d_epp_average_running_requests", Scale::Amount),
+    ("llm_d_epp_average_kv_cache_utilization", Scale::Part),
+    ("llm_d_epp_ready_endpoints", Scale::Amount),
+    ("inference_pool_ready_pods", Scale::Amount),
+    ("llm_d_epp_flow_control_queue_size", Scale::Amount),
+    ("inference_pool_per_pod_queue_size", Scale::Amount),
+    ("llm_d_epp_per_endpoint_queue_size", Scale::Amount),
+];
+
+/// The metrics accepted from peers: the built-in ones plus those that the declaration adds.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Accepted {
+    added: BTreeMap<MetricName, Scale>,
+}
+
+impl Accepted {
+    /// The built-in metrics plus `added`. The scale of a built-in metric cannot be overridden.
+    #[must_use]
+    pub fn with(added: impl IntoIterator<Item = (MetricName, Scale)>) -> Self {
+        Self {
+            added: added.into_iter().collect(),
+        }
+    }
+
+    /// Only the built-in metrics.
+    #[must_use]
+    pub fn contract() -> Self {
+        Self::with([])
+    }
+
+    /// The scale of a metric, or `None` if the metric is not accepted.
+    #[must_use]
+    pub fn scale(&self, name: &str) -> Option<Scale> {
+        let built_in = BUILT_IN.iter().find(|(own, _)| *own == name);
+        built_in
+            .map(|(_, scale)| *scale)
+            .or_else(|| self.added.get(name).copied())
+    }
+}
+
+/// Why a parsed sample is not served.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum WithholdReason {
+    /// The metric is a counter, histogram or summary, or has conflicting types.
     Kind,
-    /// Its name ends as a distribution's part does.
+    /// The name ends in `_bucket`, `_sum` or `_count`.
     Suffix,
-    /// Its value is not finite.
+    /// The value is not finite.
     NotFinite,
-    /// It is older than 24 hours.
+    /// The sample is older than 24 hours.
     Old,
-    /// With the server's two it has more labels than a reader takes, one of too long a name, or one named `__name__`.
+    /// Too many labels once the server adds its two, a label name that is too long, or a `__name__` label.
     Labels,
-    /// The same metric with the same labels was there before it.
+    /// An earlier sample has the same name and labels.
     Repeated,
 }
 
-impl Withheld {
-    /// The word for a counter's label.
+impl WithholdReason {
+    /// The value used in metric labels.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
@@ -61,19 +128,19 @@ impl Withheld {
     }
 }
 
-/// What a site serves of one scrape.
+/// The result of one scrape.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Scrape {
-    /// The rows, in the order of [`Row::order`].
+    /// The rows to serve, sorted by [`Row::order`].
     pub rows: Vec<Row>,
-    /// Lines that could not be read.
-    pub flaws: Counts<Flaw>,
-    /// Samples that were read and are not served.
-    pub withheld: Counts<Withheld>,
+    /// Lines that failed to parse.
+    pub flaws: Counts<LineError>,
+    /// Samples that parsed but are not served.
+    pub withheld: Counts<WithholdReason>,
 }
 
 impl Scrape {
-    /// How many samples were read, whether they are served or not: none, of what is no exposition at all.
+    /// Number of samples parsed, served or not. Zero if the body is not in Prometheus format.
     #[must_use]
     pub fn samples(&self) -> u64 {
         let served = u64::try_from(self.rows.len()).unwrap_or(u64::MAX);
@@ -81,10 +148,10 @@ impl Scrape {
     }
 }
 
-/// Makes rows of what `provider` answered at `site` when it was scraped at `scraped`.
+/// Converts the metrics that `provider` returned at time `scraped` into rows.
 ///
 /// # Errors
-/// When the body is over its bound.
+/// Fails if the body exceeds the size limit.
 pub fn scrape(
     site: &NodeName,
     provider: &ProviderName,
@@ -105,7 +172,7 @@ pub fn scrape(
                 }
             }
             Item::Sample(sample) => {
-                // A type may still follow; one that is known spares the row.
+                // Skip early if the type is already known. `TYPE` lines that come later are applied below.
                 let known = types.get(sample.name).copied().unwrap_or(Kind::Untyped);
                 match served(&sample, known, scraped)
                     .and_then(|stamp| row(site, provider, &sample, stamp))
@@ -117,19 +184,19 @@ pub fn scrape(
         }
     }
     rows.retain(|row: &Row| {
-        let stays = types
+        let keep = types
             .get(row.name.as_str())
             .is_none_or(|kind| is_served(*kind));
-        if !stays {
-            withheld.add(Withheld::Kind);
+        if !keep {
+            withheld.add(WithholdReason::Kind);
         }
-        stays
+        keep
     });
-    rows.sort_by(Row::order); // stable: of equal rows the first one read stays
+    rows.sort_by(Row::order); // stable, so the first duplicate wins
     rows.dedup_by(|later, first| {
         let same = later.order(first).is_eq();
         if same {
-            withheld.add(Withheld::Repeated);
+            withheld.add(WithholdReason::Repeated);
         }
         same
     });
@@ -144,61 +211,69 @@ const fn is_served(kind: Kind) -> bool {
     matches!(kind, Kind::Gauge | Kind::Untyped)
 }
 
-/// The stamp of a sample that is served.
-fn served(sample: &Sample<'_, '_>, kind: Kind, scraped: EpochMs) -> Result<EpochMs, Withheld> {
+/// Returns the timestamp to serve the sample with, or the reason to withhold it.
+fn served(
+    sample: &Sample<'_, '_>,
+    kind: Kind,
+    scraped: EpochMs,
+) -> Result<EpochMs, WithholdReason> {
     let suffixes = ["_bucket", "_sum", "_count"];
     if !is_served(kind) {
-        Err(Withheld::Kind)
+        Err(WithholdReason::Kind)
     } else if suffixes.iter().any(|end| sample.name.ends_with(end)) {
-        Err(Withheld::Suffix)
+        Err(WithholdReason::Suffix)
     } else if !sample.value.is_finite() {
-        Err(Withheld::NotFinite)
+        Err(WithholdReason::NotFinite)
     } else {
         let stamp = sample.stamp.map_or(scraped, |own| own.min(scraped));
-        if scraped.since(stamp) > OLDEST_MS {
-            Err(Withheld::Old)
+        if scraped.since(stamp) > MAX_AGE_MS {
+            Err(WithholdReason::Old)
         } else {
             Ok(stamp)
         }
     }
 }
 
-/// The row of a sample, attributed to its site and its provider.
+/// Builds the row for a sample, renaming labels that clash with the server's.
 fn row(
     site: &NodeName,
     provider: &ProviderName,
     sample: &Sample<'_, '_>,
     stamp: EpochMs,
-) -> Result<Row, Withheld> {
-    let taken: BTreeSet<&str> = if sample.labels.iter().any(is_the_servers) {
+) -> Result<Row, WithholdReason> {
+    let taken: BTreeSet<&str> = if sample.labels.iter().any(is_server_label) {
         sample.labels.iter().map(|label| label.name).collect()
     } else {
         BTreeSet::new()
     };
     let labels = sample.labels.iter().map(|label| {
         let mut name = Cow::Borrowed(label.name);
-        if is_the_servers(label) {
+        if is_server_label(label) {
             while taken.contains(name.as_ref()) {
                 name = Cow::Owned(format!("exported_{name}"));
             }
         }
-        let name = LabelName::new(&name).map_err(|_| Withheld::Labels)?;
+        let name = LabelName::new(&name).map_err(|_| WithholdReason::Labels)?;
         Ok((name, Box::from(label.value.as_ref())))
     });
-    let labels = labels.collect::<Result<Vec<_>, Withheld>>()?;
+    let labels = labels.collect::<Result<Vec<_>, WithholdReason>>()?;
     Ok(Row {
         site: site.clone(),
         provider: provider.clone(),
-        name: MetricName::new(sample.name).map_err(|_| Withheld::Labels)?,
-        labels: Labels::new(labels).map_err(|_| Withheld::Labels)?,
+        name: MetricName::new(sample.name).map_err(|_| WithholdReason::Labels)?,
+        labels: Labels::new(labels).map_err(|_| WithholdReason::Labels)?,
         value: sample.value,
         stamp,
     })
 }
 
-fn is_the_servers(label: &Label<'_>) -> bool {
+fn is_server_label(label: &Label<'_>) -> bool {
     matches!(label.name, SITE | PROVIDER)
 }
+
+// Paths released in 0.1.0.
+#[doc(hidden)]
+pub use self::{MAX_AGE_MS as OLDEST_MS, WithholdReason as Withheld};
 
 #[cfg(test)]
 mod tests {
@@ -352,5 +427,38 @@ first 1 -9223372036854775808
         m{a="1",b="2",grid_provider="broker",grid_site="atlas"} 1 1700000000000
         repeated 1
         "#);
+    }
+
+    #[test]
+    fn the_declaration_adds_names_and_takes_none_away() {
+        let name = |text: &str| MetricName::new(text).unwrap();
+        let accepted = Accepted::with([
+            (name("rabbitmq_queue_messages"), Scale::Amount),
+            (name("grid_provider_ready"), Scale::Amount),
+        ]);
+        assert_eq!(
+            accepted.scale("rabbitmq_queue_messages"),
+            Some(Scale::Amount)
+        );
+        assert_eq!(accepted.scale("grid_provider_ready"), Some(Scale::Part));
+        assert_eq!(accepted.scale("go_goroutines"), None);
+        assert_eq!(Accepted::contract().scale("rabbitmq_queue_messages"), None);
+    }
+
+    #[test]
+    fn a_part_is_at_most_one_and_an_amount_is_finite() {
+        for (value, amount, part) in [
+            (0.0, true, true),
+            (-0.0, true, true),
+            (1.0, true, true),
+            (1.0 + f64::EPSILON, true, false),
+            (-f64::MIN_POSITIVE, false, false),
+            (f64::MAX, true, false),
+            (f64::INFINITY, false, false),
+            (f64::NAN, false, false),
+        ] {
+            assert_eq!(Scale::Amount.holds(value), amount, "{value}");
+            assert_eq!(Scale::Part.holds(value), part, "{value}");
+        }
     }
 }

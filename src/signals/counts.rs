@@ -1,9 +1,8 @@
-//! How often each reason was met. Counters of a daemon are fed from it; a reason is an enum, so a counter's label never
-//! carries what a peer wrote.
+//! Counts by reason, which feed the daemon's metrics. Reasons are enums, so a peer's text never ends up in a label.
 
 use std::collections::BTreeMap;
 
-/// How often each reason was met.
+/// Number of occurrences of each reason.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Counts<R>(BTreeMap<R, u64>);
 
@@ -14,12 +13,12 @@ impl<R> Default for Counts<R> {
 }
 
 impl<R: Ord + Copy> Counts<R> {
-    /// Once more.
+    /// Counts one occurrence.
     pub fn add(&mut self, reason: R) {
         self.add_many(reason, 1);
     }
 
-    /// So many times more.
+    /// Counts `times` occurrences.
     pub fn add_many(&mut self, reason: R, times: u64) {
         if times > 0 {
             let count = self.0.entry(reason).or_default();
@@ -27,25 +26,25 @@ impl<R: Ord + Copy> Counts<R> {
         }
     }
 
-    /// How often this one was met.
+    /// The count for `reason`.
     #[must_use]
     pub fn of(&self, reason: R) -> u64 {
         self.0.get(&reason).copied().unwrap_or(0)
     }
 
-    /// How often any was met.
+    /// The sum of all counts.
     #[must_use]
     pub fn total(&self) -> u64 {
         self.0.values().copied().fold(0, u64::saturating_add)
     }
 
-    /// Whether none was met.
+    /// Whether nothing was counted.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// The reasons that were met, in their order.
+    /// The non-zero counts, sorted by reason.
     pub fn iter(&self) -> impl Iterator<Item = (R, u64)> + '_ {
         self.0.iter().map(|(reason, count)| (*reason, *count))
     }

@@ -1,36 +1,121 @@
-//! The Prometheus text format 0.0.4, read.
+//! Parser for the Prometheus text format 0.0.4.
 //!
-//! The reader is strict, bounded and streaming: it walks a body line by line, borrows from it, and holds one line's
-//! labels. A line that is not what the format says is left out and counted by a reason ([`Flaw`]), and the lines after
-//! it are read: one odd line of an exporter costs no other signal. Only a body over its bound is refused whole
-//! ([`ExpositionError`]), since what was cut off of it is unknown.
+//! The parser is strict and streaming. An invalid line is skipped and counted ([`LineError`]), so one bad line does
+//! not affect other signals. Only an oversized body is rejected entirely ([`ExpositionError`]).
 //!
-//! Threats: the body is written by a provider or a peer. Nothing in it makes the reader panic, hold more than the body
-//! and one line's labels, or spend more than time linear in its length (labels are sorted: `n log n`, `n` at most 64; a
-//! value costs at most 19 digits). What it decides where the format is silent:
+//! The body is untrusted. No input makes the parser panic, store more than one line's labels, or take more than
+//! linear time (it sorts at most 64 labels per line and converts at most 19 digits per value).
 //!
-//! - A last line without a line feed is left out: it may be half a value of a body that broke off.
-//! - A line of more than 16 KiB, a sample with more than 64 labels, a name of more than 256 bytes, and every sample after
-//!   the first 100,000 are left out.
-//! - A sample that says a label twice is left out.
-//! - A timestamp past an `i64` has the sample left out; a negative one is read.
-//! - Labels come out sorted by name, with `\\`, `\"` and `\n` resolved; another escape is a flaw.
-//! - A carriage return is no blank: a body with Windows line ends holds no sample. The format's lines end with a line feed,
-//!   and Prometheus takes `1\r` for no number either.
-//! - Bytes that are not UTF-8 spoil their line only; in a comment they spoil nothing.
-
-mod bounds;
+//! Cases that the format leaves open:
+//!
+//! - A final line without a line feed is skipped, because its value may be truncated.
+//! - Lines and samples that exceed the [`Limits`] are skipped.
+//! - A sample with a duplicate label is skipped.
+//! - A sample whose timestamp overflows `i64` is skipped. Negative timestamps are accepted.
+//! - Labels are returned sorted by name, with `\\`, `\"` and `\n` unescaped. Other escapes are errors.
+//! - A carriage return is not whitespace, so a body with CRLF line endings has no valid samples, as in Prometheus.
+//! - Invalid UTF-8 affects only its own line, and is ignored in comments.
 
 use std::borrow::Cow;
-
-pub use bounds::{ExpositionError, Flaw, Limits};
 
 use super::clock::EpochMs;
 use super::counts::Counts;
 use super::number;
-use crate::words::{is_label_byte, is_metric_byte};
+use crate::words::{LONGEST_NAME, is_label_byte, is_metric_byte};
 
-/// What a `TYPE` line says of a metric.
+/// Parser limits. The daemon's settings can override the defaults.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Limits {
+    /// Maximum body size in bytes.
+    pub body: usize,
+    /// Maximum line length in bytes, excluding the line feed.
+    pub line: usize,
+    /// Maximum labels per sample.
+    pub labels: usize,
+    /// Maximum samples per body.
+    pub samples: usize,
+    /// Maximum length of a metric or label name in bytes.
+    pub name: usize,
+}
+
+impl Limits {
+    /// The defaults: 1 MiB per body, 16 KiB per line, 64 labels per sample, 100,000 samples, 256 bytes per name.
+    pub const CONTRACT: Self = Self {
+        body: 1024 * 1024,
+        line: 16 * 1024,
+        labels: 64,
+        samples: 100_000,
+        name: LONGEST_NAME,
+    };
+}
+
+impl Default for Limits {
+    fn default() -> Self {
+        Self::CONTRACT
+    }
+}
+
+/// Why an entire body is rejected.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum ExpositionError {
+    /// The body exceeds the size limit.
+    #[error("metrics body is too large: {bytes} bytes (limit {most})")]
+    TooLarge {
+        /// The actual size.
+        bytes: usize,
+        /// The limit.
+        most: usize,
+    },
+}
+
+/// Why a line is skipped.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum LineError {
+    /// The last line has no line feed.
+    Unterminated,
+    /// The line is too long.
+    LineTooLong,
+    /// Invalid UTF-8.
+    NotUtf8,
+    /// A name is too long.
+    NameTooLong,
+    /// Too many labels.
+    TooManyLabels,
+    /// Duplicate label.
+    RepeatedLabel,
+    /// The value is not a number or overflows `f64`.
+    Value,
+    /// The timestamp is not an integer or overflows `i64`.
+    Timestamp,
+    /// Any other syntax error.
+    Syntax,
+    /// Malformed `TYPE` line.
+    Type,
+    /// The sample limit was reached.
+    TooManySamples,
+}
+
+impl LineError {
+    /// The value used in metric labels.
+    #[must_use]
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Unterminated => "unterminated",
+            Self::LineTooLong => "line_too_long",
+            Self::NotUtf8 => "not_utf8",
+            Self::NameTooLong => "name_too_long",
+            Self::TooManyLabels => "too_many_labels",
+            Self::RepeatedLabel => "repeated_label",
+            Self::Value => "value",
+            Self::Timestamp => "timestamp",
+            Self::Syntax => "syntax",
+            Self::Type => "type",
+            Self::TooManySamples => "too_many_samples",
+        }
+    }
+}
+
+/// The metric type declared by a `TYPE` line.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Kind {
     /// Only rises.
@@ -41,69 +126,69 @@ pub enum Kind {
     Histogram,
     /// Quantiles, a sum and a count.
     Summary,
-    /// Not said.
+    /// No type given.
     Untyped,
-    /// A word that this format does not have.
+    /// An unknown type.
     Other,
 }
 
 /// One label of a sample.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Label<'a> {
-    /// Its name, which follows the rule for names.
+    /// A valid label name.
     pub name: &'a str,
-    /// Its value, with escapes resolved: any text.
+    /// The unescaped value, which can be any text.
     pub value: Cow<'a, str>,
 }
 
-/// One sample. `'a` is the body's life, `'r` lasts until the next item is asked for.
+/// One sample. `'a` is the lifetime of the body; `'r` lasts until the next item is read.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Sample<'r, 'a> {
-    /// The metric, whose name follows the rule for names.
+    /// A valid metric name.
     pub name: &'a str,
-    /// Its labels, sorted by name, each once.
+    /// The labels, unique and sorted by name.
     pub labels: &'r [Label<'a>],
-    /// Any float, not-a-number and the infinities included.
+    /// The value, which may be NaN or infinite.
     pub value: f64,
-    /// When it was taken, if it says so.
+    /// The timestamp, if present.
     pub stamp: Option<EpochMs>,
 }
 
-/// What a line holds.
+/// A parsed line.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub enum Item<'r, 'a> {
-    /// What kind of metric a name is. It may stand after the samples.
+    /// A `TYPE` line. May come after the metric's samples.
     Type {
         /// The metric.
         name: &'a str,
-        /// Its kind.
+        /// The metric type.
         kind: Kind,
     },
     /// A sample.
     Sample(Sample<'r, 'a>),
 }
 
-/// Reads a body. See the module's top for what it decides.
+/// Streaming parser over a body. The module documentation lists the edge cases.
 #[derive(Debug)]
 pub struct Reader<'a> {
     rest: &'a [u8],
     limits: Limits,
     labels: Vec<Label<'a>>,
     samples: usize,
-    flaws: Counts<Flaw>,
+    flaws: Counts<LineError>,
 }
 
-/// An item without its labels, which lie in the reader.
-enum Found<'a> {
+/// An item without its labels, which are stored in the reader.
+enum ParsedLine<'a> {
     Type(&'a str, Kind),
     Sample(&'a str, f64, Option<EpochMs>),
 }
 
 impl<'a> Reader<'a> {
-    /// A reader of `body`.
+    /// Creates a reader for `body`.
     ///
     /// # Errors
-    /// When the body is over its bound.
+    /// Fails if the body exceeds the size limit.
     pub fn new(body: &'a [u8], limits: Limits) -> Result<Self, ExpositionError> {
         if body.len() > limits.body {
             return Err(ExpositionError::TooLarge {
@@ -120,7 +205,7 @@ impl<'a> Reader<'a> {
         })
     }
 
-    /// The next item; none at the end.
+    /// The next item, or `None` at the end of the body.
     pub fn next_item(&mut self) -> Option<Item<'_, 'a>> {
         let found = loop {
             let line = self.next_line()?;
@@ -131,8 +216,8 @@ impl<'a> Reader<'a> {
             }
         };
         Some(match found {
-            Found::Type(name, kind) => Item::Type { name, kind },
-            Found::Sample(name, value, stamp) => Item::Sample(Sample {
+            ParsedLine::Type(name, kind) => Item::Type { name, kind },
+            ParsedLine::Sample(name, value, stamp) => Item::Sample(Sample {
                 name,
                 labels: &self.labels,
                 value,
@@ -141,24 +226,24 @@ impl<'a> Reader<'a> {
         })
     }
 
-    /// What was left out so far; all of it once [`Self::next_item`] has given none.
+    /// The lines skipped so far, by reason.
     #[must_use]
-    pub fn flaws(&self) -> &Counts<Flaw> {
+    pub fn flaws(&self) -> &Counts<LineError> {
         &self.flaws
     }
 
-    /// The flaws, for keeps.
+    /// Consumes the reader and returns the counts of skipped lines.
     #[must_use]
-    pub fn into_flaws(self) -> Counts<Flaw> {
+    pub fn into_flaws(self) -> Counts<LineError> {
         self.flaws
     }
 
-    /// The next line that has a line feed and a length within its bound, without blanks around it.
+    /// The next line that is terminated and within the length limit.
     fn next_line(&mut self) -> Option<&'a [u8]> {
         loop {
             let Some(end) = self.rest.iter().position(|byte| *byte == b'\n') else {
                 if !self.rest.trim_ascii().is_empty() {
-                    self.flaws.add(Flaw::Unterminated);
+                    self.flaws.add(LineError::Unterminated);
                 }
                 self.rest = &[];
                 return None;
@@ -166,22 +251,22 @@ impl<'a> Reader<'a> {
             let (line, rest) = self.rest.split_at_checked(end)?;
             self.rest = rest.get(1..).unwrap_or_default();
             if line.len() > self.limits.line {
-                self.flaws.add(Flaw::LineTooLong);
+                self.flaws.add(LineError::LineTooLong);
                 continue;
             }
             return Some(line);
         }
     }
 
-    fn read(&mut self, line: &'a [u8]) -> Result<Option<Found<'a>>, Flaw> {
+    fn read(&mut self, line: &'a [u8]) -> Result<Option<ParsedLine<'a>>, LineError> {
         let Ok(text) = std::str::from_utf8(line) else {
             let start = line.iter().find(|byte| !is_blank(**byte));
             return match start {
                 Some(b'#') => Ok(None),
-                _ => Err(Flaw::NotUtf8),
+                _ => Err(LineError::NotUtf8),
             };
         };
-        let text = after_blanks(text);
+        let text = skip_blanks(text);
         if text.is_empty() {
             return Ok(None);
         }
@@ -190,24 +275,24 @@ impl<'a> Reader<'a> {
         }
         let (name, value, stamp) = self.sample(text)?;
         if self.samples >= self.limits.samples {
-            return Err(Flaw::TooManySamples);
+            return Err(LineError::TooManySamples);
         }
         self.samples = self.samples.saturating_add(1);
-        Ok(Some(Found::Sample(name, value, stamp)))
+        Ok(Some(ParsedLine::Sample(name, value, stamp)))
     }
 
-    fn comment(&self, comment: &'a str) -> Result<Option<Found<'a>>, Flaw> {
+    fn comment(&self, comment: &'a str) -> Result<Option<ParsedLine<'a>>, LineError> {
         let mut words = comment.split([' ', '\t']).filter(|word| !word.is_empty());
-        // `#TYPE` is a comment like any other: the word stands apart.
+        // `#TYPE` without a space is an ordinary comment.
         if !comment.starts_with([' ', '\t']) || words.next() != Some("TYPE") {
             return Ok(None);
         }
         let (Some(name), Some(kind), None) = (words.next(), words.next(), words.next()) else {
-            return Err(Flaw::Type);
+            return Err(LineError::Type);
         };
         let (name, rest) = self.name(name, is_metric_byte)?;
         if !rest.is_empty() {
-            return Err(Flaw::Type);
+            return Err(LineError::Type);
         }
         let kind = match kind {
             "counter" => Kind::Counter,
@@ -217,75 +302,85 @@ impl<'a> Reader<'a> {
             "untyped" => Kind::Untyped,
             _ => Kind::Other,
         };
-        Ok(Some(Found::Type(name, kind)))
+        Ok(Some(ParsedLine::Type(name, kind)))
     }
 
-    fn sample(&mut self, text: &'a str) -> Result<(&'a str, f64, Option<EpochMs>), Flaw> {
+    fn sample(&mut self, text: &'a str) -> Result<(&'a str, f64, Option<EpochMs>), LineError> {
         self.labels.clear();
         let (name, rest) = self.name(text, is_metric_byte)?;
-        let rest = match after_blanks(rest).strip_prefix('{') {
+        let rest = match skip_blanks(rest).strip_prefix('{') {
             Some(inner) => self.labels(inner)?,
             None if rest.starts_with([' ', '\t']) => rest,
-            None => return Err(Flaw::Syntax),
+            None => return Err(LineError::Syntax),
         };
         let (value, rest) = token(rest);
         if value.is_empty() {
-            return Err(Flaw::Syntax);
+            return Err(LineError::Syntax);
         }
-        let value = number::read(value).ok_or(Flaw::Value)?;
+        let value = number::read(value).ok_or(LineError::Value)?;
         let (stamp, rest) = token(rest);
         let stamp = match stamp {
             "" => None,
-            digits => Some(EpochMs::new(digits.parse().map_err(|_| Flaw::Timestamp)?)),
+            digits => Some(EpochMs::new(
+                digits.parse().map_err(|_| LineError::Timestamp)?,
+            )),
         };
-        if !after_blanks(rest).is_empty() {
-            return Err(Flaw::Syntax);
+        if !skip_blanks(rest).is_empty() {
+            return Err(LineError::Syntax);
         }
         Ok((name, value, stamp))
     }
 
-    /// Reads labels up to their closing brace; gives what follows it.
-    fn labels(&mut self, inner: &'a str) -> Result<&'a str, Flaw> {
-        let mut rest = after_blanks(inner);
+    /// Parses labels up to the closing brace and returns the remaining text.
+    fn labels(&mut self, inner: &'a str) -> Result<&'a str, LineError> {
+        let mut rest = skip_blanks(inner);
         let rest = loop {
             if let Some(after) = rest.strip_prefix('}') {
                 break after;
             }
             let (name, after) = self.name(rest, is_label_byte)?;
-            let after = after_blanks(after).strip_prefix('=').ok_or(Flaw::Syntax)?;
-            let after = after_blanks(after).strip_prefix('"').ok_or(Flaw::Syntax)?;
+            let after = skip_blanks(after)
+                .strip_prefix('=')
+                .ok_or(LineError::Syntax)?;
+            let after = skip_blanks(after)
+                .strip_prefix('"')
+                .ok_or(LineError::Syntax)?;
             let (value, after) = label_value(after)?;
             if self.labels.len() >= self.limits.labels {
-                return Err(Flaw::TooManyLabels);
+                return Err(LineError::TooManyLabels);
             }
             self.labels.push(Label { name, value });
-            rest = after_blanks(after);
+            rest = skip_blanks(after);
             if let Some(after) = rest.strip_prefix(',') {
-                rest = after_blanks(after);
+                rest = skip_blanks(after);
             } else if !rest.starts_with('}') {
-                return Err(Flaw::Syntax);
+                return Err(LineError::Syntax);
             }
         };
         self.labels.sort_unstable_by(|a, b| a.name.cmp(b.name));
         let mut pairs = self.labels.iter().zip(self.labels.iter().skip(1));
         if pairs.any(|(first, second)| first.name == second.name) {
-            return Err(Flaw::RepeatedLabel);
+            return Err(LineError::RepeatedLabel);
         }
         Ok(rest)
     }
 
-    /// A name at the start of `text`, and what follows it.
-    fn name(&self, text: &'a str, allowed: fn(u8) -> bool) -> Result<(&'a str, &'a str), Flaw> {
+    /// Splits a name off the start of `text`.
+    fn name(
+        &self,
+        text: &'a str,
+        allowed: fn(u8) -> bool,
+    ) -> Result<(&'a str, &'a str), LineError> {
         let end = text
             .bytes()
             .position(|byte| !allowed(byte))
             .unwrap_or(text.len());
-        let (name, rest) = text.split_at_checked(end).ok_or(Flaw::Syntax)?;
+        let (name, rest) = text.split_at_checked(end).ok_or(LineError::Syntax)?;
         if name.is_empty() || name.starts_with(|first: char| first.is_ascii_digit()) {
-            return Err(Flaw::Syntax);
+            return Err(LineError::Syntax);
         }
         if name.len() > self.limits.name {
-            return Err(Flaw::NameTooLong);
+            return Err(LineError::NameTooLong);
         }
         Ok((name, rest))
     }
@@ -295,22 +390,22 @@ const fn is_blank(byte: u8) -> bool {
     byte == b' ' || byte == b'\t'
 }
 
-fn after_blanks(text: &str) -> &str {
+fn skip_blanks(text: &str) -> &str {
     text.trim_start_matches([' ', '\t'])
 }
 
-/// What stands before the next blank, blanks before it left out; and what follows.
+/// Splits off the next whitespace-delimited token.
 fn token(text: &str) -> (&str, &str) {
-    let text = after_blanks(text);
+    let text = skip_blanks(text);
     let end = text.bytes().position(is_blank).unwrap_or(text.len());
     text.split_at_checked(end).unwrap_or((text, ""))
 }
 
-/// A label's value up to its closing quote, which is consumed; and what follows.
-fn label_value(text: &str) -> Result<(Cow<'_, str>, &str), Flaw> {
+/// Parses a label value and returns it with the text after the closing quote.
+fn label_value(text: &str) -> Result<(Cow<'_, str>, &str), LineError> {
     let stop = |byte: u8| byte == b'"' || byte == b'\\';
-    let end = text.bytes().position(stop).ok_or(Flaw::Syntax)?;
-    let (plain, mut rest) = text.split_at_checked(end).ok_or(Flaw::Syntax)?;
+    let end = text.bytes().position(stop).ok_or(LineError::Syntax)?;
+    let (plain, mut rest) = text.split_at_checked(end).ok_or(LineError::Syntax)?;
     if let Some(after) = rest.strip_prefix('"') {
         return Ok((Cow::Borrowed(plain), after));
     }
@@ -324,19 +419,23 @@ fn label_value(text: &str) -> Result<(Cow<'_, str>, &str), Flaw> {
                     '\\' => '\\',
                     '"' => '"',
                     'n' => '\n',
-                    _ => return Err(Flaw::Syntax),
+                    _ => return Err(LineError::Syntax),
                 });
                 characters.next();
                 let after = characters.as_str();
-                let end = after.bytes().position(stop).ok_or(Flaw::Syntax)?;
-                let (plain, next) = after.split_at_checked(end).ok_or(Flaw::Syntax)?;
+                let end = after.bytes().position(stop).ok_or(LineError::Syntax)?;
+                let (plain, next) = after.split_at_checked(end).ok_or(LineError::Syntax)?;
                 value.push_str(plain);
                 rest = next;
             }
-            _ => return Err(Flaw::Syntax),
+            _ => return Err(LineError::Syntax),
         }
     }
 }
+
+// Paths released in 0.1.0.
+#[doc(hidden)]
+pub use self::LineError as Flaw;
 
 #[cfg(test)]
 mod tests;

@@ -1,12 +1,10 @@
-//! Signals: what a gateway wants to know of a provider, made of rows.
+//! Derives a provider's signals (queue depth, KV-cache pressure, readiness) from its rows.
 //!
-//! Queue depth is made of `*_average_queue_size`, else of `llm_d_epp_flow_control_queue_size`; KV-cache pressure of
-//! `*_kv_cache_utilization`; readiness of `grid_provider_ready` (the contract's section on mapping). The declaration may map
-//! others, as a broker's queue length; these come before the contract's. Of the metrics of a signal the first that has a
-//! row is taken. Where it has several rows, as one a queue, depths are added up, of pressures the largest counts, of
-//! readinesses the smallest; the signal is as old as the oldest of them.
+//! Each signal has a list of source metrics: those mapped in the declaration, then the built-in ones. The first metric
+//! with a row is used. If it has several rows, such as one per queue, depths are summed, pressure is the maximum and
+//! readiness the minimum. The signal gets the timestamp of the oldest row.
 //!
-//! A value that is not on the signal's scale makes no signal: it is missing then, which is neutral and never zero.
+//! Out-of-range values are ignored. A missing signal is treated as neutral, never as zero.
 
 use serde::{Deserialize, Serialize};
 
@@ -16,8 +14,8 @@ use super::row::Row;
 use crate::words::MetricName;
 pub use crate::words::Signal;
 
-/// How old a signal may be until it says nothing any more, in milliseconds: as long as a reading lives.
-pub const STALE_MS: u64 = super::reading::LIVES_MS;
+/// The age at which a signal becomes stale, equal to the time to live of a row.
+pub const STALE_MS: u64 = super::reading::TTL_MS;
 
 /// A number that is finite and not negative.
 #[derive(
@@ -26,19 +24,19 @@ pub const STALE_MS: u64 = super::reading::LIVES_MS;
 #[serde(try_from = "f64", into = "f64")]
 pub struct Load(#[schemars(range(min = 0.0))] f64);
 
-/// A number that is no load.
+/// The number is not a valid [`Load`].
 #[derive(Debug, Clone, Copy, PartialEq, thiserror::Error)]
-#[error("{0} is not finite, or negative")]
+#[error("load must be finite and non-negative, got {0}")]
 pub struct LoadError(f64);
 
 impl Load {
-    /// Takes a number.
+    /// Validates a load value.
     ///
     /// # Errors
-    /// When it is negative, infinite or not a number.
+    /// Fails if the value is negative, infinite or NaN.
     pub fn new(value: f64) -> Result<Self, LoadError> {
         if Scale::Amount.holds(value) {
-            Ok(Self(value + 0.0)) // of the two zeros the one without a sign
+            Ok(Self(value + 0.0)) // normalizes -0.0
         } else {
             Err(LoadError(value))
         }
@@ -65,8 +63,8 @@ impl From<Load> for f64 {
 }
 
 impl Signal {
-    /// The metrics that the contract makes it of, the preferred first.
-    fn of_contract(self) -> &'static [&'static str] {
+    /// The built-in source metrics, in order of preference.
+    fn built_in(self) -> &'static [&'static str] {
         match self {
             Self::QueueDepth => &[
                 "llm_d_epp_average_queue_size",
@@ -81,7 +79,7 @@ impl Signal {
         }
     }
 
-    /// The values that it may have.
+    /// The signal's valid range.
     #[must_use]
     pub fn scale(self) -> Scale {
         if self.is_part() {
@@ -100,14 +98,14 @@ impl Signal {
     }
 }
 
-/// Of which metrics the signals of a provider are made.
+/// The source metrics of a provider's signals.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Mapping {
     declared: Vec<(Signal, MetricName)>,
 }
 
 impl Mapping {
-    /// The contract's, and before it the declaration's own.
+    /// Creates a mapping in which `declared` takes precedence over the built-in metrics.
     #[must_use]
     pub fn with(declared: impl IntoIterator<Item = (Signal, MetricName)>) -> Self {
         Self {
@@ -115,14 +113,14 @@ impl Mapping {
         }
     }
 
-    /// The names that it adds to those which peers take ([`super::contract::Accepted::with`]).
+    /// The additional metrics to accept from peers ([`super::contract::Accepted::with`]).
     pub fn added(&self) -> impl Iterator<Item = (MetricName, Scale)> + '_ {
         self.declared
             .iter()
             .map(|(signal, name)| (name.clone(), signal.scale()))
     }
 
-    /// Makes the signals of one provider at one site of its rows.
+    /// Derives signals from the rows of one provider at one site.
     #[must_use]
     pub fn measure<'a>(&self, rows: impl Iterator<Item = &'a Row> + Clone) -> Signals {
         let of = |signal| self.measured(signal, rows.clone());
@@ -141,12 +139,14 @@ impl Mapping {
         let declared = self.declared.iter().filter(|(of, _)| *of == signal);
         let mut names = declared
             .map(|(_, name)| name.as_str())
-            .chain(signal.of_contract().iter().copied());
+            .chain(signal.built_in().iter().copied());
         names.find_map(|name| {
-            let of_name = rows.clone().filter(|row| row.name.as_str() == name);
-            let usable = of_name.filter(|row| signal.scale().holds(row.value));
+            let matching = rows.clone().filter(|row| row.name.as_str() == name);
+            let usable = matching.filter(|row| signal.scale().holds(row.value));
             let joined = usable.map(|row| (row.value, row.stamp)).reduce(
-                |(value, stamp), (other, its)| (signal.join(value, other), stamp.min(its)),
+                |(value, stamp), (other, other_stamp)| {
+                    (signal.join(value, other), stamp.min(other_stamp))
+                },
             )?;
             let value = Load::new(joined.0).ok()?;
             Some(Measured {
@@ -157,33 +157,33 @@ impl Mapping {
     }
 }
 
-/// A signal's value, and when it was taken.
+/// A signal's value and timestamp.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct Measured {
     /// The value.
     pub value: Load,
-    /// When it was taken, by the clock of whoever holds it.
+    /// The time of measurement, by the local clock.
     pub stamp: EpochMs,
 }
 
 impl Measured {
-    /// The value, unless it is too old to say anything.
+    /// The value, or `None` if it is stale.
     #[must_use]
     pub fn fresh(&self, now: EpochMs) -> Option<Load> {
         (self.stamp.age_at(now) < STALE_MS).then_some(self.value)
     }
 }
 
-/// What is known of one provider at one site. What is not known is neutral.
+/// The signals of one provider at one site. A missing signal is treated as neutral.
 #[derive(Debug, Clone, Copy, PartialEq, Default, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct Signals {
-    /// How many requests or messages wait.
+    /// Number of waiting requests or messages.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub queue_depth: Option<Measured>,
-    /// Which part of the KV cache is in use.
+    /// Fraction of the KV cache in use.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kv_cache_pressure: Option<Measured>,
-    /// Which part of it is ready.
+    /// Fraction of the provider that is ready.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ready: Option<Measured>,
 }
@@ -278,8 +278,8 @@ mod tests {
     #[test]
     fn a_load_is_finite_and_not_negative_in_json_too() {
         assert_eq!(Load::new(-0.0).unwrap().get().to_bits(), 0);
-        for wrong in [-1.0, f64::NAN, f64::INFINITY] {
-            assert!(Load::new(wrong).is_err());
+        for invalid in [-1.0, f64::NAN, f64::INFINITY] {
+            assert!(Load::new(invalid).is_err());
         }
         assert!(serde_json::from_str::<Load>("-1").is_err());
         assert!(serde_json::from_str::<Load>("null").is_err());

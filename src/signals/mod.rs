@@ -1,26 +1,22 @@
-//! Signals: provider load that a site observes, and how it crosses sites (DESIGN.md, section 7; the public contract
-//! of the endpoint and of the resources).
+//! Signals: the provider load that a site observes and exchanges with other sites.
 //!
-//! A pure room: no clock, no network, no file. Whatever comes from outside (a provider's metrics, a peer's answer, a
-//! caller's query) is bounded, is read in time linear in its length, and is refused or left out by a counted reason;
-//! nothing of it can end the daemon. Times are arguments: milliseconds of the epoch, and of a clock that nobody sets.
+//! This module does no I/O and takes the time as an argument. External input (provider metrics, peer responses,
+//! queries) is size-limited and parsed in linear time. Invalid input is rejected or skipped, and counted by reason.
 //!
-//! The way of a sample: a provider's metrics are read by [`exposition`], what of them is served becomes [`row::Row`]s
-//! in [`contract`], a caller's [`query`] picks among these for a [`response`]; a peer turns the response into rows of
-//! its own in [`reading`]; [`observation`] makes signals
-//! ([`measure`]) and a score ([`score`]) of rows, and [`overlay`] writes what gateways read.
-//! [`manifests`] writes the same facts for Kubernetes, [`site`] for the daemon.
+//! Data flow: [`exposition`] parses a provider's metrics and [`contract`] filters them into [`Row`]s. A [`query`]
+//! selects rows for a [`response`], which the polling peer validates in [`reading`]. [`observation`] turns rows into
+//! signals ([`measure`]) and a [`score`], and [`overlay`] publishes them to gateways. [`site`] defines the daemon's
+//! configuration files.
 
 pub mod clock;
 pub mod contract;
 pub mod counts;
 pub mod exposition;
-pub mod manifests;
+pub mod local;
 pub mod measure;
 mod number;
 pub mod observation;
 pub mod overlay;
-pub mod own;
 pub mod query;
 pub mod reading;
 pub mod response;
@@ -35,3 +31,7 @@ pub use crate::words::{LabelName, MetricName, ProviderName};
 pub use clock::{EpochMs, Moment};
 pub use counts::Counts;
 pub use row::Row;
+
+// Paths released in 0.1.0.
+#[doc(hidden)]
+pub use {self::local as own, crate::kube as manifests};

@@ -1,28 +1,27 @@
-//! The value of a sample, read and written.
+//! Parses and formats sample values.
 //!
-//! Threat: a text of many digits can be made to cost a float's reader some thousand times its length. At most 19
-//! significant digits are read, more than twice what tells any two floats apart; what a longer text says beyond these
-//! moves the value by no more than its last bit.
+//! A crafted number with many digits can make float parsing thousands of times slower. Only the first 19 significant
+//! digits are used, which changes the result by at most one unit in the last place.
 
 use std::borrow::Cow;
 use std::fmt::Write as _;
 
-/// As many digits as a `u64` holds for sure: reading so many is one multiplication.
-const DIGITS: usize = 19;
+/// The number of digits that always fits in a `u64`, which keeps float parsing on its fast path.
+const MAX_DIGITS: usize = 19;
 
-/// Reads a value: a decimal with an optional exponent, or `NaN`, `Inf`, `Infinity` in any case, with an optional sign.
-/// A decimal too large for a float is none: it would read as infinite, which it does not say.
+/// Parses a decimal with an optional exponent, or `NaN`, `Inf` or `Infinity` (any case), with an optional sign.
+/// Returns `None` rather than infinity for a decimal that overflows.
 pub(super) fn read(token: &str) -> Option<f64> {
-    let value: f64 = if token.len() <= DIGITS {
+    let value: f64 = if token.len() <= MAX_DIGITS {
         token.parse().ok()?
     } else {
         shortened(token)?.parse().ok()?
     };
-    let said = || !token.bytes().any(|byte| byte.is_ascii_digit());
-    (value.is_finite() || said()).then_some(value)
+    let is_keyword = || !token.bytes().any(|byte| byte.is_ascii_digit());
+    (value.is_finite() || is_keyword()).then_some(value)
 }
 
-/// The same number with at most 19 significant digits; `None` where it is not a number.
+/// Truncates a number to 19 significant digits. `None` if `token` is not a number.
 fn shortened(token: &str) -> Option<Cow<'_, str>> {
     let (mantissa, exponent) = match token.split_once(['e', 'E']) {
         Some((mantissa, exponent)) => (mantissa, exponent.parse::<i32>().ok()?),
@@ -32,14 +31,14 @@ fn shortened(token: &str) -> Option<Cow<'_, str>> {
         Some(unsigned) => ("-", unsigned),
         None => ("", mantissa.strip_prefix('+').unwrap_or(mantissa)),
     };
-    let mut digits = String::with_capacity(DIGITS);
+    let mut digits = String::with_capacity(MAX_DIGITS);
     let (mut exponent, mut after_dot, mut any) = (i64::from(exponent), false, false);
     for byte in unsigned.bytes() {
         match byte {
             b'.' if !after_dot => after_dot = true,
             b'0'..=b'9' => {
                 any = true;
-                if digits.len() < DIGITS {
+                if digits.len() < MAX_DIGITS {
                     if byte != b'0' || !digits.is_empty() {
                         digits.push(char::from(byte));
                     }
@@ -60,7 +59,7 @@ fn shortened(token: &str) -> Option<Cow<'_, str>> {
     Some(Cow::Owned(format!("{sign}{digits}e{exponent}")))
 }
 
-/// Writes a value so that [`read`] gives back the same bits: the shortest digits that do.
+/// Writes the shortest digits that [`read`] parses back to the same bits.
 pub(super) fn write(out: &mut String, value: f64) {
     let size = value.abs();
     // Writing to a String does not fail.
@@ -121,7 +120,7 @@ mod tests {
 
     #[test]
     fn what_is_no_number_or_none_that_a_float_holds_is_none() {
-        for wrong in [
+        for invalid in [
             "",
             "+",
             "-",
@@ -142,7 +141,7 @@ mod tests {
             "1000000000000000000000e2147483648",
             "1\u{0}",
         ] {
-            assert_eq!(read(wrong), None, "{wrong:?}");
+            assert_eq!(read(invalid), None, "{invalid:?}");
         }
         assert_eq!(read(&"9".repeat(400)), None);
     }

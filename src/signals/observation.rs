@@ -1,7 +1,7 @@
-//! Observations: what a site knows of one provider, made of the rows that it holds.
+//! Groups rows into one observation per site and provider.
 //!
-//! Under gossip this is what rides the overlay of SWIM: signals, and the score that the observing site gave. Under poll
-//! rows cross sites, and observations are made of these at the site that pulled them, without a score.
+//! In gossip mode an observation holds signals and the observing site's score. In poll mode sites exchange rows, and
+//! the polling site builds observations without a score.
 
 use std::collections::BTreeMap;
 
@@ -14,31 +14,31 @@ use super::score::{Scored, Strategy};
 use crate::words::ProviderName;
 use crate::words::{NodeName, SignalMode};
 
-/// What is known of one provider at one site, by the clock of whoever holds it.
+/// The signals and score of one provider at one site. Timestamps use the local clock.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct Observation {
-    /// The site that observes it.
+    /// The site that observes the provider.
     pub site: NodeName,
     /// The provider.
     pub provider: ProviderName,
-    /// What is known.
+    /// The provider's signals.
     pub signals: Signals,
-    /// Its score at that site, if that site scores.
+    /// The provider's score, if the site computes one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub scored: Option<Scored>,
 }
 
-/// What the declaration says of a provider's signals.
+/// The declared signal settings of a provider.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Watch {
-    /// Of which metrics they are made.
+    /// The source metrics.
     pub mapping: Mapping,
-    /// By what it is scored.
+    /// The scoring strategy.
     pub strategy: Strategy,
 }
 
-/// What is observed by these rows of any number of providers at any number of sites, by site and provider. A provider of
-/// which `watches` says nothing has the contract's mapping and no score.
+/// Builds observations from `rows`, sorted by site and provider. A provider that is not in `watches` gets the built-in
+/// mapping and no score.
 #[must_use]
 pub fn observe(
     rows: &[Row],
@@ -50,10 +50,10 @@ pub fn observe(
     let mut rows: Vec<&Row> = rows.iter().collect();
     rows.sort_by(|one, other| one.order(other));
     rows.chunk_by(|one, other| one.site == other.site && one.provider == other.provider)
-        .filter_map(|of_one| {
-            let first = of_one.first()?;
+        .filter_map(|group| {
+            let first = group.first()?;
             let watch = watches.get(&first.provider).unwrap_or(&unwatched);
-            let signals = watch.mapping.measure(of_one.iter().copied());
+            let signals = watch.mapping.measure(group.iter().copied());
             let scored = match mode {
                 SignalMode::Gossip => watch.strategy.score(&signals, now),
                 SignalMode::Poll => None,

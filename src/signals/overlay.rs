@@ -1,8 +1,7 @@
-//! The routing overlay: the document that gateways read, replaced atomically by the daemon (DESIGN.md, section 7).
+//! The routing overlay: the document that the daemon replaces atomically and gateways read.
 //!
-//! One row a provider a site. A signal that is missing or stale stands there as such and without a value, so that nobody
-//! reads it as zero. Under gossip a row has a score, if the site scores; under poll none has: the gateway ranks from the
-//! signals. The document says its format; one of a newer format is refused by name, and one past its bound unread.
+//! The overlay has one row per site and provider. A missing or stale signal has no value, so it cannot be mistaken for
+//! zero. Rows have scores only in gossip mode; in poll mode the gateway ranks providers by their signals.
 
 use std::collections::BTreeMap;
 
@@ -15,31 +14,31 @@ use super::score::Score;
 use crate::words::ProviderName;
 use crate::words::{MeshName, NodeName, SignalMode};
 
-/// The format that this grid writes, and the newest that it reads.
+/// The format version that this grid reads and writes.
 pub const FORMAT: u32 = 1;
 
-/// The largest document that is read, in bytes: 64 MiB, some 200,000 rows.
-pub const LARGEST: usize = 64 * 1024 * 1024;
+/// Maximum document size: 64 MiB, about 200,000 rows.
+pub const MAX_BYTES: usize = 64 * 1024 * 1024;
 
-/// Why a document is no overlay.
+/// Why an overlay could not be parsed.
 #[derive(Debug, thiserror::Error)]
 pub enum OverlayError {
-    /// Past the bound.
-    #[error("the routing overlay is {0} bytes, and at most {LARGEST} are read")]
+    /// The document exceeds [`MAX_BYTES`].
+    #[error("routing overlay is too large: {0} bytes (limit {MAX_BYTES})")]
     TooLarge(usize),
     /// Written by a newer grid.
     #[error(
-        "the routing overlay has format {0}, and this grid reads up to {FORMAT}: read it with the grid that wrote it"
+        "unsupported routing overlay format {0} (this grid supports {FORMAT}): use the grid version that wrote it"
     )]
     Format(u32),
-    /// Not an overlay. What stands there is not repeated: it may be anything.
-    #[error("the routing overlay cannot be read: {what} at line {line}, column {column}")]
+    /// The document is malformed. Its content is untrusted, so the message does not quote it.
+    #[error("failed to parse the routing overlay: {what} at line {line}, column {column}")]
     Damaged {
-        /// What kind of damage.
+        /// The kind of error.
         what: &'static str,
-        /// In which line, from 1 on.
+        /// The line, starting at 1.
         line: usize,
-        /// In which column of it.
+        /// The column.
         column: usize,
     },
 }
@@ -49,9 +48,9 @@ impl From<serde_json::Error> for OverlayError {
         use serde_json::error::Category;
         Self::Damaged {
             what: match error.classify() {
-                Category::Syntax => "no JSON",
-                Category::Data => "another value than a routing overlay has",
-                Category::Eof | Category::Io => "it breaks off",
+                Category::Syntax => "invalid JSON",
+                Category::Data => "missing or invalid field",
+                Category::Eof | Category::Io => "unexpected end of file",
             },
             line: error.line(),
             column: error.column(),
@@ -59,21 +58,21 @@ impl From<serde_json::Error> for OverlayError {
     }
 }
 
-/// What gateways read.
+/// The routing overlay that gateways read.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct Overlay {
-    /// The document's format: 1.
+    /// The format version: 1.
     pub format: u32,
-    /// The mesh; absent: the site belongs to none.
+    /// The mesh. Omitted if the site does not belong to one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mesh: Option<MeshName>,
-    /// The site that wrote it.
+    /// The site that wrote the overlay.
     pub site: NodeName,
-    /// How signals cross sites.
+    /// The mode in which sites exchange signals.
     pub mode: SignalMode,
-    /// When it was written, in milliseconds of the epoch. Ages are as of then.
+    /// The time of writing, in Unix milliseconds. Ages are relative to this time.
     pub written: EpochMs,
-    /// One a provider a site, by site and provider.
+    /// One row per site and provider, sorted by site, then provider.
     pub rows: Vec<OverlayRow>,
 }
 
@@ -84,42 +83,42 @@ pub struct OverlayRow {
     pub site: NodeName,
     /// The provider.
     pub provider: ProviderName,
-    /// From 0, it can take nothing, to 1, it is idle; 0.5 where nothing is known. None under poll, or where its site does
-    /// not score.
+    /// Spare capacity from 0 (full) to 1 (idle), or 0.5 if unknown. Omitted in poll mode and for unscored providers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub score: Option<Score>,
-    /// What is known of it.
+    /// The provider's signals.
     pub signals: OverlaySignals,
 }
 
-/// Every signal, whether known or not.
+/// The state of each signal.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct OverlaySignals {
-    /// How many requests or messages wait.
-    pub queue_depth: Known,
-    /// Which part of the KV cache is in use, from 0 to 1.
-    pub kv_cache_pressure: Known,
-    /// Whether, or which part of it, is ready, from 0 to 1.
-    pub ready: Known,
+    /// Number of waiting requests or messages.
+    pub queue_depth: SignalState,
+    /// Fraction of the KV cache in use, from 0 to 1.
+    pub kv_cache_pressure: SignalState,
+    /// Fraction of the provider that is ready, from 0 to 1.
+    pub ready: SignalState,
 }
 
-/// How a signal is known. Only a fresh one has a value; every other one is neutral.
+/// The state of a signal. Only a fresh signal has a value; treat the others as neutral.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "kebab-case", tag = "state")]
-pub enum Known {
-    /// It is known.
+#[schemars(rename = "Known")]
+pub enum SignalState {
+    /// A recent value is available.
     Fresh {
         /// The value.
         value: Load,
-        /// How old it is, in milliseconds.
+        /// Age in milliseconds.
         age_ms: u64,
     },
-    /// It was known, too long ago to say anything.
+    /// The last value is too old to use.
     Stale {
-        /// How old it is, in milliseconds.
+        /// Age in milliseconds.
         age_ms: u64,
     },
-    /// It is not known.
+    /// No value is available.
     Missing,
 }
 
@@ -130,7 +129,7 @@ pub fn schema() -> schemars::Schema {
     settings.into_generator().into_root_schema_for::<Overlay>()
 }
 
-impl Known {
+impl SignalState {
     fn of(measured: Option<Measured>, now: EpochMs) -> Self {
         let Some(measured) = measured else {
             return Self::Missing;
@@ -144,7 +143,7 @@ impl Known {
 }
 
 impl Overlay {
-    /// What `site` knows at `now`. Of two observations of one provider at one site the later one given holds.
+    /// Builds the overlay of `site` at `now`. If a site and provider occur twice, the last observation wins.
     #[must_use]
     pub fn new(
         mesh: Option<MeshName>,
@@ -170,16 +169,16 @@ impl Overlay {
         }
     }
 
-    /// Reads a document.
+    /// Parses an overlay.
     ///
     /// # Errors
-    /// When it is past its bound, of a newer format, or no overlay.
+    /// Fails if the document is too large, malformed or in an unsupported format.
     pub fn read(document: &[u8]) -> Result<Self, OverlayError> {
         #[derive(Deserialize)]
         struct Header {
             format: u32,
         }
-        if document.len() > LARGEST {
+        if document.len() > MAX_BYTES {
             return Err(OverlayError::TooLarge(document.len()));
         }
         let Header { format } = serde_json::from_slice(document)?;
@@ -202,13 +201,17 @@ impl OverlayRow {
             provider: observed.provider,
             score: scored.map(|scored| scored.at(now)),
             signals: OverlaySignals {
-                queue_depth: Known::of(signals.queue_depth, now),
-                kv_cache_pressure: Known::of(signals.kv_cache_pressure, now),
-                ready: Known::of(signals.ready, now),
+                queue_depth: SignalState::of(signals.queue_depth, now),
+                kv_cache_pressure: SignalState::of(signals.kv_cache_pressure, now),
+                ready: SignalState::of(signals.ready, now),
             },
         }
     }
 }
+
+// Paths released in 0.1.0.
+#[doc(hidden)]
+pub use self::{MAX_BYTES as LARGEST, SignalState as Known};
 
 #[cfg(test)]
 mod tests {
@@ -318,7 +321,7 @@ mod tests {
     #[test]
     fn a_document_of_a_newer_format_is_refused_by_name_and_a_damaged_one_too() {
         let newer = br#"{"format": 2, "rows": "of another kind"}"#;
-        insta::assert_snapshot!(Overlay::read(newer).unwrap_err(), @"the routing overlay has format 2, and this grid reads up to 1: read it with the grid that wrote it");
+        insta::assert_snapshot!(Overlay::read(newer).unwrap_err(), @"unsupported routing overlay format 2 (this grid supports 1): use the grid version that wrote it");
         for damaged in [&b""[..], b"{}", b"[]", br#"{"format": 1}"#, b"\xff"] {
             assert!(matches!(
                 Overlay::read(damaged),
@@ -326,14 +329,14 @@ mod tests {
             ));
         }
         assert!(matches!(
-            Overlay::read(&vec![b' '; LARGEST + 1]),
+            Overlay::read(&vec![b' '; MAX_BYTES + 1]),
             Err(OverlayError::TooLarge(_))
         ));
         let overlay = overlay(SignalMode::Gossip, vec![observation("atlas", 0.25, 0)]);
         let text = serde_json::to_string(&overlay).unwrap();
         assert!(Overlay::read(text.replace("0.75", "1.5").as_bytes()).is_err());
         let odd = text.replace("missing", "\\u001b[31m");
-        insta::assert_snapshot!(Overlay::read(odd.as_bytes()).unwrap_err(), @r#"the routing overlay cannot be read: another value than a routing overlay has at line 1, column 182"#);
+        insta::assert_snapshot!(Overlay::read(odd.as_bytes()).unwrap_err(), @"failed to parse the routing overlay: missing or invalid field at line 1, column 182");
         assert!(Overlay::read(text.replace("0.25", "-1").as_bytes()).is_err());
     }
 }

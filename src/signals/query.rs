@@ -1,34 +1,33 @@
 //! The query of `GET /v1/site/signals`: `target=<provider>` and `collect[]=<metric>`, or `collect=<metric>`.
 //!
-//! The first `target` counts; `collect` is repeatable. Names are compared exactly, after percent-decoding; one that
-//! nobody has picks nothing, which is an empty answer and no error. Other parameters are ignored, as a caller may be newer.
-//! What cannot be decoded, or is past a bound, is an error that is answered with 400.
+//! The first `target` is used; `collect` can be repeated. Names are compared exactly after percent-decoding, and an
+//! unknown name gives an empty response. Other parameters are ignored for forward compatibility.
 
 use std::collections::BTreeSet;
 
 use super::row::Row;
 
-/// The longest query, in bytes.
-pub const LONGEST: usize = 8 * 1024;
+/// Maximum length of a query string.
+pub const MAX_BYTES: usize = 8 * 1024;
 
-/// The most metrics that one query picks.
-pub const MOST_NAMES: usize = 128;
+/// Maximum number of metrics in one query.
+pub const MAX_NAMES: usize = 128;
 
-/// Why a query is refused, with 400.
+/// Why a query is rejected with status 400.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum QueryError {
     /// Too long.
-    #[error("the query is {0} bytes, and at most {LONGEST} are read")]
+    #[error("query is too long: {0} bytes (limit {MAX_BYTES})")]
     TooLong(usize),
     /// Too many names.
-    #[error("the query picks more than {MOST_NAMES} metrics")]
+    #[error("query selects more than {MAX_NAMES} metrics")]
     TooManyNames,
-    /// A `%` that no two hexadecimal digits follow, or bytes that are not UTF-8.
+    /// An invalid percent escape or invalid UTF-8.
     #[error("the query is not percent-encoded UTF-8")]
     Encoding,
 }
 
-/// What a caller picks.
+/// A filter on rows.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Query {
     target: Option<String>,
@@ -36,12 +35,12 @@ pub struct Query {
 }
 
 impl Query {
-    /// Reads what follows the `?` of a request; empty where there is none.
+    /// Parses a query string, without the leading `?`. An empty query selects all rows.
     ///
     /// # Errors
-    /// When it cannot be decoded, or is past a bound.
+    /// Fails if the query cannot be decoded or exceeds a limit.
     pub fn parse(text: &str) -> Result<Self, QueryError> {
-        if text.len() > LONGEST {
+        if text.len() > MAX_BYTES {
             return Err(QueryError::TooLong(text.len()));
         }
         let mut query = Self::default();
@@ -51,7 +50,7 @@ impl Query {
                 "target" if query.target.is_none() => query.target = Some(decode(value)?),
                 "collect" | "collect[]" => {
                     query.collect.insert(decode(value)?);
-                    if query.collect.len() > MOST_NAMES {
+                    if query.collect.len() > MAX_NAMES {
                         return Err(QueryError::TooManyNames);
                     }
                 }
@@ -61,7 +60,7 @@ impl Query {
         Ok(query)
     }
 
-    /// Whether a row is picked.
+    /// Whether the query selects `row`.
     #[must_use]
     pub fn picks(&self, row: &Row) -> bool {
         let target = self.target.as_deref();
@@ -70,7 +69,7 @@ impl Query {
     }
 }
 
-/// Decodes a part of a query: `%XX` is a byte, `+` a blank.
+/// Decodes a query component: `%XX` is a byte and `+` is a space.
 fn decode(text: &str) -> Result<String, QueryError> {
     let mut bytes = Vec::with_capacity(text.len());
     let mut rest = text.as_bytes();
@@ -99,6 +98,10 @@ const fn hexadecimal(digit: u8) -> Option<u8> {
         _ => None,
     }
 }
+
+// Paths released in 0.1.0.
+#[doc(hidden)]
+pub use self::{MAX_BYTES as LONGEST, MAX_NAMES as MOST_NAMES};
 
 #[cfg(test)]
 mod tests {
@@ -158,7 +161,7 @@ mod tests {
 
     #[test]
     fn what_cannot_be_decoded_or_is_past_a_bound_is_refused() {
-        for wrong in [
+        for invalid in [
             "target=%",
             "target=%4",
             "target=%zz",
@@ -166,17 +169,21 @@ mod tests {
             "collect=%ff",
             "a=1&%c3=2",
         ] {
-            assert_eq!(Query::parse(wrong), Err(QueryError::Encoding), "{wrong}");
+            assert_eq!(
+                Query::parse(invalid),
+                Err(QueryError::Encoding),
+                "{invalid}"
+            );
         }
-        let long = "a".repeat(LONGEST + 1);
-        assert_eq!(Query::parse(&long), Err(QueryError::TooLong(LONGEST + 1)));
+        let long = "a".repeat(MAX_BYTES + 1);
+        assert_eq!(Query::parse(&long), Err(QueryError::TooLong(MAX_BYTES + 1)));
         let names = |count: usize| {
             let names: Vec<String> = (0..count).map(|n| format!("collect=m{n}")).collect();
             Query::parse(&names.join("&"))
         };
-        assert!(names(MOST_NAMES).is_ok());
-        assert_eq!(names(MOST_NAMES + 1), Err(QueryError::TooManyNames));
-        let same = "collect=m&".repeat(MOST_NAMES + 1);
+        assert!(names(MAX_NAMES).is_ok());
+        assert_eq!(names(MAX_NAMES + 1), Err(QueryError::TooManyNames));
+        let same = "collect=m&".repeat(MAX_NAMES + 1);
         assert!(Query::parse(&same).is_ok());
     }
 }

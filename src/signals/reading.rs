@@ -1,71 +1,67 @@
-//! What a poller keeps of a peer's answer: the verified site, its body and its `Date` in, readings and refusals out.
+//! Validates a peer's response and converts it into rows.
 //!
-//! Invariants: a reading stands under the identity that the connection verified, never under what the body says; its
-//! metric is accepted and its value on that metric's scale; its stamp is by this machine's clock, since it was computed
-//! from an age, so that clocks that differ make no row old or young. Threats: the peer may be hostile. Whatever it writes,
-//! at most 64 providers and the exposition's bounds hold, each row of an accepted metric that is refused is counted by a
-//! reason, and the
-//! providers kept are the first by name, so that a peer cannot choose by order of lines.
+//! The peer is untrusted. Rows are attributed to the identity verified by TLS, never to a name in the body. Only
+//! accepted metrics with in-range values are kept, for the first 64 providers by name, so line order has no effect.
 //!
-//! A row without `grid_site` is taken as the verified site's; one without a provider or without a stamp is refused:
-//! nothing says what it is about, or how old it is. Without a `Date` in the form of RFC 9110 there is no age at all, and
-//! the answer is refused whole.
+//! Each row's age is computed from the peer's `Date` header and then applied to the local clock, which cancels clock
+//! skew. A response without a valid `Date` is therefore rejected entirely. A row may omit `grid_site`, but must have a
+//! provider and a timestamp.
 
 use std::collections::BTreeSet;
 
 use super::clock::EpochMs;
-use super::contract::{Accepted, OLDEST_MS, Scale};
+use super::contract::{Accepted, MAX_AGE_MS, Scale};
 use super::counts::Counts;
-use super::exposition::{ExpositionError, Flaw, Item, Limits, Reader, Sample};
+use super::exposition::{ExpositionError, Item, Limits, LineError, Reader, Sample};
 use super::row::{Labels, PROVIDER, Row, SITE};
 use crate::words::NodeName;
 use crate::words::{LabelName, MetricName, ProviderName};
 
-/// How long a row lives after it was scraped or pulled, in milliseconds that passed, whatever the time is set to.
-pub const LIVES_MS: u64 = crate::words::READINGS_LIVE_MS;
+/// Time to live of a row after it was scraped or polled, on the monotonic clock.
+pub const TTL_MS: u64 = crate::words::READINGS_LIVE_MS;
 
-/// How far after the peer's `Date` a stamp may lie, in milliseconds: `Date` has whole seconds.
+/// Tolerance for timestamps later than the peer's `Date`, which has a resolution of one second.
 pub const SLACK_MS: i64 = 1_000;
 
-/// How many providers of a peer are kept.
-pub const MOST_PROVIDERS: usize = 64;
+/// Maximum number of providers kept per peer.
+pub const MAX_PROVIDERS: usize = 64;
 
-/// Why an answer is refused whole.
+/// Why an entire response is rejected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum AnswerError {
+pub enum ResponseError {
     /// The body is too large.
     #[error(transparent)]
     Exposition(#[from] ExpositionError),
-    /// No `Date`, or in another form.
-    #[error("the answer has no Date as RFC 9110 writes it, so that no row of it has an age")]
+    /// The `Date` header is missing or invalid.
+    #[error("response has no valid Date header (RFC 9110), so sample ages are unknown")]
     NoDate,
 }
 
-/// Why a row is refused.
+/// Why a row is rejected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Refusal {
-    /// It names another site.
+pub enum RejectReason {
+    /// The row names a different site.
     Site,
-    /// It names no provider, or not as a provider is named.
+    /// The provider label is missing or invalid.
     Provider,
-    /// Its provider is not among the first 64.
+    /// The provider is not among the first 64 by name.
     TooManyProviders,
-    /// Its value is not finite, negative, or past 1 where that is the most.
+    /// The value is outside the metric's range.
     Value,
-    /// It does not say when it was taken.
+    /// The timestamp is missing.
     NoStamp,
-    /// It is of the future.
+    /// The timestamp is in the future.
     Future,
-    /// It is older than 24 hours.
+    /// The row is older than 24 hours.
     Old,
-    /// It has more labels than a row has, or a name that none has.
+    /// The row has too many labels, or an invalid or reserved name.
     Labels,
-    /// The same metric with the same labels was there before it.
+    /// An earlier row has the same name and labels.
     Repeated,
 }
 
-impl Refusal {
-    /// The word for the label `reason` of `grid_peer_signals_refused_total`.
+impl RejectReason {
+    /// The `reason` label of `grid_peer_signals_refused_total`.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
@@ -82,23 +78,23 @@ impl Refusal {
     }
 }
 
-/// What an answer gave.
+/// A peer's validated response.
 #[derive(Debug, Clone, PartialEq, Default)]
-pub struct Pulled {
-    /// The rows, in the order of [`Row::order`]; their stamps are by this machine's clock.
+pub struct PeerSignals {
+    /// The rows, sorted by [`Row::order`], with timestamps converted to the local clock.
     pub rows: Vec<Row>,
-    /// Rows that were read and refused.
-    pub refused: Counts<Refusal>,
-    /// Lines that could not be read.
-    pub flaws: Counts<Flaw>,
+    /// Rows that parsed but were rejected.
+    pub refused: Counts<RejectReason>,
+    /// Lines that failed to parse.
+    pub flaws: Counts<LineError>,
 }
 
-/// Takes from the answer of `site`, whose identity the connection verified, what is accepted of it.
+/// Extracts the accepted rows from a response of `site`, whose identity TLS has verified.
 ///
-/// `date` is the answer's header of that name, if it had exactly one; `now` is when the answer arrived.
+/// `date` is the response's `Date` header, if it had exactly one; `now` is the time of arrival.
 ///
 /// # Errors
-/// When the body is over its bound, or there is no date.
+/// Fails if the body is too large or the date is missing or invalid.
 pub fn read(
     site: &NodeName,
     body: &[u8],
@@ -106,66 +102,66 @@ pub fn read(
     now: EpochMs,
     accepted: &Accepted,
     limits: Limits,
-) -> Result<Pulled, AnswerError> {
+) -> Result<PeerSignals, ResponseError> {
     let mut reader = Reader::new(body, limits)?;
     let date = date
         .and_then(EpochMs::from_http_date)
-        .ok_or(AnswerError::NoDate)?;
+        .ok_or(ResponseError::NoDate)?;
     let mut rows = Vec::new();
     let mut refused = Counts::default();
     while let Some(item) = reader.next_item() {
         let Item::Sample(sample) = item else { continue };
-        // A site serves all its gauges. What nobody asked it for is no fault of its, and is not counted as one.
+        // A site serves all its gauges, so other metrics are expected and do not count as rejected.
         let Some(scale) = accepted.scale(sample.name) else {
             continue;
         };
-        let age = is_on(scale, &sample).and_then(|()| age(&sample, date));
+        let age = check_range(scale, &sample).and_then(|()| age(&sample, date));
         match age.and_then(|age| row(site, &sample, now.before(age))) {
             Ok(row) => rows.push(row),
             Err(refusal) => refused.add(refusal),
         }
     }
-    rows.sort_by(Row::order); // stable: of equal rows the first one read stays
+    rows.sort_by(Row::order); // stable, so the first duplicate wins
     rows.dedup_by(|later, first| {
         let same = later.order(first).is_eq();
         if same {
-            refused.add(Refusal::Repeated);
+            refused.add(RejectReason::Repeated);
         }
         same
     });
     let mut providers = BTreeSet::new();
     rows.retain(|row: &Row| {
-        // Rows come by provider, so the first 64 that are met are the first by name.
-        let stays = providers.contains(&row.provider) || providers.len() < MOST_PROVIDERS;
-        if stays {
+        // Rows are sorted by provider, so this keeps the first providers by name.
+        let keep = providers.contains(&row.provider) || providers.len() < MAX_PROVIDERS;
+        if keep {
             providers.insert(row.provider.clone());
         } else {
-            refused.add(Refusal::TooManyProviders);
+            refused.add(RejectReason::TooManyProviders);
         }
-        stays
+        keep
     });
-    Ok(Pulled {
+    Ok(PeerSignals {
         rows,
         refused,
         flaws: reader.into_flaws(),
     })
 }
 
-fn is_on(scale: Scale, sample: &Sample<'_, '_>) -> Result<(), Refusal> {
+fn check_range(scale: Scale, sample: &Sample<'_, '_>) -> Result<(), RejectReason> {
     if scale.holds(sample.value) {
         Ok(())
     } else {
-        Err(Refusal::Value)
+        Err(RejectReason::Value)
     }
 }
 
-/// How old a sample is by its own machine's clock, in milliseconds.
-pub(super) fn age(sample: &Sample<'_, '_>, date: EpochMs) -> Result<i64, Refusal> {
-    let age = date.since(sample.stamp.ok_or(Refusal::NoStamp)?);
+/// A sample's age in milliseconds, by the sender's clock.
+pub(super) fn age(sample: &Sample<'_, '_>, date: EpochMs) -> Result<i64, RejectReason> {
+    let age = date.since(sample.stamp.ok_or(RejectReason::NoStamp)?);
     if age < -SLACK_MS {
-        Err(Refusal::Future)
-    } else if age > OLDEST_MS {
-        Err(Refusal::Old)
+        Err(RejectReason::Future)
+    } else if age > MAX_AGE_MS {
+        Err(RejectReason::Old)
     } else {
         Ok(age.max(0))
     }
@@ -175,34 +171,41 @@ pub(super) fn row(
     site: &NodeName,
     sample: &Sample<'_, '_>,
     stamp: EpochMs,
-) -> Result<Row, Refusal> {
+) -> Result<Row, RejectReason> {
     let of = |name: &str| {
         let label = sample.labels.iter().find(|label| label.name == name);
         label.map(|label| label.value.as_ref())
     };
     if of(SITE).is_some_and(|named| named != site.as_str()) {
-        return Err(Refusal::Site);
+        return Err(RejectReason::Site);
     }
-    let provider = of(PROVIDER).ok_or(Refusal::Provider)?;
-    let provider = ProviderName::new(provider).map_err(|_| Refusal::Provider)?;
+    let provider = of(PROVIDER).ok_or(RejectReason::Provider)?;
+    let provider = ProviderName::new(provider).map_err(|_| RejectReason::Provider)?;
     let labels = sample
         .labels
         .iter()
         .filter(|label| !matches!(label.name, SITE | PROVIDER));
     let labels = labels.map(|label| {
-        let name = LabelName::new(label.name).map_err(|_| Refusal::Labels)?;
+        let name = LabelName::new(label.name).map_err(|_| RejectReason::Labels)?;
         Ok((name, Box::from(label.value.as_ref())))
     });
-    let labels = labels.collect::<Result<Vec<_>, Refusal>>()?;
+    let labels = labels.collect::<Result<Vec<_>, RejectReason>>()?;
     Ok(Row {
         site: site.clone(),
         provider,
-        name: MetricName::new(sample.name).map_err(|_| Refusal::Labels)?,
-        labels: Labels::new(labels).map_err(|_| Refusal::Labels)?,
+        name: MetricName::new(sample.name).map_err(|_| RejectReason::Labels)?,
+        labels: Labels::new(labels).map_err(|_| RejectReason::Labels)?,
         value: sample.value,
         stamp,
     })
 }
+
+// Paths released in 0.1.0.
+#[doc(hidden)]
+pub use self::{
+    MAX_PROVIDERS as MOST_PROVIDERS, PeerSignals as Pulled, RejectReason as Refusal,
+    ResponseError as AnswerError, TTL_MS as LIVES_MS,
+};
 
 #[cfg(test)]
 mod tests {
@@ -214,7 +217,7 @@ mod tests {
     use crate::signals::response::respond;
 
     const DATE: &str = "Sun, 06 Nov 1994 08:49:37 GMT";
-    /// What [`DATE`] is, in milliseconds.
+    /// [`DATE`] in Unix milliseconds.
     const PEERS: i64 = 784_111_777_000;
     /// This machine's clock is an hour ahead of the peer's.
     const NOW: EpochMs = EpochMs::new(PEERS + 3_600_000);
@@ -223,7 +226,7 @@ mod tests {
         NodeName::new("atlas").unwrap()
     }
 
-    fn pulled(body: &str) -> Pulled {
+    fn pulled(body: &str) -> PeerSignals {
         read(
             &site(),
             body.as_bytes(),
@@ -290,7 +293,7 @@ mod tests {
             ("no_stamp", format!("grid_provider_ready{{{own}}} 1\n")),
             ("future", ready(own, "1", PEERS + 1_001)),
             ("future", ready(own, "1", i64::MAX)),
-            ("old", ready(own, "1", PEERS - OLDEST_MS - 1)),
+            ("old", ready(own, "1", PEERS - MAX_AGE_MS - 1)),
             ("old", ready(own, "1", i64::MIN)),
             ("repeated", ready(own, "0", PEERS)),
         ] {
@@ -315,7 +318,7 @@ mod tests {
         let body = ready(&format!("{own},__name__=\"other\""), "1", PEERS);
         assert_eq!(shown(&body), "labels 1\n");
         assert_eq!(pulled("broken\n").flaws.total(), 1);
-        assert!(!shown(&ready(own, "1", PEERS - OLDEST_MS)).contains("old"));
+        assert!(!shown(&ready(own, "1", PEERS - MAX_AGE_MS)).contains("old"));
     }
 
     #[test]
@@ -336,7 +339,7 @@ mod tests {
         }
         let pulled = pulled(&body);
         assert_eq!(pulled.rows.len(), 128);
-        assert_eq!(pulled.refused.of(Refusal::TooManyProviders), 12);
+        assert_eq!(pulled.refused.of(RejectReason::TooManyProviders), 12);
         let last = pulled.rows.last().unwrap();
         assert_eq!(last.provider.as_str(), "p63");
     }
@@ -352,7 +355,7 @@ mod tests {
                 &Accepted::contract(),
                 Limits::CONTRACT,
             );
-            assert_eq!(read, Err(AnswerError::NoDate));
+            assert_eq!(read, Err(ResponseError::NoDate));
         }
     }
 

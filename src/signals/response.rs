@@ -1,30 +1,30 @@
-//! The answer of `GET /v1/site/signals`: body, `Age` and `Date`, from one reading of the clock.
+//! Builds the response to `GET /v1/site/signals`. `Age` and `Date` come from a single clock reading.
 //!
-//! Rows are written in the order in which they are given. What does not fit into the bound is left out from there on and
-//! counted: a body that a poller refuses whole would tell it nothing.
+//! Rows are written in the given order. Once the size limit is reached the rest are omitted and counted, because a
+//! peer would reject an oversized body entirely.
 
 use super::clock::EpochMs;
 use super::exposition::Limits;
 use super::query::Query;
 use super::row::Row;
 
-/// The answer's `Content-Type`.
+/// The response's `Content-Type`.
 pub const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 
-/// An answer of status 200.
+/// A successful response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Response {
-    /// The lines.
+    /// The rows in Prometheus text format.
     pub body: String,
-    /// `Age`: the whole seconds of the oldest row; none where there is no row.
+    /// The `Age` header: the age of the oldest row in whole seconds. `None` if there are no rows.
     pub age: Option<u64>,
-    /// `Date`: of the reading by which `age` was measured.
+    /// The `Date` header: the time at which `age` was computed.
     pub date: String,
-    /// How many rows did not fit.
+    /// Number of rows that did not fit.
     pub left_out: u64,
 }
 
-/// Writes those of `rows` that `query` picks, as of `now`, into a body within `limits`.
+/// Builds a response within `limits` from the rows that `query` selects.
 pub fn respond<'a>(
     rows: impl IntoIterator<Item = &'a Row>,
     query: &Query,
@@ -41,7 +41,7 @@ pub fn respond<'a>(
         }
         let line = body.len().saturating_sub(before);
         is_full |= body.len() > limits.body;
-        // Its line feed is not of the line.
+        // The line limit excludes the line feed.
         if is_full || line.saturating_sub(1) > limits.line {
             body.truncate(before);
             left_out = left_out.saturating_add(1);

@@ -1,8 +1,7 @@
-//! A row: one sample of one provider at one site, and the line on which it is served.
+//! A row is one sample of one provider at one site.
 //!
-//! Invariant: a row holds no label named `grid_site` or `grid_provider` but its site and its provider, none named
-//! `__name__`, and as many labels
-//! as a reader takes. What [`Row::write`] writes, [`super::exposition`] reads back as the same row.
+//! Invariant: a row's labels are within the parser's limit and exclude `grid_site`, `grid_provider` and `__name__`, so
+//! [`super::exposition`] parses the output of [`Row::write`] back to the same row.
 
 use std::cmp::Ordering;
 
@@ -12,42 +11,42 @@ use super::number;
 use crate::words::NodeName;
 use crate::words::{LabelName, MetricName, ProviderName};
 
-/// The label that names the site, set by whoever serves.
+/// The site label, set by the server.
 pub const SITE: &str = "grid_site";
-/// The label that names the provider, set by whoever serves.
+/// The provider label, set by the server.
 pub const PROVIDER: &str = "grid_provider";
 
-/// The label as which readers keep a metric's name: whoever wrote it would say another metric than the row's.
+/// Prometheus stores the metric name in this label, so setting it would spoof another metric.
 const NAME: &str = "__name__";
 
-/// How many labels a row may have besides the two that the server sets.
-pub const MOST_LABELS: usize = Limits::CONTRACT.labels - 2;
+/// Maximum labels per row, excluding the two that the server sets.
+pub const MAX_LABELS: usize = Limits::CONTRACT.labels - 2;
 
-/// Why labels are not those of a row.
+/// Why a label set is invalid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum LabelsError {
     /// Too many.
-    #[error("a row has at most {MOST_LABELS} labels of its own")]
+    #[error("too many labels (limit {MAX_LABELS})")]
     TooMany,
-    /// One stands there twice.
-    #[error("a label stands there twice")]
+    /// A label occurs twice.
+    #[error("duplicate label")]
     Repeated,
-    /// One of the server's, or the metric's name.
-    #[error("{SITE} and {PROVIDER} are set by the server, and {NAME} is the metric's own")]
+    /// A label has a reserved name.
+    #[error("the labels {SITE}, {PROVIDER} and {NAME} are reserved")]
     Reserved,
 }
 
-/// The labels of a row, besides site and provider: sorted, each once.
+/// A row's labels other than site and provider, unique and sorted.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub struct Labels(Vec<(LabelName, Box<str>)>);
 
 impl Labels {
-    /// Takes labels, in any order.
+    /// Validates and sorts labels.
     ///
     /// # Errors
-    /// When there are too many, one twice, or one of the server's.
+    /// Fails if there are too many labels, or one is duplicated or reserved.
     pub fn new(mut labels: Vec<(LabelName, Box<str>)>) -> Result<Self, LabelsError> {
-        if labels.len() > MOST_LABELS {
+        if labels.len() > MAX_LABELS {
             return Err(LabelsError::TooMany);
         }
         labels.sort_unstable();
@@ -64,7 +63,7 @@ impl Labels {
         Ok(Self(labels))
     }
 
-    /// The labels, by name.
+    /// The labels, sorted by name.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
         self.0
             .iter()
@@ -75,23 +74,22 @@ impl Labels {
 /// One sample of one provider at one site.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Row {
-    /// The site that observes it.
+    /// The site that scraped the sample.
     pub site: NodeName,
-    /// The provider that it is about.
+    /// The provider that was scraped.
     pub provider: ProviderName,
     /// The metric.
     pub name: MetricName,
-    /// Its labels.
+    /// The remaining labels.
     pub labels: Labels,
-    /// Its value.
+    /// The value.
     pub value: f64,
-    /// When it was taken, by the clock of whoever holds the row.
+    /// The time of measurement, by the local clock.
     pub stamp: EpochMs,
 }
 
 impl Row {
-    /// The order of rows on a page: by site, provider, metric and labels. Rows that are equal here say the same thing of
-    /// the same thing.
+    /// Orders rows by site, provider, metric and labels. Rows that compare equal belong to the same series.
     #[must_use]
     pub fn order(&self, other: &Self) -> Ordering {
         let (site, provider) = (&self.site, &self.provider);
@@ -147,6 +145,10 @@ fn label(out: &mut String, first: &mut bool, name: &str, value: &str) {
     out.push('"');
 }
 
+// Paths released in 0.1.0.
+#[doc(hidden)]
+pub use self::MAX_LABELS as MOST_LABELS;
+
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
@@ -190,7 +192,7 @@ mod tests {
                 Err(LabelsError::Reserved)
             );
         }
-        let many = (0..=MOST_LABELS).map(|n| label(&format!("l{n}"))).collect();
+        let many = (0..=MAX_LABELS).map(|n| label(&format!("l{n}"))).collect();
         assert_eq!(Labels::new(many), Err(LabelsError::TooMany));
     }
 

@@ -1,8 +1,7 @@
-//! Scores: how well a provider at a site can take more, from 0 (not at all) to 1 (it is idle).
+//! Scores: a provider's spare capacity, from 0 (full) to 1 (idle).
 //!
-//! A signal that is missing or stale is neutral: it counts as the middle of the scale, never as zero, which would read as
-//! idle or as full. A provider that says it is ready in part has that part of its score; one that says nothing of it has
-//! all. Under poll nothing is scored (DESIGN.md, section 7): the gateway ranks from what was pulled.
+//! A missing or stale load signal gives 0.5, because zero would be read as idle or full. The score is multiplied by
+//! the provider's readiness, which defaults to 1. Poll mode has no scores: the gateway ranks providers itself.
 
 use serde::{Deserialize, Serialize};
 
@@ -18,22 +17,22 @@ pub use crate::words::{Capacity, CapacityError, Strategy};
 #[serde(try_from = "f64", into = "f64")]
 pub struct Score(#[schemars(range(min = 0.0, max = 1.0))] f64);
 
-/// A number that is no score.
+/// The number is not a valid [`Score`].
 #[derive(Debug, Clone, Copy, PartialEq, thiserror::Error)]
-#[error("a score is from 0 to 1, and {0} is not")]
+#[error("score must be between 0 and 1, got {0}")]
 pub struct ScoreError(f64);
 
 impl Score {
-    /// What a provider of which nothing is known has: the middle of the scale.
+    /// The score of a provider whose load is unknown.
     pub const NEUTRAL: Self = Self(0.5);
 
-    /// Takes a number, to the next thousandth.
+    /// Validates a score and rounds it to the nearest thousandth.
     ///
     /// # Errors
-    /// When it is not from 0 to 1.
+    /// Fails if the value is not between 0 and 1.
     pub fn new(value: f64) -> Result<Self, ScoreError> {
         if Scale::Part.holds(value) {
-            // Thousandths, so that a file of scores changes when they do and not with a float's last bits.
+            // Rounding keeps floating-point noise from changing the overlay file.
             Ok(Self((value * 1000.0).round() / 1000.0 + 0.0))
         } else {
             Err(ScoreError(value))
@@ -60,18 +59,18 @@ impl From<Score> for f64 {
     }
 }
 
-/// A score, and the moment of the oldest signal that it was made of.
+/// A score with the timestamp of its oldest input.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct Scored {
     /// The score.
     pub score: Score,
-    /// When the oldest signal of it was taken; none where nothing was known.
+    /// The timestamp of the oldest signal used, if any signal was available.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stamp: Option<EpochMs>,
 }
 
 impl Scored {
-    /// The score, which is neutral once what it was made of is stale.
+    /// The score at `now`, which is neutral once an input is stale.
     #[must_use]
     pub fn at(&self, now: EpochMs) -> Score {
         match self.stamp {
@@ -82,7 +81,7 @@ impl Scored {
 }
 
 impl Strategy {
-    /// The score of a provider with these signals; none where nothing is scored.
+    /// Scores a provider. `None` if scoring is disabled.
     #[must_use]
     pub fn score(self, signals: &Signals, now: EpochMs) -> Option<Scored> {
         let fresh = |of: Option<Measured>| of.filter(|measured| measured.fresh(now).is_some());
@@ -191,8 +190,8 @@ mod tests {
 
     #[test]
     fn a_capacity_is_more_than_nothing() {
-        for wrong in [0.0, -1.0, f64::NAN, f64::INFINITY] {
-            assert!(Capacity::new(wrong).is_err(), "{wrong}");
+        for invalid in [0.0, -1.0, f64::NAN, f64::INFINITY] {
+            assert!(Capacity::new(invalid).is_err(), "{invalid}");
         }
         let read = serde_json::from_str::<Strategy>(r#"{"by":"queue-depth","capacity":0}"#);
         assert!(read.is_err());

@@ -1,16 +1,12 @@
-//! What the site daemon is told: `services/site/site.toml` and `peers.toml` of a release (DESIGN.md, section 7).
+//! The site daemon's configuration files: `site.toml` and `peers.toml` in a release's `services/site/`.
 //!
-//! Compose writes these types and `grid site run` reads them, so that neither can mean what the other does not.
-//! Every file says its format; unknown keys, a newer format and whatever is past a bound are refused. What is absent
-//! has the contract's value, and what has that value is not written: composing the same facts gives the same bytes.
+//! Compose writes these types and `grid site run` reads them. Unknown keys, unsupported format versions and values
+//! over a limit are rejected. Output is deterministic and omits most default values.
 //!
-//! Threat: the files come from whoever may write the machine's release, so they are trusted as root is; the bounds are
-//! there so that a mistake ends in a message and not in a daemon without memory.
+//! The files are part of the release and are trusted. The limits only turn a mistake into an error message instead of
+//! memory exhaustion.
 
-mod error;
-mod peers;
-
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use serde::{Deserialize, Serialize};
 
@@ -18,79 +14,77 @@ use super::contract::Accepted;
 use super::measure::Mapping;
 use super::observation::Watch;
 use crate::words::{
-    AbsolutePath, METRICS_PORT, MachinePath, MeshName, NodeName, PeerTrust, ReleasePath,
-    SIGNALS_PORT, ScrapeUrl, Signal, SignalMode, Strategy,
+    AbsolutePath, Digest, METRICS_PORT, MOST_PINS, MachinePath, MeshName, MetricName, NodeName,
+    PeerHost, PeerTrust, ProviderName, ReleasePath, SIGNALS_PORT, ScrapeUrl, Signal, SignalMode,
+    Strategy,
 };
-use crate::words::{MetricName, ProviderName};
 
-pub use crate::words::{MOST_MAPS, Milliseconds, Settings, SettingsError};
-pub use error::SiteError;
-pub use peers::{MOST_PEERS, Peer, Peers, Pins, PinsError};
+pub use crate::words::{MOST_MAPS as MAX_MAPS, Milliseconds, Settings, SettingsError};
 
-/// The file of the site's certificate, with what issued it.
+/// File name of the site's certificate chain.
 pub const CERTIFICATE: &str = "identity.pem";
-/// The file of the certificate's key.
+/// File name of the site's private key.
 pub const KEY: &str = "identity.key";
-/// The file of the other sites.
+/// File name of the peer list.
 pub const PEERS: &str = "peers.toml";
-/// The file of the mesh's authorities.
+/// File name of the mesh's CA certificates.
 pub const AUTHORITIES: &str = "authorities.pem";
 
-/// The format of both files that this grid writes, and the newest that it reads.
+/// The format version of both files.
 pub const FORMAT: u32 = 1;
 
-/// The largest file that is read, in bytes: 8 MiB.
-pub const LARGEST: usize = 8 * 1024 * 1024;
+/// Maximum size of either file: 8 MiB.
+pub const MAX_BYTES: usize = 8 * 1024 * 1024;
 
-/// The most providers that a site scrapes.
-pub const MOST_SCRAPES: usize = 256;
+/// Maximum number of providers that a site scrapes.
+pub const MAX_SCRAPES: usize = 256;
 
-/// The most providers of which a declaration says something.
-pub const MOST_WATCHES: usize = 10_000;
+/// Maximum number of `[[watch]]` entries.
+pub const MAX_WATCHES: usize = 10_000;
 
-/// What a site daemon is: `site.toml`.
+/// The contents of `site.toml`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Site {
-    /// 1.
+    /// The format version: 1.
     pub format: u32,
-    /// The mesh that the site belongs to; none: then it is gossip and pin.
+    /// The mesh that the site belongs to. Without one, `mode` must be `gossip` and `trust` must be `pin`.
     #[serde(default)]
     pub network: Network,
-    /// Its name: the machine's.
+    /// The site's name, which is the machine's name.
     pub site: NodeName,
-    /// How signals cross sites.
+    /// The mode in which sites exchange signals.
     #[serde(default)]
     pub mode: SignalMode,
-    /// By what it knows its peers.
+    /// The peer authentication mode.
     #[serde(default)]
     pub trust: PeerTrust,
-    /// Where sites listen: one port for the mesh.
+    /// The port on which all sites of the mesh listen.
     #[serde(default = "port")]
     pub port: u16,
-    /// Absolute: the folder of what outlives a release: `evidence.json`, `overlay.json`, `status.json`.
+    /// The directory for state that outlives a release: `evidence.json`, `overlay.json` and `status.json`.
     pub state: AbsolutePath,
-    /// Where it shows its own metrics, for this machine only.
+    /// The loopback address on which the daemon serves its own metrics.
     #[serde(default = "metrics", skip_serializing_if = "is_default_metrics")]
     pub metrics: std::net::SocketAddr,
-    /// The file of its peers, beside this one.
+    /// The peer list, relative to this file.
     #[serde(default = "peers_file", skip_serializing_if = "is_default_peers_file")]
     pub peers: ReleasePath,
-    /// Who it is.
+    /// The site's certificate, key and trusted CAs.
     #[serde(default, skip_serializing_if = "is_default")]
     pub identity: Identity,
-    /// Its intervals and limits, where they are not the contract's.
+    /// Intervals and limits.
     #[serde(default, skip_serializing_if = "is_default")]
     pub settings: Settings,
-    /// The providers that it scrapes.
+    /// The providers to scrape.
     #[serde(default, rename = "scrape", skip_serializing_if = "Vec::is_empty")]
     pub scrapes: Vec<Scrape>,
-    /// What the declaration says of the signals of providers, wherever in the mesh they are.
+    /// Signal settings for providers anywhere in the mesh.
     #[serde(default, rename = "watch", skip_serializing_if = "Vec::is_empty")]
-    pub watches: Vec<Watched>,
+    pub watches: Vec<WatchConfig>,
 }
 
-/// The one network that a daemon serves, or none. A list is read, so that two can be refused by saying why.
+/// The network that a daemon serves, if any. Also parses from a list, to give a clear error for several networks.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(try_from = "OneOrMany", into = "OneOrMany")]
 pub struct Network(Option<MeshName>);
@@ -142,15 +136,15 @@ impl TryFrom<OneOrMany> for Network {
     }
 }
 
-/// Who a site is: PEM files, beside `site.toml` or wherever else on the machine.
+/// Paths of a site's PEM files, either absolute or relative to `site.toml`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Identity {
-    /// Its certificate.
+    /// The certificate chain.
     pub certificate: MachinePath,
-    /// The certificate's key, which nobody else reads.
+    /// The private key, which other users must not be able to read.
     pub key: MachinePath,
-    /// The mesh's authorities; read under `spiffe`.
+    /// The mesh's CA certificates, used in `spiffe` mode.
     pub authorities: ReleasePath,
 }
 
@@ -168,27 +162,27 @@ impl Default for Identity {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Scrape {
-    /// Its name.
+    /// The provider's name.
     pub provider: ProviderName,
-    /// Where it shows its metrics.
+    /// The provider's metrics URL.
     pub url: ScrapeUrl,
 }
 
-/// What the declaration says of a provider's signals.
+/// The declared signal settings of a provider.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Watched {
+pub struct WatchConfig {
     /// The provider's name.
     pub provider: ProviderName,
-    /// By what it is scored, under gossip.
+    /// The scoring strategy in gossip mode.
     #[serde(default, skip_serializing_if = "is_default")]
     pub score: Strategy,
-    /// Metrics of which its signals are made, before the contract's.
+    /// Source metrics that take precedence over the built-in ones.
     #[serde(default, rename = "map", skip_serializing_if = "Vec::is_empty")]
     pub maps: Vec<Map>,
 }
 
-/// A metric that a signal is made of, and that is taken of peers.
+/// Maps a metric to a signal. A mapped metric is also accepted from peers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Map {
@@ -199,7 +193,7 @@ pub struct Map {
 }
 
 impl Site {
-    /// A site with the contract's values wherever it has any.
+    /// Creates a configuration with default values.
     #[must_use]
     pub fn new(network: MeshName, site: NodeName, state: AbsolutePath) -> Self {
         Self {
@@ -219,10 +213,10 @@ impl Site {
         }
     }
 
-    /// What is said of providers, by name.
+    /// The signal settings of each provider.
     #[must_use]
     pub fn watches(&self) -> BTreeMap<ProviderName, Watch> {
-        let watch = |watched: &Watched| {
+        let watch = |watched: &WatchConfig| {
             let maps = watched.maps.iter();
             let mapping = Mapping::with(maps.map(|map| (map.signal, map.metric.clone())));
             let strategy = watched.score;
@@ -231,7 +225,7 @@ impl Site {
         self.watches.iter().map(watch).collect()
     }
 
-    /// The metrics that are taken of peers.
+    /// The metrics accepted from peers.
     #[must_use]
     pub fn accepted(&self) -> Accepted {
         let maps = self.watches.iter().flat_map(|watched| &watched.maps);
@@ -241,26 +235,26 @@ impl Site {
     /// Reads `site.toml`.
     ///
     /// # Errors
-    /// When it is no such file, or past a bound.
+    /// Fails if the file is invalid or exceeds a limit.
     pub fn read(bytes: &[u8]) -> Result<Self, SiteError> {
         let site: Self = parse(bytes)?;
         site.check()?;
         Ok(site)
     }
 
-    /// Writes it, the same bytes for the same facts.
+    /// Serializes the configuration deterministically.
     ///
     /// # Errors
-    /// When it breaks a rule that reading it would refuse.
+    /// Fails if [`Self::read`] would reject the result.
     pub fn write(&self) -> Result<String, SiteError> {
         self.check()?;
         toml::to_string(self).map_err(|error| SiteError::Syntax(error.to_string()))
     }
 
     fn check(&self) -> Result<(), SiteError> {
-        is_format(self.format)?;
-        at_most("scrapes", self.scrapes.len(), MOST_SCRAPES)?;
-        at_most("watches", self.watches.len(), MOST_WATCHES)?;
+        check_format(self.format)?;
+        check_count("scrapes", self.scrapes.len(), MAX_SCRAPES)?;
+        check_count("watches", self.watches.len(), MAX_WATCHES)?;
         let (mode, trust) = (self.mode, self.trust);
         if self.network.mesh().is_none() && (mode, trust) != (SignalMode::Gossip, PeerTrust::Pin) {
             return Err(SiteError::NoNetwork { mode, trust });
@@ -272,17 +266,17 @@ impl Site {
             return Err(SiteError::Metrics(self.metrics));
         }
         self.settings.check()?;
-        once(
+        check_unique(
             "the provider",
             self.scrapes.iter().map(|s| s.provider.as_str()),
         )?;
-        once(
+        check_unique(
             "the watched provider",
             self.watches.iter().map(|watch| watch.provider.as_str()),
         )?;
         let mut scales = BTreeMap::new();
         for watch in &self.watches {
-            at_most("maps of one provider", watch.maps.len(), MOST_MAPS)?;
+            check_count("maps of one provider", watch.maps.len(), MAX_MAPS)?;
             for map in &watch.maps {
                 let scale = map.signal.scale();
                 if *scales.entry(&map.metric).or_insert(scale) != scale {
@@ -294,24 +288,254 @@ impl Site {
     }
 }
 
-/// Reads TOML of a bounded size, its format first: a newer one may have keys that are unknown here.
+/// Maximum number of peers of a site.
+pub const MAX_PEERS: usize = 10_000;
+
+/// The other sites of the mesh: `peers.toml`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Peers {
+    /// The format version: 1.
+    pub format: u32,
+    /// The peers, sorted by name.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub peers: Vec<Peer>,
+}
+
+/// Another site.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Peer {
+    /// The peer's name.
+    pub name: NodeName,
+    /// The peer's host name or address.
+    pub host: PeerHost,
+    /// The peer's certificate pins. In `pin` mode, a peer without pins is neither polled nor served.
+    #[serde(default, skip_serializing_if = "Pins::is_empty")]
+    pub pins: Pins,
+}
+
+impl Peers {
+    /// Creates a peer list sorted by name.
+    #[must_use]
+    pub fn new(mut peers: Vec<Peer>) -> Self {
+        peers.sort_by(|one, other| one.name.cmp(&other.name));
+        Self {
+            format: FORMAT,
+            peers,
+        }
+    }
+
+    /// Reads `peers.toml`.
+    ///
+    /// # Errors
+    /// Fails if the file is invalid, exceeds a limit, or lists a name or pin twice.
+    pub fn read(bytes: &[u8]) -> Result<Self, SiteError> {
+        let peers: Self = parse(bytes)?;
+        peers.check()?;
+        Ok(peers)
+    }
+
+    /// Serializes the peer list deterministically.
+    ///
+    /// # Errors
+    /// Fails if [`Self::read`] would reject the result.
+    pub fn write(&self) -> Result<String, SiteError> {
+        self.check()?;
+        toml::to_string(self).map_err(|error| SiteError::Syntax(error.to_string()))
+    }
+
+    fn check(&self) -> Result<(), SiteError> {
+        check_format(self.format)?;
+        check_count("peers", self.peers.len(), MAX_PEERS)?;
+        check_unique("the peer", self.peers.iter().map(|peer| peer.name.as_str()))?;
+        let mut seen = HashMap::new();
+        for peer in &self.peers {
+            for pin in peer.pins.iter() {
+                if let Some(first) = seen.insert(pin, &peer.name) {
+                    return Err(SiteError::SharedPin {
+                        pin: *pin,
+                        first: first.clone(),
+                        second: peer.name.clone(),
+                    });
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Why a list of pins is invalid.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum PinsError {
+    /// Too many.
+    #[error("a peer can have at most {MOST_PINS} pins, found {0}")]
+    TooMany(usize),
+    /// Not a SHA-256.
+    #[error(
+        "invalid pin: expected a certificate's SHA-256 as 64 hexadecimal digits, with or without colons"
+    )]
+    Form,
+}
+
+/// The SHA-256 digests of a peer's certificates: at most two, without duplicates.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(try_from = "Vec<String>", into = "Vec<String>")]
+pub struct Pins(Vec<Digest>);
+
+impl Pins {
+    /// Collects the digests of DER-encoded certificates.
+    ///
+    /// # Errors
+    /// Fails if there are more than two distinct digests.
+    pub fn new(pins: impl IntoIterator<Item = Digest>) -> Result<Self, PinsError> {
+        let mut kept: Vec<Digest> = Vec::new();
+        for pin in pins {
+            if !kept.contains(&pin) {
+                kept.push(pin);
+            }
+        }
+        if kept.len() > MOST_PINS {
+            return Err(PinsError::TooMany(kept.len()));
+        }
+        Ok(Self(kept))
+    }
+
+    /// Whether there are no pins, in which case `pin` mode rejects the peer.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// The pins.
+    pub fn iter(&self) -> impl Iterator<Item = &Digest> {
+        self.0.iter()
+    }
+
+    /// Whether `certificate` is pinned.
+    #[must_use]
+    pub fn contains(&self, certificate: &Digest) -> bool {
+        self.0.contains(certificate)
+    }
+}
+
+impl TryFrom<Vec<String>> for Pins {
+    type Error = PinsError;
+    fn try_from(written: Vec<String>) -> Result<Self, PinsError> {
+        let pins: Vec<Digest> = written
+            .iter()
+            .map(|pin| {
+                let plain: String = pin.chars().filter(|c| *c != ':').collect();
+                let plain = plain.to_ascii_lowercase();
+                plain.parse().map_err(|_| PinsError::Form)
+            })
+            .collect::<Result<_, _>>()?;
+        Self::new(pins)
+    }
+}
+
+impl From<Pins> for Vec<String> {
+    fn from(pins: Pins) -> Self {
+        pins.0.iter().map(ToString::to_string).collect()
+    }
+}
+
+/// Why `site.toml` or `peers.toml` is invalid.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum SiteError {
+    /// The file exceeds [`MAX_BYTES`].
+    #[error("file is too large: {0} bytes (limit {MAX_BYTES})")]
+    TooLarge(usize),
+    /// Not UTF-8.
+    #[error("file is not valid UTF-8")]
+    NotText,
+    /// Invalid TOML, an unknown key or an invalid value.
+    #[error("{0}")]
+    Syntax(String),
+    /// Written by a newer grid.
+    #[error(
+        "unsupported format {0} (this grid supports {FORMAT}): install the grid version that wrote the file"
+    )]
+    Format(u32),
+    /// A non-default mode or trust is set without a network.
+    #[error(
+        "mode {mode} with trust {trust} requires a network: set `network`, or use mode {} with trust {}",
+        SignalMode::Gossip,
+        PeerTrust::Pin
+    )]
+    NoNetwork {
+        /// The configured mode.
+        mode: SignalMode,
+        /// The configured trust.
+        trust: PeerTrust,
+    },
+    /// More than one network.
+    #[error(
+        "{0} networks are configured: one daemon serves one network, because the signal mode is process-wide"
+    )]
+    Networks(usize),
+    /// A list has too many entries.
+    #[error("{count} {what} exceed the limit of {most}")]
+    TooMany {
+        /// The kind of entry.
+        what: &'static str,
+        /// The actual number.
+        count: usize,
+        /// The limit.
+        most: usize,
+    },
+    /// A list has a duplicate entry.
+    #[error("{what} {name} is listed twice")]
+    Twice {
+        /// The kind of entry.
+        what: &'static str,
+        /// The duplicated name.
+        name: String,
+    },
+    /// Two sites have the same pin.
+    #[error(
+        "{first} and {second} share the pin {pin}: remove it from `pins` of the site that does not own the certificate"
+    )]
+    SharedPin {
+        /// The shared pin.
+        pin: Digest,
+        /// The first site.
+        first: NodeName,
+        /// The second site.
+        second: NodeName,
+    },
+    /// A metric is mapped to signals with different ranges.
+    #[error("metric {0} is mapped to both a queue depth (unbounded) and a ratio (0 to 1)")]
+    Scales(MetricName),
+    /// The listener's port is 0.
+    #[error("port must not be 0: peers need a fixed port to connect to")]
+    Port,
+    /// The metrics address is not a loopback address.
+    #[error("metrics = {0} must be a loopback address, because metrics are served unencrypted")]
+    Metrics(std::net::SocketAddr),
+    /// A setting is invalid.
+    #[error(transparent)]
+    Settings(#[from] SettingsError),
+}
+
+/// Parses size-limited TOML. The format version is checked first, because a newer format may have unknown keys.
 fn parse<T: serde::de::DeserializeOwned>(bytes: &[u8]) -> Result<T, SiteError> {
     #[derive(Deserialize)]
     struct Header {
         format: u32,
     }
-    if bytes.len() > LARGEST {
+    if bytes.len() > MAX_BYTES {
         return Err(SiteError::TooLarge(bytes.len()));
     }
     let text = std::str::from_utf8(bytes).map_err(|_| SiteError::NotText)?;
     let syntax =
         |error: toml::de::Error| SiteError::Syntax(error.to_string().trim_end().to_owned());
     let header: Header = toml::from_str(text).map_err(syntax)?;
-    is_format(header.format)?;
+    check_format(header.format)?;
     toml::from_str(text).map_err(syntax)
 }
 
-fn is_format(format: u32) -> Result<(), SiteError> {
+fn check_format(format: u32) -> Result<(), SiteError> {
     if format == FORMAT {
         Ok(())
     } else {
@@ -319,14 +543,17 @@ fn is_format(format: u32) -> Result<(), SiteError> {
     }
 }
 
-fn at_most(what: &'static str, count: usize, most: usize) -> Result<(), SiteError> {
+fn check_count(what: &'static str, count: usize, most: usize) -> Result<(), SiteError> {
     if count > most {
         return Err(SiteError::TooMany { what, count, most });
     }
     Ok(())
 }
 
-fn once<'a>(what: &'static str, names: impl Iterator<Item = &'a str>) -> Result<(), SiteError> {
+fn check_unique<'a>(
+    what: &'static str,
+    names: impl Iterator<Item = &'a str>,
+) -> Result<(), SiteError> {
     let mut seen = BTreeSet::new();
     for name in names {
         if !seen.insert(name) {
@@ -365,6 +592,13 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 fn fixed(path: &str) -> ReleasePath {
     ReleasePath::new(path).expect("a plain name is a path")
 }
+
+// Paths released in 0.1.0.
+#[doc(hidden)]
+pub use self::{
+    MAX_BYTES as LARGEST, MAX_MAPS as MOST_MAPS, MAX_PEERS as MOST_PEERS,
+    MAX_SCRAPES as MOST_SCRAPES, MAX_WATCHES as MOST_WATCHES, WatchConfig as Watched,
+};
 
 #[cfg(test)]
 mod tests;

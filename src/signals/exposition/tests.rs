@@ -6,7 +6,7 @@ use super::*;
 
 mod dear;
 
-/// What a body holds, a line an item, flaws last.
+/// Formats the items of a body one per line, followed by the error counts.
 fn read(body: impl AsRef<[u8]>) -> String {
     let mut reader = Reader::new(body.as_ref(), Limits::CONTRACT).unwrap();
     let mut text = String::new();
@@ -43,7 +43,7 @@ fn a_body_as_exporters_write_it_is_read() {
 # TYPE queue_size gauge
 queue_size{name=\"pool-a\",zone=\"b\"} 12 1700000000123
 queue_size { zone = \"a\" , name=\"pool-a\", } 1.5e1
-# a comment of nobody
+# an ordinary comment
 
 \tvllm:num_requests_waiting{model_name=\"m\"}\t3
 plain 4
@@ -74,7 +74,7 @@ fn label_values_hold_braces_quotes_backslashes_and_newlines() {
 
 #[test]
 fn a_line_that_is_not_the_format_is_left_out_and_those_around_it_are_read() {
-    for wrong in [
+    for invalid in [
         "m",
         "m{",
         "m{}",
@@ -99,11 +99,11 @@ fn a_line_that_is_not_the_format_is_left_out_and_those_around_it_are_read() {
         "é 1",
         "m\u{b}1",
     ] {
-        let body = format!("before 1\n{wrong}\nafter 2\n");
+        let body = format!("before 1\n{invalid}\nafter 2\n");
         assert_eq!(
             read(body),
             "before -> 1\nafter -> 2\nsyntax 1\n",
-            "{wrong:?}"
+            "{invalid:?}"
         );
     }
 }
@@ -165,11 +165,11 @@ fn every_bound_holds_at_its_edge() {
         read += 1;
     }
     assert_eq!(read, limits.samples);
-    assert_eq!(reader.flaws().of(Flaw::TooManySamples), 2);
+    assert_eq!(reader.flaws().of(LineError::TooManySamples), 2);
 
     assert!(Reader::new(&vec![b'\n'; limits.body], limits).is_ok());
     let error = Reader::new(&vec![b'\n'; limits.body + 1], limits).unwrap_err();
-    insta::assert_snapshot!(error, @"the metrics are 1048577 bytes, and at most 1048576 are read");
+    insta::assert_snapshot!(error, @"metrics body is too large: 1048577 bytes (limit 1048576)");
 }
 
 #[test]

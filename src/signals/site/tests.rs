@@ -1,5 +1,5 @@
 use super::*;
-use crate::words::{Digest, HostError, PeerHost, UrlError};
+use crate::words::{HostError, UrlError};
 
 fn site() -> Site {
     Site::new(
@@ -9,8 +9,8 @@ fn site() -> Site {
     )
 }
 
-fn watched(signal: Signal) -> Watched {
-    Watched {
+fn watched(signal: Signal) -> WatchConfig {
+    WatchConfig {
         provider: ProviderName::new("broker").unwrap(),
         score: Strategy::None,
         maps: vec![Map {
@@ -68,7 +68,7 @@ fn every_other_value_is_written_and_reads_back() {
     site.identity.certificate = MachinePath::try_from("/etc/pki/site.pem".to_owned()).unwrap();
     site.settings.poll_interval_ms = Milliseconds::new(1_000);
     site.settings.special_addresses = true;
-    site.watches.push(Watched {
+    site.watches.push(WatchConfig {
         score: Strategy::KvCachePressure,
         ..watched(Signal::QueueDepth)
     });
@@ -76,11 +76,11 @@ fn every_other_value_is_written_and_reads_back() {
     assert_eq!(Site::read(written.as_bytes()), Ok(site));
 }
 
-const LEAST: &str = "format = 1\nnetwork = \"prod\"\nsite = \"atlas\"\nstate = \"/s\"\n";
+const MINIMAL: &str = "format = 1\nnetwork = \"prod\"\nsite = \"atlas\"\nstate = \"/s\"\n";
 
 #[test]
 fn what_is_absent_has_the_contracts_value() {
-    let read = Site::read(LEAST.as_bytes()).unwrap();
+    let read = Site::read(MINIMAL.as_bytes()).unwrap();
     assert_eq!(read.mode, SignalMode::Gossip);
     assert_eq!(read.trust, PeerTrust::Pin);
     assert_eq!(read.settings, Settings::default());
@@ -89,18 +89,18 @@ fn what_is_absent_has_the_contracts_value() {
 
 #[test]
 fn two_networks_are_refused_and_a_list_of_one_is_one() {
-    let many = |list: &str| LEAST.replace("\"prod\"", list);
+    let many = |list: &str| MINIMAL.replace("\"prod\"", list);
     assert!(Site::read(many("[\"prod\"]").as_bytes()).is_ok());
     assert!(
         refused(&many("[\"prod\", \"lab\"]"))
-            .contains("it names 2 networks: one daemon serves one network")
+            .contains("2 networks are configured: one daemon serves one network")
     );
 }
 
 #[test]
 fn without_a_network_a_site_is_gossip_and_pin() {
     for none in ["network = []\n", ""] {
-        let of = |more: &str| LEAST.replace("network = \"prod\"\n", none) + more;
+        let of = |more: &str| MINIMAL.replace("network = \"prod\"\n", none) + more;
         let site = Site::read(of("").as_bytes()).unwrap();
         assert_eq!(site.network.mesh(), None);
         assert_eq!(
@@ -111,7 +111,7 @@ fn without_a_network_a_site_is_gossip_and_pin() {
         assert!(Site::read(of("mode = \"gossip\"\ntrust = \"pin\"\n").as_bytes()).is_ok());
         for other in ["mode = \"poll\"\n", "trust = \"spiffe\"\n"] {
             assert!(
-                refused(&of(other)).contains("it names no network"),
+                refused(&of(other)).contains("requires a network"),
                 "{other}"
             );
         }
@@ -120,34 +120,35 @@ fn without_a_network_a_site_is_gossip_and_pin() {
 
 #[test]
 fn what_is_unknown_newer_or_past_a_bound_is_refused() {
-    assert!(refused(&format!("{LEAST}modus = \"poll\"\n")).contains("unknown field `modus`"));
+    assert!(refused(&format!("{MINIMAL}modus = \"poll\"\n")).contains("unknown field `modus`"));
     assert_eq!(
         refused("format = 2\nnew = 1\n"),
         SiteError::Format(2).to_string()
     );
     assert!(refused("").contains("missing field `format`"));
     assert_eq!(
-        Site::read(&vec![b'#'; LARGEST + 1]),
-        Err(SiteError::TooLarge(LARGEST + 1))
+        Site::read(&vec![b'#'; MAX_BYTES + 1]),
+        Err(SiteError::TooLarge(MAX_BYTES + 1))
     );
     assert_eq!(Site::read(b"\xff"), Err(SiteError::NotText));
-    assert!(refused(&format!("{LEAST}port = 0\n")).contains("port is 0"));
+    assert!(refused(&format!("{MINIMAL}port = 0\n")).contains("port must not be 0"));
     assert!(
-        refused(&format!("{LEAST}metrics = \"10.0.0.1:9092\"\n")).contains("not on the loopback")
+        refused(&format!("{MINIMAL}metrics = \"10.0.0.1:9092\"\n"))
+            .contains("must be a loopback address")
     );
     assert!(
-        refused(&format!("{LEAST}[settings]\nhandshake_ms = 0\n")).contains("handshake_ms = 0")
+        refused(&format!("{MINIMAL}[settings]\nhandshake_ms = 0\n")).contains("handshake_ms = 0")
     );
     assert!(
-        refused(&format!("{LEAST}[settings]\nlocal_connections = 256\n"))
+        refused(&format!("{MINIMAL}[settings]\nlocal_connections = 256\n"))
             .contains("leaves nothing")
     );
     let scrape = |n: usize| format!("[[scrape]]\nprovider = \"p{n}\"\nurl = \"http://h/\"\n");
-    let many: String = (0..=MOST_SCRAPES).map(scrape).collect();
-    assert!(refused(&format!("{LEAST}{many}")).contains("257 scrapes, and at most 256"));
+    let many: String = (0..=MAX_SCRAPES).map(scrape).collect();
+    assert!(refused(&format!("{MINIMAL}{many}")).contains("257 scrapes exceed the limit of 256"));
     assert!(
-        refused(&format!("{LEAST}{}{}", scrape(1), scrape(1)))
-            .contains("provider p1 stands there twice")
+        refused(&format!("{MINIMAL}{}{}", scrape(1), scrape(1)))
+            .contains("provider p1 is listed twice")
     );
 }
 
@@ -199,14 +200,14 @@ fn peers_past_a_bound_or_twice_are_refused() {
     assert!(
         read(&(peer("a", "") + &peer("a", "")))
             .unwrap_err()
-            .contains("peer a stands there twice")
+            .contains("peer a is listed twice")
     );
     assert!(
         read(&(peer("a", &pin(1)) + &peer("b", &pin(1))))
             .unwrap_err()
             .contains("the pin")
     );
-    let many: String = (0..=MOST_PEERS)
+    let many: String = (0..=MAX_PEERS)
         .map(|n| peer(&format!("p{n}"), ""))
         .collect();
     assert!(read(&many).unwrap_err().contains("10001 peers"));
@@ -224,7 +225,7 @@ fn a_host_is_an_address_or_a_name_without_a_port() {
     ] {
         assert!(PeerHost::new(good).is_ok(), "{good}");
     }
-    for wrong in [
+    for invalid in [
         "",
         ".",
         "a:1",
@@ -239,7 +240,7 @@ fn a_host_is_an_address_or_a_name_without_a_port() {
         "é",
         "0x7f.1",
     ] {
-        assert_eq!(PeerHost::new(wrong), Err(HostError), "{wrong}");
+        assert_eq!(PeerHost::new(invalid), Err(HostError), "{invalid}");
     }
 }
 
@@ -257,7 +258,7 @@ fn a_url_of_metrics_is_plain_http() {
         assert_eq!(ScrapeUrl::new(good).unwrap().to_string(), shown);
     }
     assert_eq!(ScrapeUrl::new("https://h/"), Err(UrlError::Scheme));
-    for wrong in [
+    for invalid in [
         "http://",
         "http:///m",
         "http://h:0/",
@@ -270,7 +271,7 @@ fn a_url_of_metrics_is_plain_http() {
         "http://h/#f",
         "http://h/\n",
     ] {
-        assert_eq!(ScrapeUrl::new(wrong), Err(UrlError::Form), "{wrong:?}");
+        assert_eq!(ScrapeUrl::new(invalid), Err(UrlError::Form), "{invalid:?}");
     }
 }
 
@@ -284,7 +285,7 @@ fn what_is_mapped_is_taken_of_peers_and_a_metric_has_one_scale() {
         Some(Signal::QueueDepth.scale())
     );
     assert!(site.watches().contains_key("broker"));
-    site.watches.push(Watched {
+    site.watches.push(WatchConfig {
         provider: ProviderName::new("other").unwrap(),
         ..watched(Signal::Ready)
     });

@@ -1,7 +1,6 @@
-//! Bodies made to be dear: many short lines, labels in falling order, escapes, digits without end, half lines. They are
-//! read in a test, and timed by `cargo bench --bench exposition`.
+//! Worst-case bodies for the parser, shared by the unit tests and `cargo bench --bench exposition`.
 
-/// The bodies, each of nearly `length` bytes, by name.
+/// Named bodies of about `length` bytes each.
 pub(crate) fn bodies(length: usize) -> Vec<(&'static str, String)> {
     let repeated = |line: &str| line.repeat(length / line.len());
     let falling: Vec<String> = (10..74).rev().map(|n| format!("a{n}=\"\"")).collect();

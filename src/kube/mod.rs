@@ -1,11 +1,9 @@
-//! The mesh's signals as Kubernetes resources: `GridNetwork`, `GridSite`, the Secrets they refer to, and the resource
-//! definitions (the contract's section Resources).
+//! Kubernetes resources for a mesh: `GridNetwork`, `GridSite`, their Secrets and their custom resource definitions.
 //!
-//! Pure functions from what the declaration says to JSON values, which [`yaml`] prints. What is absent is not rendered:
-//! a default belongs to whoever reads the resource, and without `signalTransport` that is gossip. A Secret is no JSON
-//! value but a text that redacts itself ([`secret`]).
+//! Pure functions turn declared values into JSON values, which [`yaml`] prints. Unset fields are omitted so that the
+//! operator applies its own defaults (gossip, for `signalTransport`). Secrets bypass JSON values: see [`secret`].
 //!
-//! Under which group, version and names of fields: [`ApiGeneration`].
+//! [`ApiGeneration`] selects the API group, version and field names.
 
 pub mod definitions;
 pub mod network;
@@ -35,10 +33,10 @@ fn api_version(generation: &ApiGeneration) -> String {
     format!("{}/{}", generation.group, generation.version)
 }
 
-/// The label by which what grid rendered is found, and pruned: `kubectl apply --prune -l …`.
+/// The label that selects grid's resources, as in `kubectl apply --prune -l …`.
 const MANAGED_BY: (&str, &str) = ("app.kubernetes.io/managed-by", "grid");
 
-/// A resource of ours that has no namespace.
+/// Builds a cluster-scoped resource.
 fn resource(generation: &ApiGeneration, kind: &str, name: &str, spec: Value) -> Value {
     let (label, value) = MANAGED_BY;
     json!({
@@ -49,7 +47,7 @@ fn resource(generation: &ApiGeneration, kind: &str, name: &str, spec: Value) -> 
     })
 }
 
-/// Puts `value` under `key` where there is one.
+/// Sets `key` if `value` is `Some`.
 fn put(object: &mut Value, key: &str, value: Option<impl Into<Value>>) {
     if let (Value::Object(object), Some(value)) = (object, value) {
         object.insert(key.to_owned(), value.into());

@@ -1,4 +1,4 @@
-//! `GridNetwork`: the mesh, as its sites' operators read it.
+//! The `GridNetwork` resource, which describes the mesh to each site's operator.
 
 use std::fmt;
 
@@ -13,12 +13,12 @@ use crate::words::{
 /// The resource's kind.
 pub const KIND: &str = "GridNetwork";
 
-/// A whole number of seconds, as resources write it: `5s`.
+/// A whole number of seconds, formatted like `5s`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Seconds(u32);
 
 impl Seconds {
-    /// So many seconds; none of 0.
+    /// Returns `None` if `seconds` is 0.
     #[must_use]
     pub fn new(seconds: u32) -> Option<Self> {
         (seconds > 0).then_some(Self(seconds))
@@ -31,7 +31,7 @@ impl fmt::Display for Seconds {
     }
 }
 
-/// How often metrics are refreshed: whole seconds, or 1000 ms or more.
+/// The metrics refresh interval: whole seconds, or at least 1000 ms.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RefreshInterval {
     /// Seconds.
@@ -48,7 +48,7 @@ impl RefreshInterval {
     /// The pattern that a resource's `metricsRefreshInterval` matches.
     pub const PATTERN: &str = "^([1-9][0-9]*s|[1-9][0-9]{3,}ms)$";
 
-    /// Reads an interval, as [`Self::PATTERN`] has it and within a `u32`.
+    /// Parses an interval that matches [`Self::PATTERN`] and fits in a `u32`.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let number = |digits: &str| {
@@ -78,11 +78,11 @@ impl fmt::Display for RefreshInterval {
 /// SWIM's settings.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Swim {
-    /// How many members probe indirectly.
+    /// Number of members asked to probe indirectly.
     pub gossip_nodes: u32,
-    /// How often a member probes.
+    /// Time between probes.
     pub probe_interval: Seconds,
-    /// How long a member is suspected before it counts as dead.
+    /// Time after which a suspected member is declared dead.
     pub suspicion_timeout: Seconds,
 }
 
@@ -96,14 +96,14 @@ impl Default for Swim {
     }
 }
 
-/// Which Secret, and which key in it.
+/// A reference to a Secret.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SecretReference {
-    /// Its name.
+    /// The Secret's name.
     pub name: ObjectName,
-    /// Its namespace.
+    /// The Secret's namespace.
     pub namespace: ObjectName,
-    /// The key in it; absent: what its kind of Secret has.
+    /// The key within the Secret. Default: the standard key for the Secret's type.
     pub key: Option<DataKey>,
 }
 
@@ -121,40 +121,40 @@ impl SecretReference {
 /// The Secrets that a network refers to.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct TlsReferences {
-    /// The mesh's authority.
+    /// The mesh's CA certificate.
     pub authority: Option<SecretReference>,
     /// The site's own certificate and key.
     pub site: Option<SecretReference>,
-    /// The key that seals SWIM's frames.
+    /// The key that encrypts SWIM messages.
     pub swim_key: Option<SecretReference>,
 }
 
-/// What a network's resource is made of.
+/// The values from which a `GridNetwork` is rendered.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NetworkInput {
     /// The mesh.
     pub name: MeshName,
-    /// How load crosses sites, if the declaration says so.
+    /// The signal mode, if declared.
     pub mode: Option<SignalMode>,
-    /// By what sites know each other, if the declaration says so.
+    /// The peer authentication mode, if declared.
     pub trust: Option<PeerTrust>,
-    /// Where SWIM begins.
+    /// SWIM seed addresses.
     pub seeds: Vec<Seed>,
-    /// The network's own id, if it has one.
+    /// The network's ID.
     pub grid_id: Option<GridId>,
-    /// Where the site is.
+    /// The site's region.
     pub region: Option<Region>,
-    /// Where in the region it is.
+    /// The site's zone within the region.
     pub zone: Option<Zone>,
-    /// SWIM's settings, if they are not the operator's own.
+    /// Overrides for the operator's SWIM settings.
     pub swim: Option<Swim>,
     /// The Secrets.
     pub tls: TlsReferences,
-    /// How often metrics are refreshed, if that is said.
+    /// The metrics refresh interval, if declared.
     pub metrics_refresh: Option<RefreshInterval>,
 }
 
-/// The `GridNetwork`.
+/// Renders the `GridNetwork`.
 #[must_use]
 pub fn network(input: &NetworkInput, generation: &ApiGeneration) -> Value {
     let mut spec = json!({});
@@ -196,8 +196,8 @@ pub fn network(input: &NetworkInput, generation: &ApiGeneration) -> Value {
     put(&mut tls, "siteSecretRef", reference(&input.tls.site));
     let swim_key = swim_key(generation.field_names);
     put(&mut tls, swim_key, reference(&input.tls.swim_key));
-    let is_said = input.tls != TlsReferences::default();
-    put(&mut spec, "tls", is_said.then_some(tls));
+    let has_tls = input.tls != TlsReferences::default();
+    put(&mut spec, "tls", has_tls.then_some(tls));
     let interval = input.metrics_refresh.map(|of| of.to_string());
     put(&mut spec, "metricsRefreshInterval", interval);
     resource(generation, KIND, input.name.as_str(), spec)
@@ -251,17 +251,17 @@ pub(super) mod sample {
         }
     }
 
-    /// A network that says everything.
-    pub(in crate::signals::manifests) fn whole(generation: &ApiGeneration) -> Value {
+    /// A network with every field set.
+    pub(in crate::kube) fn complete(generation: &ApiGeneration) -> Value {
         network(&input(), generation)
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::sample::{bare, whole};
+    use super::sample::{bare, complete};
     use super::*;
-    use crate::signals::manifests::yaml;
+    use crate::kube::yaml;
     use crate::words::FieldNames;
 
     #[test]
@@ -293,7 +293,7 @@ mod tests {
 
     #[test]
     fn a_network_says_everything_that_it_is_told() {
-        let network = whole(&ApiGeneration::default());
+        let network = complete(&ApiGeneration::default());
         insta::assert_snapshot!(yaml::document(&network), @r#"
         apiVersion: grid.praxis-proxy.io/v1alpha1
         kind: GridNetwork
@@ -339,7 +339,7 @@ mod tests {
             version: crate::words::ApiVersion::new("v1beta1").unwrap(),
             field_names: FieldNames::Old,
         };
-        let network = whole(&generation);
+        let network = complete(&generation);
         assert_eq!(network["apiVersion"], "grid.praxis.fast/v1beta1");
         assert_eq!(network["spec"]["tls"]["swimKeyRef"]["key"], "key");
         assert!(network["spec"]["tls"]["swimKeySecretRef"].is_null());
@@ -350,10 +350,10 @@ mod tests {
         for good in ["1s", "30s", "1000ms", "1500ms"] {
             assert_eq!(RefreshInterval::parse(good).unwrap().to_string(), good);
         }
-        for wrong in [
+        for invalid in [
             "", "s", "0s", "05s", "999ms", "0999ms", "1.5s", "+1s", "1m", "1 s", "5",
         ] {
-            assert_eq!(RefreshInterval::parse(wrong), None, "{wrong}");
+            assert_eq!(RefreshInterval::parse(invalid), None, "{invalid}");
         }
     }
 }

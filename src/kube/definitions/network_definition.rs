@@ -1,10 +1,10 @@
-//! `GridNetwork`, field by field.
+//! The schema of `GridNetwork`.
 
 use serde_json::{Value, json};
 
 use super::{column, name, root, status, text};
-use crate::signals::manifests::network::RefreshInterval;
-use crate::signals::manifests::swim_key;
+use crate::kube::network::RefreshInterval;
+use crate::kube::swim_key;
 use crate::words::ApiGeneration;
 
 pub(super) fn columns() -> Value {
@@ -39,7 +39,7 @@ fn secret_reference(description: &str) -> Value {
             "namespace": name("The Secret's namespace."),
             "key": {
                 "type": "string",
-                "description": "The key in it; absent: what its kind of Secret has.",
+                "description": "The key within the Secret. Default: the standard key for the Secret's type.",
                 "pattern": "^[-._a-zA-Z0-9]+$",
                 "minLength": 1,
                 "maxLength": 253,
@@ -60,38 +60,38 @@ fn seconds(description: &str) -> Value {
 pub(super) fn schema(generation: &ApiGeneration) -> Value {
     let tls = json!({
         "type": "object",
-        "description": "Where the network's secrets lie.",
+        "description": "References to the network's Secrets.",
         "properties": {
-            "caSecretRef": secret_reference("The certificate of the network's authority."),
+            "caSecretRef": secret_reference("The network's CA certificate."),
             "siteSecretRef": secret_reference("The site's own certificate and key."),
-            swim_key(generation.field_names): secret_reference("The key, of 32 bytes, that seals SWIM's frames."),
+            swim_key(generation.field_names): secret_reference("The 32-byte key that encrypts SWIM messages."),
         },
     });
     let spec = json!({
         "type": "object",
-        "description": "What the network should be.",
+        "description": "The desired state of the network.",
         "x-kubernetes-preserve-unknown-fields": true,
         "properties": {
             "signalTransport": choice(
-                "How provider load crosses sites. SWIM membership runs in both modes. Absent: gossip.",
-                "gossip: samples ride the SWIM and CRDT overlay; poll: each site serves its signals and pulls its peers'. \
-                 Read once, at start.",
+                "How sites exchange provider load. SWIM membership runs in both modes. Default: gossip.",
+                "gossip: samples spread over the SWIM and CRDT overlay; poll: each site serves its signals and polls \
+                 its peers. Read once at startup.",
                 ["gossip", "poll"],
             ),
             "peerTrust": choice(
-                "By what sites know each other. Absent: pin.",
+                "How sites authenticate each other. Default: pin.",
                 "pin: by the fingerprints of a GridSite; spiffe: by chain and SPIFFE identity.",
                 ["pin", "spiffe"],
             ),
             "seeds": {
                 "type": "array",
-                "description": "Where SWIM begins: host:port, [v6]:port, or a DNS name.",
+                "description": "SWIM seed addresses: host:port, [v6]:port, or a DNS name.",
                 "maxItems": 1024,
                 "items": { "type": "string", "minLength": 1, "maxLength": 260 },
             },
-            "gridId": text("The network's own id."),
-            "region": text("Where the site is."),
-            "zone": text("Where in the region it is."),
+            "gridId": text("The network's ID."),
+            "region": text("The site's region."),
+            "zone": text("The site's zone within the region."),
             "swim": {
                 "type": "object",
                 "description": "SWIM's settings.",
@@ -117,7 +117,7 @@ pub(super) fn schema(generation: &ApiGeneration) -> Value {
         },
     });
     root(
-        "A mesh of sites, and how provider load crosses them.",
+        "A mesh of sites that exchange provider load signals.",
         spec,
         status::network(),
     )

@@ -1,9 +1,7 @@
-//! The resource definitions, `grid signals crd`: structural OpenAPI v3 schemas of what is rendered, and the status that the
-//! ingest feedback needs.
+//! The custom resource definitions printed by `grid signals crd`, with structural OpenAPI v3 schemas.
 //!
-//! What is rendered is described and checked field by field. `spec` and `status` keep fields that are not described: these
-//! resources are not ours alone, and a definition that pruned what another operator wrote there would lose it; nor may a
-//! definition of today prune what a later format of the evidence says.
+//! Every field that grid renders is described and validated. `spec` and `status` preserve unknown fields, because
+//! pruning would lose data written by other operators or in a newer evidence format.
 
 mod network_definition;
 mod site_definition;
@@ -85,7 +83,7 @@ fn column(name: &str, path: &str, kind: &str) -> Value {
     json!({ "name": name, "jsonPath": path, "type": kind })
 }
 
-/// A resource: its spec, and its status if it has one.
+/// The root schema of a resource: a required spec and an optional status.
 fn root(description: &str, spec: Value, status: Value) -> Value {
     json!({
         "type": "object",
@@ -145,8 +143,8 @@ mod tests {
         let generation = ApiGeneration::default();
         let [network, site] = usual();
         for (definition, rendered) in [
-            (network, network::sample::whole(&generation)),
-            (site, site::sample::whole(&generation)),
+            (network, network::sample::complete(&generation)),
+            (site, site::sample::complete(&generation)),
         ] {
             let spec = &schema(&definition)["properties"]["spec"];
             assert!(rendered["spec"].as_object().unwrap().len() > 3);
@@ -154,7 +152,7 @@ mod tests {
         }
     }
 
-    /// Every schema of a definition, with its path.
+    /// Calls `with` on `schema` and every nested schema.
     fn visit(schema: &Value, path: &str, with: &mut impl FnMut(&str, &Value)) {
         with(path, schema);
         let properties = schema["properties"].as_object().into_iter().flatten();

@@ -1,8 +1,7 @@
 //! The Secrets that a network refers to, for `grid signals render --secrets`.
 //!
-//! Invariant: the document is a [`Secret`] from the first byte on. It is written straight as text, never into a JSON value,
-//! which would print its content in every `Debug` and leave copies in memory; the values are base64, which hides nothing
-//! from anybody, so the caller prints it to no terminal.
+//! The document is written directly into a [`Secret`] string. A JSON value would expose its content through `Debug`
+//! and leave copies in memory. Base64 is not encryption, so callers must not print the document to a terminal.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -14,10 +13,10 @@ use zeroize::Zeroizing;
 use super::{MANAGED_BY, yaml};
 use crate::words::{ObjectName, Secret};
 
-/// What kind of Secret it is.
+/// The Kubernetes Secret type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SecretKind {
-    /// Anything.
+    /// Arbitrary data.
     Opaque,
     /// A certificate and its key, as `tls.crt` and `tls.key`.
     Tls,
@@ -35,7 +34,7 @@ impl SecretKind {
 /// One value of a Secret.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SecretData {
-    /// A text, as a PEM is.
+    /// Text, such as PEM.
     Text(Secret),
     /// Bytes.
     Bytes(Base64),
@@ -46,7 +45,7 @@ pub enum SecretData {
 pub struct Base64(Secret);
 
 impl Base64 {
-    /// Takes bytes in base64; none where they are not.
+    /// Returns `None` if `text` is not valid base64.
     #[must_use]
     pub fn new(text: Secret) -> Option<Self> {
         let bytes = STANDARD.decode(text.expose()).map(Zeroizing::new);
@@ -54,12 +53,12 @@ impl Base64 {
     }
 }
 
-/// The name of a value: letters, digits, `-`, `_` and `.`, at most 253 bytes.
+/// A key in a Secret's data: letters, digits, `-`, `_` and `.`, at most 253 bytes.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct DataKey(Box<str>);
 
 impl DataKey {
-    /// Reads a key; none where the text is not one.
+    /// Returns `None` if `text` is not a valid key.
     #[must_use]
     pub fn new(text: &str) -> Option<Self> {
         let allowed = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_' | b'.');
@@ -77,20 +76,20 @@ impl DataKey {
     }
 }
 
-/// What a Secret's resource is made of.
+/// The values from which a Secret is rendered.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SecretInput {
-    /// Its name.
+    /// The Secret's name.
     pub name: ObjectName,
-    /// Its namespace.
+    /// The Secret's namespace.
     pub namespace: ObjectName,
-    /// What kind it is.
+    /// The Secret's type.
     pub kind: SecretKind,
-    /// Its values.
+    /// The Secret's data.
     pub data: BTreeMap<DataKey, SecretData>,
 }
 
-/// How a Secret is written.
+/// The output format of a Secret.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Notation {
     /// As a YAML document.
@@ -99,7 +98,7 @@ pub enum Notation {
     Json,
 }
 
-/// The `Secret`, as a document.
+/// Renders the Secret.
 #[must_use]
 pub fn secret(input: &SecretInput, notation: Notation) -> Secret {
     let length = |data: &SecretData| match data {
@@ -110,9 +109,9 @@ pub fn secret(input: &SecretInput, notation: Notation) -> Secret {
         .data
         .iter()
         .map(|(key, data)| key.0.len().saturating_add(length(data)).saturating_add(16));
-    // Room for all of it, so that the text does not move and leave a copy behind.
-    let room = values.fold(2048, usize::saturating_add);
-    let mut document = String::with_capacity(room);
+    // Allocate up front: a reallocation would leave a copy of the secret in memory.
+    let capacity = values.fold(2048, usize::saturating_add);
+    let mut document = String::with_capacity(capacity);
     let (label, value) = MANAGED_BY;
     if notation == Notation::Json {
         write_json(&mut document, input);
@@ -140,7 +139,7 @@ pub fn secret(input: &SecretInput, notation: Notation) -> Secret {
     Secret::new(document)
 }
 
-/// Writes the JSON object. Nothing of it needs an escape: names are letters, digits, dashes and dots, values are base64.
+/// Writes the JSON form. No escaping is needed: names are validated and values are base64.
 fn write_json(document: &mut String, input: &SecretInput) {
     let (label, value) = MANAGED_BY;
     // Writing to a String does not fail.
@@ -253,15 +252,19 @@ mod tests {
 
     #[test]
     fn bytes_that_are_not_in_base64_are_none() {
-        for wrong in ["AAEC\"", "AAE", "AA EC", "AAEC\n"] {
-            assert_eq!(Base64::new(Secret::new(wrong.into())), None, "{wrong:?}");
+        for invalid in ["AAEC\"", "AAE", "AA EC", "AAEC\n"] {
+            assert_eq!(
+                Base64::new(Secret::new(invalid.into())),
+                None,
+                "{invalid:?}"
+            );
         }
     }
 
     #[test]
     fn the_name_of_a_value_is_as_kubernetes_has_it() {
-        for wrong in ["", ".", "..", "..a", "a/b", "a b", "a:", "é"] {
-            assert_eq!(DataKey::new(wrong), None, "{wrong:?}");
+        for invalid in ["", ".", "..", "..a", "a/b", "a b", "a:", "é"] {
+            assert_eq!(DataKey::new(invalid), None, "{invalid:?}");
         }
         assert!(DataKey::new("ca.crt").is_some() && DataKey::new(".x_-").is_some());
     }

@@ -1,20 +1,18 @@
 //! JSON values printed as YAML, for `kubectl apply -f -`.
 //!
-//! Written here and not by a library: `kubectl` reads YAML 1.1, libraries write 1.2, and what differs is what stands in our
-//! documents: a site named `no`, a fingerprint of digits with one `e` in it. The rule is simple and on the safe side of
-//! both: a text stands without quotes only where it starts with a letter, holds nothing but letters, digits and `_ . - /`,
-//! and is no word that YAML 1.1 reads as a truth value or as nothing. Everything else is quoted, in ASCII. Keys are sorted,
-//! so that a value has one text.
+//! Libraries write YAML 1.2 but `kubectl` reads 1.1, and the difference affects real values: a site named `no`, or a
+//! fingerprint of digits with one `e`. This writer is safe for both. A string is unquoted only if it starts with a
+//! letter, contains only letters, digits and `_ . - /`, and is not a boolean or null keyword. Everything else is
+//! quoted and escaped to ASCII. Keys are sorted, so the output is deterministic.
 
 use std::fmt::Write as _;
 
 use serde_json::Value;
 
-/// Words that YAML 1.1 or 1.2 reads as something else than a text, in lower case; those that do not start with a letter
-/// are quoted anyway.
-const WORDS: [&str; 9] = ["y", "n", "yes", "no", "on", "off", "true", "false", "null"];
+/// Boolean and null keywords of YAML 1.1 and 1.2. Those that do not start with a letter are quoted anyway.
+const KEYWORDS: [&str; 9] = ["y", "n", "yes", "no", "on", "off", "true", "false", "null"];
 
-/// One value as one YAML document.
+/// Formats a value as a YAML document.
 #[must_use]
 pub fn document(value: &Value) -> String {
     let mut out = String::new();
@@ -22,14 +20,14 @@ pub fn document(value: &Value) -> String {
     out
 }
 
-/// Several values as one stream of documents.
+/// Formats values as a multi-document stream.
 #[must_use]
 pub fn documents<'a>(values: impl IntoIterator<Item = &'a Value>) -> String {
     let documents: Vec<String> = values.into_iter().map(document).collect();
     documents.join("---\n")
 }
 
-/// Writes `value` as lines of their own; `begun` where the indentation of the first one is there already.
+/// Writes `value` in block style. `begun` means that the first line is already indented.
 fn block(out: &mut String, value: &Value, indent: usize, begun: bool) {
     let mut begun = begun;
     let mut start = |out: &mut String| {
@@ -74,7 +72,7 @@ fn block(out: &mut String, value: &Value, indent: usize, begun: bool) {
                 Value::String(text) => out.push_str(&scalar(text)),
                 Value::Object(_) => out.push_str("{}"),
                 Value::Array(_) => out.push_str("[]"),
-                // Null, a truth value, a number: as in JSON.
+                // Null, booleans and numbers are written as in JSON.
                 other => {
                     let _ = write!(out, "{other}");
                 }
@@ -84,7 +82,7 @@ fn block(out: &mut String, value: &Value, indent: usize, begun: bool) {
     }
 }
 
-/// A text, quoted where it has to be.
+/// Quotes a string if necessary.
 pub(super) fn scalar(text: &str) -> String {
     if is_plain(text) {
         return text.to_owned();
@@ -117,7 +115,7 @@ fn is_plain(text: &str) -> bool {
     let allowed = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'_' | b'.' | b'-' | b'/');
     text.starts_with(|first: char| first.is_ascii_alphabetic())
         && text.bytes().all(allowed)
-        && !WORDS.iter().any(|word| text.eq_ignore_ascii_case(word))
+        && !KEYWORDS.iter().any(|word| text.eq_ignore_ascii_case(word))
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! `GridSite`: a site, as the others' operators read it. The object's name is the site's.
+//! The `GridSite` resource, which describes a site to the operators of its peers.
 
 use serde_json::{Value, json};
 
@@ -10,12 +10,12 @@ use crate::words::{
 /// The resource's kind.
 pub const KIND: &str = "GridSite";
 
-/// The pins of a site: SHA-256 of its leaf's DER. Two while a renewal is under way.
+/// A site's pins: the SHA-256 of its DER-encoded leaf certificate. A site has two during a renewal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Pins {
-    /// The leaf's.
+    /// The current certificate.
     One(Digest),
-    /// The leaf's, and that of the one which takes its place.
+    /// The current certificate and its replacement.
     Two(Digest, Digest),
 }
 
@@ -41,22 +41,22 @@ fn endpoint_value(endpoint: &GatewayEndpoint) -> Value {
     value
 }
 
-/// What a site's resource is made of.
+/// The values from which a `GridSite` is rendered.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SiteInput {
     /// The site.
     pub name: NodeName,
-    /// Where its gateway is reached, if it has one.
+    /// The gateway endpoint, if the site has one.
     pub gateway: Option<GatewayEndpoint>,
-    /// Its pins. A site without pins is trusted by nobody under `pin`.
+    /// The site's pins. In `pin` mode, no peer trusts a site without pins.
     pub pins: Option<Pins>,
-    /// Where it is.
+    /// The site's region.
     pub region: Option<Region>,
-    /// Where in the region it is.
+    /// The site's zone within the region.
     pub zone: Option<Zone>,
 }
 
-/// The `GridSite` of one site of `mesh`.
+/// Renders the `GridSite` for one site of `mesh`.
 #[must_use]
 pub fn site(input: &SiteInput, mesh: &MeshName, generation: &ApiGeneration) -> Value {
     let mut spec = json!({ "gridNetworkRef": mesh.as_str() });
@@ -96,8 +96,8 @@ pub(super) mod sample {
         }
     }
 
-    /// A site that says everything.
-    pub(in crate::signals::manifests) fn whole(generation: &ApiGeneration) -> Value {
+    /// A site with every field set.
+    pub(in crate::kube) fn complete(generation: &ApiGeneration) -> Value {
         site(&input(), &MeshName::new("prod").unwrap(), generation)
     }
 }
@@ -106,7 +106,7 @@ pub(super) mod sample {
 mod tests {
     use super::sample::input;
     use super::*;
-    use crate::signals::manifests::yaml;
+    use crate::kube::yaml;
     use crate::words::{FieldNames, Seed};
 
     fn rendered(input: &SiteInput, field_names: FieldNames) -> Value {

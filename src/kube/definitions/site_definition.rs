@@ -1,9 +1,9 @@
-//! `GridSite`, field by field.
+//! The schema of `GridSite`.
 
 use serde_json::{Value, json};
 
 use super::{column, name, root, text};
-use crate::signals::manifests::gateway_endpoint;
+use crate::kube::gateway_endpoint;
 use crate::words::ApiGeneration;
 
 pub(super) fn columns() -> Value {
@@ -14,24 +14,23 @@ pub(super) fn columns() -> Value {
     ])
 }
 
-/// A host and a port.
 const HOST_AND_PORT: &str = "^(\\[[0-9a-fA-F:.]+\\]|[^:/\\s]+):[0-9]{1,5}$";
 
 pub(super) fn schema(generation: &ApiGeneration) -> Value {
     let endpoint = json!({
         "type": "object",
-        "description": "Where the site's gateway is reached.",
+        "description": "The endpoint of the site's gateway.",
         "required": ["address"],
         "properties": {
             "address": {
                 "type": "string",
-                "description": "Its host and port.",
+                "description": "The gateway's host and port.",
                 "pattern": HOST_AND_PORT,
                 "maxLength": 262,
             },
             "tls": {
                 "type": "object",
-                "description": "How it is spoken to.",
+                "description": "TLS settings for connections to the gateway.",
                 "properties": {
                     "mode": {
                         "type": "string",
@@ -40,7 +39,7 @@ pub(super) fn schema(generation: &ApiGeneration) -> Value {
                     },
                     "serverName": {
                         "type": "string",
-                        "description": "The name in the server's certificate; no address.",
+                        "description": "The DNS name in the server's certificate. Must not be an IP address.",
                         "minLength": 1,
                         "maxLength": 253,
                     },
@@ -50,34 +49,34 @@ pub(super) fn schema(generation: &ApiGeneration) -> Value {
     });
     let spec = json!({
         "type": "object",
-        "description": "What the site is to its peers.",
+        "description": "The desired state of the site.",
         "x-kubernetes-preserve-unknown-fields": true,
         "required": ["gridNetworkRef"],
         "properties": {
-            "gridNetworkRef": name("The GridNetwork that the site is of."),
+            "gridNetworkRef": name("The GridNetwork that the site belongs to."),
             gateway_endpoint(generation.field_names): endpoint,
             "trust": {
                 "type": "object",
-                "description": "By what peers know the site.",
+                "description": "How peers authenticate the site.",
                 "properties": {
                     "canonicalFingerprints": {
                         "type": "array",
-                        "description": "SHA-256 of the DER of the site's leaf certificate: the present one's, and while \
-                                        a renewal is under way the next one's.",
+                        "description": "SHA-256 of the site's DER-encoded leaf certificate. During a renewal, lists \
+                                        both the current and the next certificate.",
                         "minItems": 1,
                         "maxItems": 2,
                         "items": { "type": "string", "pattern": "^[0-9a-f]{64}$" },
                     },
                 },
             },
-            "region": text("Where the site is."),
-            "zone": text("Where in the region it is."),
+            "region": text("The site's region."),
+            "zone": text("The site's zone within the region."),
         },
     });
     let status = json!({
         "type": "object",
-        "description": "What was observed.",
+        "description": "The observed state of the site.",
         "x-kubernetes-preserve-unknown-fields": true,
     });
-    root("A site of the mesh, as its peers know it.", spec, status)
+    root("A site in the mesh.", spec, status)
 }

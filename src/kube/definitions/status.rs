@@ -1,17 +1,17 @@
-//! The status of a `GridNetwork`: conditions, and the evidence of which `GatewayIngest` is made.
+//! The schema of a `GridNetwork`'s status: conditions, and the evidence behind `GatewayIngest`.
 
 use serde_json::{Value, json};
 
 pub(super) fn network() -> Value {
     json!({
         "type": "object",
-        "description": "What was observed.",
+        "description": "The observed state of the network.",
         "x-kubernetes-preserve-unknown-fields": true,
         "properties": {
             "observedGeneration": {
                 "type": "integer",
                 "format": "int64",
-                "description": "The generation of the spec that the status is about.",
+                "description": "The spec generation that this status reflects.",
                 "minimum": 0,
             },
             "conditions": {
@@ -28,8 +28,7 @@ pub(super) fn network() -> Value {
     })
 }
 
-/// The evidence document (its own schema says more). Numbers are decimal texts: they reach past the signed 64 bits that a
-/// schema of Kubernetes knows.
+/// The evidence document. Counters are decimal strings because they can exceed Kubernetes' signed 64-bit integers.
 fn evidence() -> Value {
     let decimal = |description: &str| {
         json!({
@@ -40,37 +39,37 @@ fn evidence() -> Value {
     };
     json!({
         "type": "object",
-        "description": "The evidence of which GatewayIngest was made: per gateway process what it reported last.",
+        "description": "The evidence for the GatewayIngest condition: the latest report of each gateway process.",
         "x-kubernetes-preserve-unknown-fields": true,
         "properties": {
             "format": {
                 "type": "integer",
                 "format": "int64",
-                "description": "The document's format.",
+                "description": "The format version.",
                 "minimum": 1,
             },
             "epochs": {
                 "type": "array",
-                "description": "What is held of each epoch.",
+                "description": "One entry per epoch.",
                 "maxItems": 64,
                 "x-kubernetes-list-type": "map",
                 "x-kubernetes-list-map-keys": ["epoch"],
                 "items": {
                     "type": "object",
-                    "description": "What is held of one run of a gateway's process.",
+                    "description": "The latest report from one run of a gateway process.",
                     "required": ["epoch", "sequence", "rejected", "clean"],
                     "x-kubernetes-preserve-unknown-fields": true,
                     "properties": {
                         "epoch": {
                             "type": "string",
-                            "description": "The run: drawn at the process's start.",
+                            "description": "A random ID generated when the process starts.",
                             "pattern": "^[0-9a-f]{32}$",
                         },
-                        "sequence": decimal("The sequence of its last accepted report."),
-                        "rejected": decimal("How many ingests it has rejected since its start."),
+                        "sequence": decimal("The sequence number of the last accepted report."),
+                        "rejected": decimal("The number of ingests rejected since the process started."),
                         "clean": {
                             "type": "boolean",
-                            "description": "Whether that report called itself clean.",
+                            "description": "Whether the report was marked clean.",
                         },
                     },
                 },
@@ -79,7 +78,7 @@ fn evidence() -> Value {
     })
 }
 
-/// A condition, as Kubernetes has them (`metav1.Condition`).
+/// A standard Kubernetes condition (`metav1.Condition`).
 fn condition() -> Value {
     json!({
         "type": "object",
@@ -88,25 +87,25 @@ fn condition() -> Value {
         "properties": {
             "type": {
                 "type": "string",
-                "description": "Which aspect.",
+                "description": "The condition type.",
                 "maxLength": 316,
                 "pattern": "^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$",
             },
             "status": {
                 "type": "string",
-                "description": "Whether it holds.",
+                "description": "The status of the condition.",
                 "enum": ["True", "False", "Unknown"],
             },
             "reason": {
                 "type": "string",
-                "description": "Why, for programs.",
+                "description": "A machine-readable reason.",
                 "minLength": 1,
                 "maxLength": 1024,
                 "pattern": "^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$",
             },
             "message": {
                 "type": "string",
-                "description": "Why, for people.",
+                "description": "A human-readable explanation.",
                 "maxLength": 32_768,
             },
             "lastTransitionTime": {
@@ -117,7 +116,7 @@ fn condition() -> Value {
             "observedGeneration": {
                 "type": "integer",
                 "format": "int64",
-                "description": "The generation of the spec that it is about.",
+                "description": "The spec generation that this condition reflects.",
                 "minimum": 0,
             },
         },
