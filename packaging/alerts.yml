@@ -1,8 +1,7 @@
-# Alerts on what `grid site run` shows of itself: a rule file of Prometheus (rule_files in prometheus.yml).
+# Prometheus alerting rules for `grid site run`. Add this file to rule_files in prometheus.yml.
 #
-# Prometheus scrapes /metrics of every daemon, which is shown to the daemon's own machine only: an agent there passes it on,
-# or a relay of yours. What names mesh and site is `grid_site_info`; every alert gets both labels from it, by job and
-# instance. Thresholds are for the default intervals: a scrape every 5 s, a poll every 30 s.
+# Each daemon serves /metrics on loopback only, so scrape it through a local agent or proxy. Alerts get their network
+# and site labels from `grid_site_info`. Thresholds assume the default intervals: scrapes every 5 s, polls every 30 s.
 groups:
   - name: grid-site
     rules:
@@ -15,8 +14,8 @@ groups:
         annotations:
           summary: Gateways of {{ $labels.site }} rejected ingests
           description: >-
-            The condition GatewayIngest of {{ $labels.site }} in {{ $labels.network }} is False: some gateway process rejected
-            ingests, and neither it nor an operator has cleared that. `grid evidence {{ $labels.site }}` names it.
+            The GatewayIngest condition of {{ $labels.site }} in {{ $labels.network }} is False: a gateway process has
+            rejected ingests that have not been cleared. Run `grid evidence {{ $labels.site }}` to find the process.
 
       - alert: GridGatewaysSilent
         expr: >-
@@ -26,9 +25,9 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: No gateway of {{ $labels.site }} reports any more
+          summary: Gateways of {{ $labels.site }} have stopped reporting
           description: >-
-            Gateways reported to {{ $labels.site }} in {{ $labels.network }}, and none has for more than ten minutes.
+            No gateway has reported to {{ $labels.site }} in {{ $labels.network }} for more than ten minutes.
 
       - alert: GridEvidenceWritesFailing
         expr: >-
@@ -39,8 +38,8 @@ groups:
         annotations:
           summary: Reports to {{ $labels.site }} are not persisted ({{ $labels.event }})
           description: >-
-            {{ $labels.site }} in {{ $labels.network }} answers gateways 503, since it cannot write what they report. Its log
-            names the file and the error.
+            {{ $labels.site }} in {{ $labels.network }} cannot persist gateway reports and is returning HTTP 503. See the
+            daemon's log for the file and the error.
 
       - alert: GridEvidenceOverflows
         expr: >-
@@ -49,10 +48,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: More gateway processes report to {{ $labels.site }} than it holds
+          summary: Too many gateway processes report to {{ $labels.site }}
           description: >-
-            {{ $labels.site }} in {{ $labels.network }} holds 64 processes, none of them both stale and clean, and refuses
-            the reports of another one (507).
+            {{ $labels.site }} in {{ $labels.network }} tracks the maximum of 64 processes, and none can be evicted as
+            stale and clean. Reports from new processes are rejected with HTTP 507.
 
       - alert: GridReportsOfStrangers
         expr: >-
@@ -61,10 +60,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: A peer reports to {{ $labels.site }} as if it were its gateway
+          summary: Unauthorized gateway reports to {{ $labels.site }}
           description: >-
-            {{ $labels.site }} in {{ $labels.network }} refused (403) reports that were made with another site's
-            certificate: a gateway is pointed at the wrong site, or a site's identity is used by somebody else.
+            {{ $labels.site }} in {{ $labels.network }} rejected reports sent with another site's certificate (HTTP 403).
+            A gateway is configured with the wrong site, or a site's key is being misused.
 
       - alert: GridPeerPollsFailing
         expr: >-
@@ -79,8 +78,8 @@ groups:
         annotations:
           summary: "{{ $labels.site }} cannot poll {{ $labels.peer }}"
           description: >-
-            No poll of {{ $labels.peer }} by {{ $labels.site }} in {{ $labels.network }} succeeded for ten minutes; its
-            signals count as missing. The label `outcome` of grid_peer_poll_total says how the polls end.
+            All polls of {{ $labels.peer }} by {{ $labels.site }} in {{ $labels.network }} have failed for ten minutes, so
+            the peer's signals are missing. See the `outcome` label of grid_peer_poll_total for the cause.
 
       - alert: GridPeerSignalsRefused
         expr: >-
@@ -90,10 +89,9 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.site }} refuses rows of {{ $labels.peer }} ({{ $labels.reason }})"
+          summary: "{{ $labels.site }} rejects samples from {{ $labels.peer }} ({{ $labels.reason }})"
           description: >-
-            {{ $labels.peer }} keeps serving rows that break the signals contract, and {{ $labels.site }} in
-            {{ $labels.network }} leaves them out.
+            {{ $labels.peer }} keeps serving invalid samples, which {{ $labels.site }} in {{ $labels.network }} drops.
 
       - alert: GridProviderScrapesFailing
         expr: >-
@@ -108,9 +106,9 @@ groups:
         annotations:
           summary: "{{ $labels.site }} cannot scrape its provider {{ $labels.provider }}"
           description: >-
-            No scrape of {{ $labels.provider }} by {{ $labels.site }} in {{ $labels.network }} succeeded for ten minutes;
-            nobody in the mesh sees its load. The label outcome of grid_provider_scrape_total says how they end; empty: it
-            answers, with nothing that is a sample.
+            All scrapes of {{ $labels.provider }} by {{ $labels.site }} in {{ $labels.network }} have failed for ten
+            minutes, so its load is unknown. See the `outcome` label of grid_provider_scrape_total for the cause; `empty`
+            means that the response had no valid samples.
 
       - alert: GridCertificateExpiring
         expr: >-
@@ -121,8 +119,8 @@ groups:
         annotations:
           summary: The certificate of {{ $labels.site }} expires in less than 30 days
           description: >-
-            A push renews identities from 90 days before they expire: `grid push {{ $labels.site }}` in the declaration of
-            {{ $labels.network }}. `grid status` says for whom a renewal waits.
+            A push renews certificates that expire within 90 days. Run `grid push {{ $labels.site }}` for the mesh
+            {{ $labels.network }}. `grid status` shows which sites a renewal is waiting for.
 
       - alert: GridCertificateExpired
         expr: >-
@@ -131,10 +129,10 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: The certificate of {{ $labels.site }} has expired, or does within three days
+          summary: The certificate of {{ $labels.site }} has expired or expires within three days
           description: >-
-            Once it has, no site of {{ $labels.network }} reads {{ $labels.site }} or is read by it: to each other they are without
-            signals. Its own gateways still report. `grid push {{ $labels.site }}` renews it.
+            With an expired certificate, {{ $labels.site }} cannot exchange signals with other sites of
+            {{ $labels.network }}. Its own gateways can still report. Run `grid push {{ $labels.site }}` to renew it.
 
       - alert: GridCertificateRefused
         expr: >-
@@ -144,11 +142,11 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: Peers refuse the certificate of {{ $labels.site }}
+          summary: Peers reject the certificate of {{ $labels.site }}
           description: >-
-            By all that {{ $labels.site }} knows, the other sites of {{ $labels.network }} do not admit the certificate that it shows, so that
-            they are without its signals. `waits_for` in its status.json and `grid site check` say why; `grid push {{ $labels.site }}`
-            gives it the identity that it should have.
+            The certificate of {{ $labels.site }} fails the checks that other sites of {{ $labels.network }} apply, so they
+            do not receive its signals. See `grid site check` or `waits_for` in status.json for the reason. Run
+            `grid push {{ $labels.site }}` to deliver the correct certificate.
 
       - alert: GridOverlayWritesFailing
         expr: >-
@@ -159,8 +157,8 @@ groups:
         annotations:
           summary: "{{ $labels.site }} cannot write its routing overlay"
           description: >-
-            The gateways of {{ $labels.site }} in {{ $labels.network }} rank by what was written before. The daemon's log
-            names the file and the error.
+            The gateways of {{ $labels.site }} in {{ $labels.network }} are routing with an outdated overlay. See the
+            daemon's log for the file and the error.
 
       - alert: GridSiteFilesFailing
         expr: >-
@@ -170,10 +168,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.site }} cannot take up its changed files"
+          summary: "{{ $labels.site }} cannot reload its configuration"
           description: >-
-            The daemon goes on with what it read before. Its log names the file and what is wrong in it; what a push
-            delivers is whole, so look for what else writes there. `grid site check` on the machine says the same until it is right.
+            The daemon is still using its previous configuration. Its log and `grid site check` show the file and the
+            error. Pushes are atomic, so check whether something else modifies these files.
 
       - alert: GridSignalsLeftOut
         expr: >-
@@ -183,9 +181,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.site }} has more signals than fit into an answer"
+          summary: "{{ $labels.site }} is truncating its signals responses"
           description: >-
-            Peers of {{ $labels.site }} in {{ $labels.network }} do not see all of its rows. Let its providers show fewer.
+            Peers of {{ $labels.site }} in {{ $labels.network }} do not receive all of its samples. Reduce the number of
+            samples that its providers export.
 
       - alert: GridListenerFull
         expr: >-
@@ -197,8 +196,8 @@ groups:
         annotations:
           summary: "{{ $labels.site }} refuses connections ({{ $labels.reason }})"
           description: >-
-            The signals listener of {{ $labels.site }} in {{ $labels.network }} holds as many connections as it may, in all,
-            of one site or of one source. grid_signals_connections says what holds them.
+            The signals listener of {{ $labels.site }} in {{ $labels.network }} has reached its total, per-site or
+            per-source connection limit. grid_signals_connections shows the open connections by kind.
 
       - alert: GridSiteGone
         expr: >-
@@ -209,7 +208,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: The site daemon of {{ $labels.site }} shows no metrics
+          summary: The site daemon of {{ $labels.site }} is down or unreachable
           description: >-
-            It was there within the last hour, and nothing has been scraped of it for ten minutes: see
+            The daemon was up within the last hour, but has not been scraped for ten minutes. Run
             `grid status --probe {{ $labels.site }}`.
