@@ -1,18 +1,16 @@
-//! Who may hold a connection: pure accounting, no sockets; time is an argument (DESIGN.md, section 7).
+//! Connection limits for the signals listener. Accounting only: no sockets, and the time is an argument.
 //!
-//! The rules, with the contract's numbers:
-//! - 256 connections in all.
-//! - Peers, and handshakes of who is not known yet, hold at most 248 of them. A handshake from one of the site's own
-//!   addresses is not counted there, so that the last eight stay for local callers however many strangers stall.
-//! - 8 handshakes a source address, of IPv6 a /64: one network. The site's own addresses are not held to that, since all
-//!   its gateways share them. Where there is no place left, a caller from an own address takes that of the oldest
-//!   handshake that has lasted longer than half a second, and waits for a place otherwise (in the listener).
-//! - Handshakes from own addresses hold at most half of all: any user of the machine can begin them, without a certificate,
-//!   and peers are to have places all the same. One past that takes the place of another of them that stalls, or waits; and
-//!   after half a second of waiting, that of the oldest, however young. So nobody keeps a gateway out by holding them all.
-//! - 8 connections a site. One past its share keeps counting as the handshake that it was until it has its 503,
-//!   and counts towards the 248.
-//! - Local callers have no quota of their own.
+//! With the default settings:
+//! - There are 256 slots. Peers and remote handshakes may use 248, which reserves 8 for local callers.
+//! - A remote source (an IPv4 address or an IPv6 /64) may have 8 handshakes in progress. The machine's own addresses
+//!   are exempt, because all gateways share them.
+//! - When no slot is free, a connection from an own address evicts the oldest handshake that has stalled for 500 ms.
+//!   Otherwise it waits in the listener.
+//! - Handshakes from own addresses may use half of the slots, because any local user can start one without a
+//!   certificate. Beyond that, a new one evicts a stalled one of the same kind or, after waiting 500 ms, the oldest.
+//!   Local users therefore cannot lock out peers or gateways.
+//! - Each peer may have 8 connections. An extra one counts as a handshake, and towards the 248, until it gets its 503.
+//! - Authenticated local callers have no separate quota.
 
 use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
@@ -21,33 +19,33 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::{Notify, oneshot};
 
-use super::trust::Caller;
+use super::tls::trust::Caller;
 use crate::words::NodeName;
 
-/// How long a handshake may last before its place can be taken by a caller from an own address.
-pub const STALLS: Duration = Duration::from_millis(500);
+/// The age at which a handshake counts as stalled and may be evicted.
+pub const STALL_AGE: Duration = Duration::from_millis(500);
 
-/// How many connections there may be.
+/// Connection limits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Limits {
-    /// In all.
+    /// Total slots.
     pub all: u32,
-    /// Of them, those that neither peers nor unknown handshakes may take.
+    /// Slots reserved for local callers.
     pub local: u32,
-    /// A site.
+    /// Connections per peer.
     pub site: u32,
-    /// Handshakes a source.
+    /// Handshakes per remote source.
     pub source: u32,
 }
 
 impl Limits {
-    /// Handshakes from the site's own addresses.
+    /// The limit on handshakes from the machine's own addresses.
     fn own(self) -> u32 {
         (self.all / 2).max(1)
     }
 
     #[cfg(test)]
-    /// 256 in all, 8 of them for local callers, 8 a site, 8 handshakes a source.
+    /// The default limits.
     pub const CONTRACT: Self = Self {
         all: 256,
         local: 8,
@@ -56,17 +54,16 @@ impl Limits {
     };
 }
 
-/// Where a connection comes from: an IPv4 address, or the /64 of an IPv6 one.
+/// The origin of a connection, for the per-source limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Source {
-    /// An IPv4 address, also one that is mapped into IPv6.
+    /// An IPv4 or IPv4-mapped address.
     V4(std::net::Ipv4Addr),
-    /// The first half of an IPv6 address.
+    /// The /64 prefix of an IPv6 address.
     V6(u64),
 }
 
 impl Source {
-    /// The source of an address.
     #[must_use]
     pub fn of(address: IpAddr) -> Self {
         match address.to_canonical() {
@@ -79,24 +76,23 @@ impl Source {
     }
 }
 
-/// Why a connection is not held.
+/// The limit that rejected a connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Refused {
-    /// There are as many as there may be.
+pub enum LimitExceeded {
+    /// The total limit, or the limit on handshakes from own addresses.
     Full,
-    /// Peers and unknown handshakes have their part.
+    /// The combined limit for peers and remote handshakes.
     PeersFull,
-    /// This source has as many handshakes as it may.
+    /// The per-source handshake limit.
     Source,
-    /// This site has its share: one 503.
+    /// The per-peer limit. The peer gets one 503 response.
     Share,
 }
 
-impl Refused {
-    /// All of them.
+impl LimitExceeded {
     pub const ALL: [Self; 4] = [Self::Full, Self::PeersFull, Self::Source, Self::Share];
 
-    /// The word for a counter's label.
+    /// The value used in metric labels.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -108,110 +104,108 @@ impl Refused {
     }
 }
 
-/// What a connection counts as.
+/// The category in which a connection is counted.
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Standing {
-    /// A handshake from elsewhere.
+enum SlotKind {
+    /// A handshake from a remote address.
     Foreign(Source),
-    /// A handshake from an address of the site's own.
+    /// A handshake from one of the machine's own addresses.
     Own,
-    /// A peer past its share, from an own address, that awaits its 503. It counts both as `Own` and as a peer.
+    /// A peer on an own address that is over its limit and awaits its 503. Counts both as `Own` and as a peer.
     OverShare,
-    /// A peer.
+    /// An authenticated peer.
     Peer(NodeName),
-    /// This site.
+    /// A caller authenticated with the site's own certificate.
     Local,
 }
 
-/// How many connections there are, by what they count as.
+/// Open connections by category.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Held {
-    /// Handshakes from elsewhere.
+pub struct ConnectionCounts {
+    /// Handshakes from remote addresses.
     pub foreign: u32,
     /// Handshakes from the site's own addresses.
     pub own: u32,
-    /// Of peers.
+    /// Authenticated peers.
     pub peers: u32,
-    /// Of this site.
+    /// Authenticated local callers.
     pub local: u32,
 }
 
-impl Held {
+impl ConnectionCounts {
     /// The total.
     pub fn all(self) -> u32 {
         self.foreign + self.own + self.peers + self.local
     }
 }
 
-/// The account.
 #[derive(Debug)]
-struct Account {
+struct SlotTable {
     limits: Limits,
-    held: Held,
+    held: ConnectionCounts,
     over_share: u32,
     sources: HashMap<Source, u32>,
     sites: HashMap<NodeName, u32>,
-    /// Handshakes, the oldest first.
-    shaking: BTreeMap<u64, Shaking>,
+    /// Handshakes in progress, oldest first.
+    pending: BTreeMap<u64, PendingHandshake>,
     next: u64,
 }
 
-/// A handshake that is under way.
 #[derive(Debug)]
-struct Shaking {
-    standing: Standing,
-    began: Instant,
-    /// Says that its place is somebody else's.
+struct PendingHandshake {
+    kind: SlotKind,
+    started: Instant,
+    /// Notifies the connection that it was evicted.
     evict: oneshot::Sender<()>,
 }
 
-impl Account {
-    /// Takes the place of the oldest handshake that has lasted for `stalls`, for one from an own address.
-    fn evict(&mut self, now: Instant, stalls: Duration) -> bool {
+impl SlotTable {
+    /// Evicts the oldest eligible handshake that is at least `min_age` old. Returns whether there was one.
+    fn evict(&mut self, now: Instant, min_age: Duration) -> bool {
         let only_own = self.is_full_of_own();
         let oldest = self
-            .shaking
+            .pending
             .iter()
-            .take_while(|(_, shaking)| now.saturating_duration_since(shaking.began) >= stalls)
-            .find(|(_, shaking)| {
-                !only_own || matches!(shaking.standing, Standing::Own | Standing::OverShare)
+            .take_while(|(_, pending)| now.saturating_duration_since(pending.started) >= min_age)
+            .find(|(_, pending)| {
+                !only_own || matches!(pending.kind, SlotKind::Own | SlotKind::OverShare)
             })
             .map(|(id, _)| *id);
-        let Some(oldest) = oldest.and_then(|id| self.shaking.remove(&id)) else {
+        let Some(oldest) = oldest.and_then(|id| self.pending.remove(&id)) else {
             return false;
         };
-        self.take(&oldest.standing);
+        self.release(&oldest.kind);
         let _ = oldest.evict.send(());
         true
     }
 
-    fn of(&mut self, standing: &Standing) -> &mut u32 {
-        match standing {
-            Standing::Foreign(_) => &mut self.held.foreign,
-            Standing::Own | Standing::OverShare => &mut self.held.own,
-            Standing::Peer(_) => &mut self.held.peers,
-            Standing::Local => &mut self.held.local,
+    fn count_mut(&mut self, kind: &SlotKind) -> &mut u32 {
+        match kind {
+            SlotKind::Foreign(_) => &mut self.held.foreign,
+            SlotKind::Own | SlotKind::OverShare => &mut self.held.own,
+            SlotKind::Peer(_) => &mut self.held.peers,
+            SlotKind::Local => &mut self.held.local,
         }
     }
 
-    fn add(&mut self, standing: &Standing) {
-        *self.of(standing) += 1;
-        match standing {
-            Standing::Foreign(source) => *self.sources.entry(*source).or_default() += 1,
-            Standing::Peer(site) => *self.sites.entry(site.clone()).or_default() += 1,
-            Standing::OverShare => self.over_share += 1,
-            Standing::Own | Standing::Local => {}
+    fn add(&mut self, kind: &SlotKind) {
+        *self.count_mut(kind) += 1;
+        match kind {
+            SlotKind::Foreign(source) => *self.sources.entry(*source).or_default() += 1,
+            SlotKind::Peer(site) => *self.sites.entry(site.clone()).or_default() += 1,
+            SlotKind::OverShare => self.over_share += 1,
+            SlotKind::Own | SlotKind::Local => {}
         }
     }
 
-    fn take(&mut self, standing: &Standing) {
-        let count = self.of(standing);
+    fn release(&mut self, kind: &SlotKind) {
+        let count = self.count_mut(kind);
         *count = count.saturating_sub(1);
-        match standing {
-            Standing::Foreign(source) => one_less(&mut self.sources, source),
-            Standing::Peer(site) => one_less(&mut self.sites, site),
-            Standing::OverShare => self.over_share = self.over_share.saturating_sub(1),
-            Standing::Own | Standing::Local => {}
+        match kind {
+            SlotKind::Foreign(source) => decrement(&mut self.sources, source),
+            SlotKind::Peer(site) => decrement(&mut self.sites, site),
+            SlotKind::OverShare => self.over_share = self.over_share.saturating_sub(1),
+            SlotKind::Own | SlotKind::Local => {}
         }
     }
 
@@ -224,39 +218,37 @@ impl Account {
         self.held.own >= self.limits.own()
     }
 
-    fn arrives(&self, standing: &Standing) -> Result<(), Refused> {
-        if self.held.all() >= self.limits.all
-            || (*standing == Standing::Own && self.is_full_of_own())
-        {
-            return Err(Refused::Full);
+    fn check_new(&self, kind: &SlotKind) -> Result<(), LimitExceeded> {
+        if self.held.all() >= self.limits.all || (*kind == SlotKind::Own && self.is_full_of_own()) {
+            return Err(LimitExceeded::Full);
         }
-        if let Standing::Foreign(source) = standing {
+        if let SlotKind::Foreign(source) = kind {
             if !self.has_room_for_peers() {
-                return Err(Refused::PeersFull);
+                return Err(LimitExceeded::PeersFull);
             }
             if self.sources.get(source).copied().unwrap_or(0) >= self.limits.source {
-                return Err(Refused::Source);
+                return Err(LimitExceeded::Source);
             }
         }
         Ok(())
     }
 
-    fn becomes(&self, from: &Standing, to: &Standing) -> Result<(), Refused> {
-        if let Standing::Peer(site) = to {
-            // One that shook hands from elsewhere is counted among them already.
-            if *from == Standing::Own && !self.has_room_for_peers() {
-                return Err(Refused::PeersFull);
+    fn check_identified(&self, from: &SlotKind, to: &SlotKind) -> Result<(), LimitExceeded> {
+        if let SlotKind::Peer(site) = to {
+            // A remote handshake already counts towards this limit.
+            if *from == SlotKind::Own && !self.has_room_for_peers() {
+                return Err(LimitExceeded::PeersFull);
             }
             if self.sites.get(site).copied().unwrap_or(0) >= self.limits.site {
-                return Err(Refused::Share);
+                return Err(LimitExceeded::Share);
             }
         }
         Ok(())
     }
 }
 
-/// No entry stays that counts nothing: a table does not grow with every source that was ever seen.
-fn one_less<K: std::hash::Hash + Eq>(counts: &mut HashMap<K, u32>, key: &K) {
+/// Removes the entry at zero, so that the map does not grow with every source ever seen.
+fn decrement<K: std::hash::Hash + Eq>(counts: &mut HashMap<K, u32>, key: &K) {
     if let Some(count) = counts.get_mut(key) {
         *count = count.saturating_sub(1);
         if *count == 0 {
@@ -265,175 +257,165 @@ fn one_less<K: std::hash::Hash + Eq>(counts: &mut HashMap<K, u32>, key: &K) {
     }
 }
 
-/// The account, shared by the connections that it counts.
+/// A shared handle to the connection accounting.
 #[derive(Debug, Clone)]
 pub struct Admission {
-    account: Arc<Mutex<Account>>,
+    table: Arc<Mutex<SlotTable>>,
     freed: Arc<Notify>,
 }
 
 impl Admission {
-    /// Nobody yet.
     #[must_use]
     pub fn new(limits: Limits) -> Self {
-        let account = Account {
+        let table = SlotTable {
             limits,
-            held: Held::default(),
+            held: ConnectionCounts::default(),
             over_share: 0,
             sources: HashMap::new(),
             sites: HashMap::new(),
-            shaking: BTreeMap::new(),
+            pending: BTreeMap::new(),
             next: 0,
         };
         Self {
-            account: Arc::new(Mutex::new(account)),
+            table: Arc::new(Mutex::new(table)),
             freed: Arc::default(),
         }
     }
 
-    /// How many there are now.
+    /// The current connection counts.
     #[must_use]
-    pub fn held(&self) -> Held {
-        self.account().held
+    pub fn held(&self) -> ConnectionCounts {
+        self.table().held
     }
 
-    /// Told whenever a place is given back.
+    /// Notified whenever a slot may have become available.
     #[must_use]
     pub fn freed(&self) -> &Notify {
         &self.freed
     }
 
-    /// A connection arrives at `now`; `is_own`: from an address of the site's own. With its place comes what is told
-    /// when the place is taken away during the handshake.
-    ///
-    /// # Errors
-    /// When it is to be closed.
-    pub fn arrive(
+    /// Takes a slot for a new connection. `is_own` means that it comes from one of the machine's own addresses. The
+    /// returned receiver fires if the handshake is evicted.
+    pub fn acquire(
         &self,
         address: IpAddr,
         is_own: bool,
         now: Instant,
-    ) -> Result<(Place, oneshot::Receiver<()>), Refused> {
-        self.admit(address, is_own, now, STALLS)
+    ) -> Result<(Slot, oneshot::Receiver<()>), LimitExceeded> {
+        self.acquire_evicting(address, is_own, now, STALL_AGE)
     }
 
-    /// One from an own address arrives, and cannot even wait. Who shakes hands in earnest is done within milliseconds, so
-    /// the oldest of its like that is not gives way.
-    ///
-    /// # Errors
-    /// When it is to be closed: others than its like hold the places.
-    pub fn press(
+    /// Takes a slot for a connection from an own address that can wait no longer, by evicting the oldest own-address
+    /// handshake regardless of age (real handshakes finish within milliseconds). Fails unless those are at their limit.
+    pub fn force_acquire(
         &self,
         address: IpAddr,
         now: Instant,
-    ) -> Result<(Place, oneshot::Receiver<()>), Refused> {
-        if !self.account().is_full_of_own() {
-            return Err(Refused::Full);
+    ) -> Result<(Slot, oneshot::Receiver<()>), LimitExceeded> {
+        if !self.table().is_full_of_own() {
+            return Err(LimitExceeded::Full);
         }
-        self.admit(address, true, now, Duration::ZERO)
+        self.acquire_evicting(address, true, now, Duration::ZERO)
     }
 
     /// Evicts the oldest stalled handshake. Returns whether there was one.
     pub fn evict_stalled(&self, now: Instant) -> bool {
-        self.account().evict(now, STALLS)
+        self.table().evict(now, STALL_AGE)
     }
 
-    fn admit(
+    fn acquire_evicting(
         &self,
         address: IpAddr,
         is_own: bool,
         now: Instant,
-        stalls: Duration,
-    ) -> Result<(Place, oneshot::Receiver<()>), Refused> {
-        let standing = if is_own {
-            Standing::Own
+        min_age: Duration,
+    ) -> Result<(Slot, oneshot::Receiver<()>), LimitExceeded> {
+        let kind = if is_own {
+            SlotKind::Own
         } else {
-            Standing::Foreign(Source::of(address))
+            SlotKind::Foreign(Source::of(address))
         };
-        let mut account = self.account();
-        match account.arrives(&standing) {
-            Err(Refused::Full) if is_own && account.evict(now, stalls) => {}
-            arrived => arrived?,
+        let mut table = self.table();
+        match table.check_new(&kind) {
+            Err(LimitExceeded::Full) if is_own && table.evict(now, min_age) => {}
+            checked => checked?,
         }
-        account.add(&standing);
+        table.add(&kind);
         let (evict, evicted) = oneshot::channel();
-        let id = account.next;
-        account.next = id.wrapping_add(1);
-        let shaking = Shaking {
-            standing: standing.clone(),
-            began: now,
+        let id = table.next;
+        table.next = id.wrapping_add(1);
+        let pending = PendingHandshake {
+            kind: kind.clone(),
+            started: now,
             evict,
         };
-        account.shaking.insert(id, shaking);
-        drop(account);
-        let place = Place {
+        table.pending.insert(id, pending);
+        drop(table);
+        let slot = Slot {
             admission: self.clone(),
-            standing,
+            kind,
             id: Some(id),
         };
-        Ok((place, evicted))
+        Ok((slot, evicted))
     }
 
-    fn account(&self) -> MutexGuard<'_, Account> {
-        self.account.lock().unwrap_or_else(PoisonError::into_inner)
+    fn table(&self) -> MutexGuard<'_, SlotTable> {
+        self.table.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// A connection's place, given back when it is dropped.
+/// A connection's slot, released on drop.
 #[derive(Debug)]
-pub struct Place {
+pub struct Slot {
     admission: Admission,
-    standing: Standing,
-    /// Of a handshake.
+    kind: SlotKind,
+    /// Set until the caller is identified.
     id: Option<u64>,
 }
 
-impl Place {
-    /// The handshake is over, and this is who it was.
-    ///
-    /// # Errors
-    /// When it may not stay. It counts as the handshake that it was until it is dropped.
-    pub fn identify(&mut self, caller: &Caller) -> Result<(), Refused> {
+impl Slot {
+    /// Recounts the connection as `caller` after the handshake. On error it counts as a handshake until dropped.
+    pub fn identify(&mut self, caller: &Caller) -> Result<(), LimitExceeded> {
         let to = match caller {
-            Caller::Local => Standing::Local,
-            Caller::Peer(site) => Standing::Peer(site.clone()),
+            Caller::Local => SlotKind::Local,
+            Caller::Peer(site) => SlotKind::Peer(site.clone()),
         };
-        let mut account = self.admission.account();
-        let Some(id) = self.id.filter(|id| account.shaking.contains_key(id)) else {
-            return Err(Refused::Full); // evicted in this very moment
+        let mut table = self.admission.table();
+        let Some(id) = self.id.filter(|id| table.pending.contains_key(id)) else {
+            return Err(LimitExceeded::Full); // already evicted
         };
-        let admitted = account.becomes(&self.standing, &to);
-        if admitted == Err(Refused::Share) && self.standing == Standing::Own {
-            account.take(&self.standing);
-            self.standing = Standing::OverShare;
-            account.add(&self.standing);
-            if let Some(handshake) = account.shaking.get_mut(&id) {
-                handshake.standing = Standing::OverShare;
+        let admitted = table.check_identified(&self.kind, &to);
+        if admitted == Err(LimitExceeded::Share) && self.kind == SlotKind::Own {
+            table.release(&self.kind);
+            self.kind = SlotKind::OverShare;
+            table.add(&self.kind);
+            if let Some(handshake) = table.pending.get_mut(&id) {
+                handshake.kind = SlotKind::OverShare;
             }
         }
         admitted?;
-        account.shaking.remove(&id);
-        account.take(&self.standing);
-        account.add(&to);
-        drop(account);
+        table.pending.remove(&id);
+        table.release(&self.kind);
+        table.add(&to);
+        drop(table);
         self.id = None;
-        self.standing = to;
+        self.kind = to;
         self.admission.freed.notify_one();
         Ok(())
     }
 }
 
-impl Drop for Place {
+impl Drop for Slot {
     fn drop(&mut self) {
-        let mut account = self.admission.account();
+        let mut table = self.admission.table();
         let is_held = match self.id {
-            Some(id) => account.shaking.remove(&id).is_some(),
+            Some(id) => table.pending.remove(&id).is_some(),
             None => true,
         };
         if is_held {
-            account.take(&self.standing);
+            table.release(&self.kind);
         }
-        drop(account);
+        drop(table);
         self.admission.freed.notify_one();
     }
 }

@@ -1,6 +1,6 @@
-//! Reads what the daemon is told: `site.toml` and the files beside it, each bounded.
+//! Loads `site.toml` and the files it refers to, with size limits.
 //!
-//! All of one look come from one release: the folder is resolved first, since the push switches it by a link.
+//! A push activates a release by switching a symlink. The path is resolved first so all files come from one release.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -11,92 +11,89 @@ use std::sync::Arc;
 use rustls::pki_types::TrustAnchor;
 use zeroize::Zeroizing;
 
-use super::identity::{Identity, IdentityError, authorities};
+use super::tls::identity::{Identity, IdentityError, authorities};
 use crate::signals::ProviderName;
 use crate::signals::contract::Accepted;
-use crate::signals::observation::Watch as Watched;
-use crate::signals::site::{LARGEST, Peers, Pins, Site, SiteError};
+use crate::signals::observation::Watch;
+use crate::signals::site::{MAX_BYTES, Peers, Pins, Site, SiteError};
 use crate::words::{Digest, PeerTrust, SignalMode};
 
-/// Why files cannot be taken up.
+/// Why the configuration could not be loaded.
 #[derive(Debug, thiserror::Error)]
 pub enum ConfigError {
-    /// Several networks.
+    /// Not exactly one configuration was given.
     #[error(
-        "{0} configurations are named: one daemon serves one network, since how signals cross sites holds for the whole process; run one daemon for each"
+        "{0} configurations were given: one daemon serves one network, so run a separate daemon for each"
     )]
     Networks(usize),
     /// A file cannot be read.
-    #[error("{} cannot be read: {source}", path.display())]
+    #[error("failed to read {}: {source}", path.display())]
     Io {
-        /// Which.
+        /// The file.
         path: PathBuf,
-        /// What the system says.
+        /// The cause.
         source: io::Error,
     },
-    /// A file says something wrong.
+    /// A configuration file is invalid.
     #[error("{}: {source}", path.display())]
     File {
-        /// Which.
+        /// The file.
         path: PathBuf,
-        /// What is wrong.
+        /// The cause.
         source: SiteError,
     },
-    /// The certificate, its key or the authorities.
+    /// The certificate, key or CA bundle is invalid.
     #[error("{}: {source}", path.display())]
     Identity {
-        /// Which.
+        /// The file.
         path: PathBuf,
-        /// What is wrong.
+        /// The cause.
         source: IdentityError,
     },
 }
 
-/// Where the daemon is told what it is.
+/// The location of `site.toml`.
 #[derive(Debug, Clone)]
-pub struct Source {
+pub struct ConfigSource {
     path: PathBuf,
 }
 
-/// What the files say, at one moment.
+/// A snapshot of all configuration files.
 #[derive(Debug)]
-pub struct Loaded {
+pub struct LoadedConfig {
     /// `site.toml`.
     pub site: Site,
     /// `peers.toml`, without the site itself.
     pub peers: Peers,
-    /// The pins of the site itself there; none: it does not stand there.
+    /// The site's own pins, or `None` if `peers.toml` does not list the site.
     pub own_pins: Option<Pins>,
-    /// What the declaration says of providers' signals.
-    pub watches: BTreeMap<ProviderName, Watched>,
-    /// The names that are taken of peers.
+    /// The signal settings of each provider.
+    pub watches: BTreeMap<ProviderName, Watch>,
+    /// The metrics accepted from peers.
     pub accepted: Arc<Accepted>,
-    /// The site's certificate and key. Under gossip, which has no listener, there may be none.
+    /// The site's certificate and key. Optional in gossip mode, which has no listener.
     pub identity: Option<Arc<Identity>>,
-    /// The mesh's authorities; none under `pin`.
+    /// The mesh's CAs. Empty in `pin` mode.
     pub authorities: Vec<TrustAnchor<'static>>,
-    /// The files that were looked at, and the digest of each that was there.
+    /// Each file that was read, with its digest, or `None` if it was missing.
     files: Vec<(PathBuf, Option<Digest>)>,
 }
 
-impl Loaded {
-    /// What all files say, in one digest: which of them are there, and their bytes.
+impl LoadedConfig {
+    /// A digest over the presence and contents of all files.
     #[must_use]
     pub fn digest(&self) -> Digest {
-        let mut said = Vec::new();
+        let mut bytes = Vec::new();
         for (_, digest) in &self.files {
-            said.push(u8::from(digest.is_some()));
-            said.extend(digest.iter().flat_map(|digest| *digest.as_bytes()));
+            bytes.push(u8::from(digest.is_some()));
+            bytes.extend(digest.iter().flat_map(|digest| *digest.as_bytes()));
         }
-        Digest::of(&said)
+        Digest::of(&bytes)
     }
 }
 
-impl Source {
-    /// The one configuration.
-    ///
-    /// # Errors
-    /// When there is not exactly one.
+impl ConfigSource {
+    /// Fails unless there is exactly one path.
     pub fn new(paths: &[PathBuf]) -> Result<Self, ConfigError> {
         match paths {
             [path] => Ok(Self { path: path.clone() }),
@@ -104,49 +101,46 @@ impl Source {
         }
     }
 
-    /// Whether the files say what they said when `loaded` was read, byte for byte: most looks end here, unparsed.
+    /// Whether the files are byte-identical to those of `loaded`. Lets most reload checks skip parsing.
     #[must_use]
-    pub fn is_unchanged(&self, loaded: &Loaded) -> bool {
+    pub fn is_unchanged(&self, loaded: &LoadedConfig) -> bool {
         let path = self.path.canonicalize().ok();
         let first = loaded.files.first().map(|(path, _)| path);
         path.as_ref() == first
             && loaded.files.iter().all(|(path, digest)| {
-                let now = bounded(path).ok().map(|bytes| Digest::of(&bytes));
+                let now = read_limited(path).ok().map(|bytes| Digest::of(&bytes));
                 now == *digest
             })
     }
 
-    /// Reads all files.
-    ///
-    /// # Errors
-    /// When one cannot be read, or says something wrong.
-    pub fn read(&self) -> Result<Loaded, ConfigError> {
+    /// Reads and validates all files.
+    pub fn read(&self) -> Result<LoadedConfig, ConfigError> {
         let path = self.path.canonicalize().map_err(unreadable(&self.path))?;
         let mut files = Vec::new();
         let mut read = |path: &Path| {
-            let bytes = bounded(path);
+            let bytes = read_limited(path);
             let digest = bytes.as_ref().ok().map(|bytes| Digest::of(bytes));
             files.push((path.to_owned(), digest));
             bytes
         };
-        let site = Site::read(&read(&path)?).map_err(wrong(&self.path))?;
-        let folder = path.parent().unwrap_or(Path::new("/"));
-        // What is absolute stays so.
-        let beside = |file: &str| folder.join(file);
+        let site = Site::read(&read(&path)?).map_err(invalid_file(&self.path))?;
+        let dir = path.parent().unwrap_or(Path::new("/"));
+        // `join` leaves absolute paths unchanged.
+        let resolve = |file: &str| dir.join(file);
 
-        let peers_path = beside(site.peers.as_str());
-        let mut peers = Peers::read(&read(&peers_path)?).map_err(wrong(&peers_path))?;
-        // One list goes to all sites, so the site itself stands on it.
+        let peers_path = resolve(site.peers.as_str());
+        let mut peers = Peers::read(&read(&peers_path)?).map_err(invalid_file(&peers_path))?;
+        // All sites get the same list, so it includes this site.
         let own = peers.peers.iter().find(|peer| peer.name == site.site);
         let own_pins = own.map(|own| own.pins.clone());
         peers.peers.retain(|peer| peer.name != site.site);
 
-        let certificate_path = beside(site.identity.certificate.as_str());
+        let certificate_path = resolve(site.identity.certificate.as_str());
         let identity = match read(&certificate_path) {
             Ok(certificate) => {
-                let key = read(&beside(site.identity.key.as_str()))?;
-                let identity =
-                    Identity::read(&certificate, &key).map_err(not_identity(&certificate_path))?;
+                let key = read(&resolve(site.identity.key.as_str()))?;
+                let identity = Identity::read(&certificate, &key)
+                    .map_err(invalid_identity(&certificate_path))?;
                 Some(Arc::new(identity))
             }
             Err(ConfigError::Io { source, .. })
@@ -159,11 +153,11 @@ impl Source {
         let authorities = match site.trust {
             PeerTrust::Pin => Vec::new(),
             PeerTrust::Spiffe => {
-                let path = beside(site.identity.authorities.as_str());
-                authorities(&read(&path)?).map_err(not_identity(&path))?
+                let path = resolve(site.identity.authorities.as_str());
+                authorities(&read(&path)?).map_err(invalid_identity(&path))?
             }
         };
-        Ok(Loaded {
+        Ok(LoadedConfig {
             accepted: Arc::new(site.accepted()),
             watches: site.watches(),
             site,
@@ -176,15 +170,18 @@ impl Source {
     }
 }
 
-/// Reads a file that is not past the bound.
-pub(super) fn bounded(path: &Path) -> Result<Zeroizing<Vec<u8>>, ConfigError> {
-    let most = u64::try_from(LARGEST).unwrap_or(u64::MAX);
+/// Reads a file of at most [`MAX_BYTES`] bytes.
+pub(super) fn read_limited(path: &Path) -> Result<Zeroizing<Vec<u8>>, ConfigError> {
+    let max_bytes = u64::try_from(MAX_BYTES).unwrap_or(u64::MAX);
     let mut bytes = Zeroizing::new(Vec::new());
     File::open(path)
-        .and_then(|file| file.take(most.saturating_add(1)).read_to_end(&mut bytes))
+        .and_then(|file| {
+            file.take(max_bytes.saturating_add(1))
+                .read_to_end(&mut bytes)
+        })
         .map_err(unreadable(path))?;
-    if bytes.len() > LARGEST {
-        return Err(wrong(path)(SiteError::TooLarge(bytes.len())));
+    if bytes.len() > MAX_BYTES {
+        return Err(invalid_file(path)(SiteError::TooLarge(bytes.len())));
     }
     Ok(bytes)
 }
@@ -194,12 +191,12 @@ fn unreadable(path: &Path) -> impl FnOnce(io::Error) -> ConfigError {
     move |source| ConfigError::Io { path, source }
 }
 
-fn wrong(path: &Path) -> impl FnOnce(SiteError) -> ConfigError {
+fn invalid_file(path: &Path) -> impl FnOnce(SiteError) -> ConfigError {
     let path = path.to_owned();
     move |source| ConfigError::File { path, source }
 }
 
-pub(super) fn not_identity(path: &Path) -> impl FnOnce(IdentityError) -> ConfigError {
+pub(super) fn invalid_identity(path: &Path) -> impl FnOnce(IdentityError) -> ConfigError {
     let path = path.to_owned();
     move |source| ConfigError::Identity { path, source }
 }

@@ -1,97 +1,95 @@
-//! What a site's daemon does when it is given other files: takes them up live, or restarts. Pure; the rule of what restarts
-//! is [`restarts`]'s, which the daemon itself goes by.
+//! Predicts which configuration changes a daemon reloads and which restart it, using the daemon's own [`restarts`].
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::restart::{Restart, restarts};
-use crate::signals::site::{Peers, Site};
+use crate::signals::site::{Peer, Peers, Site};
 use crate::words::{Digest, NodeName, PeerTrust, SignalMode};
 
-/// What a site is given.
+/// The configuration and certificate delivered to a site.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Given {
-    /// Its configuration.
+pub struct SiteDeployment {
+    /// The contents of `site.toml`.
     pub site: Site,
-    /// The SHA-256 of its certificate, if it has one.
+    /// The SHA-256 of the site's certificate, if it has one.
     pub certificate: Option<Digest>,
 }
 
-/// Something that a daemon takes up while it runs.
+/// A change that the daemon applies without restarting.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Live {
-    /// A renewed certificate, under `spiffe`.
+pub enum LiveChange {
+    /// A renewed certificate, in `spiffe` mode.
     Certificate,
-    /// The declared trust, under gossip.
+    /// The trust mode, in gossip mode.
     Trust(PeerTrust),
-    /// The providers that it scrapes.
+    /// The providers to scrape.
     Scrapes,
-    /// How signals are made of metrics.
+    /// Signal mappings or scoring.
     Watches,
-    /// The mesh's authorities.
+    /// The mesh's CAs.
     Authorities,
-    /// Sites that come.
+    /// Added peers.
     PeersCome(BTreeSet<NodeName>),
-    /// Sites that leave.
+    /// Removed peers.
     PeersLeave(BTreeSet<NodeName>),
     /// The pins of these sites.
     Pins(BTreeSet<NodeName>),
-    /// Where these sites are.
+    /// The hosts of these sites.
     Hosts(BTreeSet<NodeName>),
 }
 
-/// Why the daemon restarts, and what it takes up live of the change in its configuration and its certificate.
+/// Returns the reasons to restart and the live changes needed to go from `held` to `wanted`.
 #[must_use]
-pub fn difference(held: &Given, wanted: &Given) -> (Vec<Restart>, Vec<Live>) {
+pub fn difference(
+    held: &SiteDeployment,
+    wanted: &SiteDeployment,
+) -> (Vec<Restart>, Vec<LiveChange>) {
     let (running, declared) = (&held.site, &wanted.site);
     let why = restarts(running, held.certificate, declared, wanted.certificate);
     let mut live = Vec::new();
     let is_renewed = held.certificate != wanted.certificate && !why.contains(&Restart::Identity);
     if is_renewed && declared.trust == PeerTrust::Spiffe {
-        live.push(Live::Certificate);
+        live.push(LiveChange::Certificate);
     }
     if running.mode == SignalMode::Gossip && running.trust != declared.trust {
-        live.push(Live::Trust(declared.trust));
+        live.push(LiveChange::Trust(declared.trust));
     }
     if running.scrapes != declared.scrapes {
-        live.push(Live::Scrapes);
+        live.push(LiveChange::Scrapes);
     }
     if running.watches != declared.watches {
-        live.push(Live::Watches);
+        live.push(LiveChange::Watches);
     }
     (why, live)
 }
 
-/// What changes in the list of sites, which is the same for all of them.
+/// Returns the changes to the peer list, which all sites share.
 #[must_use]
-pub fn peers(held: &Peers, wanted: &Peers) -> Vec<Live> {
-    let by_name = |peers: &Peers| -> std::collections::BTreeMap<NodeName, usize> {
-        let named = peers.peers.iter().enumerate();
-        named.map(|(at, peer)| (peer.name.clone(), at)).collect()
-    };
+pub fn peers(held: &Peers, wanted: &Peers) -> Vec<LiveChange> {
+    fn by_name(list: &Peers) -> BTreeMap<&NodeName, &Peer> {
+        list.peers.iter().map(|peer| (&peer.name, peer)).collect()
+    }
     let (before, after) = (by_name(held), by_name(wanted));
-    let only = |these: &std::collections::BTreeMap<NodeName, usize>,
-                those: &std::collections::BTreeMap<NodeName, usize>| {
-        let names = these.keys().filter(|name| !those.contains_key(*name));
-        names.cloned().collect::<BTreeSet<_>>()
-    };
-    let both = || {
-        before.iter().filter_map(|(name, at)| {
-            let held = held.peers.get(*at)?;
-            let wanted = wanted.peers.get(*after.get(name)?)?;
-            Some((name, held, wanted))
-        })
-    };
-    let pins = both().filter(|(_, held, wanted)| held.pins != wanted.pins);
-    let pins: BTreeSet<NodeName> = pins.map(|(name, _, _)| name.clone()).collect();
-    let hosts = both().filter(|(_, held, wanted)| held.host != wanted.host);
-    let hosts: BTreeSet<NodeName> = hosts.map(|(name, _, _)| name.clone()).collect();
-    let come = only(&after, &before);
-    let leave = only(&before, &after);
+    let [mut added, mut pins, mut hosts] = [const { BTreeSet::new() }; 3];
+    for (&name, new) in &after {
+        let Some(old) = before.get(name) else {
+            added.insert(name.clone());
+            continue;
+        };
+        if old.pins != new.pins {
+            pins.insert(name.clone());
+        }
+        if old.host != new.host {
+            hosts.insert(name.clone());
+        }
+    }
+    let removed = before.into_keys().filter(|name| !after.contains_key(name));
+    let removed: BTreeSet<NodeName> = removed.cloned().collect();
     let all = [
-        (!come.is_empty()).then_some(Live::PeersCome(come)),
-        (!leave.is_empty()).then_some(Live::PeersLeave(leave)),
-        (!pins.is_empty()).then_some(Live::Pins(pins)),
-        (!hosts.is_empty()).then_some(Live::Hosts(hosts)),
+        (!added.is_empty()).then_some(LiveChange::PeersCome(added)),
+        (!removed.is_empty()).then_some(LiveChange::PeersLeave(removed)),
+        (!pins.is_empty()).then_some(LiveChange::Pins(pins)),
+        (!hosts.is_empty()).then_some(LiveChange::Hosts(hosts)),
     ];
     all.into_iter().flatten().collect()
 }
@@ -99,14 +97,14 @@ pub fn peers(held: &Peers, wanted: &Peers) -> Vec<Live> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::signals::site::{Peer, Pins};
+    use crate::signals::site::Pins;
     use crate::words::{AbsolutePath, MeshName, PeerHost};
 
     fn node(name: &str) -> NodeName {
         NodeName::new(name).unwrap()
     }
 
-    fn given(mode: SignalMode, trust: PeerTrust, certificate: &str) -> Given {
+    fn given(mode: SignalMode, trust: PeerTrust, certificate: &str) -> SiteDeployment {
         let mut site = Site::new(
             MeshName::new("prod").unwrap(),
             node("atlas"),
@@ -114,7 +112,7 @@ mod tests {
         );
         (site.mode, site.trust) = (mode, trust);
         let certificate = Some(Digest::of(certificate.as_bytes()));
-        Given { site, certificate }
+        SiteDeployment { site, certificate }
     }
 
     #[test]
@@ -122,8 +120,8 @@ mod tests {
         use {PeerTrust::*, SignalMode::*};
         for (mode, trust, restarts, live) in [
             (Poll, Pin, vec![Restart::Identity], vec![]),
-            (Poll, Spiffe, vec![], vec![Live::Certificate]),
-            (Gossip, Spiffe, vec![], vec![Live::Certificate]),
+            (Poll, Spiffe, vec![], vec![LiveChange::Certificate]),
+            (Gossip, Spiffe, vec![], vec![LiveChange::Certificate]),
             (Gossip, Pin, vec![], vec![]),
         ] {
             let told = difference(&given(mode, trust, "old"), &given(mode, trust, "new"));
@@ -135,7 +133,7 @@ mod tests {
     fn another_trust_restarts_under_poll_only_and_all_reasons_are_told() {
         use {PeerTrust::*, SignalMode::*};
         let gossip = difference(&given(Gossip, Pin, "a"), &given(Gossip, Spiffe, "a"));
-        assert_eq!(gossip, (vec![], vec![Live::Trust(Spiffe)]));
+        assert_eq!(gossip, (vec![], vec![LiveChange::Trust(Spiffe)]));
         let mut wanted = given(Poll, Spiffe, "b");
         wanted.site.port = 1;
         let (why, live) = difference(&given(Poll, Pin, "a"), &wanted);
@@ -174,10 +172,10 @@ mod tests {
         assert_eq!(
             peers(&held, &wanted),
             [
-                Live::PeersCome(one("e")),
-                Live::PeersLeave(one("d")),
-                Live::Pins(one("c")),
-                Live::Hosts(one("b")),
+                LiveChange::PeersCome(one("e")),
+                LiveChange::PeersLeave(one("d")),
+                LiveChange::Pins(one("c")),
+                LiveChange::Hosts(one("b")),
             ]
         );
         assert!(peers(&held, &held).is_empty());

@@ -1,31 +1,29 @@
-//! Who is there: the seam at which SWIM membership takes the place of a list.
+//! The source of the peer list, behind a trait so that a membership protocol can replace the static list.
 
 use std::sync::{PoisonError, RwLock};
 
 use crate::signals::site::Peer;
 use crate::words::{NodeName, PeerHost};
 
-/// A site that is alive, and where.
+/// A live peer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Member {
-    /// Its name.
     pub name: NodeName,
-    /// The host that it is at.
     pub host: PeerHost,
 }
 
-/// The peers that are alive.
+/// Tracks which peers are alive.
 pub trait Membership: Send + Sync {
-    /// Those that are now, the site itself left out.
+    /// The live peers, excluding this site.
     fn alive(&self) -> Vec<Member>;
 }
 
-/// All of `peers.toml`, whether alive or not: what holds until SWIM membership is built.
+/// Treats every peer in `peers.toml` as alive.
 #[derive(Debug, Default)]
-pub struct Declared(RwLock<Vec<Member>>);
+pub struct StaticMembership(RwLock<Vec<Member>>);
 
-impl Declared {
-    /// Takes up other peers.
+impl StaticMembership {
+    /// Replaces the peer list.
     pub fn replace(&self, site: &NodeName, peers: &[Peer]) {
         let others = peers.iter().filter(|peer| peer.name != *site);
         let members = others.map(|peer| Member {
@@ -36,7 +34,7 @@ impl Declared {
     }
 }
 
-impl Membership for Declared {
+impl Membership for StaticMembership {
     fn alive(&self) -> Vec<Member> {
         self.0
             .read()

@@ -1,36 +1,36 @@
-//! The daemon's own metrics: counters with fixed labels and the names of peers and providers, nothing a caller wrote.
+//! The daemon's own Prometheus metrics, written in a fixed order.
 //!
-//! Written by hand: a dozen families in the text format need no library, and the order of lines stays fixed.
+//! Label values are constants or the names of configured peers and providers, never text supplied by a client.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use super::admission::{Held, Refused};
+use super::admission::{ConnectionCounts, LimitExceeded};
 use crate::evidence::{Event, Reason};
 use crate::words::PeerTrust;
 
-/// What one family is.
+/// Describes a metric family.
 #[derive(Debug, Clone, Copy)]
 pub struct Family {
-    /// Its name.
+    /// The metric name.
     pub name: &'static str,
-    /// What it says, in one sentence.
+    /// The `HELP` text.
     pub help: &'static str,
-    /// Its labels, in the order in which they are shown.
+    /// The label names, in output order.
     pub labels: &'static [&'static str],
 }
 
-/// Whether a family's values only rise.
+/// The type of a metric family.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FamilyKind {
-    /// They go up and down.
+    /// A value that can rise and fall.
     Gauge,
-    /// They rise, until the daemon starts again.
+    /// A value that only rises until the daemon restarts.
     Counter,
 }
 
-/// The lines before a family's values.
+/// Writes the `HELP` and `TYPE` lines.
 fn head(text: &mut String, family: Family, kind: FamilyKind) {
     let Family { name, help, .. } = family;
     let kind = kind.as_str();
@@ -38,7 +38,7 @@ fn head(text: &mut String, family: Family, kind: FamilyKind) {
 }
 
 impl FamilyKind {
-    /// The word of the text format.
+    /// The name used in `TYPE` lines.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -48,7 +48,7 @@ impl FamilyKind {
     }
 }
 
-/// All that a daemon shows of itself, in the order in which it does: what the manual says of it is made from this.
+/// All of the daemon's metric families in output order. The man page is generated from this list.
 pub fn families() -> impl Iterator<Item = (Family, FamilyKind)> {
     let gauges = GAUGES.iter().map(|family| (*family, FamilyKind::Gauge));
     let counters = Counter::ALL.iter();
@@ -63,13 +63,13 @@ macro_rules! gauges {
 }
 
 gauges! {
-    INFO: "grid_site_info" ["mode", "network", "site", "trust", "version"] "What the daemon is.";
-    CONNECTIONS: "grid_signals_connections" ["kind"] "Connections to the signals listener, by what they count as.";
-    PEERS: "grid_site_peers" [] "Peers that the site knows.";
-    EXPIRY: "grid_site_certificate_expiry_timestamp_seconds" [] "The last second in which the site's certificate holds.";
-    ADMITTED: "grid_site_certificate_admitted" [] "Whether peers that know what the site knows admit its certificate; without a listener there is no value.";
-    TAKEN_UP: "grid_site_files_taken_up" [] "Whether what the site's files say was taken up; 0: they are wrong, and the daemon goes on with what it read before.";
-    CONDITION: "grid_gateway_ingest_condition" ["reason"] "Whether the condition GatewayIngest, as persisted, has this reason.";
+    INFO: "grid_site_info" ["mode", "network", "site", "trust", "version"] "The daemon's version and configuration, as labels.";
+    CONNECTIONS: "grid_signals_connections" ["kind"] "Open connections to the signals listener, by kind.";
+    PEERS: "grid_site_peers" [] "Number of known peers.";
+    EXPIRY: "grid_site_certificate_expiry_timestamp_seconds" [] "Expiry time of the site's certificate, in Unix seconds.";
+    ADMITTED: "grid_site_certificate_admitted" [] "Whether peers with the same configuration would accept the site's certificate. Absent in gossip mode.";
+    TAKEN_UP: "grid_site_files_taken_up" [] "Whether the last configuration reload succeeded. If 0, the daemon is using its previous configuration.";
+    CONDITION: "grid_gateway_ingest_condition" ["reason"] "Whether the persisted GatewayIngest condition has this reason.";
 }
 
 macro_rules! families {
@@ -85,80 +85,76 @@ macro_rules! families {
 }
 
 families! {
-    Feedback: "grid_gateway_feedback_events_total" ["event"] "Events of the gateways' reports that an operator should know of.";
-    Reports: "grid_gateway_reports_total" ["code"] "Reports of gateways, by the HTTP status of the answer.";
-    Polls: "grid_peer_poll_total" ["peer", "outcome"] "Polls of peers, by how they ended.";
-    Refused: "grid_peer_signals_refused_total" ["peer", "reason"] "Rows and lines of peers that were refused.";
-    Scrapes: "grid_provider_scrape_total" ["provider", "outcome"] "Scrapes of the site's own providers, by how they ended.";
-    Withheld: "grid_provider_samples_withheld_total" ["provider", "reason"] "Samples of the site's own providers that are not served.";
-    Requests: "grid_signals_requests_total" ["code"] "Requests to the signals listener, by the HTTP status of the answer.";
-    LeftOut: "grid_signals_rows_left_out_total" [] "Rows that did not fit into an answer.";
-    Connections: "grid_signals_connections_refused_total" ["reason"] "Connections to the signals listener that were not held.";
-    Strangers: "grid_signals_handshakes_failed_total" ["reason"] "Handshakes that named nobody, or did not end in time.";
-    Overlays: "grid_overlay_write_failures_total" [] "Routing overlays that could not be written.";
-    Files: "grid_site_file_failures_total" [] "Times that changed files of the site could not be taken up.";
+    Feedback: "grid_gateway_feedback_events_total" ["event"] "Conflicts, failures and other events while processing gateway reports.";
+    Reports: "grid_gateway_reports_total" ["code"] "Gateway reports, by HTTP response status.";
+    Polls: "grid_peer_poll_total" ["peer", "outcome"] "Peer polls, by outcome.";
+    RejectedRows: "grid_peer_signals_refused_total" ["peer", "reason"] "Rows and lines rejected in peer responses.";
+    Scrapes: "grid_provider_scrape_total" ["provider", "outcome"] "Scrapes of the site's providers, by outcome.";
+    Withheld: "grid_provider_samples_withheld_total" ["provider", "reason"] "Scraped samples that are not served, by reason.";
+    Requests: "grid_signals_requests_total" ["code"] "Requests to the signals listener, by HTTP response status.";
+    LeftOut: "grid_signals_rows_left_out_total" [] "Rows omitted from responses because of a size limit.";
+    Connections: "grid_signals_connections_refused_total" ["reason"] "Connections to the signals listener rejected by a connection limit.";
+    Handshakes: "grid_signals_handshakes_failed_total" ["reason"] "TLS handshakes that failed, timed out or were evicted.";
+    Overlays: "grid_overlay_write_failures_total" [] "Failed writes of the routing overlay.";
+    Files: "grid_site_file_failures_total" [] "Failed configuration reloads.";
 }
 
-/// Values that go up and down.
+/// Gauges that are sampled on each request.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Gauges {
-    /// Connections, by what they count as.
-    pub held: Held,
-    /// How many peers the site knows.
+    pub held: ConnectionCounts,
     pub peers: usize,
 }
 
-/// What the site is now, as its files were taken up.
+/// Gauges that are updated on each reload check.
 #[derive(Debug, Clone, Copy)]
-pub struct Stands {
-    /// By what it knows its peers.
+pub struct ConfigGauges {
     pub trust: PeerTrust,
-    /// The last second in which its certificate holds; 0: it has none.
+    /// The certificate's expiry in Unix seconds, or 0 without a certificate.
     pub not_after: i64,
-    /// Whether the site's peers admit its certificate; `None`: there is nobody to admit it.
-    pub admitted: Option<bool>,
-    /// Whether what its files say was taken up.
-    pub taken_up: bool,
+    /// Whether peers would accept the certificate. `None` in gossip mode.
+    pub accepted: Option<bool>,
+    /// Whether the last reload succeeded.
+    pub reloaded: bool,
 }
 
-impl Default for Stands {
-    /// A site whose files were read, which has no certificate.
+impl Default for ConfigGauges {
     fn default() -> Self {
         Self {
             trust: PeerTrust::default(),
             not_after: 0,
-            admitted: None,
-            taken_up: true,
+            accepted: None,
+            reloaded: true,
         }
     }
 }
 
-/// The counters.
+/// The metrics registry.
 #[derive(Debug)]
 pub struct Metrics {
     counts: Mutex<BTreeMap<(Counter, Vec<String>), u64>>,
     condition: Mutex<Option<Reason>>,
-    stands: Mutex<Stands>,
-    /// The labels of `grid_site_info` that stay.
+    config_gauges: Mutex<ConfigGauges>,
+    /// The constant labels of `grid_site_info`.
     info: String,
 }
 
 impl Metrics {
-    /// Nothing counted yet. What has few labels is shown from the start, at 0, so that a first event is a rise.
+    /// Counters with a small fixed label set start at 0, so that Prometheus sees the first event as an increase.
     #[must_use]
     pub fn new(mesh: &str, site: &str, mode: &str) -> Self {
-        // Names and words: nothing of them needs an escape.
+        // These are validated names and need no escaping.
         let info = format!("mode=\"{mode}\",network=\"{mesh}\",site=\"{site}\"");
         let metrics = Self {
             counts: Mutex::default(),
             condition: Mutex::default(),
-            stands: Mutex::default(),
+            config_gauges: Mutex::default(),
             info,
         };
         for event in Event::ALL {
             metrics.add(Counter::Feedback, [event.label()], 0);
         }
-        for refused in Refused::ALL {
+        for refused in LimitExceeded::ALL {
             metrics.add(Counter::Connections, [refused.as_str()], 0);
         }
         for counter in [Counter::LeftOut, Counter::Overlays, Counter::Files] {
@@ -174,92 +170,94 @@ impl Metrics {
         *count = count.saturating_add(times);
     }
 
-    /// An event of the gateways' reports.
+    /// Counts an event from processing gateway reports.
     pub fn feedback(&self, event: Event) {
         self.add(Counter::Feedback, [event.label()], 1);
     }
 
-    /// What the gateways' reports amount to, as persisted; `None`: nothing is.
+    /// Sets the reason of the persisted condition. `None` if no evidence is persisted.
     pub fn condition(&self, reason: Option<Reason>) {
-        *self.condition_held() = reason;
+        *self.lock_condition() = reason;
     }
 
-    /// What the site is now.
-    pub fn stands(&self, stands: Stands) {
-        *self.stands.lock().unwrap_or_else(PoisonError::into_inner) = stands;
+    pub fn set_config(&self, config_gauges: ConfigGauges) {
+        *self
+            .config_gauges
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner) = config_gauges;
     }
 
-    /// A report was answered.
+    /// Counts a gateway report.
     pub fn report(&self, code: u16) {
         self.add(Counter::Reports, [&code.to_string()], 1);
     }
 
-    /// A poll ended.
+    /// Counts a finished poll.
     pub fn poll(&self, peer: &str, outcome: &'static str) {
         self.add(Counter::Polls, [peer, outcome], 1);
     }
 
-    /// Rows of a peer were refused.
+    /// Counts rows rejected from a peer.
     pub fn refused(&self, peer: &str, reason: &'static str, times: u64) {
-        self.add(Counter::Refused, [peer, reason], times);
+        self.add(Counter::RejectedRows, [peer, reason], times);
     }
 
-    /// A scrape ended.
+    /// Counts a finished scrape.
     pub fn scrape(&self, provider: &str, outcome: &'static str) {
         self.add(Counter::Scrapes, [provider, outcome], 1);
     }
 
-    /// Samples of a provider are not served.
+    /// Counts scraped samples that are not served.
     pub fn withheld(&self, provider: &str, reason: &'static str, times: u64) {
         self.add(Counter::Withheld, [provider, reason], times);
     }
 
-    /// A request was answered.
+    /// Counts a request.
     pub fn request(&self, code: u16) {
         self.add(Counter::Requests, [&code.to_string()], 1);
     }
 
-    /// Rows did not fit.
+    /// Counts rows that did not fit in a response.
     pub fn left_out(&self, rows: u64) {
         self.add(Counter::LeftOut, [], rows);
     }
 
-    /// A connection was not held.
-    pub fn connection(&self, refused: Refused) {
+    /// Counts a rejected connection.
+    pub fn connection(&self, refused: LimitExceeded) {
         self.add(Counter::Connections, [refused.as_str()], 1);
     }
 
-    /// A handshake came to nothing.
-    pub fn stranger(&self, reason: &'static str) {
-        self.add(Counter::Strangers, [reason], 1);
+    pub fn handshake_failed(&self, reason: &'static str) {
+        self.add(Counter::Handshakes, [reason], 1);
     }
 
-    /// The overlay could not be written.
     pub fn overlay_failed(&self) {
         self.add(Counter::Overlays, [], 1);
     }
 
-    /// Changed files could not be taken up.
-    pub fn files_failed(&self) {
+    pub fn reload_failed(&self) {
         self.add(Counter::Files, [], 1);
     }
 
-    /// Forgets the counters of peers that are no more, so that a mesh that changes does not fill memory.
+    /// Drops the counters of removed peers, so that memory does not grow as the mesh changes.
     pub fn keep_peers(&self, is_peer: impl Fn(&str) -> bool) {
         self.counts().retain(|(counter, labels), _| {
-            !matches!(counter, Counter::Polls | Counter::Refused)
+            !matches!(counter, Counter::Polls | Counter::RejectedRows)
                 || labels.first().is_some_and(|peer| is_peer(peer))
         });
     }
 
-    /// All of it, in the text format.
+    /// Renders all metrics in the Prometheus text format.
     #[must_use]
     pub fn text(&self, gauges: Gauges) -> String {
-        let stands = *self.stands.lock().unwrap_or_else(PoisonError::into_inner);
+        let config_gauges = *self
+            .config_gauges
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
         let info = format!(
             "{{{},trust=\"{}\",version=\"{}\"}}",
             self.info,
-            stands.trust,
+            config_gauges.trust,
             env!("CARGO_PKG_VERSION")
         );
         let held = gauges.held;
@@ -282,21 +280,21 @@ impl Metrics {
         );
         let peers = i64::try_from(gauges.peers).unwrap_or(i64::MAX);
         gauge(PEERS, &[("", peers)]);
-        gauge(EXPIRY, &[("", stands.not_after)]);
-        let admitted = stands.admitted.map(|is_so| ("", i64::from(is_so)));
-        gauge(ADMITTED, admitted.as_slice());
-        gauge(TAKEN_UP, &[("", stands.taken_up.into())]);
-        let now = *self.condition_held();
+        gauge(EXPIRY, &[("", config_gauges.not_after)]);
+        let accepted = config_gauges.accepted.map(|value| ("", i64::from(value)));
+        gauge(ADMITTED, accepted.as_slice());
+        gauge(TAKEN_UP, &[("", config_gauges.reloaded.into())]);
+        let now = *self.lock_condition();
         let reasons = Reason::ALL.map(|reason| {
             let labels = format!("{{reason=\"{}\"}}", reason.label());
             (labels, i64::from(now == Some(reason)))
         });
-        // Without a document there is no condition: then not one of them is 0.
+        // Without persisted evidence there is no condition, so omit the series instead of reporting zeros.
         let shown = now.map_or(0, |_| reasons.len());
         let reasons: Vec<(&str, i64)> = reasons
             .iter()
             .take(shown)
-            .map(|(labels, is_so)| (labels.as_str(), *is_so))
+            .map(|(labels, value)| (labels.as_str(), *value))
             .collect();
         gauge(CONDITION, &reasons);
         let counts = self.counts();
@@ -316,7 +314,7 @@ impl Metrics {
         text
     }
 
-    fn condition_held(&self) -> MutexGuard<'_, Option<Reason>> {
+    fn lock_condition(&self) -> MutexGuard<'_, Option<Reason>> {
         self.condition
             .lock()
             .unwrap_or_else(PoisonError::into_inner)

@@ -1,64 +1,48 @@
-//! The site daemon, `grid site run` (DESIGN.md, section 7).
+//! The site daemon (`grid site run`) and its clients.
 //!
-//! | file | what it owns |
-//! |---|---|
-//! | `config`, `identity`, `leaf` | the files, and what certificates say |
-//! | `trust`, `tls`, `itself` | who a certificate is; mutual TLS both ways; whether the own one is admitted |
-//! | `admission`, `listener`, `patient` | connections, their bounds and their ends |
-//! | `serve`, `board` | the two requests; what the site knows |
-//! | `writer` | the one thread that writes evidence |
-//! | `scraper`, `poller`, `turns`, `dial`, `reach`, `fetch`, `membership` | what is pulled, and from whom |
-//! | `read` | what a site shows to whoever asks by hand |
-//! | `gateway` | the other end of a report: a gateway that is driven by scripts |
-//! | `checked` | whether it runs as declared, for a push's check |
-//! | `watch`, `restart`, `difference` | files that change: taken up live, or exit 75 |
-//! | `keeper`, `state` | the overlay; the daemon's files |
-//! | `metrics`, `shown`, `outcomes`, `notify`, `now` | counters and who reads them, what is news, systemd, the clocks |
-//!
-//! The mode is read once. Under poll the listener is bound and peers are pulled; under gossip there is no listener, and
-//! until gossip itself is built nothing crosses sites, which the status says.
+//! The daemon scrapes its providers and writes the routing overlay for gateways. In poll mode it also serves its
+//! signals over mutual TLS, polls its peers and accepts gateway reports. Gossip mode has no listener and does not
+//! exchange signals yet. The mode is read once, at startup.
 
 mod admission;
-mod board;
-mod checked;
+mod cache;
+mod check;
+mod client;
+mod clock;
 mod config;
-mod dial;
 mod difference;
-mod fetch;
-mod gateway;
-mod identity;
-mod itself;
-mod keeper;
-mod leaf;
-mod listener;
 mod membership;
 mod metrics;
 mod notify;
-mod now;
 mod outcomes;
-mod patient;
-mod poller;
-mod reach;
-mod read;
+mod overlay_writer;
+mod reload;
 mod restart;
 mod run;
 mod scraper;
-mod serve;
-mod shown;
+mod self_check;
+mod server;
 mod state;
 mod tls;
-mod trust;
-mod turns;
-mod watch;
-mod writer;
 
-pub use checked::{Unmet, check};
+pub use check::{CheckError, check};
+pub use client::dial::PollError;
+pub use client::read::{ReadError, ReadRequest, read};
+pub use client::report::{Endpoint, ReportResponse, SendError};
 pub use config::ConfigError;
-pub use dial::PollError;
-pub use difference::{Given, Live, difference, peers as peers_differ};
-pub use gateway::{Endpoint, Replied, SendError};
+pub use difference::{LiveChange, SiteDeployment, difference, peers as peers_differ};
 pub use metrics::{Family, FamilyKind, families};
-pub use read::{Asked, ReadError, Shown, read};
 pub use restart::Restart;
-pub use run::{Ended, RunError, run};
-pub use state::{SiteStatus, StateFolder, evidence_in};
+pub use run::{ExitReason, RunError, run};
+pub use state::{SiteStatus, StateDir, evidence_in};
+
+const SIGNALS_PATH: &str = "/v1/site/signals";
+const INGEST_PATH: &str = "/v1/site/signals/ingest";
+
+// Paths released in 0.1.0.
+#[doc(hidden)]
+pub use {
+    crate::signals::local::LocalSignals as Shown, CheckError as Unmet, ExitReason as Ended,
+    LiveChange as Live, ReadRequest as Asked, ReportResponse as Replied, SiteDeployment as Given,
+    StateDir as StateFolder,
+};

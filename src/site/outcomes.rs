@@ -1,4 +1,4 @@
-//! What happened last to each peer or provider, so that the log tells what changes and not, twice a minute, what is known.
+//! Remembers the last outcome for each peer or provider, so that only changes are logged.
 
 use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};
@@ -8,17 +8,17 @@ use std::sync::{Mutex, PoisonError};
 pub struct Outcomes(Mutex<HashMap<String, &'static str>>);
 
 impl Outcomes {
-    /// Notes an outcome. Whether it is another one than the last; at first, whether it is not `success`.
-    pub fn is_news(&self, of: &str, outcome: &'static str) -> bool {
+    /// Records an outcome and returns whether it differs from the previous one, which is initially `success`.
+    pub fn record_change(&self, name: &str, outcome: &'static str) -> bool {
         let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let before = last.insert(of.to_owned(), outcome);
+        let before = last.insert(name.to_owned(), outcome);
         before.unwrap_or("success") != outcome
     }
 
-    /// Forgets those that are no more.
-    pub fn keep(&self, is_there: impl Fn(&str) -> bool) {
+    /// Drops the entries of removed peers or providers.
+    pub fn keep(&self, exists: impl Fn(&str) -> bool) {
         let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        last.retain(|name, _| is_there(name));
+        last.retain(|name, _| exists(name));
     }
 }
 
@@ -29,12 +29,12 @@ mod tests {
     #[test]
     fn only_what_changes_is_news() {
         let outcomes = Outcomes::default();
-        assert!(!outcomes.is_news("atlas", "success"));
-        assert!(outcomes.is_news("atlas", "timeout"));
-        assert!(!outcomes.is_news("atlas", "timeout"));
-        assert!(outcomes.is_news("atlas", "success"));
-        assert!(outcomes.is_news("borealis", "refused"));
+        assert!(!outcomes.record_change("atlas", "success"));
+        assert!(outcomes.record_change("atlas", "timeout"));
+        assert!(!outcomes.record_change("atlas", "timeout"));
+        assert!(outcomes.record_change("atlas", "success"));
+        assert!(outcomes.record_change("borealis", "refused"));
         outcomes.keep(|name| name == "atlas");
-        assert!(outcomes.is_news("borealis", "refused"));
+        assert!(outcomes.record_change("borealis", "refused"));
     }
 }

@@ -1,9 +1,8 @@
-//! What the daemon cannot take up while it runs, so that it exits with 75 and its supervisor starts it again
-//! (DESIGN.md, section 7).
+//! Decides which configuration changes make the daemon exit with status 75 so that its supervisor restarts it.
 //!
-//! The mode is read once, at start. Under poll another `trust` restarts too, and under `pin` an identity of the site's
-//! own: its peers have been told of the new pin. Under gossip neither does: there is no listener that they would change.
-//! Peers, pins, scrapes, mappings and, under `spiffe`, a renewed certificate are taken up live.
+//! The signal mode is read only at startup. In poll mode, changing `trust` also requires a restart, as does a new
+//! certificate with `pin` trust. Gossip mode has no listener, so neither does there. Peers, pins, scrapes, mappings
+//! and certificates renewed with `spiffe` trust are reloaded live.
 
 use std::fmt;
 
@@ -13,13 +12,13 @@ use crate::words::{Digest, PeerTrust, SignalMode};
 /// Why the daemon restarts.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Restart {
-    /// Another mode is declared.
+    /// The signal mode changed.
     Mode(SignalMode),
-    /// Another trust is declared, under poll.
+    /// The trust mode changed, in poll mode.
     Trust(PeerTrust),
-    /// A new identity, under poll and pin.
+    /// The certificate changed, in poll mode with `pin` trust.
     Identity,
-    /// It is told to be another site, or to be elsewhere.
+    /// The named key changed, and is read only at startup.
     Place(&'static str),
 }
 
@@ -34,14 +33,13 @@ impl fmt::Display for Restart {
     }
 }
 
-/// Every reason for which the daemon that runs as `running`, with the certificate `own`, has to be restarted for `declared`,
-/// whose certificate is `theirs`; none: it takes all of it up live.
+/// Every reason why going from `running` to `declared` needs a restart. Empty if all changes can be reloaded live.
 #[must_use]
 pub fn restarts(
     running: &Site,
-    own: Option<Digest>,
+    running_cert: Option<Digest>,
     declared: &Site,
-    theirs: Option<Digest>,
+    declared_cert: Option<Digest>,
 ) -> Vec<Restart> {
     let mut why = Vec::new();
     if declared.mode != running.mode {
@@ -51,11 +49,11 @@ pub fn restarts(
         if declared.trust != running.trust {
             why.push(Restart::Trust(declared.trust));
         }
-        if running.trust == PeerTrust::Pin && own != theirs {
+        if running.trust == PeerTrust::Pin && running_cert != declared_cert {
             why.push(Restart::Identity);
         }
     }
-    let places = [
+    let startup_keys = [
         ("network", running.network != declared.network),
         ("site", running.site != declared.site),
         ("port", running.port != declared.port),
@@ -63,21 +61,22 @@ pub fn restarts(
         ("metrics", running.metrics != declared.metrics),
         ("settings", running.settings != declared.settings),
     ];
-    let changed = places.into_iter().filter(|(_, changed)| *changed);
+    let changed = startup_keys.into_iter().filter(|(_, changed)| *changed);
     why.extend(changed.map(|(key, _)| Restart::Place(key)));
     why
 }
 
-/// Whether the daemon that runs as `running`, with the certificate `own`, has to be restarted for `declared`, whose
-/// certificate is `theirs`.
+/// The first of the [`restarts`], if any.
 #[must_use]
 pub fn restart(
     running: &Site,
-    own: Option<Digest>,
+    running_cert: Option<Digest>,
     declared: &Site,
-    theirs: Option<Digest>,
+    declared_cert: Option<Digest>,
 ) -> Option<Restart> {
-    restarts(running, own, declared, theirs).into_iter().next()
+    restarts(running, running_cert, declared, declared_cert)
+        .into_iter()
+        .next()
 }
 
 #[cfg(test)]

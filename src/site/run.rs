@@ -1,4 +1,4 @@
-//! Puts the daemon together, and takes it down again.
+//! Daemon startup and shutdown.
 
 use std::io;
 use std::net::SocketAddr;
@@ -9,62 +9,62 @@ use std::time::Duration;
 use jiff::Timestamp;
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
-use tokio::sync::{Notify as Told, watch};
+use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use super::admission::{Admission, Limits};
-use super::board::Board;
-use super::config::{ConfigError, Loaded, Source};
-use super::keeper::Keeper;
-use super::listener::{Listener, bind};
-use super::membership::{Declared, Membership as _};
+use super::cache::SignalCache;
+use super::client::poller::Poller;
+use super::config::{ConfigError, ConfigSource, LoadedConfig};
+use super::membership::{Membership as _, StaticMembership};
 use super::metrics::Metrics;
-use super::notify::Notify;
+use super::notify::SystemdNotifier;
 use super::outcomes::Outcomes;
-use super::poller::Poller;
+use super::overlay_writer::OverlayWriter;
+use super::reload::{Reloader, trust_store, waits_for};
 use super::restart::Restart;
 use super::scraper::Scraper;
-use super::serve::Served;
-use super::shown::Shown;
-use super::state::{FORMAT, SiteStatus, StateFolder};
-use super::tls::Credentials;
-use super::watch::{Watch, known, waits_for};
-use super::writer::{self, Ingest};
+use super::server::handler::Handler;
+use super::server::listener::{Listener, bind};
+use super::server::metrics_server::MetricsServer;
+use super::server::report_writer::{self, ReportQueue};
+use super::state::{FORMAT, SiteStatus, StateDir};
+use super::tls::credentials::Credentials;
 use crate::evidence::homes::FileHome;
 use crate::words::{MeshName, SignalMode};
 
-/// How long the writer may still take when the daemon ends: its budget, and a little.
-const LAST: Duration = Duration::from_secs(6);
+/// Time allowed for the evidence writer to finish at shutdown, slightly more than its write timeout.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(6);
 
-/// Why the daemon did not start, or failed.
+/// Why the daemon failed to start or stopped unexpectedly.
 #[derive(Debug, thiserror::Error)]
 pub enum RunError {
-    /// The configuration.
+    /// The configuration cannot be loaded.
     #[error(transparent)]
     Config(#[from] ConfigError),
-    /// The system.
+    /// A system call failed.
     #[error("{doing}: {source}")]
     Io {
-        /// What was being done.
+        /// The operation that failed.
         doing: String,
-        /// What the system says.
+        /// The cause.
         source: io::Error,
     },
     /// TLS cannot be set up.
-    #[error("TLS cannot be set up: {0}")]
+    #[error("failed to set up TLS: {0}")]
     Tls(#[from] rustls::Error),
-    /// A part of it ended by itself.
-    #[error("the daemon's {0} ended by itself")]
+    /// A background task exited.
+    #[error("the daemon's {0} task exited unexpectedly")]
     Part(&'static str),
 }
 
-/// How the daemon ended.
+/// Why the daemon exited.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Ended {
-    /// It was told to.
+pub enum ExitReason {
+    /// The daemon received SIGTERM or SIGINT.
     Stopped,
-    /// Its supervisor is to start it again.
+    /// The supervisor must restart the daemon.
     Restart(Restart),
 }
 
@@ -73,26 +73,26 @@ fn io(doing: impl Into<String>) -> impl FnOnce(io::Error) -> RunError {
     move |source| RunError::Io { doing, source }
 }
 
-/// Runs the daemon until it is told to stop, or has to be restarted.
+/// Runs the daemon until it receives a stop signal or needs a restart.
 ///
 /// # Errors
-/// When it cannot start, or a part of it fails.
-pub fn run(configs: &[PathBuf]) -> Result<Ended, RunError> {
-    let source = Source::new(configs)?;
+/// Fails if the daemon cannot start or one of its tasks exits.
+pub fn run(configs: &[PathBuf]) -> Result<ExitReason, RunError> {
+    let source = ConfigSource::new(configs)?;
     let loaded = source.read()?;
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(2)
         .max_blocking_threads(64)
         .enable_all()
         .build()
-        .map_err(io("the runtime cannot be started"))?;
+        .map_err(io("failed to start the async runtime"))?;
     let ended = runtime.block_on(serve(source, loaded));
-    // What still blocks is a read of a file or a name that is being resolved: nothing waits for it.
+    // Only file reads and DNS lookups can still be blocking, and their results are not needed.
     runtime.shutdown_timeout(Duration::from_secs(1));
     ended
 }
 
-async fn serve(source: Source, loaded: Loaded) -> Result<Ended, RunError> {
+async fn serve(source: ConfigSource, loaded: LoadedConfig) -> Result<ExitReason, RunError> {
     let started = Timestamp::now();
     let site = loaded.site.clone();
     let (mesh, name) = (site.network.mesh().cloned(), site.site.clone());
@@ -101,39 +101,40 @@ async fn serve(source: Source, loaded: Loaded) -> Result<Ended, RunError> {
         name.as_str(),
         site.mode.as_str(),
     ));
-    let folder = Path::new(site.state.as_str());
-    let state = StateFolder::open(folder).map_err(io(format!(
-        "the state folder {} cannot be made",
+    let dir = Path::new(site.state.as_str());
+    let state = StateDir::open(dir).map_err(io(format!(
+        "failed to create the state directory {}",
         site.state
     )))?;
-    let own_metrics = TcpListener::bind(site.metrics)
-        .await
-        .map_err(io(format!("cannot listen on {} for metrics", site.metrics)))?;
-    let mut terminated = signal(SignalKind::terminate()).map_err(io("cannot wait for SIGTERM"))?;
-    let mut interrupted = signal(SignalKind::interrupt()).map_err(io("cannot wait for SIGINT"))?;
+    let own_metrics = TcpListener::bind(site.metrics).await.map_err(io(format!(
+        "failed to listen on {} for metrics",
+        site.metrics
+    )))?;
+    let mut terminated = signal(SignalKind::terminate()).map_err(io("failed to handle SIGTERM"))?;
+    let mut interrupted = signal(SignalKind::interrupt()).map_err(io("failed to handle SIGINT"))?;
 
-    let board = Arc::new(Board::default());
-    let members = Arc::new(Declared::default());
+    let cache = Arc::new(SignalCache::default());
+    let members = Arc::new(StaticMembership::default());
     members.replace(&name, &loaded.peers.peers);
     let peers = members.alive().len();
     let identity = loaded.identity.clone();
-    let declared_known = identity
+    let initial_trust = identity
         .as_ref()
-        .map(|identity| known(&loaded, identity.leaf.digest));
-    let taken = loaded.digest();
-    let (files, seen) = watch::channel(Arc::new(loaded));
-    let changed = Arc::new(Told::new());
-    let (end, ending) = watch::channel(false);
-    let mut parts: JoinSet<&'static str> = JoinSet::new();
+        .map(|identity| trust_store(&loaded, identity.leaf.digest));
+    let config_digest = loaded.digest();
+    let (files, config_rx) = watch::channel(Arc::new(loaded));
+    let changed = Arc::new(Notify::new());
+    let (shutdown_tx, shutdown) = watch::channel(false);
+    let mut tasks: JoinSet<&'static str> = JoinSet::new();
 
     let scraper = Scraper {
-        loaded: seen.clone(),
-        board: Arc::clone(&board),
+        loaded: config_rx.clone(),
+        cache: Arc::clone(&cache),
         changed: Arc::clone(&changed),
         metrics: Arc::clone(&metrics),
         last: Outcomes::default(),
     };
-    parts.spawn(async move {
+    tasks.spawn(async move {
         scraper.run().await;
         "scraper"
     });
@@ -146,66 +147,71 @@ async fn serve(source: Source, loaded: Loaded) -> Result<Ended, RunError> {
     });
     let mut polling = None;
     let mut listener = None;
-    if let (SignalMode::Poll, Some(identity), Some(known)) = (site.mode, &identity, declared_known)
+    if let (SignalMode::Poll, Some(identity), Some(trust_store)) =
+        (site.mode, &identity, initial_trust)
     {
         let address = SocketAddr::new(site.settings.listen, site.port);
         let socket = bind(site.settings.listen, site.port)
-            .map_err(io(format!("cannot listen on {address}")))?;
-        let credentials = Arc::new(Credentials::new(Arc::clone(identity), known));
-        let (ingest, thread) = writer::start(FileHome::new(state.evidence()), Arc::clone(&metrics))
-            .map_err(io("the writer of evidence cannot be started"))?;
+            .map_err(io(format!("failed to listen on {address}")))?;
+        let credentials = Arc::new(Credentials::new(Arc::clone(identity), trust_store));
+        let (ingest, thread) =
+            report_writer::start(FileHome::new(state.evidence()), Arc::clone(&metrics))
+                .map_err(io("failed to start the evidence writer"))?;
         let accepting = Arc::new(Listener {
             credentials: Arc::clone(&credentials),
             admission: admission.clone(),
             settings: site.settings.clone(),
-            served: Arc::new(Served {
-                loaded: seen.clone(),
+            handler: Arc::new(Handler {
+                loaded: config_rx.clone(),
                 to_peer: usize::try_from(site.settings.poll_bytes).unwrap_or(usize::MAX),
                 last: Outcomes::default(),
-                board: Arc::clone(&board),
-                ingest: Ingest::clone(&ingest),
+                cache: Arc::clone(&cache),
+                ingest: ReportQueue::clone(&ingest),
                 budget: site.settings.ingest_ms.duration(),
                 metrics: Arc::clone(&metrics),
             }),
             metrics: Arc::clone(&metrics),
         });
         drop(ingest);
-        listener = Some((tokio::spawn(accepting.run(socket, ending.clone())), thread));
+        listener = Some((
+            tokio::spawn(accepting.run(socket, shutdown.clone())),
+            thread,
+        ));
         let poller = Poller {
-            loaded: seen.clone(),
+            loaded: config_rx.clone(),
             members: Arc::clone(&members) as _,
             credentials: Arc::clone(&credentials),
-            board: Arc::clone(&board),
+            cache: Arc::clone(&cache),
             changed: Arc::clone(&changed),
             metrics: Arc::clone(&metrics),
             last: Outcomes::default(),
         };
-        parts.spawn(async move {
+        tasks.spawn(async move {
             poller.run().await;
             "poller"
         });
         polling = Some((credentials, address));
     }
 
-    let keeper = Keeper {
-        loaded: seen.clone(),
-        board: Arc::clone(&board),
-        members: Arc::clone(&members),
+    let overlay_writer = OverlayWriter {
+        loaded: config_rx.clone(),
+        cache: Arc::clone(&cache),
+        members: Arc::clone(&members) as _,
         state: state.clone(),
         metrics: Arc::clone(&metrics),
         changed,
     };
-    parts.spawn(async move {
-        keeper.run().await;
+    tasks.spawn(async move {
+        overlay_writer.run().await;
         "overlay"
     });
-    let shown = Shown {
+    let metrics_server = MetricsServer {
         metrics: Arc::clone(&metrics),
         admission,
-        members: Arc::clone(&members),
+        members: Arc::clone(&members) as _,
     };
-    parts.spawn(async move {
-        shown.run(own_metrics).await;
+    tasks.spawn(async move {
+        metrics_server.run(own_metrics).await;
         "metrics"
     });
 
@@ -220,7 +226,7 @@ async fn serve(source: Source, loaded: Loaded) -> Result<Ended, RunError> {
         trust: site.trust,
         listens: polling.as_ref().map(|(_, address)| address.to_string()),
         certificate: identity.as_ref().map(|identity| identity.leaf.digest),
-        files: Some(taken),
+        files: Some(config_digest),
         peers,
         crosses: site.mode == SignalMode::Poll,
         stopping: false,
@@ -228,10 +234,10 @@ async fn serve(source: Source, loaded: Loaded) -> Result<Ended, RunError> {
     };
     tracing::info!(
         mesh = mesh.as_ref().map_or("none", MeshName::as_str), site = %name, mode = %site.mode, trust = %site.trust, peers,
-        listens = status.listens.as_deref().unwrap_or("nowhere"), "the site runs"
+        listens = status.listens.as_deref().unwrap_or("nowhere"), "site daemon started"
     );
     let mode = site.mode;
-    let mut watching = Watch {
+    let mut reloader = Reloader {
         source,
         running: site,
         identity,
@@ -240,27 +246,27 @@ async fn serve(source: Source, loaded: Loaded) -> Result<Ended, RunError> {
         loaded: files,
         state,
         status,
-        held: None,
+        status_lock: None,
         metrics,
-        is_settled: true,
+        reload_ok: true,
         is_written: true,
         waits: waits_for(mode),
-        unfit: None,
+        cert_problem: None,
     };
-    watching.look_at_itself();
-    watching.stand();
-    watching.write();
-    let notify = Notify::from_environment();
-    notify.say("READY=1");
+    reloader.self_check();
+    reloader.update_metrics();
+    reloader.write();
+    let notify = SystemdNotifier::from_environment();
+    notify.send("READY=1");
 
     let ended = tokio::select! {
-        _ = terminated.recv() => Ok(Ended::Stopped),
-        _ = interrupted.recv() => Ok(Ended::Stopped),
-        why = watching.run() => {
-            tracing::info!(%why, "the daemon exits so that its supervisor restarts it");
-            Ok(Ended::Restart(why))
+        _ = terminated.recv() => Ok(ExitReason::Stopped),
+        _ = interrupted.recv() => Ok(ExitReason::Stopped),
+        why = reloader.run() => {
+            tracing::info!(%why, "exiting so that the supervisor restarts the daemon");
+            Ok(ExitReason::Restart(why))
         }
-        part = parts.join_next() => Err(RunError::Part(part.and_then(Result::ok).unwrap_or("parts"))),
+        task = tasks.join_next() => Err(RunError::Part(task.and_then(Result::ok).unwrap_or("background"))),
         ended = async {
             match &mut listener {
                 Some((listener, _)) => listener.await,
@@ -273,15 +279,19 @@ async fn serve(source: Source, loaded: Loaded) -> Result<Ended, RunError> {
             }
         }
     };
-    // Before anything is shut, so that no check holds for what is already gone.
-    watching.stops();
-    notify.say("STOPPING=1");
-    end.send_replace(true);
-    parts.shutdown().await;
+    // Update the status first, so that `grid site check` cannot pass once the listener is closed.
+    reloader.mark_stopping();
+    notify.send("STOPPING=1");
+    shutdown_tx.send_replace(true);
+    tasks.shutdown().await;
     if let (Some((listener, thread)), Ok(_)) = (listener, &ended) {
-        // Requests that are there get their answer, and what waits for the writer is written.
+        // Finish in-flight requests and write queued reports.
         let _ = listener.await;
-        let _ = timeout(LAST, tokio::task::spawn_blocking(move || thread.join())).await;
+        let _ = timeout(
+            SHUTDOWN_TIMEOUT,
+            tokio::task::spawn_blocking(move || thread.join()),
+        )
+        .await;
     }
     ended
 }

@@ -1,4 +1,4 @@
-//! Scrapes the site's own providers, every 5 s, each with its own deadline.
+//! Scrapes the site's providers (every 5 s by default), each with its own timeout.
 
 use std::sync::Arc;
 
@@ -6,37 +6,37 @@ use tokio::sync::{Notify, Semaphore, watch};
 use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval, timeout};
 
-use super::board::Board;
-use super::config::Loaded;
-use super::fetch::{FetchError, get};
+use super::cache::SignalCache;
+use super::client::connect::{PROVIDERS, connect_any};
+use super::client::http::{FetchError, get};
+use super::clock::now;
+use super::config::LoadedConfig;
 use super::metrics::Metrics;
-use super::now::now;
 use super::outcomes::Outcomes;
-use super::reach::{PROVIDERS, first};
 use crate::signals::Moment;
 use crate::signals::contract::{self, Scrape as Rows};
 use crate::signals::exposition::{ExpositionError, Limits};
 use crate::signals::site::{Scrape, Settings};
 use crate::words::NodeName;
 
-/// How many providers are scraped at a time.
-const PARALLEL: usize = 32;
+/// Maximum number of concurrent scrapes.
+const MAX_CONCURRENT: usize = 32;
 
-/// Why a scrape gave nothing.
+/// Why a scrape failed.
 #[derive(Debug, thiserror::Error)]
 enum ScrapeError {
-    #[error("no answer within {0:?}")]
+    #[error("timed out after {0:?}")]
     Timeout(std::time::Duration),
-    #[error("cannot connect: {0}")]
+    #[error("failed to connect: {0}")]
     Connect(std::io::Error),
     #[error(transparent)]
     Fetch(#[from] FetchError),
-    #[error("it answers with {0}")]
+    #[error("server returned HTTP {0}")]
     Status(hyper::StatusCode),
     #[error(transparent)]
     Exposition(#[from] ExpositionError),
-    #[error("the daemon is ending")]
-    Ending,
+    #[error("the daemon is shutting down")]
+    ShuttingDown,
 }
 
 impl ScrapeError {
@@ -45,28 +45,23 @@ impl ScrapeError {
             Self::Timeout(_) => "timeout",
             Self::Connect(_) => "connect",
             Self::Fetch(FetchError::TooLarge(_)) | Self::Exposition(_) => "too_large",
-            Self::Fetch(_) | Self::Ending => "transport",
+            Self::Fetch(_) | Self::ShuttingDown => "transport",
             Self::Status(_) => "status",
         }
     }
 }
 
-/// The scraper.
 pub struct Scraper {
-    /// What the files say now.
-    pub loaded: watch::Receiver<Arc<Loaded>>,
-    /// Where rows go.
-    pub board: Arc<Board>,
-    /// Told when there are new ones.
+    pub loaded: watch::Receiver<Arc<LoadedConfig>>,
+    pub cache: Arc<SignalCache>,
+    /// Notified when rows arrive.
     pub changed: Arc<Notify>,
-    /// Counters.
     pub metrics: Arc<Metrics>,
-    /// How the last scrapes ended.
     pub last: Outcomes,
 }
 
 impl Scraper {
-    /// Scrapes for ever.
+    /// Runs until the task is aborted.
     pub async fn run(self) {
         let self_ = Arc::new(self);
         let every = self_.loaded.borrow().site.settings.scrape_interval_ms;
@@ -75,7 +70,7 @@ impl Scraper {
         loop {
             ticks.tick().await;
             let loaded = Arc::clone(&self_.loaded.borrow());
-            let turns = Arc::new(Semaphore::new(PARALLEL));
+            let permits = Arc::new(Semaphore::new(MAX_CONCURRENT));
             let mut scrapes = JoinSet::new();
             let declared = &loaded.site.scrapes;
             self_.last.keep(|name| {
@@ -84,11 +79,14 @@ impl Scraper {
                     .any(|scrape| scrape.provider.as_str() == name)
             });
             for scrape in loaded.site.scrapes.clone() {
-                let (scraper, loaded, turns) =
-                    (Arc::clone(&self_), Arc::clone(&loaded), Arc::clone(&turns));
+                let (scraper, loaded, permits) = (
+                    Arc::clone(&self_),
+                    Arc::clone(&loaded),
+                    Arc::clone(&permits),
+                );
                 scrapes.spawn(async move {
-                    let _turn = turns.acquire().await;
-                    scraper.one(&loaded, scrape).await;
+                    let _permit = permits.acquire().await;
+                    scraper.scrape_provider(&loaded, scrape).await;
                 });
             }
             while scrapes.join_next().await.is_some() {}
@@ -96,23 +94,26 @@ impl Scraper {
         }
     }
 
-    async fn one(&self, loaded: &Loaded, scrape: Scrape) {
+    async fn scrape_provider(&self, loaded: &LoadedConfig, scrape: Scrape) {
         let settings = &loaded.site.settings;
         let limit = settings.scrape_timeout_ms.duration();
         let provider = scrape.provider.clone();
-        let taken = timeout(limit, take(loaded.site.site.clone(), scrape, settings))
-            .await
-            .unwrap_or(Err(ScrapeError::Timeout(limit)));
-        match taken {
+        let result = timeout(
+            limit,
+            fetch_rows(loaded.site.site.clone(), scrape, settings),
+        )
+        .await
+        .unwrap_or(Err(ScrapeError::Timeout(limit)));
+        match result {
             Ok((rows, at)) => {
                 let is_empty = rows.samples() == 0;
                 let outcome = if is_empty { "empty" } else { "success" };
                 self.metrics.scrape(provider.as_str(), outcome);
-                if self.last.is_news(provider.as_str(), outcome) {
+                if self.last.record_change(provider.as_str(), outcome) {
                     if is_empty {
-                        tracing::warn!(%provider, flaws = rows.flaws.total(), "a provider shows nothing that is a sample");
+                        tracing::warn!(%provider, flaws = rows.flaws.total(), "provider returned no valid samples");
                     } else {
-                        tracing::info!(%provider, "a provider is scraped again");
+                        tracing::info!(%provider, "provider scrape recovered");
                     }
                 }
                 for (reason, times) in rows.withheld.iter() {
@@ -123,42 +124,42 @@ impl Scraper {
                     self.metrics
                         .withheld(provider.as_str(), flaw.as_str(), times);
                 }
-                self.board.scraped(&provider, rows.rows, at);
+                self.cache.set_provider_rows(&provider, rows.rows, at);
             }
             Err(error) => {
                 self.metrics.scrape(provider.as_str(), error.outcome());
-                if self.last.is_news(provider.as_str(), error.outcome()) {
-                    tracing::warn!(%provider, %error, "a provider cannot be scraped");
+                if self.last.record_change(provider.as_str(), error.outcome()) {
+                    tracing::warn!(%provider, %error, "failed to scrape provider");
                 } else {
-                    tracing::debug!(%provider, %error, "a provider still cannot be scraped");
+                    tracing::debug!(%provider, %error, "provider scrape is still failing");
                 }
             }
         }
     }
 }
 
-async fn take(
+async fn fetch_rows(
     site: NodeName,
     scrape: Scrape,
     settings: &Settings,
 ) -> Result<(Rows, Moment), ScrapeError> {
-    let most = usize::try_from(settings.scrape_bytes).unwrap_or(usize::MAX);
+    let max_bytes = usize::try_from(settings.scrape_bytes).unwrap_or(usize::MAX);
     let url = scrape.url;
     let addresses = PROVIDERS.addresses(url.host(), url.port()).await;
     let addresses = addresses.map_err(ScrapeError::Connect)?;
-    let stream = first(addresses).await.map_err(ScrapeError::Connect)?;
-    let answer = get(stream, &url.authority(), url.path(), most).await?;
-    if !answer.status.is_success() {
-        return Err(ScrapeError::Status(answer.status));
+    let stream = connect_any(addresses).await.map_err(ScrapeError::Connect)?;
+    let response = get(stream, &url.authority(), url.path(), max_bytes).await?;
+    if !response.status.is_success() {
+        return Err(ScrapeError::Status(response.status));
     }
     let at = now();
     let limits = Limits {
-        body: most,
+        body: max_bytes,
         ..Limits::CONTRACT
     };
-    let read = move || contract::scrape(&site, &scrape.provider, &answer.body, at.wall, limits);
+    let read = move || contract::scrape(&site, &scrape.provider, &response.body, at.wall, limits);
     let rows = tokio::task::spawn_blocking(read)
         .await
-        .map_err(|_| ScrapeError::Ending)??;
+        .map_err(|_| ScrapeError::ShuttingDown)??;
     Ok((rows, at))
 }

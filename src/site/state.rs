@@ -1,8 +1,8 @@
-//! The daemon's files in its state folder: `overlay.json` for gateways, `status.json` for the push's check. Each is
-//! replaced atomically; a reader sees a whole one. Neither has to survive the machine: both are written again.
+//! The daemon's state directory: `overlay.json` for gateways and `status.json` for `grid site check`. Both are replaced
+//! atomically but not synced, because the daemon rewrites them after a crash.
 //!
-//! The daemon holds a lock (`flock`) on the `status.json` that it wrote. It goes with its process, however that ends, and
-//! with the machine, while the process's number may since be another's.
+//! The daemon holds a `flock` on `status.json` to show that it is running. Unlike a PID, which can be reused, the lock
+//! disappears with the process.
 
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, Write as _};
@@ -17,63 +17,63 @@ use crate::words::{Digest, MeshName, NodeName, PeerTrust, SignalMode};
 /// The format of `status.json`.
 pub const FORMAT: u32 = 1;
 
-/// What the daemon is doing: `status.json`.
+/// The site daemon's status, as written to `status.json`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct SiteStatus {
-    /// The document's format: 1.
+    /// The format version: 1.
     pub format: u32,
     /// The daemon's version.
     pub version: String,
-    /// Its process.
+    /// The daemon's process ID.
     pub pid: u32,
-    /// When it started.
+    /// The daemon's start time.
     #[schemars(with = "String")]
     pub started: Timestamp,
-    /// The mesh; absent: none.
+    /// The mesh. Omitted if the site does not belong to one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub network: Option<MeshName>,
     /// The site.
     pub site: NodeName,
-    /// How signals cross sites, as it runs.
+    /// The active signal mode.
     pub mode: SignalMode,
-    /// The trust that holds now; under gossip it may have changed since the start.
+    /// The active trust mode. In gossip mode it can change without a restart.
     pub trust: PeerTrust,
-    /// Where it listens; nowhere under gossip.
+    /// The listen address. Omitted in gossip mode.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub listens: Option<String>,
-    /// The SHA-256 of the certificate that it shows.
+    /// The SHA-256 of the certificate in use.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub certificate: Option<Digest>,
-    /// The SHA-256 of what its files said when it last took them up, by which a push sees that it knows what was delivered.
+    /// A SHA-256 over the loaded configuration files, which a push uses to confirm that the daemon has reloaded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub files: Option<Digest>,
-    /// How many peers it knows.
+    /// The number of known peers.
     pub peers: usize,
-    /// Whether signals cross sites. Under gossip nothing does, until that is built.
+    /// Whether the site exchanges signals with peers. False in gossip mode, which is not implemented yet.
     pub crosses: bool,
-    /// Whether it was told to end, or ends to be started again: it serves nobody new.
+    /// Whether the daemon is shutting down or restarting, and accepts no new connections.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub stopping: bool,
-    /// What it waits for, or what of its files it could not take up.
+    /// Unresolved problems, such as a failed reload or a certificate that peers reject.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub waits_for: Vec<String>,
 }
 
-/// Where the evidence of gateways' reports is in a state folder.
+/// The path of the evidence file in a state directory.
 #[must_use]
-pub fn evidence_in(folder: &Path) -> PathBuf {
-    folder.join("evidence.json")
+pub fn evidence_in(dir: &Path) -> PathBuf {
+    dir.join("evidence.json")
 }
 
-/// The state folder.
+/// The daemon's state directory.
 #[derive(Debug, Clone)]
-pub struct StateFolder(PathBuf);
+pub struct StateDir(PathBuf);
 
-impl StateFolder {
-    /// Makes the folder if it is not there.
+impl StateDir {
+    /// Opens the directory, creating it if necessary.
     ///
     /// # Errors
-    /// When the system refuses.
+    /// Fails if the directory cannot be created.
     pub fn open(path: &Path) -> io::Result<Self> {
         use std::os::unix::fs::DirBuilderExt as _;
         fs::DirBuilder::new()
@@ -83,31 +83,30 @@ impl StateFolder {
         Ok(Self(path.to_owned()))
     }
 
-    /// Where the evidence of gateways' reports is.
+    /// The path of the evidence file.
     #[must_use]
     pub fn evidence(&self) -> PathBuf {
         evidence_in(&self.0)
     }
 
-    /// Whether a document is there.
+    /// Whether the file `name` exists.
     #[must_use]
     pub fn has(&self, name: &str) -> bool {
         self.0.join(name).exists()
     }
 
-    /// Replaces a document. A folder that was taken away meanwhile is made again, and what else is written there, the
-    /// evidence, has one again too.
+    /// Atomically replaces a JSON file. Recreates a deleted directory, which also lets evidence writes resume.
     ///
     /// # Errors
-    /// When the system refuses.
+    /// Fails if the file cannot be written.
     pub fn replace(&self, name: &str, document: &impl Serialize) -> io::Result<()> {
         self.hold(name, document).map(drop)
     }
 
-    /// Replaces a document, and holds its lock as long as what is returned lives.
+    /// Like [`Self::replace`], but keeps the file locked until the returned handle is dropped.
     ///
     /// # Errors
-    /// When the system refuses.
+    /// Fails if the file cannot be written.
     pub fn hold(&self, name: &str, document: &impl Serialize) -> io::Result<File> {
         let mut json = serde_json::to_vec(document)?;
         json.push(b'\n');
@@ -133,14 +132,14 @@ impl StateFolder {
             .open(&next)
             .and_then(|mut file| {
                 file.write_all(json)?;
-                // What is held is open for reading only: else nobody could remount the disk read-only. NFS locks only what
-                // can be written; where a file system has no locks at all, readers find that out too.
+                // Prefer a read-only handle, which does not block remounting the disk read-only. NFS needs a writable
+                // one. If locks are unsupported, readers detect that themselves.
                 let held = File::open(&next)?;
                 let held = match held.try_lock() {
                     Ok(()) => held,
                     Err(_) => file.try_lock().map_or(held, |()| file),
                 };
-                // Locked before anybody sees it.
+                // Rename last, so that readers never see the file unlocked.
                 fs::rename(&next, self.0.join(name))?;
                 Ok(held)
             });
@@ -151,34 +150,36 @@ impl StateFolder {
     }
 }
 
-/// Whether whoever wrote a document still holds its lock.
+/// Whether the writer of a file still holds its lock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Holder {
-    /// It does.
-    Lives,
-    /// It is gone.
-    Gone,
-    /// Another document stands there since: it says nothing of that one's writer.
+pub enum LockState {
+    Locked,
+    Released,
+    /// The file was replaced after it was opened, so its lock says nothing about the current writer.
     Replaced,
     /// The file system has no locks.
     Unknown,
 }
 
-impl Holder {
-    /// Asks for the document at `path` that was opened as `file`. Reading is all that has to be allowed.
+impl LockState {
+    /// Tests the lock of `file`, which was opened from `path`. Needs only read access.
     #[must_use]
     pub fn of(file: &File, path: &Path) -> Self {
-        // Shared, so that two who ask at once do not take each other for the writer.
+        // A shared lock keeps concurrent readers from mistaking each other for the writer.
         match file.try_lock_shared() {
-            Err(TryLockError::WouldBlock) => return Self::Lives,
+            Err(TryLockError::WouldBlock) => return Self::Locked,
             Err(TryLockError::Error(_)) => return Self::Unknown,
             Ok(()) => {}
         }
-        let is_there = match (file.metadata(), fs::metadata(path)) {
-            (Ok(read), Ok(there)) => (read.dev(), read.ino()) == (there.dev(), there.ino()),
+        let is_current = match (file.metadata(), fs::metadata(path)) {
+            (Ok(read), Ok(current)) => (read.dev(), read.ino()) == (current.dev(), current.ino()),
             _ => false,
         };
-        if is_there { Self::Gone } else { Self::Replaced }
+        if is_current {
+            Self::Released
+        } else {
+            Self::Replaced
+        }
     }
 }
 
@@ -189,20 +190,20 @@ mod tests {
     #[test]
     fn a_document_tells_whether_its_writer_lives() {
         let dir = tempfile::tempdir().unwrap();
-        let folder = StateFolder::open(dir.path()).unwrap();
+        let state = StateDir::open(dir.path()).unwrap();
         let path = dir.path().join("status.json");
-        let held = folder.hold("status.json", &1).unwrap();
+        let held = state.hold("status.json", &1).unwrap();
         let (one, other) = (File::open(&path).unwrap(), File::open(&path).unwrap());
-        assert_eq!(Holder::of(&one, &path), Holder::Lives);
-        // The next one is held before the last one is let go.
-        let next = folder.hold("status.json", &2).unwrap();
+        assert_eq!(LockState::of(&one, &path), LockState::Locked);
+        // The new file is locked before the old lock is released.
+        let next = state.hold("status.json", &2).unwrap();
         drop(held);
-        assert_eq!(Holder::of(&one, &path), Holder::Replaced);
-        assert_eq!(Holder::of(&other, &path), Holder::Replaced);
+        assert_eq!(LockState::of(&one, &path), LockState::Replaced);
+        assert_eq!(LockState::of(&other, &path), LockState::Replaced);
         let (one, other) = (File::open(&path).unwrap(), File::open(&path).unwrap());
-        assert_eq!(Holder::of(&one, &path), Holder::Lives);
+        assert_eq!(LockState::of(&one, &path), LockState::Locked);
         drop(next);
-        assert_eq!(Holder::of(&one, &path), Holder::Gone);
-        assert_eq!(Holder::of(&other, &path), Holder::Gone);
+        assert_eq!(LockState::of(&one, &path), LockState::Released);
+        assert_eq!(LockState::of(&other, &path), LockState::Released);
     }
 }

@@ -1,5 +1,4 @@
-//! The seeds of the exposition's fuzzing, each of which once stood for a case that a parser gets wrong: what is read of
-//! them, what is served of them, and what a poller takes.
+//! Runs the exposition fuzzer's corpus of edge cases through parsing, serving and polling.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;

@@ -1,4 +1,4 @@
-//! `grid signals diff`: which sites a push would restart, and what must be reached first (DESIGN.md, section 7).
+//! `grid signals diff`: which sites a push would restart, and which must be updated first.
 
 use crate::support::Bench;
 use crate::support::schema::hold;

@@ -1,4 +1,4 @@
-//! `grid signals get` against real daemons: who is asked, as whom, and what is said where nobody can be (DESIGN.md, section 7).
+//! `grid signals get` against real daemons: site selection, authentication and error messages.
 
 use crate::support::Bench;
 use crate::support::schema::hold;
@@ -85,8 +85,8 @@ fn a_site_is_read_with_the_identity_that_the_store_keeps_of_it_under_both_trusts
         site.start();
         let refused = bench.grid(&["signals", "get", "atlas"]).exits(4).all();
         let why = match trust {
-            "pin" => "no peer is pinned to its certificate",
-            _ => "no authority of the mesh issued its certificate",
+            "pin" => "certificate does not match any peer's pin",
+            _ => "certificate was not issued by a mesh CA",
         };
         assert!(refused.contains(why), "{refused}");
         site.kill();
@@ -138,10 +138,7 @@ fn a_site_with_an_identity_of_its_own_is_read_with_a_certificate_that_is_named()
     );
     bench.file("own.pem", "");
     let refused = bench.grid(&named).exits(4).all();
-    assert!(
-        refused.contains("it holds no certificate in PEM"),
-        "{refused}"
-    );
+    assert!(refused.contains("no PEM certificate found"), "{refused}");
     bench.grid(&named[..5]).exits(2);
 }
 
@@ -181,7 +178,7 @@ fn a_name_that_no_server_resolves_is_not_waited_for_beyond_the_deadline() {
         .args(typed);
     let began = std::time::Instant::now();
     let refused = bench.seen(apart.output().unwrap(), &typed).exits(4).all();
-    assert!(refused.contains("no answer in time"), "{refused}");
+    assert!(refused.contains("request timed out"), "{refused}");
     let took = began.elapsed().as_secs();
     assert!((9..25).contains(&took), "{took} s");
     drop(silent);

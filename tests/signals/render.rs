@@ -1,5 +1,4 @@
-//! The mesh as Kubernetes resources, `grid signals render` and `crd`, as somebody types them (DESIGN.md, section 7). That an
-//! API server takes them is tests/beds/kube-signals.sh.
+//! `grid signals render` and `grid signals crd`. tests/beds/kube-signals.sh applies their output to a real API server.
 
 use crate::support::Bench;
 use base64::Engine as _;

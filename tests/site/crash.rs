@@ -1,4 +1,4 @@
-//! A daemon that is killed, or told to end, while eight gateways' processes report: no acknowledged report is lost.
+//! No acknowledged report is lost when the daemon is killed or stopped while eight gateways are reporting.
 
 use std::net::SocketAddr;
 use std::sync::Arc;

@@ -1,5 +1,4 @@
-//! The example of three sites, as it stands under `examples/sites`: it is right as it is, and on machines of a test's own a push
-//! delivers what its README says (DESIGN.md, section 7).
+//! `examples/sites` is valid, and pushing it to test machines delivers the files that its README describes.
 
 use std::path::Path;
 

@@ -1,4 +1,4 @@
-//! Clients of other make read a site: curl, and Python's ssl.
+//! Interoperability with curl and Python's ssl module.
 
 use std::process::{Command, Output};
 

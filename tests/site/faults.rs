@@ -1,4 +1,4 @@
-//! What happens to a running daemon's files, disk and clock. Needs root, as CI has, and faketime.
+//! File, disk and clock faults in a running daemon. Needs root and faketime.
 
 #[allow(dead_code, reason = "only some of it is used here")]
 use std::fs;

@@ -1,4 +1,4 @@
-//! Peers that answer what they may not: what is kept is within its bounds, and counted is why the rest is not.
+//! Invalid and oversized peer responses: limits are enforced and rejections are counted by reason.
 
 use std::io::{Read as _, Write as _};
 use std::net::{Ipv4Addr, TcpListener};

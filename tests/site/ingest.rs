@@ -1,4 +1,4 @@
-//! Gateways' reports over the wire: acknowledged once persisted, from the site's own certificate only.
+//! The ingest endpoint accepts only the site's own certificate and acknowledges a report only after persisting it.
 
 use crate::support::site::client::{Caller, is_cut, post, report};
 use crate::support::site::{Authority, Certified, Site, until};
@@ -241,7 +241,7 @@ fn a_body_is_refused_and_a_slow_one_ends_with_the_budget() {
         match answer("Transfer-Encoding: chunked\r\n", &endless) {
             Ok(answer) => {
                 assert_eq!(answer.status, 413);
-                assert!(answer.body.contains("larger than is read"), "{answer:?}");
+                assert!(answer.body.contains("trailers are too large"), "{answer:?}");
             }
             // Who is still writing when that answer comes may lose it.
             Err(error) => assert!(is_cut(&error), "{error}"),

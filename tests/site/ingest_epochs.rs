@@ -1,8 +1,7 @@
-//! Eight gateways' processes report at once to a running daemon, each a random history with lost answers, repeats,
-//! replays and lies: every answer is what the model of `evidence_model/model.rs` says, and so is what is persisted in the
-//! end.
+//! Eight gateways concurrently send random report histories with lost responses, retries, replays and conflicts. Every
+//! response and the final persisted state must match the reference model.
 //!
-//! `GRID_SEED=n` draws other histories; `GRID_REPORTS=n` longer ones.
+//! `GRID_SEED=n` selects other histories; `GRID_REPORTS=n` sets their length.
 
 use std::net::SocketAddr;
 

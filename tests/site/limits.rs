@@ -1,4 +1,4 @@
-//! Connections and their bounds, on the wire.
+//! Connection limits and timeouts, tested over real sockets.
 
 use std::io::Read as _;
 use std::net::TcpStream;

@@ -1,5 +1,4 @@
-//! A site whose own certificate is one that its peers refuse: said by its status, its log, its metrics and the check of a
-//! push; and a site that its peers admit, whatever is replaced.
+//! A certificate that peers would reject is reported in the status, the log, the metrics and `grid site check`.
 
 use std::process::Output;
 
@@ -32,18 +31,18 @@ fn is_refused(site: &mut Site, identity: Certified, why: &str) {
     assert_eq!(checked.status.code(), Some(1), "{said}");
     for part in [
         why,
-        "the site's peers refuse its certificate",
+        "the site's peers reject its certificate",
         "grid rotate --site",
     ] {
         assert!(said.contains(part), "{part}\n{said}");
     }
     until("the status says it", || {
         let waits = waits(site);
-        (waits.contains(why) && waits.contains("a certificate that its peers admit")).then_some(())
+        (waits.contains(why) && waits.contains("a certificate that peers accept")).then_some(())
     });
     until("the log says it, once", || {
         let log = site.log();
-        (log.matches("the site's peers refuse its certificate")
+        (log.matches("the site's peers reject its certificate")
             .count()
             == 1)
             .then_some(())
@@ -78,24 +77,27 @@ fn under_spiffe_a_certificate_that_its_peers_refuse_is_said_and_fails_the_check(
     let wrong = [
         (
             authority.site("borealis"),
-            "it is that of the site borealis, and this one is atlas",
+            "certificate belongs to site borealis, but this site is atlas",
         ),
         (
             issued(&authority, &[], 2999),
-            "it does not have exactly one SPIFFE name",
+            "certificate must have exactly one SPIFFE ID",
         ),
         (
             issued(&authority, &[own, own], 2999),
-            "it does not have exactly one SPIFFE name",
+            "certificate must have exactly one SPIFFE ID",
         ),
         (
             issued(&authority, &["spiffe://example.org/site/atlas"], 2999),
-            "exactly one SPIFFE name",
+            "exactly one SPIFFE ID",
         ),
-        (issued(&authority, &[own], 2001), "it expired on 2001-01-01"),
+        (
+            issued(&authority, &[own], 2001),
+            "certificate expired on 2001-01-01",
+        ),
         (
             Authority::new().site("atlas"),
-            "no authority of authorities.pem issued it",
+            "not issued by a CA in authorities.pem",
         ),
         (
             authority.issue(&Ask {
@@ -103,7 +105,7 @@ fn under_spiffe_a_certificate_that_its_peers_refuse_is_said_and_fails_the_check(
                 until: 2999,
                 usages: &[ServerAuth],
             }),
-            "no authority of authorities.pem issued it",
+            "not issued by a CA in authorities.pem",
         ),
     ];
     for (identity, why) in wrong {
@@ -115,7 +117,7 @@ fn under_spiffe_a_certificate_that_its_peers_refuse_is_said_and_fails_the_check(
         site.write();
         is_admitted(&site);
         assert!(site.runs());
-        assert!(site.log().contains("admit its certificate again"));
+        assert!(site.log().contains("accept its certificate again"));
     }
 }
 
@@ -128,17 +130,17 @@ fn under_pin_a_certificate_that_is_none_of_its_own_pins_is_said_and_fails_the_ch
         (
             vec![right.pin()],
             wrong.clone(),
-            "its SHA-256 is not among the pins of atlas",
+            "certificate's SHA-256 is not among the pins of atlas",
         ),
         (
             vec![],
             right.clone(),
-            "its SHA-256 is not among the pins of atlas",
+            "certificate's SHA-256 is not among the pins of atlas",
         ),
         (
             vec![expired.pin()],
             expired.clone(),
-            "it expired on 2001-01-01",
+            "certificate expired on 2001-01-01",
         ),
     ] {
         let mut site = Site::new("atlas", &authority);

@@ -1,4 +1,4 @@
-//! Two sites: what one scrapes is served, pulled by the other and written to its overlay; what a peer may not say is not.
+//! Polling between two sites: valid samples scraped by one reach the other's overlay, and invalid ones do not.
 
 use crate::support::site::client::get;
 use crate::support::site::{Authority, Provider, Site, until};
@@ -116,7 +116,7 @@ fn a_peer_without_pins_is_refused_both_ways() {
     assert!(get(borealis.socket(), &atlas.identity, SIGNALS).is_err());
     let log = borealis.log();
     assert!(
-        log.contains("error=no peer is pinned to its certificate"),
+        log.contains("error=certificate does not match any peer's pin"),
         "{log}"
     );
 }
@@ -192,6 +192,6 @@ fn a_large_exporter_hides_no_load_from_peers_that_read_little() {
         (borealis.counter(polls) >= 5).then_some(())
     });
     assert!(atlas.counter("grid_signals_rows_left_out_total") > 0);
-    let said = atlas.log().matches("not all signals have room").count();
+    let said = atlas.log().matches("signals response truncated").count();
     assert_eq!(said, 1, "{}", atlas.log());
 }

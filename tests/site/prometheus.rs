@@ -1,5 +1,4 @@
-//! What Prometheus makes of a site: promtool accepts what it serves and what it shows of itself, and the alerts and the
-//! dashboard in `packaging/` speak of metrics that a daemon really shows.
+//! promtool accepts a site's signals and metrics, and the alerts and dashboard in `packaging/` use only real metrics.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write as _;

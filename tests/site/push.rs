@@ -1,5 +1,5 @@
-//! A push delivers a site, and its check waits until the daemon runs as declared; what the declaration changes, the
-//! daemon takes up through its supervisor (DESIGN.md, section 7). One site: the daemon's ports are the machine's.
+//! A push delivers a site and waits until the daemon runs with the new configuration. Only one daemon runs per test,
+//! because test machines share the host's ports.
 
 use crate::support::Bench;
 

@@ -1,4 +1,4 @@
-//! A site's identity is renewed while its peer polls it: no poll fails after its retries, under both trusts.
+//! Renewing a site's certificate causes no failed poll, in either trust mode.
 
 use crate::support::site::{Authority, Site, until};
 

@@ -1,4 +1,4 @@
-//! What a running daemon takes up, and what makes it exit with 75.
+//! Configuration changes that the daemon reloads, and those that make it exit with status 75.
 
 use crate::support::site::client::{Caller, get, post, report};
 use crate::support::site::{Ask, Authority, Provider, Site, until};
@@ -72,7 +72,7 @@ fn under_gossip_a_switch_to_pin_stops_the_take_up_of_certificates_and_spiffe_res
     until("it says that it does not take it up", || {
         site.json("status.json")?["waits_for"]
             .to_string()
-            .contains("not taken up")
+            .contains("not reloaded")
             .then_some(())
     });
     says(&site, "certificate", &taken);
@@ -126,7 +126,7 @@ fn under_gossip_there_is_no_listener_and_the_status_says_that_nothing_crosses() 
     assert!(
         status["waits_for"]
             .to_string()
-            .contains("nothing crosses sites")
+            .contains("sites exchange no signals")
     );
     // It scrapes all the same.
     until("the overlay has it", || {
@@ -178,7 +178,7 @@ fn a_push_waits_until_delivered_pins_are_taken_up_so_that_no_renewed_peer_is_ref
     let (code, said) = check(&slow);
     assert_eq!(code, Some(1), "{said}");
     assert!(
-        said.contains("has not taken up yet what was delivered"),
+        said.contains("has not reloaded the delivered configuration yet"),
         "{said}"
     );
 
@@ -220,7 +220,11 @@ fn two_networks_are_refused_with_3() {
     )
     .unwrap();
     assert_eq!(site.command().status().unwrap().code(), Some(3));
-    assert!(site.log().contains("it names 2 networks"), "{}", site.log());
+    assert!(
+        site.log().contains("2 networks are configured"),
+        "{}",
+        site.log()
+    );
 }
 
 #[test]
@@ -255,7 +259,7 @@ fn without_a_network_a_daemon_runs_as_gossip_and_pin_and_one_that_comes_restarts
     let without = with.replace(named, "site = \"atlas\"\nmode = \"poll\"\n");
     std::fs::write(site.config(), without).unwrap();
     assert_eq!(site.command().status().unwrap().code(), Some(3));
-    assert!(site.log().contains("it names no network"), "{}", site.log());
+    assert!(site.log().contains("requires a network"), "{}", site.log());
 }
 
 #[test]
@@ -356,7 +360,7 @@ fn a_daemon_that_is_stopping_is_not_one_that_runs_as_declared() {
     let checked = check(&site);
     let said = String::from_utf8_lossy(&checked.stderr).into_owned();
     assert_eq!(checked.status.code(), Some(1), "{said}");
-    assert!(said.contains("the site daemon is ending"), "{said}");
+    assert!(said.contains("the site daemon is shutting down"), "{said}");
     local.send(b"0\r\n\r\n").unwrap();
     assert_eq!(local.answer().unwrap().status, 204);
     assert!(site.ended().success());

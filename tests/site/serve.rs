@@ -1,4 +1,4 @@
-//! A site under poll serves its own gateways and its peers, and nobody else.
+//! In poll mode a site serves only its own gateways and its peers.
 
 use crate::support::site::client::{Answer, Caller, get};
 use crate::support::site::{Ask, Authority, Certified, Provider, Site, until};
@@ -179,7 +179,7 @@ fn a_provider_that_shows_nothing_to_read_is_not_one_that_was_scraped() {
             (scrapes(name, "empty") >= 2).then_some(())
         });
         assert_eq!(scrapes(name, "success"), 0);
-        let told = format!("a provider shows nothing that is a sample provider={name}");
+        let told = format!("provider returned no valid samples provider={name}");
         assert_eq!(site.log().matches(&told).count(), 1, "{}", site.log());
         // A counter is not served, and is a sample all the same.
         provider.shows("# TYPE sent counter\nsent 3\n");

@@ -12,112 +12,117 @@ fn admission() -> Admission {
     Admission::new(Limits::CONTRACT)
 }
 
-/// One that arrives at the beginning, or so many milliseconds later.
-fn arrive(admission: &Admission, address: IpAddr, is_own: bool) -> Result<Place, Refused> {
-    arrive_at(admission, address, is_own, 0)
+/// Takes a slot at time zero.
+fn acquire(admission: &Admission, address: IpAddr, is_own: bool) -> Result<Slot, LimitExceeded> {
+    acquire_at(admission, address, is_own, 0)
 }
 
-fn arrive_at(
+fn acquire_at(
     admission: &Admission,
     address: IpAddr,
     is_own: bool,
     ms: u64,
-) -> Result<Place, Refused> {
+) -> Result<Slot, LimitExceeded> {
     static BEGAN: std::sync::LazyLock<Instant> = std::sync::LazyLock::new(Instant::now);
     let now = *BEGAN + Duration::from_millis(ms);
     admission
-        .arrive(address, is_own, now)
-        .map(|(place, _)| place)
+        .acquire(address, is_own, now)
+        .map(|(slot, _)| slot)
 }
 
-/// As many handshakes of strangers as there may be, eight a source.
-fn strangers(admission: &Admission) -> Vec<Place> {
-    let places: Vec<Place> = (0..248)
-        .map(|n| arrive(admission, address(n / 8), false).unwrap())
+/// Fills all slots available to remote handshakes, eight per source.
+fn remote_handshakes(admission: &Admission) -> Vec<Slot> {
+    let slots: Vec<Slot> = (0..248)
+        .map(|n| acquire(admission, address(n / 8), false).unwrap())
         .collect();
     assert_eq!(
-        arrive(admission, address(1000), false).unwrap_err(),
-        Refused::PeersFull
+        acquire(admission, address(1000), false).unwrap_err(),
+        LimitExceeded::PeersFull
     );
-    places
+    slots
 }
 
 #[test]
 fn strangers_and_peers_hold_248_and_eight_stay_for_local_callers() {
     let admission = admission();
-    let _strangers = strangers(&admission);
-    let mut local: Vec<Place> = (0..8)
-        .map(|n| arrive(&admission, address(n), true).unwrap())
+    let _strangers = remote_handshakes(&admission);
+    let mut local: Vec<Slot> = (0..8)
+        .map(|n| acquire(&admission, address(n), true).unwrap())
         .collect();
-    for place in &mut local {
-        place.identify(&Caller::Local).unwrap();
+    for slot in &mut local {
+        slot.identify(&Caller::Local).unwrap();
     }
     assert_eq!(
-        arrive(&admission, address(1), true).unwrap_err(),
-        Refused::Full
+        acquire(&admission, address(1), true).unwrap_err(),
+        LimitExceeded::Full
     );
     drop(local.pop());
-    assert!(arrive(&admission, address(1), true).is_ok());
+    assert!(acquire(&admission, address(1), true).is_ok());
 }
 
 #[test]
 fn a_caller_from_an_own_address_takes_the_place_of_the_oldest_that_stalls() {
     let admission = admission();
-    let mut strangers = strangers(&admission);
-    let mut local: Vec<Place> = (0..8)
-        .map(|n| arrive(&admission, address(n), true).unwrap())
+    let mut remote_handshakes = remote_handshakes(&admission);
+    let mut local: Vec<Slot> = (0..8)
+        .map(|n| acquire(&admission, address(n), true).unwrap())
         .collect();
     for ms in [0, 499] {
-        let refused = arrive_at(&admission, address(1), true, ms).unwrap_err();
-        assert_eq!(refused, Refused::Full);
+        let refused = acquire_at(&admission, address(1), true, ms).unwrap_err();
+        assert_eq!(refused, LimitExceeded::Full);
     }
-    let mut ninth = arrive_at(&admission, address(1), true, 500).unwrap();
+    let mut ninth = acquire_at(&admission, address(1), true, 500).unwrap();
     assert_eq!(ninth.identify(&Caller::Local), Ok(()));
     assert_eq!(admission.held().all(), 256);
-    // The oldest is out, even if it has just named itself, and gives nothing back twice.
-    assert_eq!(strangers[0].identify(&peer(1)), Err(Refused::Full));
-    drop(strangers.remove(0));
+    // An evicted connection cannot be identified, and does not release its slot twice.
+    assert_eq!(
+        remote_handshakes[0].identify(&peer(1)),
+        Err(LimitExceeded::Full)
+    );
+    drop(remote_handshakes.remove(0));
     assert_eq!(admission.held().all(), 256);
-    // No stranger takes a place, however long others stall.
-    let refused = arrive_at(&admission, address(1000), false, 9_000).unwrap_err();
-    assert_eq!(refused, Refused::Full);
-    // Nobody who is known is put out.
-    for place in &mut local {
-        place.identify(&Caller::Local).unwrap();
+    // Remote connections never evict others.
+    let refused = acquire_at(&admission, address(1000), false, 9_000).unwrap_err();
+    assert_eq!(refused, LimitExceeded::Full);
+    // Authenticated connections are never evicted.
+    for slot in &mut local {
+        slot.identify(&Caller::Local).unwrap();
     }
-    for (n, place) in (0..).zip(&mut strangers) {
-        place.identify(&peer(n / 8)).unwrap();
+    for (n, slot) in (0..).zip(&mut remote_handshakes) {
+        slot.identify(&peer(n / 8)).unwrap();
     }
     assert_eq!(
-        arrive_at(&admission, address(1), true, 9_000).unwrap_err(),
-        Refused::Full
+        acquire_at(&admission, address(1), true, 9_000).unwrap_err(),
+        LimitExceeded::Full
     );
 }
 
 #[test]
 fn handshakes_from_own_addresses_leave_half_of_the_places_to_peers() {
     let admission = admission();
-    let next = |ms| arrive_at(&admission, address(1), true, ms);
-    let mut elsewhere = arrive(&admission, address(1000), false).unwrap();
-    let _silent: Vec<Place> = (0..128).map(|_| next(0).unwrap()).collect();
-    // Any user of the machine can hold these, so one past them gets a place of theirs, and none that a peer could have:
-    // neither a free one nor that of an older handshake from elsewhere.
-    assert_eq!(next(499).unwrap_err(), Refused::Full);
+    let next = |ms| acquire_at(&admission, address(1), true, ms);
+    let mut elsewhere = acquire(&admission, address(1000), false).unwrap();
+    let _silent: Vec<Slot> = (0..128).map(|_| next(0).unwrap()).collect();
+    // At this limit, a new own-address handshake must evict one of the same kind. It gets neither a free slot nor that
+    // of an older remote handshake.
+    assert_eq!(next(499).unwrap_err(), LimitExceeded::Full);
     let mut gateway = next(500).unwrap();
     assert_eq!(admission.held().own, 128);
-    // Nor is it kept out where as many wait as may, however often these are begun anew.
-    let pressing = admission.press(address(1), Instant::now());
+    // A forced acquisition succeeds even if no handshake has stalled.
+    let forced = admission.force_acquire(address(1), Instant::now());
     assert_eq!(admission.held().own, 128);
-    drop(pressing.unwrap());
+    drop(forced.unwrap());
     assert_eq!(
-        admission.press(address(1), Instant::now()).unwrap_err(),
-        Refused::Full
+        admission
+            .force_acquire(address(1), Instant::now())
+            .unwrap_err(),
+        LimitExceeded::Full
     );
     assert_eq!(elsewhere.identify(&peer(99)), Ok(()));
     assert_eq!(gateway.identify(&Caller::Local), Ok(()));
     let _another = next(500).unwrap();
-    let peers: Result<Vec<Place>, Refused> = (0..127)
-        .map(|n| arrive(&admission, address(2 + n / 8), false))
+    let peers: Result<Vec<Slot>, LimitExceeded> = (0..127)
+        .map(|n| acquire(&admission, address(2 + n / 8), false))
         .collect();
     assert!(peers.is_ok());
     assert_eq!(admission.held().all(), 256);
@@ -131,53 +136,55 @@ async fn one_whose_place_is_taken_is_told() {
     };
     let admission = Admission::new(limits);
     let now = Instant::now();
-    let (_first, evicted) = admission.arrive(address(1), true, now).unwrap();
-    let _second = admission.arrive(address(1), true, now + STALLS).unwrap();
+    let (_first, evicted) = admission.acquire(address(1), true, now).unwrap();
+    let _second = admission
+        .acquire(address(1), true, now + STALL_AGE)
+        .unwrap();
     assert_eq!(evicted.await, Ok(()));
 }
 
 #[test]
 fn a_peer_from_an_own_address_does_not_take_what_is_kept_for_local_callers() {
     let admission = admission();
-    let _strangers = strangers(&admission);
-    let mut place = arrive(&admission, address(1), true).unwrap();
-    assert_eq!(place.identify(&peer(1)), Err(Refused::PeersFull));
-    drop(place);
+    let _strangers = remote_handshakes(&admission);
+    let mut slot = acquire(&admission, address(1), true).unwrap();
+    assert_eq!(slot.identify(&peer(1)), Err(LimitExceeded::PeersFull));
+    drop(slot);
     assert_eq!(admission.held().own, 0);
 }
 
 #[test]
 fn a_stranger_who_becomes_a_peer_stays_counted_once() {
     let admission = admission();
-    let mut strangers = strangers(&admission);
-    for (n, place) in (0..).zip(&mut strangers) {
-        place.identify(&peer(n / 8)).unwrap();
+    let mut remote_handshakes = remote_handshakes(&admission);
+    for (n, slot) in (0..).zip(&mut remote_handshakes) {
+        slot.identify(&peer(n / 8)).unwrap();
     }
-    let held = Held {
+    let held = ConnectionCounts {
         peers: 248,
-        ..Held::default()
+        ..ConnectionCounts::default()
     };
     assert_eq!(admission.held(), held);
     assert_eq!(
-        arrive(&admission, address(1000), false).unwrap_err(),
-        Refused::PeersFull
+        acquire(&admission, address(1000), false).unwrap_err(),
+        LimitExceeded::PeersFull
     );
-    drop(strangers.pop());
-    assert!(arrive(&admission, address(1000), false).is_ok());
+    drop(remote_handshakes.pop());
+    assert!(acquire(&admission, address(1000), false).is_ok());
 }
 
 #[test]
 fn local_callers_share_the_256_and_have_no_quota() {
     let admission = admission();
-    let mut places = Vec::new();
+    let mut slots = Vec::new();
     for _ in 0..256 {
-        let mut place = arrive(&admission, address(1), true).unwrap();
-        place.identify(&Caller::Local).unwrap();
-        places.push(place);
+        let mut slot = acquire(&admission, address(1), true).unwrap();
+        slot.identify(&Caller::Local).unwrap();
+        slots.push(slot);
     }
     for is_own in [true, false] {
-        let refused = arrive_at(&admission, address(1), is_own, 9_000).unwrap_err();
-        assert_eq!(refused, Refused::Full);
+        let refused = acquire_at(&admission, address(1), is_own, 9_000).unwrap_err();
+        assert_eq!(refused, LimitExceeded::Full);
     }
 }
 
@@ -186,17 +193,17 @@ fn a_source_has_eight_handshakes_and_an_ipv6_source_is_a_64() {
     let admission = admission();
     let v6 = |text: &str| text.parse::<IpAddr>().unwrap();
     let other = v6("2001:db8:0:1:ffff::");
-    let mut places: Vec<Place> = (0..8)
-        .map(|n| arrive(&admission, v6(&format!("2001:db8:0:1::{n}")), false).unwrap())
+    let mut slots: Vec<Slot> = (0..8)
+        .map(|n| acquire(&admission, v6(&format!("2001:db8:0:1::{n}")), false).unwrap())
         .collect();
     assert_eq!(
-        arrive(&admission, other, false).unwrap_err(),
-        Refused::Source
+        acquire(&admission, other, false).unwrap_err(),
+        LimitExceeded::Source
     );
-    assert!(arrive(&admission, v6("2001:db8:0:2::1"), false).is_ok());
-    // One that is known does not shake hands any more.
-    places[0].identify(&peer(1)).unwrap();
-    assert!(arrive(&admission, other, false).is_ok());
+    assert!(acquire(&admission, v6("2001:db8:0:2::1"), false).is_ok());
+    // An authenticated connection no longer counts against its source.
+    slots[0].identify(&peer(1)).unwrap();
+    assert!(acquire(&admission, other, false).is_ok());
     assert_eq!(
         Source::of(v6("::ffff:10.0.0.1")),
         Source::of(v6("10.0.0.1"))
@@ -206,20 +213,20 @@ fn a_source_has_eight_handshakes_and_an_ipv6_source_is_a_64() {
 #[test]
 fn a_site_has_eight_connections_and_one_past_its_share_counts_until_it_is_gone() {
     let admission = admission();
-    let mut places = Vec::new();
+    let mut slots = Vec::new();
     for n in 0..8 {
-        let mut place = arrive(&admission, address(n), false).unwrap();
-        place.identify(&peer(1)).unwrap();
-        places.push(place);
+        let mut slot = acquire(&admission, address(n), false).unwrap();
+        slot.identify(&peer(1)).unwrap();
+        slots.push(slot);
     }
-    let mut past = arrive(&admission, address(9), false).unwrap();
-    assert_eq!(past.identify(&peer(1)), Err(Refused::Share));
+    let mut past = acquire(&admission, address(9), false).unwrap();
+    assert_eq!(past.identify(&peer(1)), Err(LimitExceeded::Share));
     assert_eq!(admission.held().foreign, 1);
     assert_eq!(past.identify(&peer(2)), Ok(()));
     drop(past);
-    drop(places);
-    assert_eq!(admission.held(), Held::default());
-    let account = admission.account();
-    assert!(account.sites.is_empty() && account.sources.is_empty());
-    assert!(account.shaking.is_empty());
+    drop(slots);
+    assert_eq!(admission.held(), ConnectionCounts::default());
+    let table = admission.table();
+    assert!(table.sites.is_empty() && table.sources.is_empty());
+    assert!(table.pending.is_empty());
 }

@@ -1,4 +1,4 @@
-//! A stream whose writes may stall only so long: a caller that does not read holds no connection for ever.
+//! A write timeout, so that a client that stops reading cannot hold a connection forever.
 
 use std::future::Future as _;
 use std::io;
@@ -9,26 +9,25 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, Sleep};
 
-/// The stream.
+/// A stream whose writes fail after making no progress for `timeout`.
 #[derive(Debug)]
-pub struct Patient<S> {
+pub struct WriteTimeout<S> {
     stream: S,
-    patience: Duration,
+    timeout: Duration,
     stalled: Option<Pin<Box<Sleep>>>,
 }
 
-impl<S> Patient<S> {
-    /// A stream of which a write may stall for `patience`.
-    pub fn new(stream: S, patience: Duration) -> Self {
+impl<S> WriteTimeout<S> {
+    pub fn new(stream: S, timeout: Duration) -> Self {
         Self {
             stream,
-            patience,
+            timeout,
             stalled: None,
         }
     }
 }
 
-impl<S: AsyncWrite + Unpin> Patient<S> {
+impl<S: AsyncWrite + Unpin> WriteTimeout<S> {
     fn within<T>(
         &mut self,
         cx: &mut Context<'_>,
@@ -39,16 +38,16 @@ impl<S: AsyncWrite + Unpin> Patient<S> {
             self.stalled = None;
             return written;
         }
-        let patience = self.patience;
+        let timeout = self.timeout;
         let stalled = self
             .stalled
-            .get_or_insert_with(|| Box::pin(tokio::time::sleep_until(Instant::now() + patience)));
+            .get_or_insert_with(|| Box::pin(tokio::time::sleep_until(Instant::now() + timeout)));
         ready!(stalled.as_mut().poll(cx));
         Poll::Ready(Err(io::ErrorKind::TimedOut.into()))
     }
 }
 
-impl<S: AsyncRead + Unpin> AsyncRead for Patient<S> {
+impl<S: AsyncRead + Unpin> AsyncRead for WriteTimeout<S> {
     fn poll_read(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -58,7 +57,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for Patient<S> {
     }
 }
 
-impl<S: AsyncWrite + Unpin> AsyncWrite for Patient<S> {
+impl<S: AsyncWrite + Unpin> AsyncWrite for WriteTimeout<S> {
     fn poll_write(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -83,11 +82,11 @@ mod tests {
     #[tokio::test]
     async fn a_write_that_nobody_reads_ends_and_one_that_is_read_does_not() {
         let (mut near, far) = tokio::io::duplex(16);
-        let mut patient = Patient::new(far, Duration::from_millis(50));
-        patient.write_all(&[0; 16]).await.unwrap();
-        let stalled = patient.write_all(&[0; 16]).await.unwrap_err();
+        let mut stream = WriteTimeout::new(far, Duration::from_millis(50));
+        stream.write_all(&[0; 16]).await.unwrap();
+        let stalled = stream.write_all(&[0; 16]).await.unwrap_err();
         assert_eq!(stalled.kind(), io::ErrorKind::TimedOut);
         near.read_exact(&mut [0; 16]).await.unwrap();
-        patient.write_all(&[0; 16]).await.unwrap();
+        stream.write_all(&[0; 16]).await.unwrap();
     }
 }

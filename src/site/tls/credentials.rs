@@ -1,8 +1,7 @@
-//! Mutual TLS 1.2 and 1.3, for the server and for the dialling side.
+//! Mutual TLS 1.2 and 1.3 for the server and the client.
 //!
-//! Invariants: whoever is nobody fails the handshake and never reaches HTTP; no session is resumed, since a resumed one
-//! would skip the question who the caller is; the certificates that are shown and judged by are read anew for every
-//! connection.
+//! Untrusted certificates fail the handshake. Session resumption is disabled because it would skip verification. Each
+//! connection uses the current identity and trust store.
 
 use std::sync::{Arc, PoisonError, RwLock};
 
@@ -19,11 +18,11 @@ use rustls::{
 };
 
 use super::identity::Identity;
-use super::trust::{Known, Stranger};
+use super::trust::{CertRejection, TrustStore};
 use crate::words::NodeName;
 
-/// The part of a verifier that only asks whether who shows a certificate has its key: by its field `algorithms`.
-macro_rules! signatures {
+/// Implements a verifier's handshake signature methods using its `algorithms` field.
+macro_rules! signature_methods {
     () => {
         fn verify_tls12_signature(
             &self,
@@ -46,94 +45,90 @@ macro_rules! signatures {
         }
     };
 }
-pub(super) use signatures;
+pub(crate) use signature_methods;
 
-/// Who the site is and whom it knows: read for every connection, replaced when a file changes.
+/// The site's identity and trust store, which are replaced on reload.
 #[derive(Debug)]
 pub struct Credentials {
     identity: RwLock<Arc<Identity>>,
-    known: RwLock<Arc<Known>>,
+    trust_store: RwLock<Arc<TrustStore>>,
     provider: Arc<CryptoProvider>,
 }
 
 impl Credentials {
-    /// These, to begin with.
     #[must_use]
-    pub fn new(identity: Arc<Identity>, known: Known) -> Self {
+    pub fn new(identity: Arc<Identity>, trust_store: TrustStore) -> Self {
         Self {
             identity: RwLock::new(identity),
-            known: RwLock::new(Arc::new(known)),
+            trust_store: RwLock::new(Arc::new(trust_store)),
             provider: Arc::new(rustls::crypto::ring::default_provider()),
         }
     }
 
-    /// Who the site is now.
     #[must_use]
     pub fn identity(&self) -> Arc<Identity> {
         let identity = self.identity.read().unwrap_or_else(PoisonError::into_inner);
         Arc::clone(&identity)
     }
 
-    /// Whom it knows now.
     #[must_use]
-    pub fn known(&self) -> Arc<Known> {
-        let known = self.known.read().unwrap_or_else(PoisonError::into_inner);
-        Arc::clone(&known)
+    pub fn trust_store(&self) -> Arc<TrustStore> {
+        let trust_store = self
+            .trust_store
+            .read()
+            .unwrap_or_else(PoisonError::into_inner);
+        Arc::clone(&trust_store)
     }
 
-    /// Takes up others.
-    pub fn replace(&self, identity: Arc<Identity>, known: Known) {
+    pub fn replace(&self, identity: Arc<Identity>, trust_store: TrustStore) {
         *self
             .identity
             .write()
             .unwrap_or_else(PoisonError::into_inner) = identity;
-        *self.known.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(known);
+        *self
+            .trust_store
+            .write()
+            .unwrap_or_else(PoisonError::into_inner) = Arc::new(trust_store);
     }
 
-    /// The configuration of the listener.
-    ///
-    /// # Errors
-    /// When the provider lacks a version of TLS, which ring does not.
+    /// The TLS configuration for the listener.
     pub fn server(self: &Arc<Self>) -> Result<ServerConfig, Error> {
-        let judge = Judge::new(self, None);
+        let verifier = CertVerifier::new(self, None);
         let mut config = ServerConfig::builder_with_provider(Arc::clone(&self.provider))
             .with_protocol_versions(&[&rustls::version::TLS13, &rustls::version::TLS12])?
-            .with_client_cert_verifier(Arc::new(judge))
-            .with_cert_resolver(Arc::new(Own(Arc::clone(self))));
+            .with_client_cert_verifier(Arc::new(verifier))
+            .with_cert_resolver(Arc::new(CertResolver(Arc::clone(self))));
         config.session_storage = Arc::new(NoServerSessionStorage {});
         config.send_tls13_tickets = 0;
         config.alpn_protocols = vec![b"http/1.1".to_vec()];
         Ok(config)
     }
 
-    /// The configuration with which `dialled` is dialled, who has to be it.
-    ///
-    /// # Errors
-    /// When the provider lacks a version of TLS, which ring does not.
-    pub fn client(self: &Arc<Self>, dialled: &NodeName) -> Result<ClientConfig, Error> {
-        let judge = Judge::new(self, Some(dialled.clone()));
+    /// A client configuration that accepts only the site `expected`.
+    pub fn client(self: &Arc<Self>, expected: &NodeName) -> Result<ClientConfig, Error> {
+        let verifier = CertVerifier::new(self, Some(expected.clone()));
         let mut config = ClientConfig::builder_with_provider(Arc::clone(&self.provider))
             .with_protocol_versions(&[&rustls::version::TLS13, &rustls::version::TLS12])?
             .dangerous()
-            .with_custom_certificate_verifier(Arc::new(judge))
-            .with_client_cert_resolver(Arc::new(Own(Arc::clone(self))));
+            .with_custom_certificate_verifier(Arc::new(verifier))
+            .with_client_cert_resolver(Arc::new(CertResolver(Arc::clone(self))));
         config.resumption = Resumption::disabled();
         config.alpn_protocols = vec![b"http/1.1".to_vec()];
         Ok(config)
     }
 }
 
-/// Shows the site's own certificate, the current one.
+/// Presents the site's current certificate.
 #[derive(Debug)]
-struct Own(Arc<Credentials>);
+struct CertResolver(Arc<Credentials>);
 
-impl ResolvesServerCert for Own {
+impl ResolvesServerCert for CertResolver {
     fn resolve(&self, _: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
         Some(Arc::clone(&self.0.identity().certified))
     }
 }
 
-impl ResolvesClientCert for Own {
+impl ResolvesClientCert for CertResolver {
     fn resolve(&self, _: &[&[u8]], _: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
         Some(Arc::clone(&self.0.identity().certified))
     }
@@ -142,30 +137,30 @@ impl ResolvesClientCert for Own {
     }
 }
 
-/// Asks [`Known`] who a certificate is.
+/// Verifies certificates against the current [`TrustStore`].
 #[derive(Debug)]
-struct Judge {
+struct CertVerifier {
     credentials: Arc<Credentials>,
-    dialled: Option<NodeName>,
+    expected: Option<NodeName>,
     algorithms: WebPkiSupportedAlgorithms,
 }
 
-impl Judge {
-    fn new(credentials: &Arc<Credentials>, dialled: Option<NodeName>) -> Self {
+impl CertVerifier {
+    fn new(credentials: &Arc<Credentials>, expected: Option<NodeName>) -> Self {
         Self {
             credentials: Arc::clone(credentials),
-            dialled,
+            expected,
             algorithms: credentials.provider.signature_verification_algorithms,
         }
     }
 }
 
-/// A stranger, as rustls passes it on: the cause stays readable in the log, the caller gets an alert.
-fn refuse(stranger: Stranger) -> Error {
-    CertificateError::Other(OtherError(Arc::new(stranger))).into()
+/// Wraps a rejection for rustls. The reason is available for the log; the other side gets only a TLS alert.
+fn reject(rejection: CertRejection) -> Error {
+    CertificateError::Other(OtherError(Arc::new(rejection))).into()
 }
 
-impl ClientCertVerifier for Judge {
+impl ClientCertVerifier for CertVerifier {
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
         &[]
     }
@@ -176,15 +171,15 @@ impl ClientCertVerifier for Judge {
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
         self.credentials
-            .known()
+            .trust_store()
             .caller(leaf, now)
             .map(|_| ClientCertVerified::assertion())
-            .map_err(refuse)
+            .map_err(reject)
     }
-    signatures!();
+    signature_methods!();
 }
 
-impl ServerCertVerifier for Judge {
+impl ServerCertVerifier for CertVerifier {
     fn verify_server_cert(
         &self,
         leaf: &CertificateDer<'_>,
@@ -193,14 +188,14 @@ impl ServerCertVerifier for Judge {
         _: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        let Some(dialled) = &self.dialled else {
+        let Some(expected) = &self.expected else {
             return Err(CertificateError::ApplicationVerificationFailure.into());
         };
         self.credentials
-            .known()
-            .is_site(leaf, now, dialled)
+            .trust_store()
+            .verify_server(leaf, now, expected)
             .map(|()| ServerCertVerified::assertion())
-            .map_err(refuse)
+            .map_err(reject)
     }
-    signatures!();
+    signature_methods!();
 }

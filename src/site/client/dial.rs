@@ -1,5 +1,4 @@
-//! Dials a site and asks it one thing over mutual TLS: what the poller and whoever reads a site by hand share; and the way
-//! there, which a gateway's reports go too.
+//! One request to a site over mutual TLS, used by the poller and `grid signals get`. Reports share `connect`.
 
 use std::io;
 use std::net::SocketAddr;
@@ -9,48 +8,48 @@ use rustls::pki_types::ServerName;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
-use super::fetch::{Answer, FetchError, get};
-use super::reach::{PEERS, first};
-use super::tls::Credentials;
-use crate::signals::reading::AnswerError;
+use super::connect::{PEERS, connect_any};
+use super::http::{FetchError, HttpResponse, get};
+use crate::signals::reading::ResponseError;
+use crate::site::tls::credentials::Credentials;
 use crate::words::{NodeName, PeerHost, is_special};
 
-/// Why a poll gave nothing.
+/// Why a poll failed.
 #[derive(Debug, thiserror::Error)]
 pub enum PollError {
-    /// Nobody answered in time.
-    #[error("no answer in time")]
+    /// The request timed out.
+    #[error("request timed out")]
     Timeout,
-    /// Nobody listens there.
+    /// The connection was refused.
     #[error("connection refused")]
     Refused,
-    /// The connection cannot be made, or broke.
+    /// The connection could not be established or was lost.
     #[error("{0}")]
     Transport(String),
-    /// The server failed.
-    #[error("it answers with {0}")]
+    /// The server returned a 5xx status.
+    #[error("server returned HTTP {0}")]
     Server(hyper::StatusCode),
-    /// The server refused.
-    #[error("it answers with {0}")]
+    /// The server returned another unexpected status.
+    #[error("server returned HTTP {0}")]
     Status(hyper::StatusCode),
-    /// It is not the site that was dialled.
+    /// The server's certificate failed verification.
     #[error("{0}")]
     Identity(String),
-    /// No peer is there.
+    /// The address is not allowed for peers.
     #[error(
-        "{0} is not an address of a peer: loopback, link-local or of a cloud's metadata; `special_addresses` of `[signals.settings]` admits it"
+        "peer address {0} is a loopback, link-local or cloud metadata address; set `special_addresses` in `[signals.settings]` to allow it"
     )]
     Address(SocketAddr),
-    /// Past the bound.
-    #[error("the answer is larger than {0} bytes")]
+    /// The response exceeds the size limit.
+    #[error("response is larger than {0} bytes")]
     TooLarge(usize),
-    /// It makes no sense.
+    /// The response is invalid.
     #[error(transparent)]
-    Answer(#[from] AnswerError),
+    Answer(#[from] ResponseError),
 }
 
 impl PollError {
-    /// The word for the label `outcome` of `grid_peer_poll_total`.
+    /// The `outcome` label of `grid_peer_poll_total`.
     pub(super) fn outcome(&self) -> &'static str {
         match self {
             Self::Timeout => "timeout",
@@ -60,13 +59,13 @@ impl PollError {
             Self::Status(_) => "status",
             Self::Identity(_) => "identity",
             Self::Address(_) => "address",
-            Self::TooLarge(_) | Self::Answer(AnswerError::Exposition(_)) => "too_large",
-            Self::Answer(AnswerError::NoDate) => "no_date",
+            Self::TooLarge(_) | Self::Answer(ResponseError::Exposition(_)) => "too_large",
+            Self::Answer(ResponseError::NoDate) => "no_date",
         }
     }
 
-    /// Whether the same again may work a moment later.
-    pub(super) fn may_pass(&self) -> bool {
+    /// Whether a retry may succeed.
+    pub(super) fn is_transient(&self) -> bool {
         matches!(
             self,
             Self::Timeout | Self::Refused | Self::Transport(_) | Self::Server(_)
@@ -76,9 +75,9 @@ impl PollError {
 
 impl From<io::Error> for PollError {
     fn from(error: io::Error) -> Self {
-        let of_tls = error.get_ref().and_then(|inner| inner.downcast_ref());
-        match (of_tls, error.kind()) {
-            // Our own judgement comes wrapped in what rustls prints for its debugging.
+        let tls_error = error.get_ref().and_then(|inner| inner.downcast_ref());
+        match (tls_error, error.kind()) {
+            // Unwrap our verifier's error, which rustls would print in `Debug` format.
             (Some(rustls::Error::InvalidCertificate(rustls::CertificateError::Other(why))), _) => {
                 Self::Identity(why.0.to_string())
             }
@@ -93,14 +92,14 @@ impl From<io::Error> for PollError {
 impl From<FetchError> for PollError {
     fn from(error: FetchError) -> Self {
         match error {
-            FetchError::TooLarge(most) => Self::TooLarge(most),
-            other => Self::Transport(chain(&other)),
+            FetchError::TooLarge(max_bytes) => Self::TooLarge(max_bytes),
+            other => Self::Transport(with_causes(&other)),
         }
     }
 }
 
-/// An error with its causes: hyper says of itself only that the connection failed.
-fn chain(error: &dyn std::error::Error) -> String {
+/// Formats an error with its causes, because hyper's own message has no detail.
+fn with_causes(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();
     let mut cause = error.source();
     while let Some(inner) = cause {
@@ -113,29 +112,28 @@ fn chain(error: &dyn std::error::Error) -> String {
     text
 }
 
-/// Whom to ask, and what.
+/// A GET request to a site.
 pub(super) struct Dial<'a> {
-    /// Who it has to be.
+    /// The identity that the server must prove.
     pub site: &'a NodeName,
-    /// Where it is.
     pub host: &'a PeerHost,
-    /// Where it listens.
     pub port: u16,
     /// The path, with its query.
     pub path: &'a str,
-    /// The most bytes of body that are read.
-    pub most: usize,
-    /// Whether it may be at an address that no peer has.
-    pub may_be_special: bool,
+    /// Maximum size of the response body.
+    pub max_bytes: usize,
+    /// Whether loopback, link-local and cloud metadata addresses are allowed.
+    pub allow_special: bool,
 }
 
 impl Dial<'_> {
-    /// Asks once. The caller keeps the deadline; dropping this closes the connection.
-    ///
-    /// # Errors
-    /// When there is no whole answer of the dialled site with 200.
-    pub(super) async fn get(&self, credentials: &Arc<Credentials>) -> Result<Answer, PollError> {
-        let stream = connect(self.host, self.port, self.may_be_special).await?;
+    /// Sends the request once; any status other than 200 is an error. The caller must apply a timeout. Dropping the
+    /// future closes the connection.
+    pub(super) async fn get(
+        &self,
+        credentials: &Arc<Credentials>,
+    ) -> Result<HttpResponse, PollError> {
+        let stream = connect(self.host, self.port, self.allow_special).await?;
         let config = credentials.client(self.site);
         let config = config.map_err(|error| PollError::Transport(error.to_string()))?;
         let name = format!("{}.grid.internal", self.site);
@@ -145,31 +143,31 @@ impl Dial<'_> {
         let stream = TlsConnector::from(Arc::new(config))
             .connect(name, stream)
             .await?;
-        let answer = get(stream, &authority, self.path, self.most).await?;
-        if answer.status.is_server_error() {
-            return Err(PollError::Server(answer.status));
+        let response = get(stream, &authority, self.path, self.max_bytes).await?;
+        if response.status.is_server_error() {
+            return Err(PollError::Server(response.status));
         }
-        if answer.status != hyper::StatusCode::OK {
-            return Err(PollError::Status(answer.status));
+        if response.status != hyper::StatusCode::OK {
+            return Err(PollError::Status(response.status));
         }
-        Ok(answer)
+        Ok(response)
     }
 }
 
-/// Connects to the first address that answers; a name is resolved anew each time.
+/// Connects to the first address that responds. Host names are resolved on every call.
 pub(super) async fn connect(
     host: &PeerHost,
     port: u16,
-    may_be_special: bool,
+    allow_special: bool,
 ) -> Result<TcpStream, PollError> {
     let mut addresses = match host {
         PeerHost::Address(address) => vec![SocketAddr::new(*address, port)],
         PeerHost::Name(name) => PEERS
             .addresses(name.as_ref(), port)
             .await
-            .map_err(|error| PollError::Transport(format!("{name} cannot be resolved: {error}")))?,
+            .map_err(|error| PollError::Transport(format!("failed to resolve {name}: {error}")))?,
     };
-    if !may_be_special {
+    if !allow_special {
         let special = addresses.iter().find(|address| is_special(address.ip()));
         let special = special.copied();
         addresses.retain(|address| !is_special(address.ip()));
@@ -177,5 +175,5 @@ pub(super) async fn connect(
             return Err(PollError::Address(special));
         }
     }
-    Ok(first(addresses).await?)
+    Ok(connect_any(addresses).await?)
 }

@@ -1,4 +1,4 @@
-//! What a leaf certificate says of itself: its digest, its dates and its SPIFFE identity. Nothing here is trusted yet.
+//! Extracts the digest, validity period and SPIFFE ID of a leaf certificate, without verifying it.
 
 use rustls::pki_types::UnixTime;
 use x509_parser::extensions::GeneralName;
@@ -6,50 +6,46 @@ use x509_parser::prelude::{FromDer as _, X509Certificate};
 
 use crate::words::{Digest, NodeName};
 
-/// The domain of all identities, and the path below which sites are.
+/// The prefix of every site's SPIFFE ID.
 const SITE_ID: &str = "spiffe://grid.internal/site/";
 
-/// The largest certificate that is read, in bytes.
-pub const LARGEST: usize = 64 * 1024;
+/// Maximum size of a certificate.
+pub const MAX_BYTES: usize = 64 * 1024;
 
 /// A certificate that cannot be read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("it is not an X.509 certificate")]
+#[error("invalid X.509 certificate")]
 pub struct LeafError;
 
-/// Which site a certificate says that it is.
+/// The SPIFFE IDs in a certificate.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Spiffe {
     /// No `spiffe://` name.
     None,
-    /// Exactly one, and it is a site's.
+    /// Exactly one, which names a site.
     Site(NodeName),
-    /// Exactly one, of another domain, or not a site's.
+    /// Exactly one, with a different trust domain or path.
     Other,
-    /// More than one: then it is nobody's.
+    /// More than one, which identifies no site.
     Several,
 }
 
 /// A leaf certificate.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Leaf {
-    /// SHA-256 of its DER.
+    /// SHA-256 of the DER encoding.
     pub digest: Digest,
-    /// Its SPIFFE identity.
     pub spiffe: Spiffe,
-    /// From when it holds, in seconds of the epoch.
+    /// Start of the validity period, in Unix seconds.
     pub not_before: i64,
-    /// The last second in which it holds.
+    /// End of the validity period (inclusive), in Unix seconds.
     pub not_after: i64,
 }
 
 impl Leaf {
-    /// Reads a certificate.
-    ///
-    /// # Errors
-    /// When it is none.
+    /// Parses a DER-encoded certificate.
     pub fn read(der: &[u8]) -> Result<Self, LeafError> {
-        if der.len() > LARGEST {
+        if der.len() > MAX_BYTES {
             return Err(LeafError);
         }
         let (rest, certificate) = X509Certificate::from_der(der).map_err(|_| LeafError)?;
@@ -69,16 +65,16 @@ impl Leaf {
         })
     }
 
-    /// Whether it holds at `now`.
+    /// Whether `now` is within the validity period.
     #[must_use]
-    pub fn holds(&self, now: UnixTime) -> bool {
+    pub fn is_valid_at(&self, now: UnixTime) -> bool {
         let now = i64::try_from(now.as_secs()).unwrap_or(i64::MAX);
         (self.not_before..=self.not_after).contains(&now)
     }
 }
 
-/// The SPIFFE identity among the names of a certificate. A scheme has no case (RFC 3986, section 3.1), so that one in
-/// capitals counts, and then is not one of ours.
+/// Finds the SPIFFE ID among the subject alternative names. URI schemes are case-insensitive (RFC 3986, section 3.1),
+/// so an upper-case scheme counts as an ID, but never names a site.
 fn spiffe(names: &[GeneralName<'_>]) -> Spiffe {
     let is_spiffe = |uri: &str| {
         let scheme = uri.split(':').next().unwrap_or_default();
@@ -141,6 +137,6 @@ mod tests {
     #[test]
     fn what_is_no_certificate_is_refused() {
         assert_eq!(Leaf::read(b""), Err(LeafError));
-        assert_eq!(Leaf::read(&vec![0x30; LARGEST + 1]), Err(LeafError));
+        assert_eq!(Leaf::read(&vec![0x30; MAX_BYTES + 1]), Err(LeafError));
     }
 }

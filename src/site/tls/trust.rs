@@ -1,13 +1,13 @@
-//! Who a certificate is: the one place where that is decided, for callers and for the sites that are dialled.
+//! Maps certificates to identities, for both clients and servers.
 //!
-//! - `Local` is this site's own current leaf, by SHA-256 of its DER, under both trusts.
-//! - Under `pin` a leaf is the peer among whose pins its SHA-256 is. A peer without pins is refused both ways.
-//! - Under `spiffe` it is the declared site that its one SPIFFE name says, if one of the mesh's authorities issued it
-//!   directly. The own name on another leaf than the own is refused.
-//! - Whoever is not in its dates is nobody, under both trusts; but for `Local`, whom a renewal that is late is not to cut
-//!   off from its own site.
+//! - The site's own current certificate, matched by SHA-256, is `Local` in both trust modes.
+//! - In `pin` mode, a certificate identifies the peer that has its SHA-256 as a pin.
+//! - In `spiffe` mode, a certificate issued directly by a mesh CA identifies the declared site in its single SPIFFE ID.
+//!   Any other certificate with this site's own ID is rejected.
+//! - Certificates outside their validity period are rejected, except for `Local`: a late renewal must not cut gateways
+//!   off from their site.
 //!
-//! Whoever holds a certificate has shown in the handshake that it holds the key; this file does not see that.
+//! Possession of the private key is proved by the TLS handshake, not here.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -18,55 +18,47 @@ use super::leaf::{Leaf, LeafError, Spiffe};
 use crate::signals::site::{Peer, Pins};
 use crate::words::{Digest, NodeName, PeerTrust};
 
-/// Whom a caller's certificate names.
+/// An authenticated client.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Caller {
-    /// This site itself: its gateways.
+    /// A holder of the site's own certificate, such as a gateway.
     Local,
     /// Another site of the mesh.
     Peer(NodeName),
 }
 
-/// Why a certificate is nobody's.
+/// Why a certificate is not trusted.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum Stranger {
-    /// Not a certificate.
+pub enum CertRejection {
     #[error(transparent)]
     Unreadable(#[from] LeafError),
-    /// Not yet, or no longer.
-    #[error("its certificate does not hold at this time")]
-    Dates,
-    /// No peer has this pin.
-    #[error("no peer is pinned to its certificate")]
+    #[error("certificate has expired or is not yet valid")]
+    OutsideValidity,
+    #[error("certificate does not match any peer's pin")]
     Unpinned,
-    /// No authority of the mesh issued it.
-    #[error("no authority of the mesh issued its certificate for this use")]
-    Unissued,
-    /// It does not have exactly one SPIFFE name of a site.
-    #[error("its certificate does not have exactly one SPIFFE name, of a site of grid.internal")]
-    Nameless,
-    /// It says it is a site that this one does not know.
-    #[error("its certificate names {0}, which is no declared site")]
+    #[error("certificate was not issued by a mesh CA for this purpose")]
+    UntrustedIssuer,
+    #[error("certificate must have exactly one SPIFFE ID, naming a site in grid.internal")]
+    InvalidSpiffeId,
+    #[error("certificate names the undeclared site {0}")]
     Undeclared(NodeName),
-    /// It says it is this site, and is not.
-    #[error("its certificate names this site and is not this site's own")]
-    Impostor,
-    /// It is somebody else than was dialled.
-    #[error("it is {0}, and not the site that was dialled")]
-    SomebodyElse(NodeName),
+    #[error("certificate names this site but is not the site's current certificate")]
+    OwnName,
+    #[error("certificate belongs to {0}, not to the requested site")]
+    WrongSite(NodeName),
 }
 
-/// What a certificate is to be used for.
+/// The extended key usage to verify.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Usage {
+pub(crate) enum Usage {
     Client,
     Server,
 }
 
-/// Whom this site knows, at one moment. Replaced as a whole when a file changes.
+/// The trusted peers, pins and CAs. Replaced as a whole on reload.
 #[derive(Debug)]
-pub struct Known {
-    /// Who it is itself; none: somebody who is no site, and only dials.
+pub struct TrustStore {
+    /// This site's name. `None` for a client that is not a site.
     site: Option<NodeName>,
     own: Digest,
     trust: PeerTrust,
@@ -76,8 +68,8 @@ pub struct Known {
     algorithms: WebPkiSupportedAlgorithms,
 }
 
-impl Known {
-    /// Whom `site` knows, whose own leaf is `own`.
+impl TrustStore {
+    /// The trust store of `site`, whose own certificate has the digest `own`.
     #[must_use]
     pub fn new(
         site: NodeName,
@@ -104,10 +96,9 @@ impl Known {
         }
     }
 
-    /// Whom somebody knows who asks `site` alone, be it with the site's own certificate: by these pins, or by these
-    /// authorities.
+    /// A client's trust store that trusts only `site`, even if the client uses that site's own certificate.
     #[must_use]
-    pub fn one(
+    pub fn for_single_site(
         site: NodeName,
         own: Digest,
         trust: PeerTrust,
@@ -125,67 +116,63 @@ impl Known {
         }
     }
 
-    /// Who a caller with this certificate is.
-    ///
-    /// # Errors
-    /// When it is nobody.
-    pub fn caller(&self, der: &[u8], now: UnixTime) -> Result<Caller, Stranger> {
+    /// Identifies a client by its certificate.
+    pub fn caller(&self, der: &[u8], now: UnixTime) -> Result<Caller, CertRejection> {
         if Digest::of(der) == self.own {
             return Ok(Caller::Local);
         }
         self.peer(der, now, Usage::Client).map(Caller::Peer)
     }
 
-    /// Whether the certificate is that of `dialled`.
-    ///
-    /// # Errors
-    /// When it is nobody's, or another site's.
-    pub fn is_site(&self, der: &[u8], now: UnixTime, dialled: &NodeName) -> Result<(), Stranger> {
+    /// Verifies that a server's certificate belongs to the site `expected`.
+    pub fn verify_server(
+        &self,
+        der: &[u8],
+        now: UnixTime,
+        expected: &NodeName,
+    ) -> Result<(), CertRejection> {
         let name = self.peer(der, now, Usage::Server)?;
-        if name == *dialled {
+        if name == *expected {
             Ok(())
         } else {
-            Err(Stranger::SomebodyElse(name))
+            Err(CertRejection::WrongSite(name))
         }
     }
 
-    pub(super) fn peer(
+    pub(crate) fn peer(
         &self,
         der: &[u8],
         now: UnixTime,
         usage: Usage,
-    ) -> Result<NodeName, Stranger> {
+    ) -> Result<NodeName, CertRejection> {
         let leaf = Leaf::read(der)?;
-        if !leaf.holds(now) {
-            return Err(Stranger::Dates);
+        if !leaf.is_valid_at(now) {
+            return Err(CertRejection::OutsideValidity);
         }
         match self.trust {
             PeerTrust::Pin => self
                 .by_pin
                 .get(&leaf.digest)
                 .cloned()
-                .ok_or(Stranger::Unpinned),
+                .ok_or(CertRejection::Unpinned),
             PeerTrust::Spiffe => {
-                self.issued(der, now, usage)?;
+                self.verify_issuer(der, now, usage)?;
                 let Spiffe::Site(name) = leaf.spiffe else {
-                    return Err(Stranger::Nameless);
+                    return Err(CertRejection::InvalidSpiffeId);
                 };
                 if self.site.as_ref() == Some(&name) {
-                    return Err(Stranger::Impostor);
+                    return Err(CertRejection::OwnName);
                 }
                 if !self.peers.contains_key(&name) {
-                    return Err(Stranger::Undeclared(name));
+                    return Err(CertRejection::Undeclared(name));
                 }
                 Ok(name)
             }
         }
     }
 
-    /// Whether an authority issued it, directly: no certificate in between is taken.
-    ///
-    /// # Errors
-    /// When none did.
-    fn issued(&self, der: &[u8], now: UnixTime, usage: Usage) -> Result<(), Stranger> {
+    /// Verifies that a mesh CA issued the certificate directly. Intermediates are not accepted.
+    fn verify_issuer(&self, der: &[u8], now: UnixTime, usage: Usage) -> Result<(), CertRejection> {
         let der = CertificateDer::from(der);
         let leaf = webpki::EndEntityCert::try_from(&der).map_err(|_| LeafError)?;
         let usage = match usage {
@@ -202,6 +189,6 @@ impl Known {
             None,
         )
         .map(|_| ())
-        .map_err(|_| Stranger::Unissued)
+        .map_err(|_| CertRejection::UntrustedIssuer)
     }
 }

@@ -1,5 +1,4 @@
-//! One request over one connection, with a bound on what is read: what the scraper, the poller and a gateway's reports
-//! share.
+//! A minimal HTTP client: one request per connection, with a size limit on the response.
 
 use http_body_util::{BodyExt as _, Empty};
 use hyper::body::{Body as _, Bytes};
@@ -10,69 +9,60 @@ use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::task::JoinSet;
 
-/// What the site asks for.
-const TEXT: &str = "text/plain;version=0.0.4";
+/// The `Accept` header for the Prometheus text format.
+const TEXT_FORMAT: &str = "text/plain;version=0.0.4";
 
-/// The largest head of an answer, in bytes.
-const HEAD: usize = 64 * 1024;
+/// Maximum size of the response headers.
+const MAX_HEADER_BYTES: usize = 64 * 1024;
 
-/// An answer.
+/// A complete HTTP response.
 #[derive(Debug)]
-pub struct Answer {
-    /// Its status.
+pub struct HttpResponse {
     pub status: StatusCode,
-    /// Its `Date`, if there is exactly one.
+    /// The `Date` header, if there is exactly one.
     pub date: Option<String>,
-    /// Its body, whole.
     pub body: Vec<u8>,
 }
 
-/// Why there is no answer.
+/// Why a request failed.
 #[derive(Debug, thiserror::Error)]
 pub enum FetchError {
-    /// The body is larger than is read.
-    #[error("the answer is larger than {0} bytes")]
+    #[error("response is larger than {0} bytes")]
     TooLarge(usize),
-    /// The request cannot be written.
-    #[error("the request cannot be made: {0}")]
+    #[error("failed to build the request: {0}")]
     Request(#[from] hyper::http::Error),
-    /// The connection failed.
     #[error("{0}")]
     Transport(#[from] hyper::Error),
 }
 
-/// Gets `path` over `stream` and reads at most `most` bytes of body. The caller keeps the deadline; dropping this closes
-/// the connection.
-///
-/// # Errors
-/// When there is no whole answer within the bound.
+/// Sends a GET request for `path` using [`exchange`].
 pub async fn get<S>(
     stream: S,
     authority: &str,
     path: &str,
-    most: usize,
-) -> Result<Answer, FetchError>
+    max_bytes: usize,
+) -> Result<HttpResponse, FetchError>
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
-    let request = asking(Method::GET, authority, path)
-        .header(ACCEPT, TEXT)
+    let request = request_builder(Method::GET, authority, path)
+        .header(ACCEPT, TEXT_FORMAT)
         .body(Empty::new())?;
-    let (head, body) = exchange(stream, request, most).await?;
+    let (head, body) = exchange(stream, request, max_bytes).await?;
     let mut dates = head.headers.get_all(DATE).iter();
     let date = match (dates.next(), dates.next()) {
         (Some(date), None) => date.to_str().ok().map(str::to_owned),
         _ => None,
     };
-    Ok(Answer {
+    Ok(HttpResponse {
         status: head.status,
         date,
         body,
     })
 }
 
-/// A request that is the only one on its connection.
-pub fn asking(method: Method, authority: &str, path: &str) -> request::Builder {
+/// Starts a request with `Connection: close`.
+pub fn request_builder(method: Method, authority: &str, path: &str) -> request::Builder {
     Request::builder()
         .method(method)
         .uri(path)
@@ -81,36 +71,33 @@ pub fn asking(method: Method, authority: &str, path: &str) -> request::Builder {
         .header(USER_AGENT, concat!("grid/", env!("CARGO_PKG_VERSION")))
 }
 
-/// Sends a request without a body over `stream` and reads its answer, with at most `most` bytes of body. The caller keeps
-/// the deadline; dropping this closes the connection.
-///
-/// # Errors
-/// When there is no whole answer within the bound.
+/// Sends a request without a body and reads a response body of at most `max_bytes`. The caller must apply a timeout.
+/// Dropping the future closes the connection.
 pub async fn exchange<S>(
     stream: S,
     request: Request<Empty<Bytes>>,
-    most: usize,
+    max_bytes: usize,
 ) -> Result<(response::Parts, Vec<u8>), FetchError>
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
     let (mut sender, connection) = hyper::client::conn::http1::Builder::new()
-        .max_buf_size(HEAD)
+        .max_buf_size(MAX_HEADER_BYTES)
         .handshake(TokioIo::new(stream))
         .await?;
     let mut driver = JoinSet::new();
     driver.spawn(connection);
-    let answer = sender.send_request(request).await?;
-    let (head, mut body) = answer.into_parts();
+    let response = sender.send_request(request).await?;
+    let (head, mut body) = response.into_parts();
     let length = usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX);
-    if length > most {
-        return Err(FetchError::TooLarge(most));
+    if length > max_bytes {
+        return Err(FetchError::TooLarge(max_bytes));
     }
     let mut bytes = Vec::with_capacity(length);
     while let Some(frame) = body.frame().await {
         if let Some(data) = frame?.data_ref() {
-            if bytes.len().saturating_add(data.len()) > most {
-                return Err(FetchError::TooLarge(most));
+            if bytes.len().saturating_add(data.len()) > max_bytes {
+                return Err(FetchError::TooLarge(max_bytes));
             }
             bytes.extend_from_slice(data);
         }

@@ -1,9 +1,7 @@
-//! The gateway's end of the ingest endpoint: dials its own site and hands in one report.
+//! The client for the ingest endpoint, with which a gateway sends a report to its own site.
 //!
-//! Both ends show the same certificate, the site's own: the site takes reports from nobody else, and nobody else is taken
-//! for the site. So neither the declared trust nor an authority matters here, and what proves who is there is that it
-//! holds the key. The files are read anew for each report, so that a renewal is taken up.
-//! Threat: whoever listens at the address without that key learns nothing and is told nothing.
+//! Both ends present the site's own certificate and accept no other, so the trust mode and CAs are irrelevant. Nothing
+//! is sent to a server that lacks the site's key. The files are read for each report to pick up renewals.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::PathBuf;
@@ -20,83 +18,83 @@ use rustls::{CertificateError, ClientConfig, Error, OtherError};
 use tokio::time::timeout_at;
 use tokio_rustls::TlsConnector;
 
-use super::config::{ConfigError, Source, bounded, not_identity};
 use super::dial::{PollError, connect};
-use super::fetch::{asking, exchange};
-use super::identity::Identity;
-use super::serve::INGEST;
-use super::tls::signatures;
+use super::http::{exchange, request_builder};
 use crate::evidence::reporter::Meaning;
 use crate::evidence::{Report, headers};
+use crate::site::INGEST_PATH;
+use crate::site::config::{ConfigError, ConfigSource, invalid_identity, read_limited};
+use crate::site::tls::credentials::signature_methods;
+use crate::site::tls::identity::Identity;
 use crate::words::{Digest, PeerHost, SignalMode};
 
-/// The largest body of an answer that is read, in bytes: a refusal is one line.
-const BODY: usize = 4 * 1024;
-/// How much of it is repeated, in characters.
-const SAID: usize = 200;
+/// Maximum size of a response body. Error responses are a single line.
+const MAX_BODY_BYTES: usize = 4 * 1024;
+/// Maximum number of characters quoted from the response body.
+const MAX_MESSAGE_CHARS: usize = 200;
 
-/// Where a site takes reports, and who it is.
+/// The address and identity of the site that receives reports.
 #[derive(Debug, Clone)]
 pub enum Endpoint {
-    /// As its `site.toml` says.
+    /// Read from this `site.toml`.
     Config(PathBuf),
-    /// As named.
+    /// Given explicitly.
     Named {
-        /// Where it listens.
+        /// The site's host.
         host: PeerHost,
-        /// At which port.
+        /// The site's port.
         port: u16,
         /// The site's own certificate, in PEM.
         certificate: PathBuf,
-        /// Its key.
+        /// The certificate's private key, in PEM.
         key: PathBuf,
     },
 }
 
-/// What was answered.
+/// The site's response to a report.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Replied {
-    /// What it means for the report.
+pub struct ReportResponse {
+    /// The outcome for the report.
     pub meaning: Meaning,
-    /// The status.
+    /// The HTTP status.
     pub status: u16,
-    /// What the answer says, one line; it may be empty.
+    /// The first line of the body, which may be empty.
     pub said: String,
 }
 
-/// Why there is no answer.
+/// Why a report got no response.
 #[derive(Debug, thiserror::Error)]
 pub enum SendError {
-    /// The site's files.
+    /// The site's configuration cannot be loaded.
     #[error(transparent)]
     Config(#[from] ConfigError),
-    /// Under gossip nothing listens.
-    #[error("the site gossips, and has no listener to report to")]
+    /// The site is in gossip mode.
+    #[error("the site is in gossip mode and has no listener to report to")]
     Gossip,
-    /// Nobody listens.
-    #[error("nobody listens at {0}: the site gossips, or its daemon does not run")]
+    /// The connection was refused.
+    #[error("connection to {0} refused: the site is in gossip mode or its daemon is not running")]
     NobodyListens(String),
     /// The listener is not this site.
     #[error(
-        "who listens at {0} does not show the certificate that was given here: another site, or one whose identity was renewed"
+        "certificate mismatch at {0}: the server is a different site, or the site's identity was renewed"
     )]
     NotOwn(String),
-    /// The time was up.
-    #[error("no answer of {0} in time")]
+    /// The request timed out.
+    #[error("request to {0} timed out")]
     Late(String),
     /// The connection failed.
     #[error("{at}: {why}")]
     Transport {
-        /// Where.
+        /// The site's address.
         at: String,
-        /// Why.
+        /// The cause.
         why: String,
     },
 }
 
 impl SendError {
-    /// Whether the same may go well a moment later. A renewed identity reaches the daemon and this side's files one after
-    /// the other.
+    /// Whether a retry may succeed. That includes a certificate mismatch, because a renewed identity does not reach the
+    /// daemon and the gateway at the same time.
     #[must_use]
     pub fn may_pass(&self) -> bool {
         matches!(
@@ -107,11 +105,11 @@ impl SendError {
 }
 
 impl Endpoint {
-    /// Sends `report`, and says what was answered. It may have arrived also where there is no answer.
+    /// Sends `report` and returns the response.
     ///
     /// # Errors
-    /// When there is none until `until`.
-    pub fn send(&self, report: &Report, until: Instant) -> Result<Replied, SendError> {
+    /// Fails if there is no response by `until`. The report may still have been persisted.
+    pub fn send(&self, report: &Report, until: Instant) -> Result<ReportResponse, SendError> {
         let (host, port, identity) = self.resolve()?;
         let at = match &host {
             PeerHost::Address(address) => SocketAddr::new(*address, port).to_string(),
@@ -126,10 +124,10 @@ impl Endpoint {
             .build()
             .map_err(|error| failed(error.to_string()))?;
         let sent = runtime.block_on(async {
-            let exchanged = hand_in(&host, port, &identity, &at, report);
+            let exchanged = post_report(&host, port, &identity, &at, report);
             timeout_at(until.into(), exchanged).await
         });
-        // A name that is still being resolved is not waited for.
+        // Do not wait for a pending DNS lookup.
         runtime.shutdown_background();
         sent.unwrap_or_else(|_| Err(SendError::Late(at.clone())))
     }
@@ -137,7 +135,7 @@ impl Endpoint {
     fn resolve(&self) -> Result<(PeerHost, u16, Arc<Identity>), SendError> {
         match self {
             Self::Config(path) => {
-                let loaded = Source::new(std::slice::from_ref(path))?.read()?;
+                let loaded = ConfigSource::new(std::slice::from_ref(path))?.read()?;
                 let site = &loaded.site;
                 let identity = match (site.mode, loaded.identity) {
                     (SignalMode::Poll, Some(identity)) => identity,
@@ -145,7 +143,7 @@ impl Endpoint {
                 };
                 let host = match site.settings.listen {
                     IpAddr::V4(Ipv4Addr::UNSPECIFIED) | IpAddr::V6(Ipv6Addr::UNSPECIFIED) => {
-                        // Every address of the machine, this one always among them.
+                        // A wildcard listener always includes the loopback address.
                         IpAddr::V4(Ipv4Addr::LOCALHOST)
                     }
                     address => address,
@@ -158,99 +156,98 @@ impl Endpoint {
                 certificate,
                 key,
             } => {
-                let identity = Identity::read(&bounded(certificate)?, &bounded(key)?);
-                let identity = identity.map_err(not_identity(certificate))?;
+                let identity = Identity::read(&read_limited(certificate)?, &read_limited(key)?);
+                let identity = identity.map_err(invalid_identity(certificate))?;
                 Ok((host.clone(), *port, Arc::new(identity)))
             }
         }
     }
 }
 
-async fn hand_in(
+async fn post_report(
     host: &PeerHost,
     port: u16,
     identity: &Identity,
     at: &str,
     report: &Report,
-) -> Result<Replied, SendError> {
+) -> Result<ReportResponse, SendError> {
     let failed = |why: String| SendError::Transport {
         at: at.to_owned(),
         why,
     };
-    let no_way = |error: PollError| match error {
+    let send_error = |error: PollError| match error {
         PollError::Refused => SendError::NobodyListens(at.to_owned()),
         PollError::Identity(_) => SendError::NotOwn(at.to_owned()),
         other => failed(other.to_string()),
     };
-    // The site itself may be at the loopback: so it is, mostly.
-    let stream = connect(host, port, true).await.map_err(no_way)?;
+    // Allow special addresses: the site is usually on loopback.
+    let stream = connect(host, port, true).await.map_err(send_error)?;
     let config = config(identity).map_err(|error| failed(error.to_string()))?;
     let name = ServerName::try_from("site.grid.internal").map_err(|e| failed(e.to_string()))?;
     let stream = TlsConnector::from(Arc::new(config))
         .connect(name, stream)
         .await
-        .map_err(|error| no_way(error.into()))?;
-    let mut request = asking(Method::POST, at, INGEST);
+        .map_err(|error| send_error(error.into()))?;
+    let mut request = request_builder(Method::POST, at, INGEST_PATH);
     for (header, value) in headers::write(report) {
         request = request.header(header.name(), value);
     }
     let request = request
         .body(http_body_util::Empty::new())
         .map_err(|error| failed(error.to_string()))?;
-    let (head, body) = exchange(stream, request, BODY)
+    let (head, body) = exchange(stream, request, MAX_BODY_BYTES)
         .await
-        .map_err(|error| no_way(error.into()))?;
+        .map_err(|error| send_error(error.into()))?;
     let status = head.status.as_u16();
     let lines = head.headers.iter();
     let lines = lines.map(|(name, value)| (name.as_str(), value.as_bytes()));
-    Ok(Replied {
+    Ok(ReportResponse {
         meaning: Meaning::of(report, status, lines),
         status,
         said: first_line(&body),
     })
 }
 
-/// The first line of what is said: bounded, without control characters.
+/// The first line of `body`, truncated and without control characters.
 fn first_line(body: &[u8]) -> String {
     let text = String::from_utf8_lossy(body);
     let line = text.lines().next().unwrap_or_default();
     line.chars()
         .filter(|c| !c.is_control())
-        .take(SAID)
+        .take(MAX_MESSAGE_CHARS)
         .collect()
 }
 
-/// Shows the site's own certificate, and takes nothing else for the site.
+/// A TLS configuration that presents the site's certificate and requires the same one from the server.
 fn config(identity: &Identity) -> Result<ClientConfig, Error> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let judge = Own {
+    let verifier = OwnCertVerifier {
         leaf: identity.leaf.digest,
         algorithms: provider.signature_verification_algorithms,
     };
-    let shown = SingleCertAndKey::from(Arc::clone(&identity.certified));
+    let resolver = SingleCertAndKey::from(Arc::clone(&identity.certified));
     let mut config = ClientConfig::builder_with_provider(provider)
         .with_protocol_versions(&[&rustls::version::TLS13, &rustls::version::TLS12])?
         .dangerous()
-        .with_custom_certificate_verifier(Arc::new(judge))
-        .with_client_cert_resolver(Arc::new(shown));
+        .with_custom_certificate_verifier(Arc::new(verifier))
+        .with_client_cert_resolver(Arc::new(resolver));
     config.resumption = Resumption::disabled();
     config.alpn_protocols = vec![b"http/1.1".to_vec()];
     Ok(config)
 }
 
-/// Takes one certificate, whatever its dates: a renewal that is late cuts no site off from itself.
+/// Accepts exactly one certificate. Ignores expiry so that a late renewal does not cut gateways off from their site.
 #[derive(Debug)]
-struct Own {
+struct OwnCertVerifier {
     leaf: Digest,
     algorithms: WebPkiSupportedAlgorithms,
 }
 
-/// Another certificate than the site's own.
 #[derive(Debug, thiserror::Error)]
-#[error("it does not show the site's own certificate")]
-struct Another;
+#[error("server did not present the site's own certificate")]
+struct CertMismatch;
 
-impl ServerCertVerifier for Own {
+impl ServerCertVerifier for OwnCertVerifier {
     fn verify_server_cert(
         &self,
         leaf: &CertificateDer<'_>,
@@ -262,8 +259,8 @@ impl ServerCertVerifier for Own {
         if Digest::of(leaf) == self.leaf {
             Ok(ServerCertVerified::assertion())
         } else {
-            Err(CertificateError::Other(OtherError(Arc::new(Another))).into())
+            Err(CertificateError::Other(OtherError(Arc::new(CertMismatch))).into())
         }
     }
-    signatures!();
+    signature_methods!();
 }

@@ -1,7 +1,7 @@
-//! The two requests that a site answers: `GET /v1/site/signals` (and `HEAD`) and `POST /v1/site/signals/ingest`.
+//! Handlers for `GET` and `HEAD /v1/site/signals` and `POST /v1/site/signals/ingest`.
 //!
-//! Who asks is what its certificate says, and nothing in the request. It is asked anew whenever a file changed, so that
-//! a connection does not outlive its trust.
+//! A caller is identified only by its certificate. The certificate is verified again after each configuration reload,
+//! so revoking trust also affects open connections.
 
 use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -14,123 +14,114 @@ use hyper::{Method, Request, Response, StatusCode, Version};
 use rustls::pki_types::{CertificateDer, UnixTime};
 use tokio::sync::watch;
 
-use super::board::{Board, Page, Serves};
-use super::config::Loaded;
-use super::metrics::Metrics;
-use super::now::now;
-use super::outcomes::Outcomes;
-use super::tls::Credentials;
-use super::trust::{Caller, Known, Stranger};
-use super::writer::Ingest;
+use super::report_writer::ReportQueue;
 use crate::evidence::headers::{self, Header};
 use crate::evidence::{Answer, Event, Refusal, Report};
 use crate::signals::query::Query;
 use crate::signals::response;
+use crate::site::cache::{Page, PageOptions, SignalCache};
+use crate::site::clock::now;
+use crate::site::config::LoadedConfig;
+use crate::site::metrics::Metrics;
+use crate::site::outcomes::Outcomes;
+use crate::site::tls::credentials::Credentials;
+use crate::site::tls::trust::{Caller, CertRejection, TrustStore};
+use crate::site::{INGEST_PATH, SIGNALS_PATH};
 
-/// Where signals are read.
-pub const SIGNALS: &str = "/v1/site/signals";
-/// Where gateways report.
-pub const INGEST: &str = "/v1/site/signals/ingest";
-
-/// An answer.
 pub type Reply = Response<Full<Bytes>>;
 
-/// Who asks on one connection.
+/// The authenticated caller of one connection.
 #[derive(Debug)]
 pub struct Session {
     credentials: Arc<Credentials>,
     leaf: CertificateDer<'static>,
     caller: Caller,
-    /// Whom the site knew when it was last asked.
-    judged: Mutex<Arc<Known>>,
+    /// The trust store against which the certificate was last verified.
+    verified_with: Mutex<Arc<TrustStore>>,
 }
 
 impl Session {
-    /// Asks who holds `leaf`.
-    ///
-    /// # Errors
-    /// When it is nobody.
+    /// Identifies the caller by its certificate. Fails if the certificate is untrusted.
     pub fn begin(
         credentials: &Arc<Credentials>,
         leaf: CertificateDer<'static>,
-    ) -> Result<Self, Stranger> {
-        let known = credentials.known();
-        let caller = known.caller(&leaf, UnixTime::now())?;
+    ) -> Result<Self, CertRejection> {
+        let trust_store = credentials.trust_store();
+        let caller = trust_store.caller(&leaf, UnixTime::now())?;
         Ok(Self {
             credentials: Arc::clone(credentials),
             leaf,
             caller,
-            judged: Mutex::new(known),
+            verified_with: Mutex::new(trust_store),
         })
     }
 
-    /// Who it is.
     #[must_use]
     pub fn caller(&self) -> &Caller {
         &self.caller
     }
 
-    /// Whether it still is.
-    fn holds(&self) -> bool {
-        let known = self.credentials.known();
-        let mut judged = self.judged.lock().unwrap_or_else(PoisonError::into_inner);
-        if Arc::ptr_eq(&known, &judged) {
+    /// Whether the certificate still identifies the same caller.
+    fn is_trusted(&self) -> bool {
+        let trust_store = self.credentials.trust_store();
+        let mut verified_with = self
+            .verified_with
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        if Arc::ptr_eq(&trust_store, &verified_with) {
             return true;
         }
-        let holds = known.caller(&self.leaf, UnixTime::now()).as_ref() == Ok(&self.caller);
-        if holds {
-            *judged = known;
+        let is_trusted =
+            trust_store.caller(&self.leaf, UnixTime::now()).as_ref() == Ok(&self.caller);
+        if is_trusted {
+            *verified_with = trust_store;
         }
-        holds
+        is_trusted
     }
 }
 
-/// What is served.
-pub struct Served {
-    /// What the files say now.
-    pub loaded: watch::Receiver<Arc<Loaded>>,
-    /// The largest answer that a peer reads, in bytes.
+/// State shared by the request handlers.
+pub struct Handler {
+    pub loaded: watch::Receiver<Arc<LoadedConfig>>,
+    /// Maximum size of a response to a peer.
     pub to_peer: usize,
-    /// Whether whole answers left out rows when they were last written.
+    /// Whether the last unfiltered responses were truncated.
     pub last: Outcomes,
-    /// What the site knows.
-    pub board: Arc<Board>,
-    /// Where reports go.
-    pub ingest: Ingest,
-    /// How long a report may take.
+    pub cache: Arc<SignalCache>,
+    pub ingest: ReportQueue,
+    /// Timeout for reading and persisting a report.
     pub budget: Duration,
-    /// Counters.
     pub metrics: Arc<Metrics>,
 }
 
-impl Served {
-    /// Answers a request.
-    ///
-    /// # Errors
-    /// When the caller is nobody any more: the connection is closed.
-    pub async fn answer(
+impl Handler {
+    /// Handles a request. Fails, which closes the connection, if the caller is no longer trusted.
+    pub async fn handle(
         &self,
         session: &Session,
         request: Request<Incoming>,
-    ) -> Result<Reply, Stranger> {
-        if !session.holds() {
-            return Err(Stranger::Unpinned);
+    ) -> Result<Reply, CertRejection> {
+        if !session.is_trusted() {
+            return Err(CertRejection::Unpinned);
         }
         let caller = session.caller();
         let reply = match (request.method(), request.uri().path()) {
-            _ if !names_one_host(&request) => {
-                text(StatusCode::BAD_REQUEST, "a request has exactly one Host\n")
+            _ if !has_valid_host(&request) => text(
+                StatusCode::BAD_REQUEST,
+                "exactly one Host header is required\n",
+            ),
+            // hyper omits the body for HEAD.
+            (&Method::GET | &Method::HEAD, SIGNALS_PATH) => {
+                self.signals(caller, request.uri().query())
             }
-            // Of an answer to HEAD hyper sends the head.
-            (&Method::GET | &Method::HEAD, SIGNALS) => self.signals(caller, request.uri().query()),
-            (&Method::POST, INGEST) => {
+            (&Method::POST, INGEST_PATH) => {
                 let reply = self.ingest(caller, request).await;
                 self.metrics.report(reply.status().as_u16());
                 reply
             }
-            (_, SIGNALS) => not_allowed("GET, HEAD"),
-            (_, INGEST) => not_allowed("POST"),
-            _ => text(StatusCode::NOT_FOUND, "there is no such path\n"),
+            (_, SIGNALS_PATH) => not_allowed("GET, HEAD"),
+            (_, INGEST_PATH) => not_allowed("POST"),
+            _ => text(StatusCode::NOT_FOUND, "not found\n"),
         };
         self.metrics.request(reply.status().as_u16());
         Ok(reply)
@@ -142,16 +133,16 @@ impl Served {
             Err(error) => return text(StatusCode::BAD_REQUEST, &format!("{error}\n")),
         };
         let loaded = Arc::clone(&self.loaded.borrow());
-        let serves = Serves {
+        let options = PageOptions {
             accepted: &loaded.accepted,
             to_peer: self.to_peer,
         };
-        let page = self.board.page(caller, query.as_ref(), serves, now());
+        let page = self.cache.page(caller, query.as_ref(), options, now());
         if page.left_out > 0 {
             self.metrics.left_out(page.left_out);
         }
         if query.is_none() {
-            self.tell(caller, &page);
+            self.log_truncation(caller, &page);
         }
         let mut reply = Response::new(Full::new(page.body));
         let headers = reply.headers_mut();
@@ -168,19 +159,19 @@ impl Served {
         reply
     }
 
-    /// Says when rows begin to be left out of whole answers, and not at each of them.
-    fn tell(&self, caller: &Caller, page: &Page) {
+    /// Warns once when unfiltered responses start being truncated.
+    fn log_truncation(&self, caller: &Caller, page: &Page) {
         let to = match caller {
             Caller::Local => "gateways",
             Caller::Peer(_) => "peers",
         };
         let outcome = if page.left_out > 0 { "cut" } else { "success" };
-        if self.last.is_news(to, outcome) && page.left_out > 0 {
+        if self.last.record_change(to, outcome) && page.left_out > 0 {
             tracing::warn!(
                 to,
                 left_out = page.left_out,
                 bytes = page.body.len(),
-                "not all signals have room in an answer: those that peers take go first; which provider shows so many?"
+                "signals response truncated: too many samples; metrics that peers accept are sent first"
             );
         }
     }
@@ -191,14 +182,14 @@ impl Served {
             self.metrics.feedback(Event::Unauthorized);
             return text(
                 StatusCode::FORBIDDEN,
-                "only the site's own gateways report to it\n",
+                "only the site's own gateways may send reports\n",
             );
         }
         let (head, mut body) = request.into_parts();
         let read = tokio::time::timeout_at(until.into(), is_empty(&mut body)).await;
         let report = match read {
-            Err(_) => return unknown("the time was up before the request was read\n", true),
-            Ok(Err(unread)) => return unread.reply(),
+            Err(_) => return unavailable("timed out reading the request\n", true),
+            Ok(Err(error)) => return error.reply(),
             Ok(Ok(false)) => Err(Refusal::Body),
             Ok(Ok(true)) => {
                 let lines = head.headers.iter();
@@ -219,34 +210,33 @@ impl Served {
                 return reply;
             }
         };
-        let answer = self.ingest.take(report.clone(), until).await;
-        answered(answer, &report)
+        let answer = self.ingest.submit(report.clone(), until).await;
+        ingest_reply(answer, &report)
     }
 }
 
 /// Why a body cannot be read.
 ///
-/// A `Content-Length` beside a `Transfer-Encoding` is not among it: hyper takes it out of the headers before anybody sees
-/// them, reads by the latter alone and closes the connection after its answer, as RFC 9112 (section 6.1) has it, so that
-/// nothing can be smuggled behind it.
+/// Sending both `Content-Length` and `Transfer-Encoding` is not an error here. To prevent request smuggling, hyper
+/// drops the former and closes the connection after responding (RFC 9112, section 6.1).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Unread {
-    /// It is not framed as HTTP frames one: the same again will not be either.
+enum BodyError {
+    /// Invalid chunked encoding. A retry would fail too.
     Malformed,
-    /// What is framed around it is larger than is read.
+    /// Chunk sizes, extensions or trailers exceed hyper's limits.
     TooLarge,
-    /// The connection broke off, or failed.
-    Cut,
+    /// The connection was closed or failed.
+    Incomplete,
 }
 
-impl Unread {
-    /// Tells these apart by the kind that hyper's decoder of chunks gives its errors.
+impl BodyError {
+    /// Classifies an error by the `io::ErrorKind` from hyper's chunk decoder.
     fn of(error: &hyper::Error) -> Self {
         let cause = std::error::Error::source(error).and_then(|cause| cause.downcast_ref());
         match cause.map(io::Error::kind) {
             Some(io::ErrorKind::InvalidInput) => Self::Malformed,
             Some(io::ErrorKind::InvalidData) => Self::TooLarge,
-            _ => Self::Cut,
+            _ => Self::Incomplete,
         }
     }
 
@@ -254,12 +244,12 @@ impl Unread {
         let mut reply = match self {
             Self::TooLarge => text(
                 StatusCode::PAYLOAD_TOO_LARGE,
-                "the chunks' sizes, extensions or trailers are larger than is read\n",
+                "chunk sizes, extensions or trailers are too large\n",
             ),
-            Self::Cut => return unknown("the request's body broke off\n", true),
+            Self::Incomplete => return unavailable("incomplete request body\n", true),
             Self::Malformed => text(
                 StatusCode::BAD_REQUEST,
-                "the request's body is not framed as HTTP/1.1 frames one\n",
+                "invalid chunked encoding in the request body\n",
             ),
         };
         close(&mut reply);
@@ -267,13 +257,12 @@ impl Unread {
     }
 }
 
-/// Whether a body ends without a byte.
-async fn is_empty(body: &mut Incoming) -> Result<bool, Unread> {
+async fn is_empty(body: &mut Incoming) -> Result<bool, BodyError> {
     if body.size_hint().lower() > 0 {
         return Ok(false);
     }
     while let Some(frame) = body.frame().await {
-        let frame = frame.map_err(|error| Unread::of(&error))?;
+        let frame = frame.map_err(|error| BodyError::of(&error))?;
         if frame.data_ref().is_some_and(|data| !data.is_empty()) {
             return Ok(false);
         }
@@ -281,24 +270,27 @@ async fn is_empty(body: &mut Incoming) -> Result<bool, Unread> {
     Ok(true)
 }
 
-/// Whether a request has exactly one `Host` (RFC 9112, section 3.2); that of an older version may have none.
-fn names_one_host<B>(request: &Request<B>) -> bool {
+/// Whether the request has exactly one `Host` header (RFC 9112, section 3.2). HTTP/1.0 may omit it.
+fn has_valid_host<B>(request: &Request<B>) -> bool {
     let hosts = request.headers().get_all(HOST).iter().count();
     hosts == 1 || (hosts == 0 && request.version() < Version::HTTP_11)
 }
 
-fn answered(answer: Answer, report: &Report) -> Reply {
+fn ingest_reply(answer: Answer, report: &Report) -> Reply {
     let status = StatusCode::from_u16(answer.status()).unwrap_or(StatusCode::SERVICE_UNAVAILABLE);
     let mut reply = match status {
         StatusCode::NO_CONTENT => Response::new(Full::default()),
-        StatusCode::CONFLICT => text(status, "it contradicts what is held for its epoch\n"),
+        StatusCode::CONFLICT => text(
+            status,
+            "report conflicts with the stored report for its epoch\n",
+        ),
         StatusCode::INSUFFICIENT_STORAGE => text(
             status,
-            "as many reporters are held as there may be, and none is stale and clean\n",
+            "reporter limit reached, and no stored reporter is both stale and clean\n",
         ),
         _ => {
-            return unknown(
-                "unknown whether it was persisted: repeat the same report\n",
+            return unavailable(
+                "report may not have been persisted: retry the same report\n",
                 false,
             );
         }
@@ -317,7 +309,7 @@ fn answered(answer: Answer, report: &Report) -> Reply {
     reply
 }
 
-fn unknown(why: &'static str, closes: bool) -> Reply {
+fn unavailable(why: &'static str, closes: bool) -> Reply {
     let mut reply = text(StatusCode::SERVICE_UNAVAILABLE, why);
     if closes {
         close(&mut reply);
@@ -332,17 +324,17 @@ fn close(reply: &mut Reply) {
 }
 
 fn not_allowed(method: &'static str) -> Reply {
-    let mut reply = text(StatusCode::METHOD_NOT_ALLOWED, "not with this method\n");
+    let mut reply = text(StatusCode::METHOD_NOT_ALLOWED, "method not allowed\n");
     reply
         .headers_mut()
         .insert(ALLOW, HeaderValue::from_static(method));
     reply
 }
 
-/// An answer in words.
+/// Builds a plain-text response.
 #[must_use]
-pub fn text(status: StatusCode, words: &str) -> Reply {
-    let mut reply = Response::new(Full::new(Bytes::copy_from_slice(words.as_bytes())));
+pub fn text(status: StatusCode, body: &str) -> Reply {
+    let mut reply = Response::new(Full::new(Bytes::copy_from_slice(body.as_bytes())));
     *reply.status_mut() = status;
     reply.headers_mut().insert(
         CONTENT_TYPE,

@@ -1,7 +1,7 @@
-//! Shows the daemon's own metrics, unencrypted, to this machine only.
+//! Serves the daemon's own metrics over plain HTTP on loopback.
 //!
-//! Threat: any user of the machine may connect, and say nothing. Whoever connects is taken; past the bound the oldest
-//! connection is closed, which a reader, who is done within milliseconds, is not.
+//! Any local user can open idle connections. At the limit the oldest connection is closed, which does not affect real
+//! clients because they finish within milliseconds.
 
 use std::collections::VecDeque;
 use std::convert::Infallible;
@@ -15,63 +15,62 @@ use tokio::net::TcpListener;
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::timeout;
 
-use super::admission::Admission;
-use super::membership::{Declared, Membership as _};
-use super::metrics::{Gauges, Metrics};
-use super::serve::text;
+use super::handler::text;
+use crate::site::admission::Admission;
+use crate::site::membership::Membership;
+use crate::site::metrics::{Gauges, Metrics};
 
-/// How many readers of the daemon's own metrics there may be at a time.
-const READERS: usize = 64;
+const MAX_CONNECTIONS: usize = 64;
 
-/// How long a reader of the metrics may take.
-const READER: Duration = Duration::from_secs(10);
+/// Maximum lifetime of a connection.
+const CONNECTION_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How long is waited when the system has no more files for connections.
-const PAUSE: Duration = Duration::from_millis(100);
+/// Delay after a failed accept, such as when file descriptors run out.
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
-/// The daemon's own metrics.
-pub struct Shown {
-    /// Counters.
+pub struct MetricsServer {
     pub metrics: Arc<Metrics>,
-    /// Who holds connections.
     pub admission: Admission,
-    /// Who is there.
-    pub members: Arc<Declared>,
+    pub members: Arc<dyn Membership>,
 }
 
-impl Shown {
-    /// Shows them for ever.
+impl MetricsServer {
+    /// Runs until the task is aborted.
     pub async fn run(self, socket: TcpListener) {
-        let shown = Arc::new(self);
+        let metrics_server = Arc::new(self);
         let mut readers = JoinSet::new();
         let mut oldest_first = VecDeque::new();
         loop {
             let Ok((stream, _)) = socket.accept().await else {
-                tokio::time::sleep(PAUSE).await;
+                tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
                 continue;
             };
             while readers.try_join_next().is_some() {}
             oldest_first.retain(|reader: &AbortHandle| !reader.is_finished());
-            if oldest_first.len() >= READERS
+            if oldest_first.len() >= MAX_CONNECTIONS
                 && let Some(oldest) = oldest_first.pop_front()
             {
                 oldest.abort();
             }
-            let shown = Arc::clone(&shown);
+            let metrics_server = Arc::clone(&metrics_server);
             let reader = readers.spawn(async move {
                 let service = service_fn(|request: Request<hyper::body::Incoming>| {
                     let reply = match request.uri().path() {
-                        "/metrics" => text(StatusCode::OK, &shown.text()),
-                        _ => text(StatusCode::NOT_FOUND, "they are at /metrics\n"),
+                        "/metrics" => text(StatusCode::OK, &metrics_server.text()),
+                        _ => text(
+                            StatusCode::NOT_FOUND,
+                            "not found: metrics are at /metrics\n",
+                        ),
                     };
                     async move { Ok::<_, Infallible>(reply) }
                 });
                 let mut http = hyper::server::conn::http1::Builder::new();
-                http.timer(TokioTimer::new()).header_read_timeout(READER);
+                http.timer(TokioTimer::new())
+                    .header_read_timeout(CONNECTION_TIMEOUT);
                 let serving = http
                     .keep_alive(false)
                     .serve_connection(TokioIo::new(stream), service);
-                let _ = timeout(READER, serving).await;
+                let _ = timeout(CONNECTION_TIMEOUT, serving).await;
             });
             oldest_first.push_back(reader);
         }

@@ -1,6 +1,4 @@
-//! The site's own certificate and key, read from their files.
-//!
-//! The key is held by rustls from here on; nothing here prints it.
+//! Parses the site's certificate, private key and CA bundle. The key is handed to rustls and never printed.
 
 use std::sync::Arc;
 
@@ -10,46 +8,36 @@ use rustls::sign::CertifiedKey;
 
 use super::leaf::{Leaf, LeafError};
 
-/// The most certificates in one file.
-const MOST: usize = 64;
+/// Maximum number of certificates in one file.
+const MAX_CERTIFICATES: usize = 64;
 
-/// Why files are no identity.
+/// Why a certificate or key file is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum IdentityError {
-    /// No certificate.
-    #[error("it holds no certificate in PEM")]
+    #[error("no PEM certificate found")]
     NoCertificate,
-    /// Too many.
-    #[error("it holds more than {MOST} certificates")]
+    #[error("file contains more than {MAX_CERTIFICATES} certificates")]
     TooMany,
-    /// Not a certificate.
     #[error(transparent)]
     Leaf(#[from] LeafError),
-    /// Not PEM.
-    #[error("it is not PEM: {0}")]
+    #[error("invalid PEM: {0}")]
     Pem(String),
-    /// No key.
-    #[error("the key's file holds no private key in PEM")]
+    #[error("no PEM private key found in the key file")]
     NoKey,
-    /// A key of a kind that is not known, or not this certificate's.
-    #[error("the key does not fit the certificate: {0}")]
+    /// The key type is unsupported, or the key belongs to another certificate.
+    #[error("private key does not match the certificate: {0}")]
     Key(String),
 }
 
-/// Who the site is.
+/// The site's certificate and private key.
 #[derive(Debug)]
 pub struct Identity {
-    /// What its certificate says.
     pub leaf: Leaf,
-    /// The certificate with its key.
     pub certified: Arc<CertifiedKey>,
 }
 
 impl Identity {
-    /// Reads a certificate (the leaf first) and its key.
-    ///
-    /// # Errors
-    /// When they cannot be read, or do not belong together.
+    /// Parses a certificate chain (leaf first) and its key, and checks that they match.
     pub fn read(certificate: &[u8], key: &[u8]) -> Result<Self, IdentityError> {
         let chain = certificates(certificate)?;
         let first = chain.first().ok_or(IdentityError::NoCertificate)?;
@@ -65,10 +53,7 @@ impl Identity {
     }
 }
 
-/// Reads the mesh's authorities.
-///
-/// # Errors
-/// When one cannot be read. None at all is no error: nobody is trusted then.
+/// Parses the mesh's CA bundle. An empty bundle is valid and trusts no peer.
 pub fn authorities(pem: &[u8]) -> Result<Vec<TrustAnchor<'static>>, IdentityError> {
     let anchor = |der: &CertificateDer<'_>| {
         webpki::anchor_from_trusted_cert(der)
@@ -81,7 +66,7 @@ pub fn authorities(pem: &[u8]) -> Result<Vec<TrustAnchor<'static>>, IdentityErro
 fn certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, IdentityError> {
     let mut read = Vec::new();
     for certificate in CertificateDer::pem_slice_iter(pem) {
-        if read.len() == MOST {
+        if read.len() == MAX_CERTIFICATES {
             return Err(IdentityError::TooMany);
         }
         read.push(certificate.map_err(|error| IdentityError::Pem(error.to_string()))?);

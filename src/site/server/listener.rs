@@ -1,7 +1,7 @@
-//! The mutual-TLS listener, bound only under poll: connections, their handshakes and their ends.
+//! The mutual TLS listener, which runs only in poll mode.
 //!
-//! Threat: anybody may connect. Nobody gets past the handshake without being named, every wait has its end, and what a
-//! connection may hold is counted before it is looked at.
+//! Clients are untrusted: a connection needs a slot before any of its data is read, must authenticate in the handshake,
+//! and has a timeout at every stage.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -21,35 +21,31 @@ use tokio::time::{Instant, timeout, timeout_at};
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 
-use super::admission::{Admission, Place, Refused, STALLS};
-use super::metrics::Metrics;
-use super::patient::Patient;
-use super::serve::{Reply, Served, Session, text};
-use super::tls::Credentials;
+use super::handler::{Handler, Reply, Session, text};
+use super::write_timeout::WriteTimeout;
 use crate::signals::site::Settings;
+use crate::site::admission::{Admission, LimitExceeded, STALL_AGE, Slot};
+use crate::site::metrics::Metrics;
+use crate::site::tls::credentials::Credentials;
 
-/// How many connections may wait to be accepted.
+/// Length of the kernel's accept queue.
 const BACKLOG: u32 = 1024;
 
-/// The largest head of a request, in bytes; hyper answers 431 past it.
-const HEAD: usize = 16 * 1024;
+/// Maximum size of the request headers. hyper returns 431 for larger ones.
+const MAX_HEADER_BYTES: usize = 16 * 1024;
 
-/// The most headers of a request.
-const HEADERS: usize = 64;
+const MAX_HEADERS: usize = 64;
 
-/// How often a full listener looks for stalled handshakes.
-const LOOK: Duration = Duration::from_millis(100);
+/// Interval at which a full listener checks for stalled handshakes.
+const STALL_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
-/// How long is waited when the system has no more files for connections.
-const PAUSE: Duration = Duration::from_millis(100);
+/// Delay after a failed accept, such as when file descriptors run out.
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
-/// How long a connection that is told to end may still take.
-const LAST: Duration = Duration::from_secs(6);
+/// Time allowed for a connection to close gracefully.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(6);
 
-/// Binds the listener: IPv6 and IPv4 where nothing else is said.
-///
-/// # Errors
-/// When the system refuses.
+/// Binds the listening socket. `::` is dual-stack, and falls back to `0.0.0.0` if IPv6 is unavailable.
 pub fn bind(address: IpAddr, port: u16) -> io::Result<TcpListener> {
     let bound = open(address, port);
     let has_no_ipv6 = |error: &io::Error| {
@@ -78,29 +74,21 @@ fn open(address: IpAddr, port: u16) -> io::Result<TcpListener> {
     socket.listen(BACKLOG)
 }
 
-/// What every connection shares.
+/// State shared by all connections.
 pub struct Listener {
-    /// Who the site is and whom it knows.
     pub credentials: Arc<Credentials>,
-    /// Who may hold a connection.
     pub admission: Admission,
-    /// The limits.
     pub settings: Settings,
-    /// What is served.
-    pub served: Arc<Served>,
-    /// Counters.
+    pub handler: Arc<Handler>,
     pub metrics: Arc<Metrics>,
 }
 
 impl Listener {
-    /// Accepts connections until `ending` says so, and then waits for those that are there, for a few seconds.
-    ///
-    /// # Errors
-    /// When TLS cannot be set up.
+    /// Accepts connections until `shutdown` is set, then drains them. Fails if TLS cannot be configured.
     pub async fn run(
         self: Arc<Self>,
         socket: TcpListener,
-        mut ending: watch::Receiver<bool>,
+        mut shutdown: watch::Receiver<bool>,
     ) -> Result<(), rustls::Error> {
         let acceptor = TlsAcceptor::from(Arc::new(self.credentials.server()?));
         let mut connections = JoinSet::new();
@@ -113,28 +101,28 @@ impl Listener {
             };
             let accepted = tokio::select! {
                 accepted = next => accepted,
-                _ = ending.wait_for(|ends| *ends) => break,
+                _ = shutdown.wait_for(|stop| *stop) => break,
             };
             let (stream, from) = match accepted {
                 Ok(accepted) => accepted,
                 Err(error) => {
-                    tracing::debug!(%error, "a connection could not be accepted");
+                    tracing::debug!(%error, "failed to accept a connection");
                     if !matches!(
                         error.kind(),
                         io::ErrorKind::ConnectionAborted | io::ErrorKind::ConnectionReset
                     ) {
-                        tokio::time::sleep(PAUSE).await;
+                        tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
                     }
                     continue;
                 }
             };
             let is_own = is_own(&stream, from);
             match self.admit(from.ip(), is_own, &mut congested_since).await {
-                Ok((place, evicted)) => {
+                Ok((slot, evicted)) => {
                     let connection = Connection {
                         listener: Arc::clone(&self),
-                        place,
-                        ending: ending.clone(),
+                        slot,
+                        shutdown: shutdown.clone(),
                     };
                     connections.spawn(connection.run(acceptor.clone(), stream, evicted));
                 }
@@ -143,7 +131,7 @@ impl Listener {
         }
         drop(socket);
         let all = async { while connections.join_next().await.is_some() {} };
-        let _ = timeout(LAST, all).await;
+        let _ = timeout(SHUTDOWN_TIMEOUT, all).await;
         Ok(())
     }
 
@@ -152,7 +140,7 @@ impl Listener {
         let mut blocked_since = None;
         loop {
             while connections.try_join_next().is_some() {}
-            // Each task owns one socket. An evicted connection has lost its place but is open until its task ends.
+            // Each task owns one socket. An evicted connection has lost its slot but is open until its task ends.
             let is_closing = connections.len() > self.admission.held().all() as usize;
             if !is_closing {
                 if connections.len() < self.settings.connections.max(1) as usize {
@@ -161,34 +149,34 @@ impl Listener {
                 if has_backlog(socket) && !self.admission.evict_stalled(now()) {
                     let blocked = blocked_since.get_or_insert_with(Instant::now).elapsed();
                     if blocked >= self.settings.handshake_ms.duration() {
-                        self.metrics.connection(Refused::Full);
+                        self.metrics.connection(LimitExceeded::Full);
                         blocked_since = None;
                     }
                 }
             }
-            let _ = timeout(LOOK, connections.join_next()).await;
+            let _ = timeout(STALL_CHECK_INTERVAL, connections.join_next()).await;
         }
     }
 
-    /// Finds a place for an accepted connection. A caller from an own address waits for one, which delays the whole backlog, so
-    /// all callers share one deadline until the backlog is empty again.
+    /// Finds a slot for an accepted connection. A caller from an own address waits for one, which delays the whole
+    /// backlog, so all callers share one deadline until the backlog is empty again.
     async fn admit(
         &self,
         from: IpAddr,
         is_own: bool,
         congested_since: &mut Option<Instant>,
-    ) -> Result<(Place, oneshot::Receiver<()>), Refused> {
+    ) -> Result<(Slot, oneshot::Receiver<()>), LimitExceeded> {
         loop {
-            match self.admission.arrive(from, is_own, now()) {
-                Err(Refused::Full) if is_own => {}
+            match self.admission.acquire(from, is_own, now()) {
+                Err(LimitExceeded::Full) if is_own => {}
                 result => return result,
             }
-            if congested_since.get_or_insert_with(Instant::now).elapsed() >= STALLS {
-                // `press` refuses if a place was freed just now.
-                let pressed = self.admission.press(from, now());
-                return pressed.or_else(|_| self.admission.arrive(from, true, now()));
+            if congested_since.get_or_insert_with(Instant::now).elapsed() >= STALL_AGE {
+                // `force_acquire` fails if a slot was freed just now.
+                let forced = self.admission.force_acquire(from, now());
+                return forced.or_else(|_| self.admission.acquire(from, true, now()));
             }
-            let _ = timeout(LOOK, self.admission.freed().notified()).await;
+            let _ = timeout(STALL_CHECK_INTERVAL, self.admission.freed().notified()).await;
         }
     }
 }
@@ -199,8 +187,7 @@ fn has_backlog(socket: &TcpListener) -> bool {
     poll(&mut sockets, Some(&Timespec::default())).is_ok_and(|ready| ready > 0)
 }
 
-/// Whether a connection comes from an address of the machine's own: then it has that address at both ends, or both are
-/// on the loopback.
+/// Whether a connection comes from this machine: from loopback, or with the same address at both ends.
 fn is_own(stream: &TcpStream, from: SocketAddr) -> bool {
     let from = from.ip().to_canonical();
     let here = stream
@@ -215,8 +202,8 @@ fn now() -> std::time::Instant {
 
 struct Connection {
     listener: Arc<Listener>,
-    place: Place,
-    ending: watch::Receiver<bool>,
+    slot: Slot,
+    shutdown: watch::Receiver<bool>,
 }
 
 impl Connection {
@@ -226,29 +213,29 @@ impl Connection {
         stream: TcpStream,
         mut evicted: oneshot::Receiver<()>,
     ) {
-        let began = Instant::now();
+        let started = Instant::now();
         let settings = &self.listener.settings;
-        let until = began + settings.handshake_ms.duration();
+        let until = started + settings.handshake_ms.duration();
         let metrics = &self.listener.metrics;
         let _ = stream.set_nodelay(true);
-        let shaken = tokio::select! {
-            shaken = timeout_at(until, acceptor.accept(stream)) => shaken,
+        let handshake = tokio::select! {
+            handshake = timeout_at(until, acceptor.accept(stream)) => handshake,
             Ok(()) = &mut evicted => {
-                metrics.stranger("evicted");
+                metrics.handshake_failed("evicted");
                 return;
             }
-            // Nobody who only shakes hands delays a restart.
-            _ = self.ending.wait_for(|ends| *ends) => return,
+            // Pending handshakes must not delay a restart.
+            _ = self.shutdown.wait_for(|stop| *stop) => return,
         };
-        let stream = match shaken {
+        let stream = match handshake {
             Ok(Ok(stream)) => stream,
             Ok(Err(error)) => {
-                tracing::debug!(%error, "a handshake failed");
-                metrics.stranger("failed");
+                tracing::debug!(%error, "TLS handshake failed");
+                metrics.handshake_failed("failed");
                 return;
             }
             Err(_) => {
-                metrics.stranger("timeout");
+                metrics.handshake_failed("timeout");
                 return;
             }
         };
@@ -258,14 +245,14 @@ impl Connection {
         let Ok(session) = Session::begin(&self.listener.credentials, leaf) else {
             return;
         };
-        match self.place.identify(session.caller()) {
-            Ok(()) => self.serve(stream, session, began).await,
+        match self.slot.identify(session.caller()) {
+            Ok(()) => self.serve(stream, session, started).await,
             Err(refused) => {
                 metrics.connection(refused);
-                if refused == Refused::Share {
-                    let again = settings.handshake_ms.duration();
+                if refused == LimitExceeded::Share {
+                    let limit = settings.handshake_ms.duration();
                     tokio::select! {
-                        _ = timeout(again, over_share(stream, metrics)) => {}
+                        _ = timeout(limit, over_share(stream, metrics)) => {}
                         _ = evicted => {}
                     }
                 }
@@ -273,30 +260,30 @@ impl Connection {
         }
     }
 
-    async fn serve(mut self, stream: TlsStream<TcpStream>, session: Session, began: Instant) {
+    async fn serve(mut self, stream: TlsStream<TcpStream>, session: Session, started: Instant) {
         let settings = &self.listener.settings;
-        let stream = Patient::new(stream, settings.write_ms.duration());
+        let stream = WriteTimeout::new(stream, settings.write_ms.duration());
         let session = Arc::new(session);
         let service = service_fn(|request: Request<Incoming>| {
-            let (served, session) = (Arc::clone(&self.listener.served), Arc::clone(&session));
-            async move { served.answer(&session, request).await }
+            let (handler, session) = (Arc::clone(&self.listener.handler), Arc::clone(&session));
+            async move { handler.handle(&session, request).await }
         });
         let connection =
             http(settings.head_ms.duration()).serve_connection(TokioIo::new(stream), service);
         let mut connection = std::pin::pin!(connection);
-        let age = began + settings.connection_ms.duration();
+        let age = started + settings.connection_ms.duration();
         tokio::select! {
             ended = connection.as_mut() => {
                 if let Err(error) = ended {
-                    tracing::debug!(%error, "a connection ended");
+                    tracing::debug!(%error, "connection closed with an error");
                 }
                 return;
             }
             () = tokio::time::sleep_until(age) => {}
-            _ = self.ending.wait_for(|ends| *ends) => {}
+            _ = self.shutdown.wait_for(|stop| *stop) => {}
         }
         connection.as_mut().graceful_shutdown();
-        let _ = timeout(LAST, connection).await;
+        let _ = timeout(SHUTDOWN_TIMEOUT, connection).await;
     }
 }
 
@@ -305,25 +292,25 @@ fn http(head: Duration) -> hyper::server::conn::http1::Builder {
     builder
         .timer(TokioTimer::new())
         .header_read_timeout(head)
-        .max_buf_size(HEAD)
-        .max_headers(HEADERS);
+        .max_buf_size(MAX_HEADER_BYTES)
+        .max_headers(MAX_HEADERS);
     builder
 }
 
-/// Answers one request of a site past its share with 503.
+/// Responds with 503 to one request from a peer that is over its connection limit.
 async fn over_share(stream: TlsStream<TcpStream>, metrics: &Metrics) {
     let service = service_fn(|_: Request<Incoming>| async {
         metrics.request(503);
         let mut reply: Response<_> = text(
             StatusCode::SERVICE_UNAVAILABLE,
-            "this site holds as many connections as it may\n",
+            "too many connections from this site\n",
         );
         let close = hyper::header::HeaderValue::from_static("close");
         reply.headers_mut().insert(hyper::header::CONNECTION, close);
         Ok::<Reply, std::convert::Infallible>(reply)
     });
     let mut builder = hyper::server::conn::http1::Builder::new();
-    builder.keep_alive(false).max_buf_size(HEAD);
+    builder.keep_alive(false).max_buf_size(MAX_HEADER_BYTES);
     let _ = builder
         .serve_connection(TokioIo::new(stream), service)
         .await;

@@ -1,8 +1,7 @@
-//! The way to a host: its name is resolved, and of its addresses the first that connects is taken (RFC 8305).
+//! DNS resolution and TCP connection with Happy Eyeballs (RFC 8305).
 //!
-//! A name is resolved by the system, on a thread that nothing can stop: where no name server answers it goes on long after
-//! whoever asked has given up. So there are at most so many at a time, and the threads that files are read and signals
-//! are parsed on are never all taken by them. Who waits for its turn waits within the deadline that the caller keeps.
+//! The system resolver blocks a thread and cannot be cancelled, so a lookup can outlive its caller's timeout. Limiting
+//! concurrent lookups keeps blocking threads free for file reads and parsing.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs as _};
@@ -12,29 +11,26 @@ use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 
-/// The most addresses of a name that are tried in one attempt.
-const MOST_ADDRESSES: usize = 8;
+/// Maximum number of addresses tried per attempt.
+const MAX_ADDRESSES: usize = 8;
 
-/// How long an address is waited for before the next one is tried beside it.
-const NEXT: Duration = Duration::from_millis(250);
+/// Delay before the next address is tried in parallel.
+const ATTEMPT_DELAY: Duration = Duration::from_millis(250);
 
-/// The names of peers that are being resolved.
-pub(super) static PEERS: Lookups = Lookups::new(16);
-/// Those of the site's own providers, apart: a `localhost` does not wait for peers that no name server knows.
-pub(super) static PROVIDERS: Lookups = Lookups::new(16);
+/// The resolver for peers.
+pub(crate) static PEERS: Resolver = Resolver::new(16);
+/// A separate resolver for providers, so that hanging peer lookups do not delay scrapes.
+pub(crate) static PROVIDERS: Resolver = Resolver::new(16);
 
-/// So many names are resolved at a time.
-pub(super) struct Lookups(Semaphore);
+/// A resolver with a limit on concurrent lookups.
+pub(crate) struct Resolver(Semaphore);
 
-impl Lookups {
-    const fn new(most: usize) -> Self {
-        Self(Semaphore::const_new(most))
+impl Resolver {
+    const fn new(max_lookups: usize) -> Self {
+        Self(Semaphore::const_new(max_lookups))
     }
 
-    /// The addresses of `host`, an address or a name, in the order in which they are to be tried.
-    ///
-    /// # Errors
-    /// When the name cannot be resolved.
+    /// Resolves a host name or IP address to socket addresses, in the order in which to try them.
     pub async fn addresses(&'static self, host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
         if let Ok(address) = host.parse::<IpAddr>() {
             return Ok(vec![SocketAddr::new(address, port)]);
@@ -43,34 +39,33 @@ impl Lookups {
         let found = self
             .run(move || (name.as_str(), port).to_socket_addrs())
             .await??;
-        Ok(in_turn(found.collect()))
+        Ok(interleave(found.collect()))
     }
 
-    /// Runs what blocks, in its turn. The turn ends with `blocks`, not with whoever waits for it.
+    /// Runs a blocking call. The permit is held until the call returns, even if the future is dropped.
     async fn run<T: Send + 'static>(
         &'static self,
-        blocks: impl FnOnce() -> T + Send + 'static,
+        call: impl FnOnce() -> T + Send + 'static,
     ) -> io::Result<T> {
-        let turn = self.0.acquire().await.map_err(io::Error::other)?;
-        let ran = tokio::task::spawn_blocking(move || {
-            let _turn = turn;
-            blocks()
+        let permit = self.0.acquire().await.map_err(io::Error::other)?;
+        let task = tokio::task::spawn_blocking(move || {
+            let _permit = permit;
+            call()
         });
-        ran.await.map_err(io::Error::other)
+        task.await.map_err(io::Error::other)
     }
 }
 
-/// IPv4 and IPv6 by turns, beginning with what the system prefers: where a firewall opens one of them only, the other does
-/// not use up the time.
-fn in_turn(addresses: Vec<SocketAddr>) -> Vec<SocketAddr> {
-    let begins = addresses.first().is_some_and(SocketAddr::is_ipv4);
-    let (one, other): (Vec<_>, Vec<_>) = addresses
+/// Alternates IPv4 and IPv6, starting with the system's preference, so a blocked family cannot use up the timeout.
+fn interleave(addresses: Vec<SocketAddr>) -> Vec<SocketAddr> {
+    let prefers_ipv4 = addresses.first().is_some_and(SocketAddr::is_ipv4);
+    let (preferred, other): (Vec<_>, Vec<_>) = addresses
         .into_iter()
-        .partition(|address| address.is_ipv4() == begins);
-    let (mut one, mut other) = (one.into_iter(), other.into_iter());
+        .partition(|address| address.is_ipv4() == prefers_ipv4);
+    let (mut preferred, mut other) = (preferred.into_iter(), other.into_iter());
     let mut ordered = Vec::new();
-    while ordered.len() < MOST_ADDRESSES {
-        let pair = [one.next(), other.next()];
+    while ordered.len() < MAX_ADDRESSES {
+        let pair = [preferred.next(), other.next()];
         if pair == [None, None] {
             break;
         }
@@ -79,13 +74,10 @@ fn in_turn(addresses: Vec<SocketAddr>) -> Vec<SocketAddr> {
     ordered
 }
 
-/// Connects to the first of `addresses` that answers: each is tried as soon as the one before it failed, or has said nothing
-/// for a quarter of a second. The caller keeps the deadline; dropping this gives all of them up.
-///
-/// # Errors
-/// What the last one to fail said, when all did.
-pub(super) async fn first(addresses: Vec<SocketAddr>) -> io::Result<TcpStream> {
-    let mut failed = io::Error::other("its name has no address");
+/// Connects to the first address that responds, or returns the last error. Each address is tried once the previous
+/// one fails or [`ATTEMPT_DELAY`] elapses. The caller must apply a timeout; dropping the future cancels all attempts.
+pub(crate) async fn connect_any(addresses: Vec<SocketAddr>) -> io::Result<TcpStream> {
+    let mut failed = io::Error::other("host name resolved to no addresses");
     let mut left = addresses.into_iter();
     let mut trying = JoinSet::new();
     loop {
@@ -95,7 +87,7 @@ pub(super) async fn first(addresses: Vec<SocketAddr>) -> io::Result<TcpStream> {
         let ended = if left.len() == 0 {
             trying.join_next().await
         } else {
-            match tokio::time::timeout(NEXT, trying.join_next()).await {
+            match tokio::time::timeout(ATTEMPT_DELAY, trying.join_next()).await {
                 Ok(ended) => ended,
                 Err(_) => continue,
             }
@@ -123,14 +115,14 @@ mod tests {
 
     const LONG: Duration = Duration::from_secs(20);
 
-    /// An address that says nothing to whoever connects: nobody takes the connections that fill its queue.
+    /// An address to which connections hang, because its accept queue is full.
     async fn silent() -> (SocketAddr, impl Sized) {
         let socket = TcpSocket::new_v4().unwrap();
         socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
         let listener = socket.listen(0).unwrap();
         let address = listener.local_addr().unwrap();
         let mut held = Vec::new();
-        while let Ok(stream) = timeout(NEXT, TcpStream::connect(address)).await {
+        while let Ok(stream) = timeout(ATTEMPT_DELAY, TcpStream::connect(address)).await {
             held.push(stream.unwrap());
         }
         (address, (listener, held))
@@ -143,15 +135,20 @@ mod tests {
         let answers = answers.local_addr().unwrap();
         let refuses = "127.0.0.1:1".parse().unwrap();
         for addresses in [vec![silent, refuses, silent, answers], vec![answers]] {
-            let stream = timeout(LONG, first(addresses)).await.unwrap().unwrap();
+            let stream = timeout(LONG, connect_any(addresses))
+                .await
+                .unwrap()
+                .unwrap();
             assert_eq!(stream.peer_addr().unwrap(), answers);
         }
-        let refused = timeout(LONG, first(vec![refuses, refuses])).await.unwrap();
+        let refused = timeout(LONG, connect_any(vec![refuses, refuses]))
+            .await
+            .unwrap();
         assert_eq!(
             refused.unwrap_err().kind(),
             io::ErrorKind::ConnectionRefused
         );
-        assert!(first(Vec::new()).await.is_err());
+        assert!(connect_any(Vec::new()).await.is_err());
     }
 
     #[test]
@@ -160,13 +157,13 @@ mod tests {
         let v4 = |n: u8| SocketAddr::new([10, 0, 0, n].into(), 1);
         let many = (0..20).map(v6).chain([v4(1), v4(2)]).collect();
         let expected = [v6(0), v4(1), v6(1), v4(2), v6(2), v6(3), v6(4), v6(5)];
-        assert_eq!(in_turn(many), expected);
-        assert_eq!(in_turn(vec![v4(1), v4(2), v6(1)]), [v4(1), v6(1), v4(2)]);
+        assert_eq!(interleave(many), expected);
+        assert_eq!(interleave(vec![v4(1), v4(2), v6(1)]), [v4(1), v6(1), v4(2)]);
     }
 
     #[tokio::test]
     async fn who_gives_up_a_name_does_not_free_the_thread_that_still_resolves_it() {
-        static TWO: Lookups = Lookups::new(2);
+        static TWO: Resolver = Resolver::new(2);
         let short = Duration::from_millis(50);
         let mut ends = Vec::new();
         for _ in 0..2 {
@@ -178,8 +175,8 @@ mod tests {
         assert!(timeout(short, TWO.run(|| ())).await.is_err());
         drop(ends);
         assert!(timeout(LONG, TWO.run(|| ())).await.unwrap().is_ok());
-        // An address is no name, and waits for nobody.
-        static NONE: Lookups = Lookups::new(0);
+        // An IP address needs no permit.
+        static NONE: Resolver = Resolver::new(0);
         let address = NONE.addresses("::1", 9191).await.unwrap();
         assert_eq!(address, ["[::1]:9191".parse().unwrap()]);
     }

@@ -1,0 +1,293 @@
+//! The cache of rows scraped from the site's providers and polled from its peers.
+//!
+//! Readers always see a consistent snapshot. A peer's rows are stored under the name that TLS verified. Rows expire
+//! after 120 s of monotonic time; when the wall clock is stepped, their timestamps shift with it so ages stay correct.
+//!
+//! One large exporter can fill a size-limited response, so the metrics that peers accept are written first.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock};
+
+use hyper::body::Bytes;
+
+use super::tls::trust::Caller;
+use crate::signals::clock::MonotonicMs;
+use crate::signals::contract::Accepted;
+use crate::signals::exposition::Limits;
+use crate::signals::local;
+use crate::signals::observation::{Watch, observe};
+use crate::signals::overlay::Overlay;
+use crate::signals::query::Query;
+use crate::signals::reading::TTL_MS;
+use crate::signals::response::respond;
+use crate::signals::{EpochMs, Moment, ProviderName, Row};
+use crate::words::{MeshName, NodeName, SignalMode};
+
+/// A larger change in the offset between the wall clock and the monotonic clock is treated as a step, not as slewing.
+const MAX_SLEW_MS: u64 = 1_000;
+
+/// Settings for building a response.
+#[derive(Debug, Clone, Copy)]
+pub struct PageOptions<'a> {
+    /// The metrics that peers accept. All sites of a mesh have the same list.
+    pub accepted: &'a Accepted,
+    /// Maximum size of a response to a peer, which would reject a larger one entirely.
+    pub to_peer: usize,
+}
+
+/// A successful response.
+#[derive(Debug, Clone)]
+pub struct Page {
+    /// The rows in Prometheus text format.
+    pub body: Bytes,
+    /// Age of the oldest row in whole seconds.
+    pub age: Option<u64>,
+    /// The time at which `age` was computed.
+    pub date: String,
+    /// Number of rows that did not fit.
+    pub left_out: u64,
+}
+
+/// The rows of one provider or peer, with the time they arrived.
+#[derive(Debug, Clone)]
+struct Entry {
+    at: MonotonicMs,
+    rows: Arc<[Row]>,
+}
+
+impl Entry {
+    fn is_fresh(&self, now: Moment) -> bool {
+        self.at.age_at(now.steady) < TTL_MS
+    }
+
+    /// Shifts the timestamps by a wall-clock step, in milliseconds.
+    fn shift(&mut self, step: i64) {
+        let moved = self.rows.iter().map(|row| Row {
+            stamp: row.stamp.before(step.saturating_neg()),
+            ..row.clone()
+        });
+        self.rows = moved.collect();
+    }
+}
+
+#[derive(Debug, Default)]
+struct State {
+    own: BTreeMap<ProviderName, Entry>,
+    peers: BTreeMap<NodeName, Entry>,
+    /// The last clock reading. Row timestamps are consistent with its wall-clock time.
+    last_clock: Option<Moment>,
+}
+
+/// The wall-clock step between two readings, or `None` if the clock was only slewed.
+fn clock_step(last_clock: Option<Moment>, now: Moment) -> Option<i64> {
+    let step = now.set_since(last_clock?);
+    (step.unsigned_abs() > MAX_SLEW_MS).then_some(step)
+}
+
+impl State {
+    /// Shifts all timestamps if the wall clock was stepped, and returns whether it was.
+    fn sync_clock(&mut self, now: Moment) -> bool {
+        let step = clock_step(self.last_clock.replace(now), now);
+        if let Some(step) = step {
+            let all = self.own.values_mut().chain(self.peers.values_mut());
+            all.for_each(|entry| entry.shift(step));
+        }
+        step.is_some()
+    }
+}
+
+/// The unfiltered response, rendered once per snapshot.
+#[derive(Debug)]
+struct FullPage {
+    body: Bytes,
+    oldest: Option<EpochMs>,
+    left_out: u64,
+}
+
+/// An immutable copy of the state for readers.
+#[derive(Debug, Default)]
+struct Snapshot {
+    own: Vec<Arc<[Row]>>,
+    peers: Vec<Arc<[Row]>>,
+    last_clock: Option<Moment>,
+    to_peer: OnceLock<FullPage>,
+    to_local: OnceLock<FullPage>,
+}
+
+impl Snapshot {
+    fn rows(&self, caller: &Caller) -> impl Iterator<Item = &Row> {
+        let peers = match caller {
+            Caller::Local => self.peers.as_slice(),
+            Caller::Peer(_) => &[],
+        };
+        self.own.iter().chain(peers).flat_map(|rows| rows.iter())
+    }
+
+    /// The rows, starting with those that peers accept.
+    fn in_order<'a>(
+        &'a self,
+        caller: &Caller,
+        accepted: &'a Accepted,
+    ) -> impl Iterator<Item = &'a Row> {
+        let is_accepted = |row: &&Row| accepted.scale(row.name.as_str()).is_some();
+        let first = self.rows(caller).filter(is_accepted);
+        first.chain(self.rows(caller).filter(move |row| !is_accepted(row)))
+    }
+
+    fn page(
+        &self,
+        caller: &Caller,
+        query: Option<&Query>,
+        options: PageOptions<'_>,
+        now: EpochMs,
+    ) -> Page {
+        let to_peer = Limits {
+            body: options.to_peer,
+            ..Limits::CONTRACT
+        };
+        let (limits, full) = match caller {
+            Caller::Local => (local::LIMITS, &self.to_local),
+            Caller::Peer(_) => (to_peer, &self.to_peer),
+        };
+        let rows = || self.in_order(caller, options.accepted);
+        if let Some(query) = query {
+            let response = respond(rows(), query, now, limits);
+            return Page {
+                body: response.body.into(),
+                age: response.age,
+                date: response.date,
+                left_out: response.left_out,
+            };
+        }
+        let full = full.get_or_init(|| {
+            let response = respond(rows(), &Query::default(), now, limits);
+            FullPage {
+                body: response.body.into(),
+                // Includes omitted rows, so the age may be overstated but never understated.
+                oldest: self.rows(caller).map(|row| row.stamp).min(),
+                left_out: response.left_out,
+            }
+        });
+        Page {
+            body: full.body.clone(),
+            age: full.oldest.map(|stamp| stamp.age_at(now) / 1000),
+            date: now.http_date(),
+            left_out: full.left_out,
+        }
+    }
+}
+
+/// The current rows of all providers and peers.
+#[derive(Debug, Default)]
+pub struct SignalCache {
+    state: Mutex<State>,
+    snapshot: RwLock<Arc<Snapshot>>,
+}
+
+impl SignalCache {
+    /// Replaces the rows of a local provider.
+    pub fn set_provider_rows(&self, provider: &ProviderName, rows: Vec<Row>, at: Moment) {
+        let entry = Entry {
+            at: at.steady,
+            rows: rows.into(),
+        };
+        let mut state = self.state();
+        state.sync_clock(at);
+        state.own.insert(provider.clone(), entry);
+        self.publish(&state);
+    }
+
+    /// Replaces the rows of a peer.
+    pub fn set_peer_rows(&self, peer: &NodeName, rows: Vec<Row>, at: Moment) {
+        let entry = Entry {
+            at: at.steady,
+            rows: rows.into(),
+        };
+        let mut state = self.state();
+        state.sync_clock(at);
+        state.peers.insert(peer.clone(), entry);
+        self.publish(&state);
+    }
+
+    /// Drops expired rows and those of removed providers and peers.
+    pub fn prune(
+        &self,
+        now: Moment,
+        providers: &BTreeSet<ProviderName>,
+        peers: &BTreeSet<NodeName>,
+    ) {
+        let mut state = self.state();
+        let stepped = state.sync_clock(now);
+        let before = (state.own.len(), state.peers.len());
+        state
+            .own
+            .retain(|provider, entry| providers.contains(provider) && entry.is_fresh(now));
+        state
+            .peers
+            .retain(|peer, entry| peers.contains(peer) && entry.is_fresh(now));
+        if stepped || (state.own.len(), state.peers.len()) != before {
+            self.publish(&state);
+        }
+    }
+
+    /// Builds the response for `caller`.
+    #[must_use]
+    pub fn page(
+        &self,
+        caller: &Caller,
+        query: Option<&Query>,
+        options: PageOptions<'_>,
+        now: Moment,
+    ) -> Page {
+        self.snapshot(now).page(caller, query, options, now.wall)
+    }
+
+    /// Builds the routing overlay.
+    #[must_use]
+    pub fn overlay(
+        &self,
+        (mesh, site): (Option<&MeshName>, &NodeName),
+        mode: SignalMode,
+        watches: &BTreeMap<ProviderName, Watch>,
+        now: Moment,
+    ) -> Overlay {
+        let snapshot = self.snapshot(now);
+        let now = now.wall;
+        let groups = snapshot.own.iter().chain(&snapshot.peers);
+        let observations = groups.flat_map(|rows| observe(rows, watches, mode, now));
+        Overlay::new(mesh.cloned(), site.clone(), mode, now, observations)
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The current snapshot, rebuilt first if the wall clock was stepped.
+    fn snapshot(&self, now: Moment) -> Arc<Snapshot> {
+        let snapshot = Arc::clone(&self.snapshot.read().unwrap_or_else(PoisonError::into_inner));
+        if clock_step(snapshot.last_clock, now).is_none() {
+            return snapshot;
+        }
+        let mut state = self.state();
+        state.sync_clock(now);
+        self.publish(&state);
+        Arc::clone(&self.snapshot.read().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    fn publish(&self, state: &State) {
+        let rows = |entry: &Entry| Arc::clone(&entry.rows);
+        let snapshot = Snapshot {
+            own: state.own.values().map(rows).collect(),
+            peers: state.peers.values().map(rows).collect(),
+            last_clock: state.last_clock,
+            ..Snapshot::default()
+        };
+        *self
+            .snapshot
+            .write()
+            .unwrap_or_else(PoisonError::into_inner) = Arc::new(snapshot);
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,186 @@
+//! `grid site check`: verifies that the running daemon matches its configuration. A push waits for this check to pass.
+
+use std::fs::File;
+use std::io::Read as _;
+use std::path::{Path, PathBuf};
+
+use rustls::pki_types::UnixTime;
+
+use super::config::{ConfigError, ConfigSource};
+use super::self_check::{CertProblem, check_certificate};
+use super::state::{FORMAT, LockState, SiteStatus};
+use crate::words::{PeerTrust, SignalMode};
+
+/// Maximum size of `status.json`.
+const MAX_STATUS_BYTES: u64 = 64 * 1024;
+
+/// Maximum attempts to read a status file that keeps being replaced.
+const MAX_READS: usize = 8;
+
+/// Why a site fails the check.
+#[derive(Debug, thiserror::Error)]
+pub enum CheckError {
+    /// The configuration cannot be loaded.
+    #[error(transparent)]
+    Config(#[from] ConfigError),
+    /// No daemon has written its status.
+    #[error(
+        "no site daemon has run here: {} not found; if the unit is installed, run `systemctl enable --now grid-site`",
+        .0.display()
+    )]
+    NoStatus(PathBuf),
+    /// The status file is unreadable or invalid.
+    #[error("failed to read the site daemon's status {}: {why}", path.display())]
+    Status {
+        /// The status file.
+        path: PathBuf,
+        /// The cause.
+        why: String,
+    },
+    /// The daemon has exited.
+    #[error("the site daemon is not running: process {0} has exited; see its log")]
+    NotRunning(u32),
+    /// The daemon is shutting down.
+    #[error(
+        "the site daemon is shutting down (process {0}): if its supervisor does not restart it, run \
+         `systemctl start grid-site`"
+    )]
+    Stopping(u32),
+    /// The daemon runs in a different mode.
+    #[error(
+        "the site daemon runs in mode {runs}, but {declared} is declared: its supervisor has not restarted it yet"
+    )]
+    Mode {
+        /// The active mode.
+        runs: SignalMode,
+        /// The declared mode.
+        declared: SignalMode,
+    },
+    /// The daemon runs with a different trust mode.
+    #[error(
+        "the site daemon runs with trust {runs}, but {declared} is declared: its supervisor has not restarted it yet"
+    )]
+    Trust {
+        /// The active trust mode.
+        runs: PeerTrust,
+        /// The declared trust mode.
+        declared: PeerTrust,
+    },
+    /// The daemon presents a different certificate.
+    #[error(
+        "the site daemon is not using the delivered certificate: it has not reloaded yet, or another site's daemon \
+         uses this port on this host"
+    )]
+    Certificate,
+    /// Peers would reject the site's certificate.
+    #[error(
+        "the site's peers reject its certificate: {0}; push this machine to deliver a minted identity \
+         (`grid rotate --site` mints a new one), or install an external certificate at the path in the node's `site` \
+         table and, with trust = \"pin\", add its SHA-256 to the node's `pins`"
+    )]
+    Unfit(CertProblem),
+    /// The daemon has not loaded the current files.
+    #[error("the site daemon has not reloaded the delivered configuration yet{}", waiting_suffix(.waits_for))]
+    Files {
+        /// The `waits_for` entries of the daemon's status.
+        waits_for: Vec<String>,
+    },
+}
+
+fn waiting_suffix(waits_for: &[String]) -> String {
+    match waits_for {
+        [] => String::new(),
+        waits_for => format!("; waiting for {}", waits_for.join(", and for ")),
+    }
+}
+
+/// Checks that the daemon runs with the mode and trust in `config` and has loaded all its files; until then it rejects
+/// peers with a new pin or CA. In poll mode, also checks that it presents the configured certificate and that peers
+/// would accept that certificate.
+///
+/// # Errors
+/// Returns the first mismatch.
+pub fn check(config: &Path) -> Result<(), CheckError> {
+    let declared = ConfigSource::new(&[config.to_owned()])?.read()?;
+    let site = &declared.site;
+    let path = Path::new(site.state.as_str()).join("status.json");
+    let (status, is_running) = read(&path)?;
+    if !is_running {
+        return Err(CheckError::NotRunning(status.pid));
+    }
+    if status.stopping {
+        return Err(CheckError::Stopping(status.pid));
+    }
+    if status.mode != site.mode {
+        return Err(CheckError::Mode {
+            runs: status.mode,
+            declared: site.mode,
+        });
+    }
+    if status.trust != site.trust {
+        return Err(CheckError::Trust {
+            runs: status.trust,
+            declared: site.trust,
+        });
+    }
+    let delivered = declared
+        .identity
+        .as_ref()
+        .map(|identity| identity.leaf.digest);
+    if site.mode == SignalMode::Poll && status.certificate != delivered {
+        return Err(CheckError::Certificate);
+    }
+    if status.files != Some(declared.digest()) {
+        return Err(CheckError::Files {
+            waits_for: status.waits_for,
+        });
+    }
+    let identity = declared.identity.as_ref();
+    match identity.and_then(|identity| check_certificate(&declared, identity, UnixTime::now())) {
+        Some(why) => Err(CheckError::Unfit(why)),
+        None => Ok(()),
+    }
+}
+
+/// Returns the daemon's status and whether the daemon is running.
+fn read(path: &Path) -> Result<(SiteStatus, bool), CheckError> {
+    let mut reads = 1;
+    loop {
+        let file = File::open(path).map_err(|_| CheckError::NoStatus(path.to_owned()))?;
+        let status = parse(path, &file)?;
+        let runs = match LockState::of(&file, path) {
+            LockState::Replaced if reads < MAX_READS => {
+                reads += 1;
+                continue;
+            }
+            LockState::Locked => true,
+            LockState::Released | LockState::Replaced => false,
+            LockState::Unknown => has_process(status.pid),
+        };
+        return Ok((status, runs));
+    }
+}
+
+/// Fallback for file systems without locks. Less reliable, because the PID may have been reused.
+fn has_process(pid: u32) -> bool {
+    let pid = i32::try_from(pid).ok();
+    let pid = pid.and_then(rustix::process::Pid::from_raw);
+    // EPERM means that the process exists but belongs to another user.
+    pid.is_some_and(|pid| rustix::process::test_kill_process(pid) != Err(rustix::io::Errno::SRCH))
+}
+
+fn parse(path: &Path, file: &File) -> Result<SiteStatus, CheckError> {
+    let invalid = |why: String| CheckError::Status {
+        path: path.to_owned(),
+        why,
+    };
+    let mut bytes = Vec::new();
+    file.take(MAX_STATUS_BYTES)
+        .read_to_end(&mut bytes)
+        .map_err(|e| invalid(e.to_string()))?;
+    let status: SiteStatus = serde_json::from_slice(&bytes).map_err(|e| invalid(e.to_string()))?;
+    if status.format != FORMAT {
+        return Err(invalid(format!("unsupported format {}", status.format)));
+    }
+    Ok(status)
+}

@@ -1,0 +1,217 @@
+//! Checks the configuration files every few seconds and applies changes that need no restart.
+//!
+//! If a reload fails, the previous configuration stays active and `status.json` reports the error. The status also
+//! reports a certificate that peers would reject, but only after two consecutive checks, because files may be replaced
+//! one at a time. In gossip mode the trust mode changes live, and renewed certificates are loaded only with `spiffe`.
+
+use std::fs::File;
+use std::sync::Arc;
+
+use rustls::pki_types::UnixTime;
+use tokio::sync::watch;
+
+use super::config::{ConfigSource, LoadedConfig};
+use super::membership::StaticMembership;
+use super::metrics::{ConfigGauges, Metrics};
+use super::restart::{Restart, restart};
+use super::self_check::{CertProblem, check_certificate};
+use super::state::{SiteStatus, StateDir};
+use super::tls::credentials::Credentials;
+use super::tls::identity::Identity;
+use super::tls::trust::TrustStore;
+use crate::signals::site::Site;
+use crate::words::{Digest, PeerTrust, SignalMode};
+
+/// Reloads the configuration and maintains `status.json`.
+pub struct Reloader {
+    pub source: ConfigSource,
+    /// The configuration at startup.
+    pub running: Site,
+    /// The identity in use.
+    pub identity: Option<Arc<Identity>>,
+    /// `None` in gossip mode.
+    pub credentials: Option<Arc<Credentials>>,
+    pub members: Arc<StaticMembership>,
+    /// Publishes each loaded configuration to the other tasks.
+    pub loaded: watch::Sender<Arc<LoadedConfig>>,
+    pub state: StateDir,
+    pub status: SiteStatus,
+    /// The locked status file, which shows that the daemon is running.
+    pub status_lock: Option<File>,
+    pub metrics: Arc<Metrics>,
+    /// Whether the last reload succeeded, so unchanged files need not be parsed again.
+    pub reload_ok: bool,
+    /// Whether the last status write succeeded. A failed write, as on a full disk, is retried on every check.
+    pub is_written: bool,
+    /// The `waits_for` entries, other than a rejected certificate.
+    pub waits: Vec<String>,
+    /// The last self-check failure, and whether it has been reported.
+    pub cert_problem: Option<(CertProblem, bool)>,
+}
+
+impl Reloader {
+    /// Runs until a change requires a restart.
+    pub async fn run(&mut self) -> Restart {
+        let every = self.running.settings.reread_ms.duration();
+        loop {
+            tokio::time::sleep(every).await;
+            let (source, seen) = (self.source.clone(), Arc::clone(&self.loaded.borrow()));
+            let reload_ok = self.reload_ok;
+            let reload = move || {
+                let is_unchanged = reload_ok && source.is_unchanged(&seen);
+                (!is_unchanged).then(|| source.read())
+            };
+            let read = tokio::task::spawn_blocking(reload).await;
+            let before = self.status.clone();
+            match read.ok().flatten() {
+                None => {}
+                Some(Ok(loaded)) => {
+                    self.reload_ok = true;
+                    if let Some(why) = self.apply(loaded) {
+                        return why;
+                    }
+                }
+                Some(Err(error)) => {
+                    self.reload_ok = false;
+                    let problem = format!("a valid configuration: {error}");
+                    if self.waits.first() != Some(&problem) {
+                        tracing::warn!(%error, "failed to reload the configuration");
+                        self.metrics.reload_failed();
+                    }
+                    self.waits = vec![problem];
+                }
+            }
+            self.self_check();
+            self.update_metrics();
+            // Rewrite a deleted status file, or the daemon would appear not to be running.
+            self.is_written &= self.state.has("status.json");
+            if self.status != before || !self.is_written {
+                self.write();
+            }
+        }
+    }
+
+    /// Records in `status.json` that the daemon is shutting down.
+    pub fn mark_stopping(&mut self) {
+        self.status.stopping = true;
+        self.write();
+    }
+
+    /// Writes `status.json`.
+    pub fn write(&mut self) {
+        let written = self.state.hold("status.json", &self.status);
+        if let Err(error) = &written
+            && self.is_written
+        {
+            // Log only the first of consecutive failures.
+            tracing::warn!(%error, "failed to write status.json");
+        }
+        self.is_written = written.is_ok();
+        // After a failed write the old file remains, so keep its lock.
+        if let Ok(file) = written {
+            drop(self.status_lock.replace(file));
+        }
+    }
+
+    /// Verifies the site's own certificate. Runs even if no file changed, because the certificate may have expired.
+    pub fn self_check(&mut self) {
+        let now = self.identity.as_ref().and_then(|identity| {
+            let loaded = self.loaded.borrow();
+            check_certificate(&loaded, identity, UnixTime::now())
+        });
+        let was = self.cert_problem.take();
+        self.cert_problem = match (now, was) {
+            (None, Some((_, true))) => {
+                tracing::info!("the site's peers accept its certificate again");
+                None
+            }
+            (None, _) => None,
+            (Some(now), Some((was, is_reported))) if now == was => {
+                if !is_reported {
+                    tracing::warn!(why = %now, "the site's peers reject its certificate");
+                }
+                Some((now, true))
+            }
+            (Some(now), _) => Some((now, false)),
+        };
+        let reported = self
+            .cert_problem
+            .iter()
+            .filter(|(_, is_reported)| *is_reported);
+        let reported = reported.map(|(why, _)| format!("a certificate that peers accept: {why}"));
+        self.status.waits_for = self.waits.iter().cloned().chain(reported).collect();
+    }
+
+    pub fn update_metrics(&self) {
+        let identity = self.identity.as_ref();
+        self.metrics.set_config(ConfigGauges {
+            trust: self.status.trust,
+            not_after: identity.map_or(0, |identity| identity.leaf.not_after),
+            accepted: (self.running.mode == SignalMode::Poll)
+                .then_some(self.cert_problem.is_none()),
+            reloaded: self.reload_ok,
+        });
+    }
+
+    fn own(&self) -> Option<Digest> {
+        self.identity.as_ref().map(|identity| identity.leaf.digest)
+    }
+
+    fn apply(&mut self, loaded: LoadedConfig) -> Option<Restart> {
+        let new_cert = loaded
+            .identity
+            .as_ref()
+            .map(|identity| identity.leaf.digest);
+        if let Some(why) = restart(&self.running, self.own(), &loaded.site, new_cert) {
+            return Some(why);
+        }
+        self.waits = waits_for(self.running.mode);
+        if new_cert != self.own() {
+            if loaded.site.trust == PeerTrust::Spiffe {
+                self.identity.clone_from(&loaded.identity);
+                let certificate = new_cert.map(tracing::field::display);
+                tracing::info!(certificate, "loaded a renewed certificate");
+            } else {
+                let text = "a restart or trust = \"spiffe\": a new certificate is not reloaded with trust = \"pin\"";
+                self.waits.push(text.to_owned());
+            }
+        }
+        let (site, peers) = (&loaded.site.site, &loaded.peers.peers);
+        if let (Some(credentials), Some(identity)) = (&self.credentials, &self.identity) {
+            let trust_store = trust_store(&loaded, identity.leaf.digest);
+            credentials.replace(Arc::clone(identity), trust_store);
+        }
+        self.members.replace(site, peers);
+        self.metrics
+            .keep_peers(|name| peers.iter().any(|peer| peer.name.as_str() == name));
+        self.status.trust = loaded.site.trust;
+        self.status.certificate = self.own();
+        self.status.files = Some(loaded.digest());
+        self.status.peers = peers.iter().filter(|peer| peer.name != *site).count();
+        self.loaded.send_replace(Arc::new(loaded));
+        None
+    }
+}
+
+/// Builds the trust store for a configuration.
+#[must_use]
+pub fn trust_store(loaded: &LoadedConfig, own: Digest) -> TrustStore {
+    TrustStore::new(
+        loaded.site.site.clone(),
+        own,
+        loaded.site.trust,
+        &loaded.peers.peers,
+        loaded.authorities.clone(),
+    )
+}
+
+/// The `waits_for` entries that always apply in `mode`.
+#[must_use]
+pub fn waits_for(mode: SignalMode) -> Vec<String> {
+    match mode {
+        SignalMode::Gossip => {
+            vec!["gossip, which is not implemented yet: sites exchange no signals".to_owned()]
+        }
+        SignalMode::Poll => Vec::new(),
+    }
+}

@@ -1,0 +1,6 @@
+//! Certificates, trust decisions and TLS configuration.
+
+pub(super) mod credentials;
+pub(super) mod identity;
+mod leaf;
+pub(super) mod trust;
