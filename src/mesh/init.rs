@@ -1,64 +1,64 @@
-//! What `grid init` writes: a declaration to start from.
+//! The starter declaration that `grid init` writes.
 
-use super::schema;
+use super::parse::raw::schema::schema;
 use crate::words::MeshName;
 
-/// Where the schema lies, as the first line of the starter says.
+/// The schema path, referenced by the first line of the starter.
 const SCHEMA: &str = "schemas/mesh.schema.json";
 
-/// The files of a new declaration, relative to its folder: `mesh.toml`, what git leaves out, and the
-/// schema with which an editor completes and checks. It loads as it is.
+/// The relative paths and contents of a new, valid declaration: `mesh.toml`, `.gitignore` and a JSON Schema for
+/// editors.
 #[must_use]
 pub fn starter(name: &MeshName) -> Vec<(&'static str, String)> {
     vec![
         ("mesh.toml", mesh_toml(name)),
         (
             ".gitignore",
-            "# What was last sent, and the accounts that were issued: sealed, but not for a repository.\n.grid/\n"
+            "# Delivery state and issued accounts. Secrets are encrypted, but do not commit them.\n.grid/\n"
                 .to_owned(),
         ),
         (SCHEMA, format!("{:#}\n", schema())),
     ]
 }
 
-/// A line that begins with `#` and no space is an example: it is right once the `#` is taken away.
+/// Lines that start with `#` and no space are examples, and must be valid when uncommented.
 fn mesh_toml(name: &MeshName) -> String {
     format!(
         r#"#:schema ./{SCHEMA}
 
-# All machines of this mesh, and what each of them should be. `grid check` says what is wrong here;
-# `grid push` delivers. Files beside this one, `mesh.d/*.toml`, are part of it.
+# The machines and services of this mesh. Run `grid check` to validate and `grid push` to deploy.
+# Any `mesh.d/*.toml` files are loaded too.
 
 [mesh]
 name = "{name}"
 grid = ">={version}"
 
-# What every machine has that does not say otherwise.
+# Default settings for all machines.
 [defaults]
-#user = "grid"          # the login; absent: as ssh_config says, else your own
-#become = "sudo"        # how the machine side gains root; absent: not at all
+#user = "grid"          # SSH user; default: from ssh_config, otherwise your local user
+#become = "sudo"        # privilege escalation; default: none
 
-# A machine. Without an address it is found by its name, through ssh_config and DNS.
+# A machine. Without an address, its name is resolved through ssh_config and DNS.
 #[nodes.atlas]
 #address = "10.0.0.1"
-#tags = ["eu"]          # "@eu" names all machines that carry it
+#tags = ["eu"]          # "@eu" selects all machines with this tag
 
 #[nodes.borealis]
 #address = "10.0.0.2"
 
-# A provider: it gives others an account. grid mints the accounts, and loads them into it.
+# A provider. grid mints an account on it for each consumer.
 #[services.broker]
 #node = "atlas"
 #provides = {{ kind = "rabbitmq" }}
 
-# A consumer: it is given its account as files and as variables. `grid push borealis` delivers it,
-# and tells the broker first.
+# A consumer. It receives its credentials as files and environment variables.
+# `grid push borealis` creates the account on the broker, then deploys the service.
 #[services.billing]
 #node = "borealis"
 #consumes = ["broker"]
 #apply = ["systemctl", "reload-or-restart", "billing"]
 #check = ["systemctl", "is-active", "billing"]
-#remove = ["systemctl", "disable", "--now", "billing"]     # when it leaves this machine
+#remove = ["systemctl", "disable", "--now", "billing"]     # runs on removal from a machine
 #
 #[[services.billing.files]]
 #path = "/etc/billing/billing.conf"
@@ -74,34 +74,34 @@ mod tests {
     use crate::mesh::load;
 
     fn written(change: impl Fn(&str) -> String) -> tempfile::TempDir {
-        let folder = tempfile::tempdir().unwrap();
+        let directory = tempfile::tempdir().unwrap();
         for (path, content) in starter(&MeshName::new("prod").unwrap()) {
-            let path = folder.path().join(path);
+            let path = directory.path().join(path);
             std::fs::create_dir_all(path.parent().unwrap()).unwrap();
             std::fs::write(path, change(&content)).unwrap();
         }
-        folder
+        directory
     }
 
     #[test]
     fn the_starter_is_a_declaration() {
-        let folder = written(str::to_owned);
-        let mesh = load(folder.path().try_into().unwrap()).unwrap().mesh;
+        let directory = written(str::to_owned);
+        let mesh = load(directory.path().try_into().unwrap()).unwrap().mesh;
         assert_eq!(mesh.name.as_str(), "prod");
         assert!(mesh.nodes.is_empty() && mesh.services.is_empty());
     }
 
     #[test]
-    fn its_examples_are_right_once_they_are_taken_up() {
-        let folder = written(|content| {
+    fn the_examples_are_valid_when_uncommented() {
+        let directory = written(|content| {
             let lines = content.lines().map(|line| match line.strip_prefix('#') {
                 Some(example) if !example.starts_with([' ', ':']) => example,
                 _ => line,
             });
             lines.collect::<Vec<_>>().join("\n")
         });
-        let mesh = load(folder.path().try_into().unwrap())
-            .unwrap_or_else(|wrong| panic!("{wrong}"))
+        let mesh = load(directory.path().try_into().unwrap())
+            .unwrap_or_else(|error| panic!("{error}"))
             .mesh;
         assert_eq!(mesh.nodes["borealis"].user.as_deref(), Some("grid"));
         assert_eq!(mesh.services["billing"].files.len(), 1);

@@ -1,55 +1,55 @@
-//! Reads a declaration from its folder, and checks it (DESIGN.md, section 2).
+//! Loads and validates a declaration.
 //!
-//! Order: the files; their syntax; the tables one by one; what one says of another. Each step goes on
-//! after an error as long as what follows from it would not be reported as one more.
+//! The stages are: read the files, parse the TOML, deserialize each table, and check references between tables. Loading
+//! continues after an error, except where that would only report its consequences.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use camino::{Utf8Path, Utf8PathBuf};
 
-use super::declaration::{Mesh, Recipient, SecretSource};
-use super::diagnostic::{Diagnostic, DiagnosticKind, Diagnostics, Position};
-use super::headers::Headers;
-use super::input::Input;
-use super::items::Items;
-use super::machine::{Machines, Surroundings};
-use super::place::{At, Place, Problem};
-use super::reader::read;
-use super::source::{Sources, Texts};
-use super::text::Versions;
-use super::{
-    belongs, check, check_sites, check_sources, consumption, raw, service, signals, syntax,
-};
-use crate::words::{Digest, MeshName, NameError, NodeName, SecretName, ServiceName};
+use super::diagnostics::span::{At, Problem, Span};
+use super::diagnostics::{Diagnostic, DiagnosticKind, Diagnostics, Position};
+use super::model::{Mesh, Recipient, SecretSource};
+use super::parse::headers::Section;
+use super::parse::input::{Input, parse_name};
+use super::parse::items::Items;
+use super::parse::machine::{Machines, PathContext};
+use super::parse::reader::read;
+use super::parse::source::{Sources, Texts};
+use super::parse::strings::Versions;
+use super::parse::{consumption, misplaced_keys, raw, service, signals, syntax};
+use super::validate;
+use super::validate::{sites, source_files};
+use crate::words::{Digest, MeshName, NodeName, SecretName, ServiceName};
 
-/// A declaration as it was read.
+/// A loaded declaration.
 #[derive(Debug, Clone)]
 pub struct Loaded {
-    /// What it says.
+    /// The validated mesh.
     pub mesh: Mesh,
-    /// The machines that are on hold by `[defaults]`, and not by a word of their own.
+    /// The machines that inherit their hold from `[defaults]`.
     pub held_by_default: BTreeSet<NodeName>,
     /// The machines that declare no courier, directly or in `[defaults]`.
     pub(crate) without_courier: BTreeSet<NodeName>,
-    /// Of the bytes of all its files, in order.
+    /// The digest of all declaration files, in load order.
     pub digest: Digest,
-    /// Its files, relative to its folder: `mesh.toml`, then those of `mesh.d` in order of name.
+    /// The files, relative to the declaration's directory: `mesh.toml`, then `mesh.d/*.toml` sorted by name.
     pub files: Vec<Utf8PathBuf>,
-    /// The services that no header of their own declares, but only one below them, as `[[services.NAME.files]]`.
+    /// Services declared only implicitly, by a subtable header such as `[[services.NAME.files]]`.
     pub headless: BTreeSet<ServiceName>,
-    /// Where each provider says what it provides: the file as it is shown, and where in it.
+    /// The display path and position of each `provides` key.
     provides: BTreeMap<ServiceName, (String, Option<Position>)>,
-    /// Where each secret names its file, in the same way.
+    /// The display path and position of each secret's `file` value.
     secret_files: BTreeMap<SecretName, (String, Option<Position>)>,
 }
 
 impl Loaded {
-    /// That something is wrong with what a service provides, where it says so. For what is known only once the declaration is
-    /// right, and told of the bytes that were read, whatever became of the files since.
+    /// A diagnostic at a service's `provides`, for errors found after loading. The excerpt shows the file as it was
+    /// loaded, even if it has changed since.
     #[must_use]
     pub fn wrong_provides(&self, service: &ServiceName, message: String) -> Diagnostic {
-        let place = self.provides.get(service);
-        let (file, at) = place.cloned().unwrap_or_default();
+        let span = self.provides.get(service);
+        let (file, at) = span.cloned().unwrap_or_default();
         Diagnostic {
             kind: DiagnosticKind::Template,
             file,
@@ -59,7 +59,7 @@ impl Loaded {
         }
     }
 
-    /// The same of the file of a secret, with what would be right.
+    /// A diagnostic at a secret's `file`, for errors found after loading.
     #[must_use]
     pub fn wrong_secret_file(
         &self,
@@ -67,8 +67,8 @@ impl Loaded {
         message: String,
         help: String,
     ) -> Diagnostic {
-        let place = self.secret_files.get(secret);
-        let (file, at) = place.cloned().unwrap_or_default();
+        let span = self.secret_files.get(secret);
+        let (file, at) = span.cloned().unwrap_or_default();
         Diagnostic {
             kind: DiagnosticKind::Declaration,
             file,
@@ -79,74 +79,74 @@ impl Loaded {
     }
 }
 
-/// Reads and checks the declaration in `folder`.
+/// Loads and validates the declaration in `directory`.
 ///
 /// # Errors
-/// All that is wrong with it, at once. A declaration for another version of grid has that one error
-/// only: what else seems wrong may be right in that version.
-pub fn load(folder: &Utf8Path) -> Result<Loaded, Diagnostics> {
-    load_with(folder, &Texts::new())
+/// All errors in the declaration. If it requires another version of grid, only that is reported, because the rest may
+/// be valid in that version.
+pub fn load(directory: &Utf8Path) -> Result<Loaded, Diagnostics> {
+    load_with(directory, &Texts::new())
 }
 
-/// The same as if some of its files had these texts.
-pub(super) fn load_with(folder: &Utf8Path, texts: &Texts) -> Result<Loaded, Diagnostics> {
-    load_all(folder, texts).map_err(|wrong| wrong.all)
+/// Like [`load`], with `texts` overriding the content on disk.
+pub(super) fn load_with(directory: &Utf8Path, texts: &Texts) -> Result<Loaded, Diagnostics> {
+    load_all(directory, texts).map_err(|error| error.all)
 }
 
-/// The same for whoever looks further, at what the declaration names, and tells all at once.
+/// Like [`load`], for callers that go on to check referenced files and report all errors together.
 ///
 /// # Errors
-/// Those of [`load`], with the declaration where what it says is known all the same.
-pub fn load_to_check(folder: &Utf8Path) -> Result<Loaded, Wrong> {
-    load_all(folder, &Texts::new())
+/// Those of [`load`], along with the declaration if it could still be built.
+pub fn load_to_check(directory: &Utf8Path) -> Result<Loaded, LoadError> {
+    load_all(directory, &Texts::new())
 }
 
-/// A declaration that is wrong.
+/// The result of loading an invalid declaration.
 #[derive(Debug)]
-pub struct Wrong {
-    /// All that is wrong with it.
+pub struct LoadError {
+    /// All errors found.
     pub all: Diagnostics,
-    /// What it says, where that is known all the same.
+    /// The declaration, if it could be built despite the errors.
     pub says: Option<Box<Loaded>>,
 }
 
-impl From<Diagnostics> for Wrong {
+impl From<Diagnostics> for LoadError {
     fn from(all: Diagnostics) -> Self {
         Self { all, says: None }
     }
 }
 
-/// The declaration in `folder` as it is now: `before`, if no byte of it changed since, else read anew.
+/// Reloads the declaration in `directory`, reusing `before` if its files are unchanged.
 ///
 /// # Errors
 /// Those of [`load`].
-pub fn load_again(folder: &Utf8Path, before: Loaded) -> Result<Loaded, Diagnostics> {
+pub fn load_again(directory: &Utf8Path, before: Loaded) -> Result<Loaded, Diagnostics> {
     // The digest does not cover CA files.
     let services = before.mesh.services.values();
     let uses_tls = services
         .filter_map(|service| service.provides.as_ref())
         .any(|provides| matches!(provides.provider, crate::kinds::Provider::Tls(_)));
-    if !uses_tls && Sources::read(folder)?.digest == before.digest {
+    if !uses_tls && Sources::read(directory)?.digest == before.digest {
         return Ok(before);
     }
-    load(folder)
+    load(directory)
 }
 
-/// This grid.
+/// The version of this build of grid.
 #[must_use]
 pub fn this_version() -> semver::Version {
-    // Cargo gives three numbers, always.
+    // Cargo guarantees a valid version.
     semver::Version::parse(env!("CARGO_PKG_VERSION")).unwrap_or(semver::Version::new(0, 0, 0))
 }
 
-fn load_all(folder: &Utf8Path, texts: &Texts) -> Result<Loaded, Wrong> {
-    let sources = Sources::read_with(folder, texts)?;
-    let absolute = folder.canonicalize_utf8().map_err(|cause| {
+fn load_all(directory: &Utf8Path, texts: &Texts) -> Result<Loaded, LoadError> {
+    let sources = Sources::read_with(directory, texts)?;
+    let absolute = directory.canonicalize_utf8().map_err(|cause| {
         Diagnostics::one(Diagnostic {
             kind: DiagnosticKind::Unreadable,
-            file: folder.to_string(),
+            file: directory.to_string(),
             at: None,
-            message: format!("this folder cannot be read: {cause}"),
+            message: format!("failed to read directory: {cause}"),
             help: None,
         })
     })?;
@@ -154,32 +154,32 @@ fn load_all(folder: &Utf8Path, texts: &Texts) -> Result<Loaded, Wrong> {
     let parsed = syntax::parse(&sources, &mut problems);
     let items = Items::merge(&sources, &parsed.tables, &mut problems);
 
-    let head = Head::read(items.mesh, parsed.whole, &mut problems);
-    if let Some(wrong) = head.wrong_version(&this_version()) {
-        return Err(sources.diagnostics(vec![wrong]).into());
+    let settings = MeshSettings::read(items.mesh, parsed.complete, &mut problems);
+    if let Some(error) = settings.version_mismatch(&this_version()) {
+        return Err(sources.diagnostics(vec![error]).into());
     }
     let before = problems.len();
     let secrets = read_secrets(&items.secrets, &absolute, &mut problems);
     for problem in problems.iter_mut().skip(before) {
         problem.hidden = true;
     }
-    let surroundings = Surroundings {
-        mesh: head.name.as_ref(),
-        folder: &absolute,
+    let context = PathContext {
+        mesh: settings.name.as_ref(),
+        directory: &absolute,
     };
-    let machines = Machines::read(&items, surroundings, &mut problems);
+    let machines = Machines::read(&items, context, &mut problems);
     let mut drafts = service::read_all(&items.services, &absolute, &mut problems);
-    let signals = signals::read(&items, surroundings, &machines, &mut problems);
-    // Where a file could not be parsed, what refers to something in it would seem to dangle.
-    if parsed.whole {
+    let signals = signals::read(&items, context, &machines, &mut problems);
+    // After a syntax error, references into the unparsed part would be falsely reported as unknown.
+    if parsed.complete {
         service::assign(&mut drafts, &machines, &mut problems);
         consumption::read_all(&mut drafts, &mut problems);
-        check_sites::pins(&machines, &sources, &mut problems);
+        sites::pins(&machines, &sources, &mut problems);
         if let Some(signals) = &signals {
-            check_sites::places(&machines, signals, &sources, &mut problems);
+            sites::addresses(&machines, signals, &sources, &mut problems);
         }
         let has_signals = items.signals.is_some();
-        check::all(
+        validate::all(
             &drafts,
             &machines,
             &absolute,
@@ -188,16 +188,17 @@ fn load_all(folder: &Utf8Path, texts: &Texts) -> Result<Loaded, Wrong> {
             &mut problems,
         );
     }
-    belongs::name_tables(&items, &mut problems);
-    let name = match head.name {
-        Some(name) if problems.iter().all(|problem| problem.is_aside) => name,
+    let machine_tables = items.defaults.iter().chain(items.nodes.values());
+    misplaced_keys::add_hints(items.mesh, machine_tables, &items.services, &mut problems);
+    let name = match settings.name {
+        Some(name) if problems.iter().all(|problem| problem.is_recoverable) => name,
         _ => return Err(sources.diagnostics(problems).into()),
     };
-    let wrong = (!problems.is_empty()).then(|| sources.diagnostics(problems));
+    let error = (!problems.is_empty()).then(|| sources.diagnostics(problems));
     let loaded = Loaded {
         headless: drafts
             .iter()
-            .filter(|(_, draft)| sources.after(draft.place).starts_with('.'))
+            .filter(|(_, draft)| sources.after(draft.span).starts_with('.'))
             .map(|(name, _)| name.clone())
             .collect(),
         secret_files: secret_files(&items.secrets, &sources),
@@ -207,8 +208,8 @@ fn load_all(folder: &Utf8Path, texts: &Texts) -> Result<Loaded, Wrong> {
             .collect(),
         mesh: Mesh {
             name,
-            grid: head.grid.map(|versions| versions.value.0),
-            recipients: head.recipients,
+            grid: settings.grid.map(|versions| versions.value.0),
+            recipients: settings.recipients,
             secrets,
             nodes: machines.nodes,
             services: drafts
@@ -222,47 +223,47 @@ fn load_all(folder: &Utf8Path, texts: &Texts) -> Result<Loaded, Wrong> {
         digest: sources.digest,
         files: sources.files.into_iter().map(|file| file.path).collect(),
     };
-    match wrong {
+    match error {
         None => Ok(loaded),
-        Some(all) => Err(Wrong {
+        Some(all) => Err(LoadError {
             all,
             says: Some(Box::new(loaded)),
         }),
     }
 }
 
-/// Where each secret names its file. What stands there is not shown, as with all that is wrong with a secret.
+/// The position of each secret's `file`, with the value masked as in all errors about secrets.
 fn secret_files(
     items: &BTreeMap<&str, Input<'_>>,
     sources: &Sources,
 ) -> BTreeMap<SecretName, (String, Option<Position>)> {
-    let place = |(name, input): (&&str, &Input<'_>)| {
+    let span = |(name, input): (&&str, &Input<'_>)| {
         let file = input.table("a secret").ok()?.get("file")?;
-        let (shown, at) = sources.at(file.place());
+        let (shown, at) = sources.at(file.span());
         let at = at.map(Position::without_values);
         Some((SecretName::new(name).ok()?, (shown, at)))
     };
-    items.iter().filter_map(place).collect()
+    items.iter().filter_map(span).collect()
 }
 
-/// What `[mesh]` says.
+/// The contents of `[mesh]`.
 #[derive(Default)]
-struct Head {
-    /// Absent: it is missing or wrong, which was reported.
+struct MeshSettings {
+    /// `None` if missing or invalid, which has been reported.
     name: Option<MeshName>,
     grid: Option<At<Versions>>,
     recipients: Vec<Recipient>,
 }
 
-impl Head {
-    /// Reads it; whether it is missing is known only where all files are `whole`.
-    fn read(mesh: Option<Input<'_>>, whole: bool, problems: &mut Vec<Problem>) -> Self {
+impl MeshSettings {
+    /// A missing table is reported only if `complete` is set, meaning that all files parsed.
+    fn read(mesh: Option<Input<'_>>, complete: bool, problems: &mut Vec<Problem>) -> Self {
         let Some(input) = mesh else {
-            if whole {
+            if complete {
                 problems.push(Problem::new(
-                    Place::new(0, 0..0),
-                    "the table `[mesh]` is missing",
-                    "add `[mesh]` and below it `name = \"…\"`",
+                    Span::new(0, 0..0),
+                    "missing table `[mesh]`",
+                    "add `[mesh]` with `name = \"…\"`",
                 ));
             }
             return Self::default();
@@ -281,7 +282,7 @@ impl Head {
         if raw.name.is_none() && problems.len() == before {
             problems.push(Problem::new(
                 input.key,
-                "the mesh has no name",
+                "missing key `name`",
                 "add `name = \"…\"` below `[mesh]`",
             ));
         }
@@ -297,10 +298,10 @@ impl Head {
                     key: key.0,
                 }),
                 _ => {
-                    if !problems.iter().any(|known| known.is_in(recipient.place)) {
+                    if !problems.iter().any(|known| known.is_in(recipient.span)) {
                         problems.push(Problem::new(
-                            recipient.place,
-                            "a recipient has a `name` and a `key`",
+                            recipient.span,
+                            "a recipient requires `name` and `key`",
                             "write `{ name = \"maria\", key = \"age1…\" }`",
                         ));
                     }
@@ -315,30 +316,30 @@ impl Head {
         }
     }
 
-    fn wrong_version(&self, version: &semver::Version) -> Option<Problem> {
+    fn version_mismatch(&self, version: &semver::Version) -> Option<Problem> {
         let versions = self.grid.as_ref()?;
         if versions.value.0.matches(version) {
             return None;
         }
         let message = format!(
-            "this declaration asks for grid {}, and this is grid {version}",
+            "the declaration requires grid {}, but this is grid {version}",
             versions.value.0
         );
-        let help = "install a version that it asks for, or change `grid` if this one may push it";
-        Some(Problem::new(versions.place, message, help).of(DiagnosticKind::Version))
+        let help = "install a matching version, or change `grid` in `[mesh]` to allow this one";
+        Some(Problem::new(versions.span, message, help).with_kind(DiagnosticKind::Version))
     }
 }
 
 fn read_secrets(
     items: &BTreeMap<&str, Input<'_>>,
-    folder: &Utf8Path,
+    directory: &Utf8Path,
     problems: &mut Vec<Problem>,
 ) -> BTreeMap<SecretName, SecretSource> {
     let mut secrets = BTreeMap::new();
-    let all = Headers::secrets();
+    let all = Section::secrets();
     for (name, input) in items {
         let before = problems.len();
-        let name = named(name, *input, SecretName::new, problems);
+        let name = parse_name(name, *input, SecretName::new, problems);
         let raw = match all.table(*input) {
             Ok(table) => read::<raw::Secret>(table, problems),
             Err(problem) => {
@@ -352,20 +353,21 @@ fn read_secrets(
                 command: None,
                 env: None,
             }) => {
-                if let Some(wrong) = check_sources::wrong_with(folder, &path.0) {
+                if let Some(error) = source_files::file_error(directory, &path.0) {
                     let table = input.table("a secret").ok();
                     let file = table.and_then(|table| table.get("file"));
-                    // Somebody may have written the secret itself there, so only what is called as such a file is told.
-                    let wrong = match path.0.ends_with(".age") {
-                        true => wrong,
-                        false => "it names no file that is there".to_owned(),
+                    // The value may be the secret itself, so show it only if it looks like an age file name.
+                    let error = match path.0.ends_with(".age") {
+                        true => error,
+                        false => "file not found or unreadable".to_owned(),
                     };
                     let problem = Problem::new(
-                        file.map_or(input.key, |file| file.place()),
-                        format!("`file` of a secret: {wrong}"),
-                        "it is named relative to the folder of mesh.toml; `age -r age1… -o NAME.age PLAIN` makes one of a file PLAIN, with one `-r` for everybody who pushes this mesh",
+                        file.map_or(input.key, |file| file.span()),
+                        format!("invalid secret `file`: {error}"),
+                        "the path is relative to the directory of mesh.toml; create the file with `age -r age1… -o \
+                         NAME.age PLAINTEXT`, passing one `-r` for each operator",
                     );
-                    problems.push(problem.aside());
+                    problems.push(problem.recoverable());
                 }
                 SecretSource::AgeFile(path.0.into())
             }
@@ -383,7 +385,7 @@ fn read_secrets(
                 if problems.len() == before {
                     problems.push(Problem::new(
                         input.key,
-                        "a secret comes from exactly one of `file`, `command` and `env`",
+                        "a secret needs exactly one of `file`, `command` and `env`",
                         "write one of `file = \"secrets/NAME.age\"`, `command = [\"pass\", \"show\", \"NAME\"]` and `env = \"NAME\"`",
                     ));
                 }
@@ -395,16 +397,4 @@ fn read_secrets(
         }
     }
     secrets
-}
-
-/// The key of a table as a name.
-pub(super) fn named<N>(
-    key: &str,
-    input: Input<'_>,
-    parse: impl Fn(&str) -> Result<N, NameError>,
-    problems: &mut Vec<Problem>,
-) -> Option<N> {
-    parse(key)
-        .map_err(|wrong| problems.push(Problem::bare(input.key, wrong.to_string())))
-        .ok()
 }

@@ -1,61 +1,30 @@
-//! The declaration: what every machine of a mesh should be (DESIGN.md, section 2).
+//! The declaration: the desired state of every machine in a mesh.
 //!
-//! `load` parses and checks it at once; a [`Mesh`] that exists is right: every name it mentions is
-//! declared, every path is safe, no circle of services would wait for itself.
+//! [`load()`] parses and validates it. In a loaded [`Mesh`], every referenced name is declared, every path is safe,
+//! and no services wait for each other in a cycle.
 
-mod at;
-mod belongs;
-mod brackets;
-mod check;
-mod check_paths;
-mod check_sites;
-mod check_sources;
-mod circle;
-mod consumption;
-mod declaration;
-mod deserializer;
-mod diagnostic;
-mod dotted;
+mod diagnostics;
 mod edit;
-mod edit_text;
-mod file;
-mod file_path;
-mod headers;
 mod init;
-mod input;
-mod items;
 mod load;
-mod machine;
-mod names;
-mod other_names;
-mod place;
-mod provider_tls;
-mod raw;
-mod read_error;
-mod reader;
-mod schema;
-mod select;
-mod service;
-mod service_signals;
-mod signals;
-mod slips;
-mod source;
-mod syntax;
-mod text;
-mod unquoted;
+mod model;
+mod parse;
+mod validate;
 
-pub use declaration::{
-    Become, Consumption, CourierKind, FileContent, FileDeclaration, FileMode, FilePath, Hold,
-    Limits, Location, Mesh, Move, Node, Owner, Provides, Recipient, Resources, SecretSource,
-    Service, Signals, SiteFiles,
-};
-pub use diagnostic::{Diagnostic, DiagnosticKind, Diagnostics, Position};
+pub use diagnostics::{Diagnostic, DiagnosticKind, Diagnostics, Position};
 pub use edit::{EditError, set_hold, set_nodes};
 pub use init::starter;
-pub use load::{Loaded, Wrong, load, load_again, load_to_check, this_version};
-pub use names::{Names, ServiceNames, names};
-pub use schema::schema;
-pub use select::{SelectError, Selector, select};
-pub use service_signals::ServiceSignals;
-pub use signals::SERVICE as SITE_SERVICE;
-pub use text::reason as hold_reason;
+pub use load::{LoadError, Loaded, load, load_again, load_to_check, this_version};
+pub use model::select::{SelectError, Selector, select};
+pub use model::{
+    Become, Consumption, CourierKind, FileContent, FileDeclaration, FileMode, FilePath, Hold,
+    Limits, Location, Mesh, Move, Node, Owner, Provides, Recipient, Resources, SITE_SERVICE,
+    SecretSource, Service, ServiceSignals, Signals, SiteFiles,
+};
+pub use parse::names::{Names, ServiceNames, names};
+pub use parse::raw::schema::schema;
+pub use parse::strings::reason as hold_reason;
+
+// Paths released in 0.1.0.
+#[doc(hidden)]
+pub use load::LoadError as Wrong;

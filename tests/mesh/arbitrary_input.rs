@@ -1,4 +1,4 @@
-//! That no text whatever makes the reader fall.
+//! Property tests: no input makes loading or editing panic.
 
 use grid::mesh::{Selector, set_nodes};
 use grid::words::ServiceName;
@@ -8,7 +8,7 @@ use proptest::sample::{Index, select};
 
 use super::folder::{Folder, GOOD};
 
-/// Pieces of which wrong declarations are made.
+/// Fragments used to corrupt a declaration.
 const PIECES: &[&str] = &[
     "[",
     "]",
@@ -60,7 +60,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(256))]
 
     #[test]
-    fn no_bytes_whatever_make_it_fall(bytes in vec(any::<u8>(), 0..400)) {
+    fn arbitrary_bytes_do_not_panic(bytes in vec(any::<u8>(), 0..400)) {
         let folder = Folder::new(&[]);
         folder.write("mesh.toml", &bytes);
         if let Err(wrong) = folder.load() {
@@ -69,7 +69,7 @@ proptest! {
     }
 
     #[test]
-    fn no_change_of_a_good_declaration_makes_it_fall(
+    fn a_corrupted_declaration_does_not_panic(
         changes in vec((any::<Index>(), 0..60_usize, vec(select(PIECES), 0..3)), 1..6),
     ) {
         let mut text = GOOD.to_owned();
@@ -90,7 +90,7 @@ proptest! {
             }
             let _ = wrong.to_string();
         }
-        // Nor an edit of it, whichever way it ends; what it refuses is as it was.
+        // Editing must not panic either, and a rejected edit must leave the file unchanged.
         let service = ServiceName::new("billing").unwrap();
         let nodes = [Selector::Node("atlas".into()), Selector::Node("here".into())];
         if set_nodes(folder.path(), &service, &nodes).is_err() {

@@ -1,4 +1,4 @@
-//! What is told of files and secrets that are declared wrongly.
+//! Errors in file and secret declarations.
 
 use super::folder::{Folder, MACHINES, errors, errors_in, is_right};
 
@@ -65,7 +65,7 @@ text = "hunter2"
 }
 
 #[test]
-fn the_file_of_a_secret_exists_and_only_what_is_called_as_one_is_told() {
+fn a_missing_secret_file_is_named_only_if_it_ends_in_age() {
     let text = r#"
 [mesh]
 name = "prod"

@@ -1,9 +1,9 @@
-//! A folder with a declaration, and what it says of it.
+//! Fixtures for loading declarations.
 
 use camino::Utf8Path;
 use grid::mesh::{Diagnostics, Loaded, load};
 
-/// A folder with a declaration, gone at the end of the test.
+/// A temporary directory with a declaration.
 pub struct Folder {
     folder: tempfile::TempDir,
 }
@@ -32,7 +32,7 @@ impl Folder {
         load(self.path())
     }
 
-    /// Puts the text of the declaration in place of the one before.
+    /// Uses `text` as `mesh.toml`, and adds the source files that `GOOD` needs.
     pub fn with(text: &str) -> Self {
         Self::new(&[
             ("mesh.toml", text),
@@ -41,7 +41,7 @@ impl Folder {
         ])
     }
 
-    /// What is printed, without where the folder lies.
+    /// The rendered errors, with relative paths.
     pub fn errors(&self) -> String {
         let folder = format!("{}/", self.path());
         self.load().unwrap_err().to_string().replace(&folder, "")
@@ -53,7 +53,7 @@ pub fn errors(text: &str) -> String {
     Folder::new(&[("mesh.toml", text)]).errors()
 }
 
-/// A head and two machines that are right.
+/// A valid declaration with two machines.
 pub const MACHINES: &str = r#"[mesh]
 name = "prod"
 [nodes.atlas]
@@ -62,12 +62,12 @@ tags = ["eu"]
 tags = ["eu"]
 "#;
 
-/// The errors of services in a declaration whose head and machines are right.
+/// The errors of `services` appended to `MACHINES`.
 pub fn errors_in(services: &str) -> String {
     errors(&format!("{MACHINES}{services}"))
 }
 
-/// Whether such services are right.
+/// Asserts that `services` appended to `MACHINES` is valid.
 pub fn is_right(services: &str) {
     let folder = Folder::with(&format!("{MACHINES}{services}"));
     if let Err(wrong) = folder.load() {
@@ -75,7 +75,7 @@ pub fn is_right(services: &str) {
     }
 }
 
-/// What the design shows, as far as this version has it.
+/// A valid declaration that uses most keys.
 pub const GOOD: &str = r#"
 #:schema ./schemas/mesh.schema.json
 

@@ -1,4 +1,4 @@
-//! What is told of machines that are declared wrongly.
+//! Errors in machine declarations.
 
 use grid::mesh::Become;
 
@@ -254,7 +254,7 @@ root = "/"
 }
 
 #[test]
-fn what_is_no_text_where_a_word_stands_is_followed_by_the_words() {
+fn a_type_error_for_an_enum_lists_its_variants() {
     let text = r#"
 [mesh]
 name = "prod"
@@ -283,7 +283,7 @@ move = 1
 }
 
 #[test]
-fn a_name_with_dots_is_told_where_it_belongs_and_a_table_of_another_name_is_not_one() {
+fn dotted_names_are_distinguished_from_unknown_subtables() {
     let text = r#"
 [mesh]
 name = "prod"

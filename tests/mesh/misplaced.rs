@@ -1,4 +1,4 @@
-//! What is told of a key in a table that does not have it, and of a table that is written as something else.
+//! Hints for misplaced keys and malformed table headers.
 
 use super::folder::{MACHINES, errors, errors_in};
 
@@ -155,7 +155,7 @@ owner = "a"
 }
 
 #[test]
-fn a_key_that_others_call_so_leads_to_its_own_name() {
+fn key_names_from_other_tools_get_a_hint() {
     let text = r#"
 [nodes.cetus]
 name = "cetus"
@@ -251,7 +251,7 @@ provides = { kind = "rabbitmq", user = "a" }
 }
 
 #[test]
-fn what_has_no_header_of_its_own_is_told_which() {
+fn an_entry_that_is_not_a_table_gets_a_header_hint() {
     let text = r#"
 [mesh]
 name = "prod"

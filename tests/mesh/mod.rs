@@ -1,4 +1,4 @@
-//! What a user sees of a declaration that is wrong, and that no text whatever makes the reader fall.
+//! Loading and validation of declarations.
 
 mod arbitrary_input;
 mod files;

@@ -1,4 +1,4 @@
-//! What is told of a `provides` that is wrong.
+//! Errors in `provides`.
 
 use grid::words::ServiceName;
 
@@ -162,7 +162,7 @@ consumes = ["a", "g"]
 }
 
 #[test]
-fn what_a_provider_says_wrongly_is_shown_as_it_was_read_whatever_the_files_say_since() {
+fn provider_errors_show_the_source_as_it_was_loaded() {
     let folder = Folder::with(
         "[mesh]\nname = \"prod\"\n[services.broker]\nprovides = { kind = \"rabbitmq\", port = 5672 }\n",
     );

@@ -1,4 +1,4 @@
-//! What is told of services that are declared wrongly, and of whom they wait for.
+//! Errors in service declarations and their dependencies.
 
 use super::folder::{Folder, MACHINES, errors, errors_in, is_right};
 

@@ -1,4 +1,4 @@
-//! What is told of sites and signals that are declared wrongly.
+//! Errors in site and signals declarations.
 
 use super::folder::{Folder, errors};
 
@@ -10,7 +10,7 @@ fn signals_that_are_wrong_say_what_would_be_right() {
     for part in [
         "SWIM membership runs in both modes",
         "a trust is pin or spiffe",
-        "with `[signals]` every machine has a service `site`",
+        "the service name `site` is reserved for the site daemon",
         "64 hexadecimal digits",
         "http:// only",
     ] {
@@ -36,11 +36,11 @@ fn settings_of_the_daemons_and_what_metrics_mean_say_what_would_be_right() {
         "`queue-depth`",
         "did you mean `queue-depth`?",
         "the name of a metric is letters, digits",
-        "`signals` says what a service's metrics mean, and this one shows none",
-        "a score by queue depth is taken against how many may wait",
-        "a score says by what a provider is scored",
+        "`signals` requires `metrics`",
+        "scoring by queue depth requires `capacity`",
+        "missing key `by` in `score`",
         "a capacity is more than 0",
-        "a score by KV-cache pressure has no capacity",
+        "scoring by KV-cache pressure takes no `capacity`",
         "q is mapped to a queue depth",
     ] {
         assert!(errors.contains(part), "{part} is not in {errors}");

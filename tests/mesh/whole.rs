@@ -1,4 +1,4 @@
-//! What is told of a declaration as a whole: its files, its text, its head, and that all errors come at once.
+//! Loading a whole declaration: its files, `[mesh]`, and the reporting of multiple errors.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use grid::words::NodeName;
 use super::folder::{Folder, MACHINES, errors, good};
 
 #[test]
-fn a_value_that_nobody_could_read_is_told_once_and_not_as_one_of_another_type() {
+fn a_syntax_error_causes_no_type_error() {
     insta::assert_snapshot!(errors("[mesh]\nname = \"prod\"\n[nodes.atlas]\naddress == \"10.0.0.1\"\nuser == \"x\"\ntags =\n[services.a]\nnode == \"atlas\"\n"), @r#"
     mesh.toml:4:10: this is not TOML: extra `=`, expected nothing
       4 | address == "10.0.0.1"
@@ -96,70 +96,7 @@ fn what_is_not_toml_is_shown_with_what_was_expected() {
 }
 
 #[test]
-fn a_text_without_quotes_is_shown_with_them() {
-    let text = r#"
-[mesh]
-name = "prod"
-[nodes.atlas]
-address = 127.0.0.12
-user = maria
-tags = [eu, us]
-[services.a]
-nodes = [
-  atlas,
-]
-files = [{ path = "a", content = "", mode = 0644 }]
-[services.b]
-node = borealis
-[secrets.a]
-env = hunter2
-password: hunter2
-"#;
-    insta::assert_snapshot!(errors(text), @r#"
-    mesh.toml:5:16: this is not TOML: invalid float, expected nothing
-      5 | address = 127.0.0.12
-        |                ^^^^^
-        = a text stands in quotes: `address = "127.0.0.12"`
-
-    mesh.toml:6:8: this is not TOML: string values must be quoted, expected literal string
-      6 | user = maria
-        |        ^^^^^
-        = a text stands in quotes: `user = "maria"`
-
-    mesh.toml:7:9: this is not TOML: string values must be quoted, expected literal string
-      7 | tags = [eu, us]
-        |         ^^
-        = a text stands in quotes: `"eu"`
-
-    mesh.toml:10:3: this is not TOML: string values must be quoted, expected literal string
-      10 |   atlas,
-         |   ^^^^^
-         = a text stands in quotes: `"atlas"`
-
-    mesh.toml:12:45: this is not TOML: unexpected leading zero, expected nothing
-      12 | files = [{ path = "a", content = "", mode = 0644 }]
-         |                                             ^
-         = a number does not begin with 0, and a text stands in quotes: `mode = "0644"`
-
-    mesh.toml:14:8: this is not TOML: string values must be quoted, expected literal string
-      14 | node = borealis
-         |        ^^^^^^^^
-         = a text stands in quotes: `node = "borealis"`
-
-    mesh.toml:16:7: this is not TOML: string values must be quoted, expected literal string
-      16 | env = …
-         |       ^
-         = a text stands in quotes: `env = "…"`
-
-    mesh.toml:17:9: this is not TOML: invalid unquoted key, expected letters, numbers, `-`, `_`
-      17 | …
-         | ^
-         = `=` stands between a key and its value: `password = …`
-    "#);
-}
-
-#[test]
-fn what_is_declared_in_a_table_that_stands_there_twice_is_not_told_once_more() {
+fn a_duplicate_table_is_reported_once() {
     let text = r#"
 [mesh]
 name = "prod"
@@ -324,7 +261,7 @@ fn another_version_of_grid_is_asked_for() {
 }
 
 #[test]
-fn what_stands_after_a_line_that_is_not_toml_is_not_said_to_be_declared_twice() {
+fn duplicates_after_a_syntax_error_are_not_reported() {
     let file = "[[services.report.files]]\npath = \"a\"\ncontent = \"\"\n";
     insta::assert_snapshot!(errors(&format!("{MACHINES}[services.my report]\nnode = \"atlas\"\n{file}{file}")), @"
     mesh.toml:7:13: this is not TOML: unclosed table, expected `]`

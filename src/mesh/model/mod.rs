@@ -1,0 +1,611 @@
+//! The types of a validated declaration.
+
+pub(super) mod dependency_graph;
+pub(super) mod select;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use camino::{Utf8Path, Utf8PathBuf};
+use schemars::JsonSchema;
+use semver::VersionReq;
+use serde::Deserialize;
+
+use self::dependency_graph::Graph;
+use crate::kinds::{Endpoint, Provider, Runs, Wants};
+use crate::words::{
+    AbsolutePath, ApiGeneration, Command, Digest, GatewayEndpoint, GridId, MeshName, MetricName,
+    NodeName, ObjectName, PeerTrust, Region, ReleasePath, ScrapeUrl, SecretName, Seed, ServiceName,
+    Settings, Signal, SignalMode, Strategy, Tag, Zone,
+};
+
+/// A mesh: all the machines of one declaration.
+#[derive(Debug, Clone)]
+pub struct Mesh {
+    /// The mesh name.
+    pub name: MeshName,
+    /// The grid versions allowed to push this mesh.
+    pub grid: Option<VersionReq>,
+    /// Additional recipients that can decrypt the stored secrets.
+    pub recipients: Vec<Recipient>,
+    /// Secrets supplied by the operator.
+    pub secrets: BTreeMap<SecretName, SecretSource>,
+    /// The machines.
+    pub nodes: BTreeMap<NodeName, Node>,
+    /// The services, including unassigned ones.
+    pub services: BTreeMap<ServiceName, Service>,
+    /// Settings for sharing provider load between sites. `None` if no site daemon is configured.
+    pub signals: Option<Signals>,
+}
+
+/// A key that can decrypt the stored secrets, in addition to the identity that created the store.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Recipient {
+    /// A display name.
+    pub name: String,
+    /// An age public key, `age1…`.
+    pub key: String,
+}
+
+/// The source of an operator-supplied secret. Paths are relative to the declaration.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum SecretSource {
+    /// A file encrypted with age to the operator's identity.
+    AgeFile(Utf8PathBuf),
+    /// The output of a command, with one trailing newline removed.
+    Command(Command),
+    /// An environment variable.
+    Environment(String),
+}
+
+/// A machine.
+#[derive(Debug, Clone)]
+pub struct Node {
+    /// The machine name.
+    pub name: NodeName,
+    /// A host name or IP address (IPv6 without brackets). Default: the machine name, resolved through ssh_config and
+    /// DNS.
+    pub address: Option<String>,
+    /// The SSH port. Default: from ssh_config, otherwise 22.
+    pub port: Option<u16>,
+    /// The SSH user. Default: from ssh_config, otherwise the local user.
+    pub user: Option<String>,
+    /// Absolute path of a private key to try in addition to those from the agent and ssh_config.
+    pub identity: Option<Utf8PathBuf>,
+    /// The directory that holds the machine's releases.
+    pub root: AbsolutePath,
+    /// The privilege escalation method, if any.
+    pub become_root: Option<Become>,
+    /// The delivery method.
+    pub courier: CourierKind,
+    /// Tags for `@tag` selectors.
+    pub tags: BTreeSet<Tag>,
+    /// A hold that suspends deliveries to this machine.
+    pub hold: Option<Hold>,
+    /// Certificate pins of an externally issued site identity. Empty if grid issues the identity or the trust mode
+    /// needs no pins.
+    pub pins: BTreeSet<Digest>,
+    /// The machine's region and zone, without the fallback to `[signals]`.
+    pub location: Location,
+    /// The machine's gateway, if any.
+    pub gateway: Option<GatewayEndpoint>,
+    /// Paths on the machine of an externally issued site identity; grid delivers the remaining site files. If this is
+    /// `None` and `pins` is set, grid delivers no site.
+    pub site: Option<SiteFiles>,
+}
+
+/// The PEM files of an externally issued site identity, on the machine.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SiteFiles {
+    /// The certificate.
+    pub certificate: AbsolutePath,
+    /// The private key.
+    pub key: AbsolutePath,
+}
+
+impl Node {
+    /// The host that consumers on other machines connect to: the address, or else the machine name.
+    #[must_use]
+    pub fn host(&self) -> &str {
+        self.address.as_deref().unwrap_or(self.name.as_str())
+    }
+
+    /// Whether grid can verify that a delivered release is active. False for the `manifests` courier.
+    #[must_use]
+    pub fn is_observed(&self) -> bool {
+        self.courier != CourierKind::Manifests
+    }
+
+    /// Whether the site identity is issued externally.
+    #[must_use]
+    pub fn has_own_identity(&self) -> bool {
+        !self.pins.is_empty() || self.site.is_some()
+    }
+
+    /// Whether grid delivers a site to this machine when the mesh has signals.
+    #[must_use]
+    pub fn is_sent_a_site(&self) -> bool {
+        self.pins.is_empty() || self.site.is_some() || !self.is_observed()
+    }
+
+    /// The hold that is active on `today`, if any.
+    #[must_use]
+    pub fn hold_in_force(&self, today: jiff::civil::Date) -> Option<&Hold> {
+        self.hold.as_ref().filter(|hold| hold.is_in_force(today))
+    }
+}
+
+/// A privilege escalation method.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Become {
+    /// `sudo -n`.
+    Sudo,
+}
+
+/// The method used to deliver releases to a machine.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum CourierKind {
+    /// The built-in SSH client.
+    Ssh,
+    /// The system's `ssh` program, which supports hardware keys, Kerberos, certificates and `Match` blocks.
+    Openssh,
+    /// A directory on the controller.
+    Local,
+    /// Writes the site's Kubernetes resources to a directory on the controller, for GitOps. grid does not verify that
+    /// they are applied.
+    Manifests,
+}
+
+/// A suspension of deliveries to a machine.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Hold {
+    /// The reason shown to operators.
+    pub reason: String,
+    /// The day on which deliveries resume. `None` if the hold lasts until it is removed.
+    pub until: Option<jiff::civil::Date>,
+}
+
+impl Hold {
+    /// Whether the hold is active on `today`.
+    #[must_use]
+    pub fn is_in_force(&self, today: jiff::civil::Date) -> bool {
+        self.until.is_none_or(|until| today < until)
+    }
+}
+
+/// Files and commands deployed to machines. A service can be a provider, a consumer, or both.
+#[derive(Debug, Clone)]
+pub struct Service {
+    /// The service name.
+    pub name: ServiceName,
+    /// The assigned machines, with tags resolved. Empty if the service is unassigned.
+    pub nodes: BTreeSet<NodeName>,
+    /// Provider settings, if other services get accounts on this one.
+    pub provides: Option<Provides>,
+    /// The providers on which this service needs an account.
+    pub consumes: BTreeMap<ServiceName, Consumption>,
+    /// The owner of the bindings, and the default owner of the files.
+    pub owner: Option<Owner>,
+    /// The files to deliver.
+    pub files: Vec<FileDeclaration>,
+    /// Tests the new release before it is activated.
+    pub test: Option<Command>,
+    /// Makes the service load its new files.
+    pub apply: Option<Command>,
+    /// The health check, retried until it succeeds or times out.
+    pub check: Option<Command>,
+    /// Runs when the service is removed from a machine.
+    pub remove: Option<Command>,
+    /// The metrics URL that the machine's site daemon scrapes.
+    pub metrics: Option<ScrapeUrl>,
+    /// Scoring, and metric mappings in addition to the built-in ones.
+    pub signals: Option<ServiceSignals>,
+    /// The order of stopping and starting when a service without consumers moves.
+    pub moves: Move,
+    /// The timeout of each step.
+    pub limits: Limits,
+}
+
+/// The settings of a provider.
+#[derive(Debug, Clone)]
+pub struct Provides {
+    /// The kind and its settings.
+    pub provider: Provider,
+    /// The host that consumers connect to. Default: the address of the provider's only machine.
+    pub host: Option<String>,
+    /// The port that consumers connect to.
+    pub port: u16,
+    /// Options for running the commands that load and check the grant list.
+    pub runs: Runs,
+}
+
+impl Service {
+    /// The endpoint for consumers, if this is a provider with an explicit `host`.
+    #[must_use]
+    pub fn declared_endpoint(&self) -> Option<Endpoint> {
+        self.provides.as_ref()?.declared_endpoint()
+    }
+}
+
+impl Provides {
+    /// The endpoint for consumers, if `host` is set.
+    #[must_use]
+    pub fn declared_endpoint(&self) -> Option<Endpoint> {
+        let host = self.host.clone()?;
+        let port = self.port;
+        Some(Endpoint { host, port })
+    }
+}
+
+/// A service's dependency on a provider.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Consumption {
+    /// Whether the service is kept from starting until its grant is acknowledged.
+    pub wait: bool,
+    /// Options specific to the provider's kind.
+    pub wants: Wants,
+}
+
+/// The order of stopping and starting when a service without consumers moves to another machine.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Move {
+    /// Remove the service from the old machine, then start it on the new one.
+    #[default]
+    StopFirst,
+    /// Start the service on the new machine, then remove it from the old one.
+    StartFirst,
+}
+
+/// The timeout of each step of a service, in whole seconds from one second to one hour.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Limits {
+    /// `test`; default 30 s.
+    pub test: Duration,
+    /// Loading a grant list; default 60 s.
+    pub load: Duration,
+    /// `apply`; default 60 s.
+    pub apply: Duration,
+    /// `check`, including retries; default 30 s.
+    pub check: Duration,
+    /// `remove`; default 60 s.
+    pub remove: Duration,
+}
+
+impl Default for Limits {
+    fn default() -> Self {
+        Self {
+            test: Duration::from_secs(30),
+            load: Duration::from_secs(60),
+            apply: Duration::from_secs(60),
+            check: Duration::from_secs(30),
+            remove: Duration::from_secs(60),
+        }
+    }
+}
+
+impl Mesh {
+    /// A machine's location, falling back to that of `[signals]`.
+    #[must_use]
+    pub fn location(&self, node: &Node) -> Location {
+        let mesh = self.signals.as_ref().map(|signals| &signals.location);
+        node.location.or(mesh.unwrap_or(&Location::default()))
+    }
+
+    /// The signals settings, and the name of the service that delivers the site daemon.
+    #[must_use]
+    pub fn site_service(&self) -> Option<(&Signals, ServiceName)> {
+        let name = ServiceName::new(SITE_SERVICE).ok()?;
+        self.signals.as_ref().map(|signals| (signals, name))
+    }
+
+    /// The template path of each templated file, relative to the declaration. May contain duplicates.
+    pub fn templates(&self) -> impl Iterator<Item = &Utf8Path> {
+        let files = self.services.values().flat_map(|service| &service.files);
+        files.filter_map(|file| match &file.content {
+            FileContent::Template(path) => Some(path.as_path()),
+            FileContent::Source(_) | FileContent::Inline(_) => None,
+        })
+    }
+
+    /// The endpoint of a provider: its `host`, or else the address of its only machine. `None` if it has neither or is
+    /// not a provider.
+    #[must_use]
+    pub fn endpoint(&self, provider: &ServiceName) -> Option<Endpoint> {
+        let service = self.services.get(provider)?;
+        let provides = service.provides.as_ref()?;
+        provides.declared_endpoint().or_else(|| {
+            let node = self.nodes.get(service.nodes.first()?)?;
+            Some(Endpoint {
+                host: node.host().to_owned(),
+                port: provides.port,
+            })
+        })
+    }
+
+    /// The dependency of `consumer` on `provider`. `None` if there is none or `consumer` is unassigned.
+    #[must_use]
+    pub fn consumption(
+        &self,
+        provider: &ServiceName,
+        consumer: &ServiceName,
+    ) -> Option<&Consumption> {
+        self.services
+            .get(consumer)
+            .filter(|service| !service.nodes.is_empty())?
+            .consumes
+            .get(provider)
+    }
+
+    /// Whether `consumer` lists `provider` in `consumes`, even if `consumer` is unassigned.
+    #[must_use]
+    pub fn declares(&self, provider: &ServiceName, consumer: &ServiceName) -> bool {
+        let consumer = self.services.get(consumer);
+        consumer.is_some_and(|service| service.consumes.contains_key(provider))
+    }
+
+    /// The number of services in the longest dependency chain; 1 for a service that consumes nothing. All services in a
+    /// cycle (allowed with `wait = false`) are counted. `--max-rounds` defaults to twice this number plus four.
+    #[must_use]
+    pub fn longest_chain(&self) -> usize {
+        let services = self.services.iter();
+        Graph::new(services.map(|(name, service)| (name, service.consumes.keys()))).longest_chain()
+    }
+}
+
+/// A file of a service.
+#[derive(Debug, Clone)]
+pub struct FileDeclaration {
+    /// The destination.
+    pub path: FilePath,
+    /// The source of the content.
+    pub content: FileContent,
+    /// Default: 0644. For a file that contains a secret: 0640 with an owner, 0600 without.
+    pub mode: Option<FileMode>,
+    /// The owner and group. Default: the user that grid runs as on the machine.
+    pub owner: Option<Owner>,
+}
+
+/// The destination of a file.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum FilePath {
+    /// Relative to the service's directory in the release.
+    Release(ReleasePath),
+    /// An absolute path on the machine.
+    Absolute(AbsolutePath),
+}
+
+/// The source of a file's content. Paths are relative to the declaration.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum FileContent {
+    /// A Jinja2 template.
+    Template(Utf8PathBuf),
+    /// A file copied unchanged.
+    Source(Utf8PathBuf),
+    /// A string in the declaration.
+    Inline(String),
+}
+
+/// Permission bits, at most 0o7777.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct FileMode(u16);
+
+impl FileMode {
+    /// `None` if `bits` exceeds 0o7777.
+    #[must_use]
+    pub fn new(bits: u16) -> Option<Self> {
+        (bits <= 0o7777).then_some(Self(bits))
+    }
+
+    /// The bits.
+    #[must_use]
+    pub fn bits(self) -> u16 {
+        self.0
+    }
+
+    /// Parses `0640` or `640`.
+    #[must_use]
+    pub fn parse(text: &str) -> Option<Self> {
+        if !(3..=5).contains(&text.len()) || !text.bytes().all(|b| b.is_ascii_digit()) {
+            return None;
+        }
+        u16::from_str_radix(text, 8).ok().and_then(Self::new)
+    }
+}
+
+impl std::fmt::Display for FileMode {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{:04o}", self.0)
+    }
+}
+
+/// `user` or `user:group`. Restricted to POSIX portable names to prevent injection into the receive script's lists.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Owner(String);
+
+impl Owner {
+    /// Parses an owner; `None` when it is not `user` or `user:group`.
+    #[must_use]
+    pub fn parse(text: &str) -> Option<Self> {
+        let portable = |name: &str| {
+            !name.is_empty()
+                && name.len() <= 32
+                && !name.starts_with('-')
+                && name
+                    .bytes()
+                    .all(|b| b.is_ascii_alphanumeric() || matches!(b, b'_' | b'-' | b'.'))
+        };
+        let mut parts = text.split(':');
+        let user = parts.next().is_some_and(portable);
+        let group = parts.next().is_none_or(portable);
+        (user && group && parts.next().is_none()).then(|| Self(text.to_owned()))
+    }
+
+    /// The owner as declared.
+    #[must_use]
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+}
+
+/// Settings for sharing provider load between sites and for running each machine's site daemon.
+#[derive(Debug, Clone)]
+pub struct Signals {
+    /// If `None`, the mode is omitted from rendered output and sites use gossip.
+    pub mode: Option<SignalMode>,
+    /// The trust mode, if declared. See [`Signals::trust`].
+    pub declared_trust: Option<PeerTrust>,
+    /// The port that all sites listen on.
+    pub port: u16,
+    /// The loopback port on which each daemon serves its own metrics.
+    pub metrics_port: u16,
+    /// The directory for data kept across releases: evidence, overlay and status.
+    pub state: AbsolutePath,
+    /// The owner of the site's files, which is the user the daemon runs as.
+    pub owner: Option<Owner>,
+    /// The daemon's binary, if grid delivers it.
+    pub files: Vec<FileDeclaration>,
+    /// Starts the daemon.
+    pub apply: Option<Command>,
+    /// Succeeds if the daemon is running with the declared configuration.
+    pub check: Option<Command>,
+    /// Runs when the site is removed from a machine.
+    pub remove: Option<Command>,
+    /// The timeout of each step.
+    pub limits: Limits,
+    /// Intervals and limits of the daemons.
+    pub settings: Settings,
+    /// PEM certificates of CAs trusted in addition to the mesh CA. May be empty.
+    pub authorities: String,
+    /// The network ID.
+    pub grid_id: Option<GridId>,
+    /// The default location of machines.
+    pub location: Location,
+    /// The peers contacted first to join SWIM membership.
+    pub seeds: Vec<Seed>,
+    /// Settings for rendering Kubernetes resources.
+    pub resources: Resources,
+}
+
+impl Signals {
+    /// The grid executable on the machines: `PROGRAM` if the site's check is `PROGRAM site check …`, otherwise `grid`.
+    #[must_use]
+    pub fn program(&self) -> &str {
+        let words = self.check.as_ref().map_or(&[][..], Command::words);
+        match words {
+            [program, site, check, ..] if site == "site" && check == "check" => program,
+            _ => "grid",
+        }
+    }
+
+    /// The method by which sites authenticate each other.
+    #[must_use]
+    pub fn trust(&self) -> PeerTrust {
+        self.declared_trust.unwrap_or_default()
+    }
+}
+
+/// Maximum number of seeds, matching the limit in the CRDs.
+pub const MAX_SEEDS: usize = 1024;
+
+/// The location of a site.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Location {
+    /// The region.
+    pub region: Option<Region>,
+    /// The zone within the region.
+    pub zone: Option<Zone>,
+}
+
+impl Location {
+    /// Fills in missing values from `other`, unless `self` has a region: a zone is never taken from another region.
+    #[must_use]
+    pub fn or(&self, other: &Self) -> Self {
+        match (&self.region, &self.zone) {
+            (None, None) => other.clone(),
+            (None, Some(zone)) => Self {
+                region: other.region.clone(),
+                zone: Some(zone.clone()),
+            },
+            (Some(_), _) => self.clone(),
+        }
+    }
+}
+
+/// Settings for rendering Kubernetes resources.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Resources {
+    /// The API group, version and field names.
+    pub generation: ApiGeneration,
+    /// The namespace of the Secrets.
+    pub namespace: ObjectName,
+}
+
+impl Default for Resources {
+    fn default() -> Self {
+        Self {
+            generation: ApiGeneration::default(),
+            namespace: ObjectName::known("grid-system"),
+        }
+    }
+}
+
+/// Defines how all sites interpret a provider's metrics.
+#[derive(Debug, Clone, PartialEq)]
+pub struct ServiceSignals {
+    /// The scoring strategy in gossip mode.
+    pub score: Strategy,
+    /// The metrics to derive signals from, in order of preference; at most [`crate::words::MOST_MAPS`].
+    pub maps: Vec<(Signal, MetricName)>,
+}
+
+/// The name of the service that delivers the site daemon. Reserved if the declaration has `[signals]`.
+pub const SITE_SERVICE: &str = "site";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_hold_ends_on_its_day() {
+        let hold = Hold {
+            reason: "rack".into(),
+            until: Some(jiff::civil::date(2026, 12, 1)),
+        };
+        assert!(hold.is_in_force(jiff::civil::date(2026, 11, 30)));
+        assert!(!hold.is_in_force(jiff::civil::date(2026, 12, 1)));
+    }
+
+    #[test]
+    fn modes_and_owners_are_read_as_chmod_and_chown_write_them() {
+        assert_eq!(FileMode::parse("0640").unwrap().to_string(), "0640");
+        assert_eq!(FileMode::parse("755").unwrap().bits(), 0o755);
+        for invalid in ["", "8", "0888", "17777", "+640"] {
+            assert_eq!(FileMode::parse(invalid), None, "{invalid}");
+        }
+        assert!(Owner::parse("billing:billing").is_some());
+        assert!(Owner::parse("www-data").is_some());
+        for invalid in ["", ":", "a:", "a:b:c", "-x", "a b", "a\nb"] {
+            assert_eq!(Owner::parse(invalid), None, "{invalid:?}");
+        }
+    }
+
+    #[test]
+    fn a_zone_never_comes_from_another_region() {
+        let location = |region: Option<&str>, zone: Option<&str>| Location {
+            region: region.map(|text| Region::new(text).unwrap()),
+            zone: zone.map(|text| Zone::new(text).unwrap()),
+        };
+        let mesh = location(Some("eu"), Some("eu-1"));
+        assert_eq!(location(None, None).or(&mesh), mesh);
+        assert_eq!(
+            location(Some("us"), None).or(&mesh),
+            location(Some("us"), None)
+        );
+        assert_eq!(
+            location(None, Some("eu-2")).or(&mesh),
+            location(Some("eu"), Some("eu-2"))
+        );
+    }
+}

@@ -1,0 +1,392 @@
+//! The declaration as written. These types drive both deserialization and the JSON Schema, so editors show their doc
+//! comments.
+//!
+//! Some required keys are `Option`s so that the parser can give a better error than serde when they are missing.
+
+pub(crate) mod schema;
+mod signals;
+
+use std::collections::BTreeMap;
+
+use schemars::JsonSchema;
+use serde::Deserialize;
+
+use super::strings::{
+    AgeKey, Day, Host, Limit, LocalPath, Login, Machines, Metrics, Mode, OwnerAndGroup, Pin,
+    Reason, Store, User, Variable, Versions,
+};
+use crate::mesh::diagnostics::span::At;
+use crate::mesh::model::{CourierKind, Move};
+use crate::words::{Command, MeshName, NodeName, Region, SecretName, ServiceName, Tag, Zone};
+
+pub(crate) use signals::{
+    Gateway, GatewayTls, Resources, Score, ScoreBy, ServiceSignals, SignalMap, Signals, SiteFiles,
+};
+
+/// The top-level keys.
+pub(crate) const TOP: &[&str] = &[
+    "defaults", "mesh", "nodes", "secrets", "services", "signals",
+];
+/// The keys of `provides` that all kinds share.
+pub(crate) const PROVIDES: &[&str] = &["as", "host", "kind", "port", "via"];
+/// The keys of `provides` that kinds with TLS support add.
+pub(crate) const TLS: &[&str] = &["ca", "tls"];
+/// [`PROVIDES`] and [`TLS`] together.
+pub(crate) const PROVIDES_WITH_TLS: &[&str] = &["as", "ca", "host", "kind", "port", "tls", "via"];
+/// The keys of a `consumes` entry that all kinds share.
+pub(crate) const CONSUMPTION: &[&str] = &["wait"];
+
+/// The desired state of a mesh, declared in `mesh.toml` and `mesh.d/*.toml`.
+#[derive(JsonSchema)]
+#[schemars(deny_unknown_fields, rename = "Declaration")]
+#[expect(
+    dead_code,
+    reason = "only its schema is used: its tables are read one by one"
+)]
+pub(crate) struct Declaration {
+    /// Mesh-wide settings.
+    mesh: Option<Mesh>,
+    /// Secrets supplied by the operator, for use in templates and when loading grant lists.
+    secrets: Option<BTreeMap<SecretName, Secret>>,
+    /// Default settings for all machines.
+    defaults: Option<Node>,
+    /// The machines.
+    nodes: Option<BTreeMap<NodeName, Node>>,
+    /// The services, including unassigned ones.
+    services: Option<BTreeMap<ServiceName, Service>>,
+    /// Settings for sharing provider load between sites. If omitted, grid configures no site daemon.
+    signals: Option<Signals>,
+}
+
+/// Mesh-wide settings.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Mesh {
+    /// The mesh name. It marks the mesh's accounts on providers and is part of the default `root`.
+    #[schemars(required)]
+    pub name: Option<MeshName>,
+    /// The grid versions allowed to push this mesh, like ">=0.1".
+    pub grid: Option<At<Versions>>,
+    /// The store for delivery state and accounts. "sled" is an embedded database in `.grid/`, next to the declaration.
+    #[expect(dead_code, reason = "there is only one")]
+    pub store: Option<Store>,
+    /// Additional recipients that can decrypt the stored secrets.
+    #[serde(default)]
+    pub recipients: Vec<At<Recipient>>,
+}
+
+/// A recipient that can decrypt the stored secrets.
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Recipient {
+    /// A display name.
+    #[schemars(required)]
+    pub name: Option<Reason>,
+    /// The recipient's age public key, `age1…`.
+    #[schemars(required)]
+    pub key: Option<AgeKey>,
+}
+
+/// A secret supplied by the operator. Set exactly one of `file`, `command` and `env`.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Secret {
+    /// A file encrypted with age to the operator's identity, relative to the declaration.
+    pub file: Option<LocalPath>,
+    /// A command that prints the secret. One trailing newline is removed.
+    pub command: Option<Command>,
+    /// An environment variable on the controller that holds the secret.
+    pub env: Option<Variable>,
+}
+
+/// A privilege escalation method.
+#[derive(Debug, Clone, Copy, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Become {
+    /// `sudo -n`.
+    Sudo,
+    /// No privilege escalation. Overrides `[defaults]`.
+    None,
+}
+
+/// A machine.
+#[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Node {
+    /// A host name or IP address (IPv6 without brackets). Default: the machine name, resolved through ssh_config and
+    /// DNS.
+    pub address: Option<At<Host>>,
+    /// The SSH port. Default: from ssh_config, otherwise 22.
+    pub port: Option<Port>,
+    /// The SSH user. Default: from ssh_config, otherwise your local user.
+    pub user: Option<Login>,
+    /// A private key file to try in addition to those from the agent and ssh_config. The path is absolute, starts with
+    /// `~/`, or is relative to the declaration.
+    pub identity: Option<At<LocalPath>>,
+    /// The directory for releases on the machine. With the "local" courier, it may be relative to the declaration.
+    /// Default: `/var/lib/grid/<mesh>`.
+    pub root: Option<At<LocalPath>>,
+    /// The privilege escalation method on the machine. Default: "none".
+    #[serde(rename = "become")]
+    pub become_root: Option<Become>,
+    /// The delivery method. "manifests" writes the site's resources to `folder` instead of connecting. Default: "ssh".
+    pub courier: Option<CourierKind>,
+    /// The output directory for `courier = "manifests"`, relative to the declaration.
+    pub folder: Option<At<LocalPath>>,
+    /// The machine's tags. `@tag` selects all machines with that tag.
+    pub tags: Option<Vec<Tag>>,
+    /// Suspends deliveries to the machine. A reason, or `{ reason = "…", until = 2026-12-01 }`.
+    pub hold: Option<Hold>,
+    /// One or two SHA-256 fingerprints (64 hexadecimal digits) of an externally issued site certificate. With `pins`,
+    /// grid delivers a site to the machine only if `site` is also set.
+    pub pins: Option<At<Vec<At<Pin>>>>,
+    /// The site's region. Default: from `[signals]`.
+    pub region: Option<Region>,
+    /// The site's zone. Default: from `[signals]`, unless the machine sets a region.
+    pub zone: Option<Zone>,
+    /// The gateway endpoint: `host:port` (default port: 443), or
+    /// `{ address = "…", tls = "mutual", serverName = "…" }`.
+    pub gateway: Option<At<Gateway>>,
+    /// Paths on the machine of an externally issued site identity; grid delivers the remaining site files. With `trust
+    /// = "pin"`, `pins` is also required.
+    pub site: Option<At<SiteFiles>>,
+}
+
+impl Node {
+    /// Fills in unset keys from `defaults`.
+    pub fn with_defaults(self, defaults: &Self) -> Self {
+        fn or<T: Clone>(own: Option<T>, default: &Option<T>) -> Option<T> {
+            own.or_else(|| default.clone())
+        }
+        Self {
+            address: or(self.address, &defaults.address),
+            port: or(self.port, &defaults.port),
+            user: or(self.user, &defaults.user),
+            identity: or(self.identity, &defaults.identity),
+            root: or(self.root, &defaults.root),
+            become_root: or(self.become_root, &defaults.become_root),
+            courier: or(self.courier, &defaults.courier),
+            folder: self.folder,
+            tags: or(self.tags, &defaults.tags),
+            hold: or(self.hold, &defaults.hold),
+            pins: self.pins,
+            site: self.site,
+            // A machine that sets its own region must not inherit the zone of another region.
+            zone: match self.region {
+                Some(_) => self.zone,
+                None => or(self.zone, &defaults.zone),
+            },
+            region: or(self.region, &defaults.region),
+            gateway: or(self.gateway, &defaults.gateway),
+        }
+    }
+}
+
+/// A TCP port.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Port(pub u16);
+
+impl<'de> Deserialize<'de> for Port {
+    fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        struct Number;
+        impl serde::de::Visitor<'_> for Number {
+            type Value = Port;
+            fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                f.write_str("a port from 1 to 65535")
+            }
+            fn visit_i64<E: serde::de::Error>(self, number: i64) -> Result<Port, E> {
+                u16::try_from(number)
+                    .ok()
+                    .filter(|port| *port > 0)
+                    .map(Port)
+                    .ok_or_else(|| E::invalid_value(serde::de::Unexpected::Signed(number), &self))
+            }
+        }
+        deserializer.deserialize_i64(Number)
+    }
+}
+
+impl JsonSchema for Port {
+    fn inline_schema() -> bool {
+        true
+    }
+    fn schema_name() -> std::borrow::Cow<'static, str> {
+        "Port".into()
+    }
+    fn json_schema(_: &mut schemars::SchemaGenerator) -> schemars::Schema {
+        schemars::json_schema!({ "type": "integer", "minimum": 1, "maximum": 65535 })
+    }
+}
+
+/// Suspends deliveries to a machine: a reason, or a table with a reason and an end date.
+#[derive(Debug, Clone, JsonSchema)]
+#[schemars(untagged)]
+pub(crate) enum Hold {
+    /// The reason shown to operators.
+    Reason(Reason),
+    /// A reason and an end date.
+    Until(HoldUntil),
+}
+
+/// A hold with an optional end date.
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct HoldUntil {
+    /// The reason shown to operators.
+    #[schemars(required)]
+    pub reason: Option<Reason>,
+    /// The day on which deliveries resume.
+    pub until: Option<Day>,
+}
+
+// Not derived, because serde's untagged enums do not report which key was invalid.
+impl<'de> Deserialize<'de> for Hold {
+    fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        use serde::de::IntoDeserializer as _;
+        struct Either;
+        impl<'de> serde::de::Visitor<'de> for Either {
+            type Value = Hold;
+            fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                f.write_str("a reason in quotes, or `{ reason = \"…\", until = 2026-12-01 }`")
+            }
+            fn visit_str<E: serde::de::Error>(self, text: &str) -> Result<Hold, E> {
+                Reason::deserialize(text.into_deserializer()).map(Hold::Reason)
+            }
+            fn visit_map<A: serde::de::MapAccess<'de>>(self, map: A) -> Result<Hold, A::Error> {
+                HoldUntil::deserialize(serde::de::value::MapAccessDeserializer::new(map))
+                    .map(Hold::Until)
+            }
+        }
+        deserializer.deserialize_map(Either)
+    }
+}
+
+/// Files and commands deployed to machines. A service can be a provider, a consumer, or both.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Service {
+    /// The machine name or "@tag" to deploy to. A service without `node` or `nodes` is unassigned.
+    pub node: Option<At<Machines>>,
+    /// The machine names and "@tag" selectors to deploy to.
+    pub nodes: Option<At<Vec<At<Machines>>>>,
+    /// Makes the service a provider, on which other services get accounts.
+    #[serde(default)]
+    #[schemars(with = "Option<schema::Provides>")]
+    #[expect(dead_code, reason = "read on its own: its keys depend on the kind")]
+    provides: Deferred,
+    /// The providers on which the service needs an account: a list of names, or a table with options for each.
+    #[serde(default)]
+    #[schemars(with = "Option<schema::Consumes>")]
+    #[expect(dead_code, reason = "read on its own: its keys depend on the kind")]
+    consumes: Deferred,
+    /// The owner of the bindings and the default owner of the files, as `user` or `user:group`. By default, files that
+    /// contain secrets are readable only by their owner and group.
+    pub owner: Option<OwnerAndGroup>,
+    /// The files to deliver.
+    #[serde(default)]
+    #[schemars(with = "Option<Vec<File>>")]
+    #[expect(dead_code, reason = "read one by one")]
+    files: Deferred,
+    /// Tests a new release, which is not activated if this command fails. `{release}` expands to the service's
+    /// directory in that release.
+    pub test: Option<Command>,
+    /// The command that makes the service load its new files.
+    pub apply: Option<Command>,
+    /// The health check command, retried until it succeeds or times out.
+    pub check: Option<Command>,
+    /// Runs when the service is removed from a machine.
+    pub remove: Option<Command>,
+    /// The metrics URL that the machine's site daemon scrapes, like "http://127.0.0.1:15692/metrics".
+    pub metrics: Option<Metrics>,
+    /// Scoring and metric mappings. Default: only the built-in mappings.
+    pub signals: Option<ServiceSignals>,
+    /// The order of stopping and starting when a service without consumers moves. Default: "stop-first".
+    #[serde(rename = "move")]
+    pub moves: Option<Move>,
+    /// The timeout of each step.
+    pub limits: Option<Limits>,
+}
+
+/// A placeholder for a value that is deserialized separately.
+#[derive(Debug, Default)]
+struct Deferred;
+
+impl<'de> Deserialize<'de> for Deferred {
+    fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        serde::de::IgnoredAny::deserialize(deserializer).map(|_| Self)
+    }
+}
+
+/// The settings in `provides` that all kinds share.
+#[derive(Debug, Deserialize, JsonSchema)]
+pub(crate) struct ProvidesCommon {
+    /// The provider kind.
+    #[schemars(skip)]
+    pub kind: Option<At<String>>,
+    /// The host that consumers connect to. Required for a provider on several machines. Default: the machine's address.
+    pub host: Option<Host>,
+    /// The port that consumers connect to. Default: the standard port of the provider kind.
+    pub port: Option<Port>,
+    /// The user that loads and checks the grant list. Default: the user that grid runs as on the machine.
+    #[serde(rename = "as")]
+    pub user: Option<User>,
+    /// A prefix for the commands that load and check the grant list, for a provider in a container, like
+    /// `["podman", "exec", "-i", "broker"]`. Default: none.
+    pub via: Option<Command>,
+}
+
+/// The TLS settings in `provides`.
+#[derive(Debug, Deserialize, JsonSchema)]
+pub(crate) struct ProvidesTls {
+    /// Whether consumers connect over TLS; default: false. Changes the binding's URI and the default port. The
+    /// server's own TLS listener must be configured separately.
+    pub tls: Option<bool>,
+    /// A PEM file of CA certificates, relative to the declaration, that consumers receive as the binding entry
+    /// `certificates`. Requires `tls = true`.
+    pub ca: Option<At<LocalPath>>,
+}
+
+/// The options of a `consumes` entry that all kinds share.
+#[derive(Debug, Default, Deserialize, JsonSchema)]
+pub(crate) struct ConsumptionCommon {
+    /// Whether to delay starting the service until its account exists on the provider. Use `false` for a service that
+    /// retries its connection. Default: true.
+    pub wait: Option<bool>,
+}
+
+/// A file of a service. Set exactly one of `template`, `source` and `content`.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct File {
+    /// The destination: an absolute path on the machine, or a path relative to the service's directory in the release.
+    #[schemars(required, length(min = 1))]
+    pub path: Option<At<String>>,
+    /// A Jinja2 template, relative to the declaration.
+    pub template: Option<At<String>>,
+    /// A file to copy unchanged, relative to the declaration.
+    pub source: Option<At<String>>,
+    /// The content, given inline.
+    pub content: Option<At<String>>,
+    /// The file mode, like "0640". Default: 0644; for a file that contains a secret, 0640 with an owner and 0600
+    /// without.
+    pub mode: Option<Mode>,
+    /// The owner, as `user` or `user:group`. Default: the service's `owner`, otherwise the user that grid runs as on
+    /// the machine.
+    pub owner: Option<OwnerAndGroup>,
+}
+
+/// The timeout of each step of a service: whole seconds or minutes, like "30s" or "2m", up to one hour.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Limits {
+    /// The timeout for `test`. Default: "30s".
+    pub test: Option<Limit>,
+    /// The timeout for loading a grant list. Default: "60s".
+    pub load: Option<Limit>,
+    /// The timeout for `apply`. Default: "60s".
+    pub apply: Option<Limit>,
+    /// The timeout for `check`, including retries. Default: "30s".
+    pub check: Option<Limit>,
+    /// The timeout for `remove`. Default: "60s".
+    pub remove: Option<Limit>,
+}

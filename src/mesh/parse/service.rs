@@ -1,0 +1,335 @@
+//! Parses `[services.*]`, except for `consumes`, which depends on other services.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use camino::Utf8Path;
+use toml::de::DeValue;
+
+use super::file::{FileSpans, files};
+use super::headers::{Section, explain_dotted_names};
+use super::input::{Input, Table, parse_name};
+use super::machine::Machines;
+use super::raw::schema::{kind_with, required_keys};
+use super::read_error::{listed, missing_key, nearest_of_many, quoted};
+use super::reader::{read, read_table_with};
+use super::strings::{Limit, Machines as Named, MachinesRef};
+use super::{provider_tls, raw, service_signals};
+use crate::kinds::{self, Provider, Runs};
+use crate::mesh::diagnostics::span::{At, Problem, Span};
+use crate::mesh::model::{Limits, Move, Provides, Service};
+use crate::words::{NodeName, ReleasePath, ServiceName, Tag, nearest};
+
+/// All services being parsed.
+pub(crate) type Drafts<'a> = BTreeMap<ServiceName, Draft<'a>>;
+
+/// A partly parsed service, with the spans needed for later validation.
+pub(crate) struct Draft<'a> {
+    pub service: Service,
+    /// `None` if the value is not a table, which has been reported.
+    pub table: Option<Table<'a>>,
+    /// The span of the service name.
+    pub span: Span,
+    /// The machine selectors, each with its key (`node` or `nodes`).
+    pub named: Vec<(&'static str, At<Named>)>,
+    /// The span of the `provides` key, if present.
+    pub provides: Option<Span>,
+    /// The source files that the provider kind needs.
+    pub kind_sources: Vec<At<ReleasePath>>,
+    /// The spans of each file, in the order of `service.files`.
+    pub files: Vec<FileSpans>,
+    /// The span of each provider name in `consumes`.
+    pub consumes: BTreeMap<ServiceName, Span>,
+}
+
+pub(crate) fn read_all<'a>(
+    items: &BTreeMap<&'a str, Input<'a>>,
+    directory: &Utf8Path,
+    problems: &mut Vec<Problem>,
+) -> Drafts<'a> {
+    let mut drafts = Vec::with_capacity(items.len());
+    let (before, all) = (problems.len(), Section::services());
+    for (name, input) in items {
+        let name = parse_name(name, *input, ServiceName::new, problems);
+        let table = match all.table(*input) {
+            Ok(table) => Some(table),
+            Err(problem) => {
+                problems.push(problem);
+                None
+            }
+        };
+        let Some(name) = name else {
+            if let Some(table) = table {
+                // Parse under a placeholder name to report the remaining errors.
+                if let Ok(any) = ServiceName::new("service") {
+                    draft(any, input.key, Some(table), directory, problems);
+                }
+            }
+            continue;
+        };
+        let draft = draft(name.clone(), input.key, table, directory, problems);
+        drafts.push((name, draft));
+    }
+    let found = problems.get_mut(before..).unwrap_or_default();
+    explain_dotted_names::<raw::Service>(items, found, "a service", |_, full_name| {
+        format!("write `[services.{}]`", full_name.replace('.', "-"))
+    });
+    drafts.into_iter().collect() // Already sorted, so the map is built in bulk.
+}
+
+fn draft<'a>(
+    name: ServiceName,
+    span: Span,
+    table: Option<Table<'a>>,
+    directory: &Utf8Path,
+    problems: &mut Vec<Problem>,
+) -> Draft<'a> {
+    let mut draft = Draft {
+        service: Service {
+            name,
+            nodes: BTreeSet::new(),
+            provides: None,
+            consumes: BTreeMap::new(),
+            owner: None,
+            files: Vec::new(),
+            test: None,
+            apply: None,
+            check: None,
+            remove: None,
+            metrics: None,
+            signals: None,
+            moves: Move::default(),
+            limits: Limits::default(),
+        },
+        table,
+        span,
+        named: Vec::new(),
+        provides: None,
+        kind_sources: Vec::new(),
+        files: Vec::new(),
+        consumes: BTreeMap::new(),
+    };
+    let Some(table) = table else { return draft };
+    if let Some(raw) = read::<raw::Service>(table, problems) {
+        if let (Some(_), Some(nodes)) = (&raw.node, &raw.nodes) {
+            problems.push(Problem::new(
+                nodes.span,
+                "`node` and `nodes` cannot both be set",
+                "list all machines in `nodes`",
+            ));
+        }
+        let nodes = raw.nodes.into_iter().flat_map(|nodes| nodes.value);
+        draft.named.extend(raw.node.map(|node| ("node", node)));
+        draft.named.extend(nodes.map(|node| ("nodes", node)));
+        let service = &mut draft.service;
+        service.owner = raw.owner.map(|owner| owner.0);
+        service.test = raw.test;
+        service.apply = raw.apply;
+        service.check = raw.check;
+        service.remove = raw.remove;
+        service.metrics = raw.metrics.map(|metrics| metrics.0);
+        service.signals = raw
+            .signals
+            .map(|signals| service_signals::read(signals, table, problems));
+        service.moves = raw.moves.unwrap_or_default();
+        service.limits = limits(raw.limits);
+    }
+    if let Some(input) = table.get("provides") {
+        draft.provides = Some(input.key);
+        match input.table("`provides`") {
+            Ok(table) => provides(&mut draft, table, directory, problems),
+            Err(problem) => problems.push(Problem {
+                help: Some("write `provides = { kind = \"…\" }`".into()),
+                ..problem
+            }),
+        }
+    }
+    if let Some(input) = table.get("files") {
+        let files = files(draft.service.name.as_str(), input, problems);
+        (draft.service.files, draft.files) = files.into_iter().unzip();
+    }
+    draft
+}
+
+pub(crate) fn limits(raw: Option<raw::Limits>) -> Limits {
+    let default = Limits::default();
+    let Some(raw) = raw else { return default };
+    let or = |limit: Option<Limit>, default| limit.map_or(default, |limit| limit.0);
+    Limits {
+        test: or(raw.test, default.test),
+        load: or(raw.load, default.load),
+        apply: or(raw.apply, default.apply),
+        check: or(raw.check, default.check),
+        remove: or(raw.remove, default.remove),
+    }
+}
+
+fn provides(
+    draft: &mut Draft<'_>,
+    table: Table<'_>,
+    directory: &Utf8Path,
+    problems: &mut Vec<Problem>,
+) {
+    let before = problems.len();
+    let Some(common) = read::<raw::ProvidesCommon>(table.only(raw::PROVIDES), problems) else {
+        return;
+    };
+    let Some(kind) = common.kind else {
+        if problems.len() == before {
+            problems.push(Problem::new(
+                table.key,
+                "missing key `kind`",
+                format!("add `kind`: {}", kind_names()),
+            ));
+        }
+        return;
+    };
+    let rest = table.without(match kinds::supports_tls(&kind.value) {
+        true => raw::PROVIDES_WITH_TLS,
+        false => raw::PROVIDES,
+    });
+    let provider = match kinds::NAMES.contains(&kind.value.as_str()) {
+        true => {
+            let read = problems.len();
+            let provider = read_table_with(rest, problems, |reader| {
+                Provider::read(&kind.value, reader)
+                    .unwrap_or_else(|| Err(serde::de::Error::custom("unknown provider kind")))
+            });
+            let found = problems.iter_mut().skip(read);
+            add_kind_hints(rest, &kind.value, found);
+            if provider.is_none() {
+                // serde stops at the first missing key; report them all.
+                let keys = required_keys(&kind.value);
+                let missing = keys.iter().filter(|key| table.get(key).is_none());
+                problems.extend(missing.map(|key| missing_key(table.key, key)));
+            }
+            provider
+        }
+        false => {
+            problems.push(Problem::new(
+                kind.span,
+                format!("unknown provider kind {}", quoted(&kind.value)),
+                match nearest(&kind.value, kinds::NAMES.iter().copied()) {
+                    Some(near) => format!("did you mean \"{near}\"?"),
+                    None => format!(
+                        "expected {}; use \"custom\" to supply your own template and commands",
+                        kind_names()
+                    ),
+                },
+            ));
+            None
+        }
+    };
+    let Some(provider) = provider else { return };
+    let provider = provider_tls::apply(provider, table, directory, problems);
+    draft.kind_sources = provider
+        .kind()
+        .sources()
+        .into_iter()
+        .map(|path| At {
+            span: span_of_text(rest, path.as_str()).unwrap_or(table.key),
+            value: path.clone(),
+        })
+        .collect();
+    let declared = table.get("port").is_some();
+    let port = match common.port.map(|port| port.0) {
+        None if declared => return,
+        port => port.or_else(|| provider.kind().default_port()),
+    };
+    let Some(port) = port else {
+        problems.push(Problem::new(
+            table.key,
+            format!("provider kind \"{}\" has no default port", provider.name()),
+            "add `port = …`",
+        ));
+        return;
+    };
+    draft.service.provides = Some(Provides {
+        provider,
+        host: common.host.map(|host| host.0),
+        port,
+        runs: Runs {
+            user: common.user.map(|user| user.0),
+            via: common.via,
+        },
+    });
+}
+
+/// Adds a hint to unknown keys that another provider kind accepts, since the mistake may be in `kind`.
+fn add_kind_hints<'p>(
+    rest: Table<'_>,
+    kind: &str,
+    problems: impl Iterator<Item = &'p mut Problem>,
+) {
+    for problem in problems {
+        let key = rest.entries().find(|(_, input)| input.key == problem.span);
+        let other = key.and_then(|(key, _)| kind_with(key));
+        if let Some(other) = other.filter(|other| *other != kind) {
+            problem.help = Some(format!("this key belongs to provider kind \"{other}\""));
+        }
+    }
+}
+
+fn kind_names() -> String {
+    let names = kinds::NAMES.iter().map(|name| format!("\"{name}\""));
+    listed(names.collect(), "or")
+}
+
+/// The span of the first string value equal to `text`.
+fn span_of_text(table: Table<'_>, text: &str) -> Option<Span> {
+    table.entries().find_map(|(_, input)| {
+        let found = matches!(input.value.get_ref(), DeValue::String(value) if value == text);
+        found.then(|| input.span())
+    })
+}
+
+/// Resolves each service's machine names and tags.
+pub(crate) fn assign(drafts: &mut Drafts<'_>, machines: &Machines, problems: &mut Vec<Problem>) {
+    for draft in drafts.values_mut() {
+        let service = draft.service.name.clone();
+        for (key, named) in &draft.named {
+            match &named.value.0 {
+                MachinesRef::Node(name) => {
+                    if machines.declared.contains_key(name) {
+                        draft.service.nodes.insert(name.clone());
+                    } else {
+                        problems.push(Problem::new(
+                            named.span,
+                            format!("unknown machine {name}"),
+                            match nearest_of_many(
+                                name.as_str(),
+                                machines.declared.keys().map(NodeName::as_str),
+                                problems.len(),
+                            ) {
+                                // With numbered names, a removed web3 looks like a typo for web2.
+                                Some(near) => format!(
+                                    "did you mean \"{near}\"? If {name} was removed, also remove it from `{key}` of \
+                                     {service}"
+                                ),
+                                None => format!(
+                                    "declare `[nodes.{name}]`, or remove it from `{key}` of {service}"
+                                ),
+                            },
+                        ));
+                    }
+                }
+                MachinesRef::Tag(tag) => match machines.tagged.get(tag) {
+                    Some(members) => draft.service.nodes.extend(members.iter().cloned()),
+                    None => problems.push(Problem::new(
+                        named.span,
+                        format!("no machine has the tag @{tag}"),
+                        match nearest_of_many(
+                            tag.as_str(),
+                            machines.tagged.keys().map(Tag::as_str),
+                            problems.len(),
+                        ) {
+                            Some(near) => format!("did you mean \"@{near}\"?"),
+                            None => format!(
+                                "add `tags = [\"{tag}\"]` to a machine, or remove the tag from `{key}` of {service}"
+                            ),
+                        },
+                    )),
+                },
+            }
+        }
+    }
+}
