@@ -12,6 +12,7 @@ pub mod evidence;
 pub mod kinds;
 pub mod kube;
 pub mod mesh;
+mod ops;
 pub mod provision;
 pub mod push;
 pub mod signals;

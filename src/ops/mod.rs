@@ -1,0 +1,10 @@
+//! Operations behind the commands: they read the store, git and source files, and return results without printing.
+
+pub(crate) mod accounts;
+pub(crate) mod forget;
+pub(crate) mod git;
+pub(crate) mod lint;
+pub(crate) mod push;
+pub(crate) mod sources;
+pub(crate) mod status;
+pub(crate) mod store;
