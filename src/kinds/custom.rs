@@ -1,5 +1,4 @@
-//! A provider of the operator's own: a template for the list, a command that loads it, and one that
-//! checks it. Both commands read the list from standard input, as every kind's do.
+//! The `custom` kind: a grant list template, and load and check commands that read the list from standard input.
 
 mod names;
 mod template;
@@ -16,12 +15,12 @@ use serde::{Deserialize, Serialize};
 use super::Wants;
 use super::kind::{
     Account, Binding, Endpoint, Entry, GrantList, KindError, Owner, ProviderKind, Script,
-    Templates, Value,
+    SettingError, Templates, Value,
 };
 use crate::template::blocks::loop_variables;
 use crate::template::error::TemplateError;
 use crate::template::missing::{NameKind, UndefinedName};
-use crate::words::{Command, Digest, Hasher, ReleasePath};
+use crate::words::{Command, Digest, Hasher, ReleasePath, nearest};
 
 /// The kind's name in the declaration.
 const NAME: &str = "custom";
@@ -30,38 +29,35 @@ const NAME: &str = "custom";
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Custom {
-    /// The template of the grant list, a file beside the declaration. It sees `mesh`, `provider`, `mark` and
-    /// `accounts`, in order; of each account `username`, `consumer`, `generation`, `password`, `sha256`
-    /// (of the password, in hexadecimal), `salt` (in hexadecimal), `salted_sha256` (of salt and
-    /// password) and `wants`. An account stands there twice while its consumer still uses what it
-    /// wanted before.
+    /// The grant list template, relative to the declaration. Variables: `mesh`, `provider`, `mark` and `accounts`
+    /// (sorted). Each account has `username`, `consumer`, `generation`, `password`, `sha256` (of the password, in hex),
+    /// `salt` (in hex), `salted_sha256` (of salt and password) and `wants`. An account appears twice while a change of
+    /// its `wants` is in progress.
     pub template: ReleasePath,
-    /// The list is the file `grants.EXTENSION`; absent: `txt`.
+    /// The grant list's file name is `grants.EXTENSION`. Default: `txt`.
     #[serde(default)]
     pub extension: Extension,
-    /// Makes the provider admit exactly the list, which it reads from standard input: adds, changes and
-    /// revokes. Runs on the provider's machine.
+    /// The command that creates, updates and revokes accounts to match the grant list on standard input. ExecOptions on the
+    /// provider's machine.
     pub load: Command,
-    /// Exits 0 only if the provider admits exactly the list, which it reads from standard input. Changes
-    /// nothing.
+    /// A read-only command that exits 0 only if the accounts match the grant list on standard input.
     pub check: Command,
-    /// The `type` of the binding; absent: `custom`.
+    /// The binding's `type`. Default: `custom`.
     #[serde(default, rename = "type")]
     pub binding_type: BindingType,
-    /// A template of the binding's `uri`; absent: it has none. It sees `mesh`, `provider`, `consumer`,
-    /// `generation`, `host`, `port`, `authority` (host and port as a URI has them), `username`,
-    /// `password` and `wants`.
+    /// A template for the binding's optional `uri`. Variables: `mesh`, `provider`, `consumer`, `generation`, `host`,
+    /// `port`, `authority` (`host:port` for a URI), `username`, `password` and `wants`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub uri: Option<Inline>,
-    /// Further entries of the binding, each a template as `uri` is.
+    /// Additional binding entries. Each is a template with the variables of `uri`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub entries: BTreeMap<EntryName, Inline>,
-    /// Variables of the consumer's environment file, each a template as `uri` is.
+    /// The consumer's environment variables. Each is a template with the variables of `uri`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub env: BTreeMap<Variable, Inline>,
 }
 
-/// What the templates of a binding see; the values are put together in [`Custom::binding`].
+/// The variables of binding templates, set in [`Custom::binding`].
 pub const BINDING_NAMES: [&str; 10] = [
     "authority",
     "consumer",
@@ -75,12 +71,11 @@ pub const BINDING_NAMES: [&str; 10] = [
     "wants",
 ];
 
-/// What the template of a list sees; the values are put together in [`Custom::list`].
+/// The variables of the grant list template, set in [`Custom::list`].
 const LIST_NAMES: [&str; 4] = ["mesh", "provider", "mark", "accounts"];
 
 impl Custom {
-    /// The names that the template of the list, whose text is `source`, asks for and that nothing fills in: a rendering fails that
-    /// comes to one of them, and there may be none that does. In the order of the text.
+    /// The undefined names in the grant list template, in source order, whether or not rendering reaches them.
     #[must_use]
     pub fn unknown_in_list(&self, source: &str) -> Vec<TemplateError> {
         let unknown = template::unknown(source, &LIST_NAMES).into_iter();
@@ -108,7 +103,7 @@ impl Custom {
         unknown.collect()
     }
 
-    /// The names in its templates of a binding that nothing fills in, each with the key of its template.
+    /// The undefined names in the binding templates, as pairs of the setting's key and the name.
     #[must_use]
     pub fn unknown_names(&self) -> Vec<(String, String)> {
         let uri = self.uri.iter().map(|uri| ("uri".to_owned(), uri));
@@ -143,7 +138,7 @@ fn wants_value(wants: &CustomWants) -> minijinja::Value {
     minijinja::Value::from_pairs(pairs)
 }
 
-/// What the template of a list sees of an account.
+/// An account as a template value.
 fn account_value(account: &Account<'_>) -> Result<minijinja::Value, KindError> {
     let password = account.secret.expose();
     let mut salted = Hasher::default();
@@ -171,6 +166,27 @@ impl ProviderKind for Custom {
         vec![&self.template]
     }
 
+    fn declared_commands(&self) -> Vec<(&'static str, &Command)> {
+        vec![("load", &self.load), ("check", &self.check)]
+    }
+
+    fn validate(&self) -> Vec<SettingError> {
+        let error = |(key, name): (String, String)| SettingError {
+            key,
+            message: format!("unknown variable {{{{ {name} }}}}"),
+            hint: match nearest(&name, BINDING_NAMES.into_iter()) {
+                Some(suggestion) => format!("did you mean `{suggestion}`?"),
+                None => format!("available variables: {}", BINDING_NAMES.join(", ")),
+            },
+        };
+        self.unknown_names().into_iter().map(error).collect()
+    }
+
+    fn lint_templates(&self, templates: Templates<'_>) -> Vec<TemplateError> {
+        let source = templates(self.template.as_str());
+        source.map_or_else(|_| Vec::new(), |source| self.unknown_in_list(&source))
+    }
+
     fn list(
         &self,
         owner: Owner<'_>,
@@ -194,7 +210,7 @@ impl ProviderKind for Custom {
         Ok(GrantList {
             extension: self.extension.as_str().to_owned(),
             content: template::render(self.template.as_str(), &source, list)
-                .map_err(|wrong| KindError::Template(Box::new(wrong)))?,
+                .map_err(|errors| KindError::Template(Box::new(errors)))?,
         })
     }
 
@@ -230,11 +246,11 @@ impl ProviderKind for Custom {
             Entry::plain("username", username.as_str()),
             Entry::secret("password", account.secret.expose()),
         ];
-        let mut wrong = Vec::new();
-        // Whether what a template says holds the password cannot be known, so all of it is secret.
+        let mut errors = Vec::new();
+        // Any template may include the password, so every rendered entry is secret.
         let mut entry = |name: &str, key: String, inline: &Inline| {
             let rendered = inline.render(&setting(&key), values.clone());
-            let value = rendered.map_err(|error| wrong.push(error)).ok()?;
+            let value = rendered.map_err(|error| errors.push(error)).ok()?;
             Some(Entry {
                 name: name.to_owned(),
                 value: Value::Secret(value),
@@ -252,9 +268,9 @@ impl ProviderKind for Custom {
             entry(name, format!("env.{name}"), inline)
         });
         let env = env.collect();
-        match TemplateError::together(wrong) {
+        match TemplateError::together(errors) {
             None => Ok(Binding { entries, env }),
-            Some(wrong) => Err(KindError::Template(Box::new(wrong))),
+            Some(errors) => Err(KindError::Template(Box::new(errors))),
         }
     }
 }

@@ -1,12 +1,12 @@
-//! What a provider kind is: the trait, and the values that go in and come out.
+//! The [`ProviderKind`] trait, with its inputs and outputs.
 
-use crate::words::{Generation, MeshName, ReleasePath, Salt, Secret, ServiceName};
+use crate::words::{Command, Generation, MeshName, ReleasePath, Salt, Secret, ServiceName};
 
 use super::Wants;
 use crate::template::error::TemplateError;
 
-/// Whose list it is: what a kind marks on a provider so that it touches only that. Two meshes may
-/// share one provider, and one mesh may declare it twice.
+/// The owner of a grant list. A kind tags accounts with their owner and changes no others, because several meshes or
+/// provider declarations may share one server.
 #[derive(Debug, Clone, Copy)]
 pub struct Owner<'a> {
     /// The mesh.
@@ -16,34 +16,33 @@ pub struct Owner<'a> {
 }
 
 impl Owner<'_> {
-    /// The mark: `grid.<mesh>.<provider>`.
+    /// The ownership tag: `grid.<mesh>.<provider>`.
     #[must_use]
     pub fn mark(&self) -> String {
         format!("grid.{}.{}", self.mesh, self.provider)
     }
 }
 
-/// One account on a grant list: a consumer's generation, and what it may do.
+/// One entry of a grant list: a generation of a consumer's account, with its permissions.
 #[derive(Debug, Clone)]
 pub struct Account<'a> {
-    /// Whose list.
+    /// The owner of the grant list.
     pub owner: Owner<'a>,
-    /// Whose account.
+    /// The service that uses the account.
     pub consumer: &'a ServiceName,
-    /// Which generation of it.
+    /// The account's generation.
     pub generation: Generation,
-    /// The plain secret. A list carries a verifier of it wherever the provider takes one.
+    /// The password. The grant list holds only a hash if the provider accepts hashes.
     pub secret: &'a Secret,
-    /// For the verifier.
+    /// The salt for the password hash.
     pub salt: Salt,
-    /// What the consumer wants. One generation stands twice on a list, with both, while a consumer
-    /// still uses what it wanted before.
+    /// The consumer's options. While a change of options is in progress, the grant list has the generation twice: with
+    /// the old options and with the new.
     pub wants: &'a Wants,
 }
 
 impl Account<'_> {
-    /// The account's name: `<mesh>.<consumer>.<generation>`, so that two generations can stand side
-    /// by side.
+    /// `<mesh>.<consumer>.<generation>`, so that two generations can coexist during a rotation.
     #[must_use]
     pub fn username(&self) -> String {
         format!(
@@ -58,23 +57,23 @@ impl Account<'_> {
 pub struct GrantList {
     /// The file is `grants.<extension>`; `[a-z0-9]{1,16}`.
     pub extension: String,
-    /// Its bytes: the same for the same accounts, in whatever order they came.
+    /// The file's content, independent of the order of the accounts.
     pub content: Secret,
 }
 
-/// Where consumers reach a provider.
+/// The address at which consumers connect to a provider.
 #[derive(
     Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize, schemars::JsonSchema,
 )]
 pub struct Endpoint {
-    /// A name or an address; an IPv6 address without brackets.
+    /// A host name or IP address. An IPv6 address has no brackets.
     pub host: String,
     /// The port.
     pub port: u16,
 }
 
 impl Endpoint {
-    /// `host:port` as it stands in a URI: an IPv6 address gets its brackets.
+    /// `host:port` for a URI, with brackets around an IPv6 address.
     #[must_use]
     pub fn authority(&self) -> String {
         if self.host.contains(':') {
@@ -88,9 +87,9 @@ impl Endpoint {
 /// The value of an entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Value {
-    /// Anyone may read it.
+    /// A world-readable value.
     Plain(String),
-    /// It holds a secret: its file is 0600, or 0640 where it has an owner.
+    /// A secret value. Its file has mode 0600, or 0640 if an owner is declared.
     Secret(Secret),
 }
 
@@ -110,12 +109,12 @@ impl Value {
 pub struct Entry {
     /// An entry's name is `[a-z0-9.-]{1,253}` (servicebinding.io); a variable's `[A-Z_][A-Z0-9_]*`.
     pub name: String,
-    /// Without a trailing newline.
+    /// The value, without a trailing newline.
     pub value: Value,
 }
 
 impl Entry {
-    /// An entry that anyone may read.
+    /// A world-readable entry.
     #[must_use]
     pub fn plain(name: &str, value: impl Into<String>) -> Self {
         Self {
@@ -134,71 +133,102 @@ impl Entry {
     }
 }
 
-/// What a consumer is given.
+/// The connection details that a consumer receives.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Binding {
-    /// The files of `bindings/<provider>/`, after the Service Binding specification; `type` among them.
+    /// The files of `bindings/<provider>/`, following the Service Binding specification. Includes `type`.
     pub entries: Vec<Entry>,
     /// The variables of `<consumer>.env`.
     pub env: Vec<Entry>,
 }
 
-/// A text of POSIX shell. It is run by `sh` on the provider's machine, in the service's folder of the
-/// release, with the grant list on standard input, under a time limit. It exits 0 only if the
-/// provider took (or has) the list; what it prints is shown to the operator, so it prints no secret.
+/// A POSIX shell script. It runs on the provider's machine with a timeout, in the service's release directory, with the
+/// grant list on standard input. Its output is shown to the operator and must contain no secret.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Script(pub String);
 
-/// What a kind cannot do with what it was given.
+/// A failure to render a grant list or a binding.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum KindError {
-    /// A template of the operator's does not render.
+    /// A template failed to render.
     #[error(transparent)]
     Template(Box<TemplateError>),
-    /// A value that the kind cannot write.
+    /// A value cannot be represented in the kind's format.
     #[error("{what} of {consumer}: {why}")]
     Value {
-        /// Whose.
+        /// The affected consumer.
         consumer: ServiceName,
-        /// Which value.
+        /// The name of the value.
         what: &'static str,
-        /// Why not.
+        /// The cause.
         why: String,
     },
-    /// A list that its format cannot hold.
-    #[error("the grant list cannot be written: {why}")]
+    /// The grant list failed to serialize.
+    #[error("failed to serialize the grant list: {why}")]
     Format {
-        /// What the format's writer says; it names no value.
+        /// The serializer's error, which contains no values.
         why: String,
     },
-    /// What a consumer wants is in the words of another kind.
-    #[error("what {consumer} wants is not in the words of a {kind} provider")]
+    /// A consumer's options belong to another kind.
+    #[error("the `consumes` options of {consumer} are not valid for a {kind} provider")]
     Wants {
-        /// Whose.
+        /// The affected consumer.
         consumer: ServiceName,
         /// The provider's kind.
         kind: &'static str,
     },
 }
 
-/// Reads a source file of the operator's that a kind's settings name (only `custom` has one).
+/// Reads a template file that a kind's settings refer to.
 pub type Templates<'a> = &'a dyn Fn(&str) -> Result<String, KindError>;
 
-/// What a kind does. Implemented on its settings. Pure: the same arguments give the same bytes.
+/// An invalid setting in a `provides` table.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct SettingError {
+    /// The key, with a dot before the key of a subtable.
+    pub key: String,
+    /// The problem.
+    pub message: String,
+    /// A suggested fix.
+    pub hint: String,
+}
+
+/// The behaviour of a provider kind, implemented on its settings. Every method is deterministic.
 pub trait ProviderKind {
-    /// The port where nothing else is said; `None`: the declaration must say one.
+    /// The default port. `None` if the declaration must set one.
     fn default_port(&self) -> Option<u16>;
 
-    /// Source files that the settings name, relative to the declaration.
+    /// The files that the settings refer to, relative to the declaration.
     fn sources(&self) -> Vec<&ReleasePath> {
         Vec::new()
     }
 
-    /// The grant list of `owner`: exactly these accounts, in the order of the slice (which is sorted by
-    /// consumer and generation). An empty slice is the list that closes every account.
+    /// The commands that the declaration supplies for `load` and `check`, by key. Empty if the kind has built-in scripts.
+    fn declared_commands(&self) -> Vec<(&'static str, &Command)> {
+        Vec::new()
+    }
+
+    /// Checks declared settings. Deserialization cannot be this strict, because it must accept settings that are already
+    /// deployed.
+    fn validate(&self) -> Vec<SettingError> {
+        Vec::new()
+    }
+
+    /// Finds undefined names in the kind's template files, including branches that rendering does not reach.
+    fn lint_templates(&self, _templates: Templates<'_>) -> Vec<TemplateError> {
+        Vec::new()
+    }
+
+    /// A hint for a failed load or check, if the script's output shows a known cause.
+    fn diagnose(&self, _provider: &ServiceName, _output: &[String]) -> Option<String> {
+        None
+    }
+
+    /// Renders the grant list. `accounts` is sorted by consumer and generation; an empty list revokes every account.
     ///
     /// # Errors
-    /// When an account cannot be written in the kind's format.
+    /// If an account cannot be represented in the kind's format.
     fn list(
         &self,
         owner: Owner<'_>,
@@ -206,16 +236,16 @@ pub trait ProviderKind {
         templates: Templates<'_>,
     ) -> Result<GrantList, KindError>;
 
-    /// Makes the provider admit exactly the list: adds, changes and revokes, touches only what carries
-    /// the owner's mark, and refuses by name what exists without it.
+    /// The script that creates, updates and revokes accounts to match the grant list. It changes only objects with the
+    /// owner's tag, and fails if an untagged object has a name that the list needs.
     fn load(&self, owner: Owner<'_>) -> Script;
 
-    /// Reads back that the provider admits the list. Changes nothing.
+    /// The read-only script that verifies the provider's accounts against the grant list.
     fn check(&self, owner: Owner<'_>) -> Script;
 
-    /// What the consumer of `account` is given.
+    /// Renders the binding for the consumer of `account`.
     ///
     /// # Errors
-    /// When a value cannot be written.
+    /// If a value cannot be rendered.
     fn binding(&self, endpoint: &Endpoint, account: &Account<'_>) -> Result<Binding, KindError>;
 }

@@ -1,45 +1,29 @@
-//! Provider kinds, one file each (DESIGN.md, section 3, "A provider kind").
+//! Provider kinds. A kind renders the grant list, the shell scripts that load and check the list, and the consumer's
+//! binding. No kind does I/O.
 //!
-//! A new kind is one file here and one line in [`kinds!`]'s list at the end of this file. No kind does
-//! I/O: it says what a provider's machine is told, the shell that loads and reads it back, and what a
-//! consumer is given.
+//! To add a kind, add a module and one line to the `kinds!` invocation in this file.
 
+#[cfg(test)]
+mod contract_tests;
 mod custom;
+mod exec;
 mod kind;
 mod percent;
-#[cfg(test)]
-mod promises;
 pub mod rabbitmq;
-mod runs;
 mod tls;
 
 pub use custom::{
     BINDING_NAMES, BindingType, Custom, CustomWants, EntryName, Extension, Inline, NameError,
     Variable, WantName, WantValue,
 };
+pub use exec::{ExecOptions, UserName};
 pub use kind::{
     Account, Binding, Endpoint, Entry, GrantList, KindError, Owner, ProviderKind, Script,
-    Templates, Value,
+    SettingError, Templates, Value,
 };
 pub use rabbitmq::{Permission, Rabbitmq, RabbitmqWants, Vhost, WantError};
-pub use runs::{Runs, UserName};
 pub use tls::TlsProvider;
 pub(crate) use tls::{CaBundle, supports_tls};
-
-// Released paths of the template engine.
-#[doc(hidden)]
-pub use crate::template::{
-    blocks::describe_block_error as of_blocks,
-    engine::engine,
-    error::TemplateError,
-    formatter::{KeyLister as Names, describe_unprintable as no_text},
-    missing::{
-        LocatedName as Found, NameKind as Sort, UndefinedName as Missing, innermost, missing,
-    },
-    redact::{
-        failing_expression as quoted, include_failure as of_include, type_mismatch as of_types,
-    },
-};
 
 use serde::{Deserialize, Serialize};
 
@@ -56,7 +40,7 @@ macro_rules! kinds {
             Tls(TlsProvider),
         }
 
-        /// What one consumer wants of a provider, as in its `consumes` table: the kind's own words.
+        /// The kind-specific options in a consumer's `consumes` table.
         #[derive(
             Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, schemars::JsonSchema,
         )]
@@ -65,24 +49,23 @@ macro_rules! kinds {
             $($(#[$doc])* #[serde(rename = $name)] $variant($wants),)*
         }
 
-        /// The names of all kinds, as the declaration writes them.
+        /// The names of all kinds, as written in the declaration.
         pub const NAMES: &[&str] = &[$($name),*];
 
         impl Provider {
-            /// The kind's name, as the declaration writes it.
+            /// The kind's name in the declaration.
             #[must_use]
             pub fn name(&self) -> &'static str {
                 match self { $(Self::$variant(_) => $name,)* Self::Tls(tls) => tls.inner().name() }
             }
 
-            /// What the kind does.
+            /// The kind's implementation.
             #[must_use]
             pub fn kind(&self) -> &dyn ProviderKind {
                 match self { $(Self::$variant(settings) => settings,)* Self::Tls(tls) => tls }
             }
 
-            /// Reads the settings of the kind `name` from the rest of a `provides` table (without
-            /// `kind`, and without the keys that all kinds share). `None`: no such kind.
+            /// Parses the kind-specific keys of a `provides` table. `None` if the kind `name` is unknown.
             pub fn read<'de, D: serde::Deserializer<'de>>(name: &str, rest: D) -> Option<Result<Self, D::Error>> {
                 match name {
                     $($name => Some($variant::deserialize(rest).map(Self::$variant)),)*
@@ -90,10 +73,10 @@ macro_rules! kinds {
                 }
             }
 
-            /// Reads what a consumer wants from the rest of a `consumes` table (without `wait`).
+            /// Parses the kind-specific keys of a `consumes` table.
             ///
             /// # Errors
-            /// When a key is unknown to this kind, or a value is wrong.
+            /// If a key is unknown or a value is invalid.
             pub fn read_wants<'de, D: serde::Deserializer<'de>>(&self, rest: D) -> Result<Wants, D::Error> {
                 match self {
                     $(Self::$variant(_) => $wants::deserialize(rest).map(Wants::$variant),)*
@@ -101,7 +84,7 @@ macro_rules! kinds {
                 }
             }
 
-            /// What a consumer wants that says nothing about it.
+            /// The options of a consumer that declares none.
             #[must_use]
             pub fn default_wants(&self) -> Wants {
                 match self {
@@ -112,14 +95,14 @@ macro_rules! kinds {
         }
 
         impl Wants {
-            /// The name of the kind in whose words it is, as the declaration writes it.
+            /// The name of the kind that these options belong to.
             #[must_use]
             pub fn name(&self) -> &'static str {
                 match self { $(Self::$variant(_) => $name,)* }
             }
         }
 
-        /// The schemas of the kinds, for the declaration's: name, settings, wants.
+        /// Each kind's name, the schema of its settings and the schema of its consumer options.
         #[must_use]
         pub fn schemas(generator: &mut schemars::SchemaGenerator) -> Vec<(&'static str, schemars::Schema, schemars::Schema)> {
             vec![$(($name, generator.subschema_for::<$variant>(), generator.subschema_for::<$wants>()),)*]
@@ -128,8 +111,25 @@ macro_rules! kinds {
 }
 
 kinds! {
-    /// A RabbitMQ broker: a vhost, and a user on it.
+    /// A RabbitMQ broker. Each consumer gets a user and a vhost.
     "rabbitmq" => Rabbitmq, RabbitmqWants;
-    /// A provider of the operator's own: a template, a load and a check.
+    /// A user-defined provider: a grant list template with load and check commands.
     "custom" => Custom, CustomWants;
 }
+
+// Paths released in 0.1.0.
+#[doc(hidden)]
+pub use crate::template::{
+    blocks::describe_block_error as of_blocks,
+    engine::engine,
+    error::TemplateError,
+    formatter::{KeyLister as Names, describe_unprintable as no_text},
+    missing::{
+        LocatedName as Found, NameKind as Sort, UndefinedName as Missing, innermost, missing,
+    },
+    redact::{
+        failing_expression as quoted, include_failure as of_include, type_mismatch as of_types,
+    },
+};
+#[doc(hidden)]
+pub use exec::ExecOptions as Runs;

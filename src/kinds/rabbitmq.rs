@@ -1,16 +1,14 @@
 //! RabbitMQ: a vhost and a user for each consumer.
 //!
-//! The grant list is a definitions document of the broker's own (`definitions.rs`). One text of shell
-//! (`admit.sh`) makes the broker admit exactly it, or reads back that it does; it states how, and what
-//! it refuses. Users and vhosts of ours carry the owner's mark as a tag.
+//! The grant list is a RabbitMQ definitions document, which `admit.sh` loads and verifies. Users and vhosts that grid
+//! creates carry the owner's tag.
 
 mod definitions;
+mod hints;
 mod names;
-mod remedy;
 mod wants;
 
 pub use names::{Permission, Vhost, WantError};
-pub use remedy::remedy;
 pub use wants::RabbitmqWants;
 
 use serde::{Deserialize, Serialize};
@@ -22,7 +20,7 @@ use super::kind::{
 };
 use super::percent::encode;
 use super::tls::TlsProfile;
-use crate::words::{Command, Secret};
+use crate::words::{Command, Secret, ServiceName};
 
 /// The kind's name: in the declaration, and as the `type` of its bindings.
 const NAME: &str = "rabbitmq";
@@ -40,9 +38,9 @@ const RABBITMQCTL: &str = "rabbitmqctl";
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Rabbitmq {
-    /// How `rabbitmqctl` runs on the provider's machine; absent: `["rabbitmqctl"]`. For a container, say
-    /// `["docker", "exec", "-i", "NAME", "rabbitmqctl"]`; for another node, add `"-n", "NODE"`. It must
-    /// pass standard input on.
+    /// The command that runs `rabbitmqctl` on the provider's machine; it must forward standard input. For a container,
+    /// use `["docker", "exec", "-i", "NAME", "rabbitmqctl"]`; for another node, add `"-n", "NODE"`. Default:
+    /// `["rabbitmqctl"]`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rabbitmqctl: Option<Command>,
 }
@@ -101,6 +99,10 @@ impl ProviderKind for Rabbitmq {
         Some(PORT)
     }
 
+    fn diagnose(&self, provider: &ServiceName, output: &[String]) -> Option<String> {
+        hints::diagnose(provider, output)
+    }
+
     fn list(
         &self,
         owner: Owner<'_>,
@@ -151,6 +153,10 @@ impl ProviderKind for Rabbitmq {
         })
     }
 }
+
+// Paths released in 0.1.0.
+#[doc(hidden)]
+pub use hints::diagnose as remedy;
 
 #[cfg(test)]
 mod tests {

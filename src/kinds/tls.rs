@@ -6,10 +6,11 @@
 use serde::Serialize;
 
 use super::kind::{
-    Account, Binding, Endpoint, Entry, GrantList, KindError, Owner, ProviderKind, Script, Templates,
+    Account, Binding, Endpoint, Entry, GrantList, KindError, Owner, ProviderKind, Script,
+    SettingError, Templates,
 };
 use super::{Provider, rabbitmq};
-use crate::words::ReleasePath;
+use crate::words::{ReleasePath, ServiceName};
 
 /// How a kind's connections differ under TLS.
 pub(super) struct TlsProfile {
@@ -116,6 +117,14 @@ impl ProviderKind for TlsProvider {
 
     fn sources(&self) -> Vec<&ReleasePath> {
         self.inner.kind().sources()
+    }
+
+    fn validate(&self) -> Vec<SettingError> {
+        self.inner.kind().validate()
+    }
+
+    fn diagnose(&self, provider: &ServiceName, output: &[String]) -> Option<String> {
+        self.inner.kind().diagnose(provider, output)
     }
 
     fn list(

@@ -1,39 +1,38 @@
-//! The names that a custom provider's settings and wants are made of.
-//!
-//! Threat: each becomes a file name, a variable of an environment file or a name in a template, unquoted.
+//! Validated names in a custom provider's settings. Each is used unquoted, as a file name, an environment variable or a
+//! template variable.
 
 use serde::{Deserialize, Serialize};
 
-/// The longest of them, in bytes, where nothing shorter is said.
-const LONGEST: usize = 63;
-/// What a binding always has (or, `uri`, has by a setting of its own).
+/// The default length limit, in bytes.
+const MAX_BYTES: usize = 63;
+/// Binding entries that grid writes itself.
 const RESERVED: [&str; 7] = [
     "type", "provider", "host", "port", "username", "password", "uri",
 ];
 
-/// Why a text is not such a name.
+/// An invalid name.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct NameError(&'static str);
 
 macro_rules! text {
-    ($(#[$doc:meta])* $name:ident, $pattern:literal, $wrong:literal, $right:expr) => {
+    ($(#[$doc:meta])* $name:ident, $pattern:literal, $message:literal, $is_valid:expr) => {
         $(#[$doc])*
         #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
         #[serde(try_from = "String", into = "String")]
         pub struct $name(String);
 
         impl $name {
-            /// Parses it.
+            /// Parses the name.
             ///
             /// # Errors
-            /// When the text is no such name.
+            /// If the name is invalid.
             pub fn new(text: &str) -> Result<Self, NameError> {
-                let right: fn(&str) -> bool = $right;
-                if right(text) {
+                let is_valid: fn(&str) -> bool = $is_valid;
+                if is_valid(text) {
                     Ok(Self(text.to_owned()))
                 } else {
-                    Err(NameError($wrong))
+                    Err(NameError($message))
                 }
             }
 
@@ -71,55 +70,54 @@ macro_rules! text {
     };
 }
 
-fn all(text: &str, longest: usize, good: fn(u8) -> bool) -> bool {
-    !text.is_empty() && text.len() <= longest && text.bytes().all(good)
+fn all(text: &str, max_bytes: usize, is_allowed: fn(u8) -> bool) -> bool {
+    !text.is_empty() && text.len() <= max_bytes && text.bytes().all(is_allowed)
 }
 
-fn is_entry(text: &str, longest: usize) -> bool {
+fn is_entry(text: &str, max_bytes: usize) -> bool {
     all(
         text,
-        longest,
+        max_bytes,
         |b| matches!(b, b'a'..=b'z' | b'0'..=b'9' | b'.' | b'-'),
     ) && !text.starts_with('.')
 }
 
 text!(
-    /// What the grant list's file is called after the dot.
+    /// The grant list's file extension.
     Extension,
     "^[a-z0-9]{1,16}$",
-    "an extension is 1 to 16 lowercase letters and digits",
+    "an extension must be 1 to 16 lowercase letters and digits",
     |text| all(text, 16, |b| matches!(b, b'a'..=b'z' | b'0'..=b'9'))
 );
 text!(
     /// The `type` of a binding (servicebinding.io: lower case).
     BindingType,
     "^[a-z0-9-][a-z0-9.-]{0,62}$",
-    "a binding's type is 1 to 63 lowercase letters, digits, dots and hyphens, no dot first",
-    |text| is_entry(text, LONGEST)
+    "a binding type must be 1 to 63 lowercase letters, digits, dots and hyphens, with no leading dot",
+    |text| is_entry(text, MAX_BYTES)
 );
 text!(
-    /// A file of a binding (servicebinding.io), besides those that every binding has.
+    /// The name of an additional binding entry (servicebinding.io).
     EntryName,
     "^[a-z0-9-][a-z0-9.-]{0,252}$",
-    "a binding's entry is 1 to 253 lowercase letters, digits, dots and hyphens, no dot first, and not one \
-     of type, provider, host, port, username, password, uri",
+    "a binding entry name must be 1 to 253 lowercase letters, digits, dots and hyphens, with no leading dot; \
+     type, provider, host, port, username, password and uri are reserved",
     |text| is_entry(text, 253) && !RESERVED.contains(&text)
 );
 text!(
     /// A variable of the environment file.
     Variable,
     "^[A-Z_][A-Z0-9_]{0,62}$",
-    "a variable is 1 to 63 uppercase letters, digits and underscores, no digit first",
-    |text| all(text, LONGEST, |b| matches!(b, b'A'..=b'Z' | b'0'..=b'9' | b'_'))
+    "a variable name must be 1 to 63 uppercase letters, digits and underscores, with no leading digit",
+    |text| all(text, MAX_BYTES, |b| matches!(b, b'A'..=b'Z' | b'0'..=b'9' | b'_'))
         && !text.starts_with(|c: char| c.is_ascii_digit())
 );
 text!(
-    /// The name of something that a consumer wants.
+    /// The name of a consumer option.
     WantName,
     "^[A-Za-z_][A-Za-z0-9_]{0,62}$",
-    "what a consumer wants is named by 1 to 63 letters, digits and underscores, no digit first, so that \
-     a template can say wants.NAME; 'kind' is taken",
-    |text| all(text, LONGEST, |b| b.is_ascii_alphanumeric() || b == b'_')
+    "an option name must be 1 to 63 letters, digits and underscores, with no leading digit; 'kind' is reserved",
+    |text| all(text, MAX_BYTES, |b| b.is_ascii_alphanumeric() || b == b'_')
         && !text.starts_with(|c: char| c.is_ascii_digit())
         && text != "kind" // the tag of stored wants
 );

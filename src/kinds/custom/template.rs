@@ -1,9 +1,7 @@
-//! The operator's templates: Jinja2 (minijinja), strict about what is undefined, escaping nothing.
+//! Renders a custom provider's templates.
 //!
-//! Threat: an engine that fails while it holds passwords may quote one in what it says. So an error of
-//! *rendering* is told in words of ours, with the line, and with the expression as it stands in the template
-//! if that holds no quoted text; the engine's own detail is told only of a template that does not parse,
-//! when no value is there yet.
+//! The engine's rendering errors may quote a password, so grid reports only the error kind, the line and, if it has no
+//! string literal, the expression. Syntax errors keep their detail, because parsing has no values.
 
 use minijinja::Environment;
 use minijinja::value::Value;
@@ -20,10 +18,10 @@ use crate::template::undeclared::{self, Unknown};
 use crate::template::{depth, limits};
 use crate::words::Secret;
 
-/// Every value that these templates see gives its names when it is iterated over.
+/// All values in these templates are iterable, so their keys need no special listing.
 const ITERATED: KeyLister = |_| None;
 
-/// A template that stands in the declaration itself. It parses.
+/// A syntactically valid template that is written inline in the declaration.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Inline(String);
@@ -35,7 +33,7 @@ impl TryFrom<String> for Inline {
         engine(ITERATED)
             .template_from_str(&text)
             .map(|_| ())
-            .map_err(|error| unparsed(&error))?;
+            .map_err(|error| describe_syntax_error(&error))?;
         Ok(Self(text))
     }
 }
@@ -47,13 +45,12 @@ impl From<Inline> for String {
 }
 
 impl Inline {
-    /// The names in it that it asks for and that neither it nor `known` fills in.
+    /// The names that neither the template nor `known` defines.
     pub(super) fn unknown(&self, known: &[&str]) -> Vec<Unknown> {
         unknown(&self.0, known)
     }
 
-    /// What it says of `values`. `name` is what an error calls it.
-    /// It is text of the declaration, so that a line within it is told only where it has several.
+    /// Renders the template. Errors refer to `name`, and have a line number only if the template has several lines.
     pub(super) fn render(&self, name: &str, values: Value) -> Result<Secret, TemplateError> {
         render(name, &self.0, values).map_err(|mut error| {
             if self.0.lines().count() < 2 {
@@ -76,22 +73,20 @@ impl schemars::JsonSchema for Inline {
     }
 }
 
-/// The names that the template `source` asks for and that neither it nor `known` fills in.
+/// The names that neither the template `source` nor `known` defines.
 pub(super) fn unknown(source: &str, known: &[&str]) -> Vec<Unknown> {
     undeclared::unknown(&engine(ITERATED), source, known)
 }
 
-/// What the template `source` says of `values`. `name` is what an error calls it.
-///
-/// # Errors
-/// When it does not parse, or says something of a value that is not there or not of that type.
+/// Renders the template `source`. Errors refer to `name`.
 pub(super) fn render(name: &str, source: &str, values: Value) -> Result<Secret, TemplateError> {
     let mut engine = engine(ITERATED);
     let accounts = values.get_attr("accounts").ok().and_then(|list| list.len());
     limits::set_budget(&mut engine, accounts.unwrap_or(0));
     let invalid = |error| {
-        limits::exceeded(&engine, name, &error)
-            .unwrap_or_else(|| TemplateError::new(name, error.line(), unparsed(&error)))
+        limits::exceeded(&engine, name, &error).unwrap_or_else(|| {
+            TemplateError::new(name, error.line(), describe_syntax_error(&error))
+        })
     };
     let source = &*limits::prepare(name, source).map_err(invalid)?;
     let template = engine
@@ -109,22 +104,22 @@ pub(super) fn render(name: &str, source: &str, values: Value) -> Result<Secret, 
             };
             let found = missing(&error, &engine, &values, ITERATED, of, again);
             TemplateError::of_missing(found, |_| String::new()).unwrap_or_else(|| {
-                // Its values hold passwords, always.
+                // The context always contains passwords.
                 let unprintable = describe_unprintable(&error, source, false);
-                let why = unprintable.unwrap_or_else(|| unrendered(&error, source));
+                let why = unprintable.unwrap_or_else(|| describe_render_error(&error, source));
                 TemplateError::new(name, error.line(), why)
             })
         })
 }
 
-fn unparsed(error: &minijinja::Error) -> String {
+fn describe_syntax_error(error: &minijinja::Error) -> String {
     let detail = error.detail().map(str::to_owned);
     describe_block_error(error)
         .or(detail)
         .unwrap_or_else(|| error.kind().to_string())
 }
 
-fn unrendered(error: &minijinja::Error, source: &str) -> String {
+fn describe_render_error(error: &minijinja::Error, source: &str) -> String {
     match type_mismatch(error).or_else(|| failing_expression(error, source)) {
         Some(more) => format!("{}: {more}", error.kind()),
         None => error.kind().to_string(),

@@ -1,4 +1,4 @@
-//! What a consumer wants of a custom provider: any keys, for its templates.
+//! A consumer's options for a custom provider.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -8,13 +8,12 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::names::WantName;
 
-/// A value that a consumer wants. No fractions: they have no one way of being written, and what is
-/// wanted is compared and ordered.
+/// An option's value. Floats are excluded, because options need a canonical form and a total order.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum WantValue {
     /// A string.
     Text(String),
-    /// A whole number.
+    /// An integer.
     Whole(i64),
     /// A boolean.
     Truth(bool),
@@ -46,7 +45,7 @@ impl<'de> Deserialize<'de> for WantValue {
         impl Visitor<'_> for Any {
             type Value = WantValue;
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("a string, a whole number or a boolean")
+                f.write_str("a string, an integer or a boolean")
             }
             fn visit_str<E: de::Error>(self, text: &str) -> Result<WantValue, E> {
                 Ok(WantValue::Text(text.to_owned()))
@@ -57,7 +56,7 @@ impl<'de> Deserialize<'de> for WantValue {
             fn visit_u64<E: de::Error>(self, number: u64) -> Result<WantValue, E> {
                 i64::try_from(number)
                     .map(WantValue::Whole)
-                    .map_err(|_| E::custom("a whole number has at most 63 bits"))
+                    .map_err(|_| E::custom("the integer exceeds the signed 64-bit range"))
             }
             fn visit_bool<E: de::Error>(self, truth: bool) -> Result<WantValue, E> {
                 Ok(WantValue::Truth(truth))
@@ -79,7 +78,7 @@ impl schemars::JsonSchema for WantValue {
     }
 }
 
-/// What a consumer wants of a custom provider: any keys, for its templates, which say `wants.KEY`.
+/// A consumer's options for a custom provider. Any key is allowed; templates read it as `wants.KEY`.
 #[derive(
     Debug,
     Clone,

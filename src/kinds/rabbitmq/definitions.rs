@@ -1,14 +1,10 @@
-//! The grant list of a RabbitMQ provider: a definitions document of the broker's own
-//! (`rabbitmqctl import_definitions` takes it as it is).
+//! Renders a RabbitMQ grant list as a document for `rabbitmqctl import_definitions`.
 //!
-//! Invariants:
-//! - Each object stands on a line of its own and each collection is sorted, so that equal accounts
-//!   give equal bytes and a difference is one of lines. `admit.sh` relies on this layout to omit existing vhosts.
-//! - A vhost of ours carries the mark as a tag and stands under `vhosts`. One that was made by hand stands
-//!   nowhere but in permissions: importing it would mark it.
-//! - Users have no `limits`: what an operator limited by hand stays.
-//! - No plain secret: the broker gets `base64(salt ‖ sha256(salt ‖ password))`, which is its own format
-//!   (`rabbit_password_hashing_sha256`).
+//! - Collections are sorted and each object has its own line, so the output is deterministic. `admit.sh` relies on this
+//!   layout to omit existing vhosts.
+//! - A vhost with `existing = true` appears only in permissions, because importing it would tag it as grid's.
+//! - Users have no `limits`, so limits that an operator set are preserved.
+//! - Passwords appear only in RabbitMQ's hash format, `base64(salt ‖ sha256(salt ‖ password))`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,9 +17,9 @@ use super::names::Permission;
 use super::wants::RabbitmqWants;
 use crate::words::{Hasher, Salt, Secret};
 
-/// What the broker calls the hash below.
+/// RabbitMQ's name for the hash format.
 const ALGORITHM: &str = "rabbit_password_hashing_sha256";
-/// How many bytes of salt its hash has.
+/// The salt's length in bytes.
 const SALT: usize = 4;
 
 #[derive(Serialize)]
@@ -55,7 +51,7 @@ struct Grant<'a> {
     read: String,
 }
 
-/// What one user may do on one vhost: all that any of its entries on the list says.
+/// The union of one user's permissions on one vhost.
 #[derive(Default)]
 struct Permissions<'a> {
     configure: BTreeSet<&'a Permission>,
@@ -63,7 +59,7 @@ struct Permissions<'a> {
     read: BTreeSet<&'a Permission>,
 }
 
-/// The hash by which the broker knows a password.
+/// Hashes a password in RabbitMQ's format.
 pub(super) fn password_hash(salt: Salt, password: &Secret) -> String {
     let salt = salt.0.iter().take(SALT).copied().collect::<Vec<u8>>();
     let mut hasher = Hasher::default();
@@ -74,9 +70,8 @@ pub(super) fn password_hash(salt: Salt, password: &Secret) -> String {
     STANDARD.encode(bytes)
 }
 
-/// One expression that admits what any of `permissions` admits. The broker holds one for each user,
-/// vhost and verb, while a generation may stand twice on a list, with what its consumer wants now and
-/// with what it wanted before.
+/// The union of `permissions` as one expression. RabbitMQ stores one per user, vhost and operation, but a grant list
+/// has both the old and the new permissions while a change is in progress.
 fn any_of(permissions: &BTreeSet<&Permission>) -> String {
     let mut texts = permissions.iter().map(|permission| permission.as_str());
     match (texts.next(), permissions.len()) {
@@ -86,7 +81,7 @@ fn any_of(permissions: &BTreeSet<&Permission>) -> String {
             let parts: Vec<String> = permissions
                 .iter()
                 .map(|permission| match permission.as_str() {
-                    "" => "(?:^$)".to_owned(), // what the broker reads the empty permission as
+                    "" => "(?:^$)".to_owned(), // RabbitMQ treats the empty permission this way
                     text => format!("(?:{text})"),
                 })
                 .collect();
@@ -96,10 +91,7 @@ fn any_of(permissions: &BTreeSet<&Permission>) -> String {
     }
 }
 
-/// The document that names exactly `accounts`.
-///
-/// # Errors
-/// When one account's name stands for two passwords.
+/// Renders the definitions of `accounts`. Fails if one user name has two passwords.
 pub(super) fn document(
     owner: Owner<'_>,
     accounts: &[(&Account<'_>, &RabbitmqWants)],
@@ -124,7 +116,7 @@ pub(super) fn document(
             return Err(KindError::Value {
                 consumer: account.consumer.clone(),
                 what: "the account",
-                why: format!("{name} stands on the list with two passwords"),
+                why: format!("{name} appears in the grant list with two passwords"),
             });
         }
         let vhost = wants.vhost(account.consumer);
@@ -168,7 +160,7 @@ pub(super) fn document(
 fn lines<T: Serialize>(items: impl Iterator<Item = T>) -> Result<String, KindError> {
     let mut lines = Vec::new();
     for item in items {
-        // Plain texts and maps of them always serialize; the error is here so that nothing panics.
+        // Strings and maps of strings always serialize; returning the error avoids a panic path.
         let line = serde_json::to_string(&item).map_err(|error| KindError::Format {
             why: error.to_string(),
         })?;
@@ -297,7 +289,7 @@ mod tests {
         let (old, new) = (account(1), account(2));
         let wants = RabbitmqWants::default();
         let error = document(desk.owner(), &[(&old, &wants), (&new, &wants)]).unwrap_err();
-        insta::assert_snapshot!(error, @"the account of billing: prod.billing.1 stands on the list with two passwords");
+        insta::assert_snapshot!(error, @"the account of billing: prod.billing.1 appears in the grant list with two passwords");
     }
 
     #[test]

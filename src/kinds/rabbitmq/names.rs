@@ -1,55 +1,48 @@
-//! The texts that a consumer's wants are made of: the name of a vhost, and permissions.
+//! Validated vhost names and permissions.
 //!
-//! Threat: a vhost's name goes into a URI, into a JSON document that plain shell reads when the broker
-//! has no better way (`admit.sh`), and into messages. So it has no quote, no backslash and no control
-//! character; a permission has no control character.
+//! A vhost name appears in URIs, in messages and in JSON that `admit.sh` parses with shell tools, so quotes,
+//! backslashes and control characters are rejected.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// The broker's own default vhost.
+/// RabbitMQ's default vhost.
 pub(super) const DEFAULT: &str = "/";
-/// The longest name that the protocol carries, in bytes (AMQP 0-9-1, a short string).
-const LONGEST_VHOST: usize = 255;
-/// The longest permission, in bytes: far above any that a person writes, far below what the broker's
-/// tables take.
-const LONGEST_PERMISSION: usize = 1024;
+/// The limit of an AMQP 0-9-1 short string, in bytes.
+const MAX_VHOST_BYTES: usize = 255;
+/// In bytes: generous for a hand-written expression, and well within the broker's limits.
+const MAX_PERMISSION_BYTES: usize = 1024;
 
-/// Why a vhost or a permission cannot be wanted.
+/// An invalid vhost name or permission.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum WantError {
-    /// No name at all.
-    #[error("a vhost needs a name")]
+    /// The name is empty.
+    #[error("the vhost name is empty")]
     VhostEmpty,
     /// More than 255 bytes.
-    #[error("a vhost's name has at most {LONGEST_VHOST} bytes, this one has {0}")]
+    #[error("the vhost name has {0} bytes; the limit is {MAX_VHOST_BYTES}")]
     VhostTooLong(usize),
-    /// A slash in a name that is not the default vhost's.
-    #[error(
-        "a vhost's name has no '/', which URLs cannot carry; only the broker's own vhost \"/\" has one"
-    )]
+    /// A slash in a name other than `/`.
+    #[error("a vhost name must not contain '/', except for the default vhost \"/\"")]
     VhostSlash,
-    /// A character that the name cannot have.
+    /// A forbidden character.
     #[error(
-        "a vhost's name has no quote, backslash or control character, and no space at either end"
+        "a vhost name must not contain quotes, backslashes or control characters, or start or end with a space"
     )]
     VhostCharacter,
-    /// The default vhost, not as a hand-made one.
-    #[error(
-        "the vhost \"/\" belongs to the broker: say existing = true beside it, or name another one"
-    )]
+    /// The default vhost without `existing = true`.
+    #[error("the default vhost \"/\" requires existing = true")]
     DefaultVhost,
     /// More than 1024 bytes.
-    #[error("a permission has at most {LONGEST_PERMISSION} bytes, this one has {0}")]
+    #[error("the permission has {0} bytes; the limit is {MAX_PERMISSION_BYTES}")]
     PermissionTooLong(usize),
     /// A control character.
-    #[error("a permission is a regular expression on one line, without control characters")]
+    #[error("a permission must be a regular expression on one line, without control characters")]
     PermissionCharacter,
 }
 
-/// The name of a vhost: 1 to 255 bytes, no `/` (but for the broker's own vhost `/`), no quote,
-/// backslash or control character.
+/// A vhost name: `/`, or 1 to 255 bytes without slashes, quotes, backslashes or control characters.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Vhost(String);
@@ -58,12 +51,12 @@ impl Vhost {
     /// Parses a vhost's name.
     ///
     /// # Errors
-    /// When no consumer can use a vhost of that name.
+    /// If the name is invalid.
     pub fn new(text: &str) -> Result<Self, WantError> {
         if text.is_empty() {
             return Err(WantError::VhostEmpty);
         }
-        if text.len() > LONGEST_VHOST {
+        if text.len() > MAX_VHOST_BYTES {
             return Err(WantError::VhostTooLong(text.len()));
         }
         if text.contains('/') && text != DEFAULT {
@@ -116,25 +109,23 @@ impl schemars::JsonSchema for Vhost {
         schemars::json_schema!({
             "type": "string",
             "pattern": "^(/|[^/\"'\\\\]+)$",
-            "maxLength": LONGEST_VHOST
+            "maxLength": MAX_VHOST_BYTES
         })
     }
 }
 
-/// A regular expression (PCRE, as the broker reads it) over the names of queues and exchanges. Empty:
-/// none of them.
+/// A PCRE regular expression over queue and exchange names. The empty expression permits nothing.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Permission(String);
 
 impl Permission {
-    /// Parses a permission. Whether it is a regular expression only the broker can say; the load asks it
-    /// before it changes anything.
+    /// Parses a permission. The load script has the broker compile the expression before any change.
     ///
     /// # Errors
-    /// When it is too long or has a control character.
+    /// If the text is too long or contains a control character.
     pub fn new(text: &str) -> Result<Self, WantError> {
-        if text.len() > LONGEST_PERMISSION {
+        if text.len() > MAX_PERMISSION_BYTES {
             return Err(WantError::PermissionTooLong(text.len()));
         }
         if text.chars().any(char::is_control) {
@@ -143,7 +134,7 @@ impl Permission {
         Ok(Self(text.to_owned()))
     }
 
-    /// Everything.
+    /// The permission that matches every name.
     #[must_use]
     pub fn all() -> Self {
         Self(".*".to_owned())
@@ -190,7 +181,7 @@ impl schemars::JsonSchema for Permission {
         schemars::json_schema!({
             "type": "string",
             "default": ".*",
-            "maxLength": LONGEST_PERMISSION
+            "maxLength": MAX_PERMISSION_BYTES
         })
     }
 }

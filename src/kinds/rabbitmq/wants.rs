@@ -1,4 +1,4 @@
-//! What a consumer wants of a RabbitMQ provider: a vhost, and what it may do there.
+//! A consumer's options for a RabbitMQ provider.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::names::{DEFAULT, Permission, Vhost, WantError};
 use crate::words::ServiceName;
 
-/// What a consumer wants of a RabbitMQ provider.
+/// A consumer's options for a RabbitMQ provider.
 #[derive(
     Debug,
     Clone,
@@ -22,27 +22,26 @@ use crate::words::ServiceName;
 )]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "RabbitmqWants")]
-struct Written {
-    /// The vhost; absent: the consumer's name. Two consumers may share one.
+struct RawWants {
+    /// The vhost, which consumers may share. Default: the consumer's name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     vhost: Option<Vhost>,
-    /// Which queues and exchanges it may declare and delete: a regular expression; absent: all.
+    /// A regular expression for the queues and exchanges that the consumer may declare and delete. Default: all.
     #[serde(default, skip_serializing_if = "Permission::is_all")]
     configure: Permission,
-    /// Which it may publish to: a regular expression; absent: all.
+    /// A regular expression for the resources that the consumer may publish to. Default: all.
     #[serde(default, skip_serializing_if = "Permission::is_all")]
     write: Permission,
-    /// Which it may consume from: a regular expression; absent: all.
+    /// A regular expression for the resources that the consumer may read from. Default: all.
     #[serde(default, skip_serializing_if = "Permission::is_all")]
     read: Permission,
-    /// Take a vhost that was made by hand. grid then never creates, marks or purges it.
+    /// Use an existing vhost, which grid never creates, tags or purges.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     existing: bool,
 }
 
-/// What a consumer wants of a RabbitMQ provider: a vhost (of its own name where nothing is said), and
-/// three permissions there. The broker's own vhost is wanted as an existing one only.
-// Wants stand wherever an account does, so a copy shares them.
+/// A consumer's vhost and permissions on a RabbitMQ provider.
+// Every copy of an account holds the options, so clones share them.
 #[derive(
     Debug,
     Clone,
@@ -55,9 +54,9 @@ struct Written {
     Deserialize,
     schemars::JsonSchema,
 )]
-#[serde(try_from = "Written", into = "Written")]
-#[schemars(with = "Written")]
-pub struct RabbitmqWants(Arc<Written>);
+#[serde(try_from = "RawWants", into = "RawWants")]
+#[schemars(with = "RawWants")]
+pub struct RabbitmqWants(Arc<RawWants>);
 
 impl RabbitmqWants {
     /// The vhost of this consumer.
@@ -69,45 +68,45 @@ impl RabbitmqWants {
             .map_or(consumer.as_str(), Vhost::as_str)
     }
 
-    /// Which queues and exchanges it may declare and delete.
+    /// The queues and exchanges that the consumer may declare and delete.
     #[must_use]
     pub fn configure(&self) -> &Permission {
         &self.0.configure
     }
 
-    /// Which queues and exchanges it may publish to.
+    /// The resources that the consumer may publish to.
     #[must_use]
     pub fn write(&self) -> &Permission {
         &self.0.write
     }
 
-    /// Which queues and exchanges it may consume from.
+    /// The resources that the consumer may read from.
     #[must_use]
     pub fn read(&self) -> &Permission {
         &self.0.read
     }
 
-    /// Whether the vhost was made by hand.
+    /// Whether the vhost is managed outside grid.
     #[must_use]
     pub fn existing(&self) -> bool {
         self.0.existing
     }
 }
 
-impl TryFrom<Written> for RabbitmqWants {
+impl TryFrom<RawWants> for RabbitmqWants {
     type Error = WantError;
-    fn try_from(written: Written) -> Result<Self, WantError> {
-        match &written.vhost {
-            Some(vhost) if vhost.as_str() == DEFAULT && !written.existing => {
+    fn try_from(raw: RawWants) -> Result<Self, WantError> {
+        match &raw.vhost {
+            Some(vhost) if vhost.as_str() == DEFAULT && !raw.existing => {
                 Err(WantError::DefaultVhost)
             }
-            _ => Ok(Self(Arc::new(written))),
+            _ => Ok(Self(Arc::new(raw))),
         }
     }
 }
 
-impl From<RabbitmqWants> for Written {
-    fn from(wants: RabbitmqWants) -> Written {
+impl From<RabbitmqWants> for RawWants {
+    fn from(wants: RabbitmqWants) -> RawWants {
         Arc::unwrap_or_clone(wants.0)
     }
 }

@@ -15,7 +15,7 @@ use super::parse::input::Input;
 use super::parse::machine::Machines;
 use super::parse::service::{Draft, Drafts};
 use super::parse::source::Sources;
-use crate::kinds::{BINDING_NAMES, Provider};
+use crate::kinds::SettingError;
 use crate::words::{NodeName, ServiceName, nearest};
 
 /// Runs the machine and service checks.
@@ -32,7 +32,7 @@ pub(super) fn all(
     for draft in drafts.values() {
         several_machines_without_host(draft, problems);
         misspelt_release(draft, problems);
-        unknown_binding_variables(draft, problems);
+        invalid_provider_settings(draft, problems);
         paths::within_service(draft, machines, sources, problems);
     }
     paths::between_services(drafts, machines, sources, problems);
@@ -88,10 +88,10 @@ fn duplicate_brokers(
     let broker = |name: &ServiceName| {
         let service = &drafts.get(name)?.service;
         let provides = service.provides.as_ref()?;
-        let kind = match &provides.provider {
-            Provider::Custom(_) => return None,
-            other => other.name(),
-        };
+        if !provides.provider.kind().declared_commands().is_empty() {
+            return None;
+        }
+        let kind = provides.provider.name();
         let host = match &provides.host {
             Some(host) => host.as_str(),
             None => machines.nodes.get(service.nodes.first()?)?.host(),
@@ -238,13 +238,13 @@ fn misspelt_release(draft: &Draft<'_>, problems: &mut Vec<Problem>) {
     let own = own.map(|(key, command)| (key, command, draft.table, draft.span));
     let provides = service.provides.as_ref().map(|provides| &provides.provider);
     let of_kind = match (provides, draft.provides) {
-        (Some(Provider::Custom(custom)), Some(span)) => {
+        (Some(provider), Some(span)) => {
             let table = draft.table.and_then(|table| table.get("provides"));
             let table = table.and_then(|provides| provides.table("").ok());
-            vec![
-                ("load", Some(&custom.load), table, span),
-                ("check", Some(&custom.check), table, span),
-            ]
+            let commands = provider.kind().declared_commands().into_iter();
+            commands
+                .map(|(key, command)| (key, Some(command), table, span))
+                .collect()
         }
         _ => Vec::new(),
     };
@@ -274,33 +274,21 @@ fn misspelt_release(draft: &Draft<'_>, problems: &mut Vec<Problem>) {
     }
 }
 
-/// Reports unknown variables in a custom provider's binding templates, which would fail a consumer's push. The template
-/// type cannot enforce this, because it must also accept templates that are already deployed.
-fn unknown_binding_variables(draft: &Draft<'_>, problems: &mut Vec<Problem>) {
+/// Reports the settings that the provider's kind rejects.
+fn invalid_provider_settings(draft: &Draft<'_>, problems: &mut Vec<Problem>) {
     let provides = draft.service.provides.as_ref();
-    let (Some(Provider::Custom(custom)), Some(span)) =
+    let (Some(provider), Some(span)) =
         (provides.map(|provides| &provides.provider), draft.provides)
     else {
         return;
     };
     let provides = draft.table.and_then(|table| table.get("provides"));
-    for (key, name) in custom.unknown_names() {
+    for SettingError { key, message, hint } in provider.kind().validate() {
         let span = provides
             .and_then(|provides| span_of_key(provides, &key))
             .unwrap_or(span);
-        let suggestion = nearest(&name, BINDING_NAMES.into_iter());
-        let problem = Problem::new(
-            span,
-            format!(
-                "unknown variable {{{{ {name} }}}} in `{key}` of {}",
-                draft.service.name
-            ),
-            match suggestion {
-                Some(suggestion) => format!("did you mean `{suggestion}`?"),
-                None => format!("available variables: {}", BINDING_NAMES.join(", ")),
-            },
-        );
-        problems.push(problem.recoverable());
+        let message = format!("{message} in `{key}` of {}", draft.service.name);
+        problems.push(Problem::new(span, message, hint).recoverable());
     }
 }
 

@@ -428,7 +428,10 @@ fn a_node_that_does_not_run_is_told_with_its_name(bed: &Bed<'_>) {
     holds_all(&said, &told);
     holds_all(
         &hint,
-        &["as the node nobody@localhost", "RABBITMQ_NODENAME="],
+        &[
+            "the node nobody@localhost is unreachable",
+            "RABBITMQ_NODENAME=",
+        ],
     );
 }
 
@@ -480,7 +483,7 @@ fn a_host_that_does_not_resolve_is_told_with_what_does(bed: &Bed<'_>) {
         &[noting.to_str().unwrap(), "-n", "rabbit@no-such-host"],
     );
     holds_all(&said, &["unable to connect to epmd", "on no-such-host: "]);
-    holds_all(&hint, &["rabbit@no-such-host", "itself resolves"]);
+    holds_all(&hint, &["rabbit@no-such-host", "RABBITMQ_NODENAME="]);
 }
 
 #[test]

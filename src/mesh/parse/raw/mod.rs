@@ -129,7 +129,8 @@ pub(crate) struct Node {
     /// The privilege escalation method on the machine. Default: "none".
     #[serde(rename = "become")]
     pub become_root: Option<Become>,
-    /// The delivery method. "manifests" writes the site's resources to `folder` instead of connecting. Default: "ssh".
+    /// The delivery method. "manifests" writes the site's resources to `folder` instead of connecting. By default grid
+    /// uses its built-in SSH client, and the system `ssh` if the configuration or the server requires that.
     pub courier: Option<CourierKind>,
     /// The output directory for `courier = "manifests"`, relative to the declaration.
     pub folder: Option<At<LocalPath>>,

@@ -1,17 +1,17 @@
-//! How a provider's commands are run: as which user, and through what (`as` and `via` of `provides`).
+//! ExecOptions a provider's scripts as another user (`as`) or through a wrapper command (`via`).
 //!
-//! The text that a kind gives becomes the argument of a `sh -c` at the end of the way, since neither that user nor a
-//! container can read the release. It holds no secret: the list stays on standard input.
+//! The script becomes an argument of `sh -c`, because neither that user nor a container can read the release. The
+//! script contains no secret: the grant list stays on standard input.
 
 use super::Script;
 use crate::words::Command;
 
-/// The name of a user: POSIX portable, so that it can stand in a line of shell.
+/// A portable POSIX user name, which needs no shell quoting.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct UserName(String);
 
 impl UserName {
-    /// Parses a name of at most 32 of `[A-Za-z0-9_.-]`, not beginning with a dash; `None` when it is none.
+    /// `None` unless `text` is 1 to 32 characters of `[A-Za-z0-9_.-]` with no leading hyphen.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let portable = (1..=32).contains(&text.len())
@@ -22,26 +22,23 @@ impl UserName {
         portable.then(|| Self(text.to_owned()))
     }
 
-    /// As it was written.
+    /// The name.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
 }
 
-/// How the load and the check of a provider are run.
+/// Options for running a provider's load and check scripts.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Runs {
-    /// As this user of the machine, by `setpriv` or `su` where the machine side is root and by `sudo -n` where it is not;
-    /// absent: as whoever the machine side runs as.
+pub struct ExecOptions {
+    /// The user to run as: through `setpriv` or `su` from root, otherwise through `sudo -n`. Default: no change of user.
     pub user: Option<UserName>,
-    /// Behind these words, which run what follows them with its standard input, as
-    /// `["podman", "exec", "-i", "broker"]` does; absent: directly. That user runs them, where there is one.
+    /// A command prefix that forwards standard input, such as `["podman", "exec", "-i", "broker"]`. ExecOptions as `user`.
     pub via: Option<Command>,
 }
 
-/// Becomes `$u` and runs `$t`; the last resort first where it is the only one. As the user's own login would, it has
-/// that home.
+/// ExecOptions `$t` as the user `$u`, with that user's home directory. This text is part of release digests.
 const BECOME: &str = r#"i=$(id -u "$u" 2>/dev/null) || { echo "this machine has no user $u"; exit 1; }
 [ "$(id -u)" != "$i" ] || exec sh -c "$t" grid "$GRID_RELEASE"
 [ "$(id -u)" = 0 ] || exec sudo -n -u "$u" sh -c "$t" grid "$GRID_RELEASE"
@@ -54,8 +51,8 @@ esac
 exec su -s /bin/sh -c "$t" "$u" grid "$GRID_RELEASE"
 "#;
 
-impl Runs {
-    /// The script as it is run there; the same bytes where nothing is asked for.
+impl ExecOptions {
+    /// Wraps the script. With default options the script is unchanged.
     #[must_use]
     pub fn of(&self, script: Script) -> Script {
         let Script(mut text) = script;
@@ -73,7 +70,7 @@ impl Runs {
     }
 }
 
-/// A script as one word, which is told the service's folder anew: neither `sudo` nor a container hands it on.
+/// Quotes a script as one argument. The script sets `GRID_RELEASE` again, because `sudo` and containers drop it.
 fn argument(script: &str) -> String {
     let text = format!("GRID_RELEASE=$1\nexport GRID_RELEASE\n{script}");
     format!("'{}'", text.replace('\'', "'\\''"))
@@ -86,13 +83,13 @@ mod tests {
     #[test]
     fn a_script_is_unchanged_where_nothing_is_asked_for() {
         let script = Script("it's $this\n".into());
-        assert_eq!(Runs::default().of(script.clone()), script);
+        assert_eq!(ExecOptions::default().of(script.clone()), script);
     }
 
     #[test]
     fn a_user_and_a_way_are_wrapped_around_a_script() {
         let words = |words: &[&str]| Command::new(words.iter().map(|&w| w.into()).collect());
-        let runs = Runs {
+        let runs = ExecOptions {
             user: UserName::parse("app"),
             via: words(&["podman", "exec", "-i", "it's"]).ok(),
         };

@@ -1,4 +1,4 @@
-//! What [`ProviderKind`] promises, asked of every kind. A new kind gets a sample in [`sample`].
+//! The contract of [`ProviderKind`], tested on every kind. Add a new kind to [`sample`].
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use super::*;
 use crate::words::{Era, Generation, MeshName, Salt, Secret, ServiceName};
 
-/// Settings, as the rest of a `provides` table; wants that differ, as the rest of `consumes` tables.
+/// A provider's settings and several distinct consumer options.
 struct Sample {
     provider: Provider,
     wants: Vec<Wants>,
