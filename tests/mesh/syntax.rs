@@ -77,3 +77,18 @@ fn syntax_errors_do_not_reveal_secrets() {
         assert!(!printed.contains("hunter2"), "{printed}");
     }
 }
+
+#[test]
+fn excerpts_mask_pasted_credentials() {
+    for text in [
+        format!("{MACHINES}password = \"hunter2\"\n"),
+        format!("{MACHINES}ansible_become_pass = hunter2\n"),
+        format!("secrets.a.env = hunter2\n{MACHINES}"),
+    ] {
+        let printed = Folder::new(&[("mesh.toml", &text)]).errors();
+        assert!(
+            printed.contains("= …") && !printed.contains("hunter2"),
+            "{printed}"
+        );
+    }
+}

@@ -163,6 +163,10 @@ fn sites_have_pins(machines: &Machines, problems: &mut Vec<Problem>) {
 
 /// Reads CA certificates and normalizes their PEM encoding.
 fn read_ca_certificates(path: &Utf8Path) -> Result<String, String> {
+    // Opening a FIFO would block.
+    if path.exists() && !path.is_file() {
+        return Err("not a regular file".to_owned());
+    }
     let mut text = String::new();
     File::open(path)
         .and_then(|file| {

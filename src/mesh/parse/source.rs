@@ -227,12 +227,21 @@ impl Source {
             span.start.saturating_sub(line_start),
             span.end.saturating_sub(line_start),
         );
-        if hidden {
+        if hidden || assigns_credential(line) {
             position.without_values()
         } else {
             position
         }
     }
+}
+
+/// Whether the line sets a key that suggests a pasted credential, such as Ansible's `ansible_password`.
+fn assigns_credential(line: &str) -> bool {
+    const SUFFIXES: [&str; 5] = ["password", "passphrase", "_pass", "secret", "token"];
+    let mut keys = line.rsplit('=').skip(1).map(str::trim);
+    keys.any(|key| {
+        key.starts_with("secrets.") || SUFFIXES.iter().any(|suffix| key.ends_with(suffix))
+    })
 }
 
 fn display_path(directory: &Utf8Path, path: &Utf8Path) -> String {
