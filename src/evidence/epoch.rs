@@ -38,31 +38,18 @@ impl Epoch {
     /// # Errors
     /// Fails unless `text` is exactly 32 lowercase hexadecimal digits.
     pub fn parse(text: &[u8]) -> Result<Self, EpochError> {
-        if text.len() != 32 {
+        if text.iter().any(u8::is_ascii_uppercase) {
             return Err(EpochError);
         }
-        let mut bytes = [0; 16];
-        for (byte, pair) in bytes.iter_mut().zip(text.chunks_exact(2)) {
-            let [high, low] = pair else {
-                return Err(EpochError);
-            };
-            *byte = value(*high)? << 4 | value(*low)?;
-        }
-        Ok(Self(bytes))
-    }
-}
-
-fn value(digit: u8) -> Result<u8, EpochError> {
-    match digit {
-        b'0'..=b'9' => Ok(digit - b'0'),
-        b'a'..=b'f' => Ok(digit - b'a' + 10),
-        _ => Err(EpochError),
+        hex::FromHex::from_hex(text)
+            .map(Self)
+            .map_err(|_| EpochError)
     }
 }
 
 impl fmt::Display for Epoch {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.iter().try_for_each(|byte| write!(f, "{byte:02x}"))
+        f.write_str(&hex::encode(self.0))
     }
 }
 

@@ -144,7 +144,7 @@ fn account_value(account: &Account<'_>) -> Result<minijinja::Value, KindError> {
     let mut salted = Hasher::default();
     salted.update(&account.salt.0);
     salted.update(password.as_bytes());
-    let salt: String = account.salt.0.iter().map(|b| format!("{b:02x}")).collect();
+    let salt = hex::encode(account.salt.0);
     Ok(minijinja::context! {
         username => account.username(),
         consumer => account.consumer.as_str(),

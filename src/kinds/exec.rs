@@ -4,7 +4,7 @@
 //! script contains no secret: the grant list stays on standard input.
 
 use super::Script;
-use crate::words::Command;
+use crate::words::{Command, shell};
 
 /// A portable POSIX user name, which needs no shell quoting.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -73,7 +73,7 @@ impl ExecOptions {
 /// Quotes a script as one argument. The script sets `GRID_RELEASE` again, because `sudo` and containers drop it.
 fn argument(script: &str) -> String {
     let text = format!("GRID_RELEASE=$1\nexport GRID_RELEASE\n{script}");
-    format!("'{}'", text.replace('\'', "'\\''"))
+    shell::quote(&text)
 }
 
 #[cfg(test)]

@@ -1,23 +1,16 @@
-//! Percent-encoding for the parts of a URI (RFC 3986, section 2.1).
-//!
-//! Threat: a part that keeps a delimiter of its own moves the rest of the URI. Everything but the
-//! unreserved characters is encoded, whatever the part.
+//! Percent-encoding for the components of a URI.
 
-use std::fmt::Write as _;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
-/// `text` with every byte outside `[A-Za-z0-9._~-]` as `%XX`.
-#[must_use]
+/// Everything except the unreserved characters of RFC 3986, so that no component can contain a delimiter.
+const ENCODED: &AsciiSet = &NON_ALPHANUMERIC
+    .remove(b'.')
+    .remove(b'_')
+    .remove(b'~')
+    .remove(b'-');
+
 pub(super) fn encode(text: &str) -> String {
-    let mut encoded = String::with_capacity(text.len());
-    for byte in text.bytes() {
-        if byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b'~' | b'-') {
-            encoded.push(char::from(byte));
-        } else {
-            // Writing to a String does not fail.
-            let _ = write!(encoded, "%{byte:02X}");
-        }
-    }
-    encoded
+    utf8_percent_encode(text, ENCODED).to_string()
 }
 
 #[cfg(test)]

@@ -71,32 +71,13 @@ impl Query {
 
 /// Decodes a query component: `%XX` is a byte and `+` is a space.
 fn decode(text: &str) -> Result<String, QueryError> {
-    let mut bytes = Vec::with_capacity(text.len());
-    let mut rest = text.as_bytes();
-    while let Some((first, after)) = rest.split_first() {
-        rest = after;
-        bytes.push(match (first, after) {
-            (b'%', [high, low, after @ ..]) => {
-                rest = after;
-                let high = hexadecimal(*high).ok_or(QueryError::Encoding)?;
-                let low = hexadecimal(*low).ok_or(QueryError::Encoding)?;
-                high << 4 | low
-            }
-            (b'%', _) => return Err(QueryError::Encoding),
-            (b'+', _) => b' ',
-            (other, _) => *other,
-        });
+    // The crate passes malformed escapes through.
+    let is_escape = |rest: &str| rest.bytes().take(2).filter(u8::is_ascii_hexdigit).count() == 2;
+    if !text.split('%').skip(1).all(is_escape) {
+        return Err(QueryError::Encoding);
     }
+    let bytes = percent_encoding::percent_decode_str(&text.replace('+', " ")).collect();
     String::from_utf8(bytes).map_err(|_| QueryError::Encoding)
-}
-
-const fn hexadecimal(digit: u8) -> Option<u8> {
-    match digit {
-        b'0'..=b'9' => Some(digit - b'0'),
-        b'a'..=b'f' => Some(digit - b'a' + 10),
-        b'A'..=b'F' => Some(digit - b'A' + 10),
-        _ => None,
-    }
 }
 
 // Paths released in 0.1.0.

@@ -4,14 +4,15 @@
 //! The daemon holds a `flock` on `status.json` to show that it is running. Unlike a PID, which can be reused, the lock
 //! disappears with the process.
 
-use std::fs::{self, File, OpenOptions, TryLockError};
+use std::fs::{self, File, TryLockError};
 use std::io::{self, Write as _};
-use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use crate::words::atomic_file::StagedFile;
 use crate::words::{Digest, MeshName, NodeName, PeerTrust, SignalMode};
 
 /// The format of `status.json`.
@@ -121,32 +122,18 @@ impl StateDir {
 
     fn put(&self, name: &str, json: &[u8]) -> io::Result<File> {
         let next = self.0.join(format!("{name}.next"));
-        match fs::remove_file(&next) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-            _ => {}
-        }
-        let written = OpenOptions::new()
-            .write(true)
-            .create_new(true)
-            .mode(0o644)
-            .open(&next)
-            .and_then(|mut file| {
-                file.write_all(json)?;
-                // Prefer a read-only handle, which does not block remounting the disk read-only. NFS needs a writable
-                // one. If locks are unsupported, readers detect that themselves.
-                let held = File::open(&next)?;
-                let held = match held.try_lock() {
-                    Ok(()) => held,
-                    Err(_) => file.try_lock().map_or(held, |()| file),
-                };
-                // Rename last, so that readers never see the file unlocked.
-                fs::rename(&next, self.0.join(name))?;
-                Ok(held)
-            });
-        if written.is_err() {
-            let _ = fs::remove_file(&next);
-        }
-        written
+        let (staged, mut file) = StagedFile::create(&next, 0o644)?;
+        file.write_all(json)?;
+        // Prefer a read-only handle, which does not block remounting the disk read-only. NFS needs a writable
+        // one. If locks are unsupported, readers detect that themselves.
+        let held = File::open(&next)?;
+        let held = match held.try_lock() {
+            Ok(()) => held,
+            Err(_) => file.try_lock().map_or(held, |()| file),
+        };
+        // Rename last, so that readers never see the file unlocked.
+        staged.rename(&self.0.join(name))?;
+        Ok(held)
     }
 }
 

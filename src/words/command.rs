@@ -62,7 +62,7 @@ fn quote(argument: &str) -> String {
             if part.is_empty() {
                 String::new()
             } else {
-                format!("'{}'", part.replace('\'', "'\\''"))
+                super::shell::quote(part)
             }
         })
         .collect();

@@ -3,6 +3,7 @@
 //! This is the lowest layer and imports no other module. Constructors validate their input, so other code need not.
 
 mod address;
+pub(crate) mod atomic_file;
 mod command;
 mod digest;
 mod gateway;
@@ -17,6 +18,7 @@ mod path;
 mod secret;
 mod seed;
 mod settings;
+pub(crate) mod shell;
 mod signal;
 mod token;
 mod transport;

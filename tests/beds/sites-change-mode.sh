@@ -60,7 +60,7 @@ as_declared gossip pin "75"
 grid 0 rotate --site atlas
 grid 0 push --behind
 [ "$(certificate atlas)" != "$taken" ] || fail "atlas was given no other certificate"
-says_it_waits() { [[ "$(status atlas waits_for)" == *'a new certificate is not taken up under "pin"'* ]]; }
+says_it_waits() { [[ "$(status atlas waits_for)" == *'a new certificate is not reloaded with trust = "pin"'* ]]; }
 within 10 says_it_waits
 expect "$taken" status atlas certificate
 seen "gossip, spiffe to pin: atlas has $(certificate atlas | cut -c1-12) in its release, and stays with ${taken:0:12}"

@@ -32,7 +32,7 @@ no_poll_failed() { # COUNTED NOTED: as they were before
   pairs more_polls
   COUNTED=$(of_each failed_polls) NOTED=$(of_each noted_failures)
   if rose "$1" "$COUNTED" || [ "$NOTED" != "$2" ]; then
-    for name in "${SITES[@]}"; do echo "$name:"; series "$name"; journal "$name" | grep 'be polled'; done >"$OUT" || :
+    for name in "${SITES[@]}"; do echo "$name:"; series "$name"; journal "$name" | grep 'failed to poll peer'; done >"$OUT" || :
     fail "failed polls of ${SITES[*]}: $1 before, $COUNTED now; noted in the journals: $2 before, $NOTED now"
   fi
 }

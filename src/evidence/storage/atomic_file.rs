@@ -8,13 +8,14 @@
 //! - The file's mode is independent of the umask, and its owner is preserved even when root writes it.
 
 use std::ffi::OsString;
-use std::fs::{self, File, OpenOptions, Permissions, TryLockError};
-use std::io::{self, Read as _, Write as _};
-use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, fchown};
+use std::fs::{self, File, OpenOptions, TryLockError};
+use std::io::{self, Read as _};
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, fchown};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use super::StorageError;
+use crate::words::atomic_file::{StagedFile, sync_parent, write_synced};
 
 const LOCK_MODE: u32 = 0o600;
 
@@ -97,39 +98,16 @@ impl AtomicFile {
     /// Fails on an I/O error, after which the file may have either the old or the new content.
     pub fn replace(&self, bytes: &[u8]) -> Result<(), StorageError> {
         let next = self.with_suffix(".next");
-        let replaced = self.write_and_rename(&next, bytes);
-        if replaced.is_err() {
-            // Free the space, in case the disk is full.
-            let _ = fs::remove_file(next);
-        }
-        replaced
-    }
-
-    fn write_and_rename(&self, next: &Path, bytes: &[u8]) -> Result<(), StorageError> {
-        let failed = |doing| io_error(doing, next);
-        match fs::remove_file(next) {
-            Err(e) if e.kind() != io::ErrorKind::NotFound => {
-                return Err(failed("failed to remove")(e));
-            }
-            _ => {}
-        }
-        // `create_new` never follows a symlink planted at this path.
-        let mut file = OpenOptions::new()
-            .write(true)
-            .create_new(true)
-            .mode(self.mode)
-            .open(next)
-            .map_err(failed("failed to create"))?;
+        let failed = |doing| io_error(doing, &next);
+        let (staged, file) =
+            StagedFile::create(&next, self.mode).map_err(failed("failed to create"))?;
         self.copy_owner(&file)
             .map_err(failed("failed to set the owner of"))?;
-        file.set_permissions(Permissions::from_mode(self.mode))
-            .map_err(failed("failed to set the mode of"))?;
-        file.write_all(bytes).map_err(failed("failed to write"))?;
-        file.sync_all().map_err(failed("failed to sync"))?;
-        fs::rename(next, &self.path).map_err(failed("failed to rename"))?;
-        File::open(self.directory())
-            .and_then(|directory| directory.sync_all())
-            .map_err(io_error("failed to sync directory", self.directory()))
+        write_synced(&file, bytes, self.mode).map_err(failed("failed to write"))?;
+        staged
+            .rename(&self.path)
+            .map_err(failed("failed to rename"))?;
+        sync_parent(&self.path).map_err(io_error("failed to sync directory", self.directory()))
     }
 
     /// Gives `file` the owner of the file being replaced. If there is none, root uses the directory's owner.

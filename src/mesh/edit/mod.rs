@@ -6,7 +6,6 @@
 mod text;
 
 use std::collections::BTreeSet;
-use std::io::Write as _;
 use std::os::unix::fs::{MetadataExt as _, fchown};
 
 use camino::{Utf8Path, Utf8PathBuf};
@@ -18,6 +17,7 @@ use super::load::{Loaded, load, load_with};
 use super::model::Hold;
 use super::model::select::{Selector, select};
 use super::parse::source::Texts;
+use crate::words::atomic_file::{StagedFile, write_synced};
 use crate::words::{NodeName, ServiceName, nearest};
 
 /// Assigns a service to exactly these machines, writing `node = "x"` for one, `nodes = […]` for several and neither key
@@ -242,12 +242,12 @@ struct Change {
 /// Replaces all files or none. Every file is staged before the first rename, so a slow or failed write changes nothing.
 fn write(changes: &[Change]) -> Result<(), EditError> {
     let staged = changes.iter().map(|change| {
-        let staged = StagedFile::create(&change.path, &change.new);
+        let staged = stage(&change.path, &change.new);
         staged.map_err(|cause| failed(change, cause))
     });
-    let staged: Vec<StagedFile<'_>> = staged.collect::<Result<_, _>>()?;
-    for (at, (change, staged)) in changes.iter().zip(&staged).enumerate() {
-        if let Err(cause) = staged.replace() {
+    let staged: Vec<StagedFile> = staged.collect::<Result<_, _>>()?;
+    for (at, (change, staged)) in changes.iter().zip(staged).enumerate() {
+        if let Err(cause) = staged.rename(change.path.as_ref()) {
             changes.iter().take(at).try_for_each(roll_back)?;
             return Err(failed(change, cause));
         }
@@ -261,53 +261,27 @@ fn failed(change: &Change, cause: std::io::Error) -> EditError {
 }
 
 fn roll_back(change: &Change) -> Result<(), EditError> {
-    let staged = StagedFile::create(&change.path, &change.old);
-    let result = staged.and_then(|staged| staged.replace());
+    let staged = stage(&change.path, &change.old);
+    let result = staged.and_then(|staged| staged.rename(change.path.as_ref()));
     result.map_err(|cause| EditError::NotPutBack {
         path: change.path.clone(),
         cause,
     })
 }
 
-/// New content in a temporary file next to its target. Deleted on drop unless it was renamed.
-struct StagedFile<'a> {
-    path: &'a Utf8Path,
-    new: Utf8PathBuf,
-}
-
-impl<'a> StagedFile<'a> {
-    /// Stages `text` with the target's permissions and, if permitted, its owner and group.
-    fn create(path: &'a Utf8Path, text: &str) -> std::io::Result<Self> {
-        // Hidden, so that it is not loaded as part of the declaration.
-        let name = path.file_name().unwrap_or("mesh.toml");
-        let new = path.with_file_name(format!(".{name}.{}.new", std::process::id()));
-        let staged = Self { path, new };
-        let old = path.metadata()?;
-        // Remove any leftover from an interrupted edit. `create_new` does not follow symlinks, so root cannot be
-        // tricked into changing the owner of another file.
-        let _ = std::fs::remove_file(&staged.new);
-        let mut file = std::fs::File::create_new(&staged.new)?;
-        // Only root can change the owner; other users can still set one of their own groups.
-        if fchown(&file, Some(old.uid()), Some(old.gid())).is_err() {
-            let _ = fchown(&file, None, Some(old.gid()));
-        }
-        // Set the mode last, because chown can clear permission bits.
-        file.set_permissions(old.permissions())?;
-        file.write_all(text.as_bytes())?;
-        file.sync_all()?;
-        Ok(staged)
+/// Stages `text` with the target's permissions and, if permitted, its owner and group.
+fn stage(path: &Utf8Path, text: &str) -> std::io::Result<StagedFile> {
+    // Hidden, so that it is not loaded as part of the declaration.
+    let name = path.file_name().unwrap_or("mesh.toml");
+    let temporary = path.with_file_name(format!(".{name}.{}.new", std::process::id()));
+    let old = path.metadata()?;
+    let (staged, file) = StagedFile::create(temporary.as_ref(), 0o600)?;
+    // Only root can change the owner; other users can still set one of their own groups.
+    if fchown(&file, Some(old.uid()), Some(old.gid())).is_err() {
+        let _ = fchown(&file, None, Some(old.gid()));
     }
-
-    fn replace(&self) -> std::io::Result<()> {
-        std::fs::rename(&self.new, self.path)
-    }
-}
-
-impl Drop for StagedFile<'_> {
-    fn drop(&mut self) {
-        // Ignore errors: the file is gone after a rename, and an earlier error is more useful.
-        let _ = std::fs::remove_file(&self.new);
-    }
+    write_synced(&file, text.as_bytes(), old.mode())?;
+    Ok(staged)
 }
 
 #[cfg(test)]
