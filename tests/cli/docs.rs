@@ -1,28 +1,37 @@
-//! What is generated is current, and what the pages tell an operator to type is a command.
-//! `GRID_UPDATE=1 cargo test --test integration cli::docs` writes what is generated anew.
+//! Generated files are current, and the commands, declarations and links in the documentation are valid.
+//! `GRID_UPDATE=1 cargo test --test integration cli::docs` regenerates the files.
 
 use std::path::{Path, PathBuf};
 
 use clap::Parser as _;
 use grid::cli::commands::{Shell, man_pages};
 
+use crate::support::{Bench, normal};
+
 fn root() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR"))
 }
 
-/// Compares a committed file with what it should be, or writes it.
-fn hold(path: &str, content: &[u8], stale: &mut Vec<String>) {
+fn read(path: &str) -> String {
+    std::fs::read_to_string(root().join(path)).unwrap()
+}
+
+/// Adds `path` to `stale` if its content differs. With `GRID_UPDATE`, rewrites the file instead.
+fn compare_or_update(path: &str, content: &[u8], stale: &mut Vec<String>) {
     let full = root().join(path);
+    if std::fs::read(&full).unwrap_or_default() == content {
+        return;
+    }
     if std::env::var_os("GRID_UPDATE").is_some() {
         std::fs::create_dir_all(full.parent().unwrap()).unwrap();
         std::fs::write(&full, content).unwrap();
-    } else if std::fs::read(&full).unwrap_or_default() != content {
+    } else {
         stale.push(path.to_owned());
     }
 }
 
-fn named(folder: &str) -> Vec<String> {
-    let mut names: Vec<String> = std::fs::read_dir(root().join(folder))
+fn file_names(directory: &str) -> Vec<String> {
+    let mut names: Vec<String> = std::fs::read_dir(root().join(directory))
         .unwrap()
         .map(|entry| entry.unwrap().file_name().into_string().unwrap())
         .collect();
@@ -35,7 +44,7 @@ fn man_pages_completions_and_schemas_are_current() {
     let mut stale = Vec::new();
     let pages = man_pages().unwrap();
     for (name, page) in &pages {
-        hold(&format!("man/{name}"), page, &mut stale);
+        compare_or_update(&format!("man/{name}"), page, &mut stale);
     }
     // These have tests of their own, in tests/cli/schemas.rs.
     let mut schemas: Vec<String> = [
@@ -48,7 +57,7 @@ fn man_pages_completions_and_schemas_are_current() {
     .to_vec();
     for (name, schema) in grid::cli::view::schemas() {
         let text = format!("{}\n", serde_json::to_string_pretty(&schema).unwrap());
-        hold(
+        compare_or_update(
             &format!("schemas/{name}.schema.json"),
             text.as_bytes(),
             &mut stale,
@@ -57,32 +66,30 @@ fn man_pages_completions_and_schemas_are_current() {
     }
     assert!(
         stale.is_empty(),
-        "GRID_UPDATE=1 cargo test --test integration cli::docs writes these anew: {stale:?}"
+        "GRID_UPDATE=1 cargo test --test integration cli::docs regenerates these: {stale:?}"
     );
-    // Nothing lies there that is not generated any more.
+    // No obsolete files remain.
     let mut expected: Vec<String> = pages.into_iter().map(|(name, _)| name).collect();
     expected.sort();
-    assert_eq!(named("man"), expected);
+    assert_eq!(file_names("man"), expected);
     schemas.sort();
-    assert_eq!(named("schemas"), schemas);
+    assert_eq!(file_names("schemas"), schemas);
     let mut shells = Shell::ALL.map(Shell::file);
     shells.sort_unstable();
-    assert_eq!(named("completions"), shells);
+    assert_eq!(file_names("completions"), shells);
 }
 
 #[test]
-fn what_is_shipped_cites_no_page_that_is_not_shipped() {
+fn shipped_files_cite_no_design_notes() {
     let mut citing = Vec::new();
-    for folder in ["man", "completions", "schemas", "packaging", "examples/try"] {
-        for name in named(folder) {
-            citing.push(format!("{folder}/{name}"));
+    for directory in ["man", "completions", "schemas", "packaging", "examples/try"] {
+        for name in file_names(directory) {
+            citing.push(format!("{directory}/{name}"));
         }
     }
-    citing.extend(["README.md", "CHANGELOG.md", "tests/cli/snapshots/help.txt"].map(str::to_owned));
-    citing.retain(|path| {
-        let text = std::fs::read_to_string(root().join(path)).unwrap();
-        text.contains("DESIGN")
-    });
+    citing.extend(manual());
+    citing.push("tests/cli/snapshots/help.txt".to_owned());
+    citing.retain(|path| read(path).contains("DESIGN"));
     assert!(citing.is_empty(), "{citing:?}");
 }
 
@@ -91,10 +98,10 @@ fn whole_help() -> String {
     let mut tree = grid::cli::tree().term_width(100);
     tree.build();
     let mut text = tree.render_long_help().to_string();
-    let mut tell = |name: &str, command: &mut clap::Command| {
+    let mut append = |name: &str, command: &mut clap::Command| {
         text.push_str(&format!("\n\n==== grid {name} ====\n\n"));
         let help = command.render_long_help().to_string();
-        // What all commands share stands above.
+        // The global options appear once, at the top.
         let help = match help.split_once("Global options:") {
             Some((own, rest)) => {
                 let after = rest.find("\nExample").map_or("", |at| &rest[at..]);
@@ -106,10 +113,10 @@ fn whole_help() -> String {
     };
     for command in tree.get_subcommands_mut() {
         let name = command.get_name().to_owned();
-        tell(&name, command);
+        append(&name, command);
         for below in command.get_subcommands_mut() {
             let name = format!("{name} {}", below.get_name());
-            tell(&name, below);
+            append(&name, below);
         }
     }
     let lines: Vec<&str> = text.lines().map(str::trim_end).collect();
@@ -117,16 +124,16 @@ fn whole_help() -> String {
 }
 
 #[test]
-fn the_whole_help_is_known() {
+fn help_snapshot_is_current() {
     let mut stale = Vec::new();
-    hold(
+    compare_or_update(
         "tests/cli/snapshots/help.txt",
         whole_help().as_bytes(),
         &mut stale,
     );
     assert!(
         stale.is_empty(),
-        "GRID_UPDATE=1 cargo test --test integration cli::docs writes it anew; then read the difference"
+        "GRID_UPDATE=1 cargo test --test integration cli::docs regenerates the help snapshot"
     );
 }
 
@@ -145,7 +152,7 @@ fn every_command_has_an_example() {
     }
 }
 
-/// The commands in a page: what follows `grid ` in backquotes, or after a prompt, or on an indented line.
+/// The commands in a page: in backquotes, in an `sh` block, after a prompt or on an indented line.
 fn commands(text: &str) -> Vec<Vec<String>> {
     let mut found = Vec::new();
     let mut take = |command: &str| {
@@ -155,11 +162,15 @@ fn commands(text: &str) -> Vec<Vec<String>> {
             }
         }
     };
+    let mut in_shell_block = false;
     for line in text.lines() {
+        if let Some(language) = line.strip_prefix("```") {
+            in_shell_block = language == "sh";
+        }
         let trimmed = line.trim_start();
         let typed = trimmed.strip_prefix("$ ").unwrap_or(trimmed);
-        let indented = line.starts_with("  ") || line.starts_with("$ ");
-        if indented && typed.starts_with("grid ") && !typed.starts_with("grid failed") {
+        let is_code = in_shell_block || line.starts_with("  ") || line.starts_with("$ ");
+        if is_code && typed.starts_with("grid ") && !typed.starts_with("grid failed") {
             take(typed);
         }
         for (index, quoted) in line.split('`').enumerate() {
@@ -171,7 +182,7 @@ fn commands(text: &str) -> Vec<Vec<String>> {
     found
 }
 
-/// Words as a shell has them, up to a comment, a pipe, or the explanation that follows two spaces.
+/// Splits arguments like a shell, up to a comment, a pipe, or the explanation that follows two spaces.
 fn split(text: &str) -> Vec<String> {
     let mut words = Vec::new();
     let mut rest = text.trim_start();
@@ -189,33 +200,36 @@ fn split(text: &str) -> Vec<String> {
     words
 }
 
+/// The paths of the README, the changelog and the pages in `docs/`.
+fn manual() -> Vec<String> {
+    let mut paths = vec!["README.md".to_owned(), "CHANGELOG.md".to_owned()];
+    paths.extend(file_names("docs").iter().map(|name| format!("docs/{name}")));
+    paths
+}
+
+/// The name and text of every page that cites commands.
 fn pages() -> Vec<(String, String)> {
+    let mut paths = manual();
+    paths.extend(file_names("man").iter().map(|name| format!("man/{name}")));
+    paths.extend(["cross-node", "sites"].map(|name| format!("examples/{name}/README.md")));
     let mut pages = vec![("the help".to_owned(), whole_help())];
-    let mut read = |path: &Path| {
-        let name = path.strip_prefix(root()).unwrap().display().to_string();
-        // Roff writes a hyphen and a dot of its own.
-        let text = std::fs::read_to_string(path)
-            .unwrap()
+    for path in paths {
+        // Undo roff's escapes.
+        let text = read(&path)
             .replace("\\-", "-")
             .replace("\\&", "")
             .replace("\\*(Aq", "'");
-        pages.push((name, text));
-    };
-    for name in named("man") {
-        read(&root().join("man").join(name));
+        pages.push((path, text));
     }
-    read(&root().join("README.md"));
-    read(&root().join("examples/cross-node/README.md"));
-    read(&root().join("examples/sites/README.md"));
     pages
 }
 
 #[test]
-fn every_command_that_a_page_shows_is_one() {
+fn documented_commands_parse() {
     let mut seen = 0;
     for (page, text) in pages() {
         for command in commands(&text) {
-            // What a page writes for a name: NODE…, DIR, [DIR]; and for options, which may be none.
+            // Replace placeholders with valid arguments.
             let words = command.iter().filter(|word| *word != "[OPTIONS]");
             let words = words.map(|word| {
                 word.trim_end_matches(['…', ',', '.', ':'])
@@ -248,75 +262,134 @@ fn no_page_tells_an_operator_to_push_a_provider_too() {
     }
 }
 
-/// Two tests may write the README.
-static README: std::sync::Mutex<()> = std::sync::Mutex::new(());
+/// The info string and body of each fenced code block.
+fn code_blocks(text: &str) -> impl Iterator<Item = (&str, &str)> {
+    text.split("```")
+        .skip(1)
+        .step_by(2)
+        .map(|block| block.split_once('\n').unwrap())
+}
 
-/// The README, with what stands between two of its lines replaced.
-fn readme_with(begin: &str, end: &str, text: &str) -> String {
-    let readme = std::fs::read_to_string(root().join("README.md")).unwrap();
-    let (before, rest) = readme.split_once(begin).unwrap();
-    let (_, after) = rest.split_once(end).unwrap();
-    format!("{before}{begin}{text}{end}{after}")
+/// Every `toml` block is a complete declaration. Blocks marked `file=NAME` on the same page supply its files.
+#[test]
+fn documented_declarations_pass_check() {
+    let mut checked = 0;
+    for page in manual() {
+        let text = read(&page);
+        for (_, declaration) in code_blocks(&text).filter(|(info, _)| *info == "toml") {
+            let bench = Bench::bare();
+            bench.file("mesh.toml", declaration);
+            for (info, body) in code_blocks(&text) {
+                if let Some((_, name)) = info.split_once(" file=") {
+                    bench.file(name, body);
+                }
+            }
+            let result = bench.grid(&["check"]);
+            assert_eq!(result.code(), 0, "{page}: {}", result.all());
+            checked += 1;
+        }
+    }
+    assert!(checked >= 7, "only {checked} declarations were found");
+}
+
+/// A Markdown page without its code blocks.
+fn prose(path: &Path) -> String {
+    let text = std::fs::read_to_string(path).unwrap();
+    text.split("```").step_by(2).collect()
+}
+
+/// The link anchor of a line, or `None` if the line is not a heading.
+fn anchor(line: &str) -> Option<String> {
+    let title = line.strip_prefix('#')?.trim_start_matches('#').trim();
+    let mut anchor = title.to_lowercase().replace(' ', "-");
+    anchor.retain(|c| c.is_alphanumeric() || matches!(c, '-' | '_'));
+    Some(anchor)
 }
 
 #[test]
-fn the_exit_codes_of_the_readme_are_those_of_the_program() {
-    let rows: String = grid::cli::exit::Exit::ALL
-        .iter()
-        .map(|exit| format!("| {} | {} |\n", exit.code(), exit.meaning()))
-        .collect();
-    let _alone = README.lock();
-    let readme = readme_with(
-        "| exit | meaning |\n|---|---|\n",
-        "\nWhere several hold",
-        &rows,
-    );
-    let mut stale = Vec::new();
-    hold("README.md", readme.as_bytes(), &mut stale);
-    assert!(
-        stale.is_empty(),
-        "GRID_UPDATE=1 cargo test --test integration cli::docs writes the table anew"
-    );
+fn relative_links_resolve() {
+    let mut checked = 0;
+    for page in manual() {
+        let path = root().join(&page);
+        for rest in prose(&path).split("](").skip(1) {
+            let (link, _) = rest.split_once(')').unwrap();
+            if link.contains("://") {
+                continue;
+            }
+            let (file, fragment) = link.split_once('#').unwrap_or((link, ""));
+            let target = if file.is_empty() {
+                path.clone()
+            } else {
+                path.parent().unwrap().join(file)
+            };
+            assert!(target.exists(), "{page}: {link}: file not found");
+            if !fragment.is_empty() {
+                let found = prose(&target)
+                    .lines()
+                    .filter_map(anchor)
+                    .any(|name| name == fragment);
+                assert!(found, "{page}: {link}: heading not found");
+            }
+            checked += 1;
+        }
+    }
+    assert!(checked > 50, "only {checked} links were found");
 }
 
 #[test]
-fn the_transcript_of_the_readme_is_what_grid_try_prints() {
-    let bench = crate::support::Bench::bare();
-    let grid = env!("CARGO_BIN_EXE_grid");
-    let mut shell = bench.command(&[]);
-    let environment: Vec<_> = shell
-        .get_envs()
-        .filter_map(|(name, value)| Some((name.to_owned(), value?.to_owned())))
-        .collect();
-    shell = std::process::Command::new("sh");
-    shell
-        .args(["-c", &format!("{grid} try 2>&1")])
-        .env_clear()
-        .envs(environment);
-    let output = shell.current_dir(&bench.mesh).output().unwrap();
-    let printed = String::from_utf8(output.stdout).unwrap();
-    assert!(output.status.success(), "{printed}");
-    // Where it lies differs from run to run.
-    let at = printed.find("/grid-try-").unwrap();
-    let folder = &printed[printed[..at].rfind(' ').unwrap() + 1..at + "/grid-try-".len() + 12];
-    let printed = printed.replace(folder, "/tmp/grid-try-5e1d20c4a7f3");
-    let host = rustix::system::uname()
-        .nodename()
-        .to_string_lossy()
-        .into_owned();
-    let printed = printed.replace(&format!("maria@{host}"), "maria@lap3");
-    let _alone = README.lock();
-    let (begin, end) = ("```\n$ grid try\n", "```\n\nTwo commands");
-    let updated = readme_with(begin, end, &printed);
-    let readme = std::fs::read_to_string(root().join("README.md")).unwrap();
-    let normal = |text: &str| crate::support::normal(text, "/nowhere");
-    let is_current = normal(&readme) == normal(&updated);
-    if !is_current && std::env::var_os("GRID_UPDATE").is_some() {
-        std::fs::write(root().join("README.md"), updated).unwrap();
+fn readme_links_to_every_page() {
+    let readme = read("README.md");
+    for name in file_names("docs") {
+        assert!(readme.contains(&format!("](docs/{name})")), "{name}");
+    }
+}
+
+/// Checks or regenerates the text between two markers, ignoring timings and the order of machines within a round.
+fn check_section(path: &str, begin: &str, end: &str, expected: &str) {
+    let page = read(path);
+    let (before, rest) = page.split_once(begin).unwrap();
+    let (actual, after) = rest.split_once(end).unwrap();
+    let comparable = |text: &str| normal(&format!("{text}\n"), "/nowhere");
+    if comparable(actual) == comparable(expected) {
         return;
     }
     assert!(
-        is_current,
-        "GRID_UPDATE=1 cargo test --test integration cli::docs writes it anew:\n{printed}"
+        std::env::var_os("GRID_UPDATE").is_some(),
+        "GRID_UPDATE=1 cargo test --test integration cli::docs regenerates this part of {path}:\n{expected}"
     );
+    let updated = format!("{before}{begin}{expected}{end}{after}");
+    std::fs::write(root().join(path), updated).unwrap();
+}
+
+#[test]
+fn exit_code_table_is_current() {
+    let rows: Vec<String> = grid::cli::exit::Exit::ALL
+        .iter()
+        .map(|exit| format!("| {} | {} |", exit.code(), exit.meaning()))
+        .collect();
+    let header = "| Code | Meaning |\n|---|---|\n";
+    check_section("docs/troubleshooting.md", header, "\n\n", &rows.join("\n"));
+}
+
+#[test]
+fn readme_transcript_is_an_excerpt_of_grid_try() {
+    let bench = Bench::bare();
+    let output = bench
+        .around("sh")
+        .args(["-c", "\"$0\" try 2>&1", env!("CARGO_BIN_EXE_grid")])
+        .output()
+        .unwrap();
+    let printed = String::from_utf8(output.stdout).unwrap();
+    assert!(output.status.success(), "{printed}");
+    let prompt = "$ grid push borealis\n";
+    let (_, rest) = printed.split_once(prompt).unwrap();
+    let (excerpt, _) = rest.split_once("\n\n").unwrap();
+    assert!(
+        excerpt.contains("flushed") && excerpt.contains("done:"),
+        "{printed}"
+    );
+    let system = rustix::system::uname();
+    let host = system.nodename().to_string_lossy();
+    let excerpt = excerpt.replace(&format!("maria@{host}"), "maria@lap3");
+    check_section("README.md", prompt, "\n```", &excerpt);
 }
