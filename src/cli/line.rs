@@ -204,6 +204,37 @@ impl Line {
     }
 }
 
+/// Aligns `rows` below upper-case `headers`. Returns the header line, then one line for each row.
+///
+/// `tabled` pads the unstyled text. The result stays a [`Line`], so it keeps its styles and wraps on narrow terminals.
+pub(super) fn table(headers: &[&str], mut rows: Vec<Vec<Line>>) -> Vec<Line> {
+    // Cells are sanitised, so none contains a tab.
+    const SEPARATOR: char = '\t';
+    if rows.is_empty() {
+        return Vec::new();
+    }
+    let header = |text: &&str| Line::new().look(Look::Faint, text.to_uppercase());
+    rows.insert(0, headers.iter().map(header).collect());
+    let text = |cell: &Line| -> String { cell.pieces.iter().map(|(_, s)| s.as_str()).collect() };
+    let drawn = tabled::builder::Builder::from_iter(rows.iter().map(|row| row.iter().map(text)))
+        .build()
+        .with(tabled::settings::Style::empty().vertical(SEPARATOR))
+        .with(tabled::settings::Padding::new(0, GAP, 0, 0))
+        .to_string();
+    let restyle = |(row, drawn): (Vec<Line>, &str)| {
+        let mut line = Line::new();
+        for (cell, padded) in row.into_iter().zip(drawn.split(SEPARATOR)) {
+            let padding = padded.len().saturating_sub(text(&cell).len());
+            line.pieces.extend(cell.pieces);
+            line = line.column(Look::Plain, "", padding);
+        }
+        // No column starts after the last cell.
+        line.columns.pop();
+        line
+    };
+    rows.into_iter().zip(drawn.lines()).map(restyle).collect()
+}
+
 /// Where to break a line: before its last column, so that this stands together; else at the last space that there is
 /// room for; else at the first one behind: a word is never cut, so that a fingerprint can be copied.
 fn break_at(line: &[(Look, char)], room: usize, columns: impl Iterator<Item = usize>) -> usize {
@@ -269,6 +300,26 @@ mod tests {
             .column(Look::Plain, "x", 4)
             .plain("  ");
         assert_eq!(line.styled(None), "größe   x\n");
+    }
+
+    #[test]
+    fn a_table_aligns_cells_keeps_styles_and_wraps() {
+        let rows = [
+            ["atlas", "behind", "grant list of db changed twice"],
+            ["日本", "", "a\tb"],
+        ];
+        let mut rows = rows.map(|row| row.map(Line::of).to_vec()).to_vec();
+        rows.push(vec![Line::new().look(Look::Good, "db")]);
+        let lines = table(&["node", "state", "details"], rows);
+        let at = |width| -> String { lines.iter().map(|line| line.styled(width)).collect() };
+        let plain = |width| anstream::adapter::strip_str(&at(width)).to_string();
+        assert_eq!(
+            plain(None),
+            "NODE   STATE   DETAILS\natlas  behind  grant list of db changed twice\n日本           a\u{fffd}b\ndb\n"
+        );
+        assert!(plain(Some(40)).contains("changed\n               twice\n"));
+        assert!(at(None).ends_with("\u{1b}[32mdb\u{1b}[0m\n"));
+        assert!(table(&["node"], Vec::new()).is_empty());
     }
 
     fn of_a_push(outcome: &str) -> Line {
