@@ -1,38 +1,39 @@
-//! Durations as an operator types them.
+//! Parses duration arguments.
 
 use std::time::Duration;
 
-/// The longest that is taken; nobody waits longer.
-const MOST: Duration = Duration::from_secs(24 * 60 * 60);
+pub(super) use self::wait_syntax_hint as after_an_equals_sign; // TEMPORARY
 
-/// `90s`, `10m`, `2h`, or seconds.
+const MAX_DURATION: Duration = Duration::from_secs(24 * 60 * 60);
+
+/// Parses `90s`, `10m`, `2h` or a number of seconds.
 pub(super) fn parse_wait(text: &str) -> Result<Duration, String> {
-    let wrong = || format!("{text:?} is not a time like 90s, 10m or 2h");
+    let invalid = || "expected a duration such as 90s, 10m or 2h".to_owned();
     let (number, factor) = match text.char_indices().next_back() {
         Some((at, 's')) => (text.get(..at), 1),
         Some((at, 'm')) => (text.get(..at), 60),
         Some((at, 'h')) => (text.get(..at), 3600),
         _ => (Some(text), 1),
     };
-    let number: u64 = number.unwrap_or("").parse().map_err(|_| wrong())?;
-    let wait = Duration::from_secs(number.checked_mul(factor).ok_or_else(wrong)?);
-    if wait > MOST {
-        return Err("nobody waits longer than 24h".to_owned());
+    let number: u64 = number.unwrap_or("").parse().map_err(|_| invalid())?;
+    let wait = Duration::from_secs(number.checked_mul(factor).ok_or_else(invalid)?);
+    if wait > MAX_DURATION {
+        return Err("must be at most 24h".to_owned());
     }
     Ok(wait)
 }
 
-/// What is said where a command line has `--wait 10m`, whose value is taken for the name of a machine.
-pub(super) fn after_an_equals_sign<'a>(mut words: impl Iterator<Item = &'a str>) -> Option<String> {
+/// The hint for `--wait 10m`, where the duration is parsed as a machine name.
+pub(super) fn wait_syntax_hint<'a>(mut words: impl Iterator<Item = &'a str>) -> Option<String> {
     words.find(|word| *word == "--wait")?;
     let time = words.next().filter(|time| parse_wait(time).is_ok())?;
-    Some(format!("write `--wait={time}`: its time stands after `=`"))
+    Some(format!("write `--wait={time}`: this option requires `=`"))
 }
 
-/// A time that is not nothing.
+/// Parses a non-zero duration.
 pub(super) fn parse_limit(text: &str) -> Result<Duration, String> {
     match parse_wait(text)? {
-        Duration::ZERO => Err("nothing is done in no time".to_owned()),
+        Duration::ZERO => Err("must be greater than zero".to_owned()),
         limit => Ok(limit),
     }
 }
@@ -48,8 +49,8 @@ mod tests {
         assert_eq!(seconds("90s"), Ok(90));
         assert_eq!(seconds("2h"), Ok(7200));
         assert_eq!(seconds("7"), Ok(7));
-        for wrong in ["", "m", "1d", "-1s", "ß", "25h", "99999999999999999999h"] {
-            assert!(parse_wait(wrong).is_err(), "{wrong}");
+        for invalid in ["", "m", "1d", "-1s", "ß", "25h", "99999999999999999999h"] {
+            assert!(parse_wait(invalid).is_err(), "{invalid}");
         }
     }
 }

@@ -1,47 +1,43 @@
-//! Exit codes (DESIGN.md, section 9), and the error that carries one to the edge of the program.
-//!
-//! Every error of a room is turned into a [`CommandError`] here, those of the store in a file beside it, and nowhere else: what it means
-//! for the exit code is decided there, and printed by [`super::run`].
-
-mod store;
-
-pub(super) use store::{for_an_identity, identity_lost};
+//! Exit codes, and the conversion of library errors into a [`CommandError`] with an exit code and hints.
 
 use std::fmt;
 
+use super::hints;
+pub(super) use super::hints::store::identity_error as for_an_identity; // TEMPORARY
 use crate::mesh::{Diagnostics, EditError, SelectError};
 use crate::push::{PushError, Verdict};
+use crate::store::{IdentityError, LockError, StoreError};
 
-/// How the program ends. The numbers are part of the interface.
+/// The process exit code. The numbers are stable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 #[repr(u8)]
 pub enum Exit {
-    /// Done; after a push nothing is behind or waiting.
+    /// Success. After a push, nothing is behind or waiting.
     Done = 0,
-    /// grid failed.
+    /// General error.
     Failed = 1,
-    /// Usage: an unknown flag, machine or service; a selector that matches nothing.
+    /// Usage error: an unknown flag, machine or service, or a selector that matches nothing.
     Usage = 2,
-    /// The declaration is wrong, or asks for another version of grid.
+    /// The declaration is invalid or requires another version of grid.
     Declaration = 3,
-    /// Some machine could not be sent to, applied or checked, or waits for one.
+    /// A machine failed or is waiting for another.
     Incomplete = 4,
-    /// Rounds ran out.
+    /// The push reached its round limit.
     OutOfRounds = 5,
-    /// With `--exit-code`: something is behind, waits, failed, or is owed by a provider on hold; evidence is not clean.
+    /// With `--exit-code`: a machine is behind, waiting, failed or blocked by a hold, or evidence is not clean.
     Behind = 6,
     /// Another process holds the lock, or a later push superseded this declaration.
     Locked = 7,
-    /// The store is damaged, sealed for somebody else, or not the one that a machine knows.
+    /// The store is corrupt, is encrypted for other recipients, or does not match a machine.
     Store = 8,
-    /// `site run`: restart me.
+    /// `site run` must be restarted.
     Restart = 75,
     /// Interrupted.
     Interrupted = 130,
 }
 
 impl Exit {
-    /// All of them, in order.
+    /// All exit codes, in ascending order.
     pub const ALL: [Self; 11] = [
         Self::Done,
         Self::Failed,
@@ -56,7 +52,7 @@ impl Exit {
         Self::Interrupted,
     ];
 
-    /// The number that the shell sees.
+    /// The numeric exit code.
     #[must_use]
     pub const fn code(self) -> u8 {
         match self {
@@ -74,32 +70,34 @@ impl Exit {
         }
     }
 
-    /// What it means, for the help and the man page.
+    /// The description used in messages and the man page.
     #[must_use]
     pub const fn meaning(self) -> &'static str {
         match self {
-            Self::Done => "done; after a push nothing is behind or waiting",
-            Self::Failed => "grid failed",
+            Self::Done => "success; after a push, nothing is behind or waiting",
+            Self::Failed => "general error",
             Self::Usage => {
-                "usage: an unknown flag, machine or service; a selector that matches nothing"
+                "usage error: an unknown flag, machine or service, or a selector that matches nothing"
             }
             Self::Declaration => {
-                "the declaration is wrong, or asks for another version of grid; site run: more than one network"
+                "the declaration is invalid or requires another version of grid; site run: more than one network"
             }
-            Self::Incomplete => {
-                "some machine could not be sent to, applied or checked, or waits for one"
-            }
-            Self::OutOfRounds => "rounds ran out",
+            Self::Incomplete => "a machine failed or is waiting for another",
+            Self::OutOfRounds => "round limit reached",
             Self::Behind => {
-                "status --exit-code: something is behind, waits, failed, is owed by a provider on hold, or (--probe) is not as it was sent; evidence --exit-code: it is not clean; signals diff --exit-code: a push would change a site"
+                "status --exit-code: a machine is behind, waiting or failed, a provider on hold has an outdated grant \
+                 list, or --probe found drift; evidence --exit-code: evidence is not clean; signals diff --exit-code: \
+                 a push would change a site"
             }
             Self::Locked => {
-                "another process holds the lock of the mesh, or of a reporter's state; a later push superseded this declaration"
+                "another process has locked the mesh or a reporter's state, or a later push superseded this declaration"
             }
             Self::Store => {
-                "the store is damaged, sealed for somebody else, or not the one that a machine knows"
+                "the store is corrupt, is encrypted for other recipients, or does not match a machine"
             }
-            Self::Restart => "site run: restart me, another mode, trust or identity is declared",
+            Self::Restart => {
+                "site run: restart required because the mode, trust or identity changed"
+            }
             Self::Interrupted => "interrupted",
         }
     }
@@ -123,14 +121,14 @@ impl From<Verdict> for Exit {
     }
 }
 
-/// Why a command ends without having done what it was asked for.
+/// A command failure.
 #[derive(Debug)]
 pub struct CommandError {
-    /// How the program ends.
+    /// The exit code.
     pub exit: Exit,
-    /// What happened, with its causes.
+    /// The error and its causes.
     pub cause: anyhow::Error,
-    /// What to type or do next, one line each.
+    /// Suggested next steps, one line each.
     pub hints: Vec<String>,
 }
 
@@ -149,22 +147,27 @@ impl CommandError {
         Self::new(Exit::Usage, anyhow::anyhow!("{message}"))
     }
 
-    /// grid failed.
+    /// A general error.
     pub fn failed(message: impl fmt::Display) -> Self {
         Self::new(Exit::Failed, anyhow::anyhow!("{message}"))
     }
 
-    /// The same, said of what was being done.
+    /// Prefixes the error with the operation that failed.
     #[must_use]
     pub fn context(mut self, doing: impl fmt::Display + Send + Sync + 'static) -> Self {
         self.cause = self.cause.context(doing);
         self
     }
 
-    /// The same, with what to do next.
+    /// Adds a suggested next step.
     #[must_use]
     pub fn hint(mut self, hint: impl Into<String>) -> Self {
         self.hints.push(hint.into());
+        self
+    }
+
+    fn optional_hint(mut self, hint: Option<String>) -> Self {
+        self.hints.extend(hint);
         self
     }
 }
@@ -208,8 +211,52 @@ impl From<PushError> for CommandError {
     }
 }
 
+impl From<StoreError> for CommandError {
+    fn from(error: StoreError) -> Self {
+        let exit = match &error {
+            StoreError::Damaged { .. }
+            | StoreError::SealedForOthers { .. }
+            | StoreError::Format { .. } => Exit::Store,
+            StoreError::NotLocked => Exit::Locked,
+            _ => Exit::Failed,
+        };
+        let hint = hints::store::store_error(&error);
+        Self::new(exit, error).optional_hint(hint)
+    }
+}
+
+impl From<LockError> for CommandError {
+    fn from(error: LockError) -> Self {
+        let exit = match &error {
+            LockError::Held { .. } | LockError::HolderLives { .. } => Exit::Locked,
+            LockError::NoStore { .. } => Exit::Usage,
+            _ => Exit::Failed,
+        };
+        let hint = hints::store::lock_error(&error);
+        Self::new(exit, error).optional_hint(hint)
+    }
+}
+
+impl From<IdentityError> for CommandError {
+    fn from(error: IdentityError) -> Self {
+        let hint = hints::store::identity_error(&error);
+        Self::new(Exit::Failed, error).optional_hint(hint)
+    }
+}
+
+/// Converts an identity error for an existing store, which a newly created identity could not decrypt.
+pub(super) fn identity_lost(error: IdentityError, store: &std::path::Path) -> CommandError {
+    let IdentityError::Missing { path } = &error else {
+        return error.into();
+    };
+    let hint = hints::store::restore_identity(path, store);
+    CommandError::new(Exit::Failed, error).hint(hint)
+}
+
 #[cfg(test)]
 mod tests {
+    use std::io;
+
     use super::*;
 
     #[test]
@@ -241,5 +288,53 @@ mod tests {
         assert_eq!(code(Verdict::OutOfRounds), 5);
         assert_eq!(code(Verdict::Fenced), 8);
         assert_eq!(code(Verdict::Interrupted), 130);
+    }
+
+    #[test]
+    fn an_unwritable_store_has_a_hint_and_reports_the_cause_once() {
+        let error = |kind: io::ErrorKind| {
+            CommandError::from(StoreError::Io {
+                doing: "cannot lock",
+                path: ".grid".into(),
+                source: kind.into(),
+            })
+        };
+        for kind in [
+            io::ErrorKind::PermissionDenied,
+            io::ErrorKind::ReadOnlyFilesystem,
+            io::ErrorKind::StorageFull,
+            io::ErrorKind::NotADirectory, // $GRID_STORE names a file
+            io::ErrorKind::AlreadyExists,
+        ] {
+            let error = error(kind);
+            assert_eq!(error.hints.len(), 1, "{kind}");
+            let message = crate::cli::ui::causes(&error.cause);
+            assert_eq!(message, format!("cannot lock .grid: {kind}"));
+        }
+        assert!(error(io::ErrorKind::TimedOut).hints.is_empty());
+    }
+
+    #[test]
+    fn store_and_lock_errors_map_to_exit_codes() {
+        let code = |error: StoreError| CommandError::from(error).exit.code();
+        let path = std::path::PathBuf::from("x");
+        let damaged = StoreError::Damaged {
+            path: path.clone(),
+            why: "torn".into(),
+        };
+        let sealed = StoreError::SealedForOthers {
+            path: path.clone(),
+            recipients: vec![],
+            identity: "age1".into(),
+        };
+        let format = StoreError::Format {
+            record: "machine/atlas".into(),
+            why: "2".into(),
+        };
+        assert_eq!([code(damaged), code(sealed), code(format)], [8, 8, 8]);
+        assert_eq!(code(StoreError::NotLocked), 7);
+        assert_eq!(code(StoreError::Missing { path }), 1);
+        let held = LockError::Held { holder: None };
+        assert_eq!(CommandError::from(held).exit.code(), 7);
     }
 }

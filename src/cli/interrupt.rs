@@ -1,8 +1,8 @@
-//! Ctrl-C: the first one is noted, and the push ends in order; a second one ends the process at once, with a word.
+//! Ctrl-C handling: the first signal stops a push gracefully, the second terminates the process.
 //!
-//! Nothing runs in a signal handler but the setting of a flag, or what the signal does by default: what is said is said by
-//! threads, and a terminal that takes nothing holds up none of this. Quitting in the middle loses nothing: whatever the store
-//! has committed is on disk, and a machine in mid send is uncertain.
+//! Signal handlers only set a flag or run the default action. Messages are printed on separate threads, so a blocked
+//! terminal cannot prevent termination. Terminating loses nothing: store commits are on disk, and a machine with a
+//! send in progress is already recorded as uncertain.
 
 use std::io;
 use std::sync::Arc;
@@ -14,58 +14,59 @@ use std::time::Duration;
 use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
 
-/// How long the last line may take to be written.
-const QUIT_SAID: Duration = Duration::from_millis(500);
+pub(super) use self::install as note; // TEMPORARY
 
-/// Notes signals from now on, for the rest of the process.
+/// Time allowed for printing the final message.
+const QUIT_MESSAGE_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// Handles SIGINT and SIGTERM for the rest of the process, and returns the flag that they set.
 ///
-/// `announce` is called on a thread of its own when the first one comes, and `quits` when the second one does: it has a short
-/// while, and then the process ends as that signal ends one; a third one ends it at once. What was ignored when the process
-/// started (`nohup`, a shell's `&`) stays ignored.
+/// The first signal calls `on_interrupt`. The second calls `on_quit`, waits briefly for it, then runs the signal's default
+/// action. A third terminates immediately. Signals ignored at startup (`nohup`, a shell's `&`) stay ignored.
 ///
 /// # Errors
-/// When the system refuses.
-pub(super) fn note(
-    announce: impl FnOnce() + Send + 'static,
-    quits: impl FnOnce() + Send + 'static,
+/// If registering a handler or spawning the thread fails.
+pub(super) fn install(
+    on_interrupt: impl FnOnce() + Send + 'static,
+    on_quit: impl FnOnce() + Send + 'static,
 ) -> io::Result<Arc<AtomicBool>> {
     let flag = Arc::new(AtomicBool::new(false));
     let quitting = Arc::new(AtomicBool::new(false));
     let ignored = ignored(&std::fs::read_to_string("/proc/self/status").unwrap_or_default());
-    let noted: Vec<i32> = [SIGINT, SIGTERM]
+    let handled: Vec<i32> = [SIGINT, SIGTERM]
         .into_iter()
         .filter(|signal| ignored & mask(*signal) == 0)
         .collect();
-    for signal in &noted {
+    for signal in &handled {
         signal_hook::flag::register_conditional_default(*signal, Arc::clone(&quitting))?;
         signal_hook::flag::register(*signal, Arc::clone(&flag))?;
     }
-    let mut signals = Signals::new(noted)?;
+    let mut signals = Signals::new(handled)?;
     thread::Builder::new().spawn(move || {
-        let mut coming = signals.forever();
-        if coming.next().is_some() {
-            said(announce, Duration::ZERO);
+        let mut incoming = signals.forever();
+        if incoming.next().is_some() {
+            run_with_timeout(on_interrupt, Duration::ZERO);
         }
-        if let Some(signal) = coming.next() {
+        if let Some(signal) = incoming.next() {
             quitting.store(true, Ordering::SeqCst);
-            said(quits, QUIT_SAID);
-            // It does not come back from this one, whatever it says.
+            run_with_timeout(on_quit, QUIT_MESSAGE_TIMEOUT);
+            // Does not return for these signals.
             let _ = signal_hook::low_level::emulate_default_handler(signal);
         }
     })?;
     Ok(flag)
 }
 
-/// Says something on a thread of its own, and waits for that so long at most.
-fn said(say: impl FnOnce() + Send + 'static, at_most: Duration) {
-    let (tell, told) = mpsc::channel();
+/// Runs `action` on a new thread and waits up to `timeout` for it.
+fn run_with_timeout(action: impl FnOnce() + Send + 'static, timeout: Duration) {
+    let (sender, receiver) = mpsc::channel();
     let thread = thread::Builder::new().spawn(move || {
-        say();
-        // Nobody listens once the time is up.
-        let _ = tell.send(());
+        action();
+        // The receiver is dropped on timeout.
+        let _ = sender.send(());
     });
     if thread.is_ok() {
-        let _ = told.recv_timeout(at_most);
+        let _ = receiver.recv_timeout(timeout);
     }
 }
 
@@ -73,7 +74,7 @@ fn mask(signal: i32) -> u64 {
     1 << signal.saturating_sub(1).clamp(0, 63)
 }
 
-/// The signals that this process ignores, as `/proc/self/status` tells; none where it does not.
+/// Parses the mask of ignored signals from `/proc/self/status`; zero if missing.
 fn ignored(status: &str) -> u64 {
     status
         .lines()
@@ -87,7 +88,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_ignored_from_the_start_is_told() {
+    fn ignored_signals_are_parsed() {
         let status = "Name:\tgrid\nSigBlk:\t0000000000000000\nSigIgn:\t0000000000000002\n";
         assert_eq!(ignored(status) & mask(SIGINT), 2);
         assert_eq!(ignored(status) & mask(SIGTERM), 0);

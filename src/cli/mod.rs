@@ -1,22 +1,4 @@
-//! The command line (DESIGN.md, section 9): parse, run, print the error, exit code.
-//!
-//! | file | what it owns |
-//! |---|---|
-//! | `commands/` | one command each |
-//! | `complete/` | what may follow in a shell, when it asks |
-//! | `folder` | where the declaration lies |
-//! | `exported` | variables that may be left from another mesh |
-//! | `context` | who asks, how its store is opened |
-//! | `ui`, `line` | the streams: the only place that writes; what a line is |
-//! | `exit` | exit codes, and what each error means for them |
-//! | `narrator`, `summary`, `phrases`, `progress` | what a push says |
-//! | `notes/` | what is right in the declaration and worth a second look |
-//! | `view/` | what `--json` prints; stable |
-//! | `interrupt` | Ctrl-C |
-//! | `usage` | what is said of a command line that is refused |
-//! | `excerpt` | as much of a line of a file, and of the mark below it, as fits on the terminal |
-//! | `begins` | the journal's word that a push began |
-//! | `sources` | the operator's files, commands and variables |
+//! The command line: parses arguments, runs a command, prints its output and returns an exit code.
 
 mod begins;
 mod child;
@@ -24,25 +6,18 @@ pub mod commands;
 mod complete;
 pub mod context;
 mod duration;
-mod excerpt;
 pub mod exit;
 mod exported;
 mod folder;
 pub mod git;
+mod hints;
 mod interrupt;
-mod line;
-mod narrator;
 mod notes;
+mod output;
 mod passphrase;
-mod phrases;
-mod progress;
-mod redact;
 pub mod sources;
 #[cfg(debug_assertions)]
 mod stop_after;
-mod summary;
-pub mod ui;
-mod usage;
 pub mod view;
 pub mod who;
 
@@ -54,79 +29,82 @@ use clap::{Args, CommandFactory as _, FromArgMatches as _, Parser};
 pub use commands::Command;
 use context::Context;
 use exit::{CommandError, Exit};
+use hints::usage;
+use output::redact;
+pub use output::ui;
+use output::{narrator, phrases, summary}; // TEMPORARY
 use ui::{Color, Ui};
 
-/// Delivers a mesh of machines: one push leaves it consistent.
+/// The parsed command line.
 #[derive(Debug, Parser)]
 #[command(
     name = "grid",
     version,
     about,
-    long_about = "Delivers a mesh of machines: one push leaves it consistent.\n\n\
-        The declaration, mesh.toml, says what every machine should be: which services are on it, and who has an \
-        account on whom. `grid push NODE` sends to the machine that you name and then flushes every machine that is \
-        behind, by name: a consumer's account is minted, its provider's machine is told of it, and only then is \
-        the consumer started.",
-    after_help = "Start with `grid try`, which shows all this on this machine alone; `grid init` begins a mesh of your own.",
+    long_about = "Deploys a mesh of machines: one push leaves it consistent.\n\n\
+        mesh.toml declares the machines, their services, and the accounts that consumers need on providers. \
+        `grid push NODE` deploys to NODE, then flushes (deploys to) every other machine that is behind, and lists \
+        each one. A consumer starts only after its account has been minted and its provider has granted it.",
+    after_help = "Run `grid try` for a local demo, or `grid init` to create a mesh.",
     subcommand_required = true,
     arg_required_else_help = true,
     disable_help_subcommand = true,
     max_term_width = 100
 )]
 pub struct Cli {
-    /// What all commands share.
+    /// Options shared by all commands.
     #[command(flatten)]
     pub global: GlobalArgs,
-    /// What to do.
+    /// The command to run.
     #[command(subcommand)]
     pub command: Command,
 }
 
-/// What all commands share.
+/// Options shared by all commands.
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Global options")]
 pub struct GlobalArgs {
-    /// The folder of mesh.toml; absent: this one, or the nearest above it that has one
+    /// Directory containing mesh.toml. Default: search upwards from the current directory
     #[arg(long, global = true, value_name = "DIR", env = "GRID_MESH", hide_env_values = true, value_hint = clap::ValueHint::DirPath)]
     pub mesh: Option<Utf8PathBuf>,
-    /// Print the result as JSON (its schema is under schemas/)
+    /// Print the result as JSON (schemas are in schemas/)
     #[arg(long, global = true)]
     pub json: bool,
-    /// Say more: each step on each machine, and what its commands print
+    /// Show each step on each machine, with command output
     #[arg(short, long, global = true, action = clap::ArgAction::Count)]
     pub verbose: u8,
-    /// Say less; machines sent to and machines not current are named all the same
+    /// Print less; machines that were sent to or are not current are still listed
     #[arg(long, global = true, conflicts_with = "verbose")]
     pub quiet: bool,
-    /// When to colour the output (NO_COLOR is heeded)
+    /// When to use colour: auto, always or never (auto respects NO_COLOR)
     #[arg(long, global = true, value_name = "WHEN", value_enum, default_value_t = Color::Auto, hide_possible_values = true)]
     pub color: Color,
-    /// Answer yes to what would be asked on a terminal
+    /// Answer yes to confirmation prompts
     #[arg(long, global = true)]
     pub yes: bool,
 }
 
-/// The tree of commands, for completions, man pages and tests.
+/// The clap command tree, for completions, man pages and tests.
 #[must_use]
 pub fn tree() -> clap::Command {
     Cli::command()
 }
 
-/// Runs grid with these arguments, the program's name first.
+/// Runs grid. The first argument is the program name.
 pub fn run(arguments: Vec<OsString>) -> Exit {
     if let Some(exit) = complete::answer(&arguments) {
         return exit;
     }
-    let typed = typed(&arguments);
+    let command_line = command_line(&arguments);
     let matches = tree().try_get_matches_from(&arguments);
     let cli = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
         Ok(cli) => cli,
         Err(error) => {
             let mut ui = Ui::new(Color::Auto);
-            return match usage::refusal(error, &arguments) {
-                Ok(refusal) => {
-                    ui.usage(&refusal.text);
-                    ui.hint(&refusal.hint);
+            return match usage::format_error(error, &arguments) {
+                Ok(error) => {
+                    ui.usage(&error.text);
+                    ui.hint(&error.hint);
                     Exit::Usage
                 }
                 Err(help) => {
@@ -140,7 +118,7 @@ pub fn run(arguments: Vec<OsString>) -> Exit {
             };
         }
     };
-    let mut context = Context::new(&cli.global, typed);
+    let mut context = Context::new(&cli.global, command_line);
     let result = commands::run(&mut context, cli.command);
     context.ui.hide_bars();
     match result {
@@ -152,8 +130,8 @@ pub fn run(arguments: Vec<OsString>) -> Exit {
     }
 }
 
-/// The command as typed, for the journal: words that a shell would take apart are quoted.
-fn typed(arguments: &[OsString]) -> String {
+/// The command line for the journal, shell-quoted and with private keys masked.
+fn command_line(arguments: &[OsString]) -> String {
     let words: Vec<_> = arguments
         .iter()
         .skip(1)
@@ -162,7 +140,7 @@ fn typed(arguments: &[OsString]) -> String {
     words.join(" ")
 }
 
-/// A word as it is typed into a shell.
+/// Quotes a shell argument if necessary.
 fn quoted(word: &str) -> String {
     let is_plain = |c: char| c.is_alphanumeric() || "-_./,:=@%+".contains(c);
     if !word.is_empty() && word.chars().all(is_plain) {
@@ -171,5 +149,5 @@ fn quoted(word: &str) -> String {
     format!("'{}'", word.replace('\'', "'\\''"))
 }
 
-/// What a command gives back.
+/// The result of a command.
 pub type Result = std::result::Result<Exit, CommandError>;

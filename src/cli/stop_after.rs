@@ -1,5 +1,4 @@
-//! For development builds only: a push that stops at a given event and waits to be killed, so that a bed can
-//! kill the controller at each named step (`tests/beds/killed-controller.sh`).
+//! Debug builds only: pauses a push at a given event, so that `tests/beds/killed-controller.sh` can kill it there.
 //!
 //! `GRID_STOP_AFTER=N` stops after the N-th event of a push; the event's name is written to `GRID_STOP_FILE`.
 
@@ -9,34 +8,34 @@ use std::time::Duration;
 use crate::delivery::Progress;
 use crate::push::Event;
 
-/// How long it waits to be killed.
-const PATIENCE: Duration = Duration::from_secs(60);
+/// Time to wait for the kill.
+const KILL_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Counts the events of a push.
 #[derive(Debug, Default)]
 pub(super) struct StopAfter {
-    heard: Cell<u64>,
+    count: Cell<u64>,
 }
 
 impl StopAfter {
-    /// Stops here if it is told to.
+    /// Pauses if this is the event selected by `GRID_STOP_AFTER`.
     pub(super) fn hear(&self, event: &Event) {
         let Some(name) = name(event) else { return };
-        self.heard.set(self.heard.get().saturating_add(1));
+        self.count.set(self.count.get().saturating_add(1));
         let wanted = std::env::var("GRID_STOP_AFTER").ok();
-        if wanted.and_then(|n| n.parse().ok()) != Some(self.heard.get()) {
+        if wanted.and_then(|n| n.parse().ok()) != Some(self.count.get()) {
             return;
         }
         if let Ok(file) = std::env::var("GRID_STOP_FILE")
             && std::fs::write(format!("{file}.new"), name).is_ok()
             && std::fs::rename(format!("{file}.new"), file).is_ok()
         {
-            std::thread::sleep(PATIENCE);
+            std::thread::sleep(KILL_TIMEOUT);
         }
     }
 }
 
-/// The name of an event; those that only count bytes or pass a line on have none.
+/// The event's name, or `None` for byte counts, retries and command output.
 fn name(event: &Event) -> Option<&str> {
     Some(match event {
         Event::Began { .. } => "began",

@@ -1,8 +1,8 @@
-//! What to type or to know next: after every command line that is refused, and after commands whose consequences nobody sees at once.
+//! Hints after usage errors and after commands with delayed effects.
 
 use crate::support::{all_current, told};
 
-/// Command lines that are refused in a mesh of three machines that are current.
+/// Invalid command lines for a mesh of three current machines.
 const WRONG: &[&str] = &[
     "push",
     "push nowhere",
@@ -90,7 +90,7 @@ fn every_refused_command_line_is_followed_by_what_to_type() {
     for line in WRONG {
         let arguments: Vec<&str> = line.split(' ').collect();
         let seen = bench.grid(&arguments).all();
-        assert!(seen.contains("[exit "), "{line} is no mistake: {seen}");
+        assert!(seen.contains("[exit "), "{line} succeeded: {seen}");
         let told = ["next: ", "did you mean ", "`grid "];
         if !told.iter().any(|told| seen.contains(told)) {
             untold.push(seen);
@@ -100,7 +100,7 @@ fn every_refused_command_line_is_followed_by_what_to_type() {
 }
 
 #[test]
-fn what_went_wrong_stands_on_standard_error_too_where_a_push_prints_its_events() {
+fn a_json_push_prints_its_failure_summary_on_stderr() {
     let bench = all_current();
     assert_eq!(
         bench.grid(&["push", "--all", "--json"]).exits(0).stderr(),
@@ -122,7 +122,7 @@ fn what_went_wrong_stands_on_standard_error_too_where_a_push_prints_its_events()
 }
 
 #[test]
-fn who_puts_a_service_on_a_machine_is_told_that_its_account_was_revoked() {
+fn assign_warns_of_a_revoked_account() {
     let bench = all_current();
     bench.grid(&["revoke", "accounts/billing"]).exits(0);
     bench.grid(&["push", "--behind"]).exits(0);
@@ -135,7 +135,7 @@ fn who_puts_a_service_on_a_machine_is_told_that_its_account_was_revoked() {
 }
 
 #[test]
-fn who_moves_a_provider_is_told_which_accounts_outside_of_the_mesh_have_to_hear_of_it() {
+fn moving_a_provider_names_its_outside_accounts() {
     let bench = all_current();
     bench
         .grid(&["issue", "accounts/report", "--outside"])
@@ -152,7 +152,7 @@ fn who_moves_a_provider_is_told_which_accounts_outside_of_the_mesh_have_to_hear_
 }
 
 #[test]
-fn a_script_that_is_no_program_and_a_service_without_a_remove_are_told() {
+fn a_non_executable_script_and_a_missing_remove_are_reported() {
     let bench = all_current();
     bench.edit(
         "node = \"cygnus\"\n",
@@ -174,7 +174,7 @@ fn a_script_that_is_no_program_and_a_service_without_a_remove_are_told() {
 }
 
 #[test]
-fn a_folder_with_other_things_in_it_is_made_no_store_and_a_new_store_elsewhere_is_told() {
+fn a_non_empty_directory_is_refused_as_a_store_and_a_new_store_is_reported() {
     let bench = all_current();
     let mode = |path: &str| {
         use std::os::unix::fs::PermissionsExt as _;
@@ -202,7 +202,7 @@ fn a_folder_with_other_things_in_it_is_made_no_store_and_a_new_store_elsewhere_i
 }
 
 #[test]
-fn who_does_what_is_told_by_the_name_of_their_identity() {
+fn history_shows_the_recipient_name_of_the_operator() {
     let bench = all_current();
     let init = bench.grid(&["init"]).exits(0);
     let key = String::from_utf8_lossy(init.raw());
@@ -222,7 +222,7 @@ fn who_does_what_is_told_by_the_name_of_their_identity() {
 }
 
 #[test]
-fn a_first_push_whose_unit_is_not_there_is_told_that_and_nothing_of_a_service_that_leaves() {
+fn a_missing_unit_on_first_push_gets_the_unit_hint_and_no_removal_hint() {
     let bench = all_current();
     bench.edit(
         "[services.notice]\n",

@@ -1,4 +1,4 @@
-//! What stands for each argument of a command: machines, services, accounts, pushes.
+//! Completion candidates for arguments: machines, services, accounts and push numbers.
 
 use std::ffi::OsStr;
 use std::path::PathBuf;
@@ -12,28 +12,25 @@ use crate::cli::phrases::count;
 use crate::mesh::{self, Names};
 use crate::store::{Place, newest_push};
 
-/// How many pushes are offered, the newest first.
-const PUSHES_MOST: u64 = 20;
+const MAX_PUSHES: u64 = 20;
 
-/// Where names are looked up.
+/// The declaration and store that candidates come from.
 #[derive(Debug)]
-pub(super) struct From {
-    /// The folder that was named; absent: this one, or the nearest above it that has a declaration.
+pub(super) struct Locations {
+    /// The mesh directory. Default: search upwards from the current directory.
     pub mesh: Option<Utf8PathBuf>,
     /// `$GRID_STORE`.
     pub store: Option<PathBuf>,
 }
 
-/// What an argument takes.
+/// The kind of value that an argument takes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Takes {
+enum ValueKind {
     /// Machines by name, or by `@tag`.
     Machines,
     /// One machine, by name.
     Machine,
-    /// A service.
     Service,
-    /// A service that provides.
     Provider,
     /// PROVIDER/CONSUMER.
     Account,
@@ -41,11 +38,11 @@ enum Takes {
     Push,
 }
 
-/// Commands whose NODE is one machine and no tag.
-const OF_ONE_MACHINE: [&str; 4] = ["compose", "trust", "get", "render"];
+/// Commands whose NODE argument does not accept a tag.
+const SINGLE_NODE_COMMANDS: [&str; 4] = ["compose", "trust", "get", "render"];
 
-impl Takes {
-    /// By the name that the help gives the argument's value.
+impl ValueKind {
+    /// Infers the kind from the argument's value name.
     fn of(command: &str, argument: &clap::Arg) -> Option<Self> {
         let value = match argument.get_value_names() {
             Some([name]) => name.to_string(),
@@ -53,7 +50,7 @@ impl Takes {
             None => argument.get_id().as_str().to_uppercase(),
         };
         Some(match value.as_str() {
-            "NODE" if OF_ONE_MACHINE.contains(&command) => Self::Machine,
+            "NODE" if SINGLE_NODE_COMMANDS.contains(&command) => Self::Machine,
             "NODE" => Self::Machines,
             "SITE" => Self::Machine,
             "SERVICE" => Self::Service,
@@ -64,27 +61,28 @@ impl Takes {
         })
     }
 
-    fn offered(self, from: &From, begun: &str) -> Vec<CompletionCandidate> {
-        let Ok(folder) = folder::find(from.mesh.as_deref()) else {
+    fn candidates(self, locations: &Locations, prefix: &str) -> Vec<CompletionCandidate> {
+        let Ok(directory) = folder::find(locations.mesh.as_deref()) else {
             return Vec::new();
         };
         if self == Self::Push {
-            let place = match &from.store {
+            let place = match &locations.store {
                 Some(store) => Place::at(store.clone()),
-                None => Place::beside(folder.as_std_path()),
+                None => Place::beside(directory.as_std_path()),
             };
-            return pushes(newest_push(&place).unwrap_or(0), begun);
+            return pushes(newest_push(&place).unwrap_or(0), prefix);
         }
-        let names = mesh::names(&folder);
-        let mut offered = self.named(&names);
-        offered.retain(|(name, _)| name.starts_with(begun));
-        let candidate = |(name, what): (String, String)| {
-            CompletionCandidate::new(name).help((!what.is_empty()).then(|| what.into()))
+        let names = mesh::names(&directory);
+        let mut candidates = self.named(&names);
+        candidates.retain(|(name, _)| name.starts_with(prefix));
+        let candidate = |(name, description): (String, String)| {
+            CompletionCandidate::new(name)
+                .help((!description.is_empty()).then(|| description.into()))
         };
-        offered.into_iter().map(candidate).collect()
+        candidates.into_iter().map(candidate).collect()
     }
 
-    /// Names, and a word about each.
+    /// Candidate names with their descriptions.
     fn named(self, names: &Names) -> Vec<(String, String)> {
         let services = |is_wanted: fn(&mesh::ServiceNames) -> bool| {
             let wanted = names.services.iter().filter(move |(_, of)| is_wanted(of));
@@ -119,49 +117,53 @@ impl Takes {
     }
 }
 
-fn pushes(newest: u64, begun: &str) -> Vec<CompletionCandidate> {
+fn pushes(newest: u64, prefix: &str) -> Vec<CompletionCandidate> {
     (1..=newest)
         .rev()
         .map(|push| push.to_string())
-        .filter(|push| push.starts_with(begun))
-        .take(usize::try_from(PUSHES_MOST).unwrap_or(usize::MAX))
+        .filter(|push| push.starts_with(prefix))
+        .take(usize::try_from(MAX_PUSHES).unwrap_or(usize::MAX))
         .map(CompletionCandidate::new)
         .collect()
 }
 
-/// The tree of commands, with what is offered for its arguments.
-pub(super) fn attach(tree: clap::Command, from: From) -> clap::Command {
-    each(tree, &Arc::new(from))
+/// Attaches completers to the arguments of every command.
+pub(super) fn attach(tree: clap::Command, locations: Locations) -> clap::Command {
+    attach_recursively(tree, &Arc::new(locations))
 }
 
-fn each(command: clap::Command, from: &Arc<From>) -> clap::Command {
+fn attach_recursively(command: clap::Command, locations: &Arc<Locations>) -> clap::Command {
     let name = command.get_name().to_owned();
     command
-        .mut_args(|argument| match Takes::of(&name, &argument) {
+        .mut_args(|argument| match ValueKind::of(&name, &argument) {
             None => argument,
-            Some(takes) => {
-                let from = Arc::clone(from);
-                argument.add(ArgValueCompleter::new(move |begun: &OsStr| {
-                    takes.offered(&from, &begun.to_string_lossy())
+            Some(kind) => {
+                let locations = Arc::clone(locations);
+                argument.add(ArgValueCompleter::new(move |prefix: &OsStr| {
+                    kind.candidates(&locations, &prefix.to_string_lossy())
                 }))
             }
         })
-        .mut_subcommands(|below| each(below, from))
+        .mut_subcommands(|subcommand| attach_recursively(subcommand, locations))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    /// The arguments that take a name, and what each is completed by.
+    /// Collects the arguments that have a completer, with their kinds.
     fn taken(command: &clap::Command, path: &str, all: &mut Vec<String>) {
         for argument in command.get_arguments() {
-            if let Some(takes) = Takes::of(command.get_name(), argument) {
-                all.push(format!("{path} {}: {takes:?}", argument.get_id()));
+            if let Some(kind) = ValueKind::of(command.get_name(), argument) {
+                all.push(format!("{path} {}: {kind:?}", argument.get_id()));
             }
         }
-        for below in command.get_subcommands() {
-            taken(below, &format!("{path} {}", below.get_name()), all);
+        for subcommand in command.get_subcommands() {
+            taken(
+                subcommand,
+                &format!("{path} {}", subcommand.get_name()),
+                all,
+            );
         }
     }
 
@@ -198,8 +200,8 @@ mod tests {
 
     #[test]
     fn the_newest_pushes_come_first() {
-        let numbers = |newest, begun| {
-            let pushes = pushes(newest, begun);
+        let numbers = |newest, prefix| {
+            let pushes = pushes(newest, prefix);
             let texts = pushes.iter().map(|push| push.get_value().to_string_lossy());
             texts.map(|text| text.into_owned()).collect::<Vec<_>>()
         };

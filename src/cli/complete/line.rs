@@ -1,7 +1,6 @@
-//! A line as it was typed into bash: its words, and how a word is written there.
+//! Splits and escapes bash command lines.
 
-/// The words of a line; the last one is the one under the cursor, and empty after a blank. What is quoted and not
-/// closed yet is a word all the same.
+/// Splits a line into words, allowing an unclosed quote. The last word is under the cursor, and empty after a space.
 pub(super) fn words(line: &str) -> Vec<String> {
     let mut words = vec![String::new()];
     let mut quote = None;
@@ -35,7 +34,7 @@ pub(super) fn words(line: &str) -> Vec<String> {
     words
 }
 
-/// A word as bash takes it for one.
+/// Escapes `word` so that bash reads it as one argument.
 pub(super) fn escaped(word: &str) -> String {
     let is_plain = |letter: char| {
         letter.is_alphanumeric()
@@ -71,7 +70,7 @@ mod tests {
     }
 
     #[test]
-    fn what_would_break_a_word_is_escaped() {
+    fn special_characters_are_escaped() {
         assert_eq!(escaped("broker/billing"), "broker/billing");
         assert_eq!(escaped("@eu"), "@eu");
         assert_eq!(escaped("a b;c"), r"a\ b\;c");

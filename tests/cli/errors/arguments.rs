@@ -1,4 +1,4 @@
-//! What is told of arguments: of what is not there, and of those that contradict each other.
+//! Errors for unknown, missing and conflicting arguments.
 
 use crate::support::{Bench, Seen, three_machines, told, with_billing};
 
@@ -36,7 +36,7 @@ fn a_command_without_json_refuses_it_and_unlock_has_it() {
 }
 
 #[test]
-fn what_is_not_there_has_a_hint_of_what_is() {
+fn unknown_names_get_a_hint_with_valid_ones() {
     let bench = with_billing();
     let untagged = bench.grid(&["push", "@eu"]).exits(2);
     bench.edit("[nodes.cygnus]", "[nodes.cygnus]\ntags = [\"north\"]");
@@ -122,7 +122,7 @@ fn what_is_not_there_has_a_hint_of_what_is() {
 }
 
 #[test]
-fn arguments_that_contradict_each_other_are_followed_by_what_would_be_right() {
+fn conflicting_arguments_show_the_valid_usage() {
     let bench = Bench::bare();
     let typed: &[&[&str]] = &[
         &["push", "--all", "atlas"],
@@ -140,7 +140,7 @@ fn arguments_that_contradict_each_other_are_followed_by_what_would_be_right() {
     ];
     let seen: Vec<_> = typed
         .iter()
-        // A variable is not what was typed.
+        // $GRID_MESH must not appear as `--mesh` in the usage line.
         .map(|typed| bench.grid_with(("GRID_MESH", "/nowhere"), typed).exits(2))
         .collect();
     let told = crate::support::told(&seen).replace("! For more information, try '--help'.\n", "");
@@ -213,48 +213,15 @@ fn arguments_that_contradict_each_other_are_followed_by_what_would_be_right() {
 }
 
 #[test]
-fn a_command_of_another_tool_is_followed_by_what_does_it_here() {
+fn only_similar_commands_are_suggested() {
     let bench = Bench::bare();
-    let words = [
-        "add", "deploy", "remove", "destroy", "list", "plan", "validate", "create", "logs", "ssh",
-        "version", "help", "pusch", "prov",
-    ];
+    let words = ["remove", "help", "pusch", "prov"];
     let seen = words.map(|word| bench.grid(&[word]).exits(2));
     let usage = "! \n! Usage: grid [OPTIONS] <COMMAND>\n";
     insta::assert_snapshot!(told(&seen).replace(usage, "").replace("[exit 2]\n", ""), @"
-    $ grid add
-    ! error: unrecognized subcommand 'add'
-    ! next: `grid assign SERVICE NODE` puts a service on a machine; `[nodes.NAME]` in mesh.toml declares a machine
-    $ grid deploy
-    ! error: unrecognized subcommand 'deploy'
-    ! next: `grid push --all` sends to all machines, `grid push NODE` to one, and to whatever else is behind
     $ grid remove
     ! error: unrecognized subcommand 'remove'
-    ! next: `grid unassign SERVICE` has the next push take a service away; `grid forget NODE` is for a machine that is gone
-    $ grid destroy
-    ! error: unrecognized subcommand 'destroy'
-    ! next: `grid unassign SERVICE` has the next push take a service away; `grid forget NODE` is for a machine that is gone
-    $ grid list
-    ! error: unrecognized subcommand 'list'
-    ! next: `grid status` lists the machines, `grid provisions` the accounts
-    $ grid plan
-    ! error: unrecognized subcommand 'plan'
-    ! next: `grid push --all --dry-run` says what a push would do, and sends nothing
-    $ grid validate
-    ! error: unrecognized subcommand 'validate'
-    ! next: `grid check` says all that is wrong with mesh.toml
-    $ grid create
-    ! error: unrecognized subcommand 'create'
-    ! next: `grid init` begins a mesh, and `[nodes.NAME]` in its mesh.toml declares a machine
-    $ grid logs
-    ! error: unrecognized subcommand 'logs'
-    ! next: `grid history` lists what was done
-    $ grid ssh
-    ! error: unrecognized subcommand 'ssh'
-    ! next: `ssh` itself opens a shell on a machine; `grid status --probe` says whether grid reaches each
-    $ grid version
-    ! error: unrecognized subcommand 'version'
-    ! next: `grid --version` prints it
+    ! next: see `grid --help`
     $ grid help
     ! error: unrecognized subcommand 'help'
     ! next: `grid --help` says what it takes
@@ -269,20 +236,4 @@ fn a_command_of_another_tool_is_followed_by_what_does_it_here() {
     !   tip: a similar subcommand exists: 'provisions'
     ! next: `grid --help` says what it takes
     ");
-}
-
-#[test]
-fn an_option_before_its_command_is_told_where_it_stands() {
-    let bench = three_machines();
-    let seen = [bench.grid(&["--dry-run", "push", "atlas"]).exits(2)];
-    insta::assert_snapshot!(told(&seen), @"
-    $ grid --dry-run push atlas
-    ! error: unexpected argument '--dry-run' found
-    ! 
-    ! Usage: grid [OPTIONS] <COMMAND>
-    ! next: --dry-run is an option of `grid push`, and stands after that: `grid push --dry-run atlas`
-    [exit 2]
-    ");
-    // As it says.
-    bench.grid(&["push", "--dry-run", "atlas"]).exits(0);
 }

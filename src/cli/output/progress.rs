@@ -1,4 +1,4 @@
-//! Progress bars: on a terminal only, and only once something has taken 250 ms.
+//! Progress bars for slow sends, shown only on a terminal.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -6,98 +6,105 @@ use std::time::{Duration, Instant};
 
 use indicatif::{MultiProgress, ProgressBar, ProgressStyle};
 
-use super::ui::clean;
+use super::line::clean;
 use crate::delivery::Progress;
 use crate::words::NodeName;
 
-/// What is over sooner shows no bar.
-const AFTER: Duration = Duration::from_millis(250);
-/// How often a bar turns, and how often it is looked who needs one.
+/// Sends that finish sooner get no bar.
+const SHOW_AFTER: Duration = Duration::from_millis(250);
+/// Interval for animating bars and checking for new ones.
 const TICK: Duration = Duration::from_millis(100);
 
-type Machines = Mutex<BTreeMap<NodeName, UnderWay>>;
+type Machines = Mutex<BTreeMap<NodeName, ActiveSend>>;
 
-/// The machines that are being sent to, and their bars.
+/// One progress bar per send in progress.
 #[derive(Debug, Default)]
-pub(super) struct Bars {
+pub(crate) struct Bars {
     machines: Arc<Machines>,
 }
 
 #[derive(Debug)]
-struct UnderWay {
+struct ActiveSend {
     since: Instant,
     message: String,
     bar: Option<ProgressBar>,
 }
 
 impl Bars {
-    /// Bars that are drawn here; `None`: no terminal.
+    /// Draws on `multi`, or nowhere if it is `None`.
     pub fn new(multi: Option<MultiProgress>) -> Self {
         let bars = Self::default();
         if let Some(multi) = multi {
             let machines = Arc::downgrade(&bars.machines);
-            // A machine that says nothing for a while gets its bar all the same, so somebody has to look.
+            // Poll, so that a machine that reports no progress still gets a bar.
             std::thread::spawn(move || watch(&multi, &machines));
         }
         bars
     }
 
-    /// A machine begins.
     pub fn begin(&mut self, node: &NodeName) {
-        let under_way = UnderWay {
+        let active = ActiveSend {
             since: Instant::now(),
             message: "connecting".to_owned(),
             bar: None,
         };
-        lock(&self.machines).insert(node.clone(), under_way);
+        lock(&self.machines).insert(node.clone(), active);
     }
 
-    /// A machine goes on.
     pub fn advance(&mut self, node: &NodeName, progress: &Progress) {
-        if let Some(under_way) = lock(&self.machines).get_mut(node) {
-            under_way.message = clean(&message(progress));
-            if let Some(bar) = &under_way.bar {
-                bar.set_message(under_way.message.clone());
+        if let Some(active) = lock(&self.machines).get_mut(node) {
+            active.message = clean(&message(progress));
+            if let Some(bar) = &active.bar {
+                bar.set_message(active.message.clone());
             }
         }
     }
 
-    /// A machine has settled.
     pub fn end(&mut self, node: &NodeName) {
-        let under_way = lock(&self.machines).remove(node);
-        if let Some(bar) = under_way.and_then(|under_way| under_way.bar) {
+        let active = lock(&self.machines).remove(node);
+        if let Some(bar) = active.and_then(|active| active.bar) {
             bar.finish_and_clear();
         }
     }
 }
 
-fn lock(machines: &Machines) -> MutexGuard<'_, BTreeMap<NodeName, UnderWay>> {
-    machines.lock().unwrap_or_else(PoisonError::into_inner)
+/// The progress display shared by all writers, or `None` while bars are hidden.
+pub(crate) type SharedBars = Mutex<Option<MultiProgress>>;
+
+/// Runs `action` with exclusive use of the terminal.
+pub(crate) fn with_bars_suspended<T>(bars: &SharedBars, action: impl FnOnce() -> T) -> T {
+    match &*lock(bars) {
+        Some(bars) => bars.suspend(action),
+        None => action(),
+    }
+}
+
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 fn watch(multi: &MultiProgress, machines: &Weak<Machines>) {
     while let Some(machines) = machines.upgrade() {
-        for (node, under_way) in lock(&machines).iter_mut() {
-            if under_way.bar.is_some() || under_way.since.elapsed() < AFTER {
+        for (node, active) in lock(&machines).iter_mut() {
+            if active.bar.is_some() || active.since.elapsed() < SHOW_AFTER {
                 continue;
             }
             let bar = multi.add(ProgressBar::new_spinner());
-            // The template is a constant; without it a spinner is a spinner all the same.
             if let Ok(style) = ProgressStyle::with_template("{spinner} {prefix}  {wide_msg}") {
                 bar.set_style(style);
             }
             bar.set_prefix(node.to_string());
-            bar.set_message(under_way.message.clone());
+            bar.set_message(active.message.clone());
             bar.enable_steady_tick(TICK);
-            under_way.bar = Some(bar);
+            active.bar = Some(bar);
         }
         drop(machines);
         std::thread::sleep(TICK);
     }
 }
 
-/// What is going on, in a few words.
-pub(super) fn message(progress: &Progress) -> String {
+/// A short description of the current activity.
+pub(crate) fn message(progress: &Progress) -> String {
     match progress {
         Progress::Retrying { attempt, why } => format!("{why}; attempt {attempt}"),
         Progress::Sent { bytes, of } => {

@@ -1,11 +1,10 @@
-//! A line of a file, and the mark below it that says what is wrong there: on a narrow terminal, as much of both as fits around the mark.
+//! Crops a source excerpt and its `^^^` marker to the terminal width, keeping the marked text visible.
 
-/// Stands for what is left out.
-const CUT: char = '…';
-/// With less room than this, in columns, nothing could be seen.
-const LEAST: usize = 10;
+const ELLIPSIS: char = '…';
+/// With fewer columns than this, cropping would leave nothing readable.
+const MIN_WIDTH: usize = 10;
 
-/// Whether a line shows what stands in a file, or marks it: `  12 | …`.
+/// Whether a line has the form `  12 | …`, with or without the number.
 fn is_excerpt(line: &str) -> bool {
     line.starts_with("  ")
         && line
@@ -13,7 +12,7 @@ fn is_excerpt(line: &str) -> bool {
             .is_some_and(|(number, _)| number.trim().bytes().all(|b| b.is_ascii_digit()))
 }
 
-/// The excerpt that `lines` begin with, and its mark, on a terminal that is `width` columns wide.
+/// Crops the first two `lines` to `width`. Returns `None` unless they are an excerpt and its marker.
 pub(super) fn excerpt(lines: &[&str], width: Option<usize>) -> Option<[String; 2]> {
     let [shown, mark, ..] = lines else {
         return None;
@@ -24,16 +23,16 @@ pub(super) fn excerpt(lines: &[&str], width: Option<usize>) -> Option<[String; 2
     let whole = [(*shown).to_owned(), (*mark).to_owned()];
     let (number, text) = shown.split_once(" | ")?;
     let (margin, mark) = mark.split_once(" | ")?;
-    let beside = number.chars().count().saturating_add(3);
-    let room = width.map_or(usize::MAX, |width| width.saturating_sub(beside));
+    let gutter = number.chars().count().saturating_add(3);
+    let room = width.map_or(usize::MAX, |width| width.saturating_sub(gutter));
     let text: Vec<char> = text.chars().collect();
     let before = mark.chars().take_while(|c| *c == ' ').count();
-    let wrong = mark.chars().count().saturating_sub(before);
-    if room < LEAST || text.len().max(before.saturating_add(wrong)) <= room {
+    let marked = mark.chars().count().saturating_sub(before);
+    if room < MIN_WIDTH || text.len().max(before.saturating_add(marked)) <= room {
         return Some(whole);
     }
-    // From the beginning, if what is wrong can be seen so; else it stands behind a third of the room.
-    let fits = before.saturating_add(wrong.min(room / 3)) < room;
+    // Keep the start of the line if the marker stays visible; otherwise place the marker a third of the way in.
+    let fits = before.saturating_add(marked.min(room / 3)) < room;
     let from = if fits {
         0
     } else {
@@ -42,16 +41,16 @@ pub(super) fn excerpt(lines: &[&str], width: Option<usize>) -> Option<[String; 2
     let to = from.saturating_add(room).min(text.len());
     let mut part: Vec<char> = text.get(from..to).unwrap_or_default().to_vec();
     if let Some(first) = part.first_mut().filter(|_| from > 0) {
-        *first = CUT;
+        *first = ELLIPSIS;
     }
     if let Some(last) = part.last_mut().filter(|_| to < text.len()) {
-        *last = CUT;
+        *last = ELLIPSIS;
     }
     let before = before.saturating_sub(from);
-    let wrong = wrong.min(room.saturating_sub(before));
+    let marked = marked.min(room.saturating_sub(before));
     Some([
         format!("{number} | {}", part.into_iter().collect::<String>()),
-        format!("{margin} | {}{}", " ".repeat(before), "^".repeat(wrong)),
+        format!("{margin} | {}{}", " ".repeat(before), "^".repeat(marked)),
     ])
 }
 
@@ -61,14 +60,14 @@ mod tests {
 
     use super::*;
 
-    fn shown(text: &str, before: usize, wrong: usize, width: usize) -> String {
+    fn shown(text: &str, before: usize, marked: usize, width: usize) -> String {
         let line = format!("  12 | {text}");
-        let mark = format!("     | {}{}", " ".repeat(before), "^".repeat(wrong));
+        let mark = format!("     | {}{}", " ".repeat(before), "^".repeat(marked));
         excerpt(&[&line, &mark], Some(width)).unwrap().join("\n")
     }
 
     #[test]
-    fn of_a_long_line_the_part_that_is_wrong_is_shown() {
+    fn a_long_line_is_cropped_around_the_marker() {
         let line =
             r#"provides = { kind = "custom", port = "x", template = "list.j2", check = [] }"#;
         insta::assert_snapshot!([shown(line, 37, 3, 80), shown(line, 37, 3, 60), shown(line, 37, 3, 30), shown(line, 0, 76, 40)].join("\n\n"), @r#"
@@ -89,11 +88,11 @@ mod tests {
 
     proptest! {
         #[test]
-        fn whatever_is_wrong_is_marked_within_the_width(text in "[a-z ]{1,200}", at in 0_usize..200, wrong in 1_usize..200, width in 17_usize..120) {
+        fn the_marker_stays_aligned_and_within_the_width(text in "[a-z ]{1,200}", at in 0_usize..200, marked in 1_usize..200, width in 17_usize..120) {
             let length = text.chars().count();
             let at = at % length;
-            let wrong = wrong.min(length - at);
-            let lines = shown(&text, at, wrong, width);
+            let marked = marked.min(length - at);
+            let lines = shown(&text, at, marked, width);
             let (line, mark) = lines.split_once('\n').unwrap();
             prop_assert!(line.chars().count() <= width && mark.chars().count() <= width);
             let above = line.chars().nth(mark.find('^').unwrap());

@@ -1,9 +1,9 @@
-//! What to type next, after a push that is not done.
+//! Hints printed after a push.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::fences::fences;
-use crate::cli::phrases;
+use crate::cli::output::phrases;
 use crate::compose::services::Wait;
 use crate::delivery::FailedStep;
 use crate::kinds::Provider;
@@ -11,59 +11,56 @@ use crate::mesh::Mesh;
 use crate::push::{Blocker, Problem, Report, Verdict, Whose};
 use crate::words::{NodeName, ServiceName};
 
-/// What to type next. Never a machine that nobody named: `grid push --behind` sends to whoever is behind.
-pub(super) fn hints(
+/// All hints for a push. Machines that are behind are retried with `grid push --behind`, never by name.
+pub(crate) fn after_push(
     mesh: &Mesh,
     report: &Report,
     held_by_default: &BTreeSet<NodeName>,
     forgotten: &BTreeSet<NodeName>,
 ) -> Vec<String> {
-    let mut hints = of_failures(mesh, report, forgotten);
-    hints.extend(of_holds(report, held_by_default));
-    hints.extend(of_services(report));
-    hints.extend(of_undeclared(mesh, report));
+    let mut hints = failure_hints(mesh, report, forgotten);
+    hints.extend(hold_hints(report, held_by_default));
+    hints.extend(service_hints(report));
+    hints.extend(undeclared_hints(mesh, report));
     match report.verdict() {
         Verdict::Done => {}
-        // What failed beside those is to be mended all the same.
-        Verdict::Fenced => hints.extend(of_mending(mesh, report)),
-        Verdict::Interrupted => hints.extend(of_interrupted(report)),
-        Verdict::OutOfRounds => hints.push(
-            "`grid push --behind` goes on from here; --max-rounds sets how many rounds a push may take"
-                .to_owned(),
-        ),
+        // Other machines may have failed as well.
+        Verdict::Fenced => hints.extend(repair_hints(mesh, report)),
+        Verdict::Interrupted => hints.extend(resume_hints(report)),
+        Verdict::OutOfRounds => hints
+            .push("run `grid push --behind` to continue; --max-rounds raises the limit".to_owned()),
         Verdict::Incomplete => {
-            hints.extend(at_providers(mesh, report));
-            hints.extend(of_earlier(report));
-            hints.extend(of_mending(mesh, report));
+            hints.extend(unverified_provider_hints(mesh, report));
+            hints.extend(earlier_rollback_hint(report));
+            hints.extend(repair_hints(mesh, report));
             if hints.is_empty() {
-                hints.push("`grid push --behind` finishes this".to_owned());
+                hints.push("run `grid push --behind` to finish".to_owned());
             }
         }
     }
     hints
 }
 
-/// What goes on from where a push was interrupted. Who is current and could not be looked at is behind for nobody, and is named again.
-fn of_interrupted(report: &Report) -> Vec<String> {
+/// Hints for resuming. `--behind` skips current machines, so those that failed verification must be named again.
+fn resume_hints(report: &Report) -> Vec<String> {
     let mut hints = Vec::new();
     if is_anything_left(report) {
-        hints.push("`grid push --behind` goes on from here".to_owned());
+        hints.push("run `grid push --behind` to continue".to_owned());
     }
     if !report.failed_current.is_empty() {
-        let typed: Vec<&str> = report.failed_current.iter().map(NodeName::as_str).collect();
+        let arguments: Vec<&str> = report.failed_current.iter().map(NodeName::as_str).collect();
         hints.push(format!(
-            "`grid push {}` looks again at {}, where that failed",
-            typed.join(" "),
-            phrases::list(&report.failed_current)
+            "run `grid push {}` to retry verification",
+            arguments.join(" ")
         ));
     }
     if hints.is_empty() {
-        hints.push("nothing is left to be sent".to_owned());
+        hints.push("nothing is left to send".to_owned());
     }
     hints
 }
 
-/// Whether a push of whoever is behind has something to do.
+/// Whether `grid push --behind` has work to do.
 fn is_anything_left(report: &Report) -> bool {
     !report.behind.is_empty()
         || !report.rolled_back.is_empty()
@@ -74,8 +71,8 @@ fn is_anything_left(report: &Report) -> bool {
             .any(|node| !report.failed_current.contains(node))
 }
 
-/// Who else sent to a machine, and what its failure says itself.
-fn of_failures(mesh: &Mesh, report: &Report, forgotten: &BTreeSet<NodeName>) -> Vec<String> {
+/// Hints for fenced machines, then the hints attached to delivery failures.
+fn failure_hints(mesh: &Mesh, report: &Report, forgotten: &BTreeSet<NodeName>) -> Vec<String> {
     let found = report
         .failed
         .iter()
@@ -84,52 +81,52 @@ fn of_failures(mesh: &Mesh, report: &Report, forgotten: &BTreeSet<NodeName>) -> 
             _ => None,
         });
     let mut hints = fences(mesh, found, forgotten);
-    let told = report.failed.iter().filter_map(|(node, problem)| {
+    let attached = report.failed.iter().filter_map(|(node, problem)| {
         let hint = phrases::failure_of(problem)?.hint.as_ref()?;
         Some((node, hint.as_str()))
     });
-    hints.extend(phrases::to_do_on(told));
+    hints.extend(super::mesh::group_by_hint(attached));
     hints
 }
 
-/// Machines on hold: those that matter to somebody, then those that keep an older secret admitted.
-fn of_holds(report: &Report, held_by_default: &BTreeSet<NodeName>) -> Vec<String> {
+/// Hints for holds that block a change or keep an old secret valid.
+fn hold_hints(report: &Report, held_by_default: &BTreeSet<NodeName>) -> Vec<String> {
     let mut hints = Vec::new();
     for (node, held) in &report.on_hold {
         let matters = held.named || !held.owes.is_empty() || !held.shut_out.is_empty();
         if matters && held_by_default.contains(node) {
             hints.push(format!(
-                "{node} is on hold by `[defaults]`: take `hold` out there, or give the others one of their own; \
-                 `grid push --behind` then sends what it lacks"
+                "{node} inherits its hold from `[defaults]`: remove `hold` there or move it to individual nodes, \
+                 then run `grid push --behind`"
             ));
         } else if matters {
             hints.push(format!(
-                "`grid unhold {node}` ends its hold, `grid push --behind` then sends what it lacks; if {node} is gone for good, take it out of \
-                 mesh.toml, and `grid forget {node}`"
+                "run `grid unhold {node}`, then `grid push --behind`; if {node} is permanently gone, remove it from \
+                 mesh.toml and run `grid forget {node}`"
             ));
         }
     }
-    // What waits to be removed from a machine on hold waits until that is over, whatever is pushed meanwhile.
+    // No push can remove a service from a machine on hold.
     for (service, nodes) in removals(report) {
         for node in nodes
             .iter()
             .filter(|node| report.on_hold.contains_key(**node))
         {
             hints.push(format!(
-                "{service} waits for {node}, which is on hold: `grid unhold {node}`, then `grid push --behind`; or, if {service} is gone from there, \
-                 `grid forget {node} --service {service}`"
+                "{service} waits for {node}, which is on hold: run `grid unhold {node}`, then `grid push --behind`; \
+                 if {service} is already gone from {node}, run `grid forget {node} --service {service}`"
             ));
         }
     }
     for (node, held) in &report.on_hold {
         if !held.older.is_empty() {
-            hints.push(phrases::ends_older(node, &held.older));
+            hints.push(super::mesh::retire_old_secrets(node, &held.older));
         }
     }
     hints
 }
 
-/// The services that wait until they are removed from machines.
+/// Maps each waiting service to the machines it must first be removed from.
 fn removals(report: &Report) -> BTreeMap<&ServiceName, BTreeSet<&NodeName>> {
     let mut found: BTreeMap<&ServiceName, BTreeSet<&NodeName>> = BTreeMap::new();
     for (service, waiting) in report.waiting.values().flatten() {
@@ -140,93 +137,88 @@ fn removals(report: &Report) -> BTreeMap<&ServiceName, BTreeSet<&NodeName>> {
     found
 }
 
-/// Accounts that were revoked, and providers that are on no machine.
-pub(super) fn of_services(report: &Report) -> Vec<String> {
-    let issue = report.revoked_accounts.iter().map(phrases::issue_again);
-    let assign = unassigned(report).into_iter().map(|provider| {
-        format!(
-            "`grid assign {provider} NODE` puts {provider} on a machine, `grid push --behind` then goes on"
-        )
-    });
+/// Hints for revoked accounts and unassigned providers.
+pub(crate) fn service_hints(report: &Report) -> Vec<String> {
+    let issue = report.revoked_accounts.iter().map(super::mesh::reissue);
+    let assign = unassigned(report)
+        .into_iter()
+        .map(|provider| format!("run `grid assign {provider} NODE`, then `grid push --behind`"));
     issue.chain(assign).collect()
 }
 
-/// Machines that are not declared, or elsewhere than they were reached.
-fn of_undeclared(mesh: &Mesh, report: &Report) -> Vec<String> {
-    let is_told = |node: &NodeName| {
+/// Hints for undeclared and moved machines.
+fn undeclared_hints(mesh: &Mesh, report: &Report) -> Vec<String> {
+    let is_renamed = |node: &NodeName| {
         let fenced = |problem: &Problem| matches!(problem, Problem::Fenced { whose: Whose::OtherMachine(old), .. } if old == node);
         report.failed.values().any(fenced)
     };
-    // Who is fenced where it is declared was asked there: what that needs its fence says.
+    // Fenced machines already have a hint.
     let is_fenced =
         |node: &NodeName| matches!(report.failed.get(node), Some(Problem::Fenced { .. }));
-    let untold = report.undeclared.iter();
-    let untold = untold.filter(|(node, _)| !is_told(node) && !is_fenced(node));
+    let undeclared = report.undeclared.iter();
+    let undeclared = undeclared.filter(|(node, _)| !is_renamed(node) && !is_fenced(node));
     let left_behind = report.left_behind.iter();
-    let left_behind = left_behind.map(|(node, places)| phrases::ends_left_behind(node, places));
-    untold
-        .map(|(node, place)| {
+    let left_behind =
+        left_behind.map(|(node, locations)| super::mesh::clear_left_behind(node, locations));
+    undeclared
+        .map(|(node, location)| {
             if mesh.nodes.contains_key(node) {
-                phrases::elsewhere(node, place)
+                super::mesh::moved(node, location)
             } else {
                 let held = report.still_held.get(node);
-                phrases::undeclared(node, held, report.renamed.get(node))
+                super::mesh::undeclared(node, held, report.renamed.get(node))
             }
         })
         .chain(left_behind)
         .collect()
 }
 
-/// What is wrong on machines, and what then finishes the push.
-fn of_mending(mesh: &Mesh, report: &Report) -> Vec<String> {
+/// Hints that name the required fix and the command to retry with.
+fn repair_hints(mesh: &Mesh, report: &Report) -> Vec<String> {
     let mut hints = Vec::new();
-    let (current, behind) = to_mend(report);
-    let (unheard, behind): (BTreeSet<_>, BTreeSet<_>) = behind
+    let (current, behind) = failed_nodes(report);
+    let (unconfirmed, behind): (BTreeSet<_>, BTreeSet<_>) = behind
         .into_iter()
-        .partition(|node| report.failed.get(*node).is_some_and(is_unheard));
-    if !unheard.is_empty() {
+        .partition(|node| report.failed.get(*node).is_some_and(is_unconfirmed));
+    if !unconfirmed.is_empty() {
         hints.push(format!(
-            "`grid push --behind` asks {} first what {}, and goes on from there",
-            phrases::list(&unheard),
-            match unheard.len() {
-                1 => "it holds",
-                _ => "they hold",
-            }
+            "run `grid push --behind` to refresh the state of {} and continue",
+            phrases::list(&unconfirmed)
         ));
     }
     if !behind.is_empty() {
         hints.push(format!(
-            "{}, then `grid push --behind` finishes this",
-            to_do(mesh, report, behind)
+            "{}, then run `grid push --behind`",
+            describe_fix(mesh, report, behind)
         ));
     }
     if !current.is_empty() {
-        let typed: Vec<String> = current.iter().map(ToString::to_string).collect();
+        let arguments: Vec<String> = current.iter().map(ToString::to_string).collect();
         hints.push(format!(
-            "{}, then `grid push {}` finishes this",
-            to_do(mesh, report, current),
-            typed.join(" ")
+            "{}, then run `grid push {}`",
+            describe_fix(mesh, report, current),
+            arguments.join(" ")
         ));
     }
     hints
 }
 
-/// Where it is told what failed on machines that an earlier push rolled back.
-fn of_earlier(report: &Report) -> Option<String> {
+/// The hint for machines that an earlier push rolled back.
+fn earlier_rollback_hint(report: &Report) -> Option<String> {
     let earlier = report.rolled_back.iter();
     let earlier: Vec<_> = earlier
         .filter(|node| !report.failed.contains_key(*node))
         .collect();
     (!earlier.is_empty()).then(|| {
         format!(
-            "`grid status` says what failed on {}, and at which push",
+            "run `grid status` to see the earlier failure on {}",
             phrases::list(earlier)
         )
     })
 }
 
 /// Names the providers of a consumer whose check failed, if this push did not verify their accounts.
-fn at_providers(mesh: &Mesh, report: &Report) -> Vec<String> {
+fn unverified_provider_hints(mesh: &Mesh, report: &Report) -> Vec<String> {
     let mut hints = Vec::new();
     for (node, problem) in &report.failed {
         let failure = phrases::failure_of(problem).filter(|failure| {
@@ -238,17 +230,17 @@ fn at_providers(mesh: &Mesh, report: &Report) -> Vec<String> {
         };
         let on = service.consumes.keys();
         let on = on.filter_map(|provider| Some(&mesh.services.get(provider)?.nodes));
-        // Those that this push looked at, or could not reach, are not to be named once more.
-        let is_looked_at = |on: &NodeName| {
+        // Skip machines that this push already verified or failed on.
+        let was_contacted = |on: &NodeName| {
             on == node || report.contacted.contains(on) || report.failed.contains_key(on)
         };
-        let on: BTreeSet<&NodeName> = on.flatten().filter(|on| !is_looked_at(on)).collect();
+        let on: BTreeSet<&NodeName> = on.flatten().filter(|on| !was_contacted(on)).collect();
         if !on.is_empty() {
-            let typed: Vec<&str> = on.iter().map(|on| on.as_str()).collect();
+            let arguments: Vec<&str> = on.iter().map(|on| on.as_str()).collect();
             let hint = format!(
                 "this push did not verify the accounts of {}: `grid push {}` verifies and repairs them",
                 service.name,
-                typed.join(" ")
+                arguments.join(" ")
             );
             if !hints.contains(&hint) {
                 hints.push(hint);
@@ -258,12 +250,12 @@ fn at_providers(mesh: &Mesh, report: &Report) -> Vec<String> {
     hints
 }
 
-/// Whether nothing is known to be wrong on a machine: its answer was not heard, that is all.
-fn is_unheard(problem: &Problem) -> bool {
+/// Whether the only problem is that the machine's result never arrived.
+fn is_unconfirmed(problem: &Problem) -> bool {
     matches!(problem, Problem::Uncertain(failure) if failure.step == FailedStep::Receipt && failure.service.is_none())
 }
 
-/// Providers that somebody waits for and that are on no machine.
+/// Unassigned providers that a consumer waits for.
 fn unassigned(report: &Report) -> BTreeSet<&ServiceName> {
     report
         .waiting
@@ -275,8 +267,8 @@ fn unassigned(report: &Report) -> BTreeSet<&ServiceName> {
         .collect()
 }
 
-/// The machines that have to be mended: those that are current, which only naming them contacts, and the others.
-pub(super) fn to_mend(report: &Report) -> (BTreeSet<&NodeName>, BTreeSet<&NodeName>) {
+/// Splits failed, unfenced machines into current ones, which a push contacts only by name, and the rest.
+pub(crate) fn failed_nodes(report: &Report) -> (BTreeSet<&NodeName>, BTreeSet<&NodeName>) {
     let is_fenced =
         |node: &NodeName| matches!(report.failed.get(node), Some(Problem::Fenced { .. }));
     let all = report.failed.keys().chain(&report.rolled_back);
@@ -284,17 +276,17 @@ pub(super) fn to_mend(report: &Report) -> (BTreeSet<&NodeName>, BTreeSet<&NodeNa
     all.partition(|node| report.failed_current.contains(*node))
 }
 
-/// What to do, and where: a source that does not compose lies here, and nothing is wrong on its machine; a command of the declaration
-/// may be wrong itself, or right in what it found there.
-pub(super) fn to_do(mesh: &Mesh, report: &Report, nodes: BTreeSet<&NodeName>) -> String {
+/// Names the thing to fix: a local source that failed to compose, a declared command, or the machine. A command can
+/// fail through its own fault or the machine's, so both are mentioned.
+pub(crate) fn describe_fix(mesh: &Mesh, report: &Report, nodes: BTreeSet<&NodeName>) -> String {
     let mut sources = BTreeSet::new();
     let mut commands: BTreeMap<String, BTreeSet<&NodeName>> = BTreeMap::new();
     let mut machines = BTreeSet::new();
     for node in nodes {
         let problem = report.failed.get(node);
-        if let Some(Problem::Uncomposable(wrong)) = problem {
-            sources.insert(wrong.remedy());
-        } else if let Some(command) = problem.and_then(|problem| command_of(mesh, problem)) {
+        if let Some(Problem::Uncomposable(error)) = problem {
+            sources.insert(error.remedy());
+        } else if let Some(command) = problem.and_then(|problem| failed_command(mesh, problem)) {
             commands.entry(command).or_default().insert(node);
         } else {
             machines.insert(node);
@@ -303,17 +295,17 @@ pub(super) fn to_do(mesh: &Mesh, report: &Report, nodes: BTreeSet<&NodeName>) ->
     let mut parts: Vec<String> = sources.into_iter().collect();
     parts.extend(commands.into_iter().map(|(command, nodes)| {
         format!(
-            "mend {command}, or what it found on {}",
+            "fix {command} or the error it reported on {}",
             phrases::list(nodes)
         )
     }));
     if !machines.is_empty() {
-        parts.push(format!("mend what failed on {}", phrases::list(machines)));
+        parts.push(format!("fix the error on {}", phrases::list(machines)));
     }
     parts.join("; ")
 }
 
-/// Whether the declaration says how a provider's accounts are loaded.
+/// Whether the provider's `load` command comes from the declaration.
 fn is_custom(mesh: &Mesh, service: &ServiceName) -> bool {
     let provides = mesh
         .services
@@ -322,20 +314,20 @@ fn is_custom(mesh: &Mesh, service: &ServiceName) -> bool {
     provides.is_some_and(|provides| matches!(provides.provider, Provider::Custom(_)))
 }
 
-/// The command of the declaration that failed, if nothing else is known to do about it.
-fn command_of(mesh: &Mesh, problem: &Problem) -> Option<String> {
+/// Names the declared command that failed, unless the failure has its own hint.
+fn failed_command(mesh: &Mesh, problem: &Problem) -> Option<String> {
     let failure = phrases::failure_of(problem).filter(|failure| failure.hint.is_none())?;
     let service = failure.service.as_ref()?;
     let key = match failure.step {
         FailedStep::Test => "test",
         FailedStep::Apply => "apply",
         FailedStep::Check => "check",
-        // What loads a list of another kind is grid's own.
+        // Built-in kinds generate their own load command.
         FailedStep::Load if is_custom(mesh, service) => "load",
         _ => return None,
     };
     let reads = match key {
-        "load" => ", which reads the list from standard input",
+        "load" => " (it receives the grant list on stdin)",
         _ => "",
     };
     Some(format!("`{key}` of {service}{reads}"))
@@ -343,13 +335,13 @@ fn command_of(mesh: &Mesh, problem: &Problem) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::of_interrupted;
+    use super::resume_hints;
     use crate::delivery::{FailedStep, Failure};
     use crate::push::{Problem, Report};
     use crate::words::NodeName;
 
     #[test]
-    fn who_was_named_and_not_reached_is_named_again_also_where_the_push_was_interrupted() {
+    fn an_interrupted_push_names_unreachable_current_machines() {
         let node = NodeName::new("cygnus").unwrap();
         let failure = Failure {
             step: FailedStep::Connect,
@@ -359,19 +351,19 @@ mod tests {
             output: Vec::new(),
         };
         let mut report = Report::default();
-        assert_eq!(of_interrupted(&report), ["nothing is left to be sent"]);
+        assert_eq!(resume_hints(&report), ["nothing is left to send"]);
         let problem = Problem::NotReached(failure);
         report.failed.insert(node.clone(), problem);
         report.failed_current.insert(node.clone());
         assert_eq!(
-            of_interrupted(&report),
-            ["`grid push cygnus` looks again at cygnus, where that failed"]
+            resume_hints(&report),
+            ["run `grid push cygnus` to retry verification"]
         );
-        // Where it is behind, too, whoever is behind is sent to.
+        // A machine that is behind needs no naming.
         report.failed_current.clear();
         assert_eq!(
-            of_interrupted(&report),
-            ["`grid push --behind` goes on from here"]
+            resume_hints(&report),
+            ["run `grid push --behind` to continue"]
         );
     }
 }

@@ -1,62 +1,58 @@
-//! Tells a push while it goes on: one line a machine and round, written when the machine has settled.
-
-mod columns;
+//! Prints a push as it runs: one line per machine and round, once the outcome is known.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use columns::Columns;
-
-use super::exit::CommandError;
 use super::phrases;
 use super::progress::{Bars, message};
-use super::ui::{Line, Look, Ui};
+use super::ui::{Line, TextStyle, Ui};
+use crate::cli::exit::CommandError;
 use crate::delivery::{Applied, Progress};
 use crate::mesh::{Mesh, Service};
 use crate::push::{Event, Problem, Reason, Summons};
 use crate::words::{NodeName, ServiceName};
 
-/// Of how many lines of a step it is kept that they were printed.
-const SAID_MOST: usize = 200;
+/// Output lines remembered per step, to suppress repeats.
+const MAX_SEEN_LINES: usize = 200;
+/// Lines shown from the end of a fenced machine's log.
+const MAX_LOG_LINES: usize = 3;
 
-/// What is said before the first line of a push.
+/// The contents of a push's first line.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Heading {
-    /// Where the declaration stands in git.
+pub(crate) struct Heading {
+    /// The git revision of the declaration.
     pub git: Option<String>,
-    /// Who pushes.
+    /// The operator running the push.
     pub who: String,
-    /// Nothing is minted or sent.
     pub dry_run: bool,
 }
 
-/// Tells a push.
-pub(super) struct Narrator<'a> {
+/// Prints push events.
+pub(crate) struct Narrator<'a> {
     ui: &'a mut Ui,
     mesh: &'a Mesh,
     heading: Heading,
     columns: Columns,
     bars: Bars,
     send_time: &'a dyn Fn(&NodeName) -> Option<Duration>,
-    under_way: BTreeMap<NodeName, UnderWay>,
-    /// The machines that are being asked what they hold.
-    asked: BTreeSet<NodeName>,
-    /// The machines that were found to hold nothing any more.
+    active: BTreeMap<NodeName, ActiveSend>,
+    /// Machines with a state query in progress.
+    querying: BTreeSet<NodeName>,
+    /// Machines whose release has disappeared.
     emptied: BTreeSet<NodeName>,
     failed: Option<CommandError>,
 }
 
-/// A machine that is being sent to.
-struct UnderWay {
+/// A send in progress.
+struct ActiveSend {
     summons: Summons,
     why: String,
     first: bool,
-    /// The lines that its commands have printed in this step.
-    said: BTreeSet<String>,
+    /// Command output seen during the current step.
+    seen: BTreeSet<String>,
 }
 
 impl<'a> Narrator<'a> {
-    /// Tells a push of this mesh.
     pub fn new(
         ui: &'a mut Ui,
         mesh: &'a Mesh,
@@ -72,36 +68,36 @@ impl<'a> Narrator<'a> {
             columns,
             bars,
             send_time,
-            under_way: BTreeMap::new(),
-            asked: BTreeSet::new(),
+            active: BTreeMap::new(),
+            querying: BTreeSet::new(),
             emptied: BTreeSet::new(),
             failed: None,
         }
     }
 
-    /// The end: an output that could not be written is an error.
+    /// Hides the progress bars and returns the first write error, if any.
     pub fn finish(self) -> Result<(), CommandError> {
         self.ui.hide_bars();
         self.failed.map_or(Ok(()), Err)
     }
 
-    fn say(&mut self, line: &Line) {
+    fn print(&mut self, line: &Line) {
         if let Err(error) = self.ui.result(line) {
             self.failed.get_or_insert(error);
         }
     }
 
-    fn say_unless_quiet(&mut self, line: &Line) {
+    fn print_unless_quiet(&mut self, line: &Line) {
         if !self.ui.quiet {
-            self.say(line);
+            self.print(line);
         }
     }
 
-    /// Tells one event.
+    /// Prints one event.
     pub fn hear(&mut self, event: &Event) {
         match event {
             Event::Began { mesh, push } => {
-                let mut line = Line::new().look(Look::Strong, mesh);
+                let mut line = Line::new().look(TextStyle::Strong, mesh);
                 if let Some(git) = &self.heading.git {
                     line = line.plain("  ").plain(git);
                 }
@@ -114,28 +110,26 @@ impl<'a> Narrator<'a> {
                     .plain(format!("{what} {push}"))
                     .plain("  ")
                     .plain(&self.heading.who);
-                self.say_unless_quiet(&line);
+                self.print_unless_quiet(&line);
             }
             Event::Asking { node } if self.heading.dry_run => {
-                let line = self.columns.line("to ask", node, None).plain(
-                    "nobody knows what it holds: a push asks it first, and then may have less to do than follows",
+                let line = self.columns.line("to query", node, None).plain(
+                    "state unknown; a real push queries the machine first and may do less than shown",
                 );
-                self.say_unless_quiet(&line);
+                self.print_unless_quiet(&line);
             }
             Event::Asking { node } => {
-                self.asked.insert(node.clone());
+                self.querying.insert(node.clone());
                 self.bars.begin(node);
             }
             Event::SettledAs { node, elsewhere } => {
-                self.asked.remove(node);
+                self.querying.remove(node);
                 self.bars.end(node);
                 let line = self.columns.line("settled", node, None);
-                self.say_unless_quiet(&line.plain(match elsewhere {
-                    None => "it was uncertain, and has told what it holds",
-                    Some(true) => {
-                        "it was asked where it is declared now, and has told what it holds"
-                    }
-                    Some(false) => "it was asked where it is declared now: it holds nothing there",
+                self.print_unless_quiet(&line.plain(match elsewhere {
+                    None => "state refreshed from the machine",
+                    Some(true) => "state refreshed from the machine's new location",
+                    Some(false) => "no release found at the machine's new location",
                 }));
             }
             Event::Minted {
@@ -157,7 +151,7 @@ impl<'a> Narrator<'a> {
             } => {
                 let again = self.emptied.contains(node) && reasons.contains(&Reason::NeverSent);
                 let mut why = vec![match again {
-                    true => "emptied: all of it again".to_owned(),
+                    true => "emptied: full resend".to_owned(),
                     false => phrases::reasons(reasons),
                 }];
                 why.extend(
@@ -170,17 +164,16 @@ impl<'a> Narrator<'a> {
                         .iter()
                         .map(|service| format!("{service} is revoked")),
                 );
-                let under_way = UnderWay {
+                let active = ActiveSend {
                     summons: *summons,
                     why: why.join("; "),
                     first: reasons.contains(&Reason::NeverSent) || reasons.contains(&Reason::Moved),
-                    said: BTreeSet::new(),
+                    seen: BTreeSet::new(),
                 };
-                // All reasons of a round are told before its first outcome.
-                let begins = self.under_way.is_empty();
-                self.columns
-                    .make_room(under_way.why.chars().count(), begins);
-                self.under_way.insert(node.clone(), under_way);
+                // All `Sending` events of a round precede its first outcome, so the width is final by then.
+                let begins = self.active.is_empty();
+                self.columns.fit_reason(active.why.chars().count(), begins);
+                self.active.insert(node.clone(), active);
                 self.bars.begin(node);
             }
             Event::Waits {
@@ -193,7 +186,7 @@ impl<'a> Narrator<'a> {
                 let line = self
                     .columns
                     .line(&format!("round {round}"), node, Some(*summons));
-                self.say_unless_quiet(&line.look(Look::Warn, why));
+                self.print_unless_quiet(&line.look(TextStyle::Warn, why));
             }
             Event::Progress { node, progress } => self.progress(node, progress),
             Event::Sent {
@@ -203,35 +196,35 @@ impl<'a> Narrator<'a> {
             } => {
                 self.bars.end(node);
                 let outcome = self.sent((self.send_time)(node), applied);
-                self.settled(node, (*round, false), Look::Plain, &outcome);
+                self.print_outcome(node, (*round, false), TextStyle::Plain, &outcome);
                 self.details(&applied.mended);
                 self.details(&applied.notes);
             }
             Event::Contacted { node, applied } => {
                 let line = self.columns.line("contact", node, Some(Summons::Named));
                 if self.heading.dry_run {
-                    self.say_unless_quiet(&line.plain("would be verified and checked"));
+                    self.print_unless_quiet(&line.plain("would be verified and checked"));
                 } else if applied.has_mended() {
-                    self.say(&line.plain(self.steps("mended", applied).join(", ")));
+                    self.print(&line.plain(self.steps("repaired", applied).join(", ")));
                 } else {
-                    self.say_unless_quiet(&line.plain("verified, nothing to mend"));
+                    self.print_unless_quiet(&line.plain("verified, nothing to repair"));
                 }
                 self.details(&applied.mended);
                 self.details(&applied.notes);
             }
             Event::Emptied { node } => {
                 self.bars.end(node);
-                self.under_way.remove(node);
+                self.active.remove(node);
                 self.emptied.insert(node.clone());
                 let line = self.columns.line("emptied", node, None);
-                self.say(&line.look(
-                    Look::Warn,
-                    "it holds nothing any more, or its `token` is gone; all of it is sent again",
+                self.print(&line.look(
+                    TextStyle::Warn,
+                    "release or `token` file is missing; resending everything",
                 ));
             }
             Event::KeptBack { node } => {
                 self.bars.end(node);
-                self.under_way.remove(node);
+                self.active.remove(node);
             }
             Event::Failed {
                 node,
@@ -242,134 +235,134 @@ impl<'a> Narrator<'a> {
         }
     }
 
-    /// What was minted, or would be.
     fn minted(&mut self, what: &str) {
         let label = match self.heading.dry_run {
             true => "to mint",
             false => "minted",
         };
         let line = Columns::margin(label).plain(what);
-        self.say_unless_quiet(&line);
+        self.print_unless_quiet(&line);
     }
 
-    /// Why a machine was sent to, and what came of it. One that nobody sends to is contacted, if `contact` may be.
-    fn settled(
+    /// Prints a machine's reason and outcome, labelled `contact` if that is set and no send was in progress.
+    /// Returns whether this was the machine's first release.
+    fn print_outcome(
         &mut self,
         node: &NodeName,
         (round, contact): (usize, bool),
-        look: Look,
+        look: TextStyle,
         outcome: &str,
     ) -> bool {
-        let under_way = self.under_way.remove(node);
-        let summons = under_way.as_ref().map(|under_way| under_way.summons);
+        let active = self.active.remove(node);
+        let summons = active.as_ref().map(|active| active.summons);
         let mut line = match (summons, contact) {
             (None, true) => self.columns.line("contact", node, Some(Summons::Named)),
             _ => self.columns.line(&format!("round {round}"), node, summons),
         };
         let mut first = false;
-        if let Some(under_way) = under_way {
-            first = under_way.first;
-            line = self.columns.reason(line, &under_way.why);
+        if let Some(active) = active {
+            first = active.first;
+            line = self.columns.reason(line, &active.why);
         }
-        self.say(&line.look(look, outcome));
+        self.print(&line.look(look, outcome));
         first
     }
 
     fn failed(&mut self, node: &NodeName, round: usize, problem: &Problem) {
         self.bars.end(node);
         let outcome = phrases::problem(problem);
-        let was_asked = self.asked.remove(node);
-        let contact = !was_asked && !matches!(problem, Problem::Uncomposable(_));
-        let first = self.settled(node, (round, contact), Look::Bad, &outcome);
+        let was_queried = self.querying.remove(node);
+        let contact = !was_queried && !matches!(problem, Problem::Uncomposable(_));
+        let first = self.print_outcome(node, (round, contact), TextStyle::Bad, &outcome);
         if let Some(failure) = phrases::failure_of(problem) {
-            let under = failure
+            let source = failure
                 .service
                 .as_ref()
                 .map_or_else(|| node.to_string(), ToString::to_string);
             for line in phrases::folded(&failure.output) {
-                self.detail(&format!("{under} | {line}"), Look::Plain);
+                self.detail(&format!("{source} | {line}"), TextStyle::Plain);
             }
         }
         if let Problem::Fenced { log, .. } = problem {
-            // Who tried in vain, perhaps this one itself, did not bring what it holds.
-            let (vain, log): (Vec<&String>, Vec<&String>) =
+            // Prefer the entries that explain the current release to attempts that were themselves fenced.
+            let (refused, log): (Vec<&String>, Vec<&String>) =
                 log.iter().partition(|line| line.ends_with(" fenced"));
-            let log = if log.is_empty() { vain } else { log };
-            let rest = log.len().saturating_sub(LOG_SHOWN);
+            let log = if log.is_empty() { refused } else { log };
+            let rest = log.len().saturating_sub(MAX_LOG_LINES);
             for line in log.iter().skip(rest) {
                 let line = phrases::short_digests(line);
-                self.detail(&format!("its log | {line}"), Look::Plain);
+                self.detail(&format!("machine log | {line}"), TextStyle::Plain);
             }
             if rest > 0 {
                 let root = self.mesh.nodes.get(node).map(|node| &node.root);
                 let root = root.map_or_else(String::new, |root| format!("{root}/"));
                 self.detail(
-                    &format!("what was before that stands in {root}log on {node}"),
-                    Look::Plain,
+                    &format!("earlier entries are in {root}log on {node}"),
+                    TextStyle::Plain,
                 );
             }
         }
         if let Some(after) = phrases::aftermath(problem, first) {
-            self.detail(&after, Look::Plain);
+            self.detail(&after, TextStyle::Plain);
         }
     }
 
-    fn detail(&mut self, text: &str, look: Look) {
+    fn detail(&mut self, text: &str, look: TextStyle) {
         let line = Columns::margin("").look(look, text);
-        self.say(&line);
+        self.print(&line);
     }
 
     fn details(&mut self, texts: &[String]) {
         for text in texts {
-            self.detail(text, Look::Plain);
+            self.detail(text, TextStyle::Plain);
         }
     }
 
     fn progress(&mut self, node: &NodeName, progress: &Progress) {
         self.bars.advance(node, progress);
-        let loud = match progress {
+        let show = match progress {
             Progress::Retrying { .. } => !self.ui.quiet,
             Progress::Sent { .. } => false,
             Progress::Step { .. } => {
-                self.said_before(node, None);
+                self.is_repeat(node, None);
                 self.ui.verbose
             }
-            // A check that is tried again and again says the same.
+            // A retried check repeats its output.
             Progress::Output { service, line } => {
                 let line = format!("{service} | {line}");
-                !self.said_before(node, Some(line)) && self.ui.verbose
+                !self.is_repeat(node, Some(line)) && self.ui.verbose
             }
         };
-        if loud {
+        if show {
             let line = self
                 .columns
                 .line("", node, None)
-                .look(Look::Faint, message(progress));
+                .look(TextStyle::Faint, message(progress));
             self.ui.note(&line);
         }
     }
 
-    /// Whether a line was printed before in this step; `None`: a step begins.
-    fn said_before(&mut self, node: &NodeName, line: Option<String>) -> bool {
-        let Some(under_way) = self.under_way.get_mut(node) else {
+    /// Records `line` and returns whether the current step already printed it. `None` starts a new step.
+    fn is_repeat(&mut self, node: &NodeName, line: Option<String>) -> bool {
+        let Some(active) = self.active.get_mut(node) else {
             return false;
         };
         match line {
             None => {
-                under_way.said.clear();
+                active.seen.clear();
                 false
             }
-            Some(line) if under_way.said.len() < SAID_MOST => !under_way.said.insert(line),
-            Some(line) => under_way.said.contains(&line),
+            Some(line) if active.seen.len() < MAX_SEEN_LINES => !active.seen.insert(line),
+            Some(line) => active.seen.contains(&line),
         }
     }
 
-    /// What a machine did with what it was sent.
+    /// Describes a successful send.
     fn sent(&self, took: Option<Duration>, applied: &Applied) -> String {
         if self.heading.dry_run {
             let files = usize::try_from(applied.files).unwrap_or(usize::MAX);
             return match files {
-                0 => "would be sent, no file that it lacks".to_owned(),
+                0 => "would be sent, no new files".to_owned(),
                 _ => format!(
                     "would be sent {}, {}",
                     phrases::count(files, "file"),
@@ -384,12 +377,12 @@ impl<'a> Narrator<'a> {
         self.steps(&begin, applied).join(", ")
     }
 
-    /// What was loaded, applied, removed and checked.
+    /// Lists the steps that ran, after `begin`.
     fn steps(&self, begin: &str, applied: &Applied) -> Vec<String> {
         let has = |name: &ServiceName, what: fn(&Service) -> bool| {
             self.mesh.services.get(name).is_some_and(what)
         };
-        // A service without `apply` takes its files by itself.
+        // No command ran for a service without `apply`.
         let ran = applied
             .applied
             .iter()
@@ -411,5 +404,68 @@ impl<'a> Narrator<'a> {
     }
 }
 
-/// How many lines of a fenced machine's log are shown: who was there last.
-pub(super) const LOG_SHOWN: usize = 3;
+/// Width of `round 0  `.
+const LABEL_WIDTH: usize = 9;
+/// Width of `flushed  `.
+const SEND_REASON_WIDTH: usize = 9;
+const MIN_REASON_WIDTH: usize = 36;
+const MAX_REASON_WIDTH: usize = 64;
+/// Width of the reason column on terminals narrower than `WIDE_TERMINAL`.
+const NARROW_REASON_WIDTH: usize = 20;
+const WIDE_TERMINAL: usize = 110;
+/// A longer name shifts the rest of its own line.
+const MAX_NODE_WIDTH: usize = 24;
+
+/// Column widths. Lines are printed as events arrive, so they cannot be laid out as one table.
+struct Columns {
+    node: usize,
+    /// Minimum and maximum width of the reason column.
+    reasons: (usize, usize),
+    /// Width of the reason column in the current round.
+    reason: usize,
+}
+
+impl Columns {
+    fn new(width: Option<usize>, mesh: &Mesh) -> Self {
+        let widest = mesh.nodes.keys().map(|node| node.as_str().len()).max();
+        let reasons = match width {
+            Some(width) if width < WIDE_TERMINAL => (NARROW_REASON_WIDTH, NARROW_REASON_WIDTH),
+            _ => (MIN_REASON_WIDTH, MAX_REASON_WIDTH),
+        };
+        Self {
+            node: widest.unwrap_or(0).min(MAX_NODE_WIDTH),
+            reasons,
+            reason: reasons.0,
+        }
+    }
+
+    /// Widens the reason column to fit `reason`. The width is reset when a round `begins`.
+    fn fit_reason(&mut self, reason: usize, begins: bool) {
+        let (min, max) = self.reasons;
+        if begins {
+            self.reason = min;
+        }
+        if reason <= max {
+            self.reason = self.reason.max(reason);
+        }
+    }
+
+    fn margin(label: &str) -> Line {
+        Line::new().column(TextStyle::Plain, label, LABEL_WIDTH)
+    }
+
+    fn line(&self, label: &str, node: &NodeName, summons: Option<Summons>) -> Line {
+        let width = self.node.saturating_add(2);
+        let line = Self::margin(label).column(TextStyle::Strong, node, width);
+        match summons {
+            Some(Summons::Named) => line.column(TextStyle::Plain, "named", SEND_REASON_WIDTH),
+            Some(Summons::Flushed) => line.column(TextStyle::Plain, "flushed", SEND_REASON_WIDTH),
+            None => line,
+        }
+    }
+
+    fn reason(&self, line: Line, why: &str) -> Line {
+        let width = self.reason.saturating_add(2);
+        line.column(TextStyle::Plain, format!("{why}  "), width)
+    }
+}

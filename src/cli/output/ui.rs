@@ -1,22 +1,23 @@
-//! The only place that writes to the program's streams: results on stdout, everything else on stderr.
+//! The program's output streams: results go to stdout, everything else to stderr.
 //!
-//! A reader that goes away (`grid status | head`) is no error.
+//! A closed pipe (`grid status | head`) is not an error.
 
 use std::io::{self, IsTerminal as _, Write};
 use std::os::fd::AsFd;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use anstream::{AutoStream, ColorChoice};
 use serde::Serialize;
 
 use super::excerpt::excerpt;
-use super::exit::CommandError;
-pub use super::line::{Line, Look, clean};
-use super::passphrase::Terminal;
+pub use super::line::{Line, TextStyle, clean};
+use super::progress::{SharedBars, lock, with_bars_suspended};
 use super::redact;
+use crate::cli::exit::{CommandError, Exit};
+use crate::cli::passphrase::Terminal;
 use crate::delivery::{AskPassphrase, Gate};
 
-/// When there is colour.
+/// When to use colour.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, clap::ValueEnum)]
 pub enum Color {
     /// On a terminal, unless `NO_COLOR` is set.
@@ -28,8 +29,8 @@ pub enum Color {
     Never,
 }
 
-/// A text without the numbers that the system's errors have besides their words.
-pub(super) fn without_number(text: &str) -> String {
+/// Removes every ` (os error N)` from a message.
+pub(crate) fn strip_errno(text: &str) -> String {
     let mut parts = text.split(" (os error ");
     let mut kept = parts.next().unwrap_or_default().to_owned();
     for part in parts {
@@ -46,19 +47,16 @@ pub(super) fn without_number(text: &str) -> String {
     kept
 }
 
-/// How wide the terminal is that a stream goes to; `None`: it goes to none.
+/// The terminal width, or `None` if the stream is not a terminal.
 fn width_of(stream: &(impl AsFd + io::IsTerminal)) -> Option<usize> {
     let (width, _) = terminal_size::terminal_size_of(stream.as_fd())?;
     (width.0 > 0).then(|| usize::from(width.0))
 }
 
-/// An error with its causes, each said once: many an error says its cause itself.
-pub(super) fn causes(error: &anyhow::Error) -> String {
+/// Formats an error chain, skipping causes that an outer message already includes.
+pub(crate) fn causes(error: &anyhow::Error) -> String {
     let mut text = String::new();
-    for cause in error
-        .chain()
-        .map(|cause| without_number(&cause.to_string()))
-    {
+    for cause in error.chain().map(|cause| strip_errno(&cause.to_string())) {
         if text.is_empty() {
             text = cause;
         } else if !text.contains(&cause) {
@@ -77,11 +75,11 @@ fn to_json(value: &impl Serialize, one_line: bool) -> serde_json::Result<String>
     }
 }
 
-/// The program's streams.
+/// The program's output streams and output options.
 pub struct Ui {
     out: AutoStream<io::Stdout>,
     err: AutoStream<io::Stderr>,
-    bars: Arc<Bars>,
+    bars: Arc<SharedBars>,
     choice: ColorChoice,
     /// `--json`.
     pub json: bool,
@@ -89,7 +87,7 @@ pub struct Ui {
     pub verbose: bool,
     /// `--quiet`.
     pub quiet: bool,
-    /// Whether a person can be asked: stdin and stderr are a terminal.
+    /// Whether prompts are possible: stdin and stderr are both terminals.
     pub interactive: bool,
 }
 
@@ -100,7 +98,7 @@ impl std::fmt::Debug for Ui {
 }
 
 impl Ui {
-    /// The streams of this process.
+    /// Wraps this process's stdout and stderr.
     #[must_use]
     pub fn new(color: Color) -> Self {
         let choice = match color {
@@ -120,8 +118,8 @@ impl Ui {
         }
     }
 
-    /// Shows progress bars from now on, if stderr is a terminal. Lines are written between them.
-    pub(super) fn show_bars(&mut self) -> Option<indicatif::MultiProgress> {
+    /// Enables progress bars if stderr is a terminal. Other output is printed above them.
+    pub(crate) fn show_bars(&mut self) -> Option<indicatif::MultiProgress> {
         if self.json || self.quiet || !io::stderr().is_terminal() {
             return None;
         }
@@ -130,38 +128,37 @@ impl Ui {
         Some(bars)
     }
 
-    /// Takes the bars away.
-    pub(super) fn hide_bars(&mut self) {
+    pub(crate) fn hide_bars(&mut self) {
         if let Some(bars) = lock(&self.bars).take() {
-            // A terminal that is gone shows no bars.
+            // Fails only if the terminal has closed.
             let _ = bars.clear();
         }
     }
 
-    /// How wide the terminal is that results go to; `None`: they go to none.
+    /// The terminal width, or `None` if stdout is not a terminal.
     #[must_use]
     pub fn width(&self) -> Option<usize> {
         width_of(&io::stdout())
     }
 
-    /// Whether results go to a terminal.
+    /// Whether stdout is a terminal.
     #[must_use]
     pub fn result_is_on_a_terminal(&self) -> bool {
         io::stdout().is_terminal()
     }
 
-    /// A line of the result.
+    /// Prints a line to stdout.
     ///
     /// # Errors
-    /// When stdout cannot be written to, but for a reader that went away.
+    /// If the write fails for any reason other than a closed pipe.
     pub fn result(&mut self, line: &Line) -> Result<(), CommandError> {
         self.results(std::slice::from_ref(line))
     }
 
-    /// Lines of the result, written at once.
+    /// Prints lines to stdout in one write.
     ///
     /// # Errors
-    /// Those of [`Ui::result`].
+    /// See [`Ui::result`].
     pub fn results(&mut self, lines: &[Line]) -> Result<(), CommandError> {
         let mut text = String::new();
         for line in lines {
@@ -177,10 +174,10 @@ impl Ui {
         super::line::table(headers, rows)
     }
 
-    /// A result as JSON, on one line where it is one event of many.
+    /// Prints JSON to stdout. Set `one_line` for event streams.
     ///
     /// # Errors
-    /// Those of [`Ui::result`].
+    /// See [`Ui::result`].
     pub fn json(&mut self, value: &impl Serialize, one_line: bool) -> Result<(), CommandError> {
         let text = to_json(value, one_line).and_then(|text| {
             if redact::keys(&text) == text {
@@ -190,9 +187,9 @@ impl Ui {
             redact::keys_in_json(&mut value);
             to_json(&value, one_line)
         });
-        // JSON escapes control characters; what turns directions is escaped here.
+        // serde_json leaves bidirectional marks and some control characters unescaped.
         let mut text: String = text
-            .map_err(|error| CommandError::new(super::exit::Exit::Failed, error))?
+            .map_err(|error| CommandError::new(Exit::Failed, error))?
             .chars()
             .map(|c| match c {
                 '\n' => c.to_string(),
@@ -208,41 +205,45 @@ impl Ui {
         self.write_out(text.as_bytes())
     }
 
-    /// Bytes of the result that are this program's own: help, completions, man pages, a manifest.
+    /// Writes to stdout without sanitising. Only for output that grid generates, such as man pages and manifests.
     ///
     /// # Errors
-    /// Those of [`Ui::result`].
+    /// See [`Ui::result`].
     pub fn own_bytes(&mut self, bytes: &[u8]) -> Result<(), CommandError> {
         self.write_out(bytes)
     }
 
-    /// A line besides the result.
+    /// Prints a line to stderr.
     pub fn note(&mut self, line: &Line) {
         let text = line.styled(width_of(&io::stderr()));
         self.write_err(text.as_bytes());
     }
 
-    /// A line besides the result that `--quiet` leaves out.
+    /// Prints a line to stderr unless `--quiet` is set.
     pub fn chat(&mut self, line: &Line) {
         if !self.quiet {
             self.note(line);
         }
     }
 
-    /// What to type or do next.
+    /// Prints a `next:` hint to stderr.
     pub fn hint(&mut self, hint: &str) {
-        self.note(&Line::new().column(Look::Strong, "next:", 6).plain(hint));
+        self.note(
+            &Line::new()
+                .column(TextStyle::Strong, "next:", 6)
+                .plain(hint),
+        );
     }
 
-    /// An error, with its causes and hints.
+    /// Prints an error with its causes and hints.
     pub fn error(&mut self, error: &CommandError) {
         // A PEM key spans lines, so it is masked before the text is split.
         let text = redact::keys(&causes(&error.cause)).into_owned();
         let mut lines: &[&str] = &text.lines().collect::<Vec<_>>();
-        let mut begin = Line::new().column(Look::Bad, "error:", 7);
+        let mut prefix = Line::new().column(TextStyle::Bad, "error:", 7);
         while let [line, rest @ ..] = lines {
             lines = rest;
-            self.note(&std::mem::take(&mut begin).plain(line));
+            self.note(&std::mem::take(&mut prefix).plain(line));
             while let Some(shown) = excerpt(lines, width_of(&io::stderr())) {
                 lines = lines.get(shown.len()..).unwrap_or_default();
                 for line in shown {
@@ -255,30 +256,30 @@ impl Ui {
         }
     }
 
-    /// What the argument parser refuses, with the parser's escapes.
-    pub(super) fn usage(&mut self, text: &str) {
+    /// Prints a usage error, keeping clap's styling.
+    pub(crate) fn usage(&mut self, text: &str) {
         self.write_err(redact::keys(text).as_bytes());
     }
 
-    /// Help, or the version, as the argument parser styles it.
-    pub(super) fn help(&mut self, help: &clap::Error) {
+    /// Prints clap's help or version text.
+    pub(crate) fn help(&mut self, help: &clap::Error) {
         let text = help.render().ansi().to_string();
         if help.use_stderr() {
             self.write_err(text.as_bytes());
         } else {
-            // Help that cannot be written has nobody to read it.
+            // Help is best effort.
             let _ = self.write_out(text.as_bytes());
         }
     }
 
-    /// Writes a line besides the result from another thread, whatever is going on in this one.
-    pub(super) fn announcement(&self, line: Line) -> impl FnOnce() + Send + 'static {
-        let tell = self.teller();
-        move || tell(&line)
+    /// Returns a callback that prints `line` to stderr from any thread.
+    pub(crate) fn announcement(&self, line: Line) -> impl FnOnce() + Send + 'static {
+        let print = self.teller();
+        move || print(&line)
     }
 
-    /// Writes lines besides the result from other threads.
-    pub(super) fn teller(&self) -> impl Fn(&Line) + Send + Sync + 'static {
+    /// Returns a callback that prints lines to stderr from any thread.
+    pub(crate) fn teller(&self) -> impl Fn(&Line) + Send + Sync + 'static {
         let (bars, choice) = (Arc::clone(&self.bars), self.choice);
         move |line| {
             let mut err = AutoStream::new(io::stderr(), choice);
@@ -287,27 +288,27 @@ impl Ui {
         }
     }
 
-    /// Writes the last line besides the result, from another thread: no bar is drawn any more.
-    pub(super) fn last_teller(&self) -> impl FnOnce(&Line) + Send + 'static {
-        let (bars, tell) = (Arc::clone(&self.bars), self.teller());
+    /// Returns a callback that hides the progress bars permanently and prints a final line to stderr.
+    pub(crate) fn last_teller(&self) -> impl FnOnce(&Line) + Send + 'static {
+        let (bars, print) = (Arc::clone(&self.bars), self.teller());
         move |line| {
             if let Some(bars) = lock(&bars).take() {
-                // A terminal that is gone shows no bars.
+                // Fails only if the terminal has closed.
                 let _ = bars.clear();
                 bars.set_draw_target(indicatif::ProgressDrawTarget::hidden());
             }
-            tell(line);
+            print(line);
         }
     }
 
-    /// Who can be asked for a passphrase: a person at the terminal, until the gate is shut; `None`: nobody.
-    pub(super) fn asks_passphrases(&self, gate: &Gate) -> Option<Arc<dyn AskPassphrase>> {
+    /// A passphrase prompt that works until `gate` closes, or `None` without a terminal.
+    pub(crate) fn asks_passphrases(&self, gate: &Gate) -> Option<Arc<dyn AskPassphrase>> {
         let terminal = Terminal::new(Arc::clone(&self.bars), gate.clone());
         self.interactive
             .then(|| Arc::new(terminal) as Arc<dyn AskPassphrase>)
     }
 
-    /// Asks on a terminal; `None` where nobody can be asked.
+    /// Asks a yes/no question. Returns `None` without a terminal.
     pub fn ask(&mut self, question: &str) -> Option<bool> {
         if !self.interactive {
             return None;
@@ -326,15 +327,13 @@ impl Ui {
 
     fn write_out(&mut self, bytes: &[u8]) -> Result<(), CommandError> {
         let out = &mut self.out;
-        let mut write = || out.write_all(bytes).and_then(|()| out.flush());
-        let written = match &*lock(&self.bars) {
-            Some(bars) => bars.suspend(write),
-            None => write(),
-        };
+        let written = with_bars_suspended(&self.bars, || {
+            out.write_all(bytes).and_then(|()| out.flush())
+        });
         match written {
             Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
             Err(error) => Err(CommandError::new(
-                super::exit::Exit::Failed,
+                Exit::Failed,
                 anyhow::Error::new(error).context("cannot write to stdout"),
             )),
             Ok(()) => Ok(()),
@@ -346,29 +345,17 @@ impl Ui {
     }
 }
 
-/// Where progress bars are drawn, if anywhere.
-pub(super) type Bars = Mutex<Option<indicatif::MultiProgress>>;
-
-fn lock(bars: &Bars) -> MutexGuard<'_, Option<indicatif::MultiProgress>> {
-    bars.lock().unwrap_or_else(PoisonError::into_inner)
+fn write_err(err: &mut AutoStream<io::Stderr>, bars: &SharedBars, bytes: &[u8]) {
+    // There is nowhere to report a failure of stderr.
+    let _ = with_bars_suspended(bars, || err.write_all(bytes).and_then(|()| err.flush()));
 }
 
-/// Does something on the terminal while nothing else is written to it.
-pub(super) fn meanwhile<T>(bars: &Bars, act: impl FnOnce() -> T) -> T {
-    match &*lock(bars) {
-        Some(bars) => bars.suspend(act),
-        None => act(),
-    }
-}
+pub(crate) use self::strip_errno as without_number; // TEMPORARY
+pub(crate) use super::progress::{SharedBars as Bars, with_bars_suspended as meanwhile}; // TEMPORARY
 
-fn write_err(err: &mut AutoStream<io::Stderr>, bars: &Bars, bytes: &[u8]) {
-    let mut write = || err.write_all(bytes).and_then(|()| err.flush());
-    // Nobody is left to be told.
-    let _ = match &*lock(bars) {
-        Some(bars) => bars.suspend(write),
-        None => write(),
-    };
-}
+// Paths released in 0.1.0.
+#[doc(hidden)]
+pub use super::line::TextStyle as Look;
 
 #[cfg(test)]
 mod tests {
@@ -379,7 +366,7 @@ mod tests {
         let denied = || anyhow::Error::new(io::Error::from(io::ErrorKind::PermissionDenied));
         let says = |text: &str| causes(&denied().context(text.to_owned()));
         assert_eq!(
-            without_number("a: b (os error 13); c (os error x)"),
+            strip_errno("a: b (os error 13); c (os error x)"),
             "a: b; c (os error x)"
         );
         assert_eq!(says("cannot open x"), "cannot open x: permission denied");

@@ -1,19 +1,19 @@
-//! What operators read of a machine that failed: at which step, why, and what it holds after it.
+//! Messages about a failed machine: the step, the cause and the resulting state.
 
 use super::list;
-use crate::cli::ui::without_number;
+use crate::cli::ui::strip_errno;
 use crate::delivery::{FailedStep, Failure};
 use crate::push::{Problem, Whose};
 
-/// A step, as part of a sentence.
-pub(in crate::cli) fn step(step: FailedStep) -> &'static str {
+/// The name of a step, for use within a sentence.
+pub(crate) fn step(step: FailedStep) -> &'static str {
     match step {
-        FailedStep::Resolve => "resolving its name",
+        FailedStep::Resolve => "resolving the host name",
         FailedStep::Connect => "connecting",
-        FailedStep::HostKey => "checking its host key",
+        FailedStep::HostKey => "checking the host key",
         FailedStep::Authenticate => "logging in",
-        FailedStep::Start => "starting the machine side",
-        FailedStep::Lock => "taking the machine's lock",
+        FailedStep::Start => "starting the remote script",
+        FailedStep::Lock => "locking the machine",
         FailedStep::Source => "reading the sources",
         FailedStep::Unpack => "unpacking",
         FailedStep::Verify => "verifying",
@@ -24,25 +24,25 @@ pub(in crate::cli) fn step(step: FailedStep) -> &'static str {
         FailedStep::Apply => "apply",
         FailedStep::Check => "check",
         FailedStep::Remove => "remove",
-        FailedStep::Receipt => "waiting for its receipt",
+        FailedStep::Receipt => "waiting for the result",
     }
 }
 
 /// `load of broker: exit status 1`.
 fn failure(failure: &Failure) -> String {
-    let cause = without_number(&failure.cause);
+    let cause = strip_errno(&failure.cause);
     match &failure.service {
         Some(service) => format!("{} of {service}: {cause}", step(failure.step)),
         None => format!("{}: {cause}", step(failure.step)),
     }
 }
 
-/// How a machine failed, in one line.
-pub(in crate::cli) fn problem(problem: &Problem) -> String {
+/// Describes a machine's failure in one line.
+pub(crate) fn problem(problem: &Problem) -> String {
     match problem {
-        Problem::Unsettled(why) => format!("could not be asked what it holds: {}", failure(why)),
+        Problem::Unsettled(why) => format!("state query failed: {}", failure(why)),
         Problem::Uncomposable(why) => {
-            format!("cannot be composed: {}", without_number(&why.to_string()))
+            format!("cannot be composed: {}", strip_errno(&why.to_string()))
         }
         Problem::NotReached(why) => format!("not reached, {}", failure(why)),
         Problem::Refused(why) | Problem::Unwell(why) => format!("failed at {}", failure(why)),
@@ -56,53 +56,57 @@ pub(in crate::cli) fn problem(problem: &Problem) -> String {
         }
         Problem::Fenced { held, whose, .. } => {
             let push = held.as_ref().map(|held| held.push);
-            format!("fenced: it holds {}", holds(whose, push))
+            format!("fenced: the machine has {}", found_release(whose, push))
         }
     }
 }
 
-/// What a fenced machine holds.
-pub(in crate::cli) fn holds(whose: &Whose, push: Option<u64>) -> String {
+/// Describes the release found on a fenced machine, as a noun phrase.
+pub(crate) fn found_release(whose: &Whose, push: Option<u64>) -> String {
     let push = push.map(|push| format!(" ({push})")).unwrap_or_default();
     match whose {
-        Whose::Nobody => "nothing, or its `token` is gone, though it was sent to".to_owned(),
-        Whose::OtherStore => "what another store sent".to_owned(),
-        Whose::OtherMachine(name) => format!("what this store sent to it as {name}"),
-        Whose::LaterPush => format!("what a later push{push} of another copy of this store sent"),
+        Whose::Nobody => "no release or no `token` file, despite an earlier push".to_owned(),
+        Whose::OtherStore => "a release from another store".to_owned(),
+        Whose::OtherMachine(name) => format!("a release that this store sent to {name}"),
+        Whose::LaterPush => {
+            format!("a release from a later push{push} by another copy of this store")
+        }
         Whose::EarlierPush => {
-            { format!("what an earlier push{push} of this store, or of a copy of it, sent") }
-                .to_owned()
+            format!("a release from an earlier push{push} by this store or a copy of it")
         }
     }
 }
 
-/// What the machine holds after a failure.
-pub(in crate::cli) fn aftermath(problem: &Problem, first: bool) -> Option<String> {
+/// Describes the machine's state after a failure. `first` means that it had no previous release.
+pub(crate) fn aftermath(problem: &Problem, first: bool) -> Option<String> {
     Some(match problem {
         Problem::Unsettled(_) | Problem::Uncomposable(_) => return None,
-        Problem::NotReached(_) => "it received nothing".to_owned(),
-        Problem::Refused(_) | Problem::Fenced { .. } => "nothing was changed there".to_owned(),
-        Problem::Unwell(_) => "it holds what it held; mending it stopped there".to_owned(),
+        Problem::NotReached(_) => "nothing was sent".to_owned(),
+        Problem::Refused(_) | Problem::Fenced { .. } => "the machine is unchanged".to_owned(),
+        Problem::Unwell(_) => "repair stopped; the release is unchanged".to_owned(),
         Problem::RolledBack { lists, .. } => {
-            let back = if first {
-                "taken away again; nothing was there before"
+            let rollback = if first {
+                "rolled back: first release removed"
             } else {
-                "put back: the previous release is in force again"
+                "rolled back to the previous release"
             };
             if lists.is_empty() {
-                back.to_owned()
+                rollback.to_owned()
             } else {
-                format!("{back}, but the newer list of {} stays loaded", list(lists))
+                format!(
+                    "{rollback}, but the new grant list of {} stays loaded",
+                    list(lists)
+                )
             }
         }
         Problem::Uncertain(_) => {
-            "nobody knows what it holds; the next push asks it first".to_owned()
+            "state unknown; the next push queries the machine first".to_owned()
         }
     })
 }
 
-/// The failure, for its output and its hint.
-pub(in crate::cli) fn failure_of(problem: &Problem) -> Option<&Failure> {
+/// The underlying delivery failure, if any.
+pub(crate) fn failure_of(problem: &Problem) -> Option<&Failure> {
     match problem {
         Problem::Unsettled(failure)
         | Problem::NotReached(failure)
@@ -119,12 +123,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_not_heard_is_not_said_to_have_come() {
+    fn a_missing_result_is_not_reported_as_a_completed_step() {
         let uncertain = |step| {
             problem(&Problem::Uncertain(Failure {
                 step,
                 service: None,
-                cause: "it was not done within 3 s".to_owned(),
+                cause: "timed out after 3 s".to_owned(),
                 output: Vec::new(),
                 hint: None,
             }))
@@ -132,7 +136,7 @@ mod tests {
         let receipt = uncertain(FailedStep::Receipt);
         assert_eq!(
             receipt,
-            "uncertain while waiting for its receipt: it was not done within 3 s"
+            "uncertain while waiting for the result: timed out after 3 s"
         );
         assert!(uncertain(FailedStep::Apply).starts_with("uncertain after apply: "));
     }

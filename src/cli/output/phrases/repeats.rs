@@ -1,31 +1,30 @@
-//! Lines that repeat, as a check that is tried again and again prints them: each is shown once, and how often it came.
+//! Collapses repeated command output, such as that of a retried check.
 
 use crate::delivery::LAST_LINES;
 
-/// The most lines that are taken for what a command says each time it is run.
-const BLOCK_MOST: usize = 5;
+/// The longest block of lines that is checked for repetition.
+const MAX_BLOCK_LINES: usize = 5;
 
-/// What a step printed, for people.
-pub(in crate::cli) fn folded(lines: &[String]) -> Vec<String> {
-    // Of more lines than are kept the first are not known.
+/// Returns each run of repeated lines once, with its count.
+pub(crate) fn folded(lines: &[String]) -> Vec<String> {
+    // If the output was truncated, there may have been earlier repetitions.
     let last = match lines.len() < LAST_LINES {
         true => "",
         false => "the last ",
     };
-    let told = runs(lines).into_iter().map(|(line, times)| match times {
+    let collapsed = runs(lines).into_iter().map(|(line, times)| match times {
         1 => line.to_owned(),
         times => format!("{line}  ({last}{times} times)"),
     });
-    told.collect()
+    collapsed.collect()
 }
 
-/// Lines, and how often each stands there in a row; of lines that repeat as a block, the block once, and how often it
-/// stood there: a check that is tried again and again says the same.
+/// Run-length encodes lines. Each line of a repeated block gets the block's count.
 fn runs(lines: &[String]) -> Vec<(&str, usize)> {
     let mut runs: Vec<(&str, usize)> = Vec::new();
     let mut rest = lines;
-    while let Some((line, further)) = rest.split_first() {
-        let repeated = (1..=BLOCK_MOST)
+    while let Some((line, remainder)) = rest.split_first() {
+        let repeated = (1..=MAX_BLOCK_LINES)
             .map(|length| (length, repeats(rest, length)))
             .find(|(_, times)| *times > 1);
         match repeated {
@@ -36,14 +35,14 @@ fn runs(lines: &[String]) -> Vec<(&str, usize)> {
             }
             None => {
                 runs.push((line, 1));
-                rest = further;
+                rest = remainder;
             }
         }
     }
     runs
 }
 
-/// How often the first `length` lines stand there in a row.
+/// Counts consecutive occurrences of the first `length` lines.
 fn repeats(lines: &[String], length: usize) -> usize {
     let block = lines.get(..length);
     let mut blocks = lines.chunks_exact(length);
@@ -56,7 +55,7 @@ mod tests {
     use super::runs;
 
     #[test]
-    fn what_a_check_says_again_and_again_is_shown_once() {
+    fn repeated_lines_and_blocks_are_collapsed() {
         let shown = |text: &str| {
             let lines: Vec<String> = text.split(' ').map(str::to_owned).collect();
             let runs: Vec<String> = runs(&lines)

@@ -1,7 +1,7 @@
-//! A line of output: pieces with a look, columns, and how it is broken where a terminal is narrower than it.
+//! Styled output lines, tables and word wrapping.
 //!
-//! Threat: what a machine, a file or an environment says must not steer the terminal, so every text goes through
-//! [`clean`] on its way into a [`Line`].
+//! Text from machines, files and the environment could contain terminal escape sequences, so everything added to a
+//! [`Line`] passes through [`clean`].
 
 use std::fmt::Display;
 
@@ -9,33 +9,33 @@ use anstyle::{AnsiColor, Style};
 
 use super::redact;
 
-/// On a narrower terminal lines are broken as for this width, in columns.
-const NARROWEST: usize = 20;
-/// How far what goes on in a further line is indented where no column says so.
+/// Lines never wrap at fewer columns than this.
+const MIN_WIDTH: usize = 20;
+/// Indentation of continuation lines that have no column to align with.
 const INDENT: usize = 4;
-/// What is left between two columns where they have to stand closer.
+/// Minimum space between columns.
 const GAP: usize = 2;
-/// A space at which no line is broken; shown as any other.
-const GLUE: char = '\u{a0}';
+/// Prevents a line break; printed as an ordinary space.
+const NO_BREAK_SPACE: char = '\u{a0}';
 
-/// How a piece of text looks.
+/// The style of a span of text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Look {
-    /// As it is.
+pub enum TextStyle {
+    /// Unstyled.
     Plain,
-    /// A name, a heading.
+    /// Bold, for names and headings.
     Strong,
-    /// What is as it should be.
+    /// Green, for success.
     Good,
-    /// What waits or is on hold.
+    /// Yellow, for waits, holds and warnings.
     Warn,
-    /// What failed.
+    /// Red, for failures.
     Bad,
-    /// What matters less.
+    /// Dimmed, for secondary details.
     Faint,
 }
 
-impl Look {
+impl TextStyle {
     const fn style(self) -> Style {
         match self {
             Self::Plain => Style::new(),
@@ -48,8 +48,7 @@ impl Look {
     }
 }
 
-/// A text without anything that could steer a terminal: control characters, and the marks that turn the direction
-/// of what is shown, become U+FFFD.
+/// Makes text safe to print by replacing control characters and bidirectional marks with U+FFFD.
 #[must_use]
 pub fn clean(text: &str) -> String {
     text.chars()
@@ -66,8 +65,8 @@ pub fn clean(text: &str) -> String {
 /// One line of output.
 #[derive(Debug, Clone, Default)]
 pub struct Line {
-    pieces: Vec<(Look, String)>,
-    /// Where columns begin, in characters.
+    spans: Vec<(TextStyle, String)>,
+    /// Start offset of each column, in characters.
     columns: Vec<usize>,
     verbatim: bool,
 }
@@ -85,57 +84,57 @@ impl Line {
         Self::new().plain(text)
     }
 
-    /// What is to be known besides the result: `note: …`.
+    /// A line prefixed with `note:`.
     #[must_use]
     pub fn note(text: impl Display) -> Self {
-        Self::new().look(Look::Warn, "note: ").plain(text)
+        Self::new().look(TextStyle::Warn, "note: ").plain(text)
     }
 
-    /// Goes on in this look.
+    /// Appends styled text.
     #[must_use]
-    pub fn look(mut self, look: Look, text: impl Display) -> Self {
-        self.pieces
+    pub fn look(mut self, look: TextStyle, text: impl Display) -> Self {
+        self.spans
             .push((look, clean(&redact::keys(&text.to_string()))));
         self
     }
 
-    /// Goes on as it is.
+    /// Appends unstyled text.
     #[must_use]
     pub fn plain(self, text: impl Display) -> Self {
-        self.look(Look::Plain, text)
+        self.look(TextStyle::Plain, text)
     }
 
-    /// Goes on in this look, filled up with spaces to `width` characters. What follows is a column of its own.
+    /// Appends styled text padded to `width` characters, and starts a new column.
     #[must_use]
-    pub fn column(self, look: Look, text: impl Display, width: usize) -> Self {
+    pub fn column(self, look: TextStyle, text: impl Display, width: usize) -> Self {
         let text = text.to_string();
         let rest = width.saturating_sub(text.chars().count());
         let mut line = self.look(look, text).plain(" ".repeat(rest));
-        let length = line.pieces.iter().map(|(_, piece)| piece.chars().count());
+        let length = line.spans.iter().map(|(_, span)| span.chars().count());
         line.columns.push(length.sum());
         line
     }
 
-    /// The same, never broken: what stands in it has its place.
+    /// Disables wrapping.
     #[must_use]
     pub fn verbatim(mut self) -> Self {
         self.verbatim = true;
         self
     }
 
-    /// The line with its escapes, without spaces at its end, and with its newline. On a terminal that is `width` columns
-    /// wide it is broken between words, and goes on below its last column that leaves it the room.
-    pub(super) fn styled(&self, width: Option<usize>) -> String {
-        let mut all: Vec<(Look, char)> = self
-            .pieces
+    /// Renders the line with ANSI styles and a newline, without trailing spaces. Given a `width`, wraps between words
+    /// and aligns continuation lines with the last column that leaves enough room.
+    pub(crate) fn styled(&self, width: Option<usize>) -> String {
+        let mut all: Vec<(TextStyle, char)> = self
+            .spans
             .iter()
-            .flat_map(|(look, piece)| piece.chars().map(move |c| (*look, c)))
+            .flat_map(|(look, span)| span.chars().map(move |c| (*look, c)))
             .collect();
         trim_end(&mut all);
         let mut text = String::new();
-        match width.map(|width| width.max(NARROWEST)) {
+        match width.map(|width| width.max(MIN_WIDTH)) {
             Some(width) if !self.verbatim && all.len() > width => {
-                for line in self.broken(all, width) {
+                for line in self.wrap(all, width) {
                     paint(&line, &mut text);
                     text.push('\n');
                 }
@@ -148,7 +147,7 @@ impl Line {
         text
     }
 
-    fn broken(&self, mut all: Vec<(Look, char)>, width: usize) -> Vec<Vec<(Look, char)>> {
+    fn wrap(&self, mut all: Vec<(TextStyle, char)>, width: usize) -> Vec<Vec<(TextStyle, char)>> {
         let margin = all.iter().take_while(|(_, c)| *c == ' ').count();
         let mut columns = self.columns.clone();
         columns.push(margin);
@@ -158,7 +157,7 @@ impl Line {
             .filter(|column| *column > 0 && *column <= width.saturating_mul(2) / 5)
             .max()
             .unwrap_or(INDENT);
-        // The last column comes closer first; those before it stay below those of other lines.
+        // Shrink only the padding before the last column, so that earlier columns stay aligned across lines.
         let last = columns.iter().copied().max().unwrap_or(0).min(all.len());
         if last > hang {
             let before = all.get(..last).unwrap_or_default();
@@ -169,36 +168,36 @@ impl Line {
                 *column = column.saturating_sub(surplus);
             }
         }
-        glue_commands(&mut all, width.saturating_sub(hang));
+        protect_commands(&mut all, width.saturating_sub(hang));
         let mut lines = Vec::new();
         let mut rest = all;
         let mut indent = 0;
-        // How much of the line stands in earlier ones.
-        let mut gone: usize = 0;
+        // Number of characters already emitted.
+        let mut emitted: usize = 0;
         loop {
             let room = width.saturating_sub(indent);
             let at = if rest.len() <= room {
                 rest.len()
             } else {
-                let behind = columns.iter().filter(|column| **column > hang);
+                let later = columns.iter().filter(|column| **column > hang);
                 break_at(
                     &rest,
                     room,
-                    behind.map(|column| column.saturating_sub(gone)),
+                    later.map(|column| column.saturating_sub(emitted)),
                 )
             };
-            let mut further = rest.split_off(at.min(rest.len()));
-            let spaces = further.iter().take_while(|(_, c)| *c == ' ').count();
-            further.drain(..spaces);
-            gone = gone.saturating_add(at).saturating_add(spaces);
+            let mut remainder = rest.split_off(at.min(rest.len()));
+            let spaces = remainder.iter().take_while(|(_, c)| *c == ' ').count();
+            remainder.drain(..spaces);
+            emitted = emitted.saturating_add(at).saturating_add(spaces);
             trim_end(&mut rest);
-            let mut line = vec![(Look::Plain, ' '); indent];
+            let mut line = vec![(TextStyle::Plain, ' '); indent];
             line.append(&mut rest);
             lines.push(line);
-            if further.is_empty() {
+            if remainder.is_empty() {
                 return lines;
             }
-            rest = further;
+            rest = remainder;
             indent = hang;
         }
     }
@@ -213,9 +212,9 @@ pub(super) fn table(headers: &[&str], mut rows: Vec<Vec<Line>>) -> Vec<Line> {
     if rows.is_empty() {
         return Vec::new();
     }
-    let header = |text: &&str| Line::new().look(Look::Faint, text.to_uppercase());
+    let header = |text: &&str| Line::new().look(TextStyle::Faint, text.to_uppercase());
     rows.insert(0, headers.iter().map(header).collect());
-    let text = |cell: &Line| -> String { cell.pieces.iter().map(|(_, s)| s.as_str()).collect() };
+    let text = |cell: &Line| -> String { cell.spans.iter().map(|(_, s)| s.as_str()).collect() };
     let drawn = tabled::builder::Builder::from_iter(rows.iter().map(|row| row.iter().map(text)))
         .build()
         .with(tabled::settings::Style::empty().vertical(SEPARATOR))
@@ -225,8 +224,8 @@ pub(super) fn table(headers: &[&str], mut rows: Vec<Vec<Line>>) -> Vec<Line> {
         let mut line = Line::new();
         for (cell, padded) in row.into_iter().zip(drawn.split(SEPARATOR)) {
             let padding = padded.len().saturating_sub(text(&cell).len());
-            line.pieces.extend(cell.pieces);
-            line = line.column(Look::Plain, "", padding);
+            line.spans.extend(cell.spans);
+            line = line.column(TextStyle::Plain, "", padding);
         }
         // No column starts after the last cell.
         line.columns.pop();
@@ -235,9 +234,13 @@ pub(super) fn table(headers: &[&str], mut rows: Vec<Vec<Line>>) -> Vec<Line> {
     rows.into_iter().zip(drawn.lines()).map(restyle).collect()
 }
 
-/// Where to break a line: before its last column, so that this stands together; else at the last space that there is
-/// room for; else at the first one behind: a word is never cut, so that a fingerprint can be copied.
-fn break_at(line: &[(Look, char)], room: usize, columns: impl Iterator<Item = usize>) -> usize {
+/// Chooses a break: before the last column that starts within `room`, else at the last space within it, else at the
+/// next space. Words are never split, so that fingerprints can be copied.
+fn break_at(
+    line: &[(TextStyle, char)],
+    room: usize,
+    columns: impl Iterator<Item = usize>,
+) -> usize {
     let column = columns
         .filter(|column| *column > 0 && *column <= room)
         .max();
@@ -251,8 +254,8 @@ fn break_at(line: &[(Look, char)], room: usize, columns: impl Iterator<Item = us
         .max(1)
 }
 
-/// Keeps together what stands between backticks, where a line of `room` characters has room for it: a command is copied whole.
-fn glue_commands(line: &mut [(Look, char)], room: usize) {
+/// Prevents breaks inside backticks if the quoted text fits in `room`, so that commands can be copied.
+fn protect_commands(line: &mut [(TextStyle, char)], room: usize) {
     let quotes = line.iter().enumerate().filter(|(_, (_, c))| *c == '`');
     let quotes: Vec<usize> = quotes.map(|(at, _)| at).collect();
     for quoted in quotes.chunks_exact(2) {
@@ -260,23 +263,26 @@ fn glue_commands(line: &mut [(Look, char)], room: usize) {
         let command = line.get_mut(from..=to).unwrap_or_default();
         if command.len() <= room {
             let spaces = command.iter_mut().filter(|(_, c)| *c == ' ');
-            spaces.for_each(|(_, c)| *c = GLUE);
+            spaces.for_each(|(_, c)| *c = NO_BREAK_SPACE);
         }
     }
 }
 
-fn trim_end(line: &mut Vec<(Look, char)>) {
+fn trim_end(line: &mut Vec<(TextStyle, char)>) {
     while line.last().is_some_and(|(_, c)| c.is_whitespace()) {
         line.pop();
     }
 }
 
-fn paint(line: &[(Look, char)], text: &mut String) {
+fn paint(line: &[(TextStyle, char)], text: &mut String) {
     for run in line.chunk_by(|(a, _), (b, _)| a == b) {
-        let style = run.first().map_or(Look::Plain, |(look, _)| *look).style();
-        let shown = |c: char| if c == GLUE { ' ' } else { c };
-        let piece: String = run.iter().map(|(_, c)| shown(*c)).collect();
-        text.push_str(&format!("{style}{piece}{style:#}"));
+        let style = run
+            .first()
+            .map_or(TextStyle::Plain, |(look, _)| *look)
+            .style();
+        let shown = |c: char| if c == NO_BREAK_SPACE { ' ' } else { c };
+        let span: String = run.iter().map(|(_, c)| shown(*c)).collect();
+        text.push_str(&format!("{style}{span}{style:#}"));
     }
 }
 
@@ -285,9 +291,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nothing_in_a_line_can_steer_a_terminal() {
+    fn control_characters_are_replaced() {
         let line = Line::new()
-            .look(Look::Plain, "a\u{1b}[2Jb\r\u{202e}c")
+            .look(TextStyle::Plain, "a\u{1b}[2Jb\r\u{202e}c")
             .plain("d\n");
         let shown = "a\u{fffd}[2Jb\u{fffd}\u{fffd}cd\u{fffd}\n";
         assert_eq!(line.styled(None), shown);
@@ -296,8 +302,8 @@ mod tests {
     #[test]
     fn columns_are_counted_in_characters_and_a_line_ends_without_spaces() {
         let line = Line::new()
-            .column(Look::Plain, "größe", 8)
-            .column(Look::Plain, "x", 4)
+            .column(TextStyle::Plain, "größe", 8)
+            .column(TextStyle::Plain, "x", 4)
             .plain("  ");
         assert_eq!(line.styled(None), "größe   x\n");
     }
@@ -309,7 +315,7 @@ mod tests {
             ["日本", "", "a\tb"],
         ];
         let mut rows = rows.map(|row| row.map(Line::of).to_vec()).to_vec();
-        rows.push(vec![Line::new().look(Look::Good, "db")]);
+        rows.push(vec![Line::new().look(TextStyle::Good, "db")]);
         let lines = table(&["node", "state", "details"], rows);
         let at = |width| -> String { lines.iter().map(|line| line.styled(width)).collect() };
         let plain = |width| anstream::adapter::strip_str(&at(width)).to_string();
@@ -322,18 +328,18 @@ mod tests {
         assert!(table(&["node"], Vec::new()).is_empty());
     }
 
-    fn of_a_push(outcome: &str) -> Line {
+    fn push_line(outcome: &str) -> Line {
         Line::new()
-            .column(Look::Plain, "round 0", 9)
-            .column(Look::Plain, "atlas", 10)
-            .column(Look::Plain, "named", 9)
-            .column(Look::Plain, "never sent", 38)
+            .column(TextStyle::Plain, "round 0", 9)
+            .column(TextStyle::Plain, "atlas", 10)
+            .column(TextStyle::Plain, "named", 9)
+            .column(TextStyle::Plain, "never sent", 38)
             .plain(outcome)
     }
 
     #[test]
     fn a_line_is_broken_between_words_and_goes_on_below_a_column() {
-        let line = of_a_push("sent 0.4 s, loaded accounts, applied billing and more, check ok");
+        let line = push_line("sent 0.4 s, loaded accounts, applied billing and more, check ok");
         let at = |width| line.styled(Some(width));
         insta::assert_snapshot!([at(200), at(100), at(80), at(40), at(5)].join("---\n"), @r#"
         round 0  atlas     named    never sent                            sent 0.4 s, loaded accounts, applied billing and more, check ok
@@ -363,7 +369,7 @@ mod tests {
 
     #[test]
     fn columns_come_closer_before_a_line_is_broken() {
-        let line = of_a_push("sent 0.4 s, loaded accounts");
+        let line = push_line("sent 0.4 s, loaded accounts");
         insta::assert_snapshot!(line.styled(Some(80)), @"round 0  atlas     named    never sent  sent 0.4 s, loaded accounts");
     }
 

@@ -1,32 +1,33 @@
-//! The end of a push: every machine that is not current is named with what keeps it, and what to type next.
-
-mod fences;
-mod hints;
+//! The summary of a push: totals, each machine that is not current with its reason, and hints.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use camino::Utf8Path;
 
-pub(super) use fences::fences;
-use hints::{hints, of_services, to_do, to_mend};
+pub(crate) use crate::cli::hints::fences::fences; // TEMPORARY
+use crate::cli::hints::{
+    self,
+    push::{after_push, describe_fix, failed_nodes, service_hints},
+};
 
-use super::exit::{CommandError, Exit};
-use super::notes;
+pub(crate) use self::print as tell; // TEMPORARY
 use super::phrases::{self, count};
-use super::ui::{Line, Look, Ui};
+use super::ui::{Line, TextStyle, Ui};
+use crate::cli::exit::{CommandError, Exit};
+use crate::cli::notes;
 use crate::mesh::{Loaded, Mesh};
 use crate::push::{Blocker, Problem, Report, Verdict, Waiting};
 use crate::words::{NodeName, ServiceName};
 
-/// As wide as what stands before a machine's name.
-const LABEL: usize = 12;
+/// Width of the status word before each machine name.
+const LABEL_WIDTH: usize = 12;
 
-/// Says how a push ended; with `--json`, which has the results of its own, all of it on stderr.
+/// Prints the summary. With `--json` it goes to stderr, because stdout carries the events.
 ///
-/// `folder`: where the declaration lies. `forgotten`: the machines that `grid forget` took as gone, as the journal has it.
-pub(super) fn tell(
+/// `directory` contains mesh.toml. `forgotten` lists the machines for which the journal records a `grid forget`.
+pub(crate) fn print(
     ui: &mut Ui,
-    (folder, loaded): (&Utf8Path, &Loaded),
+    (directory, loaded): (&Utf8Path, &Loaded),
     report: &Report,
     forgotten: &BTreeSet<NodeName>,
     dry_run: bool,
@@ -38,16 +39,19 @@ pub(super) fn tell(
     } = loaded;
     // Notes come first, so that they cannot scroll a failure away.
     let gossip = phrases::gossip(mesh).map(str::to_owned);
-    for note in gossip.into_iter().chain(lint_notes(folder, mesh, report)) {
+    for note in gossip
+        .into_iter()
+        .chain(lint_notes(directory, mesh, report))
+    {
         ui.note(&Line::note(note));
     }
     let mut lines = vec![headline(mesh, report, dry_run)];
-    lines.extend(named(mesh, report));
+    lines.extend(node_lines(mesh, report));
     if ui.json {
         lines.iter().for_each(|line| ui.note(line));
         if report.failed.values().any(has_output) {
             ui.hint(&format!(
-                "`grid history {}` shows what was printed where it failed",
+                "run `grid history {}` to see the output of the failed step",
                 report.push
             ));
         }
@@ -55,22 +59,22 @@ pub(super) fn tell(
         ui.results(&lines)?;
     }
     if mesh.nodes.is_empty() {
-        ui.hint(phrases::NO_MACHINES);
+        ui.hint(hints::mesh::NO_MACHINES);
     }
     if dry_run {
         ui.chat(&Line::of(
-            "nothing was minted, sent or written, and no machine was asked",
+            "nothing was minted, sent or written, and no machine was contacted",
         ));
-        let (current, behind) = to_mend(report);
+        let (current, behind) = failed_nodes(report);
         let failed: BTreeSet<_> = current
             .into_iter()
             .chain(behind)
             .filter(|node| report.failed.contains_key(*node))
             .collect();
         if !failed.is_empty() {
-            ui.hint(&to_do(mesh, report, failed));
+            ui.hint(&describe_fix(mesh, report, failed));
         }
-        for hint in of_services(report) {
+        for hint in service_hints(report) {
             ui.hint(&hint);
         }
         return Ok(());
@@ -78,39 +82,38 @@ pub(super) fn tell(
     let exit = Exit::from(report.verdict());
     if exit != Exit::Done {
         let meaning = match report.verdict() {
-            Verdict::Fenced => "a machine does not hold what this store sent to it last",
+            Verdict::Fenced => "a machine does not have the release that this store last sent",
             _ => exit.meaning(),
         };
         ui.note(&Line::of(format!("exit {}: {meaning}", exit.code())));
     }
-    for hint in hints(mesh, report, held_by_default, forgotten) {
+    for hint in after_push(mesh, report, held_by_default, forgotten) {
         ui.hint(&hint);
     }
     Ok(())
 }
 
 /// The lint notes of the services whose commands failed.
-fn lint_notes(folder: &Utf8Path, mesh: &Mesh, report: &Report) -> Vec<String> {
+fn lint_notes(directory: &Utf8Path, mesh: &Mesh, report: &Report) -> Vec<String> {
     let failures = report.failed.values().filter_map(phrases::failure_of);
     let failures = failures.filter(|failure| failure.step.runs_what_is_declared());
     let services: BTreeSet<&ServiceName> = failures.filter_map(|f| f.service.as_ref()).collect();
     let services = services.into_iter().filter_map(|it| mesh.services.get(it));
-    notes::folded(folder, services)
+    notes::folded(directory, services)
 }
 
-/// Whether something was printed by the step that failed.
 fn has_output(problem: &Problem) -> bool {
     phrases::failure_of(problem).is_some_and(|failure| !failure.output.is_empty())
 }
 
 fn headline(mesh: &Mesh, report: &Report, dry_run: bool) -> Line {
     let (look, word) = match report.verdict() {
-        _ if dry_run => (Look::Strong, "dry run"),
-        Verdict::Done => (Look::Good, "done"),
-        Verdict::Interrupted => (Look::Bad, "interrupted"),
-        Verdict::Fenced => (Look::Bad, "fenced"),
-        Verdict::Incomplete => (Look::Bad, "incomplete"),
-        Verdict::OutOfRounds => (Look::Bad, "out of rounds"),
+        _ if dry_run => (TextStyle::Strong, "dry run"),
+        Verdict::Done => (TextStyle::Good, "done"),
+        Verdict::Interrupted => (TextStyle::Bad, "interrupted"),
+        Verdict::Fenced => (TextStyle::Bad, "fenced"),
+        Verdict::Incomplete => (TextStyle::Bad, "incomplete"),
+        Verdict::OutOfRounds => (TextStyle::Bad, "out of rounds"),
     };
     let sent = if dry_run { "to send" } else { "sent" };
     let mut parts = vec![
@@ -123,14 +126,14 @@ fn headline(mesh: &Mesh, report: &Report, dry_run: bool) -> Line {
             parts.push(format!("{n} {what}"));
         }
     };
-    more(report.mended.len(), "mended");
+    more(report.mended.len(), "repaired");
     let mut waiting = report.waiting.len();
     if report
         .waiting
         .keys()
         .all(|node| report.failed.contains_key(node))
     {
-        waiting = 0; // each of them is counted already
+        waiting = 0; // already counted as failed
     }
     more(waiting, if waiting == 1 { "waits" } else { "wait" });
     more(rolled_back_before(report).count(), "rolled back before");
@@ -156,13 +159,13 @@ fn headline(mesh: &Mesh, report: &Report, dry_run: bool) -> Line {
         .plain(format!(": {}", parts.join(", ")))
 }
 
-/// Those that did not fail in this push, but in an earlier one.
+/// Machines that an earlier push rolled back and that did not fail in this one.
 fn rolled_back_before(report: &Report) -> impl Iterator<Item = &NodeName> {
     let failed = |node: &&NodeName| !report.failed.contains_key(*node);
     report.rolled_back.iter().filter(failed)
 }
 
-/// Those that are current, and were not sent to, and had not drifted.
+/// Counts the machines that needed neither a send nor a repair.
 fn already_current(report: &Report) -> usize {
     let sent_and_current = report
         .sent
@@ -181,112 +184,110 @@ fn already_current(report: &Report) -> usize {
     report.current.saturating_sub(touched)
 }
 
-/// Why machines were kept back, after what they lack.
+/// A suffix explaining why machines were skipped.
 fn kept_back(report: &Report) -> &'static str {
     if report.interrupted {
-        "; kept back, since this was interrupted"
+        "; skipped because the push was interrupted"
     } else {
-        "; kept back, since too many machines failed (--max-failures)"
+        "; skipped because --max-failures was reached"
     }
 }
 
 /// A line for every machine that is not current.
-fn named(mesh: &Mesh, report: &Report) -> Vec<Line> {
-    let mut lines: Vec<(&str, Look, &NodeName, String)> = Vec::new();
+fn node_lines(mesh: &Mesh, report: &Report) -> Vec<Line> {
+    let mut lines: Vec<(&str, TextStyle, &NodeName, String)> = Vec::new();
     let mut line = |label, look, node, text| lines.push((label, look, node, text));
     for (node, problem) in &report.failed {
-        line("failed", Look::Bad, node, phrases::problem(problem));
+        line("failed", TextStyle::Bad, node, phrases::problem(problem));
     }
     for node in rolled_back_before(report) {
-        let text = "rolled back from what it should be, and nothing has changed since";
-        line("failed", Look::Bad, node, text.to_owned());
+        let text = "an earlier push rolled this release back, and it has not changed since";
+        line("failed", TextStyle::Bad, node, text.to_owned());
     }
     for (node, waiting) in &report.waiting {
         for (service, waiting) in waiting {
             let text =
                 phrases::wait_blocked(mesh, service, &waiting.wait, &blocked(report, waiting));
-            line("waits", Look::Warn, node, text);
+            line("waits", TextStyle::Warn, node, text);
         }
     }
     for (node, services) in &report.revoked {
         let text = match report.on_hold.contains_key(node) {
             true => format!(
-                "{} revoked; what runs there runs on while it is on hold",
+                "{} revoked, but not stopped while the machine is on hold",
                 phrases::list(services)
             ),
             false => format!("{} revoked, so not started", phrases::list(services)),
         };
-        line("revoked", Look::Warn, node, text);
+        line("revoked", TextStyle::Warn, node, text);
     }
     for (node, kept) in &report.keeps {
-        line("stays", Look::Warn, node, phrases::keeps(kept));
+        line("stays", TextStyle::Warn, node, phrases::keeps(kept));
     }
     for (node, renewal) in &report.renewals {
-        line("renewal", Look::Warn, node, phrases::renewal(renewal));
+        line("renewal", TextStyle::Warn, node, phrases::renewal(renewal));
     }
     for (node, reasons) in &report.behind {
         let mut text = phrases::reasons(reasons);
         if report.kept_back.contains(node) {
             text.push_str(kept_back(report));
         }
-        line("behind", Look::Warn, node, text);
+        line("behind", TextStyle::Warn, node, text);
     }
     for node in &report.kept_back {
         if !report.behind.contains_key(node) {
             let text = format!("not contacted{}", kept_back(report));
-            line("kept back", Look::Warn, node, text);
+            line("kept back", TextStyle::Warn, node, text);
         }
     }
     for (node, held) in &report.on_hold {
         let mut text = Vec::new();
         if held.uncertain {
-            text.push("nobody knows what it holds".to_owned());
+            text.push("state unknown".to_owned());
         }
         if !held.owes.is_empty() {
-            text.push(phrases::owes(&held.owes));
+            text.push(phrases::outdated_grants(&held.owes));
         }
         if !held.older.is_empty() {
-            text.push(phrases::older(&held.older));
+            text.push(phrases::old_secrets(&held.older));
         }
         if !held.shut_out.is_empty() {
-            text.push(phrases::shut_out(&held.shut_out));
+            text.push(phrases::locked_out(&held.shut_out));
         }
         if held.named {
-            text.push("it was named, and not sent to".to_owned());
+            text.push("named, but skipped".to_owned());
         }
         if !held.nowhere.is_empty() {
-            text.push(phrases::nowhere(&held.nowhere));
+            text.push(phrases::not_running(&held.nowhere));
         }
         if !text.is_empty() {
-            line("on hold", Look::Warn, node, text.join("; "));
+            line("on hold", TextStyle::Warn, node, text.join("; "));
         }
     }
     for (node, address) in &report.undeclared {
         let held = report.still_held.get(node);
         let holds = match held.filter(|held| !held.is_empty()) {
-            Some(held) => format!(", and may hold {}", phrases::some_of(held)),
+            Some(held) => format!("; may still run {}", phrases::some_of(held)),
             None => String::new(),
         };
         let (label, text) = match address.as_str() {
-            "" => ("undeclared", format!("it left the declaration{holds}")),
+            "" => ("undeclared", format!("no longer in mesh.toml{holds}")),
             address if mesh.nodes.contains_key(node) => (
                 "moved",
-                format!(
-                    "it may still hold what it was sent at {address}, where it was last reached"
-                ),
+                format!("a release may remain at its previous location, {address}"),
             ),
             address => (
                 "undeclared",
-                format!("it left the declaration, was last reached at {address}{holds}"),
+                format!("no longer in mesh.toml, last reached at {address}{holds}"),
             ),
         };
-        line(label, Look::Warn, node, text);
+        line(label, TextStyle::Warn, node, text);
     }
     let none = BTreeSet::new();
     for (node, places) in &report.left_behind {
         let running = report.left_running.get(node).unwrap_or(&none);
         let text = phrases::left_behind(places, running);
-        line("moved", Look::Warn, node, text);
+        line("moved", TextStyle::Warn, node, text);
     }
     let width = lines
         .iter()
@@ -297,15 +298,15 @@ fn named(mesh: &Mesh, report: &Report) -> Vec<Line> {
         .into_iter()
         .map(|(label, look, node, text)| {
             Line::new()
-                .column(look, label, LABEL)
-                .column(Look::Strong, node, width)
+                .column(look, label, LABEL_WIDTH)
+                .column(TextStyle::Strong, node, width)
                 .plain(text)
         })
         .collect()
 }
 
-/// What blocks, where a machine that failed in this push is known to have.
-pub(super) fn blocked(
+/// A waiting service's blockers, with machines that failed or rolled back reported as failed.
+pub(crate) fn blocked(
     report: &Report,
     waiting: &Waiting,
 ) -> BTreeMap<ServiceName, BTreeSet<Blocker>> {

@@ -15,7 +15,7 @@ fn is_base64(c: char) -> bool {
 }
 
 /// Replaces each character of an age or PEM private key with `*`, so that columns stay aligned.
-pub(super) fn keys(text: &str) -> Cow<'_, str> {
+pub(crate) fn keys(text: &str) -> Cow<'_, str> {
     let upper = text.to_ascii_uppercase();
     let mut masked = Cow::Borrowed(text);
     for range in age_keys(&upper).chain(pem_bodies(&upper)) {
@@ -33,7 +33,7 @@ pub(super) fn keys(text: &str) -> Cow<'_, str> {
 }
 
 /// Masks the keys in every string of a JSON value.
-pub(super) fn keys_in_json(value: &mut Value) {
+pub(crate) fn keys_in_json(value: &mut Value) {
     match value {
         Value::String(text) => *text = keys(text).into_owned(),
         Value::Array(items) => items.iter_mut().for_each(keys_in_json),

@@ -1,0 +1,130 @@
+//! Hints for store, lock and identity errors.
+
+use std::io;
+use std::path::Path;
+
+use crate::cli::exported;
+use crate::store::{IdentityError, LockError, StoreError, default_path};
+
+pub(crate) fn store_error(error: &StoreError) -> Option<String> {
+    match error {
+        StoreError::Io { source, .. } => io_error(source).map(str::to_owned),
+        StoreError::SealedForOthers { .. } => Some(format!(
+            "{} $GRID_IDENTITY to use a listed identity, or ask a listed operator to add your key to `recipients` in \
+             mesh.toml and push",
+            set_or_change(exported::identity().is_some())
+        )),
+        _ => None,
+    }
+}
+
+pub(crate) fn lock_error(error: &LockError) -> Option<String> {
+    match error {
+        LockError::Io { source, .. } => io_error(source).map(str::to_owned),
+        LockError::Held { .. } => Some(
+            "retry when that process finishes; if it no longer exists, run `grid unlock`"
+                .to_owned(),
+        ),
+        LockError::HolderLives { holder } => Some(format!(
+            "wait for that process, or run `kill {}` to stop it after the sends in progress",
+            holder.pid
+        )),
+        LockError::NoStore { path } => Some(format!(
+            "set $GRID_STORE to an existing store or a new directory, such as {}",
+            path.join(".grid").display()
+        )),
+        LockError::NoLocks { .. } => None,
+    }
+}
+
+fn set_or_change(is_set: bool) -> &'static str {
+    if is_set { "change or unset" } else { "set" }
+}
+
+/// The hint for a missing identity file when the store already exists.
+pub(crate) fn restore_identity(identity: &Path, store: &Path) -> String {
+    format!(
+        "restore the identity that opens {}, or {} $GRID_IDENTITY; new operators start with `grid init`",
+        store.display(),
+        set_or_change(exported::identity().as_deref() == Some(identity))
+    )
+}
+
+/// The hint for an identity that failed to load. `None` for errors in the file being decrypted.
+pub(crate) fn identity_error(error: &IdentityError) -> Option<String> {
+    let variable = |name| std::env::var_os(name);
+    let usual = || {
+        let path = default_path(
+            variable("XDG_CONFIG_HOME").as_deref(),
+            variable("HOME").as_deref(),
+        );
+        path.map_or_else(
+            |_| "in a file".to_owned(),
+            |path| format!("by default {}", path.display()),
+        )
+    };
+    Some(match error {
+        IdentityError::Missing { path } if exported::identity().as_ref() == Some(path) => {
+            "run `unset GRID_IDENTITY` to use your default identity, or `grid init` to create that file".to_owned()
+        }
+        IdentityError::Missing { .. } => {
+            "run `grid init` to create an identity, or set $GRID_IDENTITY".to_owned()
+        }
+        IdentityError::TooOpen { path, .. } => {
+            format!("run `chmod 600 {}`", path.display())
+        }
+        IdentityError::NoHome => {
+            "set $GRID_IDENTITY to your identity file; `grid init` creates it if missing".to_owned()
+        }
+        IdentityError::Exists { .. } => "run `grid init` again to use the existing identity".to_owned(),
+        IdentityError::NotAnIdentity { .. } => format!(
+            "set $GRID_IDENTITY to the path or text of an age identity ({})",
+            usual()
+        ),
+        IdentityError::Io { path, source, .. } => match source.kind() {
+            io::ErrorKind::IsADirectory => format!(
+                "set $GRID_IDENTITY to the identity file ({}) instead of a directory, or unset it",
+                usual()
+            ),
+            io::ErrorKind::InvalidData => format!(
+                "set $GRID_IDENTITY to the text file that `grid init` creates ({}), or unset it",
+                usual()
+            ),
+            io::ErrorKind::PermissionDenied => format!(
+                "run grid as a user with access to {}, or set $GRID_IDENTITY to your own identity file",
+                path.display()
+            ),
+            _ => return None,
+        },
+        IdentityError::NotForUs { .. }
+        | IdentityError::Passphrase
+        | IdentityError::NotAnAgeFile { .. }
+        | IdentityError::TooLarge
+        | IdentityError::NotText => return None,
+    })
+}
+
+/// The hint for a store directory that is unusable or not writable.
+fn io_error(error: &io::Error) -> Option<&'static str> {
+    use io::ErrorKind::{
+        AlreadyExists, NotADirectory, PermissionDenied, QuotaExceeded, ReadOnlyFilesystem,
+        StorageFull,
+    };
+    match error.kind() {
+        AlreadyExists | NotADirectory => Some(
+            "the store (`.grid` or $GRID_STORE) must be a directory: move the file away and restore the store's \
+             backup; without one, the next push creates a new store",
+        ),
+        PermissionDenied => Some(
+            "run grid as the user who owns the store, with $GRID_IDENTITY set to your own identity; read-only \
+             commands also need write access for locking",
+        ),
+        ReadOnlyFilesystem => Some(
+            "make the store's file system writable; read-only commands also need write access for locking",
+        ),
+        StorageFull | QuotaExceeded => Some(
+            "free disk space, then resume any interrupted push with `grid push --behind`; no minted account is lost",
+        ),
+        _ => None,
+    }
+}

@@ -1,0 +1,10 @@
+//! Terminal output: streams, styling, shared message fragments, and the narration and summary of a push.
+
+mod excerpt;
+pub(super) mod line;
+pub(super) mod narrator;
+pub(super) mod phrases;
+pub(super) mod progress;
+pub(super) mod redact;
+pub(super) mod summary;
+pub mod ui;
