@@ -21,7 +21,7 @@ const QUIT_MESSAGE_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Handles SIGINT and SIGTERM for the rest of the process, and returns the flag that they set.
 ///
-/// The first signal calls `on_interrupt`. The second calls `on_quit`, waits briefly for it, then runs the signal's default
+/// The first signal calls `on_interrupt`. The second calls `on_quit` with a timeout, then runs the signal's default
 /// action. A third terminates immediately. Signals ignored at startup (`nohup`, a shell's `&`) stay ignored.
 ///
 /// # Errors

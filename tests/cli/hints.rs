@@ -197,7 +197,7 @@ fn a_non_empty_directory_is_refused_as_a_store_and_a_new_store_is_reported() {
     ! next: $GRID_STORE names the store's own folder, which may be new: [DIR]/mesh/.grid, say
     [exit 2]
     ");
-    let note = "note: there was no store at ";
+    let note = "note: created a new store at ";
     assert!(made.stderr().contains(note), "{}", made.all());
 }
 

@@ -20,7 +20,7 @@ pub(crate) use sites::{
     authority, authority_expiry, expiry, gossip, identity, renewal, systemd_unit_warnings,
 };
 
-pub(crate) use self::found_release as holds;
+pub(crate) use self::found_release as holds; // TEMPORARY
 pub(crate) use self::locked_out as shut_out; // TEMPORARY
 pub(crate) use self::old_secrets as older; // TEMPORARY
 pub(crate) use self::outdated_grants as owes; // TEMPORARY
@@ -35,7 +35,7 @@ pub(crate) use crate::cli::hints::mesh::moved as elsewhere; // TEMPORARY
 pub(crate) use crate::cli::hints::mesh::provider_in_use as ends_keeping; // TEMPORARY
 pub(crate) use crate::cli::hints::mesh::reissue as issue_again; // TEMPORARY
 pub(crate) use crate::cli::hints::mesh::retire_old_secrets as ends_older; // TEMPORARY
-pub(crate) use crate::cli::hints::mesh::undeclared; // TEMPORARY // TEMPORARY
+pub(crate) use crate::cli::hints::mesh::undeclared; // TEMPORARY
 
 /// `2 machines`.
 pub(crate) fn count(n: usize, noun: &str) -> String {

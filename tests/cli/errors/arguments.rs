@@ -26,7 +26,11 @@ fn a_command_without_json_refuses_it_and_unlock_has_it() {
         &["man", "--json"],
     ] {
         let seen = bench.grid(arguments).exits(2);
-        assert!(seen.stderr().contains("leave --json out"), "{}", seen.all());
+        assert!(
+            seen.stderr().contains("does not support --json"),
+            "{}",
+            seen.all()
+        );
     }
     assert!(!bench.path("x").exists());
     bench.grid(&["push", "--all"]).exits(0);
