@@ -1,11 +1,11 @@
-//! Rule 2, bindings (DESIGN.md, section 3): which account a consumer is composed with, if any.
+//! Rule 2, bindings: chooses the account that a consumer is composed with.
 //!
-//! The newest generation, or else the newest of those that the consumer has in use, that every machine
-//! of its provider has acknowledged, or that stands on the list which the very same bundle loads first.
-//! Thus no consumer starts against a provider that has not heard of it.
+//! A consumer gets the newest generation if every machine of the provider has acknowledged it, otherwise the newest
+//! acknowledged generation it already uses. A grant list loaded earlier in the same bundle counts as acknowledged. So
+//! no consumer starts before its provider has the account.
 //!
-//! A further machine of a provider, which never was sent a list, does not count against a consumer that goes on where it is: one
-//! that is told already what it would be told. It counts where the consumer would be pointed at another host.
+//! An added provider machine that has never received a grant list blocks a running consumer only if that consumer's
+//! endpoint would change.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,8 +18,8 @@ use crate::mesh::{Consumption, Service};
 use crate::provision::Provision;
 use crate::words::{NodeName, ServiceName};
 
-/// What `consumer`, on `node`, is bound to at `provider`; `None`: it waits. `here` is what the bundle of
-/// `node` holds so far. Rule 5 comes first: of a consumer that it does not take away, the newest generation is live.
+/// Binds `consumer` on `node` to `provider`, or returns `None` if it must wait. `here` holds the services placed on
+/// `node` so far. The caller applies rule 5 first, so the newest generation is live.
 #[must_use]
 pub fn bind(
     world: &World<'_>,
@@ -41,7 +41,7 @@ pub fn bind(
         generation: *generation,
         wants: Wants::clone(wants),
     });
-    // Looked up for a further machine only: what a machine was sent is packed until somebody looks at its files.
+    // Evaluated lazily because it unpacks the file list.
     let goes_on_there = || {
         let told = world.machine(node).holds_composed(&consumer.name);
         let endpoint = world.mesh.endpoint(provider);
@@ -53,7 +53,7 @@ pub fn bind(
         wants: grant.wants.clone(),
         nodes: service.nodes.clone(),
     };
-    // A provider that rule 5 takes away acknowledges nothing.
+    // A provider removed by rule 5 acknowledges nothing.
     if !is_taken_away(world, service) {
         let acknowledged = std::iter::once(declared.clone())
             .chain(used)
@@ -66,7 +66,7 @@ pub fn bind(
     (!consumption.wait).then(|| bound(&declared))
 }
 
-/// The grant that a consumer is declared to need: its newest account, with what it wants of it now.
+/// The grant that the declaration requires: the consumer's newest generation with its current settings.
 #[must_use]
 pub fn declared(consumer: &Service, consumption: &Consumption, provision: &Provision) -> Grant {
     Grant {
@@ -76,8 +76,8 @@ pub fn declared(consumer: &Service, consumption: &Consumption, provision: &Provi
     }
 }
 
-/// What a machine admits to `provider` for certain: nobody, where it was sent what it holds at another address, for
-/// whoever answers there now may never have heard of it. `None`: it never was sent a list.
+/// The grants of `provider` that are certainly loaded on `machine`, or `None` if it never received a grant list. Empty
+/// if the machine's location changed, because the new address may be a different host.
 #[must_use]
 pub fn admitted_on<'a>(
     world: &'a World<'_>,
@@ -90,10 +90,8 @@ pub fn admitted_on<'a>(
     world.machine(machine).admits(provider)
 }
 
-/// Whether every machine of the provider has acknowledged the grant: on the list that this bundle
-/// loads first, where the provider is on the same machine; elsewhere on what the machine admits for
-/// certain. A further machine that never was sent a list does not count against a consumer that
-/// `goes_on_there`, where it reaches the provider already; but one at least must admit it.
+/// Whether every machine of the provider has acknowledged `grant`. For `node` itself, the list in this bundle counts. A
+/// machine that never received a list is skipped if `endpoint_unchanged`, but at least one must have the grant.
 fn is_acknowledged(
     world: &World<'_>,
     provider: &Service,
@@ -119,8 +117,8 @@ fn is_acknowledged(
     admitting > 0
 }
 
-/// The consumers of a machine that go on with an account as it was, and the providers of each that have not acknowledged
-/// what it is declared to need by now: another generation, or something else that it wants. They do not wait.
+/// Maps each consumer that keeps running on an older grant to the providers that have not acknowledged its new
+/// generation or settings. These consumers do not wait.
 #[must_use]
 pub fn outdated(
     world: &World<'_>,
@@ -269,7 +267,7 @@ mod tests {
             vec![("billing", bound_at("billing", "broker:1@m0", "m0"))],
         );
         sample.declare("broker@m0+m2");
-        // Consumers are to reach it on m2, which never heard of it.
+        // Consumers are now pointed at m2, which does not have the account.
         let sample = sample.hosted("broker", "m2");
         assert_eq!(
             sample.composed("m1"),
@@ -292,7 +290,7 @@ mod tests {
             sample.composed("m1"),
             "billing(kept)[]; broker()[billing:1]; billing waits for broker"
         );
-        // The machine that it still uses stays.
+        // The provider stays on the machine that is still in use.
         assert_eq!(sample.composed("m0"), "broker(kept)[billing:1]");
     }
 

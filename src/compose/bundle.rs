@@ -1,4 +1,4 @@
-//! A bundle: a manifest and where each content comes from.
+//! A bundle: a manifest and the source of each file's content.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -9,15 +9,15 @@ use zeroize::Zeroizing;
 use super::Release;
 use crate::words::{AbsolutePath, Digest, ServiceName};
 
-/// Where a content comes from.
+/// The source of a file's content.
 #[derive(Clone)]
 pub enum Content {
-    /// Composed. May hold secrets, so it is wiped, and never printed.
+    /// Rendered bytes. They may contain secrets, so they are zeroized on drop and never printed.
     Bytes(Arc<Zeroizing<Vec<u8>>>),
-    /// A source file of the operator's, streamed when it is sent and verified against its digest while it is.
+    /// A file on the controller, streamed during the send and verified against its digest.
     Source(Utf8PathBuf),
-    /// Of a service that stays as last acknowledged: the machine has it, and the store too if it is at most
-    /// 64 KiB.
+    /// Unchanged since the last acknowledged release. The machine has it, and so does the store if it is at most 64
+    /// KiB.
     Kept,
 }
 
@@ -34,19 +34,19 @@ impl std::fmt::Debug for Content {
 /// All files and commands of one machine.
 #[derive(Debug, Clone)]
 pub struct Bundle {
-    /// What it holds.
+    /// The release manifest.
     pub manifest: Arc<Release>,
-    /// Its digest.
+    /// The manifest's digest.
     pub digest: Digest,
     /// The content of every file of the manifest.
     pub contents: BTreeMap<Digest, Content>,
-    /// The providers whose accounts are not closed when they leave the machine: they are in use elsewhere.
+    /// Providers whose accounts stay open when they leave this machine, because they are in use elsewhere.
     pub goes_on: BTreeSet<ServiceName>,
-    /// The services of this release, and of those that may be there, whose check says nothing: an account of theirs is closed.
+    /// Services whose check is skipped because they have a closed account, in this release or one the machine may have.
     pub shut_out: BTreeSet<(Digest, ServiceName)>,
-    /// The services that leave whatever their `remove` says: the operator said that they are gone from the machine.
+    /// Services marked as gone by `grid forget`. They are removed even if their `remove` command fails.
     pub said_gone: BTreeSet<ServiceName>,
-    /// The roots below which the machine lay before, where nothing was delivered to its present one yet. What stood at an absolute
-    /// path before grid was kept there.
+    /// The machine's previous roots, until the first delivery to the current one. They contain the backups of files
+    /// that grid replaced at absolute paths.
     pub former_roots: BTreeSet<AbsolutePath>,
 }

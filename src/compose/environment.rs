@@ -10,33 +10,33 @@ use crate::words::ServiceName;
 /// A variable that cannot be written.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum EnvironmentError {
-    /// Neither reader of the file has one meaning for its value.
+    /// The value contains a control character, which systemd and shells parse differently.
     #[error("the variable {name} of the binding to {provider} holds a control character")]
     ControlCharacter {
-        /// Which.
+        /// The variable name.
         name: String,
-        /// Of which binding.
+        /// The provider.
         provider: ServiceName,
     },
-    /// Of two bindings with one name for a variable, one would hide the other.
+    /// Two bindings define the same variable, even after prefixing.
     #[error(
         "the bindings to {} and to {} both have a variable {name}: call one of them otherwise in `env` of its `provides`",
         providers.0,
         providers.1
     )]
     Ambiguous {
-        /// Which.
+        /// The variable name.
         name: String,
-        /// Of which bindings.
+        /// The providers of the two bindings.
         providers: Box<(ServiceName, ServiceName)>,
     },
 }
 
-/// The text of the file; `None` where no binding has a variable. A name that two bindings share is
-/// written with its provider before it, for each of them (`BROKER_AMQP_URL`), and not without.
+/// Renders the file, or returns `None` if no binding has a variable. A name shared by several bindings is written only
+/// with a provider prefix, as in `BROKER_AMQP_URL`.
 ///
 /// # Errors
-/// When a value holds a control character, or two bindings have the same name for something.
+/// If a value contains a control character, or two names collide.
 pub fn write(
     bindings: &BTreeMap<ServiceName, Binding>,
 ) -> Result<Option<Zeroizing<String>>, EnvironmentError> {
@@ -82,16 +82,15 @@ pub fn write(
     Ok(Some(text))
 }
 
-/// A variable's name with its provider before it. None begins with a digit: a shell would take such a line, with the secret in it, for a
-/// command, and print it.
+/// Prefixes `name` with its provider. The result never starts with a digit: a shell would run such a line as a command
+/// and print the secret in its error.
 fn prefixed(provider: &ServiceName, name: &str) -> String {
     let prefix = provider.as_str().to_uppercase().replace('-', "_");
     let digit = prefix.starts_with(|c: char| c.is_ascii_digit());
     format!("{}{prefix}_{name}", if digit { "_" } else { "" })
 }
 
-/// As it is where no reader treats a character specially, else in double quotes, which a shell and systemd
-/// read alike.
+/// Double-quotes `value` if needed, in a form that systemd and shells parse alike.
 fn quote(value: &str) -> Zeroizing<String> {
     let plain = |c: char| c.is_ascii_alphanumeric() || "_-./:@%+,=?&".contains(c);
     if !value.is_empty() && value.chars().all(|c| plain(c) && c != '&') {

@@ -1,4 +1,4 @@
-//! Why a machine cannot be composed.
+//! Composition errors.
 
 use super::environment;
 use super::other_kind::OtherKind;
@@ -12,7 +12,7 @@ pub enum ComposeError {
     /// The declaration has no such machine.
     #[error("there is no machine {0} in the declaration")]
     NoNode(NodeName),
-    /// Its manifest is longer than [`Manifest::LONGEST`](super::manifest::Manifest::LONGEST).
+    /// The manifest exceeds [`Manifest::MAX_BYTES`](crate::state::manifest::Manifest::MAX_BYTES).
     #[error(
         "{0} has too many files or accounts: what is written down of them is longer than 64 MiB"
     )]
@@ -20,72 +20,71 @@ pub enum ComposeError {
     /// A source cannot be read.
     #[error("{service}: {source}")]
     Source {
-        /// Of which service.
+        /// The service.
         service: ServiceName,
-        /// What and why.
+        /// The cause.
         source: SourceError,
     },
-    /// A template does not render.
+    /// A template failed to render.
     #[error("{service}: {source}")]
     Template {
-        /// Of which service.
+        /// The service.
         service: ServiceName,
-        /// Where and why.
+        /// The cause.
         source: Box<kinds::TemplateError>,
     },
-    /// A list or a binding cannot be written.
+    /// A grant list or binding failed to render.
     #[error("{service}: {source}")]
     Kind {
-        /// Of which service.
+        /// The service.
         service: ServiceName,
-        /// What and why.
+        /// The cause.
         source: kinds::KindError,
     },
-    /// A provider is declared as another kind than it was when it gave accounts.
+    /// A provider's kind changed while it has accounts.
     #[error("{0}")]
     OtherKind(OtherKind),
-    /// The list of a provider that is to leave cannot be written, while somebody still uses it.
+    /// The grant list of a provider that is being removed, but is still in use, failed to render.
     #[error(
         "{service} stays as it is for now, and its list, which changes, cannot be written any more: {why}; put back what is missing, at \
          least until {service} has left"
     )]
     Leaving {
-        /// Which provider.
+        /// The service.
         service: ServiceName,
-        /// What is missing.
+        /// The cause.
         why: String,
     },
     /// The site's files cannot be written.
     #[error("the site of {node}: {why}")]
     Site {
-        /// Of which machine, or of all.
+        /// The machine's name, or `every machine`.
         node: String,
-        /// Why.
+        /// The cause.
         why: String,
     },
-    /// A path does not fit into a release.
+    /// A path is not valid in a release.
     #[error("{service}: {path}: {source}")]
     Path {
-        /// Of which service.
+        /// The service.
         service: ServiceName,
-        /// Which.
+        /// The path.
         path: String,
-        /// Why.
+        /// The cause.
         source: PathError,
     },
     /// An environment variable cannot be written.
     #[error("{service}: {source}")]
     Environment {
-        /// Of which service.
+        /// The service.
         service: ServiceName,
-        /// Which and why.
+        /// The cause.
         source: environment::EnvironmentError,
     },
 }
 
 impl ComposeError {
-    /// What to do about it, as a clause: mend a file beside the declaration, or a service in it, or set a variable.
-    /// Nothing is wrong on the machine.
+    /// The suggested fix, as an imperative clause. It always concerns the controller, never the machine.
     #[must_use]
     pub fn remedy(&self) -> String {
         let place = match self {
@@ -110,7 +109,7 @@ impl ComposeError {
         format!("mend {place}")
     }
 
-    /// The same, of a provider that stays only as last acknowledged.
+    /// Adds the context that `service` is being removed.
     pub(super) fn while_it_leaves(self, service: &ServiceName) -> Self {
         match self {
             Self::Kind { source, .. } => Self::Leaving {

@@ -1,7 +1,7 @@
 //! The files of one service in a manifest.
 //!
-//! A store of ten thousand machines has half a million of them, and nobody looks at those of a machine that is current. So what a store
-//! gives is packed, and listed once somebody looks.
+//! A store of ten thousand machines has half a million entries, and those of current machines are never read. Lists
+//! loaded from the store are therefore compressed until first access.
 
 use std::ops::Deref;
 use std::sync::OnceLock;
@@ -10,25 +10,25 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::manifest::FileEntry;
 
-/// Files, in order of path. It is read as a slice.
+/// File entries sorted by path. Dereferences to a slice.
 #[derive(Debug, Clone, Default)]
 pub struct FileList {
     listed: OnceLock<Vec<FileEntry>>,
-    /// The same, as JSON in an LZ4 block; empty: they are listed.
+    /// The entries as LZ4-compressed JSON. Empty if they were never packed.
     packed: Box<[u8]>,
 }
 
 impl FileList {
-    /// Keeps them in as little memory as they need while nobody looks at them.
+    /// Compresses the entries until their next access.
     pub fn pack(&mut self) {
         if let Some(files) = self.listed.take().filter(|files| !files.is_empty()) {
-            // No file has a part that cannot be written.
+            // Serializing a `FileEntry` cannot fail.
             let json = serde_json::to_vec(&files).unwrap_or_default();
             self.packed = lz4_flex::block::compress_prepend_size(&json).into();
         }
     }
 
-    /// Whether nobody looked at them since.
+    /// Whether the entries are still compressed.
     #[cfg(test)]
     pub fn is_packed(&self) -> bool {
         self.listed.get().is_none()
@@ -36,7 +36,7 @@ impl FileList {
 
     fn unpack(&self) -> Vec<FileEntry> {
         let json = lz4_flex::block::decompress_size_prepended(&self.packed);
-        // It was packed above, from files, and never left this process.
+        // Cannot fail: `pack` produced these bytes in this process.
         serde_json::from_slice(&json.unwrap_or_default()).unwrap_or_default()
     }
 }

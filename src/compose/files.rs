@@ -1,4 +1,4 @@
-//! The files of one service, while they are gathered.
+//! Collects the files of one service during rendering.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use crate::kinds;
 use crate::mesh::Owner;
 use crate::words::{Digest, ReleasePath, ServiceName};
 
-/// 0644, or where it holds a secret 0600, or 0640 where it has an owner.
+/// The mode of a file that declares none.
 pub(super) fn mode_of(secret: bool, owner: Option<&Owner>) -> u16 {
     match (secret, owner) {
         (false, _) => 0o644,
@@ -26,11 +26,11 @@ pub(super) fn is_default_mode(mode: u16) -> bool {
     matches!(mode, 0o644 | 0o600 | 0o640)
 }
 
-/// The files of one service, while they are gathered.
+/// The files of one service collected so far.
 pub(super) struct Files<'a> {
     pub service: &'a ServiceName,
     pub entries: Vec<FileEntry>,
-    /// Absent: nobody asks for contents.
+    /// `None` if only the manifest is needed.
     pub contents: Option<&'a mut BTreeMap<Digest, Content>>,
 }
 
@@ -42,7 +42,7 @@ impl Files<'_> {
         }
     }
 
-    /// A file as it is there already.
+    /// Adds a file unchanged from the last acknowledged release.
     pub fn keep(&mut self, entry: FileEntry) {
         if let Some(contents) = &mut self.contents {
             contents.entry(entry.sha256).or_insert(Content::Kept);
@@ -50,12 +50,11 @@ impl Files<'_> {
         self.entries.push(entry);
     }
 
-    /// Whether there is a file of this path.
     pub fn has(&self, path: &ReleasePath) -> bool {
         self.entries.iter().any(|entry| entry.path == *path)
     }
 
-    /// A file of these bytes.
+    /// Adds a file from its bytes.
     pub fn add(
         &mut self,
         path: String,
@@ -76,7 +75,7 @@ impl Files<'_> {
         )
     }
 
-    /// A file of a content that is known by its digest.
+    /// Adds a file whose digest and size are already known.
     pub fn push(
         &mut self,
         path: String,
@@ -105,13 +104,13 @@ impl Files<'_> {
         Ok(())
     }
 
-    /// A command, as a text of shell.
+    /// Adds a shell script under `commands/`.
     pub fn command(&mut self, name: &str, text: &str) -> Result<(), ComposeError> {
         let path = format!("commands/{}/{name}", self.service);
         self.add(path, 0o600, None, text.as_bytes(), None)
     }
 
-    /// All of them, in order of path.
+    /// Takes the entries, sorted by path.
     pub fn take(&mut self) -> Vec<FileEntry> {
         self.entries.sort_by(|a, b| a.path.cmp(&b.path));
         std::mem::take(&mut self.entries)

@@ -5,24 +5,24 @@ use super::manifest::ServiceManifest;
 use super::sent::{Attempt, Sent};
 use crate::words::{ServiceName, Token};
 
-/// What a machine was sent at another place than it is declared at now.
+/// The state of a machine at a previous address or root.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Former {
-    /// Where.
+    /// The previous location.
     pub at: Location,
-    /// The token of the send that it last took there.
+    /// The token of the last send accepted there.
     pub token: Option<Token>,
-    /// What it acknowledged there.
+    /// The last release acknowledged there.
     pub sent: Option<Sent>,
-    /// A send there that was not settled.
+    /// An unsettled send to that location.
     pub attempt: Option<Attempt>,
 }
 
 impl Former {
-    /// So many former places of a machine are kept; the oldest go.
+    /// The number of previous locations kept per machine. The oldest are dropped first.
     pub const MOST: usize = 8;
 
-    /// A place that holds nothing, though it may have taken the send of `token`.
+    /// A location without a release, which may still have accepted the send identified by `token`.
     #[must_use]
     pub const fn of(at: Location, token: Option<Token>) -> Self {
         Self {
@@ -33,32 +33,32 @@ impl Former {
         }
     }
 
-    /// The same, with what was acknowledged there.
+    /// Sets the acknowledged release.
     #[must_use]
     pub fn with(mut self, sent: Sent) -> Self {
         self.sent = Some(sent);
         self
     }
 
-    /// Whether anything may lie there but the machine's log.
+    /// Whether a release may remain there.
     #[must_use]
     pub const fn holds_something(&self) -> bool {
         self.sent.is_some() || self.attempt.is_some()
     }
 
-    /// Whether `token` is of a send to this place.
+    /// Whether `token` identifies a send to this location.
     #[must_use]
     pub fn took(&self, token: &Token) -> bool {
         let attempted = self.attempt.as_ref().map(|attempt| &attempt.token);
         self.token.as_ref() == Some(token) || attempted == Some(token)
     }
 
-    /// The services that may be there: as acknowledged, and as attempted.
+    /// The services of the acknowledged and the attempted release.
     pub(super) fn possible(&self) -> impl Iterator<Item = (&ServiceName, &ServiceManifest)> {
         self.possible_by(|_| true)
     }
 
-    /// The same, of what was acknowledged only what `counts`.
+    /// Like `possible`, but includes the acknowledged release only if it passes `counts`.
     pub(super) fn possible_by(
         &self,
         counts: fn(&Sent) -> bool,

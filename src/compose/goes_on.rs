@@ -1,19 +1,15 @@
-//! Whose accounts a machine closes when a provider leaves it (rule 3 has it load an empty list), and what that means for the
-//! others.
+//! Decides whether a provider's accounts are closed when it leaves a machine.
 //!
-//! **It closes them, unless the provider goes on at the very same place on another machine**: one that is to have it, or that
-//! keeps it for now because somebody uses it there. Where consumers reach it may be the same place on another machine (a database
-//! server that is loaded from afar, a cluster, a name that follows the provider): the accounts are in use there, and to close them would
-//! shut everybody out. The same holds for one that comes to a machine and is put back: it closes nothing that another one has.
+//! Rule 3 closes them by loading an empty grant list, unless another machine is assigned the provider, or still keeps
+//! it, at the same endpoint: a remote database, a cluster, or a DNS name that follows the provider. Closing the
+//! accounts would then lock out every consumer. The same applies when a newly added provider is rolled back.
 //!
-//! The place is the declared host and port; without a host, the address of the machine. Where that host is another machine of the
-//! provider, consumers are sent there and not here, so that the place of this one is its own address. Of a provider that was sent
-//! without a host, the port is not known: what is at the same address then counts as the same place, since an account that stays open
-//! is told, and one that is closed in use is not.
+//! The endpoint is the declared host and port. The machine's own address is used if no host is declared, or if the host
+//! is another machine of the provider. A provider sent without a host has no recorded port, so the address alone is
+//! compared: an account left open gets reported, whereas one closed while in use does not.
 //!
-//! **Where it closed them, the others load theirs again.** The machines of one provider may share their accounts, as those of a cluster do
-//! whatever address each has, or may have their own; nobody tells grid. So whoever has the provider still has its list loaded again after that
-//! ([`closes`]).
+//! grid cannot know whether a provider's machines share their accounts. So after one of them closes accounts
+//! ([`closes`]), the others reload their grant lists.
 
 use std::collections::BTreeSet;
 
@@ -25,11 +21,11 @@ use crate::kinds::Endpoint;
 use crate::mesh::{Mesh, Service};
 use crate::words::{NodeName, ServiceName};
 
-/// Where the accounts of a provider are.
+/// The server that stores a provider's accounts.
 #[derive(Debug, Clone)]
 struct Place {
     host: String,
-    /// Absent: it is not known.
+    /// `None` if unknown.
     port: Option<u16>,
 }
 
@@ -52,8 +48,8 @@ impl From<Endpoint> for Place {
     }
 }
 
-/// Where the accounts are that a provider loads on `node`, if its host is declared: there; or on `node`, where that host is another
-/// machine of the provider.
+/// The endpoint that stores the accounts loaded on `node`: the declared one, or `node` itself if the declared host is
+/// another machine of the provider. `None` if no host is declared.
 #[must_use]
 pub fn place_on(mesh: &Mesh, provider: &Service, node: &NodeName) -> Option<Endpoint> {
     let declared = provider.declared_endpoint()?;
@@ -72,7 +68,7 @@ pub fn place_on(mesh: &Mesh, provider: &Service, node: &NodeName) -> Option<Endp
     })
 }
 
-/// Where the accounts are that `node` may hold of a provider, as it was sent: of one without a host, wherever the machine lay.
+/// The servers that may store the accounts of `held`. Without a declared host, every address that `node` has had.
 fn places(world: &World<'_>, node: &NodeName, held: &ServiceManifest) -> Vec<Place> {
     match (&held.endpoint, &held.grants) {
         (Some(endpoint), _) => vec![endpoint.clone().into()],
@@ -89,15 +85,15 @@ fn places(world: &World<'_>, node: &NodeName, held: &ServiceManifest) -> Vec<Pla
     }
 }
 
-/// The providers whose accounts are not to be closed when they leave `node`, or when they come there and are put back. Where nobody
-/// knows `whatever_is_there`, since somebody else may have sent to the machine, these are all that are declared with a host, and elsewhere.
+/// The providers whose accounts must stay open when they leave `node` or are rolled back there. With `state_unknown`
+/// (another store may have sent to the machine), this includes every provider with a declared host on another machine.
 #[must_use]
 pub fn goes_on(
     world: &World<'_>,
     node: &NodeName,
     whatever_is_there: bool,
 ) -> BTreeSet<ServiceName> {
-    // What was taken as gone may be there all the same, and leave now.
+    // A forgotten service may still be on the machine and leave with this send.
     let releases = world.machine(node).releases();
     let leaving = releases.flat_map(|release| &release.services);
     let leaving = leaving.filter(|(name, held)| {
@@ -105,7 +101,7 @@ pub fn goes_on(
         places.any(|place| goes_on_at(world, node, name, &place))
     });
     let all = world.mesh.services.values().filter(|service| {
-        // Of one without a host, what is there is its own.
+        // Without a declared host, the accounts are local to the machine.
         whatever_is_there && service.declared_endpoint().is_some()
     });
     let coming = world.services_on(node).chain(all);
@@ -116,7 +112,7 @@ pub fn goes_on(
     names.cloned().collect()
 }
 
-/// Whether a provider that leaves `node` goes on at `place` on another machine.
+/// Whether a provider that leaves `node` continues at `place` on another machine.
 fn goes_on_at(world: &World<'_>, node: &NodeName, name: &ServiceName, place: &Place) -> bool {
     let declared = world.mesh.services.get(name);
     let declared = declared.filter(|service| !is_taken_away(world, service));
@@ -133,7 +129,7 @@ fn goes_on_at(world: &World<'_>, node: &NodeName, name: &ServiceName, place: &Pl
         })
 }
 
-/// Whether a provider that comes to `node` is to be on another machine as well, or may be held by one at the place where it is to be.
+/// Whether another machine is assigned this provider, or may have it at its declared endpoint.
 fn is_elsewhere_too(world: &World<'_>, node: &NodeName, service: &Service) -> bool {
     let name = &service.name;
     let place = world.mesh.endpoint(name).map(Place::from);
@@ -143,7 +139,7 @@ fn is_elsewhere_too(world: &World<'_>, node: &NodeName, service: &Service) -> bo
     })
 }
 
-/// Whether a machine other than `node`, of those that `counts`, may hold a provider at `place`.
+/// Whether a machine other than `node` passes `counts` and may have the provider at `place`.
 fn is_held_at(
     world: &World<'_>,
     node: &NodeName,
@@ -161,7 +157,7 @@ fn is_held_at(
     others.any(|other| is_held(other) && counts(other))
 }
 
-/// The providers whose accounts `machine` closes when it takes `wanted`, but for those that `go_on`, as it held them.
+/// The providers whose accounts `machine` closes when it applies `wanted`, excluding `continuing`.
 pub fn closes<'a>(
     machine: &'a Machine,
     wanted: &'a Manifest,
@@ -172,8 +168,7 @@ pub fn closes<'a>(
     })
 }
 
-/// Whether the accounts of a provider, as a machine held it, may be those of its other machines. One without a declared host is on one
-/// machine, and has its accounts there.
+/// Whether the provider's machines may share accounts. Without a declared host, it runs on one machine only.
 #[must_use]
 pub fn may_be_shared(held: &ServiceManifest) -> bool {
     held.endpoint.is_some()
@@ -209,12 +204,12 @@ mod tests {
         let sent = |sample: Sample| sample.sent("m0", vec![("broker", at("db"))]);
         assert_eq!(on_m0(&sent(moved("db"))), ["broker"]);
         assert!(on_m0(&sent(moved("other"))).is_empty());
-        // Its address was that of its machine, so that it was another one.
+        // Sent without a host, so its accounts were local to m0.
         let own = moved("db").sent("m0", vec![("broker", with("billing:1"))]);
         assert!(on_m0(&own).is_empty());
         let own = Sample::of(&["broker@m1"]).sent("m0", vec![("broker", at("m0"))]);
         assert!(on_m0(&own).is_empty());
-        // On no machine any more, its accounts are closed.
+        // The provider is unassigned, so its accounts are closed.
         let none = Sample::of(&["broker"]).hosted("broker", "db");
         assert!(on_m0(&sent(none)).is_empty());
         // One of several leaves.
@@ -230,7 +225,7 @@ mod tests {
         };
         assert!(on_m0(&both(Sample::of(&["broker"]))).is_empty());
         assert!(on_m0(&both(Sample::of(&["broker@m2"]))).is_empty());
-        // The other keeps it for now, as somebody uses it there.
+        // m1 keeps the provider because a consumer is bound to it there.
         let used = both(Sample::of(&["broker@m2", "billing@m3<broker"]))
             .sent("m3", vec![("billing", bound("broker:1@m1"))]);
         assert_eq!(on_m0(&used), ["broker"]);
@@ -247,9 +242,9 @@ mod tests {
         assert_eq!([place(&both, "m0"), place(&both, "m1")], ["m0", "m1"]);
         let shared = sample("broker@m0+m1", "db");
         assert_eq!([place(&shared, "m0"), place(&shared, "m1")], ["db", "db"]);
-        // It is loaded from afar: nobody else has it there.
+        // m1 is not a machine of the provider, so the list is loaded remotely.
         assert_eq!(place(&sample("broker@m0", "m1"), "m0"), "m1");
-        // So it closes them when it leaves, and the other one goes on.
+        // m0 closes only its own accounts when the provider leaves.
         let left = sample("broker@m1", "m1").sent("m0", vec![("broker", at("m0"))]);
         assert!(on_m0(&left).is_empty());
     }
@@ -274,15 +269,15 @@ mod tests {
 
     #[test]
     fn a_provider_goes_on_where_the_address_that_it_had_is_its_declared_host_now_and_the_reverse() {
-        // It was sent without a host, to the machine at address m0.
+        // Sent without a host, to the machine at address m0.
         let moved = |host: &str| Sample::of(&["broker@m1"]).hosted("broker", host);
         let sent = |sample: Sample| sample.sent("m0", vec![("broker", with("billing:1"))]);
         assert_eq!(on_m0(&sent(moved("m0"))), ["broker"]);
         assert!(on_m0(&sent(moved("db"))).is_empty());
-        // It had the address of the other machine as its host.
+        // The declared host was the other machine's address.
         let own = Sample::of(&["broker@m1"]).sent("m0", vec![("broker", at("m1"))]);
         assert_eq!(on_m0(&own), ["broker"]);
-        // It comes, with the address of the machine that still has it, and is put back.
+        // A rollback on the new machine must not close the accounts on the old one.
         let comes = Sample::of(&["broker@m0"]).hosted("broker", "m1");
         let held = comes.sent("m1", vec![("broker", with("billing:1"))]);
         assert_eq!(on_m0(&held), ["broker"]);

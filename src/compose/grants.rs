@@ -1,8 +1,7 @@
-//! Rule 1, grants (DESIGN.md, section 3): what a provider's machines are told.
+//! Rule 1, grants: computes a provider's grant list.
 //!
-//! A provider's list is (a) the newest generation of every provision whose consumer is assigned and
-//! consumes it, or that was issued by hand and nobody consumes; and (b) every generation that is in use. Revoked and
-//! cut ones are on no list. A pure read: it mints nothing.
+//! The list contains (a) the newest generation of each provision that has an assigned consumer or was issued manually,
+//! and (b) every generation in use. Revoked and cut generations are never listed. Computing the list mints nothing.
 
 use super::World;
 use super::manifest::{Grant, Grants};
@@ -45,9 +44,8 @@ pub fn list(world: &World<'_>, provider: &ServiceName) -> Grants {
     grants
 }
 
-/// What the newest generation of an account is granted with: what its consumer, on some machine, is declared to want; or what is
-/// wanted of the provider where nothing is said, if it was issued by hand and nobody consumes it. `None`: it is on no list
-/// unless it is in use.
+/// The settings granted to an account's newest generation: those of its assigned consumer, or the provider's defaults
+/// if it was issued manually and has no consumer. `None` if the account is listed only while in use.
 #[must_use]
 pub fn wanted(
     mesh: &Mesh,
@@ -111,7 +109,7 @@ mod tests {
         };
         assert_eq!(on("billing<broker"), "");
         assert_eq!(on("billing@m1"), "");
-        // So it is too where it was issued anew after it was revoked.
+        // The same applies to an account reissued after a revocation.
         let mut sample = Sample::of(&["broker@m0", "billing@m1"]).issued("broker", "billing");
         sample = sample.revoked("broker", "billing");
         sample.declare("billing@m1<broker");

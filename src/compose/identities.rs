@@ -1,10 +1,10 @@
-//! Rule 6, identities (DESIGN.md, section 7): which identity a site has, and which ones the other sites admit.
+//! Chooses the identity that each site presents and the identities that its peers accept.
 //!
-//! Admitted are, of every site, the newest identity and each that is in use there, by last sent or by an attempt. A site has
-//! its newest identity once every other site has acknowledged it (under `spiffe`, the authority that vouches for it), else
-//! the newest of those in use. A first one waits for nobody; so does one of which minting said that it has waited long
-//! enough. Thus no renewal makes a peer refuse a site that it knew. Of a site that nobody observes the identity
-//! before the newest is admitted too, until the next renewal: nobody knows when its cluster gives that one up.
+//! Peers accept a site's newest identity and every identity in use there. A site switches to its newest identity once
+//! all other sites have acknowledged it (under `spiffe`, its CA), so a renewal never makes a peer reject a known site.
+//! First identities and renewals past their deadline do not wait.
+//!
+//! grid cannot see when an unobserved site switches, so its previous identity stays accepted until the next renewal.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,7 +17,7 @@ use crate::mesh::{Mesh, Node};
 use crate::provision::{Authority, Identity, Need, SiteIdentity, goes_on_from};
 use crate::words::{Digest, MOST_PINS, NodeName, PeerTrust};
 
-/// The site parts that a machine may have: as last acknowledged, and as attempted.
+/// The site sections of the acknowledged and the attempted manifest.
 fn possible(machine: &Machine) -> impl Iterator<Item = Option<&SiteManifest>> {
     let sent = machine.sent.iter().map(|sent| sent.manifest.site.as_ref());
     let attempted = machine.attempt.iter();
@@ -33,7 +33,7 @@ pub fn in_use(machine: &Machine) -> BTreeSet<u32> {
         .collect()
 }
 
-/// Up to which serial a machine surely admits what was minted; `None`: it is no site yet.
+/// The highest serial that the machine certainly trusts, or `None` if it may not be a site.
 #[must_use]
 pub fn knows(machine: &Machine) -> Option<u64> {
     let mut all = possible(machine).map(|site| site.map(|site| site.knows));
@@ -41,7 +41,7 @@ pub fn knows(machine: &Machine) -> Option<u64> {
     all.try_fold(first, |least, knows| Some(least.min(knows?)))
 }
 
-/// Whether the machine of this name is a site whose identity grid makes.
+/// Whether `node` is a site whose identity grid mints.
 fn is_site(world: &World<'_>, node: &NodeName) -> bool {
     world
         .mesh
@@ -50,26 +50,25 @@ fn is_site(world: &World<'_>, node: &NodeName) -> bool {
         .is_some_and(|declared| world.mesh.signals.is_some() && !declared.has_own_identity())
 }
 
-/// Whether grid sends the machine of this name a site, whoever made its identity: it admits what it was sent.
+/// Whether grid delivers site files to `node`, regardless of the origin of its identity.
 fn is_sent_a_site(world: &World<'_>, node: &NodeName) -> bool {
     let declared = world.mesh.nodes.get(node);
     world.mesh.signals.is_some() && declared.is_some_and(|node| node.is_sent_a_site())
 }
 
-/// Up to which serial a machine admits what was minted, if it is a site already: 0 where that is uncertain.
+/// The highest serial that `node` trusts: 0 if uncertain, `None` if it is not a site yet.
 fn acknowledged(world: &World<'_>, node: &NodeName) -> Option<u64> {
     let machine = world.machine(node);
     let is_one = possible(machine).any(|site| site.is_some());
     is_one.then(|| knows(machine).unwrap_or(0))
 }
 
-/// The two sites that have acknowledged least: with them it is said in one look whether all others of a site have
-/// acknowledged something.
+/// The two sites with the lowest acknowledged serials. Two suffice to check all peers of any site in constant time.
 #[derive(Debug, Default)]
 pub struct Slowest([Option<(u64, NodeName)>; 2]);
 
 impl Slowest {
-    /// Looks at all sites.
+    /// Scans all sites.
     #[must_use]
     pub fn of(world: &World<'_>) -> Self {
         let mut slowest = Self::default();
@@ -91,14 +90,14 @@ impl Slowest {
         slowest
     }
 
-    /// Whether some other site than `site` has not acknowledged `serial`.
+    /// Whether a site other than `site` has not acknowledged `serial`.
     fn is_unaware(&self, site: &NodeName, serial: u64) -> bool {
         let mut others = self.0.iter().flatten().filter(|(_, node)| node != site);
         others.any(|(acknowledged, _)| *acknowledged < serial)
     }
 }
 
-/// What the identities of the sites need on `today`.
+/// The identity operations that are due on `today`.
 #[must_use]
 pub fn needs(world: &World<'_>, today: Date) -> Vec<(NodeName, Need)> {
     let sites = world.mesh.nodes.keys().filter(|node| is_site(world, node));
@@ -108,7 +107,7 @@ pub fn needs(world: &World<'_>, today: Date) -> Vec<(NodeName, Need)> {
         .filter_map(|site| {
             let machine = world.machine(site);
             let used = in_use(machine);
-            // Of one that is uncertain nobody knows which it has: it is settled first.
+            // The active identity is unknown until the attempt is settled.
             if used.len() > 1 {
                 return None;
             }
@@ -120,8 +119,8 @@ pub fn needs(world: &World<'_>, today: Date) -> Vec<(NodeName, Need)> {
         .collect()
 }
 
-/// Whether a push on `today` mints the mesh's next authority: the one that issues ends too soon, and there are sites that it
-/// issues for. Sites get identities of the next one once all know it.
+/// Whether a push on `today` must mint a new CA: the current one expires soon and issues for at least one site. The new
+/// CA starts issuing once all sites trust it.
 #[must_use]
 pub fn needs_authority(world: &World<'_>, today: Date) -> bool {
     world.mesh.signals.is_some()
@@ -129,18 +128,17 @@ pub fn needs_authority(world: &World<'_>, today: Date) -> bool {
         && world.mesh.nodes.keys().any(|node| is_site(world, node))
 }
 
-/// Why the mesh's authority is not to be renewed once more.
+/// The reason the mesh CA cannot be renewed again yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum AuthorityWaits {
-    /// Some site does not know the newest one yet, or has an identity of an older one.
+    /// A site does not trust the newest CA yet, or has an identity from an older one.
     UnderWay,
-    /// All have what is new, as far as anybody can say. These, which nobody observes, may show an identity of an older one still, and
-    /// the next renewal of theirs has the others give that up.
+    /// These unobserved sites may still present an identity from an older CA, which their peers would reject after
+    /// another renewal.
     Unseen(BTreeSet<NodeName>),
 }
 
-/// Whether the last renewal of the mesh's authority keeps the next one waiting. What a machine has that is no site any more does not:
-/// nobody renews that.
+/// Checks whether the previous CA renewal blocks the next. Former sites are ignored, since they are never renewed.
 #[must_use]
 pub fn authority_waits(world: &World<'_>) -> Option<AuthorityWaits> {
     let authorities = world.identities.authorities();
@@ -177,7 +175,7 @@ pub fn lacks_identity(world: &World<'_>, node: &NodeName) -> bool {
     is_site(world, node) && world.identities.of(node).is_none()
 }
 
-/// Up to which serial every site surely has acknowledged what was minted; 0 while one is no site yet.
+/// The highest serial that every site has acknowledged. 0 until all of them are deployed.
 fn known_to_all(world: &World<'_>) -> u64 {
     let nodes = world.mesh.nodes.keys();
     let sites = nodes.filter(|node| is_sent_a_site(world, node));
@@ -185,7 +183,7 @@ fn known_to_all(world: &World<'_>) -> u64 {
     known.min().unwrap_or(0)
 }
 
-/// The serial of what has to be known before a site may have an identity: under `pin` itself, under `spiffe` who issued it.
+/// The serial that peers must acknowledge before `identity` is used: its own under `pin`, its CA's under `spiffe`.
 fn to_be_known(world: &World<'_>, identity: &Identity) -> u64 {
     let trust = world.mesh.signals.as_ref().map(|signals| signals.trust());
     match trust.unwrap_or_default() {
@@ -198,7 +196,7 @@ fn to_be_known(world: &World<'_>, identity: &Identity) -> u64 {
     }
 }
 
-/// Whether a site has to have an identity that it does not have, and may not yet.
+/// Whether the site must wait for its peers before switching to its newest identity.
 fn is_blocked(world: &World<'_>, site: &NodeName, identity: &SiteIdentity) -> bool {
     let newest = identity.newest();
     let used = in_use(world.machine(site));
@@ -206,32 +204,32 @@ fn is_blocked(world: &World<'_>, site: &NodeName, identity: &SiteIdentity) -> bo
     !is_free && world.slowest().is_unaware(site, to_be_known(world, newest))
 }
 
-/// How the identity of a site stands.
+/// The status of a site's identity.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, schemars::JsonSchema)]
 pub struct Standing {
-    /// The number of the one that it has, or is composed with.
+    /// The number of the identity that the site is composed with.
     pub number: u32,
-    /// The day on which that one expires, or the authority that issued it.
+    /// The expiry date of the identity or its CA, whichever is earlier.
     #[schemars(with = "String")]
     pub expires: Date,
-    /// The newer one that it does not have yet, because others have to know that first.
+    /// A newer identity that peers must acknowledge before the site uses it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub renewal: Option<Renewal>,
 }
 
-/// A renewal that waits.
+/// A pending identity renewal.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, schemars::JsonSchema)]
 pub struct Renewal {
-    /// The number of the identity that is to come.
+    /// The number of the new identity.
     pub number: u32,
     /// The sites that have not acknowledged it.
     pub waits_for: BTreeSet<NodeName>,
-    /// The first day on which it goes on without them.
+    /// The date from which the renewal proceeds without them.
     #[schemars(with = "String")]
     pub goes_on: Date,
 }
 
-/// How the identities of all sites stand that have one.
+/// The status of every site that has an identity.
 #[must_use]
 pub fn standings(world: &World<'_>) -> BTreeMap<NodeName, Standing> {
     if world.mesh.signals.is_none() {
@@ -268,7 +266,7 @@ pub fn standings(world: &World<'_>) -> BTreeMap<NodeName, Standing> {
     sites().filter_map(standing).collect()
 }
 
-/// For which sites the renewal of a site waits; empty: it does not.
+/// The peers that block the renewal of `site`.
 #[must_use]
 pub fn blocking(world: &World<'_>, site: &NodeName) -> BTreeSet<NodeName> {
     let standing = standings(world).remove(site);
@@ -276,7 +274,7 @@ pub fn blocking(world: &World<'_>, site: &NodeName) -> BTreeSet<NodeName> {
     renewal.map(|renewal| renewal.waits_for).unwrap_or_default()
 }
 
-/// The identity that a site is composed with; `None`: it has none yet.
+/// The identity that a site is composed with, or `None` if none has been minted.
 #[must_use]
 pub fn identity<'a>(world: &World<'a>, site: &NodeName) -> Option<&'a Identity> {
     let identity = world.identities.of(site)?;
@@ -288,8 +286,7 @@ pub fn identity<'a>(world: &World<'a>, site: &NodeName) -> Option<&'a Identity> 
     Some(newest_used.unwrap_or_else(|| identity.newest()))
 }
 
-/// The numbers of the identities of a site that are needed: those in use; and, where nobody observes the site, the one before
-/// the newest, since nobody knows when it is given up there.
+/// The identity numbers to retain: those in use and, for an unobserved site, the one before the newest.
 #[must_use]
 pub fn needed(
     mesh: &Mesh,
@@ -305,7 +302,7 @@ pub fn needed(
     needed
 }
 
-/// The identities of a site that the others admit: the newest, and those that are needed.
+/// The identities of a site that its peers accept: the newest and the [`needed`] ones.
 fn admitted<'a>(
     world: &World<'_>,
     site: &NodeName,
@@ -318,7 +315,7 @@ fn admitted<'a>(
         .filter(move |one| one.number == newest || needed.contains(&one.number))
 }
 
-/// The authorities whose identities somebody admits: the newest, and those that issued any of these.
+/// The CAs to trust: the newest, and the issuers of all accepted identities.
 #[must_use]
 pub fn authorities<'a>(world: &World<'a>) -> Vec<&'a Authority> {
     let all = world.identities.authorities();
@@ -341,7 +338,7 @@ pub fn pins(world: &World<'_>, node: &Node) -> (BTreeSet<Digest>, u64) {
         return (node.pins.clone(), 0);
     };
     if node.has_own_identity() {
-        // Until it has that, it has what grid made.
+        // The site presents a minted identity until it has switched to its own.
         let used = in_use(world.machine(&node.name)).into_iter();
         let mut pins = node.pins.clone();
         let room = MOST_PINS.saturating_sub(pins.len());

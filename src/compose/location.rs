@@ -1,19 +1,19 @@
-//! Where a machine is sent to, as the store keeps it: the declaration may say otherwise by now.
+//! The locations that a machine was sent to, which may differ from the declared one.
 
 use crate::mesh::Node;
 use crate::words::AbsolutePath;
 
-/// Where a machine is sent to.
+/// A machine's address and root directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Location {
-    /// Where it is reached.
+    /// The host name or IP address.
     pub address: String,
-    /// Below which root; absent, in a record of an older grid: the one that is declared.
+    /// The root directory. `None` in older records, where it means the declared root.
     pub root: Option<AbsolutePath>,
 }
 
 impl Location {
-    /// Where a machine is declared.
+    /// The declared location of a machine.
     #[must_use]
     pub fn of(declared: &Node) -> Self {
         Self {
@@ -22,14 +22,14 @@ impl Location {
         }
     }
 
-    /// Whether it is where `declared` says: at that address, below that root.
+    /// Whether the address and root match `declared`.
     #[must_use]
     pub fn is_at(&self, declared: &Node) -> bool {
         self.address == declared.host()
             && self.root.as_ref().is_none_or(|root| *root == declared.root)
     }
 
-    /// For people: the address, and the root unless that is `declared`.
+    /// Formats the address, followed by the root if that differs from the declared one.
     #[must_use]
     pub fn told(&self, declared: Option<&Node>) -> String {
         let other = self

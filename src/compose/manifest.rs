@@ -1,8 +1,7 @@
-//! The manifest: what a bundle holds, and the digest that names it.
+//! The manifest: the list of a bundle's services and files, with hashes but no contents.
 //!
-//! Format 1. It lies on machines and in stores, so it only ever grows by optional fields; another meaning is
-//! another format number. Canonical form: this JSON, without white space, maps and sets in order.
-//! It holds hashes, never contents.
+//! Manifests persist on machines and in stores, so format 1 may only gain optional fields; any other change needs a new
+//! format number. The canonical form is JSON without whitespace, with maps and sets sorted.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,64 +13,62 @@ use crate::words::{
     AbsolutePath, Digest, Generation, MeshName, NodeName, ReleasePath, ServiceName,
 };
 
-/// The format that this grid writes.
+/// The manifest format that this version writes.
 pub const FORMAT: u32 = 1;
 
-/// What a machine is sent.
+/// The description of one machine's release.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct Manifest {
-    /// The format; 1.
+    /// The format version, currently 1.
     pub format: u32,
-    /// Of which mesh.
+    /// The mesh name.
     pub mesh: MeshName,
-    /// For which machine.
+    /// The machine.
     pub node: NodeName,
-    /// Its services.
+    /// The services, by name.
     pub services: BTreeMap<ServiceName, ServiceManifest>,
-    /// Its part in the mesh's signals, if it has one; the files are those of the service `site`.
+    /// The site state, if the machine is a site. Its files belong to the service `site`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub site: Option<SiteManifest>,
 }
 
-/// What a machine has and admits as a site.
+/// A site's identity and trust state.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct SiteManifest {
-    /// The number of its identity.
+    /// The number of the site's identity.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub identity: Option<u32>,
-    /// It admits whatever was minted up to this serial of the mesh.
+    /// The site trusts identities and CAs minted up to this serial.
     pub knows: u64,
 }
 
 /// One service of a bundle.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct ServiceManifest {
-    /// The accounts that its files carry, by provider.
+    /// The service's accounts, by provider.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub bindings: BTreeMap<ServiceName, Bound>,
-    /// The providers among these that it does not wait for: it may be applied before them, where a circle
-    /// leaves no other way.
+    /// The providers consumed with `wait = false`. The service may be applied before them to break a cycle.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub unwaited: BTreeSet<ServiceName>,
-    /// Its kind and settings, if it provides: from these its list can be written, whatever the declaration
-    /// says by then.
+    /// The provider's kind and settings, kept so that its grant list can be rendered after the declaration changes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub provides: Option<Provider>,
-    /// Where the accounts are that it loads, if it provides and the declaration names its host rather than leave it to the machine's
-    /// address: what is there may go on when it leaves this machine.
+    /// The endpoint that stores the provider's accounts, if a host is declared. Such accounts may stay open when the
+    /// provider leaves this machine.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub endpoint: Option<Endpoint>,
-    /// Its grant list, if it provides.
+    /// The grant list, if the service is a provider.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub grants: Option<Grants>,
-    /// Its files and commands, in order of path.
+    /// The files and commands, sorted by path.
     pub files: FileList,
-    /// Time limits of its steps, in seconds.
+    /// The step timeouts, in seconds.
     pub limits: StepSeconds,
-    /// How often it was to be put in force again there, though nothing of it had changed: `Machine::again`.
+    /// A counter that is incremented to reapply an unchanged service.
     #[serde(default, skip_serializing_if = "is_never")]
     pub again: u32,
-    /// How often its list was to be loaded again there, though nothing of it had changed: `Machine::reloads`.
+    /// A counter that is incremented to reload an unchanged grant list.
     #[serde(default, skip_serializing_if = "is_never")]
     pub reloads: u32,
 }
@@ -84,84 +81,83 @@ const fn is_never(times: &u32) -> bool {
     *times == 0
 }
 
-/// A consumer's account, as its files carry it.
+/// The account that a consumer is bound to.
 #[derive(
     Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, schemars::JsonSchema,
 )]
 pub struct Bound {
-    /// Which generation.
+    /// The account's generation.
     pub generation: Generation,
-    /// What the consumer wanted when it was bound.
+    /// The settings that the consumer requested when it was bound.
     pub wants: Wants,
     /// The provider's machines when it was bound.
     pub nodes: BTreeSet<NodeName>,
 }
 
-/// One line of a grant list.
+/// One entry of a grant list.
 #[derive(
     Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, schemars::JsonSchema,
 )]
 pub struct Grant {
-    /// Whose account.
+    /// The consumer.
     pub consumer: ServiceName,
-    /// Which generation of it.
+    /// The account's generation.
     pub generation: Generation,
-    /// What it may do.
+    /// The account's permissions and settings.
     pub wants: Wants,
 }
 
-/// A grant list by generation: a pure read of what was issued.
+/// A grant list. It identifies accounts by generation and contains no secrets.
 pub type Grants = BTreeSet<Grant>;
 
 /// A file of a release.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct FileEntry {
-    /// Below the release.
+    /// The path relative to the release directory.
     pub path: ReleasePath,
     /// Permission bits.
     pub mode: u16,
-    /// `user` or `user:group`; absent: whom the machine side runs as.
+    /// `user` or `user:group`. Default: the user that receives the release.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub owner: Option<String>,
-    /// Of its content.
+    /// The digest of the content.
     pub sha256: Digest,
-    /// In bytes.
+    /// The size in bytes.
     pub size: u64,
-    /// Where it is installed besides.
+    /// An absolute path at which the file is also installed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub install: Option<AbsolutePath>,
 }
 
-/// Time limits of a service's steps, in whole seconds.
+/// The timeouts of a service's steps, in seconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct StepSeconds {
-    /// `test`.
+    /// The timeout of `test`.
     pub test: u64,
-    /// Loading a grant list, and reading it back.
+    /// The timeout for loading and verifying a grant list.
     pub load: u64,
-    /// `apply`.
+    /// The timeout of `apply`.
     pub apply: u64,
-    /// Until `check` holds.
+    /// The time allowed for `check` to succeed.
     pub check: u64,
-    /// `remove`.
+    /// The timeout of `remove`.
     pub remove: u64,
 }
 
-/// The steps of a service that are a command on the machine. Each stands in the release as a text of shell,
-/// at [`Step::path`].
+/// A service step that runs on the machine, stored in the release as a shell script at [`Step::path`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Step {
-    /// Before the switch.
+    /// Validates the new files before the release is activated.
     Test,
-    /// Makes a provider admit its list, from standard input.
+    /// Loads the grant list from standard input into the provider.
     Load,
-    /// Reads the list back, from standard input.
+    /// Checks the provider against the grant list on standard input.
     Verify,
-    /// Makes the service take its files.
+    /// Makes the service use its new files.
     Apply,
-    /// Holds when the service is well.
+    /// Succeeds if the service is healthy.
     Check,
-    /// When the service leaves.
+    /// Runs when the service is removed.
     Remove,
 }
 
@@ -176,7 +172,7 @@ impl Step {
         Self::Remove,
     ];
 
-    /// Its name, in paths and in output.
+    /// The name used in paths and output.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -189,13 +185,13 @@ impl Step {
         }
     }
 
-    /// Where it stands in a release: `commands/<service>/<step>`.
+    /// The script's path in a release: `commands/<service>/<step>`.
     #[must_use]
     pub fn path(self, service: &ServiceName) -> String {
         format!("commands/{service}/{}", self.name())
     }
 
-    /// Where the list that closes every account stands, for when a provider leaves.
+    /// The path of the empty grant list, which closes all accounts when a provider is removed.
     #[must_use]
     pub fn empty_path(service: &ServiceName) -> String {
         format!("commands/{service}/empty")
@@ -203,13 +199,13 @@ impl Step {
 }
 
 impl Manifest {
-    /// The longest that is composed, sent and kept, in canonical bytes: some 300,000 files.
+    /// The maximum canonical size, enough for about 300,000 files.
     pub const LONGEST: usize = 64 * 1024 * 1024;
 
     /// The canonical bytes.
     #[must_use]
     pub fn canonical(&self) -> Vec<u8> {
-        // Neither maps with keys other than text nor failing implementations are among the types.
+        // Cannot fail: all map keys are strings and no field has a fallible serializer.
         serde_json::to_vec(self).unwrap_or_default()
     }
 
@@ -224,9 +220,8 @@ impl Manifest {
         self.services.values().flat_map(|service| &service.files)
     }
 
-    /// The services in the order in which they are loaded and applied: providers before the consumers
-    /// that are bound to them here, else by name. In a circle the one comes first that waits for none of those
-    /// that are left; so no consumer that waits is applied before its provider's list is loaded.
+    /// The services in apply order: providers before their local consumers, otherwise by name. A cycle is broken at a
+    /// service that waits for none of the remaining ones, so a waiting consumer always follows its provider.
     #[must_use]
     pub fn apply_order(&self) -> Vec<&ServiceName> {
         let mut left: Vec<(&ServiceName, &ServiceManifest)> = self.services.iter().collect();
@@ -250,7 +245,7 @@ impl Manifest {
 }
 
 impl ServiceManifest {
-    /// The file of its grant list, `services/<service>/grants.<extension>`.
+    /// The grant list file, `services/<service>/grants.<extension>`.
     #[must_use]
     pub fn grant_file(&self, service: &ServiceName) -> Option<&FileEntry> {
         let prefix = format!("services/{service}/grants.");
@@ -259,7 +254,8 @@ impl ServiceManifest {
             .find(|file| self.grants.is_some() && file.path.as_str().starts_with(&prefix))
     }
 
-    /// Whether its files tell `consumer`, which it is, that `provider` is reached at `endpoint`. Every kind has these entries.
+    /// Whether this service, named `consumer`, is bound to `provider` at `endpoint`. Every kind's binding has `host`
+    /// and `port` entries.
     #[must_use]
     pub fn is_told(
         &self,

@@ -1,20 +1,6 @@
-//! Composition: `(mesh, provisions, last sent, attempts, node) -> bundle`, pure and deterministic
-//! (DESIGN.md, section 3).
+//! Composition: a pure, deterministic function from the declaration and the stored state to a machine's bundle.
 //!
-//! Where each rule of that section lives:
-//!
-//! | rule | file |
-//! |---|---|
-//! | what counts as *in use* | `uses.rs` |
-//! | what counts as *acknowledged* | `sent.rs` |
-//! | 1, grants | `grants.rs` |
-//! | 2, bindings and waiting | `bindings.rs` |
-//! | 3, leaving; 4, moving; 5, revoked | `services.rs`; the order of what rule 3 does in one send: `leave()` in `delivery/receive.sh` |
-//! | what rule 3 closes where a provider leaves, and what is loaded again after that | `goes_on.rs` |
-//! | 6, identities of sites | `identities.rs`; what a site is given: `site.rs`, and for Kubernetes: `resources.rs` |
-//! | whose check says nothing, since an account of it is closed | `shut_out.rs` |
-//! | what the bytes are | `render.rs` and what is below it, `templates.rs`, `manifest.rs` |
-//! | what names them | `release.rs` |
+//! The rules choose each machine's services, bindings and grant lists, and [`render`] turns the result into files.
 
 pub mod bindings;
 pub mod bundle;

@@ -1,5 +1,5 @@
-//! A provider that is declared as another kind than it was when it gave accounts. No account goes over from one kind to another,
-//! so nothing is composed of it: its consumers would be shut out, and what they had would stay open where nobody looks any more.
+//! Refuses to compose a provider whose kind changed while it has accounts. Accounts cannot migrate between kinds: the
+//! consumers would be locked out, and their old accounts would stay open and unmanaged.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -9,23 +9,23 @@ use super::{ComposeError, World};
 use crate::kinds::{Provider, Wants};
 use crate::words::{NodeName, ServiceName};
 
-/// What there is of another kind.
+/// A provider that still has accounts of its previous kind.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OtherKind {
-    /// Which provider.
+    /// The provider.
     pub provider: ServiceName,
-    /// The kind that it had, as the declaration writes it.
+    /// The previous kind.
     pub was: &'static str,
-    /// The kind that it is declared as.
+    /// The declared kind.
     pub now: &'static str,
-    /// Who got accounts of the former kind.
+    /// The consumers with accounts of the previous kind.
     pub consumers: BTreeSet<ServiceName>,
-    /// The machine that admits them although no machine uses them any more; absent: some machine does.
+    /// The machine that still grants these accounts, if they are unused. `None` if they are in use.
     pub unused_on: Option<NodeName>,
 }
 
 impl OtherKind {
-    /// What to do about it, as a clause.
+    /// The suggested fix, as an imperative clause.
     #[must_use]
     pub fn remedy(&self) -> String {
         let Self {
@@ -86,7 +86,7 @@ fn names(consumers: &BTreeSet<ServiceName>) -> String {
     names.join(", ")
 }
 
-/// Refuses to write the list of a provider on `node` while that is to admit, or may admit, accounts of another kind.
+/// Fails if `grants`, or a grant list that may be loaded on `node`, has accounts of another kind.
 pub(super) fn refuse_list(
     world: &World<'_>,
     node: &NodeName,
@@ -112,7 +112,7 @@ pub(super) fn refuse_list(
     }))
 }
 
-/// Refuses to bind `consumer` to an account that a provider of another kind gave.
+/// Fails if `bound` is an account of another kind.
 pub(super) fn refuse_binding(
     name: &ServiceName,
     provider: &Provider,
@@ -131,7 +131,7 @@ pub(super) fn refuse_binding(
     }
 }
 
-/// The first other kind that there is an account of, and who has one of it.
+/// The first kind in `accounts` that differs from the provider's, with its consumers.
 fn of_another<'a>(
     provider: &Provider,
     accounts: impl Iterator<Item = (&'a ServiceName, &'a Wants)>,

@@ -1,4 +1,4 @@
-//! The files of a service in a manifest, told apart by where they stand (the layout is `render.rs`'s).
+//! Classifies a service's files by their path in the release. See [`super::render`] for the layout.
 
 use std::collections::BTreeMap;
 
@@ -8,21 +8,22 @@ use crate::words::{ReleasePath, ServiceName};
 /// Files by path.
 pub type FilesByPath<'a> = BTreeMap<&'a ReleasePath, &'a FileEntry>;
 
-/// The files of a service by what they are.
+/// The files of a service, grouped by role.
 #[derive(Debug, Default)]
 pub struct Parts<'a> {
-    /// Its own.
+    /// The declared files.
     pub own: FilesByPath<'a>,
-    /// Its commands.
+    /// The step scripts.
     pub commands: FilesByPath<'a>,
-    /// Its grant list, and the empty one for when it leaves.
+    /// The grant list, and the empty list used on removal.
     pub list: FilesByPath<'a>,
-    /// What it is told of its providers: bindings, and the environment file that is made of them.
+    /// The binding files and the environment file.
     pub bound: FilesByPath<'a>,
 }
 
 impl<'a> Parts<'a> {
-    /// Sorts them. A service that `is_bound` has bindings, now or in what it is compared with.
+    /// Groups the files. `is_bound` is true if this version of the service, or the one it is compared with, has
+    /// bindings.
     #[must_use]
     pub fn of(name: &ServiceName, service: &'a ServiceManifest, is_bound: bool) -> Self {
         let list = service.grant_file(name).map(|file| &file.path);

@@ -1,5 +1,4 @@
-//! A manifest with the digest that names it, computed once: a push asks for it with every standing, every commit and
-//! every send, and a manifest is long.
+//! A manifest with its cached digest. Manifests are large, and a push needs each digest many times.
 
 use std::collections::BTreeSet;
 use std::ops::Deref;
@@ -10,12 +9,12 @@ use super::manifest::Manifest;
 use crate::mesh::{FilePath, Mesh};
 use crate::words::{AbsolutePath, Digest};
 
-/// A manifest and its digest. It is read like the manifest, and cannot be changed.
+/// An immutable manifest and its digest. Dereferences to the manifest.
 #[derive(Debug, Clone)]
 pub struct Release {
     manifest: Manifest,
     digest: Digest,
-    /// Installed paths with their declared `mode`. The manifest cannot tell one from an equal default without changing its digest.
+    /// Installed paths with a declared `mode`. Marking these in the manifest would change its digest.
     declared_modes: BTreeSet<(AbsolutePath, u16)>,
 }
 
@@ -27,10 +26,10 @@ impl Release {
         Self::named(manifest, digest)
     }
 
-    /// The same of what was just composed, and is to be kept in a store.
+    /// Like [`Release::of`], for a newly composed manifest that will be stored.
     ///
     /// # Errors
-    /// When it is longer than [`Manifest::LONGEST`]: a store would keep it and never read it again.
+    /// If the manifest exceeds [`Manifest::MAX_BYTES`], since the store could not read it back.
     pub fn composed(manifest: Manifest) -> Result<Self, ComposeError> {
         let canonical = manifest.canonical();
         if canonical.len() > Manifest::LONGEST {
@@ -40,7 +39,7 @@ impl Release {
         Ok(Self::named(manifest, digest))
     }
 
-    /// Of a manifest whose digest is certain: it was just verified, or it was sealed under that name.
+    /// Trusts `digest`, which the caller has verified or authenticated by decryption.
     #[must_use]
     pub fn named(manifest: Manifest, digest: Digest) -> Self {
         Self {
@@ -89,7 +88,7 @@ impl Deref for Release {
     }
 }
 
-/// By digest, which is what names a release.
+/// Releases are compared by digest.
 impl PartialEq for Release {
     fn eq(&self, other: &Self) -> bool {
         self.digest == other.digest
@@ -102,7 +101,7 @@ impl Eq for Release {}
 mod tests {
     use super::*;
 
-    /// A manifest with one file, whose owner has a name of so many bytes.
+    /// A manifest with one file, whose owner name is `owner` bytes long.
     fn manifest(owner: usize) -> Manifest {
         let file = serde_json::json!({
             "path": "services/app/a", "mode": 0o644, "owner": "x".repeat(owner), "sha256": Digest::of(b""), "size": 0,

@@ -1,15 +1,15 @@
-//! From an outline to the bytes of a bundle.
+//! Renders an outline into a bundle.
 //!
-//! Where things stand in a release:
+//! The layout of a release:
 //!
 //! ```text
 //! services/<service>/<path>                       its own files
 //! services/<consumer>/bindings/<provider>/<entry> the binding (servicebinding.io)
 //! services/<consumer>/<consumer>.env              the same for EnvironmentFile=
 //! services/<provider>/grants.<extension>          the grant list
-//! installs/<service>/<path>                       what is installed at the absolute path
-//! commands/<service>/<step>                       its commands, as texts of shell
-//! commands/<provider>/empty                       the list that closes every account, for when it leaves
+//! installs/<service>/<path>                       files installed at an absolute path
+//! commands/<service>/<step>                       step scripts
+//! commands/<provider>/empty                       the empty grant list, loaded on removal
 //! ```
 
 mod kept;
@@ -36,27 +36,26 @@ use crate::kinds::{self, Account};
 use crate::mesh::{FileContent, FilePath, Node, Service};
 use crate::words::{AbsolutePath, Command, Digest, NodeName, ServiceName};
 
-/// The largest content that a store keeps, in bytes (DESIGN.md, section 6).
+/// The size of the largest file whose content the store keeps.
 pub const STORED_AT_MOST: u64 = 64 * 1024;
 
 /// A composed machine.
 #[derive(Debug, Clone)]
 pub struct Composition {
-    /// What it gets.
+    /// The bundle to send.
     pub bundle: Bundle,
-    /// Why it gets that: what waits, what is revoked.
+    /// The result of the rules, including waiting and revoked services.
     pub outline: Outline,
 }
 
-/// A machine's site, as it is delivered.
+/// A machine's site, rendered as a service.
 struct DeliveredSite {
-    /// The service that it is delivered as.
     service: ServiceName,
     manifest: ServiceManifest,
     site: SiteManifest,
 }
 
-/// Composes machines of one world; templates are compiled and sources read once.
+/// Composes the machines of one declaration, compiling each template and reading each source once.
 #[derive(Debug)]
 pub struct Composer {
     templates: Templates,
@@ -70,7 +69,7 @@ impl std::fmt::Debug for dyn Sources {
 }
 
 impl Composer {
-    /// For the machines of one declaration.
+    /// Creates a composer for `mesh`.
     #[must_use]
     pub fn new(mesh: &crate::mesh::Mesh, sources: Arc<dyn Sources>) -> Self {
         Self {
@@ -82,7 +81,7 @@ impl Composer {
     /// Composes one machine.
     ///
     /// # Errors
-    /// When a source, a template or a value of it cannot be had or written.
+    /// If a source cannot be read, or a template or value fails to render.
     pub fn compose(&self, world: &World<'_>, node: &NodeName) -> Result<Composition, ComposeError> {
         let mut contents = BTreeMap::new();
         let (release, outline) = self.lay_out(world, node, Some(&mut contents))?;
@@ -100,7 +99,7 @@ impl Composer {
         })
     }
 
-    /// The same without contents, for whoever asks only how a machine stands.
+    /// Like [`Composer::compose`], without keeping file contents.
     ///
     /// # Errors
     /// Those of [`Composer::compose`].
@@ -112,7 +111,7 @@ impl Composer {
         self.lay_out(world, node, None)
     }
 
-    /// Composes one machine; contents are kept where there is room for them.
+    /// Composes one machine, collecting file contents in `contents` if given.
     fn lay_out(
         &self,
         world: &World<'_>,
@@ -182,7 +181,7 @@ impl Composer {
         Ok((release, outline))
     }
 
-    /// The machine's site, as the service that it is delivered as and what its manifest says.
+    /// Renders the machine's site, if it has one.
     fn site(
         &self,
         world: &World<'_>,
@@ -210,7 +209,7 @@ impl Composer {
         }))
     }
 
-    /// A service as the declaration says now.
+    /// Renders a service from the declaration.
     fn declared(
         &self,
         world: &World<'_>,
@@ -279,7 +278,7 @@ impl Composer {
         })
     }
 
-    /// The bindings of a consumer, and its environment file.
+    /// Renders a consumer's bindings and environment file.
     fn bindings(
         &self,
         world: &World<'_>,
@@ -349,7 +348,7 @@ impl Composer {
         Ok(all)
     }
 
-    /// The files that the declaration gives a service.
+    /// Renders a service's declared files.
     fn own_files(
         &self,
         world: &World<'_>,
@@ -422,7 +421,7 @@ fn seconds(limits: crate::mesh::Limits) -> StepSeconds {
     }
 }
 
-/// Below which other roots `node` lay, where nothing was delivered to where it is declared now.
+/// The previous roots of `node`, until the first delivery to its declared location.
 fn former_roots(world: &World<'_>, node: &NodeName) -> BTreeSet<AbsolutePath> {
     let declared = world.mesh.nodes.get(node).map(|node| &node.root);
     let former = world.machine(node).left().iter();

@@ -1,11 +1,8 @@
-//! The mesh as Kubernetes resources: `GridNetwork`, a `GridSite` for each machine with its pins, and the Secrets that they
-//! refer to (DESIGN.md, section 7; the signals contract, *Resources*).
+//! Renders the mesh as Kubernetes resources: a `GridNetwork`, one `GridSite` per machine, and their Secrets.
 //!
-//! Nothing is minted here. What is not there is not referred to: a Secret without a key of ours, the key that seals
-//! membership. Under `pin` a site without a pin is refused by all others, so an operator who renders a mesh that has not given
-//! each of its sites an identity yet is told so by name.
+//! Rendering mints nothing and omits references to keys that grid does not have, such as the gossip key.
 //!
-//! Threat: a site's key leaves the store in [`secrets`] only, as a text that redacts itself; the authority's key never does.
+//! A site's private key is exported only by [`secrets`], as a redacting [`Secret`]. The CA key is never exported.
 
 use std::collections::BTreeMap;
 
@@ -23,32 +20,32 @@ use crate::signals::manifests::secret::{
 use crate::signals::manifests::site::{Pins, SiteInput, site};
 use crate::words::{MOST_PINS, MeshName, NodeName, ObjectName, PeerTrust, Secret};
 
-/// Where the authority's certificate lies in a Secret.
+/// The Secret data key of the CA certificate.
 const CA: &str = "ca.crt";
 
-/// Why there are no resources.
+/// A failure to render the resources.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ResourceError {
-    /// Sites that peers would refuse.
+    /// These sites have no identity, so their peers would reject them.
     #[error(
         "no identity was minted yet for {}: under trust \"pin\" its peers would refuse it",
         names(.0)
     )]
     NoIdentity(Vec<NodeName>),
-    /// More pins than peers take.
+    /// A site has more pins than peers accept.
     #[error("{site} has {count} pins, and its peers take {MOST_PINS}: settle it by a push first")]
     Pins {
-        /// Whose.
+        /// The site.
         site: NodeName,
-        /// How many.
+        /// The number of pins.
         count: usize,
     },
-    /// A key cannot be written.
+    /// A private key cannot be encoded.
     #[error("the key of {site}: {why}")]
     Key {
-        /// Whose.
+        /// The site.
         site: NodeName,
-        /// Why.
+        /// The cause.
         why: CertificateError,
     },
 }
@@ -66,10 +63,10 @@ fn names(nodes: &[NodeName]) -> String {
     }
 }
 
-/// Whether every site has the identity by which its peers would know it.
+/// Checks that every site has an identity if trust is `pin`.
 ///
 /// # Errors
-/// Names those that have none.
+/// Lists the sites without one.
 pub fn all_have_identities(world: &World<'_>) -> Result<(), ResourceError> {
     let trust = world.mesh.signals.as_ref().map(|signals| signals.trust());
     let by_pin = trust == Some(PeerTrust::Pin);
@@ -84,10 +81,10 @@ pub fn all_have_identities(world: &World<'_>) -> Result<(), ResourceError> {
     }
 }
 
-/// The `GridNetwork`, and the `GridSite` of every machine by name. With `at` they are meant for that site's own cluster: the
-/// network says where it is, and refers to its certificate if grid makes that.
+/// The `GridNetwork`, then each machine's `GridSite` in name order. With `at`, the network is rendered for that site's
+/// cluster: it has the site's region and zone, and refers to its certificate if grid mints it.
 ///
-/// A site that has no pin yet is rendered without: [`all_have_identities`] says whether there is one.
+/// Sites without a pin are rendered too; use [`all_have_identities`] to detect them.
 ///
 /// # Errors
 /// When a site has too many pins.
@@ -148,7 +145,7 @@ fn pins_of(world: &World<'_>, node: &Node) -> Result<Option<Pins>, ResourceError
     }
 }
 
-/// Whether grid makes the identity of a machine's site, and has.
+/// Whether the site uses an identity that grid has minted.
 fn has_identity(world: &World<'_>, node: &Node) -> bool {
     world.mesh.signals.is_some()
         && !node.has_own_identity()
@@ -182,11 +179,10 @@ fn references(world: &World<'_>, how: &Resources, at: Option<&Node>) -> TlsRefer
     }
 }
 
-/// The Secrets that the resources for the cluster of `at` refer to: the certificates of the mesh's authorities, and, where
-/// grid makes the site's identity, its certificate and key.
+/// The Secrets for the cluster of `at`: the CA certificates and, if grid mints them, the site's certificate and key.
 ///
 /// # Errors
-/// When the key cannot be written.
+/// If the key cannot be encoded.
 pub fn secrets(
     world: &World<'_>,
     how: &Resources,

@@ -1,7 +1,7 @@
-//! Small worlds for the tests of the rules.
+//! Test fixtures for the rules.
 //!
-//! A service is `broker@m0` or `billing@m1<broker`: its machines, joined by `+`, and whom it consumes. A name that is
-//! consumed provides. `?` after a consumed name: it does not wait.
+//! A service is written `broker@m0+m1` or `billing@m1<broker`: its name, machines and providers. Every service is also
+//! a provider. A `?` after a provider means `wait = false`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -48,7 +48,7 @@ fn provider() -> Provider {
     Provider::read("rabbitmq", settings).unwrap().unwrap()
 }
 
-/// What a consumer wants; `""`: nothing in particular.
+/// Consumer settings for `vhost`, or the defaults if it is empty.
 pub fn wants(vhost: &str) -> Wants {
     if vhost.is_empty() {
         return provider().default_wants();
@@ -65,7 +65,7 @@ pub fn grant(consumer: &str, number: u32) -> Grant {
     }
 }
 
-/// `billing:1 billing:2` as a list.
+/// Parses a grant list such as `billing:1 billing:2`.
 pub fn list(text: &str) -> Grants {
     text.split_whitespace()
         .map(|line| {
@@ -75,7 +75,7 @@ pub fn list(text: &str) -> Grants {
         .collect()
 }
 
-/// A list as [`list`] reads it.
+/// The inverse of [`list`].
 pub fn told(grants: &Grants) -> String {
     let lines: Vec<String> = grants
         .iter()
@@ -84,7 +84,7 @@ pub fn told(grants: &Grants) -> String {
     lines.join(" ")
 }
 
-/// A world, before anybody looks at it.
+/// The owned inputs of a [`World`].
 pub struct Sample {
     pub mesh: Mesh,
     pub provisions: Provisions,
@@ -117,7 +117,7 @@ impl Sample {
         sample
     }
 
-    /// Declares a service, or declares it anew.
+    /// Adds or replaces a service.
     pub fn declare(&mut self, text: &str) {
         let (left, consumes) = text.split_once('<').unwrap_or((text, ""));
         let (service, machines) = left.split_once('@').unwrap_or((left, ""));
@@ -166,7 +166,7 @@ impl Sample {
         self
     }
 
-    /// Consumers reach it at this host.
+    /// Sets a provider's host.
     pub fn hosted(mut self, service: &str, host: &str) -> Self {
         let service = self.mesh.services.get_mut(service).unwrap();
         service.provides.as_mut().unwrap().host = Some(host.to_owned());
@@ -185,7 +185,7 @@ impl Sample {
         }
     }
 
-    /// An account, as a push mints it.
+    /// Mints an account as a push would.
     pub fn minted(mut self, provider: &str, consumer: &str) -> Self {
         let wanted = [Self::id(provider, consumer)];
         crate::provision::mint(&mut self.provisions, &wanted, Era(1), &mut Zeros);
@@ -221,7 +221,7 @@ impl Sample {
         self
     }
 
-    /// What a machine last acknowledged.
+    /// Sets a machine's acknowledged release.
     pub fn sent(mut self, on: &str, services: Vec<(&str, ServiceManifest)>) -> Self {
         let machine = self.fleet.entry(node(on)).or_default();
         machine.token = Some(token(1));
@@ -238,7 +238,7 @@ impl Sample {
         self
     }
 
-    /// A send to a machine that is not settled.
+    /// Sets a machine's unsettled attempt.
     pub fn attempted(mut self, on: &str, services: Vec<(&str, ServiceManifest)>) -> Self {
         let machine = self.fleet.entry(node(on)).or_default();
         machine.attempt = Some(Attempt {
@@ -250,7 +250,7 @@ impl Sample {
         self
     }
 
-    /// A list that stayed when the rest was rolled back.
+    /// Sets a grant list that stayed loaded after a rollback.
     pub fn stayed(mut self, on: &str, provider: &str, text: &str) -> Self {
         let machine = self.fleet.get_mut(on).unwrap();
         let sent = machine.sent.as_mut().unwrap();
@@ -278,7 +278,7 @@ impl Sample {
         outline.services[service].grants().is_some()
     }
 
-    /// What a machine composes, in a line: services with bindings and lists, then what waits.
+    /// Formats a machine's outline: services with bindings and grant lists, then waiting and revoked services.
     pub fn composed(&self, on: &str) -> String {
         let outline = self.outline(on);
         let mut parts = Vec::new();
@@ -389,7 +389,7 @@ pub fn with(text: &str) -> ServiceManifest {
     held(BTreeMap::new(), Some(list(text)))
 }
 
-/// A consumer: `broker:1@m0+m1`. It has an empty list of its own. Nobody told it where its providers are.
+/// A consumer bound as in `broker:1@m0+m1`, with an empty grant list and no binding files.
 pub fn bound(text: &str) -> ServiceManifest {
     let bindings = text.split_whitespace().map(|part| {
         let (provider, rest) = part.split_once(':').unwrap();
@@ -404,7 +404,7 @@ pub fn bound(text: &str) -> ServiceManifest {
     held(bindings.collect(), Some(Grants::new()))
 }
 
-/// The same of `consumer`, which was told that its providers are at `host`.
+/// Like [`bound`], with binding files that point at `host`.
 pub fn bound_at(consumer: &str, text: &str, host: &str) -> ServiceManifest {
     let mut held = bound(text);
     let mut files = held.files.to_vec();
@@ -425,7 +425,7 @@ pub fn bound_at(consumer: &str, text: &str, host: &str) -> ServiceManifest {
     held
 }
 
-/// The same as [`bound`], of one that does not wait for any of its providers.
+/// Like [`bound`], with `wait = false` for every provider.
 pub fn bound_unwaited(text: &str) -> ServiceManifest {
     let mut held = bound(text);
     held.unwaited = held.bindings.keys().cloned().collect();

@@ -1,5 +1,6 @@
-//! What machines hold, as far as it is known: last sent and unsettled attempts. Here stands one of the two notions that all
-//! rules rest on (DESIGN.md, section 3): *acknowledged*; the other, *in use*, stands in `uses`.
+//! The recorded state of each machine: its last acknowledged release and any unsettled attempt.
+//!
+//! [`Machine::admits`] defines *acknowledged* for the composition rules.
 
 mod admitted;
 mod possible;
@@ -17,20 +18,21 @@ use super::unwell::Unwell;
 use crate::mesh::{Mesh, Node};
 use crate::words::{Digest, NodeName, ServiceName, Token};
 
-/// What a machine last acknowledged.
+/// The last release that a machine acknowledged.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Sent {
-    /// What it holds.
+    /// The release manifest.
     pub manifest: Arc<Release>,
-    /// Lists newer than the manifest's: those that stayed when the rest was rolled back.
+    /// Grant lists newer than the manifest's, which stayed loaded after a rollback.
     pub lists: BTreeMap<ServiceName, Grants>,
-    /// Where it lies.
+    /// The location of the release.
     pub at: Location,
-    /// Whether another store, or another copy of this one, sent it: an account on its lists may have our number and another secret, so that
-    /// none of them is admitted for certain. Until this store has sent.
+    /// Whether another store, or a copy of this one, sent the release. Its accounts may have the same generations but
+    /// different secrets, so none counts as acknowledged.
     pub is_foreign: bool,
-    /// Whether this store never composed it, so that what it holds is the machine's word. Nothing of that is composed again, nor is an
-    /// account in use by it: a machine could have itself sent what it may not read, and accounts made that may more than is declared.
+    /// Whether the manifest was reported by the machine and never composed by this store. It is then never reused and
+    /// keeps no account in use; otherwise a compromised machine could obtain other machines' files or extra
+    /// permissions.
     pub is_hearsay: bool,
 }
 
@@ -44,51 +46,47 @@ impl Sent {
     }
 }
 
-/// A send that was begun and has no receipt yet.
+/// A send that has started and has no receipt yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Attempt {
     /// The token of that send.
     pub token: Token,
-    /// What it carried.
+    /// The release being sent.
     pub manifest: Arc<Release>,
-    /// Where it went; absent, in a record of an older grid: where the machine was last sent to.
+    /// The destination. `None` in older records, where it means the location of the previous send.
     pub at: Option<Location>,
-    /// Whether the machine there refused it, since it holds what another send brought: then nothing of it lies there.
+    /// Whether the fence rejected the send, so that none of it reached the machine.
     pub is_refused: bool,
 }
 
-/// What is known of a machine.
+/// The recorded state of a machine.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Machine {
-    /// The token of the send that it last took, which the next one means to replace; also where that send
-    /// was rolled back. Absent: it never took one.
+    /// The token of the last accepted send, even if it was rolled back. The next send expects to replace it.
     pub token: Option<Token>,
-    /// What it last acknowledged; absent: it was never sent, or forgotten.
+    /// The last acknowledged release. `None` if the machine was never sent to, or was forgotten.
     pub sent: Option<Sent>,
-    /// Where it took the send of its token, while that is a first one which was put back, so that nothing is acknowledged.
+    /// The location of a first send that was rolled back, leaving a token but no release.
     pub put_back: Option<Location>,
     /// A send that is not settled: the machine is *uncertain*.
     pub attempt: Option<Attempt>,
-    /// The bundle that was last rolled back there: not flushed again, only when named or when it
-    /// composes differently.
+    /// The last bundle that was rolled back. It is resent only if the machine is named.
     pub rolled_back: Option<Digest>,
-    /// Services that `grid forget NODE --service` took as gone from it.
+    /// Services marked as gone by `grid forget NODE --service`.
     pub forgotten: BTreeSet<ServiceName>,
-    /// What contacts could not verify or mend of what it holds.
+    /// Verification failures that could not be repaired.
     pub unwell: Unwell,
-    /// Where it lay before, oldest first: what was sent there is still there, for all that is known.
+    /// Previous locations, oldest first. Their releases are assumed to remain.
     pub former: Vec<Former>,
-    /// How often each service was to be put in force again there though the machine may hold its very files: somebody said that it was
-    /// gone, or the machine had lost its token, or was sent to at another place meanwhile. Part of what is composed, so
-    /// that the machine finds a difference.
+    /// Counters that force a service to be reapplied by changing the manifest. Incremented when the service was
+    /// forgotten, the machine lost its token, or it was sent to at another location in between.
     pub again: BTreeMap<ServiceName, u32>,
-    /// How often the list of each provider was to be loaded again there though it had not changed: another machine closed accounts that
-    /// may be the same (`goes_on`). Part of what is composed too.
+    /// Counters that force a grant list to be reloaded, after another machine closed accounts that may be shared.
     pub reloads: BTreeMap<ServiceName, u32>,
 }
 
 impl Machine {
-    /// A machine of which nothing is known.
+    /// A machine with no recorded state.
     #[must_use]
     pub const fn unknown() -> Self {
         Self {
@@ -105,7 +103,7 @@ impl Machine {
         }
     }
 
-    /// What is in force there of these services may not be what was sent last, so they are put in force again.
+    /// Forces `services` to be reapplied by the next send.
     pub fn put_again<'a>(&mut self, services: impl IntoIterator<Item = &'a ServiceName>) {
         for service in services {
             let times = self.again.entry(service.clone()).or_default();
@@ -113,27 +111,27 @@ impl Machine {
         }
     }
 
-    /// The accounts of `provider` may be gone from there, so its list is loaded again.
+    /// Forces the grant list of `provider` to be reloaded by the next send.
     pub fn reload(&mut self, provider: &ServiceName) {
         let times = self.reloads.entry(provider.clone()).or_default();
         *times = times.saturating_add(1);
     }
 
-    /// `grid forget NODE --service`: it is gone from there, and comes again if it is still declared.
+    /// Marks `service` as gone. It is delivered again if it is still declared.
     pub fn forget(&mut self, service: &ServiceName) {
         self.forgotten.insert(service.clone());
         self.put_again([service]);
         self.unwell.leave(false, |other| other != service);
     }
 
-    /// Whether anything is known of it: it took a send once, or may have.
+    /// Whether the machine has, or may have, accepted a send.
     #[must_use]
     pub fn is_known(&self) -> bool {
         self.sent.is_some() || self.attempt.is_some() || !self.former.is_empty()
     }
 
-    /// Where it lay before, while nothing was delivered where it is declared now. What is there counts as in use: the new
-    /// place may be a mistake.
+    /// The previous locations, until the first delivery to the declared one. Their releases count as in use, because
+    /// the new location may be a mistake.
     #[must_use]
     pub fn left(&self) -> &[Former] {
         match self.sent {
@@ -142,14 +140,13 @@ impl Machine {
         }
     }
 
-    /// Where it was last reached.
     fn last_reached(&self) -> impl Iterator<Item = &Location> {
         let sent = self.sent.iter().map(|sent| &sent.at);
         let left = self.left().iter().map(|former| &former.at);
         sent.chain(&self.put_back).chain(left)
     }
 
-    /// Where it lies, for people, if not where it is `declared`: where it was last reached.
+    /// Formats the locations at which the machine was last reached, if they differ from `declared`.
     #[must_use]
     pub fn elsewhere(&self, declared: Option<&Node>) -> Option<String> {
         let elsewhere = self
@@ -159,7 +156,7 @@ impl Machine {
         (!told.is_empty()).then(|| told.join(", "))
     }
 
-    /// The machine that is declared now where this one was last reached.
+    /// The machine now declared at this machine's last location.
     #[must_use]
     pub fn declared_there<'a>(&self, mesh: &'a Mesh) -> Option<&'a NodeName> {
         let place = self.last_reached().next()?;
@@ -167,7 +164,7 @@ impl Machine {
         Some(&nodes.find(|node| place.is_at(node))?.name)
     }
 
-    /// Where it lay before it was sent to where it is now, for people: what was sent there lies there still.
+    /// Formats the previous locations that still have a release after a move.
     #[must_use]
     pub fn left_behind(&self, declared: Option<&Node>) -> Vec<String> {
         let former = self.places_left(declared);
@@ -176,13 +173,13 @@ impl Machine {
 
     fn places_left(&self, declared: Option<&Node>) -> impl Iterator<Item = &Former> {
         let former = self.former.iter().filter(|_| self.sent.is_some());
-        // A place that is declared again is one that is asked next, and not left.
+        // A location that is declared again is not abandoned: the next push queries it.
         let is_declared = move |former: &Former| declared.is_some_and(|node| former.at.is_at(node));
         former.filter(move |former| former.holds_something() && !is_declared(former))
     }
 
-    /// The services that may run on where it lay before, since nobody ended them: all, at another address; at the same one, those
-    /// that left since.
+    /// The services that may still run at previous locations: all of those at another address, and those removed since
+    /// at the same address.
     #[must_use]
     pub fn left_running(&self, declared: Option<&Node>) -> BTreeSet<ServiceName> {
         let now = self.sent.as_ref();
@@ -198,7 +195,7 @@ impl Machine {
         services.map(|(_, name)| name.clone()).collect()
     }
 
-    /// Every address at which it lay, or may lie.
+    /// Every recorded address of the machine.
     pub fn addresses(&self) -> impl Iterator<Item = &str> {
         let former = self.former.iter().map(|former| &former.at);
         let sent = self.sent.iter().map(|sent| &sent.at);
@@ -210,7 +207,7 @@ impl Machine {
         places.map(|at| at.address.as_str())
     }
 
-    /// Every release that may be there, wherever it lay.
+    /// Every acknowledged or attempted release, including those at previous locations.
     pub fn releases(&self) -> impl Iterator<Item = &Arc<Release>> {
         let former = self.former.iter();
         let sent = former.clone().filter_map(|former| former.sent.as_ref());
@@ -220,14 +217,15 @@ impl Machine {
         sent.chain(attempt.map(|attempt| &attempt.manifest))
     }
 
-    /// Whether `token` is of a send to it that this store knows of, wherever it lay.
+    /// Whether `token` identifies a recorded send to this machine at any location.
     #[must_use]
     pub fn took(&self, token: &Token) -> bool {
         self.took_here(token) || self.former.iter().any(|former| former.took(token))
     }
 
-    /// Whether what it holds is what this store sent: what the send of the token `held` brought (`None`: the machine has lost that), or what
-    /// was acknowledged before. A send that takes over and is put back leaves its own token and what another store sent.
+    /// Whether this store sent `release`, either in the attempt with token `held` (`None` if the machine lost its
+    /// token) or in an acknowledged send. The token alone is no proof: a rolled-back takeover leaves this store's token
+    /// with another store's release.
     #[must_use]
     pub fn was_sent(&self, held: Option<&Token>, release: &Digest) -> bool {
         let is_of = |attempt: &Attempt| held.is_none_or(|held| attempt.token == *held);
@@ -240,7 +238,7 @@ impl Machine {
             || sent.any(|one| !one.is_foreign && one.manifest.digest() == *release)
     }
 
-    /// Whether this store composed a release for it, wherever it lay, as far as that is known still.
+    /// Whether `release` is recorded as composed by this store for this machine.
     #[must_use]
     pub fn is_composed(&self, release: &Digest) -> bool {
         let former = || self.former.iter();
@@ -259,15 +257,14 @@ impl Machine {
         self.token.as_ref() == Some(token) || attempted == Some(token)
     }
 
-    /// It answered where it is `declared`: of a token whose send is not acknowledged that was a first one, which was put back.
+    /// Records the location of a rolled-back first send, recognized by a token without a release.
     pub fn note_put_back(&mut self, declared: &Node) {
         let is_put_back = self.sent.is_none() && self.token.is_some();
         self.put_back = is_put_back.then(|| Location::of(declared));
     }
 
-    /// It was asked where it is `declared`, and holds what the send of `held` brought; `None`: nothing. What is known of another
-    /// place, where it was sent to, is kept as a former one: nothing was taken away there. Returns whether it was sent to at
-    /// another place since it took that.
+    /// Records that the machine reported token `held` at its `declared` location, moving the state of other locations
+    /// to `former`. Returns whether it was sent to at another location after this one.
     #[must_use = "what the other place put in force may be so still"]
     pub fn asked_at(&mut self, declared: &Node, held: Option<&Token>) -> bool {
         let is_here = held.is_some_and(|held| self.took_here(held));
@@ -283,7 +280,7 @@ impl Machine {
             elsewhere && held != Some(&attempt.token)
         });
         if let Some(sent) = sent {
-            // What was found there says nothing of this place.
+            // Failures at the old location do not apply to the new one.
             self.unwell = Unwell::no();
             let place = sent.at.clone();
             let token = self.token.take();
@@ -313,8 +310,8 @@ impl Machine {
         was_elsewhere
     }
 
-    /// A send is begun. What it brings may be there from now on, also what was said to be gone: that is returned, to be
-    /// said again should the send not be received.
+    /// Records the start of a send. Returns the forgotten services that it delivers again, which the caller must mark
+    /// as forgotten if the send does not arrive.
     #[must_use]
     pub fn begin(&mut self, attempt: Attempt) -> BTreeSet<ServiceName> {
         let brought = |name: &ServiceName| attempt.manifest.services.contains_key(name);
@@ -325,9 +322,8 @@ impl Machine {
         again
     }
 
-    /// What the machine admits on `provider` for certain (rule 2, "acknowledged"): what is on its last
-    /// acknowledged list and, while an attempt is not settled, on that attempt's list too. `None`: it
-    /// never had a list.
+    /// The acknowledged grants of `provider` (rule 2): those on the last acknowledged list and also on the list of any
+    /// unsettled attempt. `None` if the machine never had a list.
     #[must_use]
     pub fn admits(&self, provider: &ServiceName) -> Option<Admitted<'_>> {
         let held = self
@@ -341,7 +337,7 @@ impl Machine {
                 false => Admitted::List(list),
             });
         };
-        // Where another store had sent the very release that is attempted, its lists are those of the attempt, to the byte.
+        // A foreign release with the attempt's digest has identical grant lists, secrets included.
         let is_same = self
             .sent
             .as_ref()

@@ -1,14 +1,12 @@
-//! Rules 3 to 5 (DESIGN.md, section 3): which services a machine holds, and which of them wait.
+//! Rules 3 to 5: chooses the services on a machine, and those that must wait.
 //!
-//! 3. *Leaving*: a service that the declaration took from a machine stays while it is in use there (services
-//!    that are bound in a circle and all leave do not keep each other). One that stays and
-//!    provides no more has a list until that is empty.
-//! 4. *Moving*: one to which nobody binds starts on its new machine once the old one acknowledged its
-//!    removal, or the other way round with `move = "start-first"`; one to which somebody binds starts first.
-//! 5. *Revoked*: a service with a revoked consumption is composed away, or stays as last acknowledged
-//!    while it is in use; it does not wait.
+//! - Rule 3, leaving: an unassigned service stays while it is in use on that machine, except that a cycle of leaving
+//!   services does not keep itself alive. A service that stops providing keeps its grant list until that is empty.
+//! - Rule 4, moving: a service starts on its new machine after the old one acknowledges its removal. The order is
+//!   reversed with `move = "start-first"`, or if a consumer is bound to it.
+//! - Rule 5, revoked: a service with a revoked account does not wait. It is removed once it is no longer in use.
 //!
-//! A service that waits stays as last acknowledged, or stays out; its own grant list is current all the same.
+//! A waiting service keeps its last acknowledged version, if any. Its own grant list is still updated.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,25 +18,25 @@ use crate::mesh::{Move, Service};
 use crate::provision::{Provision, ProvisionId};
 use crate::words::{NodeName, ServiceName};
 
-/// A service in a bundle, before its bytes.
+/// A service selected for a bundle, before rendering.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Placed {
-    /// As the declaration says now.
+    /// Rendered from the declaration.
     Declared {
-        /// Its accounts, by provider.
+        /// The service's accounts, by provider.
         bindings: BTreeMap<ServiceName, Bound>,
-        /// Its list, if it provides.
+        /// The grant list, if the service is a provider.
         grants: Option<Grants>,
     },
-    /// As last acknowledged, but for its list.
+    /// Copied from the last acknowledged release, except for the grant list.
     Kept {
-        /// Its list, if it provides.
+        /// The grant list, if the service is a provider.
         grants: Option<Grants>,
     },
 }
 
 impl Placed {
-    /// Its list, if it provides.
+    /// The grant list, if the service is a provider.
     #[must_use]
     pub fn grants(&self) -> Option<&Grants> {
         match self {
@@ -56,24 +54,23 @@ pub enum Wait {
     Removal(BTreeSet<NodeName>),
 }
 
-/// A machine's services, before their bytes.
+/// The result of the rules for one machine.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Outline {
-    /// What the bundle holds.
+    /// The services in the bundle.
     pub services: BTreeMap<ServiceName, Placed>,
-    /// What is assigned here and waits.
+    /// Assigned services that must wait.
     pub waits: BTreeMap<ServiceName, Wait>,
-    /// What is assigned here and has a revoked consumption.
+    /// Assigned services with a revoked account.
     pub revoked: BTreeSet<ServiceName>,
-    /// What stays here although the declaration took it away.
+    /// Services that stay although they are no longer assigned.
     pub keeps: Kept,
 }
 
-/// Services that stay where the declaration took them from (rule 3), and who is bound to each there; of one that starts elsewhere
-/// first, perhaps nobody.
+/// Maps each service kept by rule 3 to its consumers on that machine. A `start-first` service may have none.
 pub type Kept = BTreeMap<ServiceName, BTreeSet<ServiceName>>;
 
-/// Rule 5: the revoked accounts of a service, of those that it is declared to need.
+/// Rule 5: the revoked accounts among those that `service` consumes.
 pub fn revoked_accounts(world: &World<'_>, service: &Service) -> impl Iterator<Item = ProvisionId> {
     let is_revoked = |provider: &&ServiceName| {
         let provision = world.provisions.get(provider, &service.name);
@@ -86,13 +83,13 @@ pub fn revoked_accounts(world: &World<'_>, service: &Service) -> impl Iterator<I
     })
 }
 
-/// Rule 5: whether a service has a revoked consumption.
+/// Rule 5: whether `service` consumes a revoked account.
 #[must_use]
 pub fn is_taken_away(world: &World<'_>, service: &Service) -> bool {
     revoked_accounts(world, service).next().is_some()
 }
 
-/// Rule 4: the machines whose acknowledgement of its removal a service that is new on `node` has to await.
+/// Rule 4: the machines that must acknowledge the removal of `service` before it first starts on `node`.
 fn removals_to_await(world: &World<'_>, service: &Service, node: &NodeName) -> BTreeSet<NodeName> {
     let new_here = world.machine(node).holds(&service.name).is_none();
     let somebody_binds = world.uses.is_bound_to(&service.name);
@@ -112,8 +109,8 @@ fn is_assigned(world: &World<'_>, name: &ServiceName, node: &NodeName) -> bool {
     service.is_some_and(|service| service.nodes.contains(node))
 }
 
-/// Rules 3 and 4: whether a service that the declaration took from `node` stays there for now. One that rule 5
-/// takes away will not start elsewhere, so nothing is awaited.
+/// Rules 3 and 4: whether a service unassigned from `node` must stay for now. `start-first` does not keep a revoked
+/// service, which would never start elsewhere.
 fn stays(world: &World<'_>, name: &ServiceName, node: &NodeName) -> bool {
     let starts_first = world.mesh.services.get(name).is_some_and(|service| {
         service.moves == Move::StartFirst
@@ -127,8 +124,7 @@ fn stays(world: &World<'_>, name: &ServiceName, node: &NodeName) -> bool {
     starts_first || world.uses.is_kept(name, node, assigned)
 }
 
-/// Whether a service that `node` may hold is there for now whatever the declaration says: somebody uses it there, or it starts
-/// elsewhere first.
+/// Whether a service must stay on `node` regardless of the declaration: it is in use there, or starts elsewhere first.
 #[must_use]
 pub fn is_kept_there(world: &World<'_>, name: &ServiceName, node: &NodeName) -> bool {
     match is_assigned(world, name, node) {
@@ -137,22 +133,21 @@ pub fn is_kept_there(world: &World<'_>, name: &ServiceName, node: &NodeName) -> 
     }
 }
 
-/// Rule 3, of a service that stays and provides no more: it has a list until that is empty there. Without its load
-/// nobody could close the accounts that it still admits.
+/// Rule 3: whether a service that no longer provides still needs a grant list to close its accounts.
 fn stops_providing(world: &World<'_>, service: &Service, node: &NodeName) -> bool {
     let machine = world.machine(node);
     let mut lists = machine.possible_lists(&service.name);
     service.provides.is_none() && !machine.is_hearsay() && lists.any(|list| !list.is_empty())
 }
 
-/// As last acknowledged on `node`, with a current list.
+/// The last acknowledged version on `node`, with a current grant list.
 fn kept(world: &World<'_>, name: &ServiceName, node: &NodeName) -> Option<Placed> {
     let held = world.machine(node).holds_composed(name)?;
     let grants = held.grants.as_ref().map(|_| grants::list(world, name));
     Some(Placed::Kept { grants })
 }
 
-/// What `service` is composed with on `node`, or why it waits. `here`: the bundle so far.
+/// Places `service` on `node`, or returns the reason it must wait. `here` holds the services placed so far.
 fn start(
     world: &World<'_>,
     service: &Service,
@@ -183,8 +178,7 @@ fn start(
     Ok(Placed::Declared { bindings, grants })
 }
 
-/// Which services `node` holds. Providers on it count for the consumers on it, so services are taken until
-/// none further can start.
+/// Applies the rules to `node`. Placing a provider can unblock local consumers, so this iterates to a fixed point.
 #[must_use]
 pub fn outline(world: &World<'_>, node: &NodeName) -> Outline {
     let mut outline = Outline::default();
@@ -214,7 +208,7 @@ pub fn outline(world: &World<'_>, node: &NodeName) -> Outline {
     outline
 }
 
-/// Takes one service into the outline; returns whether it is done with.
+/// Tries to add `service` to the outline. Returns false if it must wait.
 fn take(world: &World<'_>, service: &Service, node: &NodeName, outline: &mut Outline) -> bool {
     let name = &service.name;
     if is_taken_away(world, service) {

@@ -1,7 +1,7 @@
-//! Which services of a machine have an account that is closed: revoked, cut, or of a provider that knows it no more.
+//! Finds services bound to a closed account: one that is revoked, cut or no longer stored.
 //!
-//! They run on as they were until they get another one or leave (rules 2, 3 and 5). Their check would ask a provider that shuts them out, so it says
-//! nothing of what is delivered: a release that holds one is put in force, or back, without that check.
+//! Such a service keeps running until it gets a new account or is removed. Its check would fail whatever is delivered,
+//! so activation and rollback skip that check.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use super::manifest::Manifest;
 use super::{Release, World};
 use crate::words::{Digest, NodeName, ServiceName};
 
-/// The services that are shut out in `release`, which `node` is sent, and in those that it may hold.
+/// The services with a closed account in `release` and in every release that `node` may have.
 #[must_use]
 pub fn shut_out(
     world: &World<'_>,

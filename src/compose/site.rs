@@ -1,8 +1,7 @@
-//! What a machine is given as a site (DESIGN.md, section 7): the configuration of its daemon, its identity, its peers.
+//! Renders a site's daemon configuration, identity and peer list.
 //!
-//! They are the files of a service that every machine of a mesh with `[signals]` has, and that no declaration may call its
-//! own: so they are delivered, switched, checked and put back like everything else. What is the same for all sites is
-//! composed once a mesh.
+//! The files belong to the reserved service `site`, so they are delivered, activated, checked and rolled back like any
+//! others. Files common to all sites are rendered once.
 
 use std::sync::Arc;
 
@@ -20,12 +19,12 @@ use crate::signals::manifests::{secret::Notation, yaml};
 use crate::signals::site::{Map, Peer, Peers, Pins, Scrape, Site, Watched};
 use crate::words::{Digest, MachinePath, PeerHost, ProviderName, ServiceName};
 
-/// The file of the daemon's configuration.
+/// The name of the daemon's configuration file.
 pub const CONFIG: &str = "site.toml";
-// As the daemon finds them where its configuration names no others.
+// The daemon's default file names.
 pub use crate::signals::site::{AUTHORITIES, CERTIFICATE, KEY, PEERS};
 
-/// A file of the site's in a release, by its name.
+/// Finds a site file in `manifest` by name.
 #[must_use]
 pub fn file<'a>(manifest: &'a Manifest, name: &str) -> Option<&'a FileEntry> {
     let service = manifest.services.get(SERVICE)?;
@@ -33,7 +32,6 @@ pub fn file<'a>(manifest: &'a Manifest, name: &str) -> Option<&'a FileEntry> {
     service.files.iter().find(|file| file.path.as_str() == path)
 }
 
-/// A content that many machines get.
 #[derive(Debug)]
 struct SharedFile {
     digest: Digest,
@@ -50,22 +48,18 @@ impl SharedFile {
     }
 }
 
-/// What is the same for all sites of a mesh.
+/// The files and settings common to all sites.
 #[derive(Debug)]
 pub struct Shared {
     peers: SharedFile,
     authorities: SharedFile,
-    /// What is said of providers.
     watches: Vec<Watched>,
-    /// Up to which serial these admit what was minted.
+    /// The highest serial that these files trust.
     knows: u64,
 }
 
 impl Shared {
-    /// Composes it.
-    ///
-    /// # Errors
-    /// When there are more peers than a site takes, or one cannot be dialled.
+    /// Fails if there are too many peers or pins, or a peer's host is invalid.
     pub(super) fn of(world: &World<'_>) -> Result<Self, ComposeError> {
         let authorities = authorities(world);
         let mut knows = authorities.iter().map(|one| one.serial).max().unwrap_or(0);
@@ -102,7 +96,7 @@ impl Shared {
     }
 }
 
-/// The certificates of all authorities that sites trust, as PEM: the mesh's own, and those that the declaration adds.
+/// The PEM bundle of trusted CAs: the mesh's own, then those added by the declaration.
 #[must_use]
 pub fn authorities_pem(world: &World<'_>) -> String {
     let own = authorities(world).into_iter();
@@ -112,23 +106,23 @@ pub fn authorities_pem(world: &World<'_>) -> String {
     own.chain(more).collect()
 }
 
-/// What the site of a machine should be, as far as its daemon looks at it.
+/// The desired state of a site daemon.
 #[derive(Debug, Clone)]
 pub struct Wanted {
-    /// Its configuration.
+    /// The daemon's configuration.
     pub config: Site,
-    /// The SHA-256 of its certificate; absent: that is made elsewhere.
+    /// The SHA-256 of the certificate, or `None` if grid does not mint it.
     pub certificate: Option<Digest>,
-    /// Of the list of sites; the list itself is [`peers`].
+    /// The digest of the [`peers`] file.
     pub peers: Digest,
-    /// Of the mesh's authorities.
+    /// The digest of the CA bundle.
     pub authorities: Digest,
 }
 
-/// What the site of a machine should be; `None`: it gets none, or has no identity yet.
+/// The desired state of the site on `node`, or `None` if it has no observed site or no identity yet.
 ///
 /// # Errors
-/// When it cannot be composed.
+/// If the site's files fail to render.
 pub fn wanted(world: &World<'_>, node: &Node) -> Result<Option<Wanted>, ComposeError> {
     let Some(signals) = &world.mesh.signals else {
         return Ok(None);
@@ -148,7 +142,7 @@ pub fn wanted(world: &World<'_>, node: &Node) -> Result<Option<Wanted>, ComposeE
 /// The list of sites, which is the same for all of them.
 ///
 /// # Errors
-/// When it cannot be composed.
+/// If the list fails to render.
 pub fn peers(world: &World<'_>) -> Result<Peers, ComposeError> {
     let bytes = &world.shared()?.peers.bytes;
     Peers::read(bytes).map_err(|e| ComposeError::Site {
@@ -157,20 +151,19 @@ pub fn peers(world: &World<'_>) -> Result<Peers, ComposeError> {
     })
 }
 
-/// The identity that a machine is sent as a site, `None` within where it has one of its own there; `None`: it is sent no site,
-/// or has no identity yet.
+/// The identity to deliver: `Some(None)` if the site has its own, `None` if no site is delivered.
 fn sent_identity<'a>(world: &World<'a>, node: &Node) -> Option<Option<&'a Identity>> {
     let identity = match node.has_own_identity() {
         true => None,
         false => identity(world, &node.name),
     };
-    // Of one that grid makes and has not made yet nothing is sent.
+    // A site is not delivered before its identity is minted.
     let is_sent = node.is_sent_a_site() && (identity.is_some() || node.has_own_identity());
     is_sent.then_some(identity)
 }
 
-/// The site of a machine: the service that it is delivered as, with whatever it shares in `files` already, and what its
-/// manifest says. `None`: the mesh has no signals, the machine's site is somebody else's, or it has no identity yet.
+/// Adds the site's files to `files`. Returns `None` if the mesh has no signals, or the site is managed externally or
+/// has no identity yet.
 pub(super) fn site(
     world: &World<'_>,
     node: &Node,
@@ -222,7 +215,7 @@ pub(super) fn site(
     }))
 }
 
-/// What is written for a site that nobody reaches: the mesh's resources, and in a file of their own the Secrets.
+/// Renders an unobserved site as Kubernetes resources, with the Secrets in a separate file.
 fn rendered(
     world: &World<'_>,
     node: &Node,
@@ -248,7 +241,7 @@ fn rendered(
     })
 }
 
-/// What the daemon is told. Absent and written-down defaults are the same text.
+/// The daemon's configuration. Omitted and explicit defaults render identically.
 fn config(world: &World<'_>, node: &Node, signals: &Signals) -> Result<Site, ComposeError> {
     let name = world.mesh.name.clone();
     let mut site = Site::new(name, node.name.clone(), signals.state.clone());
@@ -274,7 +267,7 @@ fn config(world: &World<'_>, node: &Node, signals: &Signals) -> Result<Site, Com
     Ok(site)
 }
 
-/// What is said of providers, wherever in the mesh they are.
+/// The signal settings of every provider in the mesh.
 fn watches(world: &World<'_>) -> Vec<Watched> {
     let services = world.mesh.services.values();
     let watched = services.filter_map(|service| {
@@ -291,7 +284,7 @@ fn watches(world: &World<'_>) -> Vec<Watched> {
     watched.collect()
 }
 
-/// The service whose files these are, as far as its commands go: nobody runs any where nobody is reached.
+/// The built-in `site` service. An unobserved site has no commands.
 pub(super) fn service(signals: &Signals, node: &Node, name: &ServiceName) -> Service {
     let here =
         |command: &Option<crate::words::Command>| command.clone().filter(|_| node.is_observed());

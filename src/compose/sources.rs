@@ -1,4 +1,4 @@
-//! The operator's sources, as composition reads them: through a trait, so that it does no I/O itself.
+//! The trait through which composition reads files and secrets without doing I/O itself.
 
 use std::sync::Arc;
 
@@ -12,16 +12,16 @@ use crate::words::{Digest, Secret, SecretName};
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{what}: {why}")]
 pub struct SourceError {
-    /// Which: a path, or a secret's name.
+    /// The path or secret name.
     pub what: String,
-    /// Why not; it holds no value.
+    /// The cause. Never contains a secret value.
     pub why: String,
-    /// What to do about it, as a clause (`set $API_KEY`); absent: mend what is named.
+    /// A suggested fix, such as `set $API_KEY`. Default: fix the named source.
     pub remedy: Option<String>,
 }
 
 impl SourceError {
-    /// What to do about it, as a clause.
+    /// The suggested fix, as an imperative clause.
     #[must_use]
     pub fn remedy(&self) -> String {
         let usual = || format!("mend {}", self.what);
@@ -29,30 +29,30 @@ impl SourceError {
     }
 }
 
-/// A file of the operator's.
+/// A source file on the controller.
 #[derive(Debug, Clone)]
 pub struct SourceFile {
-    /// Of its content.
+    /// The digest of the content.
     pub digest: Digest,
-    /// In bytes.
+    /// The size in bytes.
     pub size: u64,
-    /// Its content if it is small (at most 64 KiB); a larger one is streamed when it is sent.
+    /// The content, if it is at most 64 KiB. Larger files are streamed during the send.
     pub bytes: Option<Arc<Zeroizing<Vec<u8>>>>,
 }
 
-/// Reads sources. Each is read and hashed once a push, so that every machine is composed of the same ones.
-/// Paths are relative to the declaration.
+/// Reads sources by paths relative to the declaration. Each is read and hashed once per push, so all machines get the
+/// same version.
 pub trait Sources: Send + Sync {
-    /// The text of a template; at most 4 MiB.
+    /// Reads a template of at most 4 MiB.
     ///
     /// # Errors
     /// When it cannot be read, is larger, or is not UTF-8.
     fn template(&self, path: &Utf8Path) -> Result<String, SourceError>;
 
-    /// The text of a template that another one includes, extends or imports: a file below the declaration's folder.
+    /// Reads a template that another one includes, extends or imports.
     ///
     /// # Errors
-    /// Those of [`Sources::template`], and when its path leads out of that folder.
+    /// As for [`Sources::template`], and if the path escapes the declaration's directory.
     fn included(&self, path: &Utf8Path) -> Result<String, SourceError> {
         if leads_out(path) {
             return Err(SourceError {
@@ -64,30 +64,30 @@ pub trait Sources: Send + Sync {
         self.template(path)
     }
 
-    /// A file, as it is.
+    /// Reads a file verbatim.
     ///
     /// # Errors
     /// When it cannot be read.
     fn file(&self, path: &Utf8Path) -> Result<SourceFile, SourceError>;
 
-    /// Where the file at `path` is read again while it is sent.
+    /// Resolves `path` for streaming during a send.
     fn place(&self, path: &Utf8Path) -> Utf8PathBuf {
         path.to_owned()
     }
 
-    /// A secret of the operator's, by its name in the declaration.
+    /// Fetches a declared secret.
     ///
     /// # Errors
-    /// When it cannot be had.
+    /// If the secret is unavailable.
     fn secret(&self, name: &SecretName) -> Result<Secret, SourceError>;
 
-    /// The operator's secrets that were asked for so far.
+    /// The secrets fetched so far, for redaction.
     fn told_secrets(&self) -> Vec<Secret> {
         Vec::new()
     }
 }
 
-/// Whether a path is not plainly below the folder that it is relative to.
+/// Whether `path` is absolute or contains `..`.
 #[must_use]
 pub fn leads_out(path: &Utf8Path) -> bool {
     use camino::Utf8Component::{CurDir, Normal};
@@ -96,7 +96,7 @@ pub fn leads_out(path: &Utf8Path) -> bool {
         .all(|part| matches!(part, Normal(_) | CurDir))
 }
 
-/// Reads the template of a provider's list, for its kind.
+/// A loader for grant list templates.
 pub(super) fn list_template(
     sources: &dyn Sources,
 ) -> impl Fn(&str) -> Result<String, KindError> + '_ {

@@ -1,10 +1,7 @@
-//! Templates: Jinja2, strict about what is undefined, over `mesh`, `node`, `service`, `bindings` and
-//! `secrets` (DESIGN.md, section 2).
+//! Renders Jinja2 file templates over `mesh`, `node`, `service`, `bindings` and `secrets`. Undefined names are errors.
 //!
-//! Threats: a template includes only what lies below the declaration's folder, so that none brings another file of the
-//! controller to a machine; a template that reads a secret makes a file that holds one, so reading is noticed, and its
-//! file is closed to others; and an error of the engine may quote a value, so after such a reading
-//! only its kind and its line are told.
+//! Includes are confined to the declaration's directory, so a template cannot copy other controller files to a machine.
+//! Reading a secret restricts the output file's mode and hides the engine's error details, which may quote values.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::ops::Range;
@@ -23,21 +20,21 @@ use crate::template::missing::{UndefinedName, innermost, missing};
 use crate::template::{blocks, depth, formatter, limits, redact};
 use crate::words::{SecretName, ServiceName};
 
-/// Why the text of a template does not parse.
+/// A template syntax error.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Unparsed {
     /// The line, counted from 1.
     pub line: usize,
-    /// The bytes of the text that are wrong, where the engine knows them.
+    /// The byte range of the error, if known.
     pub range: Option<Range<usize>>,
-    /// What is wrong.
+    /// The cause.
     pub why: String,
 }
 
-/// Whether a text is a template at all; no value is there yet.
+/// Checks a template's syntax without rendering it.
 ///
 /// # Errors
-/// Where it does not parse, and why.
+/// The first syntax error.
 pub fn parse(source: &str) -> Result<(), Unparsed> {
     depth::check(source).map_err(|error| Unparsed {
         why: error.to_string(),
@@ -58,24 +55,24 @@ pub fn parse(source: &str) -> Result<(), Unparsed> {
         })
 }
 
-/// The names that a template has.
+/// The top-level template variables.
 const NAMES: [&str; 5] = ["mesh", "node", "service", "bindings", "secrets"];
 
-/// Whether a text that is no template reads like one: it parses, and names a value; or it names one that a template has.
+/// Whether a verbatim file resembles a template: it parses and uses any variable, or mentions one of grid's.
 #[must_use]
 pub fn reads_like_one(text: &str) -> bool {
     let is_named = |name: &&str| text.contains(&format!("{{{{ {name}."));
     !asked_by(text).is_empty() || NAMES.iter().any(is_named)
 }
 
-/// Whether a text that is no template asks for one of the values that a template has.
+/// Whether `text` parses as a template and uses one of grid's variables.
 #[must_use]
 pub fn asks_as_a_template(text: &str) -> bool {
     let asked = asked_by(text);
     NAMES.iter().any(|name| asked.contains(*name))
 }
 
-/// The names that a text asks for, as a template; none, if it is not one.
+/// The variables that `text` uses. Empty if it does not parse.
 fn asked_by(text: &str) -> HashSet<String> {
     if depth::check(text).is_err() {
         return HashSet::new();
@@ -93,7 +90,7 @@ fn asked_by(text: &str) -> HashSet<String> {
 pub struct Rendered {
     /// The text.
     pub text: zeroize::Zeroizing<String>,
-    /// Whether a secret was read on the way.
+    /// Whether rendering read a secret.
     pub holds_secret: bool,
 }
 
@@ -110,14 +107,14 @@ impl std::fmt::Debug for Templates {
     }
 }
 
-/// Gives out values one by one and remembers that it gave out a secret.
+/// Records whether a template read a secret from `values`.
 #[derive(Debug)]
 struct Watched<T> {
     values: T,
     read: Arc<AtomicBool>,
 }
 
-/// `secrets.NAME`: fetched when a template asks, not before.
+/// The `secrets` object, which fetches each secret on first use.
 struct OperatorSecrets {
     sources: Arc<dyn Sources>,
     declared: Vec<SecretName>,
@@ -132,7 +129,7 @@ struct Fetched(Mutex<Asking>);
 struct Asking {
     had: BTreeMap<SecretName, Value>,
     failed: Option<SourceError>,
-    /// The template failed, and is rendered only to say of what: for that nobody is asked for one secret more.
+    /// Set after a failure, so that rendering for diagnostics fetches no more secrets.
     is_over: bool,
 }
 
@@ -141,7 +138,6 @@ impl Fetched {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The value of a secret, if it can be had.
     fn get(&self, name: &SecretName, sources: &dyn Sources) -> Option<Value> {
         let mut asking = self.asking();
         if let Some(had) = asking.had.get(name) {
@@ -163,7 +159,7 @@ impl Fetched {
         }
     }
 
-    /// The template failed: why a secret of it could not be had, if one could not.
+    /// Stops further fetches and returns the fetch error, if any.
     fn fail(&self) -> Option<SourceError> {
         let mut asking = self.asking();
         asking.is_over = true;
@@ -206,7 +202,7 @@ impl Object for Watched<Vec<kinds::Entry>> {
     }
 }
 
-/// The names that a template may ask `bindings.PROVIDER` and `secrets` for; neither is to be iterated over.
+/// The keys of `bindings.PROVIDER` or `secrets`, for diagnostics. Templates cannot iterate over either.
 fn names(value: &Value) -> Option<Vec<String>> {
     if let Some(secrets) = value.downcast_object_ref::<Watched<OperatorSecrets>>() {
         let declared = secrets.values.declared.iter();
@@ -217,7 +213,7 @@ fn names(value: &Value) -> Option<Vec<String>> {
     Some(entries.map(|entry| entry.name.clone()).collect())
 }
 
-/// How what a template is missing comes to be there, where that is not by another name.
+/// A hint on declaring a missing secret or binding, unless the name looks like a typo.
 fn remark(missing: &UndefinedName, service: &Service) -> String {
     match (missing.of.as_deref(), missing.meant()) {
         (Some("secrets"), None) => {
@@ -237,7 +233,7 @@ fn node_value(node: &Node) -> Value {
 }
 
 impl Templates {
-    /// Templates of one declaration.
+    /// Creates the template engine for `mesh`.
     #[must_use]
     pub fn new(mesh: &Mesh, sources: Arc<dyn Sources>) -> Self {
         let mut engine = engine(names);
@@ -282,7 +278,7 @@ impl Templates {
     /// Renders the template at `path` for a service on a machine.
     ///
     /// # Errors
-    /// When it cannot be read, does not parse, or asks for what is undefined.
+    /// If the template cannot be read or parsed, or uses an undefined name.
     pub fn render(
         &self,
         path: &str,

@@ -1,5 +1,5 @@
-//! Templates are tried before anything is minted or sent: over the accounts that the declaration asks for, with secrets that are made up.
-//! So a name that nothing fills in is found by `grid check`, at any depth, and nobody is asked for a secret.
+//! Validates templates by rendering them with the declared accounts and placeholder secrets. This lets `grid check`
+//! find undefined names without minting or fetching a secret.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -15,45 +15,43 @@ use crate::kinds::{
 use crate::mesh::{FileContent, Mesh, Node, Service};
 use crate::words::{Era, Generation, Salt, Secret, SecretName, ServiceName};
 
-/// On so many of a service's machines its templates are tried: they differ in names, addresses and tags only.
+/// The number of machines sampled per service. Machines differ only in name, address and tags.
 const MACHINES_MOST: usize = 64;
-/// As long as a secret that is minted, and of the same letters.
+/// Has the length and alphabet of a minted secret.
 const MADE_UP: &str = "made-up-secret-made-up-secret-made-up-secre";
 
-/// What became of the templates of a declaration.
+/// The result of validating a declaration's templates.
 #[derive(Debug, Clone, Default)]
 pub struct Tried {
-    /// What is wrong with the templates of files and of lists, each by itself, in order of template and line. What may be right with another
-    /// secret of the operator's is not told.
+    /// Errors in file and grant list templates, sorted by template and line. Errors that depend on a secret's value are
+    /// omitted.
     pub wrong: Vec<TemplateError>,
-    /// What is wrong with the templates of bindings, each once.
+    /// Errors in binding templates, without duplicates.
     pub bindings: Vec<WrongBinding>,
-    /// What the templates of lists that render say that nothing fills in, where no account led: it may be that none ever does.
+    /// Undefined names in branches of grant list templates that no declared account reaches.
     pub unreached: Vec<TemplateError>,
-    /// The providers with consumers whose list is the same as that of nobody.
+    /// Providers whose grant list renders the same with and without their consumers.
     pub names_nobody: Vec<ServiceName>,
 }
 
-/// What became of the template of a list that renders.
+/// Warnings about a grant list template that renders. See the same fields of [`TemplateReport`].
 struct List {
-    /// What it says that nothing fills in, where no account led.
     unreached: Vec<TemplateError>,
-    /// Whether it is the same with accounts and without.
     names_nobody: bool,
 }
 
-/// A template of a provider's bindings that is wrong.
+/// An error in a provider's binding template.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WrongBinding {
-    /// Whose.
+    /// The provider.
     pub provider: ServiceName,
-    /// The first consumer, by name, that shows it.
+    /// The first affected consumer, by name.
     pub consumer: ServiceName,
-    /// What is wrong.
+    /// The cause.
     pub why: KindError,
 }
 
-/// Tries the templates of a declaration.
+/// Validates every template of `mesh`.
 #[must_use]
 pub fn templates(mesh: &Mesh, sources: &Arc<dyn Sources>) -> Tried {
     let secret = Secret::new(MADE_UP.to_owned());
@@ -91,11 +89,11 @@ pub fn templates(mesh: &Mesh, sources: &Arc<dyn Sources>) -> Tried {
     tried
 }
 
-/// By template, line, and what is missing.
+/// Errors deduplicated by template, line and undefined name.
 #[derive(Default)]
 struct Wrong(BTreeMap<(String, Option<usize>, Option<Vain>), TemplateError>);
 
-/// The byte where something was asked for in vain, of what, and what.
+/// The byte offset, parent expression and name of an undefined value.
 type Vain = (usize, Option<String>, String);
 
 fn vain(wrong: &TemplateError) -> Option<Vain> {
@@ -112,10 +110,7 @@ impl Wrong {
     }
 }
 
-/// Tries the template of a provider's list.
-///
-/// # Errors
-/// When it does not render: all that is wrong with it, that too which no account led to.
+/// Validates a grant list template. If it fails to render, the errors include those in unreached branches.
 fn of_list(
     mesh: &Mesh,
     secret: &Secret,
@@ -165,14 +160,14 @@ fn of_list(
             names_nobody,
         });
     }
-    // A template that is refused is looked through once.
+    // Report everything at once, so that the template can be fixed in one pass.
     let name = |wrong: &TemplateError| vain(wrong).map(|(_, of, name)| (of, name));
     unreached.retain(|unknown| wrong.iter().all(|wrong| name(wrong) != name(unknown)));
     wrong.extend(unreached);
     Err(wrong)
 }
 
-/// Tries the templates of a service's files.
+/// Validates a service's file templates.
 fn of_files(
     mesh: &Mesh,
     service: &Service,
@@ -195,7 +190,7 @@ fn of_files(
     let assigned = service.nodes.iter().filter_map(|node| mesh.nodes.get(node));
     let mut nodes: Vec<&Node> = assigned.take(MACHINES_MOST).collect();
     if nodes.is_empty() {
-        // It is on no machine yet.
+        // The service is unassigned, so use any machine.
         nodes.extend(mesh.nodes.values().next());
     }
     let secrets: Vec<SecretName> = mesh.secrets.keys().cloned().collect();
@@ -224,7 +219,7 @@ fn of_files(
                 over_limit.insert(path);
             }
             if !given.is_whole {
-                // Of what the missing ones have nothing is known, nor of what a template asks for after that.
+                // Some bindings are missing, so errors from the first use of a binding onward are unreliable.
                 let found = error.apart().into_iter();
                 found
                     .take_while(|one| {
@@ -244,26 +239,24 @@ fn of_files(
     }
 }
 
-/// By provider, template and what is missing.
+/// Errors deduplicated by provider, template and undefined name.
 type WrongBindings = BTreeMap<(ServiceName, String, Option<Vain>), WrongBinding>;
 
-/// Whether a template asked for something of an account.
+/// Whether the undefined name is under `bindings`.
 fn is_bound(missing: &Missing) -> bool {
     let of = missing.of.as_deref();
     of.is_some_and(|of| of.starts_with("bindings"))
 }
 
-/// What a consumer is given.
+/// A consumer's bindings, rendered with placeholder secrets.
 struct Given {
     bindings: BTreeMap<ServiceName, kinds::Binding>,
-    /// All that is wrong with others.
     wrong: WrongBindings,
-    /// Whether these are all that somebody provides.
+    /// Whether every binding rendered.
     is_whole: bool,
 }
 
-/// The bindings of a consumer as it will have them, of those that somebody provides. Of a provider whose declaration asks for names that
-/// there are not, that was told with the declaration.
+/// Renders a consumer's bindings. Skips providers with undefined names, which loading the declaration already reported.
 fn bindings(mesh: &Mesh, secret: &Secret, consumer: &Service) -> Given {
     let mut bindings = BTreeMap::new();
     let mut wrong = WrongBindings::new();
@@ -306,7 +299,7 @@ fn bindings(mesh: &Mesh, secret: &Secret, consumer: &Service) -> Given {
     }
 }
 
-/// The binding of a consumer as it will have it; `None`: nobody provides it.
+/// Renders one binding, or returns `None` if the provider is not declared.
 fn binding(
     mesh: &Mesh,
     secret: &Secret,
@@ -346,12 +339,12 @@ fn account<'a>(
     }
 }
 
-/// Sources whose secrets are made up.
+/// Sources that return placeholder secrets.
 struct Unasked {
     sources: Arc<dyn Sources>,
-    /// Whether a secret was asked for.
+    /// Whether a secret was read.
     asked: AtomicBool,
-    /// Whether they are numbers, for templates that reckon with one.
+    /// Whether to return a number, for templates that do arithmetic on a secret.
     is_number: AtomicBool,
 }
 

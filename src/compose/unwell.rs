@@ -1,20 +1,20 @@
-//! What contacts of a machine found that they could neither verify nor mend, and that nobody has verified since.
+//! Verification failures that have not been repaired.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::words::ServiceName;
 
-/// What was found not well on a machine, and by which push.
+/// A machine's failed checks, each with the number of the push that last found it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Unwell {
-    /// The push that found so of the machine as a whole: it failed at what is no service's own, or it is not known at what.
+    /// A failure that is not attributed to a service.
     pub machine: Option<u64>,
-    /// Of single services.
+    /// Failures by service.
     pub services: BTreeMap<ServiceName, u64>,
 }
 
 impl Unwell {
-    /// A machine of which nothing of the kind is known.
+    /// No failures.
     #[must_use]
     pub const fn no() -> Self {
         Self {
@@ -23,13 +23,13 @@ impl Unwell {
         }
     }
 
-    /// Whether there is nothing.
+    /// Whether there are no failures.
     #[must_use]
     pub fn is_no(&self) -> bool {
         self.machine.is_none() && self.services.is_empty()
     }
 
-    /// `push` found a service not well; `None`: the machine.
+    /// Records that `push` found a failure of `service`, or of the machine if `None`.
     pub fn found(&mut self, service: Option<ServiceName>, push: u64) {
         match service {
             None => self.machine = Some(push),
@@ -39,14 +39,14 @@ impl Unwell {
         }
     }
 
-    /// A send was applied that did not look at all of the services for which `left` holds: these are as well as they were. Every other
-    /// one was looked at, or is gone; and so was the machine as a whole, where `all_was_verified`.
+    /// Clears failures after a successful send, except for the services that it `left` unchecked. The machine's own
+    /// failure is cleared only if `all_was_verified`.
     pub fn leave(&mut self, all_was_verified: bool, left: impl Fn(&ServiceName) -> bool) {
         self.machine = self.machine.filter(|_| !all_was_verified);
         self.services.retain(|service, _| left(service));
     }
 
-    /// The pushes that found it.
+    /// The pushes that found the failures.
     #[must_use]
     pub fn pushes(&self) -> BTreeSet<u64> {
         let of_services = self.services.values().copied();

@@ -1,5 +1,4 @@
-//! What is *in use* (DESIGN.md, section 3), one of the two notions that all rules rest on; the other, *acknowledged*, stands in
-//! `sent`.
+//! Defines *in use* for the composition rules.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,13 +7,14 @@ use super::sent::Fleet;
 use crate::kinds::Wants;
 use crate::words::{Generation, NodeName, ServiceName};
 
-/// Who is bound to a provider on one machine: a service on a machine, and whether it waits for the provider.
+/// The consumers bound to a provider on one machine, and whether each waits for it.
 type Binders<'a> = BTreeMap<(&'a NodeName, &'a ServiceName), bool>;
 
-/// Accounts of one consumer on one provider, oldest first. Nearly always there is one, so it is no map.
+/// A consumer's accounts on one provider, oldest first. A `Vec` because there is usually only one.
 type Accounts<'a> = Vec<(Generation, &'a Wants)>;
 
-/// What is *in use*: while the last sent, or an unsettled attempt, of any machine binds to it. What is a machine's word only binds to nothing.
+/// An index of the accounts and providers in use: those that an acknowledged release or unsettled attempt binds to.
+/// Bindings in releases that this store did not compose are ignored.
 #[derive(Debug, Clone, Default)]
 pub struct Uses<'a> {
     accounts: BTreeMap<&'a ServiceName, BTreeMap<&'a ServiceName, Accounts<'a>>>,
@@ -23,7 +23,7 @@ pub struct Uses<'a> {
 }
 
 impl<'a> Uses<'a> {
-    /// Reads the fleet.
+    /// Indexes `fleet`.
     #[must_use]
     pub fn of(fleet: &'a Fleet) -> Self {
         let mut uses = Self::default();
@@ -92,7 +92,7 @@ impl<'a> Uses<'a> {
         self.holders.get(service).into_iter().flatten().copied()
     }
 
-    /// Whether somebody is bound to `provider`, on whatever machine.
+    /// Whether any consumer is bound to `provider`.
     #[must_use]
     pub fn is_bound_to(&self, provider: &ServiceName) -> bool {
         self.machines
@@ -100,7 +100,7 @@ impl<'a> Uses<'a> {
             .is_some_and(|nodes| !nodes.is_empty())
     }
 
-    /// Whether somebody is bound to `provider` on `node`.
+    /// Whether any consumer is bound to `provider` on `node`.
     #[must_use]
     pub fn is_machine_in_use(&self, provider: &ServiceName, node: &NodeName) -> bool {
         self.machines
@@ -127,9 +127,8 @@ impl<'a> Uses<'a> {
         machines.and_then(|m| m.get(node)).into_iter().flatten()
     }
 
-    /// Whether somebody keeps `provider`, which is to leave `node`, there: whoever is bound to it. But of services
-    /// that all leave and are bound in a circle each would keep the other for ever; so one that does not wait for the
-    /// provider keeps it only if something that is `assigned` is bound to that one, by however many links.
+    /// Whether a consumer keeps the leaving `provider` on `node`. A cycle of leaving services would keep itself
+    /// forever, so a `wait = false` consumer counts only if it, or one of its transitive consumers, is `assigned`.
     #[must_use]
     pub fn is_kept(
         &self,

@@ -1,4 +1,4 @@
-//! Everything that the rules are a function of.
+//! The input of the composition rules.
 
 use std::collections::BTreeMap;
 use std::sync::{LazyLock, OnceLock};
@@ -15,27 +15,27 @@ use crate::words::NodeName;
 static UNKNOWN: Machine = Machine::unknown();
 static NONE: LazyLock<Identities> = LazyLock::new(Identities::default);
 
-/// The declaration, the provisions, last sent and attempts. Nothing else decides what a machine should be.
+/// The declaration and the stored state, which together determine every machine's desired state.
 #[derive(Debug)]
 pub struct World<'a> {
     /// The declaration.
     pub mesh: &'a Mesh,
     /// All provisions.
     pub provisions: &'a Provisions,
-    /// What machines hold.
+    /// The recorded machine states.
     pub fleet: &'a Fleet,
-    /// What is in use among it.
+    /// The accounts and providers in use.
     pub uses: Uses<'a>,
     /// The mesh's authorities, and the identities of its sites.
     pub identities: &'a Identities,
-    /// The services of each machine, in order of name: a mesh has many of both.
+    /// The services assigned to each machine, sorted by name.
     assigned: BTreeMap<&'a NodeName, Vec<&'a Service>>,
     slowest: OnceLock<Slowest>,
     shared: OnceLock<Result<Shared, ComposeError>>,
 }
 
 impl<'a> World<'a> {
-    /// Puts the world together; reads once what is in use and what is where.
+    /// Indexes the assignments and the accounts in use.
     #[must_use]
     pub fn new(mesh: &'a Mesh, provisions: &'a Provisions, fleet: &'a Fleet) -> Self {
         let mut assigned: BTreeMap<&NodeName, Vec<&Service>> = BTreeMap::new();
@@ -56,19 +56,17 @@ impl<'a> World<'a> {
         }
     }
 
-    /// The same, with identities.
+    /// Sets the site identities.
     #[must_use]
     pub fn with_identities(mut self, identities: &'a Identities) -> Self {
         self.identities = identities;
         self
     }
 
-    /// The sites that have acknowledged least; looked for once.
     pub(super) fn slowest(&self) -> &Slowest {
         self.slowest.get_or_init(|| Slowest::of(self))
     }
 
-    /// What is the same for all sites; composed once.
     pub(super) fn shared(&self) -> Result<&Shared, ComposeError> {
         let shared = self.shared.get_or_init(|| Shared::of(self));
         shared.as_ref().map_err(Clone::clone)
@@ -79,9 +77,8 @@ impl<'a> World<'a> {
         self.assigned.get(node).into_iter().flatten().copied()
     }
 
-    /// Whether a machine was last reached at another address, or sent to below another root, than the declaration says
-    /// now. What answers there may be another machine, or hold nothing: it is uncertain until it was asked and, where it
-    /// held nothing, sent to.
+    /// Whether the declared address or root differs from the one last reached. The new location may be empty or a
+    /// different host, so this holds until a release is found or delivered there.
     #[must_use]
     pub fn is_elsewhere(&self, node: &NodeName) -> bool {
         let Some(declared) = self.mesh.nodes.get(node) else {
@@ -92,8 +89,8 @@ impl<'a> World<'a> {
         !machine.left().is_empty() || sent.is_some_and(|sent| !sent.at.is_at(declared))
     }
 
-    /// Whether nobody knows what a machine holds where it is declared: a send is not settled, it is elsewhere than it was
-    /// reached, or its token is of a first send that was put back elsewhere.
+    /// Whether the state at the declared location is unknown: a send is unsettled, the location changed, or the token
+    /// belongs to a first send that was rolled back elsewhere.
     #[must_use]
     pub fn is_uncertain(&self, node: &NodeName) -> bool {
         let machine = self.machine(node);
@@ -104,7 +101,7 @@ impl<'a> World<'a> {
             || declared.is_some_and(|node| put_back.is_some_and(|at| !at.is_at(node)))
     }
 
-    /// What is known of a machine; of one that was never sent to, nothing.
+    /// The recorded state of `node`. Empty if it was never sent to.
     #[must_use]
     pub fn machine(&self, node: &NodeName) -> &'a Machine {
         self.fleet.get(node).unwrap_or(&UNKNOWN)

@@ -1,5 +1,4 @@
-//! Behind (DESIGN.md, section 1): composed now differs from last sent; never sent, unless all of it waits; in
-//! need of a mint; uncertain. Finding who is behind mints nothing.
+//! Finds the machines that are behind, without minting anything. [`Reason`] lists the conditions.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,86 +18,86 @@ use crate::words::{NodeName, ServiceName};
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "kebab-case", tag = "reason", content = "of")]
 pub enum Reason {
-    /// A send to it is not settled.
+    /// The outcome of the last send is unknown.
     Uncertain,
-    /// These accounts are to be minted.
+    /// These accounts need minting.
     NeedsMint(Vec<ProvisionId>),
-    /// Its site has no identity yet.
+    /// The site has no identity yet.
     NeedsIdentity,
-    /// Its site's identity is to be renewed. Known to who knows the day: a push mints it before it looks who is behind.
+    /// The site's identity is due for renewal. A push renews it before it finds the machines that are behind.
     NeedsRenewal,
-    /// It was never sent to.
+    /// The machine has never been sent a release.
     NeverSent,
-    /// Nothing was delivered yet where it is declared; what it was sent lies where it was last reached.
+    /// The address or root changed, and nothing has been delivered to the new location.
     Moved,
-    /// Another store, or another copy of this one, sent what it holds, and is to be refused from now on.
+    /// The release came from another store, or a copy of this one, which the next send fences out.
     TakenOver,
-    /// It composes differently.
+    /// The composed release differs from the acknowledged one.
     Differs(Vec<Difference>),
-    /// It cannot be composed; the text says why.
+    /// Composition failed with this error.
     Uncomposable(String),
 }
 
-/// How a machine stands.
+/// A machine's desired state, compared with its recorded state.
 #[derive(Debug)]
 pub struct Standing {
-    /// What it should be.
+    /// The desired state.
     pub composition: Result<Composition, ComposeError>,
-    /// Why it is behind; empty: it is not.
+    /// The reasons the machine is behind, if any.
     pub reasons: Vec<Reason>,
     rolled_back: bool,
 }
 
 impl Standing {
-    /// Whether it is behind.
+    /// Whether the machine is behind.
     #[must_use]
     pub fn is_behind(&self) -> bool {
         !self.reasons.is_empty()
     }
 
-    /// Whether what it should be is the very bundle that was last rolled back there.
+    /// Whether the desired bundle is the one last rolled back.
     #[must_use]
     pub fn is_rolled_back(&self) -> bool {
         self.rolled_back
     }
 }
 
-/// How a machine stands, without its bundle: of all machines at a time, only this is kept.
+/// A machine's evaluation without its bundle, small enough to keep for the whole mesh.
 #[derive(Debug)]
 pub struct Glance {
-    /// What is assigned there and waits.
+    /// Assigned services that must wait.
     pub waits: BTreeMap<ServiceName, Wait>,
-    /// What is assigned there and has a revoked consumption.
+    /// Assigned services with a revoked account.
     pub revoked: BTreeSet<ServiceName>,
-    /// What stays there although the declaration took it away.
+    /// Services that stay although they are no longer assigned.
     pub keeps: Kept,
-    /// Whose lists are to be loaded there.
+    /// The providers with a grant list in the bundle.
     pub lists: BTreeSet<ServiceName>,
-    /// The consumers there that go on with an account as it was, and whom each waits for to have it otherwise.
+    /// Consumers still on an older grant, with the providers that have not acknowledged the new one.
     pub outdated: BTreeMap<ServiceName, BTreeSet<ServiceName>>,
-    /// Why it is behind; empty: it is not.
+    /// The reasons the machine is behind, if any.
     pub reasons: Vec<Reason>,
-    /// Whether what it should be is the very bundle that was last rolled back there.
+    /// Whether the desired bundle is the one last rolled back.
     pub is_rolled_back: bool,
-    /// Of one that cannot be composed: what to do about that, as a clause.
+    /// The suggested fix, if composition failed.
     pub remedy: Option<String>,
 }
 
 impl Glance {
-    /// Whether it is behind.
+    /// Whether the machine is behind.
     #[must_use]
     pub fn is_behind(&self) -> bool {
         !self.reasons.is_empty()
     }
 }
 
-/// How every declared machine stands.
+/// The summary of every declared machine.
 pub type Survey = BTreeMap<NodeName, Glance>;
 
-/// So many machines are looked at on all cores.
+/// The number of machines from which a survey runs in parallel.
 const MANY: usize = 64;
 
-/// Looks at every declared machine.
+/// Evaluates every declared machine.
 #[must_use]
 pub fn survey(composer: &Composer, world: &World<'_>) -> Survey {
     let nodes: Vec<&NodeName> = world.mesh.nodes.keys().collect();
@@ -117,7 +116,7 @@ fn glance(composer: &Composer, world: &World<'_>, node: &NodeName) -> Glance {
         .map(|(release, outline)| (release, outline));
     let (reasons, is_rolled_back) = judge(world, node, seen);
     let remedy = composed.as_ref().err().map(ComposeError::remedy);
-    // One that cannot be composed has none of these, but keeps what it keeps.
+    // Kept services are reported even if composition failed.
     let outline = match composed {
         Ok((_, outline)) => outline,
         Err(_) => Outline {
@@ -141,7 +140,7 @@ fn glance(composer: &Composer, world: &World<'_>, node: &NodeName) -> Glance {
     }
 }
 
-/// How `node` stands in `world`.
+/// Composes `node` and compares the result with its recorded state.
 #[must_use]
 pub fn standing(composer: &Composer, world: &World<'_>, node: &NodeName) -> Standing {
     let composition = composer.compose(world, node);
@@ -155,7 +154,7 @@ pub fn standing(composer: &Composer, world: &World<'_>, node: &NodeName) -> Stan
     }
 }
 
-/// Why a machine that composes to `composed` is behind, and whether that is what was last rolled back there.
+/// The reasons `node` is behind, and whether `composed` is the release last rolled back there.
 fn judge(
     world: &World<'_>,
     node: &NodeName,
@@ -182,7 +181,7 @@ fn judge(
             let (left, declared) = (machine.left(), world.mesh.nodes.get(node));
             let is_back = declared.is_some_and(|node| left.iter().any(|one| one.at.is_at(node)));
             reasons.extend(if is_back {
-                // Declared again where it lay before, it is uncertain and no more: it is asked next.
+                // A machine back at a previous location is only uncertain until it is queried.
                 None
             } else if machine.attempt.is_none() && !left.is_empty() {
                 Some(Reason::Moved)
@@ -203,7 +202,7 @@ fn judge(
                 true => Vec::new(),
                 false => differ(machine, sent, release),
             };
-            // Of what is the machine's word nothing stays; a service that waits is said to, and comes again.
+            // A waiting service cannot be kept from an untrusted manifest. Report it as waiting, not as removed.
             let comes_again = |one: &Difference| matches!(one, Difference::Leaves { service } if outline.waits.contains_key(service));
             found.retain(|one| !sent.is_hearsay || !comes_again(one));
             if !found.is_empty() {
@@ -214,7 +213,7 @@ fn judge(
     (reasons, rolled_back)
 }
 
-/// What differs between a machine and what it should be; never empty, where it is not current.
+/// The differences between the recorded and desired state. Never empty unless the machine is current.
 fn differ(machine: &Machine, sent: &Sent, wanted: &Manifest) -> Vec<Difference> {
     let mut found = differences(&held(machine, sent), wanted);
     for provider in sent.lists.keys() {
@@ -237,8 +236,7 @@ fn differ(machine: &Machine, sent: &Sent, wanted: &Manifest) -> Vec<Difference> 
     found
 }
 
-/// The manifest with the lists that stayed from a roll-back, which is what the machine's providers admit, and
-/// without what was taken as gone.
+/// The acknowledged manifest, with the grant lists that survived a rollback and without forgotten services.
 fn held(machine: &Machine, sent: &Sent) -> Manifest {
     let mut manifest = Manifest::clone(&sent.manifest);
     for (provider, grants) in &sent.lists {
@@ -326,7 +324,7 @@ mod tests {
 
     #[test]
     fn a_machine_is_behind_until_a_list_that_stayed_is_in_a_release() {
-        // Nothing is declared, so that what is composed is the empty release that it holds.
+        // Nothing is declared, so the machine's empty release is current.
         let sample = Sample::of(&[]).sent("m0", vec![]);
         assert_eq!(reasons(&sample, "m0"), []);
         let sample = sample.stayed("m0", "broker", "billing:1");

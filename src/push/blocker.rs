@@ -1,4 +1,4 @@
-//! Why a consumer still waits: what keeps a provider from acknowledging it, machine by machine.
+//! Explains why a consumer is still waiting for its provider.
 
 use std::collections::BTreeSet;
 
@@ -7,10 +7,10 @@ use crate::compose::bindings::{admitted_on, declared};
 use crate::compose::services::is_taken_away;
 use crate::words::{NodeName, ServiceName};
 
-/// What keeps a provider from acknowledging a grant.
+/// The reason a provider has not acknowledged a grant.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Blocker {
-    /// It is on no machine.
+    /// The provider is not assigned to a machine.
     Unassigned,
     /// Its machine is on hold.
     OnHold(NodeName, String),
@@ -18,16 +18,16 @@ pub enum Blocker {
     Failed(NodeName),
     /// Its machine is uncertain.
     Uncertain(NodeName),
-    /// It waits itself.
+    /// The provider is itself waiting.
     Waits(NodeName),
-    /// It has a revoked consumption itself.
+    /// The provider itself consumes a revoked account.
     Revoked,
     /// Its machine has not acknowledged yet.
     Pending(NodeName),
 }
 
-/// What keeps `provider` from acknowledging a grant for `consumer`. `waits` tells whether the provider waits itself
-/// on a machine.
+/// The reasons `provider` has not acknowledged the grant of `consumer`. `waits` returns whether the provider is itself
+/// waiting on a machine.
 #[must_use]
 pub fn blockers(
     world: &World<'_>,

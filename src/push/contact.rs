@@ -1,8 +1,7 @@
-//! Contacts (DESIGN.md, section 4): a named machine has its files verified and its checks run, and what drifted is repaired or
-//! reloaded. Where a send of this push did all that, there is no contact; a send verifies the files, and loads, applies and checks
-//! what changed, but looks at no list and at no check of what did not.
+//! Verifies named machines: checks their files, grant lists and services, and repairs drift. A send verifies all files
+//! but checks only the services that changed, so a machine is skipped only if this push's sends covered everything.
 //!
-//! Providers come first, so that no consumer is found unwell, and applied again, only because its provider lost its list.
+//! Providers come first, so that a consumer is not reapplied just because its provider lost its grant list.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -21,7 +20,7 @@ use crate::delivery::{Dispatch, FailedStep, LeftAlone, Outcome, Parcel, left_alo
 use crate::words::{NodeName, ServiceName};
 
 impl Run<'_> {
-    /// Notes what a send left as it was, and nobody looked at; what an earlier send of this push has verified is verified.
+    /// Records the services that a send did not verify, unless an earlier send of this push did.
     pub(super) fn leave_unverified(&mut self, node: &NodeName, left: BTreeSet<ServiceName>) {
         match self.unverified.get_mut(node) {
             Some(before) => before.retain(|service| left.contains(service)),
@@ -31,13 +30,13 @@ impl Run<'_> {
         }
     }
 
-    /// Whether this push did not send to a machine, or left something there as it was.
+    /// Whether this push's sends left any part of `node` unverified.
     fn is_unverified(&self, node: &NodeName) -> bool {
         let left = self.unverified.get(node);
         left.is_none_or(|left| !left.is_empty())
     }
 
-    /// Contacts the named machines that the sends of this push have not verified.
+    /// Verifies the named machines that this push's sends have not fully verified.
     pub(super) fn contact_the_named(
         &mut self,
         couriers: &mut dyn Dispatch,
@@ -51,7 +50,7 @@ impl Run<'_> {
                 .fleet
                 .get(*node)
                 .is_some_and(|m| m.sent.is_some());
-            // One that was never sent waits with all of it.
+            // Without a release, all of the machine's services are waiting.
             is_known
                 && self.is_unverified(node)
                 && !self.contacted.contains(*node)
@@ -92,7 +91,7 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// All of it was verified. Of one that nobody found otherwise there is nothing to note.
+    /// Clears the machine's failed checks, avoiding a store write if there are none.
     fn find_well(&mut self, node: &NodeName) {
         let known = self.state.fleet.get(node);
         if known.is_some_and(|machine| !machine.unwell.is_no()) {
@@ -100,7 +99,7 @@ impl Run<'_> {
         }
     }
 
-    /// A machine that was current is uncertain now: the next push asks it.
+    /// Marks the machine as uncertain, so that the next push queries it.
     fn doubt(&mut self, node: &NodeName, parcel: &Parcel) {
         self.machine(node).attempt = Some(Attempt {
             token: parcel.token,
@@ -110,7 +109,7 @@ impl Run<'_> {
         });
     }
 
-    /// What the end of a contact means: the machine holds what it held, unless nobody knows.
+    /// Records the outcome of a verification.
     fn record_contact(&mut self, node: &NodeName, parcel: &Parcel, outcome: Outcome) {
         match outcome {
             Outcome::Applied(applied) => {
@@ -152,7 +151,7 @@ impl Run<'_> {
                 self.fail(node, problem);
             }
             Outcome::RolledBack { failure, .. } => {
-                // It held another release, and this one was sent: that is not flushed again.
+                // The machine had a different release, so this one was applied and failed. Do not flush it again.
                 self.doubt(node, parcel);
                 self.machine(node).rolled_back = Some(parcel.bundle.digest);
                 self.fail(node, Problem::Uncertain(failure));
@@ -165,11 +164,11 @@ impl Run<'_> {
     }
 }
 
-/// What a send of `parcel` leaves alone, on a machine of which `machine` was known before.
+/// The services that sending `request` leaves untouched, given the previous state `machine`.
 pub(super) fn left_by(parcel: &Parcel, machine: &Machine) -> LeftAlone {
     let manifest = &parcel.bundle.manifest;
     if parcel.take_over {
-        // It may have held any of it already, from somebody else: nobody knows what the send found to do.
+        // Another store may already have delivered any of them, so assume that nothing was applied.
         return left_alone(Some(manifest), |_| false, manifest);
     }
     let base = parcel.base.as_deref().map(|release| &**release);
@@ -179,7 +178,7 @@ pub(super) fn left_by(parcel: &Parcel, machine: &Machine) -> LeftAlone {
     left_alone(base, is_loaded, manifest)
 }
 
-/// Each machine after those that its services are bound to; of machines that are bound in a circle, all at once.
+/// Groups machines into waves, providers before consumers. Machines in a cycle share a wave.
 fn providers_first(mut left: BTreeMap<NodeName, Arc<Release>>) -> Vec<BTreeSet<NodeName>> {
     let mut waves = Vec::new();
     while !left.is_empty() {

@@ -1,4 +1,4 @@
-//! What differs between what a machine holds and what it should be, in the words of an operator.
+//! Compares two manifests and describes the differences.
 
 mod compare;
 
@@ -8,14 +8,14 @@ use crate::compose::manifest::Step;
 use crate::words::{MeshName, NodeName, ServiceName};
 pub use compare::differences;
 
-/// One account that a list gains or loses.
+/// An account added to or removed from a grant list.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, schemars::JsonSchema)]
 pub struct Account {
-    /// Whose.
+    /// The consumer.
     pub consumer: ServiceName,
-    /// Which generation.
+    /// The account's generation.
     pub generation: u32,
-    /// Whether the consumer has another one too, before or after: then the first generation has to be called so.
+    /// Whether the consumer has another generation in either list. If so, generation 1 is printed explicitly.
     #[serde(skip)]
     #[schemars(skip)]
     pub is_one_of_several: bool,
@@ -31,17 +31,17 @@ impl fmt::Display for Account {
     }
 }
 
-/// What changes of what a machine has as a site.
+/// A change to a machine's site.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum SiteChange {
-    /// Its identity: it gets the one of this number.
+    /// The site switches to the identity with this number.
     Identity(u32),
-    /// Its list of sites: it is told of identities that were minted since.
+    /// The peer list gains newly minted identities.
     Peers,
-    /// Its list of sites in another way: sites that come or leave, their addresses, older pins that go.
+    /// The peer list changes otherwise: sites are added or removed, addresses change, or old pins are dropped.
     List,
-    /// The authorities that it trusts.
+    /// The trusted certificate authorities change.
     Authorities,
 }
 
@@ -56,119 +56,119 @@ impl fmt::Display for SiteChange {
     }
 }
 
-/// A difference.
+/// A difference between a machine's acknowledged and desired release.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "kebab-case", tag = "what")]
 pub enum Difference {
-    /// A service comes.
+    /// A service is added.
     Comes {
-        /// Which.
+        /// The service.
         service: ServiceName,
-        /// How many files it has.
+        /// The number of files.
         files: usize,
     },
-    /// A service leaves.
+    /// A service is removed.
     Leaves {
-        /// Which.
+        /// The service.
         service: ServiceName,
     },
-    /// A provider's list changes.
+    /// The entries of a grant list change.
     Grants {
-        /// Whose list.
+        /// The provider.
         provider: ServiceName,
-        /// Gains.
+        /// The accounts added.
         added: Vec<Account>,
-        /// Loses.
+        /// The accounts removed.
         removed: Vec<Account>,
     },
-    /// A consumer gets another account.
+    /// A consumer's account is added, replaced or removed.
     Binding {
-        /// Whose.
+        /// The service.
         service: ServiceName,
-        /// On which provider.
+        /// The provider.
         provider: ServiceName,
-        /// The generation; absent: the binding goes.
+        /// The new generation, or null if the binding is removed.
         generation: Option<u32>,
     },
-    /// What a consumer is told of a provider changes, by the same account: its host, its port, what it may do.
+    /// A binding keeps its account, but its host, port or permissions change.
     Rebound {
-        /// Whose.
+        /// The service.
         service: ServiceName,
-        /// Of which provider.
+        /// The provider.
         provider: ServiceName,
     },
-    /// A provider's list is written in another way, with the same accounts on it.
+    /// A grant list's text changes, but its accounts do not.
     List {
-        /// Whose list.
+        /// The provider.
         provider: ServiceName,
     },
-    /// A provider's list is loaded again as it is: it left another machine, which closed accounts that may be the same.
+    /// An unchanged grant list is reloaded, because the provider left another machine that may share its accounts.
     Reload {
-        /// Whose list.
+        /// The provider.
         provider: ServiceName,
     },
     /// Files of a service change.
     Files {
-        /// Whose.
+        /// The service.
         service: ServiceName,
-        /// How many.
+        /// The number of files.
         changed: usize,
     },
-    /// Files of a service get another owner or mode, and stay as they are.
+    /// Only the owner or mode of files changes.
     Access {
-        /// Whose.
+        /// The service.
         service: ServiceName,
-        /// How many.
+        /// The number of files.
         files: usize,
     },
-    /// What a machine has as a site changes: who it is, or whom it knows.
+    /// The site's identity, peers or certificate authorities change.
     Site {
         /// The service that the site is delivered as.
         service: ServiceName,
-        /// What.
+        /// The changes.
         changes: Vec<SiteChange>,
     },
     /// Commands of a service change.
     Commands {
-        /// Whose.
+        /// The service.
         service: ServiceName,
-        /// Which: `test`, `load`, `verify`, `apply`, `check`, `remove`.
+        /// Any of `test`, `load`, `verify`, `apply`, `check` and `remove`.
         steps: Vec<String>,
     },
-    /// Nothing but time limits, whom it waits for, or a provider's host or settings change.
+    /// Timeouts, `wait`, or a provider's host or settings change.
     Settings {
-        /// Whose.
+        /// The service.
         service: ServiceName,
-        /// What: `time limits`, `wait`, `host`, `provides`.
+        /// Any of `time limits`, `wait`, `host` and `provides`.
         of: Vec<String>,
     },
-    /// Nothing of it changes, but what is in force may be something else: somebody said that it was gone, the machine lost its token,
-    /// or it was sent to at another place meanwhile.
+    /// An unchanged service is reapplied: it was forgotten, the machine lost its token, or the machine was sent to at
+    /// another location in between.
     Again {
-        /// Which.
+        /// The service.
         service: ServiceName,
     },
-    /// A provider's newer list stayed loaded when the rest was rolled back, and is in no release yet.
+    /// A newer grant list stayed loaded after a rollback and is not part of a release yet.
     Stayed {
-        /// Whose list.
+        /// The provider.
         provider: ServiceName,
     },
-    /// A service was taken as gone from the machine by `grid forget`.
+    /// `grid forget` marked a service as gone from the machine.
     Forgotten {
-        /// Which.
+        /// The service.
         service: ServiceName,
     },
-    /// What the machine holds carries the name of another mesh.
+    /// The acknowledged release has a different mesh name.
     OtherMesh {
-        /// Its name.
+        /// The previous name.
         was: MeshName,
     },
-    /// What the machine holds carries the name of another machine.
+    /// The acknowledged release has a different machine name.
     OtherMachine {
-        /// Its name.
+        /// The previous name.
         was: NodeName,
     },
-    /// A grid that writes another format composed what the machine holds.
+    /// The acknowledged release has a different manifest format.
     OtherFormat,
 }
 
@@ -263,7 +263,7 @@ fn count(n: usize, what: &str) -> String {
 }
 
 impl Difference {
-    /// Whether it is one of this service's.
+    /// Whether the difference concerns the service `name`.
     fn is_of(&self, name: &ServiceName) -> bool {
         match self {
             Self::Comes { service, .. }

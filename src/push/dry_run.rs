@@ -1,13 +1,11 @@
-//! `--dry-run`: the same push against a copy of the store and machines that take everything, so that there
-//! is one code path. Nothing of it is kept.
+//! `--dry-run` runs the normal push against a temporary copy of the store and simulated machines.
 
 use crate::delivery::{Answer, Applied, Dispatch, Heard, Outcome, Parcel, Question, load_of};
 use crate::words::NodeName;
 
-/// Machines that take everything that is sent to them.
+/// A dispatcher that reports sends as applied without contacting any machine.
 ///
-/// Nobody is asked what it holds: an uncertain machine stays uncertain until something is sent to it, so what is told
-/// of it is the most that could be sent.
+/// Queries go unanswered, so for an uncertain machine a dry run shows the most that could be sent.
 #[derive(Debug, Clone, Copy)]
 pub struct Pretend;
 

@@ -1,4 +1,4 @@
-//! What the end of a send means for what is known of the machine, and of others.
+//! Updates the recorded machine states from the outcome of a send.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -16,8 +16,7 @@ use crate::delivery::{Outcome, Parcel};
 use crate::words::{NodeName, ServiceName, Token};
 
 impl Run<'_> {
-    /// What the end of a send means for what is known of the machine. A death before it is on disk leaves the
-    /// machine uncertain, and loses nothing else.
+    /// Records the outcome of a send. A crash before the next commit only leaves the machine uncertain.
     pub(super) fn record(&mut self, node: &NodeName, parcel: &Parcel, outcome: Outcome) {
         if matches!(outcome, Outcome::Applied(_) | Outcome::RolledBack { .. }) {
             let bundle = &parcel.bundle;
@@ -67,12 +66,12 @@ impl Run<'_> {
             }
             Outcome::Uncertain(failure) => Some(Problem::Uncertain(failure)),
             Outcome::Fenced { held: None, .. } if self.emptied.insert(node.clone()) => {
-                // It holds nothing, so nobody else was there: it was made anew. All of it is sent again.
+                // No token means that the machine was wiped, not taken by another store. Resend everything.
                 *machine = emptied(machine, parcel);
                 (self.hear)(Event::Emptied { node: node.clone() });
                 None
             }
-            // It stays uncertain: the next push asks again, and no status calls it current.
+            // Keep the attempt, so that status shows the machine as uncertain and the next push queries it.
             Outcome::Fenced { held, log } => {
                 refused(machine);
                 Some(self.fenced(node, held, log))
@@ -83,7 +82,8 @@ impl Run<'_> {
         }
     }
 
-    /// `node` took `wanted`, or may have: whoever else has a provider whose accounts were closed there loads its list again.
+    /// Forces other machines to reload the grant lists of providers whose accounts `node` may have closed by applying
+    /// `wanted`.
     pub(super) fn reload_elsewhere(
         &mut self,
         node: &NodeName,
@@ -107,8 +107,7 @@ impl Run<'_> {
         }
     }
 
-    /// Who is outside of this mesh, and has an account on a provider that leaves `node` and is elsewhere now: nobody but the operator can tell
-    /// them where.
+    /// Notes about external consumers of a provider that moves off `node`. The operator must give them the new host.
     fn to_be_told(&self, node: &NodeName, bundle: &Bundle) -> Vec<String> {
         let known = self.state.fleet.get(node);
         let closed = known.map(|machine| closes(machine, &bundle.manifest, &bundle.goes_on));
@@ -133,7 +132,7 @@ impl Run<'_> {
         told.collect()
     }
 
-    /// `node` was taken over, and its place held what another machine had `replaced` there before it moved: nothing of that one is left.
+    /// After a takeover of `node`, drops other machines' previous locations whose release it `replaced`.
     fn is_no_more_left_behind(&mut self, node: &NodeName, replaced: Option<Token>) {
         let Some(replaced) = replaced else { return };
         let lay_there =
@@ -149,14 +148,14 @@ impl Run<'_> {
     }
 }
 
-/// The fence held: nothing of what was attempted came there.
+/// Records that the fence rejected the attempt.
 pub(super) fn refused(machine: &mut Machine) {
     if let Some(attempt) = &mut machine.attempt {
         attempt.is_refused = true;
     }
 }
 
-/// The machine holds what it held, and what was said to be gone from it is.
+/// Undoes `Machine::begin` for a send that did not arrive.
 fn not_received(machine: &mut Machine, said_gone: BTreeSet<ServiceName>) {
     machine.attempt = None;
     machine.forgotten.extend(said_gone);
@@ -176,7 +175,7 @@ fn acknowledge(machine: &mut Machine, parcel: &Parcel) {
     };
 }
 
-/// A machine that holds nothing, but for what it holds elsewhere.
+/// An empty state that keeps the machine's previous locations and counters.
 fn made_anew(machine: &Machine) -> Machine {
     Machine {
         former: machine.former.clone(),
@@ -186,16 +185,15 @@ fn made_anew(machine: &Machine) -> Machine {
     }
 }
 
-/// The same of one that turned out to have no token when `parcel` came. That alone may be gone, and the files of the parcel be
-/// there already: who knows what is in force.
+/// The state of a machine found without a token. Its files may still be present, so every service is forced to reapply.
 pub(super) fn emptied(machine: &Machine, parcel: &Parcel) -> Machine {
     let mut emptied = made_anew(machine);
     emptied.put_again(parcel.bundle.manifest.services.keys());
     emptied
 }
 
-/// The previous release is in force again, but for the lists that stayed: these are acknowledged. A machine that was
-/// taken over may hold what another store sent there, now with this send's token: it is asked.
+/// Records a rollback. The grant `lists` that stayed loaded count as acknowledged. After a takeover the restored
+/// release may be another store's, so the machine stays uncertain.
 fn roll_back(machine: &mut Machine, parcel: &Parcel, lists: &BTreeSet<ServiceName>) {
     machine.token = Some(parcel.token);
     machine.note_put_back(&parcel.target.node);

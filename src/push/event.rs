@@ -1,4 +1,4 @@
-//! What a push tells while it goes on. The terminal, the lines of CI and `--json` are drawn from these.
+//! Progress events of a push, from which terminal, CI and `--json` output are rendered.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,125 +13,125 @@ use crate::words::{MeshName, NodeName, ServiceName};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Summons {
-    /// The operator named it.
+    /// The operator named the machine.
     Named,
-    /// Nobody named it: it is behind.
+    /// The machine was not named, but is behind.
     Flushed,
 }
 
-/// Something that happened.
+/// A progress event.
 #[derive(Debug, Clone)]
 pub enum Event {
-    /// The push has its number.
+    /// The push started.
     Began {
-        /// Of which mesh.
+        /// The mesh name.
         mesh: MeshName,
-        /// Counted from 1 in a store.
+        /// The push number, counted from 1 per store.
         push: u64,
     },
-    /// An uncertain machine is asked what it holds, before anything else is done.
+    /// An uncertain machine is being queried, before any send.
     Asking {
-        /// Which.
+        /// The machine.
         node: NodeName,
     },
-    /// A machine that was asked answered what it holds.
+    /// A queried machine reported its state.
     SettledAs {
-        /// Which.
+        /// The machine.
         node: NodeName,
-        /// Where it is declared elsewhere than it was last reached, so that it was asked there: whether it holds anything.
+        /// If the machine's location changed, whether a token was found at the new one.
         elsewhere: Option<bool>,
     },
-    /// An account was minted, and is on disk.
+    /// An account was minted and stored.
     Minted {
-        /// On which provider.
+        /// The provider.
         provider: ServiceName,
-        /// Whose.
+        /// The consumer.
         consumer: ServiceName,
-        /// Which generation.
+        /// The account's generation.
         generation: u32,
     },
-    /// The mesh's next certificate authority was minted, since the one before ends; it is on disk.
+    /// A new mesh CA was minted and stored, because the current one expires soon.
     MintedAuthority {
-        /// Which, counted from 1.
+        /// The CA number, counted from 1.
         number: u32,
     },
-    /// A site's identity was minted, or its renewal goes on; it is on disk.
+    /// A site identity was minted, or its renewal stopped waiting for peers. The change is stored.
     MintedIdentity {
-        /// Whose.
+        /// The site.
         site: NodeName,
-        /// Which, counted from 1 for each site.
+        /// The identity number, counted from 1 per site.
         number: u32,
-        /// Why.
+        /// The operation that was due.
         need: Need,
     },
     /// A machine is about to be sent to.
     Sending {
-        /// Which.
+        /// The machine.
         node: NodeName,
-        /// In which round, counted from 0.
+        /// The round, counted from 0.
         round: usize,
         /// Named or flushed.
         summons: Summons,
-        /// Why it is behind.
+        /// The reasons the machine is behind.
         reasons: Vec<Reason>,
-        /// What waits on it.
+        /// The waiting services.
         waits: BTreeMap<ServiceName, Wait>,
-        /// What is revoked on it.
+        /// The services with a revoked account.
         revoked: BTreeSet<ServiceName>,
     },
-    /// A target is not sent to: it holds all that it can have for now, and the rest waits.
+    /// A target is skipped because all of its pending changes must wait.
     Waits {
-        /// Which.
+        /// The machine.
         node: NodeName,
-        /// In which round.
+        /// The round, counted from 0.
         round: usize,
         /// Named or flushed.
         summons: Summons,
-        /// What waits on it.
+        /// The waiting services.
         waits: BTreeMap<ServiceName, Wait>,
     },
-    /// While a machine is sent to or asked.
+    /// A send or query made progress.
     Progress {
-        /// Which.
+        /// The machine.
         node: NodeName,
-        /// What.
+        /// The courier's update.
         progress: Progress,
     },
-    /// A machine acknowledged.
+    /// A machine acknowledged a send.
     Sent {
-        /// Which.
+        /// The machine.
         node: NodeName,
-        /// In which round.
+        /// The round, counted from 0.
         round: usize,
-        /// What it did.
+        /// The work done on the machine.
         applied: Applied,
     },
-    /// A named machine was verified and checked: it was current, or was sent to and something there was left as it was.
+    /// A named machine was verified.
     Contacted {
-        /// Which.
+        /// The machine.
         node: NodeName,
-        /// What it mended, if anything.
+        /// The repairs made, if any.
         applied: Applied,
     },
-    /// A machine holds nothing although it was sent to: it was emptied or made anew.
+    /// A previously deployed machine was found empty.
     Emptied {
-        /// Which.
+        /// The machine.
         node: NodeName,
     },
-    /// A machine was about to be sent to or contacted, and was not: somebody interrupted, or too many have failed.
+    /// A machine was skipped after an interrupt or too many failures.
     KeptBack {
-        /// Which.
+        /// The machine.
         node: NodeName,
     },
     /// A machine failed in this push.
     Failed {
-        /// Which.
+        /// The machine.
         node: NodeName,
-        /// In which round.
+        /// The round, counted from 0.
         round: usize,
-        /// How.
+        /// The failure.
         problem: Problem,
     },
-    /// The end.
+    /// The push finished.
     Ended(Box<Report>),
 }

@@ -1,25 +1,25 @@
-//! Whose send it is that fences a machine (DESIGN.md, section 4, "Fence"): what to do depends on it.
+//! Identifies the origin of an unexpected token on a machine, which determines the recovery advice.
 
 use crate::store::State;
 use crate::words::{NodeName, Token};
 
-/// Whose send a machine holds, if not the one that this store knows of it.
+/// The origin of an unexpected token on a machine.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "kebab-case", tag = "is", content = "node")]
 pub enum Whose {
-    /// It holds nothing, where something was expected.
+    /// The machine has no token, although one was expected.
     Nobody,
-    /// Another store's.
+    /// Another store.
     OtherStore,
-    /// This store's, to a machine of another name: it was renamed, or two names have one root.
+    /// This store, under another machine name: the machine was renamed, or two names share a root.
     OtherMachine(NodeName),
-    /// A copy's of this store: later than what this one sent there last, or than all that this one pushed.
+    /// A later push from a copy of this store.
     LaterPush,
-    /// This store's or a copy's, from before what this store last heard of the machine: it was put back, say.
+    /// An earlier push from this store or a copy, for example after the machine was restored from a backup.
     EarlierPush,
 }
 
-/// Whose `held` is, on the machine `node`. `next`: the number of the push that finds it, or of the next one.
+/// Classifies the token `held` found on `node`. `next` is the number of the running push, or else of the next one.
 #[must_use]
 pub fn whose(state: &State, next: u64, node: &NodeName, held: Option<&Token>) -> Whose {
     let Some(held) = held else {
@@ -32,7 +32,7 @@ pub fn whose(state: &State, next: u64, node: &NodeName, held: Option<&Token>) ->
         .fleet
         .iter()
         .find(|(name, machine)| *name != node && machine.took(held));
-    // What this store itself sent later is no measure: two copies number their pushes alike.
+    // Copies of a store reuse push numbers, so prefer this machine's last token to the store's counter.
     let known = state.fleet.get(node).and_then(|machine| machine.token);
     let known = known.filter(|known| known.store == state.id);
     let is_later = match known {
@@ -72,7 +72,7 @@ mod tests {
         assert_eq!(of(Some(token(1, 5, 8, 1))), Whose::LaterPush);
         assert_eq!(of(Some(token(1, 6, 1, 1))), Whose::LaterPush);
         assert_eq!(of(Some(token(1, 4, 99, 1))), Whose::EarlierPush);
-        // Of a machine that this store has sent to, what came after that is told, however often it pushed since.
+        // A token newer than the machine's recorded one is later, even if the store's counter has passed it.
         state.fleet.get_mut("m1").unwrap().token = Some(token(1, 5, 5, 1));
         let of = |held: Token| whose(&state, 8, &node("m1"), Some(&held));
         assert_eq!(of(token(1, 5, 6, 2)), Whose::LaterPush);

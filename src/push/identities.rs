@@ -1,7 +1,7 @@
-//! Minting of identities in a push, and dropping those that nobody uses (DESIGN.md, section 7).
+//! Mints and prunes site identities during a push.
 //!
-//! Every round gives all sites of the mesh what they need, whoever is sent to: what others admit is on one list, so
-//! that minting one by one would have every machine sent to as often as there are sites.
+//! Each round mints for all sites, not just its targets. They share one peer list, so minting one at a time would
+//! resend every machine once per site.
 
 use std::collections::BTreeSet;
 
@@ -14,8 +14,7 @@ use crate::store::Change;
 use crate::words::NodeName;
 
 impl Run<'_> {
-    /// Mints the mesh's next authority if it needs one: first of all, so that what is minted besides is issued by one that
-    /// outlasts it.
+    /// Renews the mesh CA if due. Runs first, so that new identities are issued by a CA that outlasts them.
     fn mint_authority(&mut self) -> Result<(), PushError> {
         let today = self.orders.today;
         let is_due = self.state.identities.authorities().are_due(today);
@@ -32,7 +31,7 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Gives every site the identity that it needs, and has it on disk.
+    /// Mints and stores every site identity that is due.
     pub(super) fn mint_identities(&mut self) -> Result<(), PushError> {
         if self.mesh.signals.is_none() {
             return Ok(());
@@ -65,7 +64,7 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Drops the identities that nobody has any more, those of sites that left, and authorities without an identity.
+    /// Drops unused identities, those of removed sites, and CAs with no remaining identity.
     pub(super) fn prune_identities(&mut self) -> Result<(), PushError> {
         let mut changes = Vec::new();
         let mut gone: Vec<NodeName> = Vec::new();

@@ -1,5 +1,4 @@
-//! What a push knows: the state, and how every machine stands in it. Looking at all machines is most of what a
-//! push computes, so it is done once for as long as nothing changes.
+//! Caches the survey until the state changes, since surveying dominates a push's CPU time.
 
 use std::ops::Deref;
 use std::sync::Arc;
@@ -7,7 +6,7 @@ use std::sync::Arc;
 use super::behind::Survey;
 use crate::store::State;
 
-/// The state, which is read as it is, and changed through [`Known::edit`] only.
+/// The state and its cached survey. All changes go through [`CachedState::edit`].
 pub(super) struct Known {
     state: State,
     survey: Option<Arc<Survey>>,
@@ -21,13 +20,13 @@ impl Known {
         }
     }
 
-    /// The state, to be changed: what was seen of the machines no longer holds.
+    /// Borrows the state mutably and invalidates the survey.
     pub fn edit(&mut self) -> &mut State {
         self.survey = None;
         &mut self.state
     }
 
-    /// What was last seen, or else what `look` sees.
+    /// Returns the cached survey, computing it if needed.
     pub fn survey(&mut self, look: impl FnOnce(&State) -> Survey) -> Arc<Survey> {
         let state = &self.state;
         let survey = self.survey.get_or_insert_with(|| Arc::new(look(state)));

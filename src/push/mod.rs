@@ -1,7 +1,7 @@
-//! The push: it finishes what it starts (DESIGN.md, section 4; seed "One push leaves the mesh consistent").
+//! The push: sends to the named machines, then flushes in rounds until no machine is behind.
 //!
-//! Behind is measured against last sent, never against a snapshot of this push. Nothing here knows a special
-//! case: what a machine should be is composition's business, and who is sent to follows from it.
+//! A machine is behind relative to its last acknowledged release, not to the start of this push. Composition alone
+//! decides the desired state, and the order of sends follows from it.
 
 mod behind;
 mod blocker;
@@ -42,45 +42,45 @@ use crate::store::{Store, StoreError};
 use crate::words::{Chance, NodeName};
 use run::{Run, Through};
 
-/// Whom a push names.
+/// The targets of a push.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Named {
-    /// These machines; each is contacted.
+    /// These machines, which are verified even if they are current.
     Nodes(BTreeSet<NodeName>),
-    /// Nobody: only machines that are behind are contacted.
+    /// Only the machines that are behind.
     Behind,
 }
 
-/// What the operator asks for.
+/// The options of a push.
 #[derive(Debug, Clone)]
 pub struct Orders {
-    /// Whom.
+    /// The targets.
     pub named: Named,
-    /// How many rounds may follow the first; absent: four more than twice the longest chain of consumers.
+    /// The maximum number of rounds after the first. Default: twice the longest consumer chain, plus four.
     pub max_rounds: Option<usize>,
-    /// After so many failed machines only those are sent to whom somebody waits for; absent: all are.
+    /// After this many machines fail, send only to providers that a consumer waits for. Default: no limit.
     pub max_failures: Option<usize>,
     /// Replace whatever token a machine holds.
     pub take_over: bool,
-    /// One line for each machine's own log: who pushes from where.
+    /// The user and host to record in each machine's log.
     pub sender: String,
-    /// Holds end on their day.
+    /// The date used for the expiry of holds and certificates.
     pub today: jiff::civil::Date,
 }
 
-/// What a push acts through: all I/O and chance.
+/// The I/O and randomness that a push depends on.
 pub struct Ports<'a> {
-    /// Where last sent and provisions lie; the mesh lock is held.
+    /// The store. The caller must hold the mesh lock.
     pub store: &'a mut dyn Store,
-    /// Who delivers.
+    /// Delivers to machines.
     pub couriers: &'a mut dyn Dispatch,
     /// The operator's sources.
     pub sources: Arc<dyn Sources>,
-    /// For secrets, salts and tokens.
+    /// Randomness for secrets, salts and tokens.
     pub chance: &'a mut dyn Chance,
-    /// Whether further machines may be sent to; the push narrows it once too many have failed.
+    /// Controls whether new sends may start. The push narrows it after too many failures.
     pub gate: Gate,
-    /// Who is told what happens.
+    /// Receives progress events.
     pub hear: &'a mut dyn FnMut(Event),
 }
 
@@ -90,16 +90,16 @@ impl std::fmt::Debug for Ports<'_> {
     }
 }
 
-/// Why a push stops before its end. Whatever it minted or heard until then is in the store.
+/// An error that aborts a push. Everything committed before it remains in the store.
 #[derive(Debug, thiserror::Error)]
 pub enum PushError {
-    /// The store.
+    /// A store operation failed.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// An identity cannot be made.
+    /// An identity could not be minted.
     #[error(transparent)]
     Certificate(#[from] CertificateError),
-    /// A name that the declaration does not have.
+    /// A named machine is not declared.
     #[error("there is no machine {0} in the declaration")]
     UnknownNode(NodeName),
 }
@@ -107,7 +107,7 @@ pub enum PushError {
 /// Pushes: sends to the named machines, then flushes every machine that is behind, until none is.
 ///
 /// # Errors
-/// When the store fails. A machine that fails is no error: it is named in the report.
+/// See [`PushError`]. Machine failures are not errors; the report lists them.
 pub fn push(mesh: &Mesh, orders: &Orders, ports: Ports<'_>) -> Result<Report, PushError> {
     let Ports {
         store,

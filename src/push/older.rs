@@ -1,5 +1,5 @@
-//! Old secrets on machines on hold: those that stay admitted since a machine on hold still has them. The rules keep them on the list (rule 1 (b)), a push
-//! is done all the same, and whoever rotated because a secret leaked has to know of it.
+//! Finds outdated credentials on machines on hold. Rule 1 keeps a rotated secret valid while it is in use, and the push
+//! still succeeds, so an operator who rotated a leaked secret needs a warning.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +9,7 @@ use crate::compose::World;
 use crate::provision::{Provision, ProvisionId};
 use crate::words::{Generation, NodeName};
 
-/// The accounts of which a machine on hold has an older secret than the newest, which is admitted for its sake; by machine.
+/// For each machine on hold, the accounts whose older secret stays valid because the machine uses it.
 #[must_use]
 pub fn kept_admitted(world: &World<'_>, today: Date) -> BTreeMap<NodeName, BTreeSet<ProvisionId>> {
     held_on_hold(world, today, |_, provision, generation| {
@@ -17,8 +17,7 @@ pub fn kept_admitted(world: &World<'_>, today: Date) -> BTreeMap<NodeName, BTree
     })
 }
 
-/// The accounts of which a machine on hold has a secret that was revoked or cut, and that no provider may admit any more: its
-/// service runs on, and is shut out; by machine.
+/// For each machine on hold, the revoked or cut accounts that providers no longer accept, locking its services out.
 #[must_use]
 pub fn shut_out(world: &World<'_>, today: Date) -> BTreeMap<NodeName, BTreeSet<ProvisionId>> {
     held_on_hold(world, today, |id, provision, generation| {
@@ -26,7 +25,7 @@ pub fn shut_out(world: &World<'_>, today: Date) -> BTreeMap<NodeName, BTreeSet<P
     })
 }
 
-/// The same of those that a provider may still admit, until the next push closes them.
+/// For each machine on hold, the revoked or cut accounts that a provider may accept until the next push.
 #[must_use]
 pub fn to_be_shut_out(world: &World<'_>, today: Date) -> BTreeMap<NodeName, BTreeSet<ProvisionId>> {
     held_on_hold(world, today, |id, provision, generation| {
@@ -34,7 +33,7 @@ pub fn to_be_shut_out(world: &World<'_>, today: Date) -> BTreeMap<NodeName, BTre
     })
 }
 
-/// Whether a machine that may hold the provider may have such a generation on its list.
+/// Whether any machine of the provider may have `generation` on its grant list.
 fn may_be_admitted(world: &World<'_>, id: &ProvisionId, generation: Generation) -> bool {
     let machines = world.uses.holders(&id.provider);
     let lists = machines.flat_map(|node| world.machine(node).possible_lists(&id.provider));
@@ -43,7 +42,7 @@ fn may_be_admitted(world: &World<'_>, id: &ProvisionId, generation: Generation) 
         .any(|grant| grant.consumer == id.consumer && grant.generation == generation)
 }
 
-/// The accounts of which machines on hold have such a generation, by machine.
+/// For each machine on hold, the bound accounts that match `predicate`.
 fn held_on_hold(
     world: &World<'_>,
     today: Date,

@@ -1,4 +1,4 @@
-//! How a push ended: every machine that is not current is named, with what keeps it.
+//! The result of a push, with the reason for every machine that is not current.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,107 +20,104 @@ use crate::words::{NodeName, ServiceName, Token};
 /// Why a machine failed in a push.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Problem {
-    /// It was uncertain and could not be asked.
+    /// The machine was uncertain, and querying it failed.
     Unsettled(Failure),
-    /// It cannot be composed.
+    /// Composition failed.
     Uncomposable(Box<ComposeError>),
-    /// No connection was made.
+    /// The connection failed.
     NotReached(Failure),
-    /// It refused before it changed anything.
+    /// The machine rejected the send before changing anything.
     Refused(Failure),
-    /// It was named, holds what it should, and something of it could not be mended.
+    /// The machine has the right release, but verification found a fault that could not be repaired.
     Unwell(Failure),
-    /// It put the previous release back.
+    /// The machine rolled back to its previous release.
     RolledBack {
-        /// What failed.
+        /// The cause.
         failure: Failure,
-        /// The providers whose newer list stayed.
+        /// The providers whose newer grant list stayed loaded.
         lists: BTreeSet<ServiceName>,
     },
-    /// Nobody knows what it holds.
+    /// The outcome of the send is unknown.
     Uncertain(Failure),
-    /// It does not hold the token of the send that this store knows of it.
+    /// The machine's token differs from the recorded one.
     Fenced {
-        /// Which; `None`: none, where one was expected.
+        /// The token found, if any.
         held: Option<Token>,
-        /// Whose it is.
+        /// The token's origin.
         whose: Whose,
-        /// The last lines of its own log.
+        /// The last lines of the machine's log.
         log: Vec<String>,
     },
 }
 
-/// Why a service waits, down to what blocks it.
+/// The reason a service waits, with the underlying causes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Waiting {
-    /// For whom.
+    /// The awaited condition.
     pub wait: Wait,
-    /// What blocks each provider that it waits for.
+    /// The blockers of each awaited provider.
     pub blocked: BTreeMap<ServiceName, BTreeSet<Blocker>>,
 }
 
-/// How a push ended.
+/// The result of a push.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Report {
-    /// Its number.
+    /// The push number.
     pub push: u64,
     /// Rounds after the first.
     pub rounds: usize,
-    /// How many accounts it minted.
+    /// The number of accounts and identities minted.
     pub minted: usize,
     /// The machines that acknowledged a send.
     pub sent: BTreeSet<NodeName>,
     /// The machines that failed.
     pub failed: BTreeMap<NodeName, Problem>,
-    /// Those of them that are as they should be, as far as is known: nobody finds them behind, so each is contacted again
-    /// when it is named.
+    /// Failed machines that are not behind, and so are retried only when named.
     pub failed_current: BTreeSet<NodeName>,
-    /// The machines that were contacted, and verified, without failing.
+    /// The machines that were verified successfully.
     pub contacted: BTreeSet<NodeName>,
-    /// Machines that were not sent to, and had drifted: what was changed there was put back.
+    /// Machines that needed no send but had drift repaired.
     pub mended: BTreeSet<NodeName>,
-    /// Machines on hold, with the reason; `named`: the operator named one of them.
+    /// Machines on hold.
     pub on_hold: BTreeMap<NodeName, Held>,
-    /// What waits, by machine.
+    /// Waiting services, by machine.
     pub waiting: BTreeMap<NodeName, BTreeMap<ServiceName, Waiting>>,
-    /// What is revoked, by machine.
+    /// Services with a revoked account, by machine.
     pub revoked: BTreeMap<NodeName, BTreeSet<ServiceName>>,
-    /// Which of their accounts that is.
+    /// The revoked accounts of those services.
     pub revoked_accounts: BTreeSet<ProvisionId>,
-    /// Sites whose renewed identity waits for others to know it.
+    /// Sites whose renewed identity awaits acknowledgement by peers.
     pub renewals: BTreeMap<NodeName, Renewal>,
-    /// Machines that are still behind and did not fail, with why.
+    /// Machines that did not fail but are still behind, with the reasons.
     pub behind: BTreeMap<NodeName, Vec<Reason>>,
-    /// Machines that were rolled back from what they should be, before this push.
+    /// Machines whose desired release was rolled back.
     pub rolled_back: BTreeSet<NodeName>,
     /// Machines that are behind because the rounds ran out.
     pub out_of_rounds: BTreeSet<NodeName>,
-    /// Machines that left the declaration, and those that moved: that are declared at another address or below another root than
-    /// they were last reached. And where that was.
+    /// The last location of each machine that is no longer declared, or whose address or root changed.
     pub undeclared: BTreeMap<NodeName, String>,
-    /// What stays on machines although the declaration took it from there, and who uses it.
+    /// Unassigned services that stay on each machine, with their consumers.
     pub keeps: BTreeMap<NodeName, Kept>,
-    /// The services that machines which left the declaration may still hold; of one that is not here nobody knows.
+    /// The services that may remain on undeclared machines. A missing entry means unknown.
     pub still_held: BTreeMap<NodeName, BTreeSet<ServiceName>>,
-    /// Machines that left the declaration, and who is declared where they were last reached: the same machine, under a new name.
+    /// Maps each undeclared machine to the name now declared at its location.
     pub renamed: BTreeMap<NodeName, NodeName>,
-    /// Machines that were sent to at another address or below another root before they were where they are declared now,
-    /// and these places: what was sent still lies there.
+    /// The previous locations of moved machines that still have a release.
     pub left_behind: BTreeMap<NodeName, Vec<String>>,
-    /// The services that may run on at such places, since nobody ended them.
+    /// The services that may still run at those locations.
     pub left_running: BTreeMap<NodeName, BTreeSet<ServiceName>>,
-    /// Machines that were not sent to or contacted since somebody interrupted, or too many had failed.
+    /// Machines skipped after an interrupt or too many failures.
     pub kept_back: BTreeSet<NodeName>,
-    /// Whether somebody interrupted it.
+    /// Whether the push was interrupted.
     pub interrupted: bool,
-    /// How many machines are as they should be, with nothing that waits on them.
+    /// The number of current machines with no waiting services.
     pub current: usize,
 }
 
 /// A machine on hold.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Held {
-    /// Why and until when.
+    /// The hold's reason and end date.
     pub hold: Hold,
     /// Whether the operator named it.
     pub named: bool,
@@ -128,35 +125,34 @@ pub struct Held {
     pub behind: bool,
     /// Whether a send to it is not settled.
     pub uncertain: bool,
-    /// The providers on it whose list is not what it should be: somebody is owed a grant or a revocation.
+    /// The providers with a pending grant or revocation.
     pub owes: BTreeSet<ServiceName>,
-    /// The accounts of which it has an older secret, which stays admitted for its sake.
+    /// Accounts whose older secret stays valid because this machine uses it.
     pub older: BTreeSet<ProvisionId>,
-    /// The accounts of which it has a closed secret: its service runs on there, and is shut out.
+    /// Closed accounts that this machine's services still use.
     pub shut_out: BTreeSet<ProvisionId>,
-    /// The services that are to run there, and run nowhere until it is sent to.
+    /// Assigned services that run nowhere until this machine is sent to.
     pub nowhere: BTreeSet<ServiceName>,
 }
 
-/// How a push ended, in one word; each has its exit code.
+/// The overall result of a push, which determines the exit code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Verdict {
     /// Nothing is behind and nothing waits.
     Done,
-    /// Somebody interrupted it: 130.
+    /// The push was interrupted. Exit code 130.
     Interrupted,
-    /// A machine holds what another store sent: 8.
+    /// A machine has a release from another store. Exit code 8.
     Fenced,
-    /// Some machine failed, was rolled back, owes or waits: 4.
+    /// A machine failed, was rolled back, is waiting, or is needed but on hold. Exit code 4.
     Incomplete,
-    /// Rounds ran out: 5.
+    /// The round limit was reached. Exit code 5.
     OutOfRounds,
 }
 
 impl Report {
-    /// Where several hold, the first of interrupted, fenced, failed, out of rounds; waiting counts only when nothing more was
-    /// to be sent.
+    /// The first that applies of: interrupted, fenced, failed, out of rounds, waiting, done.
     #[must_use]
     pub fn verdict(&self) -> Verdict {
         if self.interrupted {
@@ -183,7 +179,7 @@ impl Report {
     }
 }
 
-/// Reads how the mesh stands at the end. What failed in the push is the caller's to add.
+/// Builds the report from the final state. The caller adds this push's failures.
 pub(super) fn report(world: &World<'_>, survey: &Survey, orders: &Orders) -> Report {
     let mut report = Report::default();
     let mut older = kept_admitted(world, orders.today);
@@ -264,7 +260,7 @@ pub(super) fn report(world: &World<'_>, survey: &Survey, orders: &Orders) -> Rep
     report
 }
 
-/// The services of a machine that no machine has, for all that is known.
+/// The services assigned to `node` that are not recorded on any machine.
 fn nowhere(world: &World<'_>, node: &NodeName) -> BTreeSet<ServiceName> {
     let is_somewhere = |name: &ServiceName| world.uses.holders(name).next().is_some();
     let assigned = world.services_on(node).map(|service| &service.name);
@@ -274,8 +270,8 @@ fn nowhere(world: &World<'_>, node: &NodeName) -> BTreeSet<ServiceName> {
         .collect()
 }
 
-/// The providers on a machine that owes somebody: a grant that it does not admit for certain, or a revocation of one that it
-/// may still admit. Where it is on hold, that is what keeps a push from being done.
+/// The providers on `node` with an unacknowledged grant or revocation. If the machine is on hold, they make the push
+/// incomplete.
 #[must_use]
 pub fn owes(world: &World<'_>, node: &NodeName, standing: &Glance) -> BTreeSet<ServiceName> {
     let machine = world.machine(node);

@@ -1,7 +1,7 @@
 //! One round: mint, compose, send, and record what was acknowledged.
 //!
-//! Invariant: what was minted is on disk before anything is sent, and so is the attempt; a controller
-//! that is killed at any instant loses no secret, and knows which machines are uncertain.
+//! Minted secrets and attempts are committed before anything is sent. A controller killed at any point therefore loses
+//! no secret and knows which machines are uncertain.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -24,7 +24,7 @@ use crate::store::{Change, StoreError};
 use crate::words::{Digest, NodeName, Token};
 
 impl Run<'_> {
-    /// Mints what the targets need, and what the consumers of their services need, and has it on disk.
+    /// Mints and stores the accounts needed by the targets and by the consumers of their services.
     pub(super) fn mint_for(&mut self, targets: &BTreeSet<NodeName>) -> Result<(), PushError> {
         let wanted = provision::wanted_by(self.mesh, &self.state.provisions, targets);
         if wanted.is_empty() {
@@ -124,7 +124,7 @@ impl Run<'_> {
         Ok(parcels)
     }
 
-    /// How these machines stand, bundles and all.
+    /// Evaluates `nodes`, including their bundles.
     pub(super) fn stand(&self, nodes: &BTreeSet<NodeName>) -> Vec<(NodeName, Standing)> {
         let world = self.world();
         let stand = |node: &NodeName| {
@@ -142,7 +142,6 @@ impl Run<'_> {
             .collect()
     }
 
-    /// Why a machine is sent to: somebody named it, or it is behind.
     fn summons(&self, node: &NodeName) -> Summons {
         match self.orders.named {
             Named::Nodes(_) if self.is_named(node) => Summons::Named,
@@ -174,7 +173,7 @@ impl Run<'_> {
             take_over: self.may_take_over(node),
             base: machine
                 .and_then(|machine| machine.sent.as_ref())
-                // What it was sent elsewhere, as a dry run finds it, which asks nobody, is not there.
+                // A dry run does not settle, so the recorded release may be at a previous location.
                 .filter(|sent| sent.at.is_at(&declared))
                 .map(|sent| Arc::clone(&sent.manifest)),
             sender: self.orders.sender.clone(),
@@ -183,8 +182,7 @@ impl Run<'_> {
         })
     }
 
-    /// Fills in, from the store, the contents of services that stay as last acknowledged, for a machine that
-    /// has lost one.
+    /// Loads the file contents of kept services from the store, in case a machine has lost them.
     pub(super) fn fill_in(&mut self, composed: &mut [(NodeName, Bundle)]) -> Result<(), PushError> {
         let is_kept = |content: &Content| matches!(content, Content::Kept);
         let kept: BTreeSet<Digest> = composed
@@ -207,7 +205,7 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Sends, in parallel, and records acknowledgements as they come; those that come together, together.
+    /// Sends in parallel. Acknowledgements that arrive together share one commit.
     pub(super) fn send(
         &mut self,
         parcels: Vec<Parcel>,
@@ -216,7 +214,7 @@ impl Run<'_> {
         self.dispatch(parcels, couriers, Self::record)
     }
 
-    /// Sends parcels, and has `record` note the end of each.
+    /// Sends `requests` and passes each outcome to `record`.
     pub(super) fn dispatch(
         &mut self,
         parcels: Vec<Parcel>,
@@ -249,7 +247,7 @@ impl Run<'_> {
                 if broken.is_none() {
                     broken = self.record_all().err();
                 }
-                // Of what cannot be noted any more, no more is begun.
+                // Start no new sends after a store write fails.
                 if broken.is_some() {
                     self.gate.shut();
                 }
@@ -259,7 +257,7 @@ impl Run<'_> {
         broken.map_or_else(|| Ok(self.record_all()?), |error| Err(error.into()))
     }
 
-    /// It was not its turn before the gate closed: it holds what it held.
+    /// Records that the gate closed before the send to `node` started.
     pub(super) fn keep_back(&mut self, node: &NodeName) {
         self.kept_back.insert(node.clone());
         (self.hear)(Event::KeptBack { node: node.clone() });

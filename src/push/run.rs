@@ -1,4 +1,4 @@
-//! A push under way: what it knows so far.
+//! The state of a running push.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,10 +19,8 @@ use crate::mesh::Mesh;
 use crate::store::{Change, Store, StoreError};
 use crate::words::{Chance, NodeName, ServiceName, Token};
 
-/// How many rounds a push may need beyond two for each link of the longest chain of consumers. A chain that moves
-/// as a whole starts on its new machines from its first provider to its last consumer, one link a round,
-/// and then leaves the old ones the other way round; minting, and a first round that names a machine which has
-/// nothing to do with it, come on top.
+/// Rounds allowed beyond two per link of the longest consumer chain. Moving a whole chain takes one round per link to
+/// start on the new machines and one to leave the old. Minting and an unrelated first round need the rest.
 const SPARE_ROUNDS: usize = 4;
 
 /// Through what a push acts and speaks.
@@ -43,23 +41,23 @@ pub(super) struct Run<'a> {
     pub(super) gate: Gate,
     pub(super) hear: &'a mut dyn FnMut(Event),
     pub(super) state: Known,
-    /// The machines of which more is known than is on disk.
+    /// Machines with uncommitted state changes.
     pub(super) unrecorded: BTreeSet<NodeName>,
-    /// Whether this push's number is on disk: it goes with the first commit.
+    /// Whether the push number is stored. It is written with the first commit.
     is_numbered: bool,
     pub(super) round: usize,
     pub(super) failed: BTreeMap<NodeName, Problem>,
     pub(super) contacted: BTreeSet<NodeName>,
     pub(super) mended: BTreeSet<NodeName>,
-    /// Of each machine that was sent to: the services that no send of this push has verified.
+    /// For each machine sent to, the services that no send of this push has verified.
     pub(super) unverified: BTreeMap<NodeName, BTreeSet<ServiceName>>,
     pub(super) sent: BTreeSet<NodeName>,
     pub(super) emptied: BTreeSet<NodeName>,
-    /// Services that were said to be gone from a machine, and that the send under way brings again.
+    /// Forgotten services that a send in progress delivers again.
     pub(super) said_gone: BTreeMap<NodeName, BTreeSet<ServiceName>>,
-    /// Those that were not sent to or contacted because the gate was closed.
+    /// Machines skipped because the gate was closed.
     pub(super) kept_back: BTreeSet<NodeName>,
-    /// The providers that somebody was seen to wait for.
+    /// The providers that a consumer waits for.
     pub(super) awaited: BTreeSet<ServiceName>,
     pub(super) minted: usize,
 }
@@ -129,12 +127,12 @@ impl<'a> Run<'a> {
         self.state.world(self.mesh)
     }
 
-    /// Whether somebody interrupted this push.
+    /// Whether the push was interrupted.
     pub(super) fn is_stopped(&self) -> bool {
         self.gate.is_shut()
     }
 
-    /// Whether somebody waits for a provider on this machine.
+    /// Whether a consumer waits for a provider on `node`.
     pub(super) fn is_awaited(&self, node: &NodeName) -> bool {
         self.awaited.iter().any(|provider| {
             let service = self.mesh.services.get(provider);
@@ -153,13 +151,13 @@ impl<'a> Run<'a> {
         matches!(&self.orders.named, Named::Nodes(named) if named.contains(node))
     }
 
-    /// Whether to replace whatever `node` holds: only where the operator named it, or whoever is behind.
+    /// Whether `--take-over` applies to `node`: it is named, or the push targets all machines that are behind.
     pub(super) fn may_take_over(&self, node: &NodeName) -> bool {
         self.orders.take_over && (self.is_named(node) || self.orders.named == Named::Behind)
     }
 
-    /// What the commands of these services may know: what each is given, the accounts on its list, the keys of the machine's site,
-    /// and the operator's own secrets that were asked for.
+    /// The secrets to redact from these releases' command output: bound and granted accounts, site keys, and the
+    /// declared secrets fetched so far.
     pub(super) fn secrets<'m>(&self, manifests: impl IntoIterator<Item = &'m Manifest>) -> Secrets {
         let provisions = &self.state.provisions;
         let mut all = self.sources.told_secrets();
@@ -189,7 +187,6 @@ impl<'a> Run<'a> {
         })
     }
 
-    /// The fence held: whose send it is that the machine holds.
     pub(super) fn fenced(&self, node: &NodeName, held: Option<Token>, log: Vec<String>) -> Problem {
         let whose = whose(&self.state, self.state.push, node, held.as_ref());
         Problem::Fenced { held, whose, log }
@@ -199,7 +196,7 @@ impl<'a> Run<'a> {
         Token::draw(self.state.id, self.state.era, self.state.push, self.chance)
     }
 
-    /// The first round's machines: the named ones, or those behind where nobody is named.
+    /// The targets of the first round.
     pub(super) fn first_targets(&mut self) -> BTreeSet<NodeName> {
         match &self.orders.named {
             Named::Nodes(named) => named
@@ -211,9 +208,9 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// Every machine that is behind now, less those on hold, failed in this push, or rolled back
-    /// from this very bundle and not named. A push of whoever is behind names them all: so it heals a machine
-    /// that was rolled back once the cause is gone. Once too many have failed, only those whom somebody waits for.
+    /// The targets of the next round: machines that are behind, not on hold and not failed in this push. A rolled-back
+    /// bundle is retried only for a named machine or under `Named::Behind`. After too many failures, only awaited
+    /// providers remain.
     pub(super) fn behind_now(&mut self) -> BTreeSet<NodeName> {
         let survey = self.survey();
         let is_narrow = self.gate.is_narrow();
@@ -239,7 +236,6 @@ impl<'a> Run<'a> {
         behind
     }
 
-    /// How every declared machine stands.
     fn survey(&mut self) -> Arc<Survey> {
         let (mesh, composer) = (self.mesh, &self.composer);
         self.state.survey(|state| {
@@ -248,8 +244,8 @@ impl<'a> Run<'a> {
         })
     }
 
-    /// Commits `changes`, if there are any, with the number of this push if it is not on disk yet. The number of a
-    /// push that changes nothing goes with its entry in the journal.
+    /// Commits `changes`, adding the push number to the first commit. A push without changes stores its number with its
+    /// journal entry instead.
     pub(super) fn commit(&mut self, mut changes: Vec<Change>) -> Result<(), StoreError> {
         if changes.is_empty() {
             return Ok(());
@@ -262,8 +258,7 @@ impl<'a> Run<'a> {
         Ok(())
     }
 
-    /// Has the number of this push on disk, and with it whatever a store notes of its beginning, before any machine
-    /// is contacted.
+    /// Stores the push number, and with it the store's record that the push began. Call before contacting a machine.
     pub(super) fn number(&mut self) -> Result<(), StoreError> {
         if self.is_numbered {
             return Ok(());
@@ -273,13 +268,13 @@ impl<'a> Run<'a> {
         Ok(())
     }
 
-    /// What is known of a machine, to be changed. It is on disk after the next [`Run::record_all`].
+    /// Borrows a machine's state mutably. The next [`Run::record_all`] commits it.
     pub(super) fn machine(&mut self, node: &NodeName) -> &mut Machine {
         self.unrecorded.insert(node.clone());
         self.state.edit().fleet.entry(node.clone()).or_default()
     }
 
-    /// Has all that is known of machines on disk, in one commit.
+    /// Commits all changed machine states at once.
     pub(super) fn record_all(&mut self) -> Result<(), StoreError> {
         if self.unrecorded.is_empty() {
             return Ok(());
@@ -295,7 +290,7 @@ impl<'a> Run<'a> {
         Ok(())
     }
 
-    /// Drops generations that nobody uses any more, and says how the push ended.
+    /// Prunes unused generations and builds the report.
     pub(super) fn finish(mut self, left: &BTreeSet<NodeName>) -> Result<Report, PushError> {
         self.prune()?;
         self.prune_identities()?;
@@ -319,7 +314,7 @@ impl<'a> Run<'a> {
         }
         let failed = report.failed.keys().cloned().collect();
         report.contacted = &self.contacted - &failed;
-        // It may have been its turn after all, once somebody waited for it.
+        // A skipped machine may have been sent to later, once a consumer waited for it.
         report.kept_back = &(&self.kept_back - &self.sent) - &failed;
         report.mended = &self.mended - &self.sent;
         report.sent = self.sent;

@@ -1,5 +1,6 @@
-//! Settling: every uncertain machine is asked what it holds, and the answer becomes its last sent. So is one that is to be taken
-//! over: what another store has loaded there meanwhile acknowledges no account of ours, and whoever needs one waits for it.
+//! Settling: queries each uncertain machine and records its answer as the acknowledged state.
+//!
+//! Takeover targets are queried too, because consumers must not rely on grant lists that another store loaded.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -17,8 +18,7 @@ use crate::store::StoreError;
 use crate::words::{Digest, NodeName};
 
 impl Run<'_> {
-    /// Asks every uncertain machine that is not on hold, every one whose address or root has changed, and those that are named to be
-    /// taken over. One that cannot be asked has failed in this push.
+    /// Queries uncertain machines and named takeover targets, except those on hold. A failed query fails the machine.
     pub(super) fn settle(&mut self, couriers: &mut dyn Dispatch) -> Result<(), PushError> {
         let world = self.world();
         let known = self.state.fleet.keys();
@@ -62,14 +62,14 @@ impl Run<'_> {
         broken.map_or_else(|| Ok(self.record_all()?), |error| Err(error.into()))
     }
 
-    /// What the commands of a machine may know, by what it may hold.
+    /// The secrets to redact for any release that `node` may have.
     fn secrets_of(&self, node: &NodeName) -> Secrets {
         let machine = self.state.fleet.get(node).into_iter();
         let releases = machine.flat_map(Machine::releases);
         self.secrets(releases.map(|release| &***release))
     }
 
-    /// Whether what another store may have sent there is replaced, as far as anything was sent there at all.
+    /// Whether `node` has a recorded release and is named for takeover.
     fn is_to_be_taken_over(&self, node: &NodeName) -> bool {
         let known = self.state.fleet.get(node);
         let is_sent = known.is_some_and(|machine| machine.sent.is_some());
@@ -80,7 +80,7 @@ impl Run<'_> {
         let is_uncertain = self.world().is_uncertain(node);
         let mut holding = match answer {
             Answer::Holds(holding) => holding,
-            // Nobody was asked, or nobody asked so.
+            // The query was skipped, or the answer belongs to a probe.
             Answer::KeptBack | Answer::Seen(_) => return,
             Answer::Unknown(failure) => {
                 let problem = match is_uncertain {
@@ -91,7 +91,7 @@ impl Run<'_> {
             }
         };
         let known = self.state.fleet.get(node);
-        // A machine that holds nothing was never sent to, or lost all: either way, nobody else was there.
+        // A machine without a token is new or wiped, so no other store owns it.
         let ours = match &holding.token {
             None => true,
             Some(held) => known.is_some_and(|known| known.took(held)),
@@ -100,11 +100,11 @@ impl Run<'_> {
             let problem = self.fenced(node, holding.token, holding.log);
             return self.fail(node, problem);
         }
-        // Who is asked is declared.
+        // Only declared machines are queried.
         let Some(declared) = self.mesh.nodes.get(node) else {
             return;
         };
-        // What the machine can no longer tell of its release is known here, if it was sent from here.
+        // Recover a damaged manifest from the store, if this store has it.
         if let Some(damaged) = holding.damaged {
             let mut releases = known.into_iter().flat_map(Machine::releases);
             holding.manifest = releases
@@ -137,7 +137,7 @@ impl Run<'_> {
         }
     }
 
-    /// Notes that a machine failed in this push.
+    /// Records that a machine failed in this push.
     pub(super) fn fail(&mut self, node: &NodeName, problem: Problem) {
         (self.hear)(Event::Failed {
             node: node.clone(),
@@ -155,13 +155,13 @@ impl Run<'_> {
     }
 }
 
-/// Where a release comes from, as [`Sent`] has it.
+/// The origin of a release. See the same fields of [`Sent`].
 struct Origin {
     is_foreign: bool,
     is_hearsay: bool,
 }
 
-/// The answer of the machine that is `declared` so becomes its last sent.
+/// Replaces the recorded state with the machine's answer.
 fn settle(machine: &mut Machine, holding: Holding, declared: &Node, origin: Origin) {
     let was_elsewhere = machine.asked_at(declared, holding.token.as_ref());
     if let Some(manifest) = &holding.manifest

@@ -1,8 +1,7 @@
-//! A declaration that a later push superseded (DESIGN.md, section 4): of a CI job that runs again, a clone that nobody pulled, a copy. To push
-//! it would take back, on every machine, what was pushed since.
+//! Detects a stale declaration, as in a rerun CI job, an unpulled clone or a copy. Pushing it would undo later pushes.
 //!
-//! Who undoes a change by hand also pushes what was pushed before, and means it. Two things tell these apart: what git knows of the two
-//! commits; and where it knows nothing, whether anybody touched the declaration since the last push.
+//! A deliberate revert also repeats an earlier declaration. Git history tells the two apart; without git, the test is
+//! whether the declaration was modified after the last push.
 
 mod divergence;
 
@@ -14,38 +13,38 @@ use semver::Version;
 use crate::store::{Entry, GitCommit, JournalRecord};
 use crate::words::Digest;
 
-/// What is to be pushed, and by which grid.
+/// The declaration to push and the grid version pushing it.
 #[derive(Debug, Clone)]
 pub struct Origin {
     /// The digest of the declaration.
     pub declaration: Digest,
-    /// The commit that it was read from; absent: git knows nothing of it.
+    /// The checked-out commit, or `None` outside git.
     pub commit: Option<GitCommit>,
-    /// When a file of the declaration was last written; absent: nobody knows.
+    /// The latest modification time of the declaration's files, if known.
     pub edited: Option<Timestamp>,
-    /// This grid.
+    /// The running grid version.
     pub version: Version,
 }
 
-/// How a commit stands to another one.
+/// The relation of the checked-out commit to the deployed one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kinship {
-    /// The other one was made on top of it.
+    /// An ancestor of the deployed commit.
     Older,
-    /// It was made on top of the other one.
+    /// A descendant of the deployed commit.
     Newer,
-    /// Each has what the other one lacks.
+    /// The commits have diverged.
     Apart,
     /// The other commit is not in our history, which is known to be up to date only until this time.
     Unpulled(Timestamp),
 }
 
-/// The last push, which superseded what is to be pushed now.
+/// The push that superseded the declaration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Later {
-    /// Its number.
+    /// The push number.
     pub push: u64,
-    /// `user@host`, as claimed.
+    /// The unauthenticated `user@host` that ran it.
     pub who: String,
 }
 
@@ -55,19 +54,19 @@ impl std::fmt::Display for Later {
     }
 }
 
-/// Why a declaration is not pushed unless somebody asks for it knowingly.
+/// The reason a push is refused as stale, unless the operator overrides the check.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Superseded {
-    /// Its commit is an ancestor of the one that was pushed last.
+    /// The checked-out commit is an ancestor of the one pushed last.
     #[error(
         "{later} was of commit {theirs}, which is newer than the {ours} that is checked out here: to push this would take back what came in between"
     )]
     Commit {
-        /// By whom.
+        /// The last push.
         later: Later,
         /// The commit that was pushed last, shortened.
         theirs: String,
-        /// The one that is to be pushed, shortened.
+        /// The checked-out commit, shortened.
         ours: String,
     },
     /// The checkout lacks the commit that was pushed last.
@@ -75,11 +74,11 @@ pub enum Superseded {
         "{later} was of commit {theirs}, which is missing from this checkout ({ours}): pushing could undo its changes"
     )]
     Unpulled {
-        /// By whom.
+        /// The last push.
         later: Later,
         /// The commit that was pushed last, shortened.
         theirs: String,
-        /// The one that is to be pushed, shortened.
+        /// The checked-out commit, shortened.
         ours: String,
     },
     /// The declaration, or a file that it reads, is an earlier version of the one pushed last.
@@ -87,25 +86,25 @@ pub enum Superseded {
         "this declaration is an earlier version, and {later} was of another one: to push this would take back what came in between"
     )]
     Declaration {
-        /// By whom.
+        /// The last push.
         later: Later,
     },
-    /// A newer grid pushed last, and may compose machines otherwise.
+    /// The last push used a newer grid, which may compose machines differently.
     #[error(
         "{later} was made with grid {theirs}, and this is grid {ours}: to push with it may take back what the newer one does otherwise"
     )]
     Version {
-        /// By whom.
+        /// The last push.
         later: Later,
         /// The version that pushed last.
         theirs: Version,
-        /// This one.
+        /// The running version.
         ours: Version,
     },
 }
 
-/// Whether the last push in `journal`, which is in order, superseded what is to be pushed now. `kinship` says how our commit stands to the one
-/// with this hash, where git knows both.
+/// Checks whether the last push in `journal` (oldest first) supersedes `ours`. `relation` compares the checked-out
+/// commit with the given hash, if git can.
 #[must_use]
 pub fn superseded(
     journal: &[JournalRecord],
@@ -182,7 +181,7 @@ mod tests {
     use super::*;
     use crate::store::Outcome;
 
-    /// `"1 A c1"` is push 1, of declaration A at commit c1; `+` behind the commit: with changes. Each began a second after the one before.
+    /// `"1 A c1"` is push 1 of declaration A at commit c1; a trailing `+` means dirty. Pushes start one second apart.
     fn journal(pushes: &[&str]) -> Vec<JournalRecord> {
         let record = |(at, text): (usize, &&str)| {
             let words: Vec<&str> = text.split(' ').collect();
@@ -230,8 +229,8 @@ mod tests {
         }
     }
 
-    /// Commits are numbered in order; those whose letters differ are apart, and `x` is known to nobody, and `u1` was made at second 1 in a
-    /// clone that does not have the other one.
+    /// Commits with the same letter are ordered by number, and others have diverged. `x` commits are unknown to git.
+    /// `u1` was made at second 1 in an unpulled clone.
     fn judged(pushes: &[&str], ours: &Origin) -> Option<String> {
         let hash = ours.commit.as_ref().map(|commit| commit.hash.clone());
         let kinship = |theirs: &str| {
@@ -258,7 +257,7 @@ mod tests {
         insta::assert_snapshot!(judged(&pushes, &origin("A", Some("c1"), 9)).unwrap(), @"push 2 of maria@lap3 was of commit c2, which is newer than the c1 that is checked out here: to push this would take back what came in between");
         assert!(judged(&pushes, &origin("C", Some("c1+"), 9)).is_some());
         assert_eq!(judged(&pushes, &origin("C", Some("c3"), 9)), None);
-        // Who takes a change back with a commit of its own goes on.
+        // A revert commit is allowed.
         assert_eq!(judged(&pushes, &origin("A", Some("c3"), 9)), None);
         assert_eq!(judged(&pushes, &origin("B", Some("c2"), 0)), None);
     }
@@ -283,13 +282,13 @@ mod tests {
     fn without_git_a_declaration_is_superseded_that_nobody_touched_since_another_one_was_pushed() {
         let pushes = ["1 A", "2 B"];
         assert!(judged(&pushes, &origin("A", None, 0)).is_some());
-        // Somebody took a change back by hand.
+        // A manual revert is allowed.
         assert_eq!(judged(&pushes, &origin("A", None, 2)), None);
         assert_eq!(judged(&pushes, &origin("B", None, 0)), None);
         assert_eq!(judged(&pushes, &origin("C", None, 0)), None);
         assert_eq!(judged(&["1 A", "- A"], &origin("A", None, 0)), None);
         assert_eq!(judged(&[], &origin("A", None, 0)), None);
-        // The same where changes were made and taken back at one commit.
+        // So is discarding uncommitted changes that were pushed.
         let pushes = ["1 A c1", "2 B c1+"];
         assert_eq!(judged(&pushes, &origin("A", Some("c1"), 2)), None);
     }

@@ -10,8 +10,8 @@ use crate::compose::parts::Parts;
 use crate::compose::{ComposeError, FileList, World};
 use crate::words::{AbsolutePath, NodeName, ServiceName};
 
-/// A file that a declared service installs is that one's: what only stays until it can leave, or waits, gives way, or each contact would put the
-/// one in the other's place.
+/// Stops kept services from installing at a path that a declared service uses. Otherwise the two files would overwrite
+/// each other on every push.
 pub(super) fn give_way(
     services: &mut BTreeMap<ServiceName, ServiceManifest>,
     is_kept: impl Fn(&ServiceName) -> bool,
@@ -39,7 +39,7 @@ pub(super) fn give_way(
 }
 
 impl Composer {
-    /// A service as last acknowledged, with a current list.
+    /// Copies a service from the last acknowledged release, updating only its grant list.
     pub(super) fn kept(
         &self,
         world: &World<'_>,
@@ -80,7 +80,7 @@ impl Composer {
         })
     }
 
-    /// The current list of a provider as it was last acknowledged.
+    /// Renders `grants` with the provider's last acknowledged settings.
     fn last_list(
         &self,
         world: &World<'_>,
@@ -93,7 +93,7 @@ impl Composer {
         let empty = held.files.iter().find(|file| file.path.as_str() == empty);
         match (held.grant_file(name), empty, &held.provides) {
             (Some(list), _, _) if held.grants.as_ref() == Some(grants) => files.keep(list.clone()),
-            // Whoever made the list may have taken its template away with the provider.
+            // Reuse the stored empty list: the template may have been deleted along with the provider.
             (Some(list), Some(empty), _) if grants.is_empty() => files.keep(FileEntry {
                 sha256: empty.sha256,
                 size: empty.size,
@@ -107,8 +107,8 @@ impl Composer {
         Ok(())
     }
 
-    /// What a service that provides no more needs to close its accounts: its list, what loads that, and of its last files
-    /// those that the declaration has no more, since its load may be one of them.
+    /// Keeps the files that a former provider needs to close its accounts: the grant list, the provider scripts, and
+    /// files that are no longer declared, since the load command may be one of them.
     pub(super) fn last_provision(
         &self,
         world: &World<'_>,

@@ -9,7 +9,7 @@ use crate::kinds::{self, Account, Provider};
 use crate::words::ServiceName;
 
 impl Composer {
-    /// Writes the grant list of a provider, in its kind's own format.
+    /// Adds a provider's grant list file.
     pub(super) fn list(
         &self,
         world: &World<'_>,
@@ -23,7 +23,7 @@ impl Composer {
         files.add(path, 0o600, None, list.content.expose().as_bytes(), None)
     }
 
-    /// The grant list of a provider.
+    /// Renders a grant list in the format of the provider's kind.
     pub(super) fn list_bytes(
         &self,
         world: &World<'_>,

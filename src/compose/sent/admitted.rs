@@ -2,19 +2,19 @@
 
 use crate::compose::manifest::{Grant, Grants};
 
-/// What a machine admits on a provider for certain. Lists are long, so none is copied to be asked.
+/// The grants that are certainly loaded on a machine. Borrows the lists because they can be long.
 #[derive(Debug, Clone, Copy)]
 pub enum Admitted<'a> {
-    /// Nobody.
+    /// No grants.
     Nothing,
-    /// What is on this list.
+    /// The grants on this list.
     List(&'a Grants),
-    /// What is on both: the last acknowledged one, and that of an attempt that is not settled.
+    /// The intersection of the last acknowledged list and that of an unsettled attempt.
     Both(&'a Grants, &'a Grants),
 }
 
 impl<'a> Admitted<'a> {
-    /// Whether `grant` is admitted.
+    /// Whether `grant` is acknowledged.
     #[must_use]
     pub fn contains(self, grant: &Grant) -> bool {
         match self {
@@ -24,7 +24,7 @@ impl<'a> Admitted<'a> {
         }
     }
 
-    /// Every grant that is admitted, in order.
+    /// The acknowledged grants, in order.
     pub fn iter(self) -> impl Iterator<Item = &'a Grant> {
         let (list, too) = match self {
             Self::Nothing => (None, None),

@@ -6,26 +6,26 @@ use crate::mesh::SITE_SERVICE;
 use crate::words::ServiceName;
 
 impl Machine {
-    /// A service as last acknowledged there.
+    /// The last acknowledged version of `service`, unless it was forgotten.
     #[must_use]
     pub fn holds(&self, service: &ServiceName) -> Option<&ServiceManifest> {
         let held = self.sent.as_ref()?.manifest.services.get(service)?;
         (!self.forgotten.contains(service)).then_some(held)
     }
 
-    /// Whether what it holds is the machine's word only.
+    /// Whether the manifest is known only from the machine's report. See [`Sent::is_hearsay`].
     #[must_use]
     pub fn is_hearsay(&self) -> bool {
         self.sent.as_ref().is_some_and(|sent| sent.is_hearsay)
     }
 
-    /// A service as last acknowledged there, of a release that this store composed: what may be composed from it again.
+    /// Like [`Machine::holds`], but only if this store composed the release, which makes it safe to reuse.
     #[must_use]
     pub fn holds_composed(&self, service: &ServiceName) -> Option<&ServiceManifest> {
         self.holds(service).filter(|_| !self.is_hearsay())
     }
 
-    /// Whether it holds a service for certain: as last acknowledged and, while an attempt is not settled, by that too.
+    /// Whether `service` is in the acknowledged release and in any unsettled attempt.
     #[must_use]
     pub fn surely_holds(&self, service: &ServiceName) -> bool {
         let attempt = self.attempt.as_ref();
@@ -33,7 +33,7 @@ impl Machine {
             && attempt.is_none_or(|attempt| attempt.manifest.services.contains_key(service))
     }
 
-    /// The services as last acknowledged there.
+    /// The acknowledged services, except forgotten ones.
     pub fn services(&self) -> impl Iterator<Item = (&ServiceName, &ServiceManifest)> {
         self.sent
             .iter()
@@ -41,13 +41,12 @@ impl Machine {
             .filter(|(name, _)| !self.forgotten.contains(*name))
     }
 
-    /// The services that may be there: as last acknowledged, and as attempted; or where it lay last, while nothing was
-    /// delivered elsewhere.
+    /// The services that may be on the machine: acknowledged, attempted, or at a location in [`Machine::left`].
     pub(crate) fn possible(&self) -> impl Iterator<Item = (&ServiceName, &ServiceManifest)> {
         self.possible_by(|_| true)
     }
 
-    /// The same, without what is the machine's word only.
+    /// Like `possible`, but only from releases that this store composed.
     pub(crate) fn possible_composed(
         &self,
     ) -> impl Iterator<Item = (&ServiceName, &ServiceManifest)> {
@@ -67,14 +66,13 @@ impl Machine {
             .filter(|(name, _)| !self.forgotten.contains(*name))
     }
 
-    /// The services that it may hold, but for the site, which is none of the declaration's.
+    /// The services that may be on the machine, except the built-in `site` service.
     pub fn declarable(&self) -> impl Iterator<Item = &ServiceName> {
         let held = self.possible().map(|(name, _)| name);
         held.filter(|name| name.as_str() != SITE_SERVICE)
     }
 
-    /// The lists that may be loaded for `provider`: the last acknowledged one and, while an attempt is not settled, that
-    /// attempt's. What is on one of them may be admitted, and what is on both is for certain.
+    /// The grant lists that may be loaded for `provider`: the last acknowledged one and that of any unsettled attempt.
     pub fn possible_lists(&self, provider: &ServiceName) -> impl Iterator<Item = &Grants> {
         let held = self
             .holds(provider)

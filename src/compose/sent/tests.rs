@@ -64,13 +64,13 @@ fn what_another_store_sent_stays_foreign_under_a_token_of_ours() {
     let theirs = Sample::of(&[]).sent("m0", vec![("broker", with("a:1"))]);
     let theirs = theirs.fleet[&node("m0")].sent.clone().unwrap();
     let held = theirs.manifest.digest();
-    // A send that was to take it over, and was put back: the token is ours, the release is not.
+    // A rolled-back takeover leaves this store's token with the other store's release.
     let sample = Sample::of(&[]).attempted("m0", vec![("broker", with("b:1"))]);
     let mut machine = sample.fleet[&node("m0")].clone();
     let attempt = machine.attempt.clone().unwrap();
     assert!(machine.was_sent(Some(&attempt.token), &attempt.manifest.digest()));
     assert!(!machine.was_sent(Some(&attempt.token), &held));
-    // It was asked, and a send after that did not end.
+    // The machine was queried, and a later send did not finish.
     machine.sent = Some(Sent {
         is_foreign: true,
         ..theirs.clone()

@@ -9,7 +9,7 @@ use crate::compose::site::{AUTHORITIES, CERTIFICATE, KEY, PEERS};
 use crate::mesh::SITE_SERVICE;
 use crate::words::{ReleasePath, ServiceName};
 
-/// What differs between two manifests; empty only where they are equal.
+/// The differences between two manifests. Empty only if they are equal.
 #[must_use]
 pub fn differences(held: &Manifest, wanted: &Manifest) -> Vec<Difference> {
     let mut found = Vec::new();
@@ -126,7 +126,7 @@ fn compare(
             steps,
         });
     }
-    // The settings of a provider show in its list and its commands, as a rule.
+    // Changed settings usually show up in the grant list or commands; avoid reporting them twice.
     let is_told = found.iter().any(|difference| difference.is_of(name));
     let of: Vec<String> = [
         ("time limits", old.limits != new.limits),
@@ -157,7 +157,7 @@ fn compare(
     }
 }
 
-/// What the changed files of a site say, and how many of them say it. Those of an identity are not counted one by one.
+/// The site changes, and the number of `changed` files that they account for.
 fn of_site(
     (held, wanted): (&Manifest, &Manifest),
     changed: &[&ReleasePath],
@@ -198,8 +198,7 @@ fn of_site(
     (changes, told)
 }
 
-/// Which accounts a consumer gets or loses, and of which providers it is told something else: there one of the files that are `rewritten`
-/// is.
+/// Adds the differences in a consumer's bindings. `rewritten` lists the binding files whose content changed.
 fn bindings(
     name: &ServiceName,
     old: &ServiceManifest,
@@ -249,7 +248,7 @@ fn differing<'a>(
         .filter(|path| old.get(path) != new.get(path))
 }
 
-/// The paths at which they differ in more than whose a file is and who may read it.
+/// The paths that differ in more than owner and mode.
 fn rewritten<'a>(
     old: &FilesByPath<'a>,
     new: &FilesByPath<'a>,
@@ -257,7 +256,7 @@ fn rewritten<'a>(
     differing(old, new).filter(|path| !is_reassigned(old, new, path))
 }
 
-/// Whether a file stays as it is, but for its owner and mode.
+/// Whether a file has the same content and install path in both sets.
 fn is_reassigned(old: &FilesByPath<'_>, new: &FilesByPath<'_>, path: &ReleasePath) -> bool {
     let content = |files: &FilesByPath<'_>| {
         let file = *files.get(path)?;
@@ -329,7 +328,7 @@ mod tests {
         }
     }
 
-    /// What is told when a service is changed by `change` alone.
+    /// The differences reported after applying `change` to a service.
     fn changed(change: impl Fn(&mut ServiceManifest)) -> String {
         let mut service = bound("broker:1@m1");
         service.files = vec![

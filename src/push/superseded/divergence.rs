@@ -113,8 +113,8 @@ fn lacks_changes(
     Some(false)
 }
 
-/// Whether `candidate` includes the change from `before` to `after`. Unless `exact`, up to half of the changed lines may
-/// have been edited again, as happens in review before a squash merge. A removed line may never remain.
+/// Whether `candidate` includes the change from `before` to `after`. Unless `exact`, up to half of the changed lines
+/// may have been edited again, as happens in review before a squash merge. A removed line may never remain.
 fn includes_change(
     candidate: &FileVersion,
     before: &FileVersion,
