@@ -17,6 +17,7 @@ pub mod provision;
 pub mod push;
 pub mod signals;
 pub mod site;
+pub mod state;
 pub mod store;
 mod template;
 pub mod words;

@@ -11,7 +11,7 @@ use crate::words::ServiceName;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum EnvironmentError {
     /// The value contains a control character, which systemd and shells parse differently.
-    #[error("the variable {name} of the binding to {provider} holds a control character")]
+    #[error("variable {name} of the binding to {provider} contains a control character")]
     ControlCharacter {
         /// The variable name.
         name: String,
@@ -20,7 +20,7 @@ pub enum EnvironmentError {
     },
     /// Two bindings define the same variable, even after prefixing.
     #[error(
-        "the bindings to {} and to {} both have a variable {name}: call one of them otherwise in `env` of its `provides`",
+        "the bindings to {} and to {} both define variable {name}: rename one in its provider's `provides.env`",
         providers.0,
         providers.1
     )]
@@ -163,7 +163,7 @@ mod tests {
         };
         let error = write(&BTreeMap::from([both("db"), both("db-eu")])).unwrap_err();
         assert!(
-            error.to_string().contains("both have a variable DB_EU_URL"),
+            error.to_string().contains("both define variable DB_EU_URL"),
             "{error}"
         );
     }

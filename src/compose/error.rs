@@ -1,7 +1,9 @@
 //! Composition errors.
 
+use std::collections::BTreeSet;
+use std::fmt;
+
 use super::environment;
-use super::other_kind::OtherKind;
 use super::sources::SourceError;
 use crate::kinds;
 use crate::words::{NodeName, PathError, ServiceName};
@@ -10,12 +12,10 @@ use crate::words::{NodeName, PathError, ServiceName};
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ComposeError {
     /// The declaration has no such machine.
-    #[error("there is no machine {0} in the declaration")]
+    #[error("unknown machine {0}")]
     NoNode(NodeName),
     /// The manifest exceeds [`Manifest::MAX_BYTES`](crate::state::manifest::Manifest::MAX_BYTES).
-    #[error(
-        "{0} has too many files or accounts: what is written down of them is longer than 64 MiB"
-    )]
+    #[error("{0} has too many files or accounts: its manifest exceeds 64 MiB")]
     TooLong(NodeName),
     /// A source cannot be read.
     #[error("{service}: {source}")]
@@ -43,11 +43,11 @@ pub enum ComposeError {
     },
     /// A provider's kind changed while it has accounts.
     #[error("{0}")]
-    OtherKind(OtherKind),
+    OtherKind(KindChange),
     /// The grant list of a provider that is being removed, but is still in use, failed to render.
     #[error(
-        "{service} stays as it is for now, and its list, which changes, cannot be written any more: {why}; put back what is missing, at \
-         least until {service} has left"
+        "failed to render the grant list of {service}, which is still deployed: {why}; restore its template \
+         until {service} has been removed"
     )]
     Leaving {
         /// The service.
@@ -56,7 +56,7 @@ pub enum ComposeError {
         why: String,
     },
     /// The site's files cannot be written.
-    #[error("the site of {node}: {why}")]
+    #[error("failed to compose the site of {node}: {why}")]
     Site {
         /// The machine's name, or `every machine`.
         node: String,
@@ -89,7 +89,7 @@ impl ComposeError {
     pub fn remedy(&self) -> String {
         let place = match self {
             Self::NoNode(node) => format!("[nodes.{node}]"),
-            Self::TooLong(_) => return "pack files that belong together into one".to_owned(),
+            Self::TooLong(_) => return "combine related files into an archive".to_owned(),
             Self::Source { source, .. } => return source.remedy(),
             Self::Template { source: wrong, .. }
             | Self::Kind {
@@ -106,11 +106,11 @@ impl ComposeError {
             | Self::Path { service, .. }
             | Self::Environment { service, .. } => format!("[services.{service}]"),
         };
-        format!("mend {place}")
+        format!("fix {place}")
     }
 
     /// Adds the context that `service` is being removed.
-    pub(super) fn while_it_leaves(self, service: &ServiceName) -> Self {
+    pub(super) fn during_removal(self, service: &ServiceName) -> Self {
         match self {
             Self::Kind { source, .. } => Self::Leaving {
                 service: service.clone(),
@@ -119,4 +119,71 @@ impl ComposeError {
             other => other,
         }
     }
+}
+
+/// A provider that still has accounts of its previous kind.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct KindChange {
+    /// The provider.
+    pub provider: ServiceName,
+    /// The previous kind.
+    pub was: &'static str,
+    /// The declared kind.
+    pub now: &'static str,
+    /// The consumers with accounts of the previous kind.
+    pub consumers: BTreeSet<ServiceName>,
+    /// The machine that still grants these accounts, if they are unused. `None` if they are in use.
+    pub unused_on: Option<NodeName>,
+}
+
+impl KindChange {
+    /// The suggested fix, as an imperative clause.
+    #[must_use]
+    pub fn remedy(&self) -> String {
+        let Self {
+            provider, was, now, ..
+        } = self;
+        let back = format!("restore `kind = \"{was}\"` for {provider}");
+        let (consumers, accounts) = (names(&self.consumers), self.accounts());
+        match &self.unused_on {
+            Some(node) => format!(
+                "{back} until a push has closed the {accounts} of {consumers}, or, if the {was} provider no \
+                 longer exists, run `grid forget {node} --service {provider}`"
+            ),
+            None => format!(
+                "{back}, declare the {now} provider under a new name, and remove {provider} after a push has \
+                 switched {consumers} to the new one"
+            ),
+        }
+    }
+
+    fn accounts(&self) -> &'static str {
+        match self.consumers.len() {
+            1 => "account",
+            _ => "accounts",
+        }
+    }
+}
+
+impl fmt::Display for KindChange {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self {
+            provider, was, now, ..
+        } = self;
+        let (consumers, accounts) = (names(&self.consumers), self.accounts());
+        write!(
+            f,
+            "{provider} changed kind from {was} to {now} but still has the {accounts} of {consumers}: "
+        )?;
+        match (&self.unused_on, self.consumers.len()) {
+            (Some(_), 1) => f.write_str("that account would never be closed"),
+            (Some(_), _) => f.write_str("those accounts would never be closed"),
+            (None, _) => f.write_str("accounts cannot migrate between kinds"),
+        }
+    }
+}
+
+fn names(consumers: &BTreeSet<ServiceName>) -> String {
+    let names: Vec<&str> = consumers.iter().map(ServiceName::as_str).collect();
+    names.join(", ")
 }

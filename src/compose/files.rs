@@ -6,25 +6,11 @@ use std::sync::Arc;
 use zeroize::Zeroizing;
 
 use super::ComposeError;
-use super::bundle::Content;
-use super::manifest::FileEntry;
 use crate::kinds;
 use crate::mesh::Owner;
+use crate::state::bundle::Content;
+use crate::state::manifest::FileEntry;
 use crate::words::{Digest, ReleasePath, ServiceName};
-
-/// The mode of a file that declares none.
-pub(super) fn mode_of(secret: bool, owner: Option<&Owner>) -> u16 {
-    match (secret, owner) {
-        (false, _) => 0o644,
-        (true, None) => 0o600,
-        (true, Some(_)) => 0o640,
-    }
-}
-
-/// Whether [`mode_of`] can return `mode`.
-pub(super) fn is_default_mode(mode: u16) -> bool {
-    matches!(mode, 0o644 | 0o600 | 0o640)
-}
 
 /// The files of one service collected so far.
 pub(super) struct Files<'a> {
@@ -91,7 +77,7 @@ impl Files<'_> {
             source,
         })?;
         if let Some(contents) = &mut self.contents {
-            contents.insert(sha256, content()); // what is known stands in for what is kept
+            contents.insert(sha256, content()); // replaces any `Content::Kept`
         }
         self.entries.push(FileEntry {
             path,

@@ -2,38 +2,38 @@
 //!
 //! The rules choose each machine's services, bindings and grant lists, and [`render`] turns the result into files.
 
-pub mod bindings;
-pub mod bundle;
 pub mod environment;
 mod error;
-mod file_list;
 mod files;
-pub mod former;
-pub mod goes_on;
-pub mod grants;
-pub mod identities;
-pub mod location;
-pub mod manifest;
-pub mod other_kind;
 pub mod parts;
-pub mod release;
 pub mod render;
 pub mod resources;
+pub mod rules;
 #[cfg(test)]
 pub(crate) mod sample;
-pub mod sent;
-pub mod services;
-pub mod shut_out;
 pub mod site;
 pub mod sources;
 pub mod templates;
-pub mod trial;
-pub mod unwell;
-pub mod uses;
+pub mod validate;
 pub mod world;
 
 pub use error::ComposeError;
-pub use file_list::FileList;
-pub use release::Release;
 pub use render::{Composer, Composition};
 pub use world::World;
+
+// Paths released in 0.1.0.
+#[doc(hidden)]
+pub use {
+    crate::state::{
+        FileList, Release, bundle, health as unwell, location, manifest, release, sent,
+    },
+    rules::{
+        bindings, closed_accounts as shut_out, grants, identities, kind_change as other_kind,
+        provider_handover as goes_on, services, uses,
+    },
+    validate as trial,
+};
+#[doc(hidden)]
+pub mod former {
+    pub use crate::state::sent::FormerLocation as Former;
+}

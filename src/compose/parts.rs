@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::manifest::{FileEntry, ServiceManifest, Step};
+use crate::state::manifest::{FileEntry, ServiceManifest, Step};
 use crate::words::{ReleasePath, ServiceName};
 
 /// Files by path.

@@ -12,32 +12,32 @@
 //! commands/<provider>/empty                       the empty grant list, loaded on removal
 //! ```
 
-mod kept;
-mod lists;
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::bundle::{Bundle, Content};
 use super::environment;
-use super::files::{Files, mode_of};
-use super::goes_on::{goes_on, place_on};
-use super::manifest::{
-    Bound, FORMAT, Grants, Manifest, ServiceManifest, SiteManifest, Step, StepSeconds,
-};
-use super::other_kind;
-use super::services::{Outline, Placed, outline};
-use super::shut_out::shut_out;
+use super::files::Files;
+use super::parts::Parts;
+use super::rules::closed_accounts::locked_out_services;
+use super::rules::kind_change;
+use super::rules::provider_handover::{account_endpoint, continuing_providers};
+use super::rules::services::{Outline, Placed, outline};
 use super::site;
-use super::sources::Sources;
+use super::sources::{Sources, list_template};
 use super::templates::Templates;
-use super::{ComposeError, Release, World};
-use crate::kinds::{self, Account};
+use super::{ComposeError, World};
+use crate::kinds::{self, Account, Provider};
 use crate::mesh::{FileContent, FilePath, Node, Service};
+use crate::state::bundle::{Bundle, Content};
+use crate::state::manifest::{
+    Bound, FORMAT, FileEntry, Grants, Manifest, ServiceManifest, SiteManifest, Step, StepSeconds,
+    default_mode,
+};
+use crate::state::{FileList, Release};
 use crate::words::{AbsolutePath, Command, Digest, NodeName, ServiceName};
 
 /// The size of the largest file whose content the store keeps.
-pub const STORED_AT_MOST: u64 = 64 * 1024;
+pub const MAX_STORED_BYTES: u64 = 64 * 1024;
 
 /// A composed machine.
 #[derive(Debug, Clone)]
@@ -84,14 +84,14 @@ impl Composer {
     /// If a source cannot be read, or a template or value fails to render.
     pub fn compose(&self, world: &World<'_>, node: &NodeName) -> Result<Composition, ComposeError> {
         let mut contents = BTreeMap::new();
-        let (release, outline) = self.lay_out(world, node, Some(&mut contents))?;
+        let (release, outline) = self.render(world, node, Some(&mut contents))?;
         Ok(Composition {
             bundle: Bundle {
                 digest: release.digest(),
-                shut_out: shut_out(world, node, &release),
+                shut_out: locked_out_services(world, node, &release),
                 manifest: Arc::new(release),
                 contents,
-                goes_on: goes_on(world, node, !world.machine(node).is_known()),
+                goes_on: continuing_providers(world, node, !world.machine(node).is_known()),
                 said_gone: world.machine(node).forgotten.clone(),
                 former_roots: former_roots(world, node),
             },
@@ -108,11 +108,11 @@ impl Composer {
         world: &World<'_>,
         node: &NodeName,
     ) -> Result<(Release, Outline), ComposeError> {
-        self.lay_out(world, node, None)
+        self.render(world, node, None)
     }
 
     /// Composes one machine, collecting file contents in `contents` if given.
-    fn lay_out(
+    fn render(
         &self,
         world: &World<'_>,
         node: &NodeName,
@@ -137,7 +137,7 @@ impl Composer {
                 }
                 Placed::Declared { bindings, grants } => {
                     let Some(service) = world.mesh.services.get(name) else {
-                        continue; // an outline declares only what the mesh declares
+                        continue; // unreachable: `Placed::Declared` comes from the mesh
                     };
                     self.declared(
                         world,
@@ -151,7 +151,7 @@ impl Composer {
             };
             services.insert(name.clone(), manifest);
         }
-        kept::give_way(&mut services, |name| {
+        resolve_install_conflicts(&mut services, |name| {
             matches!(outline.services.get(name), Some(Placed::Kept { .. }))
         });
         let site = self.site(world, declared, contents)?;
@@ -223,7 +223,7 @@ impl Composer {
         self.own_files(world, node, service, &bindings, files)?;
         if let (Some(provides), Some(grants)) = (&service.provides, grants) {
             let provider = &provides.provider;
-            other_kind::refuse_list(world, &node.name, &service.name, provider, grants)?;
+            kind_change::refuse_list(world, &node.name, &service.name, provider, grants)?;
             self.list(world, provider, &service.name, grants, files)?;
             let empty =
                 self.list_bytes(world, &provides.provider, &service.name, &Grants::new())?;
@@ -238,8 +238,8 @@ impl Composer {
             files.command(Step::Verify.name(), &runs.of(kind.check(owner)).0)?;
         }
         let held = world.machine(&node.name).holds_composed(&service.name);
-        let lately = held.filter(|_| service.provides.is_none() && grants.is_some());
-        if let (Some(held), Some(grants)) = (lately, grants) {
+        let former_provider = held.filter(|_| service.provides.is_none() && grants.is_some());
+        if let (Some(held), Some(grants)) = (former_provider, grants) {
             self.last_provision(world, held, &service.name, grants, files)?;
         }
         for (step, command) in [
@@ -264,11 +264,11 @@ impl Composer {
                 .collect(),
             provides: match &service.provides {
                 Some(provides) => Some(provides.provider.without_tls().clone()),
-                None => lately.and_then(|held| held.provides.clone()),
+                None => former_provider.and_then(|held| held.provides.clone()),
             },
-            endpoint: match lately {
+            endpoint: match former_provider {
                 Some(held) => held.endpoint.clone(),
-                None => place_on(world.mesh, service, &node.name),
+                None => account_endpoint(world.mesh, service, &node.name),
             },
             grants: grants.cloned(),
             files: files.take().into(),
@@ -302,7 +302,7 @@ impl Composer {
             let Some(provides) = &declared.provides else {
                 continue;
             };
-            other_kind::refuse_binding(provider, &provides.provider, &service.name, bound)?;
+            kind_change::refuse_binding(provider, &provides.provider, &service.name, bound)?;
             let account = Account {
                 owner: kinds::Owner {
                     mesh: &world.mesh.name,
@@ -325,7 +325,7 @@ impl Composer {
                     service.name, entry.name
                 );
                 let secret = matches!(entry.value, kinds::Value::Secret(_));
-                let mode = mode_of(secret, service.owner.as_ref());
+                let mode = default_mode(secret, service.owner.as_ref());
                 files.add(
                     path,
                     mode,
@@ -342,7 +342,7 @@ impl Composer {
         })?;
         if let Some(text) = environment {
             let path = format!("services/{0}/{0}.env", service.name);
-            let mode = mode_of(true, service.owner.as_ref());
+            let mode = default_mode(true, service.owner.as_ref());
             files.add(path, mode, service.owner.as_ref(), text.as_bytes(), None)?;
         }
         Ok(all)
@@ -368,7 +368,7 @@ impl Composer {
             let owner = file.owner.as_ref().or(service.owner.as_ref());
             let mode = |secret| {
                 file.mode
-                    .map_or_else(|| mode_of(secret, owner), crate::mesh::FileMode::bits)
+                    .map_or_else(|| default_mode(secret, owner), crate::mesh::FileMode::bits)
             };
             match &file.content {
                 FileContent::Inline(text) => {
@@ -405,6 +405,200 @@ impl Composer {
         }
         Ok(())
     }
+
+    /// Adds a provider's grant list file.
+    fn list(
+        &self,
+        world: &World<'_>,
+        provider: &Provider,
+        name: &ServiceName,
+        grants: &Grants,
+        files: &mut Files<'_>,
+    ) -> Result<(), ComposeError> {
+        let list = self.list_bytes(world, provider, name, grants)?;
+        let path = format!("services/{name}/grants.{}", list.extension);
+        files.add(path, 0o600, None, list.content.expose().as_bytes(), None)
+    }
+
+    /// Renders a grant list in the format of the provider's kind.
+    fn list_bytes(
+        &self,
+        world: &World<'_>,
+        provider: &Provider,
+        name: &ServiceName,
+        grants: &Grants,
+    ) -> Result<kinds::GrantList, ComposeError> {
+        let owner = kinds::Owner {
+            mesh: &world.mesh.name,
+            provider: name,
+        };
+        let accounts: Vec<Account<'_>> = grants
+            .iter()
+            .filter_map(|grant| {
+                let credential = world
+                    .provisions
+                    .get(name, &grant.consumer)?
+                    .get(grant.generation)?;
+                Some(Account {
+                    owner,
+                    consumer: &grant.consumer,
+                    generation: grant.generation,
+                    secret: &credential.secret,
+                    salt: credential.salt,
+                    wants: &grant.wants,
+                })
+            })
+            .collect();
+        provider
+            .kind()
+            .list(owner, &accounts, &list_template(self.sources.as_ref()))
+            .map_err(|source| ComposeError::Kind {
+                service: name.clone(),
+                source,
+            })
+    }
+
+    /// Copies a service from the last acknowledged release, updating only its grant list.
+    fn kept(
+        &self,
+        world: &World<'_>,
+        node: &NodeName,
+        name: &ServiceName,
+        grants: Option<&Grants>,
+        files: &mut Files<'_>,
+    ) -> Result<ServiceManifest, ComposeError> {
+        let Some(held) = world.machine(node).holds_composed(name) else {
+            return Ok(ServiceManifest {
+                bindings: BTreeMap::new(),
+                unwaited: BTreeSet::new(),
+                provides: None,
+                endpoint: None,
+                grants: None,
+                files: FileList::default(),
+                limits: seconds(crate::mesh::Limits::default()),
+                again: 0,
+                reloads: 0,
+            });
+        };
+        let list = held.grant_file(name);
+        let others = held.files.iter().filter(|file| Some(*file) != list);
+        others.for_each(|file| files.keep(file.clone()));
+        if let Some(grants) = grants {
+            self.last_list(world, held, name, grants, files)?;
+        }
+        Ok(ServiceManifest {
+            bindings: held.bindings.clone(),
+            unwaited: held.unwaited.clone(),
+            provides: held.provides.clone(),
+            endpoint: held.endpoint.clone(),
+            grants: grants.cloned(),
+            files: files.take().into(),
+            limits: held.limits,
+            again: 0,
+            reloads: 0,
+        })
+    }
+
+    /// Renders `grants` with the provider's last acknowledged settings.
+    fn last_list(
+        &self,
+        world: &World<'_>,
+        held: &ServiceManifest,
+        name: &ServiceName,
+        grants: &Grants,
+        files: &mut Files<'_>,
+    ) -> Result<(), ComposeError> {
+        let empty = Step::empty_path(name);
+        let empty = held.files.iter().find(|file| file.path.as_str() == empty);
+        match (held.grant_file(name), empty, &held.provides) {
+            (Some(list), _, _) if held.grants.as_ref() == Some(grants) => files.keep(list.clone()),
+            // Reuse the stored empty list: the template may have been deleted along with the provider.
+            (Some(list), Some(empty), _) if grants.is_empty() => files.keep(FileEntry {
+                sha256: empty.sha256,
+                size: empty.size,
+                ..list.clone()
+            }),
+            (_, _, Some(provider)) => self
+                .list(world, provider, name, grants, files)
+                .map_err(|error| error.during_removal(name))?,
+            (_, _, None) => {}
+        }
+        Ok(())
+    }
+
+    /// Keeps the files that a former provider needs to close its accounts: the grant list, the provider scripts, and
+    /// files that are no longer declared, since the load command may be one of them.
+    fn last_provision(
+        &self,
+        world: &World<'_>,
+        held: &ServiceManifest,
+        name: &ServiceName,
+        grants: &Grants,
+        files: &mut Files<'_>,
+    ) -> Result<(), ComposeError> {
+        self.last_list(world, held, name, grants, files)?;
+        let parts = Parts::of(name, held, !held.bindings.is_empty());
+        let own = parts.own.values().filter(|file| file.install.is_none());
+        for file in own {
+            if !files.has(&file.path) {
+                files.keep(FileEntry::clone(file));
+            }
+        }
+        let provides = [
+            Step::Load.path(name),
+            Step::Verify.path(name),
+            Step::empty_path(name),
+        ];
+        for file in &held.files {
+            if provides.iter().any(|path| file.path.as_str() == path) {
+                files.keep(file.clone());
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Stops kept services from installing at a path that a declared service uses. Otherwise the two files would overwrite
+/// each other on every push.
+fn resolve_install_conflicts(
+    services: &mut BTreeMap<ServiceName, ServiceManifest>,
+    is_kept: impl Fn(&ServiceName) -> bool,
+) {
+    if !services.keys().any(&is_kept) {
+        return;
+    }
+    let (kept, declared): (Vec<_>, Vec<_>) =
+        services.iter_mut().partition(|(name, _)| is_kept(name));
+    let declared = declared
+        .iter()
+        .flat_map(|(_, service)| service.files.iter());
+    let taken: BTreeSet<&AbsolutePath> =
+        declared.filter_map(|file| file.install.as_ref()).collect();
+    let is_taken = |file: &FileEntry| file.install.as_ref().is_some_and(|at| taken.contains(at));
+    for (_, service) in kept {
+        if service.files.iter().any(is_taken) {
+            let files = service.files.iter().cloned().map(|mut file| {
+                file.install = file.install.filter(|at| !taken.contains(at));
+                file
+            });
+            service.files = files.collect();
+        }
+    }
+}
+
+impl Release {
+    /// Like [`Release::of`], for a newly composed manifest that will be stored.
+    ///
+    /// # Errors
+    /// If the manifest exceeds [`Manifest::MAX_BYTES`], since the store could not read it back.
+    pub fn composed(manifest: Manifest) -> Result<Self, ComposeError> {
+        let canonical = manifest.canonical();
+        if canonical.len() > Manifest::MAX_BYTES {
+            return Err(ComposeError::TooLong(manifest.node));
+        }
+        let digest = Digest::of(&canonical);
+        Ok(Self::named(manifest, digest))
+    }
 }
 
 fn run_line(command: &Command) -> String {
@@ -430,4 +624,36 @@ fn former_roots(world: &World<'_>, node: &NodeName) -> BTreeSet<AbsolutePath> {
         .filter(|root| Some(*root) != declared)
         .cloned()
         .collect()
+}
+
+// Paths released in 0.1.0.
+#[doc(hidden)]
+pub use self::MAX_STORED_BYTES as STORED_AT_MOST;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A manifest with one file, whose owner name is `owner` bytes long.
+    fn manifest(owner: usize) -> Manifest {
+        let file = serde_json::json!({
+            "path": "services/app/a", "mode": 0o644, "owner": "x".repeat(owner), "sha256": Digest::of(b""), "size": 0,
+        });
+        let manifest = serde_json::json!({
+            "format": 1, "mesh": "prod", "node": "atlas",
+            "services": { "app": { "files": [file], "limits": { "test": 1, "load": 1, "apply": 1, "check": 1, "remove": 1 } } },
+        });
+        serde_json::from_value(manifest).unwrap()
+    }
+
+    #[test]
+    fn a_machine_gets_no_longer_manifest_than_a_store_reads() {
+        let rest = manifest(0).canonical().len();
+        let longest = manifest(Manifest::MAX_BYTES - rest);
+        assert_eq!(longest.canonical().len(), Manifest::MAX_BYTES);
+        let digest = longest.digest();
+        assert_eq!(Release::composed(longest).unwrap().digest(), digest);
+        let longer = Release::composed(manifest(Manifest::MAX_BYTES - rest + 1));
+        assert!(matches!(longer, Err(ComposeError::TooLong(node)) if node.as_str() == "atlas"));
+    }
 }

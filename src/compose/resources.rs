@@ -9,16 +9,14 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::World;
-use super::identities::{identity, lacks_identity, pins};
+use super::rules::identities::{identity, lacks_identity, pins};
 use super::site::authorities_pem;
+use crate::kube::network::{NetworkInput, SecretReference, TlsReferences, network};
+use crate::kube::secret::{DataKey, Notation, SecretData, SecretInput, SecretKind, secret};
+use crate::kube::site::{Pins, SiteInput, site};
 use crate::mesh::{Node, Resources};
 use crate::provision::certificate::{self, CertificateError};
-use crate::signals::manifests::network::{NetworkInput, SecretReference, TlsReferences, network};
-use crate::signals::manifests::secret::{
-    DataKey, Notation, SecretData, SecretInput, SecretKind, secret,
-};
-use crate::signals::manifests::site::{Pins, SiteInput, site};
-use crate::words::{MOST_PINS, MeshName, NodeName, ObjectName, PeerTrust, Secret};
+use crate::words::{MAX_PINS, MeshName, NodeName, ObjectName, PeerTrust, Secret};
 
 /// The Secret data key of the CA certificate.
 const CA: &str = "ca.crt";
@@ -28,12 +26,12 @@ const CA: &str = "ca.crt";
 pub enum ResourceError {
     /// These sites have no identity, so their peers would reject them.
     #[error(
-        "no identity was minted yet for {}: under trust \"pin\" its peers would refuse it",
+        "no identity has been minted for {}: under trust \"pin\" peers reject a site without one",
         names(.0)
     )]
     NoIdentity(Vec<NodeName>),
     /// A site has more pins than peers accept.
-    #[error("{site} has {count} pins, and its peers take {MOST_PINS}: settle it by a push first")]
+    #[error("{site} has {count} pins, but peers accept at most {MAX_PINS}: push to it first")]
     Pins {
         /// The site.
         site: NodeName,
@@ -41,7 +39,7 @@ pub enum ResourceError {
         count: usize,
     },
     /// A private key cannot be encoded.
-    #[error("the key of {site}: {why}")]
+    #[error("failed to encode the key of {site}: {why}")]
     Key {
         /// The site.
         site: NodeName,
@@ -51,10 +49,10 @@ pub enum ResourceError {
 }
 
 fn names(nodes: &[NodeName]) -> String {
-    const SHOWN_MOST: usize = 12;
+    const MAX_SHOWN: usize = 12;
     let mut shown: Vec<&str> = nodes.iter().map(NodeName::as_str).collect();
-    shown.truncate(SHOWN_MOST);
-    let more = nodes.len().saturating_sub(SHOWN_MOST);
+    shown.truncate(MAX_SHOWN);
+    let more = nodes.len().saturating_sub(MAX_SHOWN);
     let shown = shown.join(", ");
     if more == 0 {
         shown
@@ -87,10 +85,10 @@ pub fn all_have_identities(world: &World<'_>) -> Result<(), ResourceError> {
 /// Sites without a pin are rendered too; use [`all_have_identities`] to detect them.
 ///
 /// # Errors
-/// When a site has too many pins.
+/// If a site has too many pins.
 pub fn resources(
     world: &World<'_>,
-    how: &Resources,
+    settings: &Resources,
     at: Option<&Node>,
 ) -> Result<Vec<Value>, ResourceError> {
     let mesh = world.mesh;
@@ -109,10 +107,10 @@ pub fn resources(
         region: location.region,
         zone: location.zone,
         swim: None,
-        tls: references(world, how, at),
+        tls: references(world, settings, at),
         metrics_refresh: None,
     };
-    let mut all = vec![network(&input, &how.generation)];
+    let mut all = vec![network(&input, &settings.generation)];
     for node in mesh.nodes.values() {
         let location = mesh.location(node);
         let input = SiteInput {
@@ -126,7 +124,7 @@ pub fn resources(
             region: location.region,
             zone: location.zone,
         };
-        all.push(site(&input, &mesh.name, &how.generation));
+        all.push(site(&input, &mesh.name, &settings.generation));
     }
     Ok(all)
 }
@@ -160,11 +158,11 @@ fn site_name(mesh: &MeshName) -> ObjectName {
     ObjectName::of_mesh(mesh, "site")
 }
 
-fn references(world: &World<'_>, how: &Resources, at: Option<&Node>) -> TlsReferences {
+fn references(world: &World<'_>, settings: &Resources, at: Option<&Node>) -> TlsReferences {
     let mesh = &world.mesh.name;
     let reference = |name: ObjectName, key: Option<&str>| SecretReference {
         name,
-        namespace: how.namespace.clone(),
+        namespace: settings.namespace.clone(),
         key: key.and_then(DataKey::new),
     };
     let has_ca = world.mesh.signals.is_some() && !authorities_pem(world).is_empty();
@@ -185,7 +183,7 @@ fn references(world: &World<'_>, how: &Resources, at: Option<&Node>) -> TlsRefer
 /// If the key cannot be encoded.
 pub fn secrets(
     world: &World<'_>,
-    how: &Resources,
+    settings: &Resources,
     at: &Node,
     notation: Notation,
 ) -> Result<Vec<Secret>, ResourceError> {
@@ -196,7 +194,7 @@ pub fn secrets(
     }
     let input = |name, kind, data: Vec<(&str, Secret)>| SecretInput {
         name,
-        namespace: how.namespace.clone(),
+        namespace: settings.namespace.clone(),
         kind,
         data: data
             .into_iter()

@@ -6,19 +6,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::location::Location;
-use super::manifest::{
-    Bound, FORMAT, FileEntry, Grant, Grants, Manifest, ServiceManifest, StepSeconds,
-};
-use super::sent::{Attempt, Fleet, Machine, Sent};
-use super::services::{Outline, outline};
-use super::{FileList, Release, World};
+use super::World;
+use super::rules::services::{Outline, Placed, Wait, outline};
 use crate::kinds::{Provider, Wants};
 use crate::mesh::{Consumption, CourierKind, Limits, Mesh, Move, Node, Provides, Service};
 use crate::provision::{ProvisionId, Provisions};
+use crate::state::location::Location;
+use crate::state::manifest::{
+    Bound, FORMAT, FileEntry, Grant, Grants, Manifest, ServiceManifest, StepSeconds,
+};
+use crate::state::sent::{Attempt, Fleet, Machine, Sent};
+use crate::state::{FileList, Release};
 use crate::words::{
-    AbsolutePath, Chance, Digest, Era, Generation, MeshName, NodeName, ReleasePath, ServiceName,
-    StoreId, Token,
+    AbsolutePath, Digest, Era, Generation, MeshName, NodeName, RandomSource, ReleasePath,
+    ServiceName, StoreId, Token,
 };
 
 pub fn node(name: &str) -> NodeName {
@@ -37,7 +38,7 @@ pub fn generation(number: u32) -> Generation {
 }
 
 struct Zeros;
-impl Chance for Zeros {
+impl RandomSource for Zeros {
     fn fill(&mut self, bytes: &mut [u8]) {
         bytes.fill(0);
     }
@@ -284,7 +285,7 @@ impl Sample {
         let mut parts = Vec::new();
         for (service, placed) in &outline.services {
             let how = match placed {
-                super::services::Placed::Declared { bindings, .. } => bindings
+                Placed::Declared { bindings, .. } => bindings
                     .iter()
                     .map(|(provider, bound)| {
                         let nodes: Vec<&str> = bound.nodes.iter().map(NodeName::as_str).collect();
@@ -292,7 +293,7 @@ impl Sample {
                     })
                     .collect::<Vec<_>>()
                     .join(","),
-                super::services::Placed::Kept { .. } => "kept".to_owned(),
+                Placed::Kept { .. } => "kept".to_owned(),
             };
             let grants = placed.grants().map(told).unwrap_or_default();
             parts.push(format!("{service}({how})[{grants}]"));
@@ -307,14 +308,14 @@ impl Sample {
     }
 }
 
-fn whom(wait: &super::services::Wait) -> String {
+fn whom(wait: &Wait) -> String {
     match wait {
-        super::services::Wait::Grant(providers) => providers
+        Wait::Grant(providers) => providers
             .iter()
             .map(ServiceName::as_str)
             .collect::<Vec<_>>()
             .join("+"),
-        super::services::Wait::Removal(nodes) => format!(
+        Wait::Removal(nodes) => format!(
             "its removal from {}",
             nodes
                 .iter()

@@ -7,16 +7,16 @@ use std::sync::Arc;
 
 use zeroize::Zeroizing;
 
-use super::bundle::Content;
-use super::files::{Files, mode_of};
-use super::identities::{authorities, identity, pins};
-use super::manifest::{FileEntry, Manifest, SiteManifest};
+use super::files::Files;
 use super::resources;
+use super::rules::identities::{authorities, identity, pins};
 use super::{ComposeError, World};
+use crate::kube::{secret::Notation, yaml};
 use crate::mesh::{Move, Node, SITE_SERVICE as SERVICE, Service, Signals};
 use crate::provision::{Identity, certificate};
-use crate::signals::manifests::{secret::Notation, yaml};
 use crate::signals::site::{Map, Peer, Peers, Pins, Scrape, Site, Watched};
+use crate::state::bundle::Content;
+use crate::state::manifest::{FileEntry, Manifest, SiteManifest, default_mode};
 use crate::words::{Digest, MachinePath, PeerHost, ProviderName, ServiceName};
 
 /// The name of the daemon's configuration file.
@@ -108,7 +108,7 @@ pub fn authorities_pem(world: &World<'_>) -> String {
 
 /// The desired state of a site daemon.
 #[derive(Debug, Clone)]
-pub struct Wanted {
+pub struct DesiredSite {
     /// The daemon's configuration.
     pub config: Site,
     /// The SHA-256 of the certificate, or `None` if grid does not mint it.
@@ -123,7 +123,7 @@ pub struct Wanted {
 ///
 /// # Errors
 /// If the site's files fail to render.
-pub fn wanted(world: &World<'_>, node: &Node) -> Result<Option<Wanted>, ComposeError> {
+pub fn wanted(world: &World<'_>, node: &Node) -> Result<Option<DesiredSite>, ComposeError> {
     let Some(signals) = &world.mesh.signals else {
         return Ok(None);
     };
@@ -131,7 +131,7 @@ pub fn wanted(world: &World<'_>, node: &Node) -> Result<Option<Wanted>, ComposeE
         return Ok(None);
     };
     let shared = world.shared()?;
-    Ok(Some(Wanted {
+    Ok(Some(DesiredSite {
         config: config(world, node, signals)?,
         certificate: identity.map(Identity::pin),
         peers: shared.peers.digest,
@@ -206,7 +206,7 @@ pub(super) fn site(
         let pem = certificate.as_bytes();
         files.add(path(CERTIFICATE), 0o644, owner, pem, None)?;
         let key = identity.key.pem().map_err(|e| failed(e.to_string()))?;
-        let (mode, pem) = (mode_of(true, owner), key.expose().as_bytes());
+        let (mode, pem) = (default_mode(true, owner), key.expose().as_bytes());
         files.add(path(KEY), mode, owner, pem, None)?;
     }
     Ok(Some(SiteManifest {
@@ -227,11 +227,11 @@ fn rendered(
         node: node.name.to_string(),
         why: why.to_string(),
     };
-    let how = &signals.resources;
-    let objects = resources::resources(world, how, Some(node)).map_err(failed)?;
+    let settings = &signals.resources;
+    let objects = resources::resources(world, settings, Some(node)).map_err(failed)?;
     let text = yaml::documents(&objects);
     files.add(path("resources.yaml"), 0o644, None, text.as_bytes(), None)?;
-    let secrets = resources::secrets(world, how, node, Notation::Yaml).map_err(failed)?;
+    let secrets = resources::secrets(world, settings, node, Notation::Yaml).map_err(failed)?;
     let texts: Vec<&str> = secrets.iter().map(|secret| secret.expose()).collect();
     let text = Zeroizing::new(texts.join("---\n"));
     files.add(path("secrets.yaml"), 0o600, None, text.as_bytes(), None)?;
@@ -312,3 +312,7 @@ pub(super) fn service(signals: &Signals, node: &Node, name: &ServiceName) -> Ser
 fn path(name: &str) -> String {
     format!("services/{SERVICE}/{name}")
 }
+
+// Paths released in 0.1.0.
+#[doc(hidden)]
+pub use self::DesiredSite as Wanted;

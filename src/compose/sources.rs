@@ -24,7 +24,7 @@ impl SourceError {
     /// The suggested fix, as an imperative clause.
     #[must_use]
     pub fn remedy(&self) -> String {
-        let usual = || format!("mend {}", self.what);
+        let usual = || format!("fix {}", self.what);
         self.remedy.clone().unwrap_or_else(usual)
     }
 }
@@ -46,7 +46,7 @@ pub trait Sources: Send + Sync {
     /// Reads a template of at most 4 MiB.
     ///
     /// # Errors
-    /// When it cannot be read, is larger, or is not UTF-8.
+    /// If the file cannot be read, is larger, or is not UTF-8.
     fn template(&self, path: &Utf8Path) -> Result<String, SourceError>;
 
     /// Reads a template that another one includes, extends or imports.
@@ -54,10 +54,11 @@ pub trait Sources: Send + Sync {
     /// # Errors
     /// As for [`Sources::template`], and if the path escapes the declaration's directory.
     fn included(&self, path: &Utf8Path) -> Result<String, SourceError> {
-        if leads_out(path) {
+        if escapes_directory(path) {
             return Err(SourceError {
                 what: path.to_string(),
-                why: "a template includes only files below the declaration's folder".to_owned(),
+                why: "a template can include only files inside the declaration's directory"
+                    .to_owned(),
                 remedy: None,
             });
         }
@@ -67,7 +68,7 @@ pub trait Sources: Send + Sync {
     /// Reads a file verbatim.
     ///
     /// # Errors
-    /// When it cannot be read.
+    /// If the file cannot be read.
     fn file(&self, path: &Utf8Path) -> Result<SourceFile, SourceError>;
 
     /// Resolves `path` for streaming during a send.
@@ -89,7 +90,7 @@ pub trait Sources: Send + Sync {
 
 /// Whether `path` is absolute or contains `..`.
 #[must_use]
-pub fn leads_out(path: &Utf8Path) -> bool {
+pub fn escapes_directory(path: &Utf8Path) -> bool {
     use camino::Utf8Component::{CurDir, Normal};
     !path
         .components()
@@ -109,3 +110,7 @@ pub(super) fn list_template(
         })
     }
 }
+
+// Paths released in 0.1.0.
+#[doc(hidden)]
+pub use self::escapes_directory as leads_out;

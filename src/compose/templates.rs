@@ -22,7 +22,7 @@ use crate::words::{SecretName, ServiceName};
 
 /// A template syntax error.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Unparsed {
+pub struct SyntaxError {
     /// The line, counted from 1.
     pub line: usize,
     /// The byte range of the error, if known.
@@ -35,8 +35,8 @@ pub struct Unparsed {
 ///
 /// # Errors
 /// The first syntax error.
-pub fn parse(source: &str) -> Result<(), Unparsed> {
-    depth::check(source).map_err(|error| Unparsed {
+pub fn parse(source: &str) -> Result<(), SyntaxError> {
+    depth::check(source).map_err(|error| SyntaxError {
         why: error.to_string(),
         line: error.line,
         range: Some(error.range),
@@ -44,7 +44,7 @@ pub fn parse(source: &str) -> Result<(), Unparsed> {
     Environment::new()
         .template_from_str(source)
         .map(|_| ())
-        .map_err(|error| Unparsed {
+        .map_err(|error| SyntaxError {
             line: error.line().unwrap_or(1),
             range: error.range(),
             why: match (blocks::describe_block_error(&error), error.detail()) {
@@ -60,20 +60,20 @@ const NAMES: [&str; 5] = ["mesh", "node", "service", "bindings", "secrets"];
 
 /// Whether a verbatim file resembles a template: it parses and uses any variable, or mentions one of grid's.
 #[must_use]
-pub fn reads_like_one(text: &str) -> bool {
+pub fn looks_like_template(text: &str) -> bool {
     let is_named = |name: &&str| text.contains(&format!("{{{{ {name}."));
-    !asked_by(text).is_empty() || NAMES.iter().any(is_named)
+    !variables(text).is_empty() || NAMES.iter().any(is_named)
 }
 
 /// Whether `text` parses as a template and uses one of grid's variables.
 #[must_use]
-pub fn asks_as_a_template(text: &str) -> bool {
-    let asked = asked_by(text);
+pub fn uses_template_variables(text: &str) -> bool {
+    let asked = variables(text);
     NAMES.iter().any(|name| asked.contains(*name))
 }
 
 /// The variables that `text` uses. Empty if it does not parse.
-fn asked_by(text: &str) -> HashSet<String> {
+fn variables(text: &str) -> HashSet<String> {
     if depth::check(text).is_err() {
         return HashSet::new();
     }
@@ -109,7 +109,7 @@ impl std::fmt::Debug for Templates {
 
 /// Records whether a template read a secret from `values`.
 #[derive(Debug)]
-struct Watched<T> {
+struct SecretTracker<T> {
     values: T,
     read: Arc<AtomicBool>,
 }
@@ -118,42 +118,42 @@ struct Watched<T> {
 struct OperatorSecrets {
     sources: Arc<dyn Sources>,
     declared: Vec<SecretName>,
-    fetched: Arc<Fetched>,
+    fetched: Arc<SecretCache>,
 }
 
 /// The secrets that one template asked for.
 #[derive(Default)]
-struct Fetched(Mutex<Asking>);
+struct SecretCache(Mutex<FetchState>);
 
 #[derive(Default)]
-struct Asking {
-    had: BTreeMap<SecretName, Value>,
+struct FetchState {
+    values: BTreeMap<SecretName, Value>,
     failed: Option<SourceError>,
     /// Set after a failure, so that rendering for diagnostics fetches no more secrets.
-    is_over: bool,
+    is_closed: bool,
 }
 
-impl Fetched {
-    fn asking(&self) -> MutexGuard<'_, Asking> {
+impl SecretCache {
+    fn state(&self) -> MutexGuard<'_, FetchState> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn get(&self, name: &SecretName, sources: &dyn Sources) -> Option<Value> {
-        let mut asking = self.asking();
-        if let Some(had) = asking.had.get(name) {
-            return Some(had.clone());
+        let mut state = self.state();
+        if let Some(values) = state.values.get(name) {
+            return Some(values.clone());
         }
-        if asking.is_over {
+        if state.is_closed {
             return Some(Value::from(""));
         }
         match sources.secret(name) {
             Ok(secret) => {
                 let value = Value::from(secret.expose());
-                asking.had.insert(name.clone(), value.clone());
+                state.values.insert(name.clone(), value.clone());
                 Some(value)
             }
             Err(error) => {
-                asking.failed = Some(error);
+                state.failed = Some(error);
                 None
             }
         }
@@ -161,9 +161,9 @@ impl Fetched {
 
     /// Stops further fetches and returns the fetch error, if any.
     fn fail(&self) -> Option<SourceError> {
-        let mut asking = self.asking();
-        asking.is_over = true;
-        asking.failed.take()
+        let mut state = self.state();
+        state.is_closed = true;
+        state.failed.take()
     }
 }
 
@@ -173,7 +173,7 @@ impl std::fmt::Debug for OperatorSecrets {
     }
 }
 
-impl Object for Watched<OperatorSecrets> {
+impl Object for SecretTracker<OperatorSecrets> {
     fn get_value(self: &Arc<Self>, key: &Value) -> Option<Value> {
         let name = self
             .values
@@ -189,7 +189,7 @@ impl Object for Watched<OperatorSecrets> {
     }
 }
 
-impl Object for Watched<Vec<kinds::Entry>> {
+impl Object for SecretTracker<Vec<kinds::Entry>> {
     fn get_value(self: &Arc<Self>, key: &Value) -> Option<Value> {
         let entry = self
             .values
@@ -204,23 +204,23 @@ impl Object for Watched<Vec<kinds::Entry>> {
 
 /// The keys of `bindings.PROVIDER` or `secrets`, for diagnostics. Templates cannot iterate over either.
 fn names(value: &Value) -> Option<Vec<String>> {
-    if let Some(secrets) = value.downcast_object_ref::<Watched<OperatorSecrets>>() {
+    if let Some(secrets) = value.downcast_object_ref::<SecretTracker<OperatorSecrets>>() {
         let declared = secrets.values.declared.iter();
         return Some(declared.map(ToString::to_string).collect());
     }
-    let binding = value.downcast_object_ref::<Watched<Vec<kinds::Entry>>>()?;
+    let binding = value.downcast_object_ref::<SecretTracker<Vec<kinds::Entry>>>()?;
     let entries = binding.values.iter();
     Some(entries.map(|entry| entry.name.clone()).collect())
 }
 
 /// A hint on declaring a missing secret or binding, unless the name looks like a typo.
-fn remark(missing: &UndefinedName, service: &Service) -> String {
+fn hint(missing: &UndefinedName, service: &Service) -> String {
     match (missing.of.as_deref(), missing.meant()) {
         (Some("secrets"), None) => {
-            format!("; `[secrets.{}]` in mesh.toml declares it", missing.name)
+            format!("; declare it as `[secrets.{}]` in mesh.toml", missing.name)
         }
         (Some("bindings"), None) => format!(
-            "; `consumes` of {} says on which providers it has an account",
+            "; {} has bindings only for the providers in its `consumes`",
             service.name
         ),
         _ => String::new(),
@@ -288,8 +288,8 @@ impl Templates {
         bindings: &BTreeMap<ServiceName, kinds::Binding>,
     ) -> Result<Rendered, TemplateError> {
         let read = Arc::new(AtomicBool::new(false));
-        let fetched = Arc::new(Fetched::default());
-        let secrets = Value::from_object(Watched {
+        let fetched = Arc::new(SecretCache::default());
+        let secrets = Value::from_object(SecretTracker {
             values: OperatorSecrets {
                 sources: Arc::clone(&self.sources),
                 declared: declared_secrets,
@@ -300,7 +300,7 @@ impl Templates {
         let bindings: BTreeMap<&str, Value> = bindings
             .iter()
             .map(|(provider, binding)| {
-                let entries = Watched {
+                let entries = SecretTracker {
                     values: binding.entries.clone(),
                     read: Arc::clone(&read),
                 };
@@ -345,8 +345,8 @@ impl Templates {
             });
         }
         let found = missing(error, &self.engine, &context, names, of, render);
-        let remark = |missing: &UndefinedName| remark(missing, service);
-        Err(TemplateError::of_missing(found, remark).unwrap_or_else(|| {
+        let hint = |missing: &UndefinedName| hint(missing, service);
+        Err(TemplateError::of_missing(found, hint).unwrap_or_else(|| {
             let unprintable = formatter::describe_unprintable(error, &source, !holds_secret);
             let blocks = blocks::describe_block_error(error);
             let detail = error.detail().filter(|_| !holds_secret);
@@ -366,3 +366,10 @@ impl Templates {
         }))
     }
 }
+
+// Paths released in 0.1.0.
+#[doc(hidden)]
+pub use self::{
+    SyntaxError as Unparsed, looks_like_template as reads_like_one,
+    uses_template_variables as asks_as_a_template,
+};

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::{LazyLock, OnceLock};
 
 use super::ComposeError;
-use super::identities::Slowest;
+use super::rules::identities::Slowest;
+use super::rules::uses::Uses;
 use super::site::Shared;
-use crate::compose::sent::{Fleet, Machine};
-use crate::compose::uses::Uses;
 use crate::mesh::{Mesh, Service};
 use crate::provision::{Identities, Provisions};
+use crate::state::sent::{Fleet, Machine};
 use crate::words::NodeName;
 
 static UNKNOWN: Machine = Machine::unknown();

@@ -4,14 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rayon::prelude::*;
 
-use super::difference::{Difference, differences};
-use crate::compose::bindings::outdated;
-use crate::compose::identities::lacks_identity;
-use crate::compose::manifest::Manifest;
-use crate::compose::sent::{Machine, Sent};
-use crate::compose::services::{Kept, Outline, Wait, outline};
-use crate::compose::{ComposeError, Composer, Composition, Release, World};
+use super::diff::{Difference, differences};
+use crate::compose::rules::bindings::outdated;
+use crate::compose::rules::identities::lacks_identity;
+use crate::compose::rules::services::{Kept, Outline, Wait, outline};
+use crate::compose::{ComposeError, Composer, Composition, World};
 use crate::provision::{self, ProvisionId};
+use crate::state::Release;
+use crate::state::manifest::Manifest;
+use crate::state::sent::{Machine, Sent};
 use crate::words::{NodeName, ServiceName};
 
 /// Why a machine is behind.
@@ -40,7 +41,7 @@ pub enum Reason {
 
 /// A machine's desired state, compared with its recorded state.
 #[derive(Debug)]
-pub struct Standing {
+pub struct NodeEvaluation {
     /// The desired state.
     pub composition: Result<Composition, ComposeError>,
     /// The reasons the machine is behind, if any.
@@ -48,7 +49,7 @@ pub struct Standing {
     rolled_back: bool,
 }
 
-impl Standing {
+impl NodeEvaluation {
     /// Whether the machine is behind.
     #[must_use]
     pub fn is_behind(&self) -> bool {
@@ -64,7 +65,7 @@ impl Standing {
 
 /// A machine's evaluation without its bundle, small enough to keep for the whole mesh.
 #[derive(Debug)]
-pub struct Glance {
+pub struct NodeSummary {
     /// Assigned services that must wait.
     pub waits: BTreeMap<ServiceName, Wait>,
     /// Assigned services with a revoked account.
@@ -83,7 +84,7 @@ pub struct Glance {
     pub remedy: Option<String>,
 }
 
-impl Glance {
+impl NodeSummary {
     /// Whether the machine is behind.
     #[must_use]
     pub fn is_behind(&self) -> bool {
@@ -92,29 +93,29 @@ impl Glance {
 }
 
 /// The summary of every declared machine.
-pub type Survey = BTreeMap<NodeName, Glance>;
+pub type Survey = BTreeMap<NodeName, NodeSummary>;
 
 /// The number of machines from which a survey runs in parallel.
-const MANY: usize = 64;
+const PARALLEL_THRESHOLD: usize = 64;
 
 /// Evaluates every declared machine.
 #[must_use]
 pub fn survey(composer: &Composer, world: &World<'_>) -> Survey {
     let nodes: Vec<&NodeName> = world.mesh.nodes.keys().collect();
-    let look = |node: &&NodeName| ((*node).clone(), glance(composer, world, node));
-    if nodes.len() < MANY {
-        return nodes.iter().map(look).collect();
+    let entry = |node: &&NodeName| ((*node).clone(), summarize(composer, world, node));
+    if nodes.len() < PARALLEL_THRESHOLD {
+        return nodes.iter().map(entry).collect();
     }
-    let seen: Vec<(NodeName, Glance)> = nodes.par_iter().map(look).collect();
+    let seen: Vec<(NodeName, NodeSummary)> = nodes.par_iter().map(entry).collect();
     seen.into_iter().collect()
 }
 
-fn glance(composer: &Composer, world: &World<'_>, node: &NodeName) -> Glance {
+fn summarize(composer: &Composer, world: &World<'_>, node: &NodeName) -> NodeSummary {
     let composed = composer.release(world, node);
     let seen = composed
         .as_ref()
         .map(|(release, outline)| (release, outline));
-    let (reasons, is_rolled_back) = judge(world, node, seen);
+    let (reasons, is_rolled_back) = behind_reasons(world, node, seen);
     let remedy = composed.as_ref().err().map(ComposeError::remedy);
     // Kept services are reported even if composition failed.
     let outline = match composed {
@@ -126,7 +127,7 @@ fn glance(composer: &Composer, world: &World<'_>, node: &NodeName) -> Glance {
     };
     let outdated = outdated(world, &outline);
     let services = outline.services.into_iter();
-    Glance {
+    NodeSummary {
         outdated,
         waits: outline.waits,
         revoked: outline.revoked,
@@ -142,12 +143,12 @@ fn glance(composer: &Composer, world: &World<'_>, node: &NodeName) -> Glance {
 
 /// Composes `node` and compares the result with its recorded state.
 #[must_use]
-pub fn standing(composer: &Composer, world: &World<'_>, node: &NodeName) -> Standing {
+pub fn evaluate(composer: &Composer, world: &World<'_>, node: &NodeName) -> NodeEvaluation {
     let composition = composer.compose(world, node);
     let composed = composition.as_ref();
     let seen = composed.map(|composed| (&*composed.bundle.manifest, &composed.outline));
-    let (reasons, rolled_back) = judge(world, node, seen);
-    Standing {
+    let (reasons, rolled_back) = behind_reasons(world, node, seen);
+    NodeEvaluation {
         composition,
         reasons,
         rolled_back,
@@ -155,7 +156,7 @@ pub fn standing(composer: &Composer, world: &World<'_>, node: &NodeName) -> Stan
 }
 
 /// The reasons `node` is behind, and whether `composed` is the release last rolled back there.
-fn judge(
+fn behind_reasons(
     world: &World<'_>,
     node: &NodeName,
     composed: Result<(&Release, &Outline), &ComposeError>,
@@ -217,10 +218,10 @@ fn judge(
 fn differ(machine: &Machine, sent: &Sent, wanted: &Manifest) -> Vec<Difference> {
     let mut found = differences(&held(machine, sent), wanted);
     for provider in sent.lists.keys() {
-        let is_told = found.iter().any(
-            |difference| matches!(difference, Difference::Grants { provider: told, .. } if told == provider),
+        let is_reported = found.iter().any(
+            |difference| matches!(difference, Difference::Grants { provider: reported, .. } if reported == provider),
         );
-        if !is_told {
+        if !is_reported {
             found.push(Difference::Stayed {
                 provider: provider.clone(),
             });
@@ -283,7 +284,7 @@ mod tests {
 
     fn reasons(sample: &Sample, on: &str) -> Vec<Reason> {
         let composer = Composer::new(&sample.mesh, Arc::new(NoSources));
-        standing(&composer, &sample.world(), &node(on)).reasons
+        evaluate(&composer, &sample.world(), &node(on)).reasons
     }
 
     #[test]
@@ -345,6 +346,6 @@ mod tests {
             panic!("{:?}", reasons(&sample, "m0"));
         };
         assert_eq!(found.len(), 1);
-        assert_eq!(found[0].to_string(), "billing was taken as gone from it");
+        assert_eq!(found[0].to_string(), "billing was forgotten");
     }
 }

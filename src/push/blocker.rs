@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use crate::compose::World;
-use crate::compose::bindings::{admitted_on, declared};
-use crate::compose::services::is_taken_away;
+use crate::compose::rules::bindings::{acknowledged_on, declared};
+use crate::compose::rules::services::has_revoked_account;
 use crate::words::{NodeName, ServiceName};
 
 /// The reason a provider has not acknowledged a grant.
@@ -44,7 +44,7 @@ pub fn blockers(
     else {
         return BTreeSet::from([Blocker::Unassigned]);
     };
-    if is_taken_away(world, service) {
+    if has_revoked_account(world, service) {
         return BTreeSet::from([Blocker::Revoked]);
     }
     let wanted = world.mesh.services.get(consumer).and_then(|consumer| {
@@ -56,7 +56,7 @@ pub fn blockers(
         .nodes
         .iter()
         .filter_map(|node| {
-            let admitted = admitted_on(world, provider, node).zip(wanted.as_ref());
+            let admitted = acknowledged_on(world, provider, node).zip(wanted.as_ref());
             if admitted.is_some_and(|(admitted, wanted)| admitted.contains(wanted)) {
                 return None;
             }

@@ -7,12 +7,12 @@ use crate::words::NodeName;
 ///
 /// Queries go unanswered, so for an uncertain machine a dry run shows the most that could be sent.
 #[derive(Debug, Clone, Copy)]
-pub struct Pretend;
+pub struct DryRunDispatch;
 
-impl Dispatch for Pretend {
-    fn send(&mut self, parcels: Vec<Parcel>, hear: &mut dyn FnMut(&NodeName, Heard)) {
-        for parcel in parcels {
-            let outcome = match load_of(&parcel) {
+impl Dispatch for DryRunDispatch {
+    fn send(&mut self, requests: Vec<Parcel>, hear: &mut dyn FnMut(&NodeName, Heard)) {
+        for request in requests {
+            let outcome = match load_of(&request) {
                 Ok((files, bytes)) => Outcome::Applied(Applied {
                     files,
                     bytes,
@@ -20,7 +20,7 @@ impl Dispatch for Pretend {
                 }),
                 Err(failure) => Outcome::Refused(failure),
             };
-            hear(&parcel.target.node.name, Heard::Settled(outcome));
+            hear(&request.target.node.name, Heard::Settled(outcome));
         }
     }
 

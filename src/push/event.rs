@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::behind::Reason;
 use super::report::{Problem, Report};
-use crate::compose::services::Wait;
+use crate::compose::rules::services::Wait;
 use crate::delivery::{Applied, Progress};
 use crate::provision::Need;
 use crate::words::{MeshName, NodeName, ServiceName};
@@ -12,7 +12,8 @@ use crate::words::{MeshName, NodeName, ServiceName};
 /// Why a machine is sent to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-pub enum Summons {
+#[schemars(rename = "Summons")]
+pub enum SendReason {
     /// The operator named the machine.
     Named,
     /// The machine was not named, but is behind.
@@ -71,7 +72,7 @@ pub enum Event {
         /// The round, counted from 0.
         round: usize,
         /// Named or flushed.
-        summons: Summons,
+        summons: SendReason,
         /// The reasons the machine is behind.
         reasons: Vec<Reason>,
         /// The waiting services.
@@ -86,7 +87,7 @@ pub enum Event {
         /// The round, counted from 0.
         round: usize,
         /// Named or flushed.
-        summons: Summons,
+        summons: SendReason,
         /// The waiting services.
         waits: BTreeMap<ServiceName, Wait>,
     },

@@ -6,7 +6,8 @@ use crate::words::{NodeName, Token};
 /// The origin of an unexpected token on a machine.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "kebab-case", tag = "is", content = "node")]
-pub enum Whose {
+#[schemars(rename = "Whose")]
+pub enum FenceOwner {
     /// The machine has no token, although one was expected.
     Nobody,
     /// Another store.
@@ -21,12 +22,12 @@ pub enum Whose {
 
 /// Classifies the token `held` found on `node`. `next` is the number of the running push, or else of the next one.
 #[must_use]
-pub fn whose(state: &State, next: u64, node: &NodeName, held: Option<&Token>) -> Whose {
+pub fn fence_owner(state: &State, next: u64, node: &NodeName, held: Option<&Token>) -> FenceOwner {
     let Some(held) = held else {
-        return Whose::Nobody;
+        return FenceOwner::Nobody;
     };
     if held.store != state.id {
-        return Whose::OtherStore;
+        return FenceOwner::OtherStore;
     }
     let other = state
         .fleet
@@ -40,9 +41,9 @@ pub fn whose(state: &State, next: u64, node: &NodeName, held: Option<&Token>) ->
         None => (held.era, held.push) >= (state.era, next),
     };
     match other {
-        Some((name, _)) => Whose::OtherMachine(name.clone()),
-        None if is_later => Whose::LaterPush,
-        None => Whose::EarlierPush,
+        Some((name, _)) => FenceOwner::OtherMachine(name.clone()),
+        None if is_later => FenceOwner::LaterPush,
+        None => FenceOwner::EarlierPush,
     }
 }
 
@@ -64,19 +65,22 @@ mod tests {
         state.fleet = Sample::of(&[]).sent("m0", vec![]).sent("m1", vec![]).fleet;
         state.fleet.get_mut("m0").unwrap().token = Some(token(1, 5, 7, 9));
         state.fleet.get_mut("m1").unwrap().token = None;
-        let of = |held: Option<Token>| whose(&state, 8, &node("m1"), held.as_ref());
-        assert_eq!(of(None), Whose::Nobody);
-        assert_eq!(of(Some(token(2, 5, 7, 9))), Whose::OtherStore);
-        assert_eq!(of(Some(token(1, 5, 7, 9))), Whose::OtherMachine(node("m0")));
-        assert_eq!(of(Some(token(1, 5, 7, 1))), Whose::EarlierPush);
-        assert_eq!(of(Some(token(1, 5, 8, 1))), Whose::LaterPush);
-        assert_eq!(of(Some(token(1, 6, 1, 1))), Whose::LaterPush);
-        assert_eq!(of(Some(token(1, 4, 99, 1))), Whose::EarlierPush);
+        let of = |held: Option<Token>| fence_owner(&state, 8, &node("m1"), held.as_ref());
+        assert_eq!(of(None), FenceOwner::Nobody);
+        assert_eq!(of(Some(token(2, 5, 7, 9))), FenceOwner::OtherStore);
+        assert_eq!(
+            of(Some(token(1, 5, 7, 9))),
+            FenceOwner::OtherMachine(node("m0"))
+        );
+        assert_eq!(of(Some(token(1, 5, 7, 1))), FenceOwner::EarlierPush);
+        assert_eq!(of(Some(token(1, 5, 8, 1))), FenceOwner::LaterPush);
+        assert_eq!(of(Some(token(1, 6, 1, 1))), FenceOwner::LaterPush);
+        assert_eq!(of(Some(token(1, 4, 99, 1))), FenceOwner::EarlierPush);
         // A token newer than the machine's recorded one is later, even if the store's counter has passed it.
         state.fleet.get_mut("m1").unwrap().token = Some(token(1, 5, 5, 1));
-        let of = |held: Token| whose(&state, 8, &node("m1"), Some(&held));
-        assert_eq!(of(token(1, 5, 6, 2)), Whose::LaterPush);
-        assert_eq!(of(token(1, 5, 5, 2)), Whose::EarlierPush);
-        assert_eq!(of(token(1, 5, 4, 2)), Whose::EarlierPush);
+        let of = |held: Token| fence_owner(&state, 8, &node("m1"), Some(&held));
+        assert_eq!(of(token(1, 5, 6, 2)), FenceOwner::LaterPush);
+        assert_eq!(of(token(1, 5, 5, 2)), FenceOwner::EarlierPush);
+        assert_eq!(of(token(1, 5, 4, 2)), FenceOwner::EarlierPush);
     }
 }

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use super::PushError;
 use super::event::Event;
 use super::run::Run;
-use crate::compose::identities::{in_use, needed, needs, needs_authority};
+use crate::compose::rules::identities::{in_use, needed, needs, needs_authority};
 use crate::provision::Need;
 use crate::store::Change;
 use crate::words::NodeName;
@@ -16,17 +16,17 @@ use crate::words::NodeName;
 impl Run<'_> {
     /// Renews the mesh CA if due. Runs first, so that new identities are issued by a CA that outlasts them.
     fn mint_authority(&mut self) -> Result<(), PushError> {
-        let today = self.orders.today;
+        let today = self.options.today;
         let is_due = self.state.identities.authorities().are_due(today);
         if !is_due || !needs_authority(&self.world(), today) {
             return Ok(());
         }
         let identities = &mut self.state.edit().identities;
-        let minted = identities.renew_due_authority(&self.mesh.name, today, self.chance)?;
+        let minted = identities.renew_due_authority(&self.mesh.name, today, self.random)?;
         let authorities = identities.authorities().clone();
         self.commit(vec![Change::Authorities(authorities)])?;
         if let Some(number) = minted {
-            (self.hear)(Event::MintedAuthority { number });
+            (self.emit)(Event::MintedAuthority { number });
         }
         Ok(())
     }
@@ -37,14 +37,14 @@ impl Run<'_> {
             return Ok(());
         }
         self.mint_authority()?;
-        let wanted = needs(&self.world(), self.orders.today);
+        let wanted = needs(&self.world(), self.options.today);
         if wanted.is_empty() {
             return Ok(());
         }
-        let today = self.orders.today;
+        let today = self.options.today;
         let identities = &mut self.state.edit().identities;
         for (site, need) in &wanted {
-            identities.mint(&self.mesh.name, site, *need, today, self.chance)?;
+            identities.mint(&self.mesh.name, site, *need, today, self.random)?;
         }
         let mut changes = vec![Change::Authorities(identities.authorities().clone())];
         changes.extend(wanted.iter().filter_map(|(site, _)| {
@@ -59,7 +59,7 @@ impl Run<'_> {
             if need != Need::GoesOn {
                 self.minted = self.minted.saturating_add(1);
             }
-            (self.hear)(Event::MintedIdentity { site, number, need });
+            (self.emit)(Event::MintedIdentity { site, number, need });
         }
         Ok(())
     }
@@ -82,7 +82,7 @@ impl Run<'_> {
                 continue;
             }
             if identity.generations().nth(1).is_none() {
-                continue; // nearly all have but the newest, which stays
+                continue; // the newest generation is never pruned
             }
             let mut pruned = identity.clone();
             let needed = machine.map(|machine| needed(self.mesh, machine, site, identity));

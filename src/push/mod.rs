@@ -5,42 +5,42 @@
 
 mod behind;
 mod blocker;
-mod contact;
-mod difference;
+mod cached_state;
+mod diff;
 mod dry_run;
-mod ended;
 mod event;
 mod fence;
+mod held_credentials;
 mod identities;
-mod known;
-mod older;
+mod outcome;
 mod report;
 mod round;
 mod run;
 mod settle;
 mod superseded;
+mod verify;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-pub use behind::{Glance, Reason, Standing, Survey, standing, survey};
+pub use behind::{NodeEvaluation, NodeSummary, Reason, Survey, evaluate, survey};
 pub use blocker::{Blocker, blockers};
-pub use difference::{Difference, SiteChange, differences};
-pub use dry_run::Pretend;
-pub use event::{Event, Summons};
-pub use fence::{Whose, whose};
-pub use older::{kept_admitted, shut_out, to_be_shut_out};
+pub use diff::{Difference, SiteChange, differences};
+pub use dry_run::DryRunDispatch;
+pub use event::{Event, SendReason};
+pub use fence::{FenceOwner, fence_owner};
+pub use held_credentials::{locked_out, pending_lockouts, still_granted};
 pub use report::{Problem, Report, Verdict, Waiting, owes};
+pub use superseded::{CommitRelation, Origin, Superseded, superseded};
 pub(crate) use superseded::{History, Repository, compare_checkout, superseded_copy};
-pub use superseded::{Kinship, Origin, Superseded, superseded};
 
 use crate::compose::sources::Sources;
 use crate::delivery::{Dispatch, Gate};
 use crate::mesh::Mesh;
 use crate::provision::certificate::CertificateError;
 use crate::store::{Store, StoreError};
-use crate::words::{Chance, NodeName};
-use run::{Run, Through};
+use crate::words::{NodeName, RandomSource};
+use run::Run;
 
 /// The targets of a push.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -53,7 +53,7 @@ pub enum Named {
 
 /// The options of a push.
 #[derive(Debug, Clone)]
-pub struct Orders {
+pub struct PushOptions {
     /// The targets.
     pub named: Named,
     /// The maximum number of rounds after the first. Default: twice the longest consumer chain, plus four.
@@ -77,7 +77,7 @@ pub struct Ports<'a> {
     /// The operator's sources.
     pub sources: Arc<dyn Sources>,
     /// Randomness for secrets, salts and tokens.
-    pub chance: &'a mut dyn Chance,
+    pub chance: &'a mut dyn RandomSource,
     /// Controls whether new sends may start. The push narrows it after too many failures.
     pub gate: Gate,
     /// Receives progress events.
@@ -100,7 +100,7 @@ pub enum PushError {
     #[error(transparent)]
     Certificate(#[from] CertificateError),
     /// A named machine is not declared.
-    #[error("there is no machine {0} in the declaration")]
+    #[error("unknown machine {0}")]
     UnknownNode(NodeName),
 }
 
@@ -108,39 +108,25 @@ pub enum PushError {
 ///
 /// # Errors
 /// See [`PushError`]. Machine failures are not errors; the report lists them.
-pub fn push(mesh: &Mesh, orders: &Orders, ports: Ports<'_>) -> Result<Report, PushError> {
-    let Ports {
-        store,
-        couriers,
-        sources,
-        chance,
-        gate,
-        hear,
-    } = ports;
-    let through = Through {
-        store,
-        chance,
-        gate,
-        hear,
-    };
-    let mut run = Run::begin(mesh, orders, sources, through)?;
+pub fn push(mesh: &Mesh, options: &PushOptions, ports: Ports<'_>) -> Result<Report, PushError> {
+    let (mut run, couriers) = Run::begin(mesh, options, ports)?;
     run.settle(couriers)?;
     run.mint_identities()?;
     let mut targets = run.first_targets();
-    let mut rounds_left = run.rounds_after_the_first();
+    let mut rounds_left = run.max_flush_rounds();
     loop {
         if run.is_stopped() {
             targets.clear();
             break;
         }
         run.mint_for(&targets)?;
-        let parcels = run.compose(&targets)?;
-        run.send(parcels, couriers)?;
+        let requests = run.compose(&targets)?;
+        run.send(requests, couriers)?;
         run.mint_identities()?; // a new authority issues once all have acknowledged it
         targets = run.behind_now();
         if targets.is_empty() && !run.is_stopped() {
-            run.contact_the_named(couriers)?;
-            targets = run.behind_now(); // a machine that holds nothing any more is behind
+            run.verify_named(couriers)?;
+            targets = run.behind_now(); // a machine found empty is now behind
         }
         if targets.is_empty() || rounds_left == 0 || run.is_stopped() {
             break;
@@ -148,6 +134,15 @@ pub fn push(mesh: &Mesh, orders: &Orders, ports: Ports<'_>) -> Result<Report, Pu
         rounds_left -= 1;
         run.next_round();
     }
-    run.contact_the_named(couriers)?;
+    run.verify_named(couriers)?;
     run.finish(&targets)
 }
+
+// Paths released in 0.1.0.
+#[doc(hidden)]
+pub use self::{
+    CommitRelation as Kinship, DryRunDispatch as Pretend, FenceOwner as Whose,
+    NodeEvaluation as Standing, NodeSummary as Glance, PushOptions as Orders,
+    SendReason as Summons, evaluate as standing, fence_owner as whose, locked_out as shut_out,
+    pending_lockouts as to_be_shut_out, still_granted as kept_admitted,
+};

@@ -2,19 +2,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::behind::{Glance, Reason, Survey};
+use super::behind::{NodeSummary, Reason, Survey};
 use super::blocker::{Blocker, blockers};
-use super::fence::Whose;
-use super::older::{kept_admitted, shut_out};
-use super::{Named, Orders};
-use crate::compose::grants;
-use crate::compose::identities::{Renewal, standings};
-use crate::compose::sent::Admitted;
-use crate::compose::services::{Kept, Wait, revoked_accounts};
+use super::fence::FenceOwner;
+use super::held_credentials::{locked_out, still_granted};
+use super::{Named, PushOptions};
+use crate::compose::rules::grants;
+use crate::compose::rules::identities::{Renewal, statuses};
+use crate::compose::rules::services::{Kept, Wait, revoked_accounts};
 use crate::compose::{ComposeError, World};
 use crate::delivery::Failure;
 use crate::mesh::Hold;
 use crate::provision::ProvisionId;
+use crate::state::sent::AcknowledgedGrants;
 use crate::words::{NodeName, ServiceName, Token};
 
 /// Why a machine failed in a push.
@@ -44,7 +44,7 @@ pub enum Problem {
         /// The token found, if any.
         held: Option<Token>,
         /// The token's origin.
-        whose: Whose,
+        whose: FenceOwner,
         /// The last lines of the machine's log.
         log: Vec<String>,
     },
@@ -180,22 +180,22 @@ impl Report {
 }
 
 /// Builds the report from the final state. The caller adds this push's failures.
-pub(super) fn report(world: &World<'_>, survey: &Survey, orders: &Orders) -> Report {
+pub(super) fn report(world: &World<'_>, survey: &Survey, options: &PushOptions) -> Report {
     let mut report = Report::default();
-    let mut older = kept_admitted(world, orders.today);
-    let mut shut_out = shut_out(world, orders.today);
-    for (node, standing) in survey {
+    let mut older = still_granted(world, options.today);
+    let mut shut_out = locked_out(world, options.today);
+    for (node, evaluation) in survey {
         let declared = world.mesh.nodes.get(node);
         let machine = world.machine(node);
-        let hold = declared.and_then(|declared| declared.hold_in_force(orders.today));
+        let hold = declared.and_then(|declared| declared.hold_in_force(options.today));
         if let Some(place) = machine.elsewhere(declared) {
             report.undeclared.insert(node.clone(), place);
         }
-        if !standing.keeps.is_empty() {
-            report.keeps.insert(node.clone(), standing.keeps.clone());
+        if !evaluation.keeps.is_empty() {
+            report.keeps.insert(node.clone(), evaluation.keeps.clone());
         }
-        if !standing.revoked.is_empty() {
-            let revoked = standing.revoked.clone();
+        if !evaluation.revoked.is_empty() {
+            let revoked = evaluation.revoked.clone();
             let accounts = revoked
                 .iter()
                 .filter_map(|name| world.mesh.services.get(name))
@@ -203,40 +203,42 @@ pub(super) fn report(world: &World<'_>, survey: &Survey, orders: &Orders) -> Rep
             report.revoked_accounts.extend(accounts);
             report.revoked.insert(node.clone(), revoked);
         }
-        if hold.is_none() && !standing.waits.is_empty() {
-            let waits = standing.waits.iter().map(|(service, wait)| {
-                let blocked = blocked(world, survey, service, wait, orders);
+        if hold.is_none() && !evaluation.waits.is_empty() {
+            let waits = evaluation.waits.iter().map(|(service, wait)| {
+                let blocked = blocked(world, survey, service, wait, options);
                 let wait = wait.clone();
                 (service.clone(), Waiting { wait, blocked })
             });
             report.waiting.insert(node.clone(), waits.collect());
         }
         if let Some(hold) = hold {
-            let named = matches!(&orders.named, Named::Nodes(named) if named.contains(node));
+            let named = matches!(&options.named, Named::Nodes(named) if named.contains(node));
             let held = Held {
                 hold: hold.clone(),
                 named,
-                behind: standing.is_behind(),
+                behind: evaluation.is_behind(),
                 uncertain: machine.attempt.is_some(),
-                owes: owes(world, node, standing),
+                owes: owes(world, node, evaluation),
                 older: older.remove(node).unwrap_or_default(),
                 shut_out: shut_out.remove(node).unwrap_or_default(),
                 nowhere: nowhere(world, node),
             };
             report.on_hold.insert(node.clone(), held);
-        } else if !standing.is_behind() {
-            if standing.waits.is_empty() {
+        } else if !evaluation.is_behind() {
+            if evaluation.waits.is_empty() {
                 report.current = report.current.saturating_add(1);
             }
-        } else if standing.is_rolled_back {
+        } else if evaluation.is_rolled_back {
             report.rolled_back.insert(node.clone());
         } else {
-            report.behind.insert(node.clone(), standing.reasons.clone());
+            report
+                .behind
+                .insert(node.clone(), evaluation.reasons.clone());
         }
     }
-    let standings = standings(world).into_iter();
-    report.renewals = standings
-        .filter_map(|(site, standing)| Some((site, standing.renewal?)))
+    let sites = statuses(world).into_iter();
+    report.renewals = sites
+        .filter_map(|(site, evaluation)| Some((site, evaluation.renewal?)))
         .collect();
     for (node, machine) in world.fleet {
         if machine.is_known() && !world.mesh.nodes.contains_key(node) {
@@ -273,18 +275,20 @@ fn nowhere(world: &World<'_>, node: &NodeName) -> BTreeSet<ServiceName> {
 /// The providers on `node` with an unacknowledged grant or revocation. If the machine is on hold, they make the push
 /// incomplete.
 #[must_use]
-pub fn owes(world: &World<'_>, node: &NodeName, standing: &Glance) -> BTreeSet<ServiceName> {
+pub fn owes(world: &World<'_>, node: &NodeName, evaluation: &NodeSummary) -> BTreeSet<ServiceName> {
     let machine = world.machine(node);
     let held = machine
         .possible()
         .filter(|(_, held)| held.grants.is_some())
         .map(|(name, _)| name);
-    let declared = standing.lists.iter();
+    let declared = evaluation.lists.iter();
     declared
         .chain(held)
         .filter(|provider| {
             let list = grants::list(world, provider);
-            let admitted = machine.admits(provider).unwrap_or(Admitted::Nothing);
+            let admitted = machine
+                .admits(provider)
+                .unwrap_or(AcknowledgedGrants::Nothing);
             let owes_a_grant = list.iter().any(|grant| !admitted.contains(grant));
             let mut possible = machine.possible_lists(provider);
             owes_a_grant || possible.any(|loaded| !loaded.is_subset(&list))
@@ -298,7 +302,7 @@ fn blocked(
     survey: &Survey,
     service: &ServiceName,
     wait: &Wait,
-    orders: &Orders,
+    options: &PushOptions,
 ) -> BTreeMap<ServiceName, BTreeSet<Blocker>> {
     match wait {
         Wait::Removal(_) => BTreeMap::new(),
@@ -308,11 +312,11 @@ fn blocked(
                 let waits = |node: &NodeName| {
                     survey
                         .get(node)
-                        .is_some_and(|glance| glance.waits.contains_key(provider))
+                        .is_some_and(|summarize| summarize.waits.contains_key(provider))
                 };
                 (
                     provider.clone(),
-                    blockers(world, provider, service, &waits, orders.today),
+                    blockers(world, provider, service, &waits, options.today),
                 )
             })
             .collect(),

@@ -8,18 +8,18 @@ use std::sync::Arc;
 
 use zeroize::Zeroizing;
 
-use super::behind::{Standing, standing};
-use super::event::{Event, Summons};
+use super::behind::{NodeEvaluation, evaluate};
+use super::event::{Event, SendReason};
 use super::report::Problem;
 use super::run::{Run, awaited_by};
 use super::{Named, PushError};
-use crate::compose::bundle::{Bundle, Content};
-use crate::compose::goes_on::goes_on;
-use crate::compose::location::Location;
-use crate::compose::render::STORED_AT_MOST;
-use crate::compose::sent::Attempt;
+use crate::compose::render::MAX_STORED_BYTES;
+use crate::compose::rules::provider_handover::continuing_providers;
 use crate::delivery::{Dispatch, Heard, Outcome, Parcel};
 use crate::provision;
+use crate::state::bundle::{Bundle, Content};
+use crate::state::location::Location;
+use crate::state::sent::Attempt;
 use crate::store::{Change, StoreError};
 use crate::words::{Digest, NodeName, Token};
 
@@ -31,7 +31,7 @@ impl Run<'_> {
             return Ok(());
         }
         let state = self.state.edit();
-        provision::mint(&mut state.provisions, &wanted, state.era, self.chance);
+        provision::mint(&mut state.provisions, &wanted, state.era, self.random);
         let changes: Vec<Change> = wanted
             .iter()
             .filter_map(|id| {
@@ -46,7 +46,7 @@ impl Run<'_> {
             let Some(generation) = minted.map(|minted| minted.newest().generation.number) else {
                 continue;
             };
-            (self.hear)(Event::Minted {
+            (self.emit)(Event::Minted {
                 provider: id.provider,
                 consumer: id.consumer,
                 generation,
@@ -60,21 +60,21 @@ impl Run<'_> {
         &mut self,
         targets: &BTreeSet<NodeName>,
     ) -> Result<Vec<Parcel>, PushError> {
-        let standings = self.stand(targets);
-        for (_, standing) in &standings {
-            if let Ok(composed) = &standing.composition {
+        let evaluations = self.evaluate_all(targets);
+        for (_, evaluation) in &evaluations {
+            if let Ok(composed) = &evaluation.composition {
                 self.awaited.extend(awaited_by(&composed.outline.waits));
             }
         }
         let mut composed: Vec<(NodeName, Bundle)> = Vec::new();
-        for (node, standing) in standings {
-            let is_behind = standing.is_behind();
-            match standing.composition {
+        for (node, evaluation) in evaluations {
+            let is_behind = evaluation.is_behind();
+            match evaluation.composition {
                 Err(error) => self.fail(&node, Problem::Uncomposable(Box::new(error))),
                 Ok(composition) if !is_behind => {
                     if !composition.outline.waits.is_empty() {
-                        let summons = self.summons(&node);
-                        (self.hear)(Event::Waits {
+                        let summons = self.send_reason(&node);
+                        (self.emit)(Event::Waits {
                             node,
                             round: self.round,
                             summons,
@@ -86,12 +86,12 @@ impl Run<'_> {
                     self.kept_back.insert(node);
                 }
                 Ok(composition) => {
-                    let summons = self.summons(&node);
-                    (self.hear)(Event::Sending {
+                    let summons = self.send_reason(&node);
+                    (self.emit)(Event::Sending {
                         node: node.clone(),
                         round: self.round,
                         summons,
-                        reasons: standing.reasons,
+                        reasons: evaluation.reasons,
                         waits: composition.outline.waits,
                         revoked: composition.outline.revoked,
                     });
@@ -102,54 +102,57 @@ impl Run<'_> {
         if composed.is_empty() {
             return Ok(Vec::new());
         }
-        self.fill_in(&mut composed)?;
-        let mut parcels = Vec::new();
+        self.load_kept_contents(&mut composed)?;
+        let mut requests = Vec::new();
         let mut changes = Vec::new();
         for (node, bundle) in composed {
             let token = self.draw_token();
-            let parcel = self.parcel(&node, bundle, token)?;
+            let request = self.request(&node, bundle, token)?;
             let machine = self.state.edit().fleet.entry(node.clone()).or_default();
             let again = machine.begin(Attempt {
                 token,
-                manifest: Arc::clone(&parcel.bundle.manifest),
-                at: Some(Location::of(&parcel.target.node)),
+                manifest: Arc::clone(&request.bundle.manifest),
+                at: Some(Location::of(&request.target.node)),
                 is_refused: false,
             });
             self.said_gone.insert(node.clone(), again);
             changes.push(Change::Machine(node, machine.clone()));
-            changes.extend(stored_contents(&parcel.bundle));
-            parcels.push(parcel);
+            changes.extend(stored_contents(&request.bundle));
+            requests.push(request);
         }
         self.commit(changes)?;
-        Ok(parcels)
+        Ok(requests)
     }
 
     /// Evaluates `nodes`, including their bundles.
-    pub(super) fn stand(&self, nodes: &BTreeSet<NodeName>) -> Vec<(NodeName, Standing)> {
+    pub(super) fn evaluate_all(
+        &self,
+        nodes: &BTreeSet<NodeName>,
+    ) -> Vec<(NodeName, NodeEvaluation)> {
         let world = self.world();
-        let stand = |node: &NodeName| {
-            let mut standing = standing(&self.composer, &world, node);
-            if let Ok(composition) = &mut standing.composition
+        let evaluate_all = |node: &NodeName| {
+            let mut evaluation = evaluate(&self.composer, &world, node);
+            if let Ok(composition) = &mut evaluation.composition
                 && self.may_take_over(node)
             {
-                composition.bundle.goes_on = goes_on(&world, node, true);
+                composition.bundle.goes_on = continuing_providers(&world, node, true);
             }
-            standing
+            evaluation
         };
         nodes
             .iter()
-            .map(|node| (node.clone(), stand(node)))
+            .map(|node| (node.clone(), evaluate_all(node)))
             .collect()
     }
 
-    fn summons(&self, node: &NodeName) -> Summons {
-        match self.orders.named {
-            Named::Nodes(_) if self.is_named(node) => Summons::Named,
-            _ => Summons::Flushed,
+    fn send_reason(&self, node: &NodeName) -> SendReason {
+        match self.options.named {
+            Named::Nodes(_) if self.is_named(node) => SendReason::Named,
+            _ => SendReason::Flushed,
         }
     }
 
-    pub(super) fn parcel(
+    pub(super) fn request(
         &self,
         node: &NodeName,
         bundle: Bundle,
@@ -176,14 +179,17 @@ impl Run<'_> {
                 // A dry run does not settle, so the recorded release may be at a previous location.
                 .filter(|sent| sent.at.is_at(&declared))
                 .map(|sent| Arc::clone(&sent.manifest)),
-            sender: self.orders.sender.clone(),
+            sender: self.options.sender.clone(),
             awaited,
             secrets,
         })
     }
 
     /// Loads the file contents of kept services from the store, in case a machine has lost them.
-    pub(super) fn fill_in(&mut self, composed: &mut [(NodeName, Bundle)]) -> Result<(), PushError> {
+    pub(super) fn load_kept_contents(
+        &mut self,
+        composed: &mut [(NodeName, Bundle)],
+    ) -> Result<(), PushError> {
         let is_kept = |content: &Content| matches!(content, Content::Kept);
         let kept: BTreeSet<Digest> = composed
             .iter()
@@ -208,59 +214,59 @@ impl Run<'_> {
     /// Sends in parallel. Acknowledgements that arrive together share one commit.
     pub(super) fn send(
         &mut self,
-        parcels: Vec<Parcel>,
+        requests: Vec<Parcel>,
         couriers: &mut dyn Dispatch,
     ) -> Result<(), PushError> {
-        self.dispatch(parcels, couriers, Self::record)
+        self.dispatch(requests, couriers, Self::record)
     }
 
     /// Sends `requests` and passes each outcome to `record`.
     pub(super) fn dispatch(
         &mut self,
-        parcels: Vec<Parcel>,
+        requests: Vec<Parcel>,
         couriers: &mut dyn Dispatch,
         record: fn(&mut Self, &NodeName, &Parcel, Outcome),
     ) -> Result<(), PushError> {
-        if parcels.is_empty() {
+        if requests.is_empty() {
             return Ok(());
         }
-        self.number()?;
-        let by_node: BTreeMap<NodeName, Parcel> = parcels
+        self.store_push_number()?;
+        let by_node: BTreeMap<NodeName, Parcel> = requests
             .iter()
-            .map(|parcel| (parcel.target.node.name.clone(), parcel.clone()))
+            .map(|request| (request.target.node.name.clone(), request.clone()))
             .collect();
-        let mut broken: Option<StoreError> = None;
-        couriers.send(parcels, &mut |node, heard| match heard {
-            Heard::Progress(progress) => (self.hear)(Event::Progress {
+        let mut store_error: Option<StoreError> = None;
+        couriers.send(requests, &mut |node, event| match event {
+            Heard::Progress(progress) => (self.emit)(Event::Progress {
                 node: node.clone(),
                 progress,
             }),
             Heard::Settled(outcome) => {
-                let Some(parcel) = by_node.get(node) else {
+                let Some(request) = by_node.get(node) else {
                     return;
                 };
-                if broken.is_none() {
-                    record(self, node, parcel, outcome);
+                if store_error.is_none() {
+                    record(self, node, request, outcome);
                 }
             }
             Heard::Lull => {
-                if broken.is_none() {
-                    broken = self.record_all().err();
+                if store_error.is_none() {
+                    store_error = self.record_all().err();
                 }
                 // Start no new sends after a store write fails.
-                if broken.is_some() {
+                if store_error.is_some() {
                     self.gate.shut();
                 }
             }
             Heard::Answered(_) => {}
         });
-        broken.map_or_else(|| Ok(self.record_all()?), |error| Err(error.into()))
+        store_error.map_or_else(|| Ok(self.record_all()?), |error| Err(error.into()))
     }
 
     /// Records that the gate closed before the send to `node` started.
     pub(super) fn keep_back(&mut self, node: &NodeName) {
         self.kept_back.insert(node.clone());
-        (self.hear)(Event::KeptBack { node: node.clone() });
+        (self.emit)(Event::KeptBack { node: node.clone() });
     }
 }
 
@@ -278,5 +284,5 @@ fn stored_contents(bundle: &Bundle) -> impl Iterator<Item = Change> + '_ {
 }
 
 fn fits(bytes: &Zeroizing<Vec<u8>>) -> bool {
-    u64::try_from(bytes.len()).is_ok_and(|size| size <= STORED_AT_MOST)
+    u64::try_from(bytes.len()).is_ok_and(|size| size <= MAX_STORED_BYTES)
 }

@@ -4,43 +4,35 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::behind::{Survey, survey};
+use super::cached_state::CachedState;
 use super::event::Event;
-use super::fence::whose;
-use super::known::Known;
+use super::fence::fence_owner;
 use super::report::{Problem, Report, report};
-use super::{Named, Orders, PushError};
-use crate::compose::manifest::Manifest;
-use crate::compose::sent::Machine;
-use crate::compose::services::Wait;
+use super::{Named, Ports, PushError, PushOptions};
+use crate::compose::rules::services::Wait;
 use crate::compose::sources::Sources;
 use crate::compose::{Composer, World};
-use crate::delivery::{Gate, Secrets, Target};
+use crate::delivery::{Dispatch, Gate, Secrets, Target};
 use crate::mesh::Mesh;
+use crate::state::manifest::Manifest;
+use crate::state::sent::Machine;
 use crate::store::{Change, Store, StoreError};
-use crate::words::{Chance, NodeName, ServiceName, Token};
+use crate::words::{NodeName, RandomSource, ServiceName, Token};
 
 /// Rounds allowed beyond two per link of the longest consumer chain. Moving a whole chain takes one round per link to
 /// start on the new machines and one to leave the old. Minting and an unrelated first round need the rest.
 const SPARE_ROUNDS: usize = 4;
 
-/// Through what a push acts and speaks.
-pub(super) struct Through<'a> {
-    pub(super) store: &'a mut dyn Store,
-    pub(super) chance: &'a mut dyn Chance,
-    pub(super) gate: Gate,
-    pub(super) hear: &'a mut dyn FnMut(Event),
-}
-
 pub(super) struct Run<'a> {
     pub(super) mesh: &'a Mesh,
-    pub(super) orders: &'a Orders,
+    pub(super) options: &'a PushOptions,
     pub(super) composer: Composer,
     pub(super) sources: Arc<dyn Sources>,
     pub(super) store: &'a mut dyn Store,
-    pub(super) chance: &'a mut dyn Chance,
+    pub(super) random: &'a mut dyn RandomSource,
     pub(super) gate: Gate,
-    pub(super) hear: &'a mut dyn FnMut(Event),
-    pub(super) state: Known,
+    pub(super) emit: &'a mut dyn FnMut(Event),
+    pub(super) state: CachedState,
     /// Machines with uncommitted state changes.
     pub(super) unrecorded: BTreeSet<NodeName>,
     /// Whether the push number is stored. It is written with the first commit.
@@ -63,19 +55,21 @@ pub(super) struct Run<'a> {
 }
 
 impl<'a> Run<'a> {
-    pub(super) fn begin(
+    /// Loads the state. The couriers are returned separately because their callbacks borrow the run mutably.
+    pub(super) fn begin<'p: 'a>(
         mesh: &'a Mesh,
-        orders: &'a Orders,
-        sources: Arc<dyn Sources>,
-        through: Through<'a>,
-    ) -> Result<Self, PushError> {
-        let Through {
+        options: &'a PushOptions,
+        ports: Ports<'p>,
+    ) -> Result<(Self, &'a mut dyn Dispatch), PushError> {
+        let Ports {
+            couriers,
+            sources,
             store,
             chance,
             gate,
             hear,
-        } = through;
-        if let Named::Nodes(named) = &orders.named
+        } = ports;
+        if let Named::Nodes(named) = &options.named
             && let Some(unknown) = named.iter().find(|node| !mesh.nodes.contains_key(*node))
         {
             return Err(PushError::UnknownNode(unknown.clone()));
@@ -86,16 +80,16 @@ impl<'a> Run<'a> {
             mesh: mesh.name.clone(),
             push: state.push,
         });
-        Ok(Self {
+        let run = Self {
             mesh,
-            orders,
+            options,
             composer: Composer::new(mesh, Arc::clone(&sources)),
             sources,
             store,
-            chance,
+            random: chance,
             gate,
-            hear,
-            state: Known::of(state),
+            emit: hear,
+            state: CachedState::of(state),
             unrecorded: BTreeSet::new(),
             is_numbered: false,
             round: 0,
@@ -109,11 +103,12 @@ impl<'a> Run<'a> {
             kept_back: BTreeSet::new(),
             awaited: BTreeSet::new(),
             minted: 0,
-        })
+        };
+        Ok((run, couriers))
     }
 
-    pub(super) fn rounds_after_the_first(&self) -> usize {
-        self.orders.max_rounds.unwrap_or_else(|| {
+    pub(super) fn max_flush_rounds(&self) -> usize {
+        self.options.max_rounds.unwrap_or_else(|| {
             let up_and_down = self.mesh.longest_chain().saturating_mul(2);
             up_and_down.saturating_add(SPARE_ROUNDS)
         })
@@ -144,16 +139,16 @@ impl<'a> Run<'a> {
         self.mesh
             .nodes
             .get(node)
-            .is_some_and(|node| node.hold_in_force(self.orders.today).is_some())
+            .is_some_and(|node| node.hold_in_force(self.options.today).is_some())
     }
 
     pub(super) fn is_named(&self, node: &NodeName) -> bool {
-        matches!(&self.orders.named, Named::Nodes(named) if named.contains(node))
+        matches!(&self.options.named, Named::Nodes(named) if named.contains(node))
     }
 
     /// Whether `--take-over` applies to `node`: it is named, or the push targets all machines that are behind.
     pub(super) fn may_take_over(&self, node: &NodeName) -> bool {
-        self.orders.take_over && (self.is_named(node) || self.orders.named == Named::Behind)
+        self.options.take_over && (self.is_named(node) || self.options.named == Named::Behind)
     }
 
     /// The secrets to redact from these releases' command output: bound and granted accounts, site keys, and the
@@ -188,17 +183,17 @@ impl<'a> Run<'a> {
     }
 
     pub(super) fn fenced(&self, node: &NodeName, held: Option<Token>, log: Vec<String>) -> Problem {
-        let whose = whose(&self.state, self.state.push, node, held.as_ref());
+        let whose = fence_owner(&self.state, self.state.push, node, held.as_ref());
         Problem::Fenced { held, whose, log }
     }
 
     pub(super) fn draw_token(&mut self) -> Token {
-        Token::draw(self.state.id, self.state.era, self.state.push, self.chance)
+        Token::draw(self.state.id, self.state.era, self.state.push, self.random)
     }
 
     /// The targets of the first round.
     pub(super) fn first_targets(&mut self) -> BTreeSet<NodeName> {
-        match &self.orders.named {
+        match &self.options.named {
             Named::Nodes(named) => named
                 .iter()
                 .filter(|node| !self.is_on_hold(node) && !self.failed.contains_key(*node))
@@ -214,17 +209,17 @@ impl<'a> Run<'a> {
     pub(super) fn behind_now(&mut self) -> BTreeSet<NodeName> {
         let survey = self.survey();
         let is_narrow = self.gate.is_narrow();
-        let looked_at = survey.iter().filter(|(node, _)| {
+        let candidates = survey.iter().filter(|(node, _)| {
             !self.is_on_hold(node) && (is_narrow || !self.failed.contains_key(*node))
         });
         let mut awaited = BTreeSet::new();
         let mut behind = BTreeSet::new();
-        for (node, standing) in looked_at {
-            awaited.extend(awaited_by(&standing.waits));
-            let is_asked_for = self.is_named(node) || self.orders.named == Named::Behind;
+        for (node, evaluation) in candidates {
+            awaited.extend(awaited_by(&evaluation.waits));
+            let is_asked_for = self.is_named(node) || self.options.named == Named::Behind;
             if !self.failed.contains_key(node)
-                && standing.is_behind()
-                && (is_asked_for || !standing.is_rolled_back)
+                && evaluation.is_behind()
+                && (is_asked_for || !evaluation.is_rolled_back)
             {
                 behind.insert(node.clone());
             }
@@ -259,7 +254,7 @@ impl<'a> Run<'a> {
     }
 
     /// Stores the push number, and with it the store's record that the push began. Call before contacting a machine.
-    pub(super) fn number(&mut self) -> Result<(), StoreError> {
+    pub(super) fn store_push_number(&mut self) -> Result<(), StoreError> {
         if self.is_numbered {
             return Ok(());
         }
@@ -295,7 +290,7 @@ impl<'a> Run<'a> {
         self.prune()?;
         self.prune_identities()?;
         let survey = self.survey();
-        let mut report = report(&self.world(), &survey, self.orders);
+        let mut report = report(&self.world(), &survey, self.options);
         report.push = self.state.push;
         report.rounds = self.round;
         report.minted = self.minted;
@@ -326,7 +321,7 @@ impl<'a> Run<'a> {
         if report.interrupted {
             report.out_of_rounds.clear();
         }
-        (self.hear)(Event::Ended(Box::new(report.clone())));
+        (self.emit)(Event::Ended(Box::new(report.clone())));
         Ok(report)
     }
 
@@ -335,7 +330,7 @@ impl<'a> Run<'a> {
         let mut changes = Vec::new();
         for (id, provision) in self.state.provisions.iter() {
             if provision.generations().nth(1).is_none() {
-                continue; // nearly all have but the newest, which stays
+                continue; // the newest generation is never pruned
             }
             let in_use: BTreeSet<_> = world
                 .uses

@@ -9,11 +9,11 @@ use super::PushError;
 use super::event::Event;
 use super::report::Problem;
 use super::run::Run;
-use crate::compose::location::Location;
-use crate::compose::sent::{Machine, Sent};
-use crate::compose::unwell::Unwell;
 use crate::delivery::{Answer, Dispatch, Heard, Holding, Manner, Question, Secrets};
 use crate::mesh::Node;
+use crate::state::health::FailedChecks;
+use crate::state::location::Location;
+use crate::state::sent::{Machine, Sent};
 use crate::store::StoreError;
 use crate::words::{Digest, NodeName};
 
@@ -39,27 +39,27 @@ impl Run<'_> {
         if questions.is_empty() {
             return Ok(());
         }
-        self.number()?;
+        self.store_push_number()?;
         for question in &questions {
-            (self.hear)(Event::Asking {
+            (self.emit)(Event::Asking {
                 node: question.target.node.name.clone(),
             });
         }
-        let mut broken: Option<StoreError> = None;
-        couriers.ask(questions, &mut |node, heard| match heard {
-            Heard::Progress(progress) => (self.hear)(Event::Progress {
+        let mut store_error: Option<StoreError> = None;
+        couriers.ask(questions, &mut |node, event| match event {
+            Heard::Progress(progress) => (self.emit)(Event::Progress {
                 node: node.clone(),
                 progress,
             }),
             Heard::Answered(answer) => self.take_answer(node, answer),
             Heard::Lull => {
                 if let Err(error) = self.record_all() {
-                    broken.get_or_insert(error);
+                    store_error.get_or_insert(error);
                 }
             }
             Heard::Settled(_) => {}
         });
-        broken.map_or_else(|| Ok(self.record_all()?), |error| Err(error.into()))
+        store_error.map_or_else(|| Ok(self.record_all()?), |error| Err(error.into()))
     }
 
     /// The secrets to redact for any release that `node` may have.
@@ -73,7 +73,7 @@ impl Run<'_> {
     fn is_to_be_taken_over(&self, node: &NodeName) -> bool {
         let known = self.state.fleet.get(node);
         let is_sent = known.is_some_and(|machine| machine.sent.is_some());
-        is_sent && self.orders.take_over && self.is_named(node)
+        is_sent && self.options.take_over && self.is_named(node)
     }
 
     fn take_answer(&mut self, node: &NodeName, answer: Answer) {
@@ -130,7 +130,7 @@ impl Run<'_> {
         let is_as_known = !is_uncertain && !is_foreign && holding.token.is_some();
         settle(self.machine(node), holding, declared, origin);
         if !is_as_known {
-            (self.hear)(Event::SettledAs {
+            (self.emit)(Event::SettledAs {
                 node: node.clone(),
                 elsewhere,
             });
@@ -139,16 +139,16 @@ impl Run<'_> {
 
     /// Records that a machine failed in this push.
     pub(super) fn fail(&mut self, node: &NodeName, problem: Problem) {
-        (self.hear)(Event::Failed {
+        (self.emit)(Event::Failed {
             node: node.clone(),
             round: self.round,
             problem: problem.clone(),
         });
         self.failed.insert(node.clone(), problem);
         if self
-            .orders
+            .options
             .max_failures
-            .is_some_and(|most| self.failed.len() >= most)
+            .is_some_and(|limit| self.failed.len() >= limit)
         {
             self.gate.narrow();
         }
@@ -185,7 +185,7 @@ fn settle(machine: &mut Machine, holding: Holding, declared: &Node, origin: Orig
                 .unwell
                 .leave(false, |service| held.contains_key(service));
         }
-        None => machine.unwell = Unwell::no(),
+        None => machine.unwell = FailedChecks::no(),
     }
     machine.note_put_back(declared);
 }

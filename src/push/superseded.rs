@@ -28,7 +28,7 @@ pub struct Origin {
 
 /// The relation of the checked-out commit to the deployed one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Kinship {
+pub enum CommitRelation {
     /// An ancestor of the deployed commit.
     Older,
     /// A descendant of the deployed commit.
@@ -59,7 +59,7 @@ impl std::fmt::Display for Later {
 pub enum Superseded {
     /// The checked-out commit is an ancestor of the one pushed last.
     #[error(
-        "{later} was of commit {theirs}, which is newer than the {ours} that is checked out here: to push this would take back what came in between"
+        "{later} deployed commit {theirs}, which is newer than this checkout ({ours}): pushing would undo the later changes"
     )]
     Commit {
         /// The last push.
@@ -71,7 +71,7 @@ pub enum Superseded {
     },
     /// The checkout lacks the commit that was pushed last.
     #[error(
-        "{later} was of commit {theirs}, which is missing from this checkout ({ours}): pushing could undo its changes"
+        "{later} deployed commit {theirs}, which is missing from this checkout ({ours}): pushing could undo its changes"
     )]
     Unpulled {
         /// The last push.
@@ -83,7 +83,7 @@ pub enum Superseded {
     },
     /// The declaration, or a file that it reads, is an earlier version of the one pushed last.
     #[error(
-        "this declaration is an earlier version, and {later} was of another one: to push this would take back what came in between"
+        "this declaration is an earlier version, and {later} deployed a different one: pushing would undo the later changes"
     )]
     Declaration {
         /// The last push.
@@ -91,7 +91,7 @@ pub enum Superseded {
     },
     /// The last push used a newer grid, which may compose machines differently.
     #[error(
-        "{later} was made with grid {theirs}, and this is grid {ours}: to push with it may take back what the newer one does otherwise"
+        "{later} was made with grid {theirs}, and this is grid {ours}: pushing could undo changes made by the newer version"
     )]
     Version {
         /// The last push.
@@ -109,7 +109,7 @@ pub enum Superseded {
 pub fn superseded(
     journal: &[JournalRecord],
     ours: &Origin,
-    kinship: impl FnOnce(&str) -> Option<Kinship>,
+    relation: impl FnOnce(&str) -> Option<CommitRelation>,
 ) -> Option<Superseded> {
     let mut pushes = journal.iter().rev().map(|record| &record.entry);
     let (last, push) = pushes.find_map(|entry| Some((entry, entry.push?)))?;
@@ -130,9 +130,9 @@ pub fn superseded(
     let mut earlier = pushes.filter(|entry| entry.push.is_some_and(|number| number != push));
     let commits = ours.commit.as_ref().zip(last.commit.as_ref());
     let was_pushed = match commits.filter(|(ours, theirs)| ours.hash != theirs.hash) {
-        Some((commit, theirs)) => match kinship(&theirs.hash) {
-            Some(Kinship::Newer) => false,
-            Some(Kinship::Older) => {
+        Some((commit, theirs)) => match relation(&theirs.hash) {
+            Some(CommitRelation::Newer) => false,
+            Some(CommitRelation::Older) => {
                 let (theirs, ours) = (theirs.short(), commit.short());
                 return Some(Superseded::Commit {
                     later,
@@ -140,7 +140,7 @@ pub fn superseded(
                     ours,
                 });
             }
-            Some(Kinship::Unpulled(made)) if made < last.started => {
+            Some(CommitRelation::Unpulled(made)) if made < last.started => {
                 let (theirs, ours) = (theirs.short(), commit.short());
                 return Some(Superseded::Unpulled {
                     later,
@@ -148,8 +148,8 @@ pub fn superseded(
                     ours,
                 });
             }
-            Some(Kinship::Unpulled(_)) => false, // history was written anew meanwhile, say by a squashed merge
-            Some(Kinship::Apart) | None => {
+            Some(CommitRelation::Unpulled(_)) => false, // history was rewritten, for example by a squash merge
+            Some(CommitRelation::Apart) | None => {
                 let is_ours = |entry: &Entry| entry.commit.as_ref() == Some(commit);
                 !commit.dirty && earlier.any(is_ours)
             }
@@ -233,28 +233,28 @@ mod tests {
     /// `u1` was made at second 1 in an unpulled clone.
     fn judged(pushes: &[&str], ours: &Origin) -> Option<String> {
         let hash = ours.commit.as_ref().map(|commit| commit.hash.clone());
-        let kinship = |theirs: &str| {
+        let relation = |theirs: &str| {
             let ours = hash.unwrap();
             if theirs.starts_with('x') || ours.starts_with('x') {
                 return None;
             }
             if let Some(made) = ours.strip_prefix('u') {
-                return Some(Kinship::Unpulled(second(made.parse().unwrap())));
+                return Some(CommitRelation::Unpulled(second(made.parse().unwrap())));
             }
             Some(match ours[..1] == theirs[..1] {
-                false => Kinship::Apart,
-                true if *ours < *theirs => Kinship::Older,
-                true => Kinship::Newer,
+                false => CommitRelation::Apart,
+                true if *ours < *theirs => CommitRelation::Older,
+                true => CommitRelation::Newer,
             })
         };
-        let found = superseded(&journal(pushes), ours, kinship);
+        let found = superseded(&journal(pushes), ours, relation);
         found.map(|found| found.to_string())
     }
 
     #[test]
     fn an_older_commit_than_the_one_that_was_pushed_last_is_superseded() {
         let pushes = ["1 A c1", "2 B c2"];
-        insta::assert_snapshot!(judged(&pushes, &origin("A", Some("c1"), 9)).unwrap(), @"push 2 of maria@lap3 was of commit c2, which is newer than the c1 that is checked out here: to push this would take back what came in between");
+        insta::assert_snapshot!(judged(&pushes, &origin("A", Some("c1"), 9)).unwrap(), @"push 2 of maria@lap3 deployed commit c2, which is newer than this checkout (c1): pushing would undo the later changes");
         assert!(judged(&pushes, &origin("C", Some("c1+"), 9)).is_some());
         assert_eq!(judged(&pushes, &origin("C", Some("c3"), 9)), None);
         // A revert commit is allowed.
@@ -265,7 +265,7 @@ mod tests {
     #[test]
     fn a_commit_that_was_pushed_before_another_one_is_superseded_where_git_cannot_tell() {
         let pushes = ["1 A x1", "2 B x2"];
-        insta::assert_snapshot!(judged(&pushes, &origin("A", Some("x1"), 9)).unwrap(), @"this declaration is an earlier version, and push 2 of maria@lap3 was of another one: to push this would take back what came in between");
+        insta::assert_snapshot!(judged(&pushes, &origin("A", Some("x1"), 9)).unwrap(), @"this declaration is an earlier version, and push 2 of maria@lap3 deployed a different one: pushing would undo the later changes");
         assert!(judged(&["1 A a1", "2 B b1"], &origin("A", Some("a1"), 9)).is_some());
         assert_eq!(judged(&pushes, &origin("A", Some("x3"), 9)), None);
         assert_eq!(judged(&pushes, &origin("A", Some("x1+"), 9)), None);
@@ -274,7 +274,7 @@ mod tests {
     #[test]
     fn a_clone_that_nobody_pulled_since_the_last_push_is_superseded() {
         let pushes = ["1 A c1", "2 B c2", "3 B c3"];
-        insta::assert_snapshot!(judged(&pushes, &origin("A", Some("u1"), 9)).unwrap(), @"push 3 of maria@lap3 was of commit c3, which is missing from this checkout (u1): pushing could undo its changes");
+        insta::assert_snapshot!(judged(&pushes, &origin("A", Some("u1"), 9)).unwrap(), @"push 3 of maria@lap3 deployed commit c3, which is missing from this checkout (u1): pushing could undo its changes");
         assert_eq!(judged(&pushes, &origin("A", Some("u3"), 9)), None);
     }
 
@@ -296,7 +296,7 @@ mod tests {
     #[test]
     fn an_older_grid_than_the_one_that_pushed_last_is_superseded() {
         let ours = origin("A", Some("c1"), 9);
-        insta::assert_snapshot!(judged(&["1 A c1 0.10.0"], &ours).unwrap(), @"push 1 of maria@lap3 was made with grid 0.10.0, and this is grid 0.2.0: to push with it may take back what the newer one does otherwise");
+        insta::assert_snapshot!(judged(&["1 A c1 0.10.0"], &ours).unwrap(), @"push 1 of maria@lap3 was made with grid 0.10.0, and this is grid 0.2.0: pushing could undo changes made by the newer version");
         assert_eq!(judged(&["1 A c1 0.1.9"], &ours), None);
     }
 }

@@ -1,5 +1,5 @@
-//! Services that have a closed account run on until they get another one or leave. Nothing else of their machine waits for them, and no
-//! push fails since a provider shuts them out, as it should.
+//! A service with a closed account keeps running until it gets a new one or is removed. It neither blocks other
+//! services on its machine nor fails the push.
 
 use crate::support::Bench;
 

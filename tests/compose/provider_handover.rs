@@ -1,5 +1,5 @@
-//! A provider whose host is declared moves from machine to machine, and its accounts go on there: what leaves closes none of
-//! those that are in use at the same host. And nobody is pointed at a host that has not heard of them.
+//! Moving a provider with a declared host keeps its accounts open, and no consumer is pointed at a host that lacks its
+//! account.
 
 use crate::support::{Bench, all_current, with_billing};
 

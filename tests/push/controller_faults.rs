@@ -1,5 +1,5 @@
-//! What goes wrong on the controller: its disk is full, its clock goes back, its store is an older copy, names are odd.
-//! Nothing is lost, and the next push converges or says what to type. Needs root, as CI has, and faketime.
+//! Controller faults: a full disk, a clock set back, an outdated store and unusual names. Nothing is lost, and the next
+//! push converges or prints the recovery command. Needs root and faketime.
 
 use std::collections::BTreeSet;
 

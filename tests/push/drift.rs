@@ -1,5 +1,4 @@
-//! What `grid status --probe` says of a machine on which somebody changed what was sent, and that a push puts it back. Over a
-//! real sshd. Needs root, as CI has.
+//! `grid status --probe` reports drift, and a push repairs it. Needs root and sshd.
 
 use std::fs;
 use std::os::unix::fs::{PermissionsExt as _, symlink};

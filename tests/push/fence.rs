@@ -1,4 +1,4 @@
-//! Machines that hold what another store, or another copy of this one, sent: what a push says of it, and a status after it.
+//! Push and status output for machines last sent to by another store, or by a copy of this one.
 
 use std::time::{Duration, Instant};
 
@@ -155,7 +155,7 @@ fn what_another_copy_rotated_is_not_taken_for_ours_and_no_consumer_starts_before
         "{seen}"
     );
     assert!(
-        line("billing comes").starts_with("round 1  borealis"),
+        line("billing added").starts_with("round 1  borealis"),
         "{seen}"
     );
 }

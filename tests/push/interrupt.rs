@@ -1,4 +1,4 @@
-//! What keeps a push from going on: Ctrl-C, `--timeout`, `--max-failures`. On machines that are folders of this one.
+//! Stopping a push with Ctrl-C, `--timeout` or `--max-failures`, using the local courier.
 
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};

@@ -1,4 +1,4 @@
-//! Machines that are not what the store thinks: emptied, moved to another address, taken by another store.
+//! Machines that differ from their recorded state: wiped, moved, or taken over by another store.
 
 use crate::support::{Bench, three_machines, told};
 
@@ -113,7 +113,7 @@ fn a_provider_at_another_address_is_told_of_its_consumers_before_they_are_sent_t
     assert!(holds_a_release(&bench, "machines/anew/grid"));
     let all = pushed.all();
     let provider = all.find("round 1  atlas").or(all.find("round 0  atlas"));
-    let consumer = all.rfind("borealis  named    billing gets other settings of accounts");
+    let consumer = all.rfind("borealis  named    binding of billing to accounts changed");
     assert!(provider.is_some() && provider < consumer, "{all}");
     assert_eq!(
         bench.read("machines/borealis/grid/current/services/billing/bindings/accounts/host"),

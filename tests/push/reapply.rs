@@ -1,4 +1,4 @@
-//! What is put in force again though the machine holds its very files: nobody knows what is in force there.
+//! Services with unchanged files are reapplied when their running state is unknown.
 
 use crate::support::{Bench, told};
 

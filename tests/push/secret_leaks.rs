@@ -1,5 +1,5 @@
-//! A planted secret is searched for in the argument lists and environments of all processes while a push goes on, on
-//! both sides, and in what is printed at `-vv`. The search is proven by finding planted words that are no secrets.
+//! Searches for a planted secret in `-vv` output and in every process's arguments and environment during a push.
+//! Planted non-secret values prove that the search works.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;

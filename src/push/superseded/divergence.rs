@@ -6,11 +6,11 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 
-use super::Kinship;
+use super::CommitRelation;
 use crate::store::{CheckoutRecord, FileVersion, FileVersions};
 
 /// A checkout that lacks deployed changes predates the push, however recent its own commits are.
-const STALE: Kinship = Kinship::Unpulled(Timestamp::MIN);
+const STALE: CommitRelation = CommitRelation::Unpulled(Timestamp::MIN);
 
 /// The recent history of a commit.
 #[derive(Debug)]
@@ -36,16 +36,16 @@ pub(crate) trait Repository {
     fn has_replaced_content(&self, deployed: &CheckoutRecord) -> bool;
 }
 
-/// How the commit `ours` relates to the deployed commit `theirs`, which `record` describes.
+/// The relation of the commit `ours` to the deployed commit `theirs`, which `record` describes.
 pub(crate) fn compare_checkout(
     repository: &impl Repository,
     ours: &str,
     theirs: &str,
     record: Option<&CheckoutRecord>,
-) -> Option<Kinship> {
+) -> Option<CommitRelation> {
     let history = repository.history(ours)?;
     if history.commits.iter().any(|commit| commit == theirs) {
-        return Some(Kinship::Newer);
+        return Some(CommitRelation::Newer);
     }
     let pulled = repository.last_pulled(theirs);
     let pulled_history = pulled
@@ -55,13 +55,13 @@ pub(crate) fn compare_checkout(
     let Some(deployed) = record else {
         return Timestamp::from_second(pulled_time)
             .ok()
-            .map(Kinship::Unpulled);
+            .map(CommitRelation::Unpulled);
     };
     if deployed.ancestors.contains(ours) {
         return Some(STALE);
     }
     if repository.has_rewritten(theirs) {
-        return Some(Kinship::Apart);
+        return Some(CommitRelation::Apart);
     }
     let fork = history
         .commits
@@ -75,7 +75,11 @@ pub(crate) fn compare_checkout(
         history.time < deployed.time
             || (fork.is_some() && repository.has_replaced_content(deployed))
     });
-    Some(if is_stale { STALE } else { Kinship::Apart })
+    Some(if is_stale {
+        STALE
+    } else {
+        CommitRelation::Apart
+    })
 }
 
 /// Whether a file changed between `base` and the deployed commit in a way that no commit of the checkout repeats.

@@ -1,4 +1,4 @@
-//! The simulated couriers: they carry what the push sends to the machines of the floor, with faults.
+//! Simulated couriers with fault injection.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

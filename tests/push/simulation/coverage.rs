@@ -1,4 +1,4 @@
-//! What the histories covered: a simulation that never saw a roll-back proves nothing about roll-backs.
+//! Counts the situations that the histories reached, so that no invariant passes vacuously.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,4 @@
-//! The controller dies at every commit and at every send of the plain case, one after the other: a consumer on one
-//! machine, its provider on another.
+//! Crashes the controller at each commit and each send, with a consumer and its provider on separate machines.
 
 use std::collections::BTreeSet;
 

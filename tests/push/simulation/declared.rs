@@ -1,4 +1,4 @@
-//! The declaration of a simulated mesh, as indexes, and the real one that it stands for.
+//! An index-based declaration and its conversion to a `Mesh`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! What the rules read, for the invariants: DESIGN.md, section 3, written anew.
+//! An independent view of the rules' inputs, for the invariants.
 
 use grid::compose::manifest::{Bound, Grant, Grants};
 use grid::mesh::Mesh;

@@ -1,4 +1,4 @@
-//! All machines, as they really are, and what must hold of them at every instant.
+//! The actual state of all simulated machines, and the invariants that must hold at every instant.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,4 +1,4 @@
-//! A history under way: the declaration, the store, the floor, and each event in turn.
+//! Runs a history's events against the declaration, the store and the simulated machines.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};

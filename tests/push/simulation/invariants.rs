@@ -1,5 +1,4 @@
-//! What must hold of the store after every event. Written anew from DESIGN.md, section 3, so that nothing here asks the rules
-//! whether the rules are right; `waiting` and `reports` hold what must hold besides.
+//! Store invariants checked after every event, independently of the production rules. See also `waiting` and `reports`.
 
 use std::collections::BTreeMap;
 

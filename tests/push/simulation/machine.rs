@@ -1,4 +1,4 @@
-//! A simulated machine: what it really holds, really runs and really admits (DESIGN.md, section 5).
+//! A simulated machine: its release, running services and loaded grant lists.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

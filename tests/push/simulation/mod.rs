@@ -1,8 +1,8 @@
-//! A simulated mesh: random declarations, histories and faults through the real rules, the real push and the real
-//! store in memory; only machines and couriers are simulated (DESIGN.md, sections 3 and 4).
+//! Runs random declarations, histories and faults through the real rules, push and in-memory store. Only machines and
+//! couriers are simulated.
 //!
-//! `GRID_SIM_HISTORIES=n` runs n histories (default below), from `GRID_SIM_FIRST` on; `GRID_SIM_SEED=n` replays one and
-//! tells every step. A history that fails is shrunk before it is printed; `GRID_SIM_SHRINK=n` sets how hard.
+//! `GRID_SIM_HISTORIES=n` runs n histories starting at `GRID_SIM_FIRST`. `GRID_SIM_SEED=n` replays one and prints every
+//! step. A failing history is shrunk before it is printed; `GRID_SIM_SHRINK=n` limits that effort.
 
 mod courier;
 mod coverage;

@@ -1,5 +1,4 @@
-//! A history: a mesh to begin with and what happens to it. All of it is plain data, so that a history that
-//! fails can be shrunk and printed.
+//! A history: an initial mesh and a list of events, as plain data that can be shrunk and printed.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,4 @@
-//! Clauses about progress, by counting waits and rounds: who need not wait does not, and nothing takes a round more than it
-//! has to (DESIGN.md, sections 3 and 4).
+//! Counts waits and rounds to check that a push has no unnecessary ones.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! What a report says at the end of a push, held against the floor. Written anew from DESIGN.md, section 3.
+//! Checks a push's report against the simulated machines, independently of the production rules.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! Nothing waits without a cause, and nothing runs that should wait. Written anew from DESIGN.md, section 3.
+//! Checks, independently of the production rules, that a service waits exactly when it must.
 
 use grid::compose::World;
 use grid::compose::former::Former;

@@ -1,4 +1,4 @@
-//! What must hold of each parcel when it is sent, and of a machine when it has taken one.
+//! Invariants of each send request, and of a machine that has applied one.
 
 use super::*;
 

@@ -16,18 +16,18 @@ use crate::mesh::{FileContent, Mesh, Node, Service};
 use crate::words::{Era, Generation, Salt, Secret, SecretName, ServiceName};
 
 /// The number of machines sampled per service. Machines differ only in name, address and tags.
-const MACHINES_MOST: usize = 64;
+const MAX_MACHINES: usize = 64;
 /// Has the length and alphabet of a minted secret.
-const MADE_UP: &str = "made-up-secret-made-up-secret-made-up-secre";
+const PLACEHOLDER: &str = "made-up-secret-made-up-secret-made-up-secre";
 
 /// The result of validating a declaration's templates.
 #[derive(Debug, Clone, Default)]
-pub struct Tried {
+pub struct TemplateReport {
     /// Errors in file and grant list templates, sorted by template and line. Errors that depend on a secret's value are
     /// omitted.
     pub wrong: Vec<TemplateError>,
     /// Errors in binding templates, without duplicates.
-    pub bindings: Vec<WrongBinding>,
+    pub bindings: Vec<BindingError>,
     /// Undefined names in branches of grant list templates that no declared account reaches.
     pub unreached: Vec<TemplateError>,
     /// Providers whose grant list renders the same with and without their consumers.
@@ -35,14 +35,14 @@ pub struct Tried {
 }
 
 /// Warnings about a grant list template that renders. See the same fields of [`TemplateReport`].
-struct List {
+struct ListWarnings {
     unreached: Vec<TemplateError>,
     names_nobody: bool,
 }
 
 /// An error in a provider's binding template.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct WrongBinding {
+pub struct BindingError {
     /// The provider.
     pub provider: ServiceName,
     /// The first affected consumer, by name.
@@ -53,16 +53,16 @@ pub struct WrongBinding {
 
 /// Validates every template of `mesh`.
 #[must_use]
-pub fn templates(mesh: &Mesh, sources: &Arc<dyn Sources>) -> Tried {
-    let secret = Secret::new(MADE_UP.to_owned());
-    let mut tried = Tried::default();
-    let mut wrong = Wrong::default();
+pub fn templates(mesh: &Mesh, sources: &Arc<dyn Sources>) -> TemplateReport {
+    let secret = Secret::new(PLACEHOLDER.to_owned());
+    let mut report = TemplateReport::default();
+    let mut wrong = ErrorSet::default();
     for (name, service) in &mesh.services {
         if let Some(provides) = &service.provides {
-            match of_list(mesh, &secret, name, &provides.provider, sources) {
+            match validate_list(mesh, &secret, name, &provides.provider, sources) {
                 Ok(list) => {
-                    tried.unreached.extend(list.unreached);
-                    tried
+                    report.unreached.extend(list.unreached);
+                    report
                         .names_nobody
                         .extend(list.names_nobody.then(|| name.clone()));
                 }
@@ -70,54 +70,54 @@ pub fn templates(mesh: &Mesh, sources: &Arc<dyn Sources>) -> Tried {
             }
         }
     }
-    let unasked = Arc::new(Unasked {
+    let placeholders = Arc::new(PlaceholderSources {
         sources: Arc::clone(sources),
         asked: AtomicBool::new(false),
         is_number: AtomicBool::new(false),
     });
-    let templates = Templates::new(mesh, unasked.clone());
-    let mut wrong_bindings = BTreeMap::new();
+    let templates = Templates::new(mesh, placeholders.clone());
+    let mut binding_errors = BTreeMap::new();
     for service in mesh.services.values() {
         let given = bindings(mesh, &secret, service);
-        of_files(mesh, service, &given, &templates, &unasked, &mut wrong);
+        validate_files(mesh, service, &given, &templates, &placeholders, &mut wrong);
         for (key, binding) in given.wrong {
-            wrong_bindings.entry(key).or_insert(binding);
+            binding_errors.entry(key).or_insert(binding);
         }
     }
-    tried.wrong = wrong.0.into_values().collect();
-    tried.bindings = wrong_bindings.into_values().collect();
-    tried
+    report.wrong = wrong.0.into_values().collect();
+    report.bindings = binding_errors.into_values().collect();
+    report
 }
 
 /// Errors deduplicated by template, line and undefined name.
 #[derive(Default)]
-struct Wrong(BTreeMap<(String, Option<usize>, Option<Vain>), TemplateError>);
+struct ErrorSet(BTreeMap<(String, Option<usize>, Option<UndefinedKey>), TemplateError>);
 
 /// The byte offset, parent expression and name of an undefined value.
-type Vain = (usize, Option<String>, String);
+type UndefinedKey = (usize, Option<String>, String);
 
-fn vain(wrong: &TemplateError) -> Option<Vain> {
+fn undefined_key(wrong: &TemplateError) -> Option<UndefinedKey> {
     let missing = wrong.missing.as_ref()?;
     Some((missing.at.start, missing.of.clone(), missing.name.clone()))
 }
 
-impl Wrong {
+impl ErrorSet {
     fn add(&mut self, error: TemplateError) {
         for wrong in error.apart() {
-            let key = (wrong.template.clone(), wrong.line, vain(&wrong));
+            let key = (wrong.template.clone(), wrong.line, undefined_key(&wrong));
             self.0.entry(key).or_insert(wrong);
         }
     }
 }
 
 /// Validates a grant list template. If it fails to render, the errors include those in unreached branches.
-fn of_list(
+fn validate_list(
     mesh: &Mesh,
     secret: &Secret,
     name: &ServiceName,
     provider: &Provider,
     sources: &Arc<dyn Sources>,
-) -> Result<List, Vec<TemplateError>> {
+) -> Result<ListWarnings, Vec<TemplateError>> {
     let kind = provider.kind();
     let consumers = mesh.services.values();
     let consumers = consumers.filter_map(|consumer| {
@@ -142,7 +142,7 @@ fn of_list(
     let names_nobody = is_same && !accounts.is_empty();
     let wrong = [of_some, of_none]
         .into_iter()
-        .filter_map(|tried| match tried {
+        .filter_map(|report| match report {
             Err(KindError::Template(wrong)) => Some(*wrong),
             _ => None,
         });
@@ -155,26 +155,26 @@ fn of_list(
         _ => Vec::new(),
     };
     if wrong.is_empty() {
-        return Ok(List {
+        return Ok(ListWarnings {
             unreached,
             names_nobody,
         });
     }
     // Report everything at once, so that the template can be fixed in one pass.
-    let name = |wrong: &TemplateError| vain(wrong).map(|(_, of, name)| (of, name));
+    let name = |wrong: &TemplateError| undefined_key(wrong).map(|(_, of, name)| (of, name));
     unreached.retain(|unknown| wrong.iter().all(|wrong| name(wrong) != name(unknown)));
     wrong.extend(unreached);
     Err(wrong)
 }
 
 /// Validates a service's file templates.
-fn of_files(
+fn validate_files(
     mesh: &Mesh,
     service: &Service,
-    given: &Given,
+    given: &ConsumerBindings,
     templates: &Templates,
-    unasked: &Unasked,
-    wrong: &mut Wrong,
+    placeholders: &PlaceholderSources,
+    wrong: &mut ErrorSet,
 ) {
     let paths: BTreeSet<&Utf8Path> = service
         .files
@@ -188,7 +188,7 @@ fn of_files(
         return;
     }
     let assigned = service.nodes.iter().filter_map(|node| mesh.nodes.get(node));
-    let mut nodes: Vec<&Node> = assigned.take(MACHINES_MOST).collect();
+    let mut nodes: Vec<&Node> = assigned.take(MAX_MACHINES).collect();
     if nodes.is_empty() {
         // The service is unassigned, so use any machine.
         nodes.extend(mesh.nodes.values().next());
@@ -202,8 +202,8 @@ fn of_files(
                 continue;
             }
             let render = |is_number: bool| {
-                unasked.asked.store(false, Ordering::Relaxed);
-                unasked.is_number.store(is_number, Ordering::Relaxed);
+                placeholders.asked.store(false, Ordering::Relaxed);
+                placeholders.is_number.store(is_number, Ordering::Relaxed);
                 templates.render(
                     path.as_str(),
                     secrets.clone(),
@@ -218,7 +218,7 @@ fn of_files(
             if error.is_limit() {
                 over_limit.insert(path);
             }
-            if !given.is_whole {
+            if !given.is_complete {
                 // Some bindings are missing, so errors from the first use of a binding onward are unreliable.
                 let found = error.apart().into_iter();
                 found
@@ -230,7 +230,7 @@ fn of_files(
                     .for_each(|one| wrong.add(one));
                 continue;
             }
-            let is_asked = unasked.asked.load(Ordering::Relaxed);
+            let is_asked = placeholders.asked.load(Ordering::Relaxed);
             let is_same = |other: &TemplateError| *other == error;
             if error.missing.is_some() || !is_asked || render(true).as_ref().is_err_and(is_same) {
                 wrong.add(error);
@@ -240,7 +240,7 @@ fn of_files(
 }
 
 /// Errors deduplicated by provider, template and undefined name.
-type WrongBindings = BTreeMap<(ServiceName, String, Option<Vain>), WrongBinding>;
+type BindingErrors = BTreeMap<(ServiceName, String, Option<UndefinedKey>), BindingError>;
 
 /// Whether the undefined name is under `bindings`.
 fn is_bound(missing: &Missing) -> bool {
@@ -249,30 +249,30 @@ fn is_bound(missing: &Missing) -> bool {
 }
 
 /// A consumer's bindings, rendered with placeholder secrets.
-struct Given {
+struct ConsumerBindings {
     bindings: BTreeMap<ServiceName, kinds::Binding>,
-    wrong: WrongBindings,
+    wrong: BindingErrors,
     /// Whether every binding rendered.
-    is_whole: bool,
+    is_complete: bool,
 }
 
 /// Renders a consumer's bindings. Skips providers with undefined names, which loading the declaration already reported.
-fn bindings(mesh: &Mesh, secret: &Secret, consumer: &Service) -> Given {
+fn bindings(mesh: &Mesh, secret: &Secret, consumer: &Service) -> ConsumerBindings {
     let mut bindings = BTreeMap::new();
-    let mut wrong = WrongBindings::new();
-    let mut is_whole = true;
+    let mut wrong = BindingErrors::new();
+    let mut is_complete = true;
     for provider in consumer.consumes.keys() {
         let declared = mesh.services.get(provider);
         let provides = declared.and_then(|service| service.provides.as_ref());
         if let Some(Provider::Custom(custom)) = provides.map(|provides| &provides.provider)
             && !custom.unknown_names().is_empty()
         {
-            is_whole = false;
+            is_complete = false;
             continue;
         }
         let mut add = |template, missing, why| {
             let key = (provider.clone(), template, missing);
-            wrong.entry(key).or_insert_with(|| WrongBinding {
+            wrong.entry(key).or_insert_with(|| BindingError {
                 provider: provider.clone(),
                 consumer: consumer.name.clone(),
                 why,
@@ -285,16 +285,16 @@ fn bindings(mesh: &Mesh, secret: &Secret, consumer: &Service) -> Given {
             }
             Some(Err(KindError::Template(all))) => {
                 for one in all.apart() {
-                    let (template, missing) = (one.template.clone(), vain(&one));
+                    let (template, missing) = (one.template.clone(), undefined_key(&one));
                     add(template, missing, KindError::Template(Box::new(one)));
                 }
             }
             Some(Err(why)) => add(String::new(), None, why),
         }
     }
-    Given {
+    ConsumerBindings {
         bindings,
-        is_whole: is_whole && wrong.is_empty(),
+        is_complete: is_complete && wrong.is_empty(),
         wrong,
     }
 }
@@ -340,7 +340,7 @@ fn account<'a>(
 }
 
 /// Sources that return placeholder secrets.
-struct Unasked {
+struct PlaceholderSources {
     sources: Arc<dyn Sources>,
     /// Whether a secret was read.
     asked: AtomicBool,
@@ -348,7 +348,7 @@ struct Unasked {
     is_number: AtomicBool,
 }
 
-impl Sources for Unasked {
+impl Sources for PlaceholderSources {
     fn template(&self, path: &Utf8Path) -> Result<String, SourceError> {
         self.sources.template(path)
     }
@@ -367,10 +367,14 @@ impl Sources for Unasked {
 
     fn secret(&self, _: &SecretName) -> Result<Secret, SourceError> {
         self.asked.store(true, Ordering::Relaxed);
-        let made_up = match self.is_number.load(Ordering::Relaxed) {
+        let placeholder = match self.is_number.load(Ordering::Relaxed) {
             true => "7",
-            false => MADE_UP,
+            false => PLACEHOLDER,
         };
-        Ok(Secret::new(made_up.to_owned()))
+        Ok(Secret::new(placeholder.to_owned()))
     }
 }
+
+// Paths released in 0.1.0.
+#[doc(hidden)]
+pub use self::{BindingError as WrongBinding, TemplateReport as Tried};

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::manifest::Bound;
-use super::sent::Fleet;
 use crate::kinds::Wants;
+use crate::state::manifest::Bound;
+use crate::state::sent::Fleet;
 use crate::words::{Generation, NodeName, ServiceName};
 
 /// The consumers bound to a provider on one machine, and whether each waits for it.

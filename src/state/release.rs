@@ -3,9 +3,7 @@
 use std::collections::BTreeSet;
 use std::ops::Deref;
 
-use super::ComposeError;
-use super::files::is_default_mode;
-use super::manifest::Manifest;
+use super::manifest::{Manifest, is_default_mode};
 use crate::mesh::{FilePath, Mesh};
 use crate::words::{AbsolutePath, Digest};
 
@@ -24,19 +22,6 @@ impl Release {
     pub fn of(manifest: Manifest) -> Self {
         let digest = manifest.digest();
         Self::named(manifest, digest)
-    }
-
-    /// Like [`Release::of`], for a newly composed manifest that will be stored.
-    ///
-    /// # Errors
-    /// If the manifest exceeds [`Manifest::MAX_BYTES`], since the store could not read it back.
-    pub fn composed(manifest: Manifest) -> Result<Self, ComposeError> {
-        let canonical = manifest.canonical();
-        if canonical.len() > Manifest::LONGEST {
-            return Err(ComposeError::TooLong(manifest.node));
-        }
-        let digest = Digest::of(&canonical);
-        Ok(Self::named(manifest, digest))
     }
 
     /// Trusts `digest`, which the caller has verified or authenticated by decryption.
@@ -96,31 +81,3 @@ impl PartialEq for Release {
 }
 
 impl Eq for Release {}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// A manifest with one file, whose owner name is `owner` bytes long.
-    fn manifest(owner: usize) -> Manifest {
-        let file = serde_json::json!({
-            "path": "services/app/a", "mode": 0o644, "owner": "x".repeat(owner), "sha256": Digest::of(b""), "size": 0,
-        });
-        let manifest = serde_json::json!({
-            "format": 1, "mesh": "prod", "node": "atlas",
-            "services": { "app": { "files": [file], "limits": { "test": 1, "load": 1, "apply": 1, "check": 1, "remove": 1 } } },
-        });
-        serde_json::from_value(manifest).unwrap()
-    }
-
-    #[test]
-    fn a_machine_gets_no_longer_manifest_than_a_store_reads() {
-        let rest = manifest(0).canonical().len();
-        let longest = manifest(Manifest::LONGEST - rest);
-        assert_eq!(longest.canonical().len(), Manifest::LONGEST);
-        let digest = longest.digest();
-        assert_eq!(Release::composed(longest).unwrap().digest(), digest);
-        let longer = Release::composed(manifest(Manifest::LONGEST - rest + 1));
-        assert!(matches!(longer, Err(ComposeError::TooLong(node)) if node.as_str() == "atlas"));
-    }
-}

@@ -3,11 +3,11 @@
 //! The list contains (a) the newest generation of each provision that has an assigned consumer or was issued manually,
 //! and (b) every generation in use. Revoked and cut generations are never listed. Computing the list mints nothing.
 
-use super::World;
-use super::manifest::{Grant, Grants};
+use crate::compose::World;
 use crate::kinds::Wants;
 use crate::mesh::Mesh;
 use crate::provision::State;
+use crate::state::manifest::{Grant, Grants};
 use crate::words::ServiceName;
 
 /// The grant list of `provider`.
@@ -65,7 +65,7 @@ pub fn wanted(
 
 #[cfg(test)]
 mod tests {
-    use crate::compose::grants::list;
+    use crate::compose::rules::grants::list;
     use crate::compose::sample::{Sample, bound, name, told, wants};
 
     fn broker(sample: &Sample) -> String {

@@ -11,30 +11,33 @@ use crate::words::{Generation, NodeName};
 
 /// For each machine on hold, the accounts whose older secret stays valid because the machine uses it.
 #[must_use]
-pub fn kept_admitted(world: &World<'_>, today: Date) -> BTreeMap<NodeName, BTreeSet<ProvisionId>> {
-    held_on_hold(world, today, |_, provision, generation| {
+pub fn still_granted(world: &World<'_>, today: Date) -> BTreeMap<NodeName, BTreeSet<ProvisionId>> {
+    held_accounts(world, today, |_, provision, generation| {
         provision.newest().generation != generation && provision.is_live(generation)
     })
 }
 
 /// For each machine on hold, the revoked or cut accounts that providers no longer accept, locking its services out.
 #[must_use]
-pub fn shut_out(world: &World<'_>, today: Date) -> BTreeMap<NodeName, BTreeSet<ProvisionId>> {
-    held_on_hold(world, today, |id, provision, generation| {
-        !provision.is_live(generation) && !may_be_admitted(world, id, generation)
+pub fn locked_out(world: &World<'_>, today: Date) -> BTreeMap<NodeName, BTreeSet<ProvisionId>> {
+    held_accounts(world, today, |id, provision, generation| {
+        !provision.is_live(generation) && !may_be_granted(world, id, generation)
     })
 }
 
 /// For each machine on hold, the revoked or cut accounts that a provider may accept until the next push.
 #[must_use]
-pub fn to_be_shut_out(world: &World<'_>, today: Date) -> BTreeMap<NodeName, BTreeSet<ProvisionId>> {
-    held_on_hold(world, today, |id, provision, generation| {
-        !provision.is_live(generation) && may_be_admitted(world, id, generation)
+pub fn pending_lockouts(
+    world: &World<'_>,
+    today: Date,
+) -> BTreeMap<NodeName, BTreeSet<ProvisionId>> {
+    held_accounts(world, today, |id, provision, generation| {
+        !provision.is_live(generation) && may_be_granted(world, id, generation)
     })
 }
 
 /// Whether any machine of the provider may have `generation` on its grant list.
-fn may_be_admitted(world: &World<'_>, id: &ProvisionId, generation: Generation) -> bool {
+fn may_be_granted(world: &World<'_>, id: &ProvisionId, generation: Generation) -> bool {
     let machines = world.uses.holders(&id.provider);
     let lists = machines.flat_map(|node| world.machine(node).possible_lists(&id.provider));
     lists
@@ -43,10 +46,10 @@ fn may_be_admitted(world: &World<'_>, id: &ProvisionId, generation: Generation) 
 }
 
 /// For each machine on hold, the bound accounts that match `predicate`.
-fn held_on_hold(
+fn held_accounts(
     world: &World<'_>,
     today: Date,
-    is_such: impl Fn(&ProvisionId, &Provision, Generation) -> bool,
+    predicate: impl Fn(&ProvisionId, &Provision, Generation) -> bool,
 ) -> BTreeMap<NodeName, BTreeSet<ProvisionId>> {
     let declared = world.mesh.nodes.values();
     let on_hold = declared.filter(|node| node.hold_in_force(today).is_some());
@@ -61,11 +64,11 @@ fn held_on_hold(
                 (id, bound.generation)
             })
         });
-        let such = bound.filter(|(id, generation)| {
+        let matching = bound.filter(|(id, generation)| {
             let provision = world.provisions.get(&id.provider, &id.consumer);
-            provision.is_some_and(|provision| is_such(id, provision, *generation))
+            provision.is_some_and(|provision| predicate(id, provision, *generation))
         });
-        let ids = such.map(|(id, _)| id);
+        let ids = matching.map(|(id, _)| id);
         (node.name.clone(), ids.collect::<BTreeSet<_>>())
     });
     found.filter(|(_, ids)| !ids.is_empty()).collect()

@@ -13,23 +13,23 @@
 
 use std::collections::BTreeSet;
 
-use super::World;
-use super::manifest::{Manifest, ServiceManifest};
-use super::sent::Machine;
-use super::services::{is_kept_there, is_taken_away};
+use super::services::{has_revoked_account, is_kept_there};
+use crate::compose::World;
 use crate::kinds::Endpoint;
 use crate::mesh::{Mesh, Service};
+use crate::state::manifest::{Manifest, ServiceManifest};
+use crate::state::sent::Machine;
 use crate::words::{NodeName, ServiceName};
 
 /// The server that stores a provider's accounts.
 #[derive(Debug, Clone)]
-struct Place {
+struct AccountServer {
     host: String,
     /// `None` if unknown.
     port: Option<u16>,
 }
 
-impl Place {
+impl AccountServer {
     fn is_same(&self, other: &Self) -> bool {
         let is_same_port = match (self.port, other.port) {
             (Some(one), Some(other)) => one == other,
@@ -39,7 +39,7 @@ impl Place {
     }
 }
 
-impl From<Endpoint> for Place {
+impl From<Endpoint> for AccountServer {
     fn from(endpoint: Endpoint) -> Self {
         Self {
             host: endpoint.host,
@@ -51,7 +51,7 @@ impl From<Endpoint> for Place {
 /// The endpoint that stores the accounts loaded on `node`: the declared one, or `node` itself if the declared host is
 /// another machine of the provider. `None` if no host is declared.
 #[must_use]
-pub fn place_on(mesh: &Mesh, provider: &Service, node: &NodeName) -> Option<Endpoint> {
+pub fn account_endpoint(mesh: &Mesh, provider: &Service, node: &NodeName) -> Option<Endpoint> {
     let declared = provider.declared_endpoint()?;
     let is_at_host = |machine: &NodeName| {
         let host = mesh.nodes.get(machine).map(|machine| machine.host());
@@ -69,14 +69,14 @@ pub fn place_on(mesh: &Mesh, provider: &Service, node: &NodeName) -> Option<Endp
 }
 
 /// The servers that may store the accounts of `held`. Without a declared host, every address that `node` has had.
-fn places(world: &World<'_>, node: &NodeName, held: &ServiceManifest) -> Vec<Place> {
+fn places(world: &World<'_>, node: &NodeName, held: &ServiceManifest) -> Vec<AccountServer> {
     match (&held.endpoint, &held.grants) {
         (Some(endpoint), _) => vec![endpoint.clone().into()],
         (None, None) => Vec::new(),
         (None, Some(_)) => {
             let hosts = world.machine(node).addresses();
             let hosts: BTreeSet<&str> = hosts.chain([node.as_str()]).collect();
-            let place = |host: &str| Place {
+            let place = |host: &str| AccountServer {
                 host: host.to_owned(),
                 port: None,
             };
@@ -88,42 +88,49 @@ fn places(world: &World<'_>, node: &NodeName, held: &ServiceManifest) -> Vec<Pla
 /// The providers whose accounts must stay open when they leave `node` or are rolled back there. With `state_unknown`
 /// (another store may have sent to the machine), this includes every provider with a declared host on another machine.
 #[must_use]
-pub fn goes_on(
+pub fn continuing_providers(
     world: &World<'_>,
     node: &NodeName,
-    whatever_is_there: bool,
+    state_unknown: bool,
 ) -> BTreeSet<ServiceName> {
     // A forgotten service may still be on the machine and leave with this send.
     let releases = world.machine(node).releases();
     let leaving = releases.flat_map(|release| &release.services);
     let leaving = leaving.filter(|(name, held)| {
         let mut places = places(world, node, held).into_iter();
-        places.any(|place| goes_on_at(world, node, name, &place))
+        places.any(|place| continues_at(world, node, name, &place))
     });
     let all = world.mesh.services.values().filter(|service| {
         // Without a declared host, the accounts are local to the machine.
-        whatever_is_there && service.declared_endpoint().is_some()
+        state_unknown && service.declared_endpoint().is_some()
     });
     let coming = world.services_on(node).chain(all);
-    let coming = coming
-        .filter(|service| !is_taken_away(world, service) && is_elsewhere_too(world, node, service));
+    let coming = coming.filter(|service| {
+        !has_revoked_account(world, service) && is_elsewhere_too(world, node, service)
+    });
     let leaving = leaving.map(|(name, _)| name);
     let names = leaving.chain(coming.map(|service| &service.name));
     names.cloned().collect()
 }
 
 /// Whether a provider that leaves `node` continues at `place` on another machine.
-fn goes_on_at(world: &World<'_>, node: &NodeName, name: &ServiceName, place: &Place) -> bool {
+fn continues_at(
+    world: &World<'_>,
+    node: &NodeName,
+    name: &ServiceName,
+    place: &AccountServer,
+) -> bool {
     let declared = world.mesh.services.get(name);
-    let declared = declared.filter(|service| !is_taken_away(world, service));
-    let is_to_be_there = declared.is_some_and(|service| {
+    let declared = declared.filter(|service| !has_revoked_account(world, service));
+    let is_assigned_there = declared.is_some_and(|service| {
         let mut others = service.nodes.iter().filter(|other| *other != node);
         others.any(|other| {
-            let at = place_on(world.mesh, service, other).or_else(|| world.mesh.endpoint(name));
-            at.is_some_and(|at| Place::from(at).is_same(place))
+            let at =
+                account_endpoint(world.mesh, service, other).or_else(|| world.mesh.endpoint(name));
+            at.is_some_and(|at| AccountServer::from(at).is_same(place))
         })
     });
-    is_to_be_there
+    is_assigned_there
         || is_held_at(world, node, name, place, |other| {
             is_kept_there(world, name, other)
         })
@@ -132,7 +139,7 @@ fn goes_on_at(world: &World<'_>, node: &NodeName, name: &ServiceName, place: &Pl
 /// Whether another machine is assigned this provider, or may have it at its declared endpoint.
 fn is_elsewhere_too(world: &World<'_>, node: &NodeName, service: &Service) -> bool {
     let name = &service.name;
-    let place = world.mesh.endpoint(name).map(Place::from);
+    let place = world.mesh.endpoint(name).map(AccountServer::from);
     place.is_some_and(|place| {
         service.nodes.iter().any(|other| other != node)
             || is_held_at(world, node, name, &place, |_| true)
@@ -144,7 +151,7 @@ fn is_held_at(
     world: &World<'_>,
     node: &NodeName,
     name: &ServiceName,
-    place: &Place,
+    place: &AccountServer,
     counts: impl Fn(&NodeName) -> bool,
 ) -> bool {
     let is_held = |other: &NodeName| {
@@ -161,10 +168,10 @@ fn is_held_at(
 pub fn closes<'a>(
     machine: &'a Machine,
     wanted: &'a Manifest,
-    go_on: &'a BTreeSet<ServiceName>,
+    continuing: &'a BTreeSet<ServiceName>,
 ) -> impl Iterator<Item = (&'a ServiceName, &'a ServiceManifest)> {
     machine.possible().filter(|(name, held)| {
-        held.grants.is_some() && !wanted.services.contains_key(*name) && !go_on.contains(*name)
+        held.grants.is_some() && !wanted.services.contains_key(*name) && !continuing.contains(*name)
     })
 }
 
@@ -174,11 +181,15 @@ pub fn may_be_shared(held: &ServiceManifest) -> bool {
     held.endpoint.is_some()
 }
 
+// Paths released in 0.1.0.
+#[doc(hidden)]
+pub use self::{account_endpoint as place_on, continuing_providers as goes_on};
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::compose::manifest::ServiceManifest;
     use crate::compose::sample::{Sample, bound, manifest, name, node, with};
+    use crate::state::manifest::ServiceManifest;
 
     /// A provider that was sent with a host.
     fn at(host: &str) -> ServiceManifest {
@@ -194,7 +205,7 @@ mod tests {
     fn on_m0(sample: &Sample) -> Vec<String> {
         let world = sample.world();
         let is_known = world.machine(&node("m0")).is_known();
-        let names = goes_on(&world, &node("m0"), !is_known);
+        let names = continuing_providers(&world, &node("m0"), !is_known);
         names.iter().map(ToString::to_string).collect()
     }
 
@@ -236,7 +247,9 @@ mod tests {
         let sample = |on: &str, host: &str| Sample::of(&[on]).hosted("broker", host);
         let place = |sample: &Sample, on: &str| {
             let broker = &sample.mesh.services["broker"];
-            place_on(&sample.mesh, broker, &node(on)).unwrap().host
+            account_endpoint(&sample.mesh, broker, &node(on))
+                .unwrap()
+                .host
         };
         let both = sample("broker@m0+m1", "m1");
         assert_eq!([place(&both, "m0"), place(&both, "m1")], ["m0", "m1"]);
@@ -252,13 +265,14 @@ mod tests {
     #[test]
     fn what_leaves_and_does_not_go_on_closes_accounts_that_may_be_those_of_others() {
         let held = |held| Sample::of(&["broker@m1"]).sent("m0", vec![("broker", held)]);
-        let closes = |sample: &Sample, wanted: Vec<(&str, ServiceManifest)>, go_on: &[&str]| {
-            let go_on = go_on.iter().map(|one| name(one)).collect();
-            let wanted = manifest("m0", wanted);
-            let closed = closes(&sample.fleet["m0"], &wanted, &go_on);
-            let shared = closed.filter(|(_, held)| may_be_shared(held));
-            shared.map(|(name, _)| name.to_string()).collect::<Vec<_>>()
-        };
+        let closes =
+            |sample: &Sample, wanted: Vec<(&str, ServiceManifest)>, continuing: &[&str]| {
+                let continuing = continuing.iter().map(|one| name(one)).collect();
+                let wanted = manifest("m0", wanted);
+                let closed = closes(&sample.fleet["m0"], &wanted, &continuing);
+                let shared = closed.filter(|(_, held)| may_be_shared(held));
+                shared.map(|(name, _)| name.to_string()).collect::<Vec<_>>()
+            };
         let shared = held(at("db"));
         assert_eq!(closes(&shared, vec![], &[]), ["broker"]);
         assert!(closes(&shared, vec![], &["broker"]).is_empty());

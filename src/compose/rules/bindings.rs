@@ -9,13 +9,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::World;
-use super::manifest::{Bound, Grant};
-use super::sent::Admitted;
-use super::services::{Outline, Placed, is_taken_away};
+use super::outline::{Outline, Placed, has_revoked_account};
+use crate::compose::World;
 use crate::kinds::Wants;
 use crate::mesh::{Consumption, Service};
 use crate::provision::Provision;
+use crate::state::manifest::{Bound, Grant};
+use crate::state::sent::AcknowledgedGrants;
 use crate::words::{NodeName, ServiceName};
 
 /// Binds `consumer` on `node` to `provider`, or returns `None` if it must wait. `here` holds the services placed on
@@ -42,7 +42,7 @@ pub fn bind(
         wants: Wants::clone(wants),
     });
     // Evaluated lazily because it unpacks the file list.
-    let goes_on_there = || {
+    let endpoint_unchanged = || {
         let told = world.machine(node).holds_composed(&consumer.name);
         let endpoint = world.mesh.endpoint(provider);
         told.zip(endpoint)
@@ -54,11 +54,11 @@ pub fn bind(
         nodes: service.nodes.clone(),
     };
     // A provider removed by rule 5 acknowledges nothing.
-    if !is_taken_away(world, service) {
+    if !has_revoked_account(world, service) {
         let acknowledged = std::iter::once(declared.clone())
             .chain(used)
             .filter(|grant| provision.is_live(grant.generation))
-            .find(|grant| is_acknowledged(world, service, grant, node, here, &goes_on_there));
+            .find(|grant| is_acknowledged(world, service, grant, node, here, &endpoint_unchanged));
         if let Some(grant) = acknowledged {
             return Some(bound(&grant));
         }
@@ -79,13 +79,13 @@ pub fn declared(consumer: &Service, consumption: &Consumption, provision: &Provi
 /// The grants of `provider` that are certainly loaded on `machine`, or `None` if it never received a grant list. Empty
 /// if the machine's location changed, because the new address may be a different host.
 #[must_use]
-pub fn admitted_on<'a>(
+pub fn acknowledged_on<'a>(
     world: &'a World<'_>,
     provider: &ServiceName,
     machine: &NodeName,
-) -> Option<Admitted<'a>> {
+) -> Option<AcknowledgedGrants<'a>> {
     if world.is_elsewhere(machine) {
-        return Some(Admitted::Nothing);
+        return Some(AcknowledgedGrants::Nothing);
     }
     world.machine(machine).admits(provider)
 }
@@ -98,23 +98,25 @@ fn is_acknowledged(
     grant: &Grant,
     node: &NodeName,
     here: &BTreeMap<ServiceName, Placed>,
-    goes_on_there: &dyn Fn() -> bool,
+    endpoint_unchanged: &dyn Fn() -> bool,
 ) -> bool {
-    let mut admitting = 0_usize;
+    let mut acknowledging = 0_usize;
     for machine in &provider.nodes {
         let admits = if machine == node {
             let list = here.get(&provider.name).and_then(Placed::grants);
-            Some(list.map_or(Admitted::Nothing, Admitted::List))
+            Some(list.map_or(AcknowledgedGrants::Nothing, AcknowledgedGrants::List))
         } else {
-            admitted_on(world, &provider.name, machine)
+            acknowledged_on(world, &provider.name, machine)
         };
         match admits {
-            None if goes_on_there() => {}
-            Some(admits) if admits.contains(grant) => admitting = admitting.saturating_add(1),
+            None if endpoint_unchanged() => {}
+            Some(admits) if admits.contains(grant) => {
+                acknowledging = acknowledging.saturating_add(1)
+            }
             _ => return false,
         }
     }
-    admitting > 0
+    acknowledging > 0
 }
 
 /// Maps each consumer that keeps running on an older grant to the providers that have not acknowledged its new
@@ -137,7 +139,7 @@ pub fn outdated(
                 world.provisions.get(provider, name),
             );
             let (Some(consumption), Some(provision)) = parts else {
-                continue; // rule 2 binds only what is consumed, to what is minted
+                continue; // unreachable: rule 2 binds only declared, minted accounts
             };
             let wanted = declared(consumer, consumption, provision);
             if (wanted.generation, &wanted.wants) != (bound.generation, &bound.wants) {
@@ -149,14 +151,18 @@ pub fn outdated(
     found
 }
 
+// Paths released in 0.1.0.
+#[doc(hidden)]
+pub use self::acknowledged_on as admitted_on;
+
 #[cfg(test)]
 mod tests {
     use std::sync::Arc;
 
     use super::outdated;
-    use crate::compose::Release;
-    use crate::compose::manifest::Manifest;
     use crate::compose::sample::{Sample, bound, bound_at, name, with};
+    use crate::state::Release;
+    use crate::state::manifest::Manifest;
 
     /// A broker on m0 that acknowledged `acknowledged`, and billing on m1.
     fn cross_node(acknowledged: &str) -> Sample {

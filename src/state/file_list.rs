@@ -8,7 +8,26 @@ use std::sync::OnceLock;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::manifest::FileEntry;
+use crate::words::{AbsolutePath, Digest, ReleasePath};
+
+/// A file of a release.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+pub struct FileEntry {
+    /// The path relative to the release directory.
+    pub path: ReleasePath,
+    /// Permission bits.
+    pub mode: u16,
+    /// `user` or `user:group`. Default: the user that receives the release.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub owner: Option<String>,
+    /// The digest of the content.
+    pub sha256: Digest,
+    /// The size in bytes.
+    pub size: u64,
+    /// An absolute path at which the file is also installed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub install: Option<AbsolutePath>,
+}
 
 /// File entries sorted by path. Dereferences to a slice.
 #[derive(Debug, Clone, Default)]
@@ -108,7 +127,6 @@ impl schemars::JsonSchema for FileList {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::words::{AbsolutePath, Digest, ReleasePath};
 
     #[test]
     fn what_is_packed_is_listed_as_it_was_once_somebody_looks() {

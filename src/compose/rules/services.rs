@@ -10,90 +10,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::World;
 use super::bindings;
 use super::grants;
-use super::manifest::{Bound, Grants};
+pub use super::outline::{Kept, Outline, Placed, Wait, has_revoked_account, revoked_accounts};
+use crate::compose::World;
 use crate::mesh::{Move, Service};
-use crate::provision::{Provision, ProvisionId};
 use crate::words::{NodeName, ServiceName};
-
-/// A service selected for a bundle, before rendering.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Placed {
-    /// Rendered from the declaration.
-    Declared {
-        /// The service's accounts, by provider.
-        bindings: BTreeMap<ServiceName, Bound>,
-        /// The grant list, if the service is a provider.
-        grants: Option<Grants>,
-    },
-    /// Copied from the last acknowledged release, except for the grant list.
-    Kept {
-        /// The grant list, if the service is a provider.
-        grants: Option<Grants>,
-    },
-}
-
-impl Placed {
-    /// The grant list, if the service is a provider.
-    #[must_use]
-    pub fn grants(&self) -> Option<&Grants> {
-        match self {
-            Self::Declared { grants, .. } | Self::Kept { grants } => grants.as_ref(),
-        }
-    }
-}
-
-/// Why a service waits.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Wait {
-    /// For these providers to acknowledge a grant (rule 2).
-    Grant(BTreeSet<ServiceName>),
-    /// For these machines to acknowledge its removal (rule 4).
-    Removal(BTreeSet<NodeName>),
-}
-
-/// The result of the rules for one machine.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Outline {
-    /// The services in the bundle.
-    pub services: BTreeMap<ServiceName, Placed>,
-    /// Assigned services that must wait.
-    pub waits: BTreeMap<ServiceName, Wait>,
-    /// Assigned services with a revoked account.
-    pub revoked: BTreeSet<ServiceName>,
-    /// Services that stay although they are no longer assigned.
-    pub keeps: Kept,
-}
-
-/// Maps each service kept by rule 3 to its consumers on that machine. A `start-first` service may have none.
-pub type Kept = BTreeMap<ServiceName, BTreeSet<ServiceName>>;
-
-/// Rule 5: the revoked accounts among those that `service` consumes.
-pub fn revoked_accounts(world: &World<'_>, service: &Service) -> impl Iterator<Item = ProvisionId> {
-    let is_revoked = |provider: &&ServiceName| {
-        let provision = world.provisions.get(provider, &service.name);
-        provision.is_some_and(Provision::is_revoked)
-    };
-    let providers = service.consumes.keys().filter(is_revoked);
-    providers.map(|provider| ProvisionId {
-        provider: provider.clone(),
-        consumer: service.name.clone(),
-    })
-}
-
-/// Rule 5: whether `service` consumes a revoked account.
-#[must_use]
-pub fn is_taken_away(world: &World<'_>, service: &Service) -> bool {
-    revoked_accounts(world, service).next().is_some()
-}
 
 /// Rule 4: the machines that must acknowledge the removal of `service` before it first starts on `node`.
 fn removals_to_await(world: &World<'_>, service: &Service, node: &NodeName) -> BTreeSet<NodeName> {
     let new_here = world.machine(node).holds(&service.name).is_none();
-    let somebody_binds = world.uses.is_bound_to(&service.name);
-    if !new_here || service.moves == Move::StartFirst || somebody_binds {
+    let has_consumers = world.uses.is_bound_to(&service.name);
+    if !new_here || service.moves == Move::StartFirst || has_consumers {
         return BTreeSet::new();
     }
     world
@@ -114,7 +42,7 @@ fn is_assigned(world: &World<'_>, name: &ServiceName, node: &NodeName) -> bool {
 fn stays(world: &World<'_>, name: &ServiceName, node: &NodeName) -> bool {
     let starts_first = world.mesh.services.get(name).is_some_and(|service| {
         service.moves == Move::StartFirst
-            && !is_taken_away(world, service)
+            && !has_revoked_account(world, service)
             && service
                 .nodes
                 .iter()
@@ -211,7 +139,7 @@ pub fn outline(world: &World<'_>, node: &NodeName) -> Outline {
 /// Tries to add `service` to the outline. Returns false if it must wait.
 fn take(world: &World<'_>, service: &Service, node: &NodeName, outline: &mut Outline) -> bool {
     let name = &service.name;
-    if is_taken_away(world, service) {
+    if has_revoked_account(world, service) {
         outline.revoked.insert(name.clone());
         if world.uses.is_machine_in_use(name, node)
             && let Some(placed) = kept(world, name, node)
@@ -232,6 +160,10 @@ fn take(world: &World<'_>, service: &Service, node: &NodeName, outline: &mut Out
         }
     }
 }
+
+// Paths released in 0.1.0.
+#[doc(hidden)]
+pub use self::has_revoked_account as is_taken_away;
 
 #[cfg(test)]
 mod tests {

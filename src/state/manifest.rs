@@ -8,10 +8,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::FileList;
+pub use super::file_list::FileEntry;
 use crate::kinds::{Endpoint, Provider, Wants};
-use crate::words::{
-    AbsolutePath, Digest, Generation, MeshName, NodeName, ReleasePath, ServiceName,
-};
+use crate::mesh::Owner;
+use crate::words::{Digest, Generation, MeshName, NodeName, ServiceName};
 
 /// The manifest format that this version writes.
 pub const FORMAT: u32 = 1;
@@ -66,18 +66,18 @@ pub struct ServiceManifest {
     /// The step timeouts, in seconds.
     pub limits: StepSeconds,
     /// A counter that is incremented to reapply an unchanged service.
-    #[serde(default, skip_serializing_if = "is_never")]
+    #[serde(default, skip_serializing_if = "is_zero")]
     pub again: u32,
     /// A counter that is incremented to reload an unchanged grant list.
-    #[serde(default, skip_serializing_if = "is_never")]
+    #[serde(default, skip_serializing_if = "is_zero")]
     pub reloads: u32,
 }
 
 #[allow(
     clippy::trivially_copy_pass_by_ref,
-    reason = "serde asks with a reference"
+    reason = "serde passes a reference"
 )]
-const fn is_never(times: &u32) -> bool {
+const fn is_zero(times: &u32) -> bool {
     *times == 0
 }
 
@@ -109,25 +109,6 @@ pub struct Grant {
 
 /// A grant list. It identifies accounts by generation and contains no secrets.
 pub type Grants = BTreeSet<Grant>;
-
-/// A file of a release.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
-pub struct FileEntry {
-    /// The path relative to the release directory.
-    pub path: ReleasePath,
-    /// Permission bits.
-    pub mode: u16,
-    /// `user` or `user:group`. Default: the user that receives the release.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub owner: Option<String>,
-    /// The digest of the content.
-    pub sha256: Digest,
-    /// The size in bytes.
-    pub size: u64,
-    /// An absolute path at which the file is also installed.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub install: Option<AbsolutePath>,
-}
 
 /// The timeouts of a service's steps, in seconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
@@ -200,7 +181,9 @@ impl Step {
 
 impl Manifest {
     /// The maximum canonical size, enough for about 300,000 files.
-    pub const LONGEST: usize = 64 * 1024 * 1024;
+    pub const MAX_BYTES: usize = 64 * 1024 * 1024;
+    #[doc(hidden)]
+    pub const LONGEST: usize = Self::MAX_BYTES;
 
     /// The canonical bytes.
     #[must_use]
@@ -237,7 +220,7 @@ impl Manifest {
                 .iter()
                 .position(|(_, service)| !awaits(service, true))
                 .or_else(|| left.iter().position(|(_, service)| !awaits(service, false)))
-                .unwrap_or(0); // a circle of services that all wait: no declaration has one
+                .unwrap_or(0); // validation rejects cycles in which every service waits
             order.push(left.remove(next).0);
         }
         order
@@ -263,14 +246,28 @@ impl ServiceManifest {
         provider: &ServiceName,
         endpoint: &Endpoint,
     ) -> bool {
-        let says = |entry: &str, value: &str| {
+        let has_entry = |entry: &str, value: &str| {
             let path = format!("services/{consumer}/bindings/{provider}/{entry}");
             let mut files = self.files.iter();
             let file = files.find(|file| file.path.as_str() == path);
             file.is_some_and(|file| file.sha256 == Digest::of(value.as_bytes()))
         };
-        says("host", &endpoint.host) && says("port", &endpoint.port.to_string())
+        has_entry("host", &endpoint.host) && has_entry("port", &endpoint.port.to_string())
     }
+}
+
+/// The mode of a file that declares none.
+pub(crate) fn default_mode(secret: bool, owner: Option<&Owner>) -> u16 {
+    match (secret, owner) {
+        (false, _) => 0o644,
+        (true, None) => 0o600,
+        (true, Some(_)) => 0o640,
+    }
+}
+
+/// Whether [`mode_of`] can return `mode`.
+pub(super) fn is_default_mode(mode: u16) -> bool {
+    matches!(mode, 0o644 | 0o600 | 0o640)
 }
 
 #[cfg(test)]

@@ -3,44 +3,43 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::contact::left_by;
 use super::event::Event;
 use super::report::Problem;
 use super::run::Run;
-use crate::compose::bundle::Bundle;
-use crate::compose::goes_on::{closes, may_be_shared};
-use crate::compose::location::Location;
-use crate::compose::manifest::Manifest;
-use crate::compose::sent::{Machine, Sent};
-use crate::delivery::{Outcome, Parcel};
+use crate::compose::rules::provider_handover::{closes, may_be_shared};
+use crate::delivery::{LeftAlone, Outcome, Parcel, left_alone};
+use crate::state::bundle::Bundle;
+use crate::state::location::Location;
+use crate::state::manifest::Manifest;
+use crate::state::sent::{Machine, Sent};
 use crate::words::{NodeName, ServiceName, Token};
 
 impl Run<'_> {
     /// Records the outcome of a send. A crash before the next commit only leaves the machine uncertain.
-    pub(super) fn record(&mut self, node: &NodeName, parcel: &Parcel, outcome: Outcome) {
+    pub(super) fn record(&mut self, node: &NodeName, request: &Parcel, outcome: Outcome) {
         if matches!(outcome, Outcome::Applied(_) | Outcome::RolledBack { .. }) {
-            let bundle = &parcel.bundle;
+            let bundle = &request.bundle;
             self.reload_elsewhere(node, &bundle.manifest, &bundle.goes_on);
         }
-        let to_be_told = self.to_be_told(node, &parcel.bundle);
+        let external_consumer_notes = self.external_consumer_notes(node, &request.bundle);
         self.unrecorded.insert(node.clone());
         let said_gone = self.said_gone.remove(node).unwrap_or_default();
         let machine = self.state.edit().fleet.entry(node.clone()).or_default();
         let problem = match outcome {
             Outcome::Applied(mut applied) => {
-                applied.notes.extend(to_be_told);
-                let replaced = machine.token.filter(|_| parcel.take_over);
-                let left = left_by(parcel, machine);
+                applied.notes.extend(external_consumer_notes);
+                let replaced = machine.token.filter(|_| request.take_over);
+                let left = untouched_by(request, machine);
                 let mut unwell = std::mem::take(&mut machine.unwell);
-                acknowledge(machine, parcel);
+                acknowledge(machine, request);
                 unwell.leave(left.unverified.is_empty(), |service| {
                     left.unverified.contains(service) || left.untouched.contains(service)
                 });
                 machine.unwell = unwell;
                 self.sent.insert(node.clone());
                 self.leave_unverified(node, left.unverified);
-                self.is_no_more_left_behind(node, replaced);
-                (self.hear)(Event::Sent {
+                self.drop_replaced_locations(node, replaced);
+                (self.emit)(Event::Sent {
                     node: node.clone(),
                     round: self.round,
                     applied,
@@ -61,14 +60,14 @@ impl Run<'_> {
                 Some(Problem::Refused(failure))
             }
             Outcome::RolledBack { failure, lists } => {
-                roll_back(machine, parcel, &lists);
+                roll_back(machine, request, &lists);
                 Some(Problem::RolledBack { failure, lists })
             }
             Outcome::Uncertain(failure) => Some(Problem::Uncertain(failure)),
             Outcome::Fenced { held: None, .. } if self.emptied.insert(node.clone()) => {
                 // No token means that the machine was wiped, not taken by another store. Resend everything.
-                *machine = emptied(machine, parcel);
-                (self.hear)(Event::Emptied { node: node.clone() });
+                *machine = emptied(machine, request);
+                (self.emit)(Event::Emptied { node: node.clone() });
                 None
             }
             // Keep the attempt, so that status shows the machine as uncertain and the next push queries it.
@@ -88,10 +87,10 @@ impl Run<'_> {
         &mut self,
         node: &NodeName,
         wanted: &Manifest,
-        go_on: &BTreeSet<ServiceName>,
+        continuing: &BTreeSet<ServiceName>,
     ) {
         let known = self.state.fleet.get(node);
-        let closed = known.map(|machine| closes(machine, wanted, go_on));
+        let closed = known.map(|machine| closes(machine, wanted, continuing));
         let closed = closed.into_iter().flatten();
         let shared = closed.filter(|(_, held)| may_be_shared(held));
         let shared: BTreeSet<ServiceName> = shared.map(|(name, _)| name.clone()).collect();
@@ -108,7 +107,7 @@ impl Run<'_> {
     }
 
     /// Notes about external consumers of a provider that moves off `node`. The operator must give them the new host.
-    fn to_be_told(&self, node: &NodeName, bundle: &Bundle) -> Vec<String> {
+    fn external_consumer_notes(&self, node: &NodeName, bundle: &Bundle) -> Vec<String> {
         let known = self.state.fleet.get(node);
         let closed = known.map(|machine| closes(machine, &bundle.manifest, &bundle.goes_on));
         let moved: BTreeSet<&ServiceName> = closed
@@ -124,21 +123,21 @@ impl Run<'_> {
         let outside = accounts.filter(|(_, consumer, provision)| {
             !provision.is_revoked() && !self.mesh.services.contains_key(*consumer)
         });
-        let told = outside.map(|(provider, consumer, _)| {
+        let notes = outside.map(|(provider, consumer, _)| {
             format!(
-                "{consumer} is outside of this mesh, and may look for {provider} here: `grid provisions {provider}/{consumer} --show-secrets` has its host now"
+                "{consumer} is outside this mesh and may still connect to {provider} here: `grid provisions {provider}/{consumer} --show-secrets` shows the new host"
             )
         });
-        told.collect()
+        notes.collect()
     }
 
     /// After a takeover of `node`, drops other machines' previous locations whose release it `replaced`.
-    fn is_no_more_left_behind(&mut self, node: &NodeName, replaced: Option<Token>) {
+    fn drop_replaced_locations(&mut self, node: &NodeName, replaced: Option<Token>) {
         let Some(replaced) = replaced else { return };
-        let lay_there =
+        let was_there =
             |machine: &Machine| machine.former.iter().any(|former| former.took(&replaced));
         let fleet = self.state.fleet.iter();
-        let others = fleet.filter(|(other, machine)| *other != node && lay_there(machine));
+        let others = fleet.filter(|(other, machine)| *other != node && was_there(machine));
         let others: Vec<NodeName> = others.map(|(other, _)| other.clone()).collect();
         for other in others {
             self.machine(&other)
@@ -161,22 +160,22 @@ fn not_received(machine: &mut Machine, said_gone: BTreeSet<ServiceName>) {
     machine.forgotten.extend(said_gone);
 }
 
-fn acknowledge(machine: &mut Machine, parcel: &Parcel) {
+fn acknowledge(machine: &mut Machine, request: &Parcel) {
     *machine = Machine {
-        token: Some(parcel.token),
+        token: Some(request.token),
         sent: Some(Sent {
-            manifest: Arc::clone(&parcel.bundle.manifest),
+            manifest: Arc::clone(&request.bundle.manifest),
             lists: BTreeMap::new(),
-            at: Location::of(&parcel.target.node),
+            at: Location::of(&request.target.node),
             is_foreign: false,
             is_hearsay: false,
         }),
-        ..made_anew(machine)
+        ..reset(machine)
     };
 }
 
 /// An empty state that keeps the machine's previous locations and counters.
-fn made_anew(machine: &Machine) -> Machine {
+fn reset(machine: &Machine) -> Machine {
     Machine {
         former: machine.former.clone(),
         again: machine.again.clone(),
@@ -186,27 +185,41 @@ fn made_anew(machine: &Machine) -> Machine {
 }
 
 /// The state of a machine found without a token. Its files may still be present, so every service is forced to reapply.
-pub(super) fn emptied(machine: &Machine, parcel: &Parcel) -> Machine {
-    let mut emptied = made_anew(machine);
-    emptied.put_again(parcel.bundle.manifest.services.keys());
+pub(super) fn emptied(machine: &Machine, request: &Parcel) -> Machine {
+    let mut emptied = reset(machine);
+    emptied.put_again(request.bundle.manifest.services.keys());
     emptied
 }
 
 /// Records a rollback. The grant `lists` that stayed loaded count as acknowledged. After a takeover the restored
 /// release may be another store's, so the machine stays uncertain.
-fn roll_back(machine: &mut Machine, parcel: &Parcel, lists: &BTreeSet<ServiceName>) {
-    machine.token = Some(parcel.token);
-    machine.note_put_back(&parcel.target.node);
-    if !parcel.take_over {
+fn roll_back(machine: &mut Machine, request: &Parcel, lists: &BTreeSet<ServiceName>) {
+    machine.token = Some(request.token);
+    machine.note_put_back(&request.target.node);
+    if !request.take_over {
         machine.attempt = None;
     }
-    machine.rolled_back = Some(parcel.bundle.digest);
+    machine.rolled_back = Some(request.bundle.digest);
     if let Some(sent) = &mut machine.sent {
         for provider in lists {
-            let newer = parcel.bundle.manifest.services.get(provider);
+            let newer = request.bundle.manifest.services.get(provider);
             if let Some(grants) = newer.and_then(|service| service.grants.clone()) {
                 sent.lists.insert(provider.clone(), grants);
             }
         }
     }
+}
+
+/// The services that sending `request` leaves untouched, given the previous state `machine`.
+fn untouched_by(request: &Parcel, machine: &Machine) -> LeftAlone {
+    let manifest = &request.bundle.manifest;
+    if request.take_over {
+        // Another store may already have delivered any of them, so assume that nothing was applied.
+        return left_alone(Some(manifest), |_| false, manifest);
+    }
+    let base = request.base.as_deref().map(|release| &**release);
+    let stayed = machine.sent.as_ref().map(|sent| &sent.lists);
+    let is_loaded =
+        |provider: &ServiceName| stayed.is_some_and(|lists| lists.contains_key(provider));
+    left_alone(base, is_loaded, manifest)
 }

@@ -10,12 +10,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::civil::Date;
 
-use super::World;
-use super::manifest::SiteManifest;
-use super::sent::Machine;
+use crate::compose::World;
 use crate::mesh::{Mesh, Node};
-use crate::provision::{Authority, Identity, Need, SiteIdentity, goes_on_from};
-use crate::words::{Digest, MOST_PINS, NodeName, PeerTrust};
+use crate::provision::{Authority, Identity, Need, SiteIdentity, forced_renewal_date};
+use crate::state::manifest::SiteManifest;
+use crate::state::sent::Machine;
+use crate::words::{Digest, MAX_PINS, NodeName, PeerTrust};
 
 /// The site sections of the acknowledged and the attempted manifest.
 fn possible(machine: &Machine) -> impl Iterator<Item = Option<&SiteManifest>> {
@@ -35,7 +35,7 @@ pub fn in_use(machine: &Machine) -> BTreeSet<u32> {
 
 /// The highest serial that the machine certainly trusts, or `None` if it may not be a site.
 #[must_use]
-pub fn knows(machine: &Machine) -> Option<u64> {
+pub fn trusted_serial(machine: &Machine) -> Option<u64> {
     let mut all = possible(machine).map(|site| site.map(|site| site.knows));
     let first = all.next()??;
     all.try_fold(first, |least, knows| Some(least.min(knows?)))
@@ -60,7 +60,7 @@ fn is_sent_a_site(world: &World<'_>, node: &NodeName) -> bool {
 fn acknowledged(world: &World<'_>, node: &NodeName) -> Option<u64> {
     let machine = world.machine(node);
     let is_one = possible(machine).any(|site| site.is_some());
-    is_one.then(|| knows(machine).unwrap_or(0))
+    is_one.then(|| trusted_serial(machine).unwrap_or(0))
 }
 
 /// The two sites with the lowest acknowledged serials. Two suffice to check all peers of any site in constant time.
@@ -130,7 +130,7 @@ pub fn needs_authority(world: &World<'_>, today: Date) -> bool {
 
 /// The reason the mesh CA cannot be renewed again yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum AuthorityWaits {
+pub enum CaRenewalBlocker {
     /// A site does not trust the newest CA yet, or has an identity from an older one.
     UnderWay,
     /// These unobserved sites may still present an identity from an older CA, which their peers would reject after
@@ -140,7 +140,7 @@ pub enum AuthorityWaits {
 
 /// Checks whether the previous CA renewal blocks the next. Former sites are ignored, since they are never renewed.
 #[must_use]
-pub fn authority_waits(world: &World<'_>) -> Option<AuthorityWaits> {
+pub fn ca_renewal_blocker(world: &World<'_>) -> Option<CaRenewalBlocker> {
     let authorities = world.identities.authorities();
     let newest = authorities.newest()?;
     if authorities.all().len() == 1 {
@@ -157,16 +157,16 @@ pub fn authority_waits(world: &World<'_>) -> Option<AuthorityWaits> {
             .generations()
             .filter(|one| used.contains(&one.number));
         if is_older(identity.newest()) || has.any(is_older) {
-            return Some(AuthorityWaits::UnderWay);
+            return Some(CaRenewalBlocker::UnderWay);
         }
-        if admitted(world, site, identity).any(is_older) {
+        if accepted(world, site, identity).any(is_older) {
             unseen.insert(site.clone());
         }
     }
     if known_to_all(world) < newest.serial {
-        return Some(AuthorityWaits::UnderWay);
+        return Some(CaRenewalBlocker::UnderWay);
     }
-    (!unseen.is_empty()).then_some(AuthorityWaits::Unseen(unseen))
+    (!unseen.is_empty()).then_some(CaRenewalBlocker::Unseen(unseen))
 }
 
 /// Whether a machine is a site without an identity.
@@ -179,12 +179,12 @@ pub fn lacks_identity(world: &World<'_>, node: &NodeName) -> bool {
 fn known_to_all(world: &World<'_>) -> u64 {
     let nodes = world.mesh.nodes.keys();
     let sites = nodes.filter(|node| is_sent_a_site(world, node));
-    let known = sites.map(|node| knows(world.machine(node)).unwrap_or(0));
+    let known = sites.map(|node| trusted_serial(world.machine(node)).unwrap_or(0));
     known.min().unwrap_or(0)
 }
 
 /// The serial that peers must acknowledge before `identity` is used: its own under `pin`, its CA's under `spiffe`.
-fn to_be_known(world: &World<'_>, identity: &Identity) -> u64 {
+fn required_serial(world: &World<'_>, identity: &Identity) -> u64 {
     let trust = world.mesh.signals.as_ref().map(|signals| signals.trust());
     match trust.unwrap_or_default() {
         PeerTrust::Pin => identity.serial,
@@ -201,12 +201,16 @@ fn is_blocked(world: &World<'_>, site: &NodeName, identity: &SiteIdentity) -> bo
     let newest = identity.newest();
     let used = in_use(world.machine(site));
     let is_free = used.is_empty() || used.contains(&newest.number) || newest.goes_on;
-    !is_free && world.slowest().is_unaware(site, to_be_known(world, newest))
+    !is_free
+        && world
+            .slowest()
+            .is_unaware(site, required_serial(world, newest))
 }
 
 /// The status of a site's identity.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, schemars::JsonSchema)]
-pub struct Standing {
+#[schemars(rename = "Standing")]
+pub struct IdentityStatus {
     /// The number of the identity that the site is composed with.
     pub number: u32,
     /// The expiry date of the identity or its CA, whichever is earlier.
@@ -231,7 +235,7 @@ pub struct Renewal {
 
 /// The status of every site that has an identity.
 #[must_use]
-pub fn standings(world: &World<'_>) -> BTreeMap<NodeName, Standing> {
+pub fn statuses(world: &World<'_>) -> BTreeMap<NodeName, IdentityStatus> {
     if world.mesh.signals.is_none() {
         return BTreeMap::new();
     }
@@ -242,7 +246,7 @@ pub fn standings(world: &World<'_>) -> BTreeMap<NodeName, Standing> {
         .filter_map(|node| Some((acknowledged(world, node)?, node)))
         .collect();
     known.sort_unstable();
-    let standing = |site: &NodeName| {
+    let status = |site: &NodeName| {
         let newest = world.identities.of(site)?.newest();
         let has = identity(world, site)?;
         let end = world.identities.authorities().end_of(has);
@@ -250,27 +254,27 @@ pub fn standings(world: &World<'_>) -> BTreeMap<NodeName, Standing> {
             number: newest.number,
             waits_for: known
                 .iter()
-                .take_while(|(serial, _)| *serial < to_be_known(world, newest))
+                .take_while(|(serial, _)| *serial < required_serial(world, newest))
                 .map(|(_, node)| (*node).clone())
                 .filter(|node| node != site)
                 .collect(),
-            goes_on: goes_on_from(end),
+            goes_on: forced_renewal_date(end),
         });
-        let standing = Standing {
+        let status = IdentityStatus {
             number: has.number,
             expires: end,
             renewal,
         };
-        Some((site.clone(), standing))
+        Some((site.clone(), status))
     };
-    sites().filter_map(standing).collect()
+    sites().filter_map(status).collect()
 }
 
 /// The peers that block the renewal of `site`.
 #[must_use]
 pub fn blocking(world: &World<'_>, site: &NodeName) -> BTreeSet<NodeName> {
-    let standing = standings(world).remove(site);
-    let renewal = standing.and_then(|standing| standing.renewal);
+    let status = statuses(world).remove(site);
+    let renewal = status.and_then(|status| status.renewal);
     renewal.map(|renewal| renewal.waits_for).unwrap_or_default()
 }
 
@@ -303,7 +307,7 @@ pub fn needed(
 }
 
 /// The identities of a site that its peers accept: the newest and the [`needed`] ones.
-fn admitted<'a>(
+fn accepted<'a>(
     world: &World<'_>,
     site: &NodeName,
     identity: &'a SiteIdentity,
@@ -321,7 +325,7 @@ pub fn authorities<'a>(world: &World<'a>) -> Vec<&'a Authority> {
     let all = world.identities.authorities();
     let sites = world.identities.iter();
     let issuers: BTreeSet<u32> = sites
-        .flat_map(|(site, identity)| admitted(world, site, identity))
+        .flat_map(|(site, identity)| accepted(world, site, identity))
         .map(|identity| identity.authority)
         .collect();
     let newest = all.newest().map(|newest| newest.number);
@@ -341,15 +345,22 @@ pub fn pins(world: &World<'_>, node: &Node) -> (BTreeSet<Digest>, u64) {
         // The site presents a minted identity until it has switched to its own.
         let used = in_use(world.machine(&node.name)).into_iter();
         let mut pins = node.pins.clone();
-        let room = MOST_PINS.saturating_sub(pins.len());
+        let room = MAX_PINS.saturating_sub(pins.len());
         pins.extend(
             used.filter_map(|number| Some(identity.get(number)?.pin()))
                 .take(room),
         );
         return (pins, 0);
     }
-    let admitted: Vec<&Identity> = admitted(world, &node.name, identity).collect();
-    let greatest = admitted.iter().map(|identity| identity.serial).max();
-    let pins = admitted.iter().map(|identity| identity.pin()).collect();
+    let accepted: Vec<&Identity> = accepted(world, &node.name, identity).collect();
+    let greatest = accepted.iter().map(|identity| identity.serial).max();
+    let pins = accepted.iter().map(|identity| identity.pin()).collect();
     (pins, greatest.unwrap_or(0))
 }
+
+// Paths released in 0.1.0.
+#[doc(hidden)]
+pub use self::{
+    CaRenewalBlocker as AuthorityWaits, IdentityStatus as Standing,
+    ca_renewal_blocker as authority_waits, statuses as standings, trusted_serial as knows,
+};

@@ -1,13 +1,292 @@
-//! Finds what differs between two manifests.
+//! Compares two manifests and describes the differences.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 
-use super::{Account, Difference, SiteChange};
-use crate::compose::manifest::{Grants, Manifest, ServiceManifest};
 use crate::compose::parts::{FilesByPath, Parts};
 use crate::compose::site::{AUTHORITIES, CERTIFICATE, KEY, PEERS};
 use crate::mesh::SITE_SERVICE;
-use crate::words::{ReleasePath, ServiceName};
+use crate::state::manifest::{Grants, Manifest, ServiceManifest, Step};
+use crate::words::{MeshName, NodeName, ReleasePath, ServiceName};
+
+/// An account added to or removed from a grant list.
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, schemars::JsonSchema)]
+pub struct Account {
+    /// The consumer.
+    pub consumer: ServiceName,
+    /// The account's generation.
+    pub generation: u32,
+    /// Whether the consumer has another generation in either list. If so, generation 1 is printed explicitly.
+    #[serde(skip)]
+    #[schemars(skip)]
+    pub is_one_of_several: bool,
+}
+
+impl fmt::Display for Account {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}", self.consumer)?;
+        if self.generation > 1 || self.is_one_of_several {
+            write!(f, " (generation {})", self.generation)?;
+        }
+        Ok(())
+    }
+}
+
+/// A change to a machine's site.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum SiteChange {
+    /// The site switches to the identity with this number.
+    Identity(u32),
+    /// The peer list gains newly minted identities.
+    Peers,
+    /// The peer list changes otherwise: sites are added or removed, addresses change, or old pins are dropped.
+    List,
+    /// The trusted certificate authorities change.
+    Authorities,
+}
+
+impl fmt::Display for SiteChange {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Identity(number) => write!(f, "site switches to identity {number}"),
+            Self::Peers => f.write_str("peer identities renewed"),
+            Self::List => f.write_str("peer list changed"),
+            Self::Authorities => f.write_str("certificate authorities changed"),
+        }
+    }
+}
+
+/// A difference between a machine's acknowledged and desired release.
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "kebab-case", tag = "what")]
+pub enum Difference {
+    /// A service is added.
+    Comes {
+        /// The service.
+        service: ServiceName,
+        /// The number of files.
+        files: usize,
+    },
+    /// A service is removed.
+    Leaves {
+        /// The service.
+        service: ServiceName,
+    },
+    /// The entries of a grant list change.
+    Grants {
+        /// The provider.
+        provider: ServiceName,
+        /// The accounts added.
+        added: Vec<Account>,
+        /// The accounts removed.
+        removed: Vec<Account>,
+    },
+    /// A consumer's account is added, replaced or removed.
+    Binding {
+        /// The service.
+        service: ServiceName,
+        /// The provider.
+        provider: ServiceName,
+        /// The new generation, or null if the binding is removed.
+        generation: Option<u32>,
+    },
+    /// A binding keeps its account, but its host, port or permissions change.
+    Rebound {
+        /// The service.
+        service: ServiceName,
+        /// The provider.
+        provider: ServiceName,
+    },
+    /// A grant list's text changes, but its accounts do not.
+    List {
+        /// The provider.
+        provider: ServiceName,
+    },
+    /// An unchanged grant list is reloaded, because the provider left another machine that may share its accounts.
+    Reload {
+        /// The provider.
+        provider: ServiceName,
+    },
+    /// Files of a service change.
+    Files {
+        /// The service.
+        service: ServiceName,
+        /// The number of files.
+        changed: usize,
+    },
+    /// Only the owner or mode of files changes.
+    Access {
+        /// The service.
+        service: ServiceName,
+        /// The number of files.
+        files: usize,
+    },
+    /// The site's identity, peers or certificate authorities change.
+    Site {
+        /// The service that the site is delivered as.
+        service: ServiceName,
+        /// The changes.
+        changes: Vec<SiteChange>,
+    },
+    /// Commands of a service change.
+    Commands {
+        /// The service.
+        service: ServiceName,
+        /// Any of `test`, `load`, `verify`, `apply`, `check` and `remove`.
+        steps: Vec<String>,
+    },
+    /// Timeouts, `wait`, or a provider's host or settings change.
+    Settings {
+        /// The service.
+        service: ServiceName,
+        /// Any of `time limits`, `wait`, `host` and `provides`.
+        of: Vec<String>,
+    },
+    /// An unchanged service is reapplied: it was forgotten, the machine lost its token, or the machine was sent to at
+    /// another location in between.
+    Again {
+        /// The service.
+        service: ServiceName,
+    },
+    /// A newer grant list stayed loaded after a rollback and is not part of a release yet.
+    Stayed {
+        /// The provider.
+        provider: ServiceName,
+    },
+    /// `grid forget` marked a service as gone from the machine.
+    Forgotten {
+        /// The service.
+        service: ServiceName,
+    },
+    /// The acknowledged release has a different mesh name.
+    OtherMesh {
+        /// The previous name.
+        was: MeshName,
+    },
+    /// The acknowledged release has a different machine name.
+    OtherMachine {
+        /// The previous name.
+        was: NodeName,
+    },
+    /// The acknowledged release has a different manifest format.
+    OtherFormat,
+}
+
+impl fmt::Display for Difference {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Comes { service, files } => {
+                write!(f, "{service} added, {}", count(*files, "file"))
+            }
+            Self::Leaves { service } => write!(f, "{service} removed"),
+            Self::Grants {
+                provider,
+                added,
+                removed,
+            } => {
+                write!(f, "grants of {provider}:")?;
+                for account in added {
+                    write!(f, " +{account}")?;
+                }
+                for account in removed {
+                    write!(f, " -{account}")?;
+                }
+                if added.is_empty() && removed.is_empty() {
+                    write!(f, " permissions changed")?;
+                }
+                Ok(())
+            }
+            Self::Binding {
+                service,
+                provider,
+                generation: Some(generation),
+            } => write!(f, "{service} gets generation {generation} of {provider}"),
+            Self::Binding {
+                service, provider, ..
+            } => write!(f, "{service} no longer uses {provider}"),
+            Self::Rebound { service, provider } => {
+                write!(f, "binding of {service} to {provider} changed")
+            }
+            Self::List { provider } => write!(f, "grant list of {provider} changed"),
+            Self::Reload { provider } => write!(
+                f,
+                "{provider} left another machine, so its grant list needs reloading"
+            ),
+            Self::Files { service, changed } => {
+                write!(f, "{} of {service} changed", count(*changed, "file"))
+            }
+            Self::Access { service, files } => write!(
+                f,
+                "owner or mode of {} of {service} changed",
+                count(*files, "file")
+            ),
+            Self::Site { changes, .. } => {
+                for (n, change) in changes.iter().enumerate() {
+                    let comma = if n == 0 { "" } else { ", " };
+                    write!(f, "{comma}{change}")?;
+                }
+                Ok(())
+            }
+            Self::Commands { service, steps } => {
+                let plural = if steps.len() == 1 { "" } else { "s" };
+                // By the keys of the declaration: what reads a list back is the `check` of `provides`.
+                let keys = steps.iter().map(|step| match step.as_str() {
+                    step if step == Step::Verify.name() => "check of provides",
+                    step => step,
+                });
+                let keys: Vec<&str> = keys.collect();
+                write!(
+                    f,
+                    "command{plural} of {service} changed: {}",
+                    keys.join(", ")
+                )
+            }
+            Self::Settings { service, of } => {
+                write!(f, "settings of {service} changed: {}", of.join(", "))
+            }
+            Self::Again { service } => write!(f, "{service} needs reapplying"),
+            Self::Stayed { provider } => {
+                write!(f, "grant list of {provider} stayed loaded after a rollback")
+            }
+            Self::Forgotten { service } => write!(f, "{service} was forgotten"),
+            Self::OtherMesh { was } => write!(f, "mesh renamed from {was}"),
+            Self::OtherMachine { was } => write!(f, "machine renamed from {was}"),
+            Self::OtherFormat => f.write_str("manifest format changed"),
+        }
+    }
+}
+
+fn count(n: usize, what: &str) -> String {
+    let plural = if n == 1 { "" } else { "s" };
+    format!("{n} {what}{plural}")
+}
+
+impl Difference {
+    /// Whether the difference concerns the service `name`.
+    fn is_of(&self, name: &ServiceName) -> bool {
+        match self {
+            Self::Comes { service, .. }
+            | Self::Leaves { service }
+            | Self::Grants {
+                provider: service, ..
+            }
+            | Self::Binding { service, .. }
+            | Self::Rebound { service, .. }
+            | Self::List { provider: service }
+            | Self::Reload { provider: service }
+            | Self::Files { service, .. }
+            | Self::Access { service, .. }
+            | Self::Site { service, .. }
+            | Self::Commands { service, .. }
+            | Self::Settings { service, .. }
+            | Self::Again { service }
+            | Self::Stayed { provider: service }
+            | Self::Forgotten { service } => service == name,
+            Self::OtherMesh { .. } | Self::OtherMachine { .. } | Self::OtherFormat => false,
+        }
+    }
+}
 
 /// The differences between two manifests. Empty only if they are equal.
 #[must_use]
@@ -79,10 +358,10 @@ fn compare(
     let is_rebound = found.len() > so_far;
     let mut changed: Vec<&ReleasePath> = rewritten(&old_files.own, &new_files.own).collect();
     if !is_rebound {
-        changed.extend(bound); // the environment file, by a grid that writes it in another way
+        changed.extend(bound); // another grid version may render the environment file differently
     }
-    let (changes, told) = match name.as_str() == SITE_SERVICE {
-        true => of_site((held, wanted), &changed),
+    let (changes, reported) = match name.as_str() == SITE_SERVICE {
+        true => site_changes((held, wanted), &changed),
         false => (Vec::new(), 0),
     };
     if !changes.is_empty() {
@@ -91,7 +370,7 @@ fn compare(
             changes,
         });
     }
-    let changed = changed.len().saturating_sub(told);
+    let changed = changed.len().saturating_sub(reported);
     if changed > 0 {
         found.push(Difference::Files {
             service: name.clone(),
@@ -127,12 +406,12 @@ fn compare(
         });
     }
     // Changed settings usually show up in the grant list or commands; avoid reporting them twice.
-    let is_told = found.iter().any(|difference| difference.is_of(name));
+    let is_reported = found.iter().any(|difference| difference.is_of(name));
     let of: Vec<String> = [
         ("time limits", old.limits != new.limits),
-        ("wait", old.unwaited != new.unwaited && !is_told),
-        ("host", old.endpoint != new.endpoint && !is_told),
-        ("provides", old.provides != new.provides && !is_told),
+        ("wait", old.unwaited != new.unwaited && !is_reported),
+        ("host", old.endpoint != new.endpoint && !is_reported),
+        ("provides", old.provides != new.provides && !is_reported),
     ]
     .into_iter()
     .filter(|(_, differs)| *differs)
@@ -144,13 +423,13 @@ fn compare(
             of,
         });
     }
-    let is_told = found.iter().any(|difference| difference.is_of(name));
-    if old.reloads != new.reloads && !is_told {
+    let is_reported = found.iter().any(|difference| difference.is_of(name));
+    if old.reloads != new.reloads && !is_reported {
         found.push(Difference::Reload {
             provider: name.clone(),
         });
     }
-    if old.again != new.again && !is_told {
+    if old.again != new.again && !is_reported {
         found.push(Difference::Again {
             service: name.clone(),
         });
@@ -158,7 +437,7 @@ fn compare(
 }
 
 /// The site changes, and the number of `changed` files that they account for.
-fn of_site(
+fn site_changes(
     (held, wanted): (&Manifest, &Manifest),
     changed: &[&ReleasePath],
 ) -> (Vec<SiteChange>, usize) {
@@ -169,22 +448,22 @@ fn of_site(
         let mut names = changed.iter().map(|path| path.as_str().rsplit('/').next());
         names.any(|name| name == Some(file))
     };
-    let (mut changes, mut told) = (Vec::new(), 0_usize);
-    let mut tell = |change: SiteChange, files: usize| {
+    let (mut changes, mut reported) = (Vec::new(), 0_usize);
+    let mut report = |change: SiteChange, files: usize| {
         changes.push(change);
-        told = told.saturating_add(files);
+        reported = reported.saturating_add(files);
     };
     if let Some(number) = after.identity
         && before.identity != after.identity
     {
         let files = [CERTIFICATE, KEY];
-        tell(
+        report(
             SiteChange::Identity(number),
             files.iter().filter(|name| is(name)).count(),
         );
     }
     if is(PEERS) {
-        tell(
+        report(
             match after.knows > before.knows {
                 true => SiteChange::Peers,
                 false => SiteChange::List,
@@ -193,9 +472,9 @@ fn of_site(
         );
     }
     if is(AUTHORITIES) {
-        tell(SiteChange::Authorities, 1);
+        report(SiteChange::Authorities, 1);
     }
-    (changes, told)
+    (changes, reported)
 }
 
 /// Adds the differences in a consumer's bindings. `rewritten` lists the binding files whose content changed.
@@ -208,7 +487,7 @@ fn bindings(
 ) {
     for (provider, bound) in &new.bindings {
         let earlier = old.bindings.get(provider);
-        let folder = format!("services/{name}/bindings/{provider}/");
+        let directory = format!("services/{name}/bindings/{provider}/");
         if earlier.is_none_or(|earlier| earlier.generation != bound.generation) {
             found.push(Difference::Binding {
                 service: name.clone(),
@@ -218,7 +497,7 @@ fn bindings(
         } else if earlier != Some(bound)
             || rewritten
                 .iter()
-                .any(|path| path.as_str().starts_with(&folder))
+                .any(|path| path.as_str().starts_with(&directory))
         {
             found.push(Difference::Rebound {
                 service: name.clone(),
@@ -294,9 +573,9 @@ fn accounts(of: &Grants, without: &Grants) -> Vec<Account> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::compose::manifest::{FORMAT, FileEntry};
     use crate::compose::sample::{bound, name, node, with};
     use crate::kinds::Endpoint;
+    use crate::state::manifest::{FORMAT, FileEntry};
     use crate::words::{Digest, MeshName};
 
     fn manifest(service: &str, manifest: ServiceManifest) -> Manifest {
@@ -309,12 +588,12 @@ mod tests {
         }
     }
 
-    fn told(held: &Manifest, wanted: &Manifest) -> String {
-        let told: Vec<String> = differences(held, wanted)
+    fn reported(held: &Manifest, wanted: &Manifest) -> String {
+        let reported: Vec<String> = differences(held, wanted)
             .iter()
             .map(ToString::to_string)
             .collect();
-        told.join("; ")
+        reported.join("; ")
     }
 
     fn file(path: &str, content: &str) -> FileEntry {
@@ -340,7 +619,7 @@ mod tests {
         .into();
         let before = manifest("web", service.clone());
         change(&mut service);
-        told(&before, &manifest("web", service))
+        reported(&before, &manifest("web", service))
     }
 
     #[test]
@@ -388,15 +667,15 @@ mod tests {
         settings of web changed: time limits
         settings of web changed: wait
         settings of web changed: host
-        web gets other settings of broker
+        binding of web to broker changed
         web gets generation 2 of broker
         web no longer uses broker
-        web gets other settings of broker
+        binding of web to broker changed
         1 file of web changed
         1 file of web changed
         owner or mode of 3 files of web changed
         command of web changed: apply
-        web is put in force again
+        web needs reapplying
         "#);
     }
 
@@ -411,7 +690,7 @@ mod tests {
             .into();
             manifest("broker", service)
         };
-        insta::assert_snapshot!(told(&with_list("a"), &with_list("b")), @"the list of broker is written otherwise");
+        insta::assert_snapshot!(reported(&with_list("a"), &with_list("b")), @"grant list of broker changed");
     }
 
     #[test]
@@ -420,6 +699,6 @@ mod tests {
         let mut after = before.clone();
         after.mesh = MeshName::new("try").unwrap();
         after.node = node("m1");
-        insta::assert_snapshot!(told(&before, &after), @"it was sent to as part of the mesh prod; it was sent to as m0");
+        insta::assert_snapshot!(reported(&before, &after), @"mesh renamed from prod; machine renamed from m0");
     }
 }

@@ -5,13 +5,14 @@
 
 use std::collections::BTreeSet;
 
-use super::manifest::Manifest;
-use super::{Release, World};
+use crate::compose::World;
+use crate::state::Release;
+use crate::state::manifest::Manifest;
 use crate::words::{Digest, NodeName, ServiceName};
 
 /// The services with a closed account in `release` and in every release that `node` may have.
 #[must_use]
-pub fn shut_out(
+pub fn locked_out_services(
     world: &World<'_>,
     node: &NodeName,
     release: &Release,
@@ -39,6 +40,10 @@ fn of<'a>(world: &'a World<'_>, manifest: &'a Manifest) -> impl Iterator<Item = 
     shut_out.map(|(name, _)| name)
 }
 
+// Paths released in 0.1.0.
+#[doc(hidden)]
+pub use self::locked_out_services as shut_out;
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -52,11 +57,11 @@ mod tests {
             .sent("m1", vec![("billing", bound("broker:1@m0"))])
             .rotated("broker", "billing");
         let next = manifest("m1", vec![("billing", bound("broker:2@m0"))]);
-        assert!(shut_out(&sample.world(), &node("m1"), &next).is_empty());
+        assert!(locked_out_services(&sample.world(), &node("m1"), &next).is_empty());
         let sample = sample
             .revoked("broker", "billing")
             .issued("broker", "billing");
-        let found = shut_out(&sample.world(), &node("m1"), &next);
+        let found = locked_out_services(&sample.world(), &node("m1"), &next);
         let held = &sample.fleet["m1"].sent.as_ref().unwrap().manifest;
         let of = [held.digest(), next.digest()];
         assert_eq!(

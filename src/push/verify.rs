@@ -6,17 +6,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::ended::{emptied, refused};
 use super::event::Event;
+use super::outcome::{emptied, refused};
 use super::report::Problem;
 use super::run::Run;
 use super::{Named, PushError};
-use crate::compose::Release;
-use crate::compose::bundle::Bundle;
-use crate::compose::location::Location;
-use crate::compose::sent::{Attempt, Machine};
-use crate::compose::unwell::Unwell;
-use crate::delivery::{Dispatch, FailedStep, LeftAlone, Outcome, Parcel, left_alone};
+use crate::delivery::{Dispatch, FailedStep, Outcome, Parcel};
+use crate::state::Release;
+use crate::state::bundle::Bundle;
+use crate::state::health::FailedChecks;
+use crate::state::location::Location;
+use crate::state::sent::Attempt;
 use crate::words::{NodeName, ServiceName};
 
 impl Run<'_> {
@@ -37,11 +37,8 @@ impl Run<'_> {
     }
 
     /// Verifies the named machines that this push's sends have not fully verified.
-    pub(super) fn contact_the_named(
-        &mut self,
-        couriers: &mut dyn Dispatch,
-    ) -> Result<(), PushError> {
-        let Named::Nodes(named) = &self.orders.named else {
+    pub(super) fn verify_named(&mut self, couriers: &mut dyn Dispatch) -> Result<(), PushError> {
+        let Named::Nodes(named) = &self.options.named else {
             return Ok(());
         };
         let due = named.iter().filter(|node| {
@@ -58,17 +55,17 @@ impl Run<'_> {
         });
         let due: BTreeSet<NodeName> = due.cloned().collect();
         let mut composed: Vec<(NodeName, Bundle)> = Vec::new();
-        for (node, standing) in self.stand(&due) {
-            if standing.is_behind() {
+        for (node, evaluation) in self.evaluate_all(&due) {
+            if evaluation.is_behind() {
                 continue; // it failed, or the rounds ran out before it
             }
             if !self.gate.admits(false) {
                 self.kept_back.insert(node);
-            } else if let Ok(composition) = standing.composition {
+            } else if let Ok(composition) = evaluation.composition {
                 composed.push((node, composition.bundle));
             }
         }
-        self.fill_in(&mut composed)?;
+        self.load_kept_contents(&mut composed)?;
         let waves = providers_first(
             composed
                 .iter()
@@ -77,47 +74,47 @@ impl Run<'_> {
         );
         let mut composed: BTreeMap<NodeName, Bundle> = composed.into_iter().collect();
         for wave in waves {
-            let mut parcels = Vec::new();
+            let mut requests = Vec::new();
             for node in wave {
                 let known = self.state.fleet.get(&node);
                 let token = known.and_then(|machine| machine.token);
                 if let (Some(bundle), Some(token)) = (composed.remove(&node), token) {
-                    parcels.push(self.parcel(&node, bundle, token)?);
+                    requests.push(self.request(&node, bundle, token)?);
                 }
                 self.contacted.insert(node);
             }
-            self.dispatch(parcels, couriers, Self::record_contact)?;
+            self.dispatch(requests, couriers, Self::record_verification)?;
         }
         Ok(())
     }
 
     /// Clears the machine's failed checks, avoiding a store write if there are none.
-    fn find_well(&mut self, node: &NodeName) {
+    fn clear_failed_checks(&mut self, node: &NodeName) {
         let known = self.state.fleet.get(node);
         if known.is_some_and(|machine| !machine.unwell.is_no()) {
-            self.machine(node).unwell = Unwell::no();
+            self.machine(node).unwell = FailedChecks::no();
         }
     }
 
     /// Marks the machine as uncertain, so that the next push queries it.
-    fn doubt(&mut self, node: &NodeName, parcel: &Parcel) {
+    fn mark_uncertain(&mut self, node: &NodeName, request: &Parcel) {
         self.machine(node).attempt = Some(Attempt {
-            token: parcel.token,
-            manifest: Arc::clone(&parcel.bundle.manifest),
-            at: Some(Location::of(&parcel.target.node)),
+            token: request.token,
+            manifest: Arc::clone(&request.bundle.manifest),
+            at: Some(Location::of(&request.target.node)),
             is_refused: false,
         });
     }
 
     /// Records the outcome of a verification.
-    fn record_contact(&mut self, node: &NodeName, parcel: &Parcel, outcome: Outcome) {
+    fn record_verification(&mut self, node: &NodeName, request: &Parcel, outcome: Outcome) {
         match outcome {
             Outcome::Applied(applied) => {
-                self.find_well(node);
+                self.clear_failed_checks(node);
                 if applied.has_mended() {
                     self.mended.insert(node.clone());
                 }
-                (self.hear)(Event::Contacted {
+                (self.emit)(Event::Contacted {
                     node: node.clone(),
                     applied,
                 });
@@ -141,41 +138,27 @@ impl Run<'_> {
             }
             Outcome::Fenced { held: None, .. } if self.emptied.insert(node.clone()) => {
                 let machine = self.machine(node);
-                *machine = emptied(machine, parcel);
-                (self.hear)(Event::Emptied { node: node.clone() });
+                *machine = emptied(machine, request);
+                (self.emit)(Event::Emptied { node: node.clone() });
             }
             Outcome::Fenced { held, log } => {
-                self.doubt(node, parcel);
+                self.mark_uncertain(node, request);
                 refused(self.machine(node));
                 let problem = self.fenced(node, held, log);
                 self.fail(node, problem);
             }
             Outcome::RolledBack { failure, .. } => {
                 // The machine had a different release, so this one was applied and failed. Do not flush it again.
-                self.doubt(node, parcel);
-                self.machine(node).rolled_back = Some(parcel.bundle.digest);
+                self.mark_uncertain(node, request);
+                self.machine(node).rolled_back = Some(request.bundle.digest);
                 self.fail(node, Problem::Uncertain(failure));
             }
             Outcome::Uncertain(failure) => {
-                self.doubt(node, parcel);
+                self.mark_uncertain(node, request);
                 self.fail(node, Problem::Uncertain(failure));
             }
         }
     }
-}
-
-/// The services that sending `request` leaves untouched, given the previous state `machine`.
-pub(super) fn left_by(parcel: &Parcel, machine: &Machine) -> LeftAlone {
-    let manifest = &parcel.bundle.manifest;
-    if parcel.take_over {
-        // Another store may already have delivered any of them, so assume that nothing was applied.
-        return left_alone(Some(manifest), |_| false, manifest);
-    }
-    let base = parcel.base.as_deref().map(|release| &**release);
-    let stayed = machine.sent.as_ref().map(|sent| &sent.lists);
-    let is_loaded =
-        |provider: &ServiceName| stayed.is_some_and(|lists| lists.contains_key(provider));
-    left_alone(base, is_loaded, manifest)
 }
 
 /// Groups machines into waves, providers before consumers. Machines in a cycle share a wave.

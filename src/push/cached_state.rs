@@ -7,12 +7,12 @@ use super::behind::Survey;
 use crate::store::State;
 
 /// The state and its cached survey. All changes go through [`CachedState::edit`].
-pub(super) struct Known {
+pub(super) struct CachedState {
     state: State,
     survey: Option<Arc<Survey>>,
 }
 
-impl Known {
+impl CachedState {
     pub fn of(state: State) -> Self {
         Self {
             state,
@@ -27,14 +27,14 @@ impl Known {
     }
 
     /// Returns the cached survey, computing it if needed.
-    pub fn survey(&mut self, look: impl FnOnce(&State) -> Survey) -> Arc<Survey> {
+    pub fn survey(&mut self, compute: impl FnOnce(&State) -> Survey) -> Arc<Survey> {
         let state = &self.state;
-        let survey = self.survey.get_or_insert_with(|| Arc::new(look(state)));
+        let survey = self.survey.get_or_insert_with(|| Arc::new(compute(state)));
         Arc::clone(survey)
     }
 }
 
-impl Deref for Known {
+impl Deref for CachedState {
     type Target = State;
 
     fn deref(&self) -> &State {

@@ -6,14 +6,14 @@ use crate::words::ServiceName;
 
 /// A machine's failed checks, each with the number of the push that last found it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Unwell {
+pub struct FailedChecks {
     /// A failure that is not attributed to a service.
     pub machine: Option<u64>,
     /// Failures by service.
     pub services: BTreeMap<ServiceName, u64>,
 }
 
-impl Unwell {
+impl FailedChecks {
     /// No failures.
     #[must_use]
     pub const fn no() -> Self {
@@ -54,45 +54,49 @@ impl Unwell {
     }
 }
 
+// Paths released in 0.1.0.
+#[doc(hidden)]
+pub use self::FailedChecks as Unwell;
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::compose::sample::name;
 
-    fn found(services: &[Option<&str>]) -> Unwell {
-        let mut unwell = Unwell::no();
+    fn found(services: &[Option<&str>]) -> FailedChecks {
+        let mut checks = FailedChecks::no();
         for (service, push) in services.iter().zip(1..) {
-            unwell.found(service.map(name), push);
+            checks.found(service.map(name), push);
         }
-        unwell
+        checks
     }
 
     #[test]
     fn a_send_that_looked_at_the_service_ends_it_whatever_else_it_left() {
-        let mut unwell = found(&[Some("broker"), Some("web")]);
-        assert_eq!(unwell.pushes(), [1, 2].into());
-        unwell.leave(false, |left| *left == name("web"));
-        assert_eq!(unwell, {
-            let mut web = Unwell::no();
+        let mut checks = found(&[Some("broker"), Some("web")]);
+        assert_eq!(checks.pushes(), [1, 2].into());
+        checks.leave(false, |left| *left == name("web"));
+        assert_eq!(checks, {
+            let mut web = FailedChecks::no();
             web.found(Some(name("web")), 2);
             web
         });
-        unwell.leave(false, |left| *left == name("other"));
-        assert!(unwell.is_no());
+        checks.leave(false, |left| *left == name("other"));
+        assert!(checks.is_no());
     }
 
     #[test]
     fn what_is_no_services_own_ends_with_a_send_that_left_nothing() {
-        let mut unwell = found(&[None, Some("web")]);
-        unwell.leave(false, |_| false);
-        assert_eq!(unwell, found(&[None]));
-        unwell.leave(true, |_| false);
-        assert!(unwell.is_no());
+        let mut checks = found(&[None, Some("web")]);
+        checks.leave(false, |_| false);
+        assert_eq!(checks, found(&[None]));
+        checks.leave(true, |_| false);
+        assert!(checks.is_no());
     }
 
     #[test]
     fn a_service_that_is_found_so_again_is_told_by_the_later_push() {
-        let unwell = found(&[Some("web"), None, Some("web")]);
-        assert_eq!(unwell.pushes(), [2, 3].into());
+        let checks = found(&[Some("web"), None, Some("web")]);
+        assert_eq!(checks.pushes(), [2, 3].into());
     }
 }

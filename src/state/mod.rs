@@ -1,0 +1,12 @@
+//! The data that composition, the store and delivery share: releases and the recorded state of each machine.
+
+pub mod bundle;
+mod file_list;
+pub mod health;
+pub mod location;
+pub mod manifest;
+pub mod release;
+pub mod sent;
+
+pub use file_list::FileList;
+pub use release::Release;
