@@ -1,4 +1,4 @@
-//! Runs a program of the operator's on the controller: a secret's command, `git`. No shell, a deadline, a bound.
+//! Runs git and secret commands on the controller, without a shell and with time and output limits.
 
 use std::io::{self, Read as _};
 use std::process::{Child, ChildStderr, Command, Stdio};
@@ -7,37 +7,32 @@ use std::time::{Duration, Instant};
 
 use zeroize::Zeroizing;
 
-/// How often it is asked whether a program has ended that printed all it will.
+/// The interval for checking whether a program has exited after closing its output.
 const POLL: Duration = Duration::from_millis(5);
 
-/// How long the end of what it said is waited for, once it has ended.
+/// The time to wait for the rest of standard error after the program exits.
 const PATIENCE: Duration = Duration::from_millis(250);
-/// The most lines of its standard error that are passed on, and the most bytes of each.
+/// Limits on the standard error that is forwarded.
 const LINES_MOST: usize = 20;
 const LINE_MOST: usize = 500;
 
-/// Why a program gave nothing.
+/// A program's failure, worded to follow its name.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum ChildError {
-    /// It could not be started.
-    #[error("cannot be run: {0}")]
+    #[error("failed to start: {0}")]
     Start(io::Error),
-    /// It took too long, and was ended.
-    #[error("had not ended after {} s", .0.as_secs())]
+    #[error("timed out after {} s", .0.as_secs())]
     Deadline(Duration),
-    /// It printed too much.
     #[error("printed more than {0} bytes")]
     TooMuch(u64),
-    /// It failed.
     #[error("failed ({0})")]
     Failed(std::process::ExitStatus),
-    /// The system refused.
-    #[error("cannot be read from: {0}")]
+    #[error("failed with an I/O error: {0}")]
     Io(io::Error),
 }
 
-/// What it printed, at most `most` bytes. It gets no standard input and not `$GRID_IDENTITY`. What it says on its
-/// standard error comes to `hear`, line by line, a bounded number of bounded lines; they are not cleaned.
+/// Runs `command` without standard input or `$GRID_IDENTITY`, and returns at most `max` bytes of output. Lines of
+/// standard error go to `hear`, limited in number and length but not sanitized.
 pub(super) fn output(
     command: &mut Command,
     deadline: Duration,
@@ -62,16 +57,17 @@ pub(super) fn output(
         }
     });
     if result.is_err() {
-        // It may have ended by itself meanwhile.
+        // The program may already have exited.
         let _ = child.kill();
         let _ = child.wait();
     }
-    // What it said comes before what is said of it. A child of its own may hold the stream: it is not waited for.
+    // Forward standard error before the caller reports the result. The wait is short because a grandchild may keep the
+    // pipe open.
     let _ = said.map(|said| said.recv_timeout(PATIENCE));
     result
 }
 
-/// Passes the lines of a stream on, from a thread of its own; tells when the stream has ended.
+/// Forwards lines from a background thread. The returned channel signals the end of the stream.
 fn listen(
     stderr: ChildStderr,
     mut hear: impl FnMut(String) + Send + 'static,
@@ -81,20 +77,20 @@ fn listen(
         let mut lines = Lines::default();
         let mut stderr = stderr;
         let mut chunk = [0; 4096];
-        // Read to its end, whatever is passed on: nobody is to wait for a full pipe.
+        // Keep reading past the limits so that the program never blocks on a full pipe.
         while let Ok(read @ 1..) = stderr.read(&mut chunk) {
             for byte in chunk.iter().take(read) {
                 lines.take(*byte, &mut hear);
             }
         }
         lines.end(&mut hear);
-        // Nobody listens any more once patience was over.
+        // The receiver is gone after a timeout.
         let _ = tell.send(());
     });
     told
 }
 
-/// Cuts a stream into lines, and both to what is bearable.
+/// Splits a stream into lines, limiting their number and length.
 #[derive(Default)]
 struct Lines {
     line: Vec<u8>,
@@ -132,17 +128,19 @@ fn read(
 ) -> Result<Zeroizing<Vec<u8>>, ChildError> {
     let (tell, told) = mpsc::channel();
     let Some(stdout) = child.stdout.take() else {
-        return Err(ChildError::Io(io::Error::other("it has no output")));
+        return Err(ChildError::Io(io::Error::other(
+            "standard output is not connected",
+        )));
     };
     std::thread::spawn(move || {
-        // One buffer of the final size: growing would leave copies of a secret behind.
+        // Allocate once: growing the buffer would leave copies of a secret in memory.
         let size = usize::try_from(most).unwrap_or(0).saturating_add(2);
         let mut bytes = Zeroizing::new(Vec::with_capacity(size));
         let read = stdout
             .take(most.saturating_add(1))
             .read_to_end(&mut bytes)
             .map(|_| bytes);
-        // Nobody listens any more once the deadline has passed.
+        // The receiver is gone after a timeout.
         let _ = tell.send(read);
     });
     let left = deadline.saturating_sub(began.elapsed());

@@ -1,5 +1,4 @@
-//! What every command starts from: where the mesh is, who asks, and where its store lies. How that is opened stands in `opened`, which
-//! machines somebody means in `naming`.
+//! The state shared by all commands: output streams, mesh and store locations, and the operator's identity.
 
 mod identity;
 mod naming;
@@ -29,16 +28,16 @@ pub(super) use opened::is_missing;
 pub use opened::{Reading, Writing};
 pub(super) use under_way::UnderWay;
 
-/// What every command starts from.
+/// The state shared by all commands.
 #[derive(Debug)]
 pub struct Context {
-    /// The streams.
+    /// The output streams.
     pub ui: Ui,
     /// `--yes`.
     pub yes: bool,
-    /// When the command began.
+    /// The command's start time.
     pub started: Timestamp,
-    /// The day here: holds end on their day.
+    /// The local date, which decides whether a hold has expired.
     pub today: jiff::civil::Date,
     /// The command as typed, for the journal.
     pub typed: String,
@@ -46,18 +45,18 @@ pub struct Context {
     store_dir: Option<PathBuf>,
     identity: IdentityLoader,
     interrupted: Option<Arc<AtomicBool>>,
-    /// The machines whose send is under way, as a thread that is told to quit sees them.
+    /// The sends in progress, shared with the signal handler.
     pub(super) under_way: UnderWay,
 }
 
-/// The folder of the store that $GRID_STORE names. An empty one names none: so a CI job sets a variable that nobody gave a value.
+/// The directory in `$GRID_STORE`. An empty value counts as unset, because CI systems often export empty variables.
 pub(super) fn named_store() -> Option<PathBuf> {
     let named = std::env::var_os("GRID_STORE").filter(|named| !named.is_empty());
     named.map(PathBuf::from)
 }
 
 impl Context {
-    /// From the global arguments and the environment.
+    /// Builds the context from the global arguments and the environment.
     #[must_use]
     pub fn new(global: &GlobalArgs, typed: String) -> Self {
         let mut ui = Ui::new(global.color);
@@ -73,7 +72,7 @@ impl Context {
             started: Timestamp::now(),
             today: jiff::ZonedDateTime::now().date(),
             typed,
-            // As an empty $GRID_STORE, an empty $GRID_MESH names none.
+            // An empty $GRID_MESH counts as unset.
             mesh_dir: global
                 .mesh
                 .clone()
@@ -85,23 +84,24 @@ impl Context {
         }
     }
 
-    /// The same for a mesh in another folder, with its own store and this identity.
+    /// Switches to the mesh in `folder`, with its default store and the given identity.
     pub(super) fn enter(&mut self, folder: &Utf8Path, identity: &Utf8Path) {
         self.mesh_dir = Some(folder.to_owned());
         self.store_dir = None;
         self.identity = IdentityLoader::new(Some(identity.to_string()), None);
     }
 
-    /// Notes Ctrl-C from now on: whatever looks at this gate starts nothing any more. A second one quits.
+    /// Installs the Ctrl-C handler. The first interrupt closes the returned gate; the second exits.
     ///
     /// # Errors
-    /// When the system refuses.
+    /// Fails if the handler cannot be installed.
     pub(super) fn gate(&mut self) -> Result<Gate, CommandError> {
         let flag = match &self.interrupted {
             Some(flag) => Arc::clone(flag),
             None => {
                 let line = Line::new().look(Look::Warn, "interrupted: ").plain(
-                    "no further machine is sent to, and the sends under way are finished; once more to quit at once, which leaves those uncertain until the next push asks them",
+                    "finishing the sends in progress and starting no new ones; interrupt again to quit now, which \
+                     leaves those machines uncertain until the next push",
                 );
                 let (tell, under_way) = (self.ui.last_teller(), self.under_way.clone());
                 let quits = move || {
@@ -112,7 +112,7 @@ impl Context {
                     tell(&line);
                 };
                 let flag = interrupt::note(self.ui.announcement(line), quits).map_err(|error| {
-                    CommandError::failed(format!("signals cannot be noted: {error}"))
+                    CommandError::failed(format!("failed to install the signal handler: {error}"))
                 })?;
                 self.interrupted = Some(Arc::clone(&flag));
                 flag
@@ -121,21 +121,21 @@ impl Context {
         Ok(Gate::shut_by(flag))
     }
 
-    /// Begins a further command in the same process.
+    /// Starts another command in the same process.
     pub(super) fn begin(&mut self, typed: &str) {
         self.started = Timestamp::now();
         self.typed = typed.to_owned();
     }
 
-    /// The folder of the declaration; see [`folder::find`].
+    /// The declaration's directory: the given one, or the nearest one upwards that has a `mesh.toml`.
     ///
     /// # Errors
-    /// When there is none.
+    /// Fails if no declaration is found.
     pub fn folder(&self) -> Result<Utf8PathBuf, CommandError> {
         folder::find(self.mesh_dir.as_deref())
     }
 
-    /// Says where $GRID_MESH names another mesh than the one of the current folder: it may be left from a try.
+    /// Warns if `$GRID_MESH` overrides the current directory's mesh, as it may after `grid try`.
     pub(super) fn tell_of_another_mesh(&mut self) {
         let named = self.mesh_dir.as_deref();
         if let Some(text) = named.and_then(exported::another_mesh) {
@@ -143,7 +143,7 @@ impl Context {
         }
     }
 
-    /// Whether a folder of a mesh was named, by `--mesh` or $GRID_MESH.
+    /// Whether `--mesh` or `$GRID_MESH` was given.
     #[must_use]
     pub fn names_a_mesh(&self) -> bool {
         self.mesh_dir.is_some()
@@ -152,14 +152,14 @@ impl Context {
     /// Reads and checks the declaration.
     ///
     /// # Errors
-    /// When there is none, or it is wrong.
+    /// Fails if the declaration is missing or invalid.
     pub fn load(&self) -> Result<(Utf8PathBuf, Loaded), CommandError> {
         let folder = self.folder()?;
         let loaded = mesh::load(&folder)?;
         Ok((folder, loaded))
     }
 
-    /// Where the store of the declaration in `folder` lies.
+    /// The store directory for the declaration in `folder`.
     #[must_use]
     pub fn place(&self, folder: &Utf8Path) -> Place {
         match &self.store_dir {
@@ -168,19 +168,19 @@ impl Context {
         }
     }
 
-    /// Who holds the lock of the mesh just now, without waiting for it or taking it.
+    /// The current holder of the mesh lock. Neither waits for the lock nor acquires it.
     #[must_use]
     pub fn running(&self, folder: &Utf8Path) -> Option<Holder> {
         running(&self.place(folder))
     }
 
-    /// This process, as others see it.
+    /// The lock record that describes this process.
     #[must_use]
     pub fn holder(&self, what: &str) -> Holder {
         Holder::here(&who::user(), what, self.started)
     }
 
-    /// The operator's identity, for the store at `place`, if there is one.
+    /// Loads the identity. If the store exists, a failure gets a hint about restoring the identity.
     fn identity_for(&self, place: &Place) -> Result<Identity, CommandError> {
         self.identity.find().map_err(|error| {
             if place.path().exists() {
@@ -194,12 +194,12 @@ impl Context {
     /// The operator's identity.
     ///
     /// # Errors
-    /// When there is none.
+    /// Fails if the identity cannot be loaded.
     pub fn identity(&self) -> Result<Identity, CommandError> {
         Ok(self.identity.find()?)
     }
 
-    /// The sources of a declaration. `sealed_for`: who may open its store.
+    /// The sources of a declaration. `sealed_for` lists the store's recipients.
     #[must_use]
     pub fn sources(
         &self,

@@ -1,4 +1,4 @@
-//! Variables that name a mesh, or an identity for it, and may be left from another one: `grid try` has people export both.
+//! Detects `$GRID_MESH` and `$GRID_IDENTITY` values left over from another mesh, typically after `grid try`.
 
 use std::path::{Path, PathBuf};
 
@@ -8,23 +8,23 @@ use zeroize::Zeroizing;
 use super::folder;
 use crate::store::Identity;
 
-/// How the folder of a `grid try` begins that nobody named.
+/// The name prefix of the default `grid try` directory.
 pub(super) const TRIAL: &str = "grid-try-";
-/// Ends a try in the shell that it was exported to.
+/// The shell command that leaves a trial mesh.
 pub(super) const UNSET: &str = "unset GRID_MESH GRID_IDENTITY";
 
-/// Whether $GRID_MESH names this folder: then nobody typed `--mesh`.
+/// Whether `folder` is the value of `$GRID_MESH`.
 pub(super) fn names_mesh(folder: &Utf8Path) -> bool {
     std::env::var_os("GRID_MESH").is_some_and(|named| named == folder.as_str())
 }
 
-/// The file that $GRID_IDENTITY names; none where it is the key itself.
+/// The path in `$GRID_IDENTITY`, or `None` if the value is the key itself.
 pub(super) fn identity() -> Option<PathBuf> {
     let named = Zeroizing::new(std::env::var("GRID_IDENTITY").ok()?);
     Identity::file_named(&named).map(Path::to_owned)
 }
 
-/// What has grid forget the mesh in `folder`, which $GRID_MESH names: an identity that lies elsewhere may be meant.
+/// The shell command that deselects the mesh in `folder`. Keeps an identity stored elsewhere, which may be intended.
 pub(super) fn unset(folder: &Utf8Path) -> &'static str {
     match identity() {
         Some(path) if path.starts_with(folder) => UNSET,
@@ -32,13 +32,13 @@ pub(super) fn unset(folder: &Utf8Path) -> &'static str {
     }
 }
 
-/// Whether a file goes with the temporary ones, or with the folder of a try.
+/// Whether a file is in the temporary directory or a `grid try` directory.
 pub(super) fn is_temporary(path: &Path) -> bool {
     let is_trial = |part: &std::ffi::OsStr| part.to_string_lossy().starts_with(TRIAL);
     path.starts_with(std::env::temp_dir()) || path.iter().any(is_trial)
 }
 
-/// What is said where $GRID_MESH names `named`, and whoever types is in the folder of another mesh.
+/// The warning for when `$GRID_MESH` overrides a different mesh in the current directory.
 pub(super) fn another_mesh(named: &Utf8Path) -> Option<String> {
     if !names_mesh(named) {
         return None;
@@ -46,7 +46,7 @@ pub(super) fn another_mesh(named: &Utf8Path) -> Option<String> {
     let (here, there) = (folder::find(None).ok()?, folder::find(Some(named)).ok()?);
     (there.canonicalize().ok()? != here.canonicalize().ok()?).then(|| {
         format!(
-            "$GRID_MESH names {named}, and not the mesh of this folder: `{}` has grid take this one",
+            "using {named} from $GRID_MESH; run `{}` to use the mesh in the current directory",
             unset(named)
         )
     })

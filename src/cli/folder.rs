@@ -1,62 +1,61 @@
-//! Where the declaration lies.
+//! Locates the declaration's directory.
 
 use camino::{Utf8Path, Utf8PathBuf};
 
 use super::exit::{CommandError, Exit};
 use super::exported;
 
-/// The folder of the declaration: the one that is named, else the current one or the nearest parent with a `mesh.toml`.
+/// Returns the given directory, or else the current one or its nearest parent with a `mesh.toml`.
 ///
 /// # Errors
-/// When there is none, or no file stands in the place of its `mesh.toml`.
+/// Fails if no directory is found or its `mesh.toml` is not a file.
 pub(super) fn find(named: Option<&Utf8Path>) -> Result<Utf8PathBuf, CommandError> {
     let folder = match named {
         Some(folder) => is_folder(folder)?.to_owned(),
         None => nearest()?,
     };
-    // Shown as the declaration's own errors name it.
+    // Print the path as declaration errors do.
     let declaration = folder.join("mesh.toml");
     is_a_file(declaration.strip_prefix(".").unwrap_or(&declaration))?;
     Ok(folder)
 }
 
-/// Refuses what is named and is no folder, or which $GRID_MESH names and has no declaration.
+/// Requires a directory. One from `$GRID_MESH` must also contain a declaration.
 fn is_folder(folder: &Utf8Path) -> Result<&Utf8Path, CommandError> {
     let is_exported = exported::names_mesh(folder);
     let by = if is_exported {
-        "$GRID_MESH names "
+        "$GRID_MESH="
     } else {
         "--mesh "
     };
     let what = match folder.file_name() {
-        _ if !folder.exists() => "there is no folder",
-        _ if folder.is_dir() && is_exported && !is_there(folder) => "there is no mesh.toml in it",
+        _ if !folder.exists() => "no such directory",
+        _ if folder.is_dir() && is_exported && !is_there(folder) => "mesh.toml not found",
         _ if folder.is_dir() => return Ok(folder),
-        Some("mesh.toml") => "name the folder that it lies in, not the file",
-        _ => "not a folder, but a file",
+        Some("mesh.toml") => "expected the directory that contains this file",
+        _ => "not a directory",
     };
     let error = CommandError::usage(format!("{by}{folder}: {what}"));
     Err(if is_exported {
         error.hint(format!(
-            "`{}` has grid take the mesh of the folder that you are in; or have $GRID_MESH name the folder of a mesh.toml",
+            "run `{}` to use the current directory, or set $GRID_MESH to a directory that contains mesh.toml",
             exported::unset(folder)
         ))
     } else {
-        error.hint("`--mesh DIR`, or $GRID_MESH, names the folder of a mesh.toml; `grid init DIR` makes one")
+        error.hint("pass a directory that contains mesh.toml to `--mesh`, or create one with `grid init DIR`")
     })
 }
 
-/// The current folder, or the nearest above it that has a `mesh.toml`.
 fn nearest() -> Result<Utf8PathBuf, CommandError> {
     let here = std::env::current_dir()
-        .map_err(|e| CommandError::failed(format!("the current folder is gone: {e}")))?;
+        .map_err(|e| CommandError::failed(format!("failed to get the current directory: {e}")))?;
     let here = Utf8PathBuf::from_path_buf(here).map_err(|path| {
-        CommandError::failed(format!("{}: its name is not UTF-8", path.display()))
+        CommandError::failed(format!("{}: path is not valid UTF-8", path.display()))
     })?;
     here.ancestors()
         .find(|folder| is_there(folder))
         .map(|folder| {
-            // Shown as it is from here, where it is here.
+            // Keeps paths in messages short.
             if folder == here {
                 Utf8PathBuf::from(".")
             } else {
@@ -66,31 +65,30 @@ fn nearest() -> Result<Utf8PathBuf, CommandError> {
         .ok_or_else(|| {
             CommandError::new(
                 Exit::Declaration,
-                anyhow::anyhow!("there is no mesh.toml in this folder, nor in one above it"),
+                anyhow::anyhow!("mesh.toml not found in the current directory or any parent"),
             )
-            .hint("`grid init` makes one, `--mesh DIR` names another folder, `grid try` shows what grid does")
+            .hint("create a mesh with `grid init`, select one with `--mesh DIR`, or run `grid try` for a demo")
         })
 }
 
-/// Whether anything stands in the place of the declaration.
+/// Whether `mesh.toml` exists, even as a directory or broken link.
 fn is_there(folder: &Utf8Path) -> bool {
     folder.join("mesh.toml").symlink_metadata().is_ok()
 }
 
-/// Refuses what stands in the place of a file of a mesh and is none. Nothing may stand there.
+/// Accepts a path that is a file or does not exist.
 ///
 /// # Errors
-/// When it is a folder, or a link that leads nowhere.
+/// Fails for a directory or a broken symbolic link.
 pub(super) fn is_a_file(path: &Utf8Path) -> Result<(), CommandError> {
     let what = if path.is_dir() {
-        "a folder, and no file"
+        "a directory, not a file"
     } else if path.is_symlink() && !path.exists() {
-        "a link to what is not there"
+        "a broken symbolic link"
     } else {
         return Ok(());
     };
     let error = anyhow::anyhow!("{path} is {what}");
-    Err(CommandError::new(Exit::Declaration, error).hint(
-        "move it away and put your file in its place; if you have none, `grid init` writes one",
-    ))
+    Err(CommandError::new(Exit::Declaration, error)
+        .hint("move it aside, then restore the file or create one with `grid init`"))
 }

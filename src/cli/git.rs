@@ -1,5 +1,4 @@
-//! Where a declaration stands in git: the branch and the commit, if it is in a repository and git answers in time; and how that commit stands to
-//! another one.
+//! Queries git for the declaration's branch and commit, and for the relation between two commits.
 
 mod repository;
 
@@ -15,17 +14,16 @@ use super::child;
 use crate::push::Kinship;
 use crate::store::GitCommit;
 
-/// How long git may take: a push goes on without its answer.
+/// After this time a push continues without git information.
 const DEADLINE: Duration = Duration::from_secs(2);
-/// The most that it may list.
 const MOST: u64 = 1024 * 1024;
 
-/// A place in a git repository.
+/// The checked-out branch and commit.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GitPlace {
-    /// The branch; absent: none is checked out.
+    /// The branch, or `None` for a detached HEAD.
     pub branch: Option<String>,
-    /// The commit, and whether files of the declaration's folder differ from it.
+    /// The commit, and whether the declaration's directory has uncommitted changes.
     pub commit: GitCommit,
 }
 
@@ -42,7 +40,7 @@ impl std::fmt::Display for GitPlace {
     }
 }
 
-/// Asks git about `folder`; `None` where it has nothing to say.
+/// The checkout that contains `folder`. `None` outside a repository, before the first commit, or if git fails.
 #[must_use]
 pub fn place(folder: &Utf8Path) -> Option<GitPlace> {
     let asked = [
@@ -56,7 +54,7 @@ pub fn place(folder: &Utf8Path) -> Option<GitPlace> {
     parse(&ask(folder, &asked)?)
 }
 
-/// How the commit `ours` stands to `theirs`; `None` where git cannot know, as in a shallow clone.
+/// The relation of commit `ours` to `theirs`, or `None` if git cannot determine it, as in a shallow clone.
 #[must_use]
 pub fn kinship(folder: &Utf8Path, ours: &str, theirs: &str) -> Option<Kinship> {
     let is_there = format!("{theirs}^{{commit}}");

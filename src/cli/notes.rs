@@ -1,5 +1,6 @@
-//! What is right in the declaration and worth a second look: `grid check` says all of it, and a push that of a service whose command
-//! failed.
+//! Lints for declarations that are valid but probably mistaken. None is an error, because each pattern can be intended.
+//!
+//! `grid check` prints all notes. A push prints those of services whose commands failed.
 
 mod bare_name;
 mod not_executable;
@@ -23,24 +24,22 @@ use crate::mesh::{
 };
 use crate::words::{Command, NodeName, ServiceName, nearest};
 
-/// Of so many services it is looked whether their names are misspelt.
+/// Limits the misspelling check, which compares each candidate with every service name.
 const MOST_LOOKED_AT: usize = 16;
 
-/// The ends of names that templates have.
 const TEMPLATE_ENDS: [&str; 3] = ["j2", "jinja", "jinja2"];
 
-/// What stands between commands in a line of shell.
 const SHELL_WORDS: [&str; 8] = ["&&", "||", "|", ";", "&", ">", ">>", "<"];
 
-/// A sentence each.
+/// Runs every lint and returns one message per finding.
 pub(super) fn of(folder: &Utf8Path, loaded: &Loaded) -> Vec<String> {
     let mesh = &loaded.mesh;
     let mut notes: Vec<String> = gossip(mesh).map(str::to_owned).into_iter().collect();
     notes.extend(not_by_our_unit(mesh));
     for (file, nodes) in keys_not_here(folder, mesh) {
-        // No error: who checks need not be who pushes.
+        // The push may run on another host that has the key.
         notes.push(format!(
-            "`identity` of {}: {file} does not exist, so a push from here logs in there only by another key",
+            "`identity` of {}: {file} does not exist, so a push from this host needs another SSH key",
             list(nodes)
         ));
     }
@@ -92,7 +91,7 @@ pub(super) fn folded<'a>(
     by_lint.into_values().filter_map(fold).collect()
 }
 
-/// Services on no machine, which a push says nothing of, and who waits for them. No error: they may be assigned later.
+/// Unassigned services, which a push silently skips, and the consumers that wait for them.
 fn nowhere(mesh: &Mesh, told: &BTreeMap<&ServiceName, String>) -> Vec<String> {
     if mesh.nodes.is_empty() {
         return Vec::new();
@@ -117,25 +116,24 @@ fn nowhere(mesh: &Mesh, told: &BTreeMap<&ServiceName, String>) -> Vec<String> {
             "wait"
         };
         notes.push(format!(
-            "{provider} is on no machine, so {} {wait} for it: `grid assign {provider} NODE` puts it on one",
+            "{provider} is not assigned to a machine, so {} {wait} for it: run `grid assign {provider} NODE`",
             list(consumers)
         ));
     }
     match others.as_slice() {
         [] => {}
         [one] => notes.push(format!(
-            "{one} is on no machine: `grid assign {one} NODE` puts it on one"
+            "{one} is not assigned to a machine: run `grid assign {one} NODE`"
         )),
         several => notes.push(format!(
-            "{} are on no machine: `grid assign SERVICE NODE` puts one on it",
+            "{} are not assigned to a machine: run `grid assign SERVICE NODE`",
             some_of(several)
         )),
     }
     notes
 }
 
-/// Services of which there is but a table below theirs, as `[[services.NAME.files]]` is, and whose name is near that of one that is on
-/// a machine: it is misspelt there. No error: the rest may follow.
+/// Services declared only by a subtable such as `[[services.NAME.files]]`, with a name close to an assigned service's.
 fn misspelt(loaded: &Loaded) -> BTreeMap<&ServiceName, String> {
     let services = &loaded.mesh.services;
     let is_consumed = |name: &ServiceName| {
@@ -146,7 +144,6 @@ fn misspelt(loaded: &Loaded) -> BTreeMap<&ServiceName, String> {
         .values()
         .filter(|service| loaded.headless.contains(&service.name) && is_a_piece(service));
     let on_some = || services.values().filter(|s| !s.nodes.is_empty());
-    // Each is a walk over all names.
     let pieces = pieces
         .filter(|s| !is_consumed(&s.name))
         .take(MOST_LOOKED_AT);
@@ -155,14 +152,14 @@ fn misspelt(loaded: &Loaded) -> BTreeMap<&ServiceName, String> {
             let name = &service.name;
             let near = nearest(name.as_str(), on_some().map(|other| other.name.as_str()))?;
             let text = format!(
-                "{name} is on no machine, and nobody consumes it: did you mean {near}? Else `grid assign {name} NODE` puts it on one"
+                "{name} is not assigned to a machine and has no consumers: did you mean {near}? Otherwise run `grid \
+                 assign {name} NODE`"
             );
             Some((name, text))
         })
         .collect()
 }
 
-/// Whether a service says neither where it is nor what it does.
 fn is_a_piece(service: &Service) -> bool {
     service.nodes.is_empty()
         && service.provides.is_none()
@@ -170,63 +167,63 @@ fn is_a_piece(service: &Service) -> bool {
         && commands(service).is_empty()
 }
 
-/// The name of a program without its folder.
+/// The base name of a program.
 fn program(word: &str) -> &str {
     word.rsplit('/').next().unwrap_or(word)
 }
 
-/// Commands that read as if a shell read them, and are run as they are. No error: a program may be called anything.
+/// Commands that use shell syntax although they run without a shell.
 fn read_by_no_shell(commands: &[Declared<'_>]) -> Vec<String> {
     let like_a_line = commands.iter().filter_map(like_a_line);
     let filled_in = commands.iter().filter_map(not_filled_in::by_a_shell);
     like_a_line.chain(filled_in).collect()
 }
 
-/// One that has several words in one, or what stands between commands.
+/// Detects several arguments in one string, and shell operators.
 fn like_a_line((key, of, command): &Declared<'_>) -> Option<String> {
     let words = command.words();
     let first = words.first().map_or("", String::as_str);
-    // `find` has a use of its own for `;`.
+    // `find -exec` takes `;` as an argument.
     let finds = words.iter().any(|word| word.starts_with("-exec"));
     let between = |word: &&String| SHELL_WORDS.contains(&word.as_str()) && !finds;
     let told = if first.contains(char::is_whitespace) {
-        format!("is the program \"{first}\", white space and all")
+        format!("uses \"{first}\" as the program name, including the whitespace")
     } else if let Some(word) = not_filled_in::own(words).find(is_script_with_words) {
-        format!("names one file \"{word}\", white space and all")
+        format!("uses \"{word}\" as one file name, including the whitespace")
     } else if let Some(word) = words.iter().find(between) {
-        format!("gives `{first}` the word \"{word}\", which no shell reads")
+        format!("passes \"{word}\" to `{first}` as a literal argument")
     } else {
         return None;
     };
     Some(format!(
-        "`{key}` of {of} {told}: each word stands in quotes of its own, and a line of shell is [\"sh\", \"-c\", \"…\"]"
+        "`{key}` of {of} {told}: commands run without a shell, so write one string per argument or use [\"sh\", \
+         \"-c\", \"…\"]"
     ))
 }
 
-/// Whether a word is a file of the release with what it is to be given.
+/// Whether one string holds both a script path and its arguments.
 fn is_script_with_words(word: &&String) -> bool {
     let (path, _) = word.split_once(' ').unwrap_or_default();
     path.starts_with("{release}/") || path.ends_with(".sh")
 }
 
-/// Commands that ask for what a template has. No error: the braces may be another program's.
+/// Commands that contain template expressions, which are not rendered.
 fn in_braces(service: &Service) -> Vec<String> {
     let commands = commands(service).into_iter();
     let asks = commands
         .filter(|(_, _, command)| command.words().iter().any(|word| asks_as_a_template(word)));
     asks.map(|(key, of, _)| {
         format!(
-            "`{key}` of {of} is run as it stands, with what is in braces: what a template has goes into a file, in `files`, which the \
-             command reads; an account stands in `bindings/` beside it"
+            "`{key}` of {of} contains a template expression, but commands are not rendered: read the value from a \
+             template in `files`, or credentials from `bindings/`"
         )
     })
     .collect()
 }
 
-/// A command of the declaration: its key, the table that this stands in, and what it is.
+/// A command's key, its owner as shown in messages, and the command.
 type Declared<'a> = (&'static str, String, &'a Command);
 
-/// The commands that print secrets.
 fn of_secrets(mesh: &Mesh) -> Vec<Declared<'_>> {
     let commands = mesh.secrets.iter();
     commands
@@ -239,7 +236,7 @@ fn of_secrets(mesh: &Mesh) -> Vec<Declared<'_>> {
         .collect()
 }
 
-/// The commands of a service and of what it provides.
+/// A service's commands, including those in `provides`.
 fn commands(service: &Service) -> Vec<Declared<'_>> {
     let own = [
         ("test", &service.test),
@@ -261,13 +258,13 @@ fn commands(service: &Service) -> Vec<Declared<'_>> {
     all
 }
 
-/// Files that read like a template, or are named like one, and are sent as they are. No error: they may be another program's.
+/// Files that look like templates, by content or extension, but are sent unrendered.
 fn not_rendered(service: &Service) -> Vec<String> {
     let name = &service.name;
     let note = |file: &FileDeclaration| match &file.content {
         FileContent::Inline(text) if reads_like_one(text) => Some(format!(
-            "`content` of {} of {name} is sent as it is, with what stands in braces: what is to be rendered stands in a file that \
-             `template` names",
+            "`content` of {} of {name} contains a template expression but is not rendered: move the text to a file \
+             and use `template`",
             shown(&file.path)
         )),
         FileContent::Source(path)
@@ -276,7 +273,7 @@ fn not_rendered(service: &Service) -> Vec<String> {
                 .is_some_and(|end| TEMPLATE_ENDS.contains(&end)) =>
         {
             Some(format!(
-                "`source = \"{path}\"` of {name} is sent as it is: `template = \"{path}\"` renders it"
+                "`source = \"{path}\"` of {name} is not rendered: use `template = \"{path}\"` to render it"
             ))
         }
         FileContent::Inline(_) | FileContent::Source(_) | FileContent::Template(_) => None,
@@ -291,7 +288,7 @@ fn shown(path: &FilePath) -> &str {
     }
 }
 
-/// The key files of machines that are not on this one.
+/// The SSH key files that are missing on the controller, with the machines that use each.
 fn keys_not_here<'a>(
     folder: &Utf8Path,
     mesh: &'a Mesh,

@@ -1,7 +1,6 @@
-//! Asks on the terminal for the passphrase of a key: without an echo, and no longer than it may take.
+//! Prompts for a passphrase on the terminal, with echo disabled and a timeout.
 //!
-//! Whatever happens, the terminal gets its settings back: also at Ctrl-C, which is read as a key here and passed on as
-//! the signal that it is once they are back.
+//! Terminal settings are always restored. Ctrl-C is read as input and raised as SIGINT after restoring them.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read as _, Write as _};
@@ -20,19 +19,18 @@ use super::ui::{Bars, clean, meanwhile};
 use crate::delivery::{AskPassphrase, Gate};
 use crate::words::Secret;
 
-/// How long a signal to this process may take until it is noted, in milliseconds.
+/// The time to wait for the signal handler to run.
 const NOTED_WITHIN: usize = 1000;
-/// The longest passphrase, in bytes.
 const LONGEST: usize = 1024;
 
-/// The terminal that this process belongs to.
+/// The controlling terminal.
 pub(super) struct Terminal {
     bars: Arc<Bars>,
     gate: Gate,
 }
 
 impl Terminal {
-    /// Asks between these bars, and nobody once the gate is shut.
+    /// Prompts hide `bars`, and are skipped once `gate` is closed.
     pub(super) fn new(bars: Arc<Bars>, gate: Gate) -> Self {
         Self { bars, gate }
     }
@@ -59,7 +57,7 @@ impl AskPassphrase for Terminal {
             Ok(Read::Line(secret)) => Some(secret),
             Ok(Read::Nothing) | Err(_) => None,
             Ok(Read::Interrupted) => {
-                // Noted by whoever handles it; a signal is noted at once, but on whichever thread.
+                // The handler may run on another thread, so wait until it closes the gate.
                 let _ = kill_process(getpid(), Signal::INT);
                 for _ in 0..NOTED_WITHIN {
                     if self.gate.is_shut() {
@@ -73,14 +71,13 @@ impl AskPassphrase for Terminal {
     }
 }
 
-/// What a person did.
 enum Read {
     Line(Secret),
     Nothing,
     Interrupted,
 }
 
-/// A terminal that shows nothing of what is typed; as it was before once this goes.
+/// Disables echo until dropped.
 struct Quiet<'a> {
     terminal: &'a File,
     before: Termios,
@@ -102,7 +99,7 @@ impl<'a> Quiet<'a> {
 
 impl Drop for Quiet<'_> {
     fn drop(&mut self) {
-        // A terminal that is gone needs no settings.
+        // Fails only if the terminal was closed.
         let _ = tcsetattr(self.terminal, OptionalActions::Flush, &self.before);
         let _ = (&mut &*self.terminal).write_all(b"\r\n");
     }
@@ -110,7 +107,7 @@ impl Drop for Quiet<'_> {
 
 fn read(question: &str, until: Instant) -> io::Result<Read> {
     let terminal = OpenOptions::new().read(true).write(true).open("/dev/tty")?;
-    // In the background the system would stop this process.
+    // A background process would be stopped for using the terminal.
     if tcgetpgrp(&terminal)? != getpgrp() {
         return Ok(Read::Nothing);
     }

@@ -1,8 +1,8 @@
-//! The operator's sources as files, commands and variables (DESIGN.md, section 2).
+//! Reads templates, files and secrets on the controller.
 //!
-//! Invariant: each is read once a push, so that all machines of one push are composed of the same bytes. What
-//! changes after that fails the machine that it is sent to, by name.
-//! Threat: the value of a secret is in no error, and `$GRID_IDENTITY` goes to no command.
+//! Each source is read once per push, so all machines are composed from the same bytes. If a large file changes after
+//! it is hashed, sending it fails with an error that names it. Secret values never appear in errors, and commands do
+//! not inherit `$GRID_IDENTITY`.
 
 mod sealed;
 mod secret;
@@ -22,27 +22,25 @@ use crate::mesh::SecretSource;
 use crate::store::{Identity, IdentityError};
 use crate::words::{Digest, Secret, SecretName};
 
-/// The largest template, in bytes.
 const TEMPLATE_MOST: u64 = 4 * 1024 * 1024;
 
-/// How the identity is come by; only where an age file asks for it.
+/// Loads the identity. Called only when an age file needs it.
 pub type FindIdentity = Box<dyn Fn() -> Result<Identity, IdentityError> + Send + Sync>;
 
-/// Who is told what the command of a secret says on its standard error: the secret's name, and a line as it came.
+/// Receives a secret's name and each unsanitized line of its command's standard error.
 pub type Hear = Arc<dyn Fn(&SecretName, &str) + Send + Sync>;
 
-/// Sources below the folder of a declaration.
+/// Sources resolved relative to a declaration's directory.
 pub struct FsSources {
     folder: Utf8PathBuf,
     secrets: BTreeMap<SecretName, SecretSource>,
     identity: FindIdentity,
-    /// The public keys of those who may open the store.
+    /// The public keys of the store's recipients.
     sealed_for: Vec<String>,
     hear: Hear,
     read: Mutex<Read>,
 }
 
-/// What was read so far.
 #[derive(Default)]
 struct Read {
     templates: BTreeMap<Utf8PathBuf, Result<String, SourceError>>,
@@ -74,15 +72,14 @@ impl FsSources {
         }
     }
 
-    /// The same, where somebody is told what the commands of secrets say besides.
+    /// Sets the handler for the standard error of secret commands.
     #[must_use]
     pub fn heard_by(mut self, hear: Hear) -> Self {
         self.hear = hear;
         self
     }
 
-    /// The same, where the holders of these public keys may open the store: what is said of a sealed file then shuts out none of
-    /// them.
+    /// Sets the public keys of the store's recipients, so that suggested `age` commands include all of them.
     #[must_use]
     pub fn sealed_for(mut self, keys: Vec<String>) -> Self {
         self.sealed_for = keys;
@@ -96,10 +93,10 @@ impl FsSources {
             remedy: None,
         };
         let full = self.folder.join(path);
-        // Asked first: to open a pipe would wait for its writer.
+        // Check first, because opening a FIFO would block.
         let metadata = std::fs::metadata(&full).map_err(|e| error(e.to_string()))?;
         if !metadata.is_file() {
-            return Err(error("it is not a regular file".to_owned()));
+            return Err(error("not a regular file".to_owned()));
         }
         let file = File::open(&full).map_err(|e| error(e.to_string()))?;
         Ok((file, metadata.len()))
@@ -112,7 +109,7 @@ impl FsSources {
             remedy: None,
         };
         let (file, size) = self.open(path)?;
-        let too_large = || error(format!("it has more than {most} bytes"));
+        let too_large = || error(format!("file exceeds the limit of {most} bytes"));
         if size > most {
             return Err(too_large());
         }
@@ -132,7 +129,7 @@ impl FsSources {
         let bytes = self.read_at_most(path, TEMPLATE_MOST)?;
         String::from_utf8(bytes.to_vec()).map_err(|_| SourceError {
             what: path.to_string(),
-            why: "a template is UTF-8 text, and this is not".to_owned(),
+            why: "template is not valid UTF-8".to_owned(),
             remedy: None,
         })
     }
@@ -160,7 +157,6 @@ impl FsSources {
     }
 }
 
-/// What is in `known` under `key`, or what `make` gives, kept.
 fn once<K: Ord + Clone, V: Clone>(
     known: &mut BTreeMap<K, V>,
     key: &K,
@@ -185,7 +181,7 @@ impl Sources for FsSources {
     fn included(&self, path: &Utf8Path) -> Result<String, SourceError> {
         let refused = || SourceError {
             what: path.to_string(),
-            why: "a template includes only files below the declaration's folder".to_owned(),
+            why: "templates can only include files below the declaration's directory".to_owned(),
             remedy: None,
         };
         let error = |e: std::io::Error| SourceError {
@@ -196,7 +192,7 @@ impl Sources for FsSources {
         if leads_out(path) {
             return Err(refused());
         }
-        // A link may lead out of it, too.
+        // A symbolic link could also escape the directory.
         let folder = self.folder.canonicalize_utf8().map_err(error)?;
         let real = folder.join(path).canonicalize_utf8().map_err(error)?;
         if !real.starts_with(&folder) {
@@ -229,7 +225,7 @@ impl Sources for FsSources {
 mod tests {
     use super::*;
 
-    /// Sources below a folder, with no identity.
+    /// Sources in a directory, without an identity.
     pub(super) fn sources(folder: &std::path::Path, secrets: &[(&str, SecretSource)]) -> FsSources {
         let folder = Utf8PathBuf::from_path_buf(folder.to_owned()).unwrap();
         let secrets = secrets

@@ -1,6 +1,6 @@
-//! Who runs grid, as claimed: for the journal, the lock and the machines' own logs. It proves nothing.
+//! Identifies the operator for the journal, the lock and machine logs. The values are not authenticated.
 
-/// The user: `$USER`, `$LOGNAME`, the name in `/etc/passwd`, or the number.
+/// The user name from `$USER`, `$LOGNAME` or `/etc/passwd`, falling back to the uid.
 #[must_use]
 pub fn user() -> String {
     let said = ["USER", "LOGNAME"]
@@ -14,7 +14,7 @@ pub fn user() -> String {
     })
 }
 
-/// The name of a user by number, in the form of passwd(5).
+/// Looks up a uid in passwd(5) text.
 fn name_in(users: &str, number: u32) -> Option<&str> {
     let number = number.to_string();
     users.lines().find_map(|line| {
@@ -24,7 +24,7 @@ fn name_in(users: &str, number: u32) -> Option<&str> {
     })
 }
 
-/// The job of a CI runner, as its own variables name it; `None`: it is no CI runner that says so.
+/// The CI job's URL, `CI` for an unrecognized CI system, or `None` outside CI.
 #[must_use]
 pub fn ci_job() -> Option<String> {
     ci_job_from(&|name| std::env::var(name).ok().filter(|value| !value.is_empty()))

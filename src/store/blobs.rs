@@ -1,23 +1,21 @@
-//! The pages of a sled database that are too large for its log (DESIGN.md, section 6).
+//! Syncs sled's blob files, which hold the pages that are too large for its log.
 //!
-//! sled puts each into a file of its own, and its log speaks of that by number. It leaves to the system when such a file gets to the
-//! disk, and its flush does not wait for that: a power cut soon after a commit would leave a log that speaks of an empty file, and
-//! with it lose the whole store. So they are put on disk here, before the log says that the commit is whole.
+//! sled's flush does not sync blobs. A power failure soon after a commit could leave the log pointing at an empty file,
+//! which loses the whole store. Blobs are therefore synced before the log marks a commit as complete.
 
 use std::cell::Cell;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// The pages of one open database.
 pub(super) struct Blobs {
     folder: PathBuf,
-    /// The number of the newest one that is on disk; each new one has a higher number.
+    /// The highest blob number synced so far. Numbers only increase.
     newest: Cell<u64>,
 }
 
 impl Blobs {
-    /// Those of a database that has just been opened.
+    /// Starts tracking a newly opened database.
     pub fn of(database: &Path) -> io::Result<Self> {
         let blobs = Self {
             folder: database.join("blobs"),
@@ -28,7 +26,7 @@ impl Blobs {
         Ok(blobs)
     }
 
-    /// Puts on disk what was written since.
+    /// Syncs the blobs written since the last call.
     pub fn sync(&self) -> io::Result<()> {
         let mut new = self.numbers()?;
         new.retain(|number| *number > self.newest.get());
@@ -38,7 +36,7 @@ impl Blobs {
         for number in new {
             match File::open(self.folder.join(number.to_string())) {
                 Ok(file) => file.sync_all()?,
-                // Another page has replaced it already.
+                // The blob has already been replaced.
                 Err(e) if e.kind() == io::ErrorKind::NotFound => {}
                 Err(e) => return Err(e),
             }

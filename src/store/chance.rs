@@ -6,15 +6,15 @@ use rand::{Rng as _, TryRng as _};
 
 use crate::words::Chance;
 
-/// Chance from the operating system. Keys, secrets and tokens come from here in the binary.
+/// The operating system's random source, used for keys, secrets and tokens.
 ///
-/// A system that gives no random bytes ends the process: to go on would be to mint secrets of zeros.
+/// Panics if the system provides no random bytes, because continuing would mint all-zero secrets.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct SystemChance;
 
 impl Chance for SystemChance {
     fn fill(&mut self, bytes: &mut [u8]) {
-        // Once more after a failure, which may be an interrupted call; the second failure ends the process.
+        // Retry once, because the call may have been interrupted.
         if SysRng.try_fill_bytes(bytes).is_err() {
             UnwrapErr(SysRng).fill_bytes(bytes);
         }

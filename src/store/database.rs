@@ -1,7 +1,7 @@
-//! sled, with its panics caught and its errors told apart (DESIGN.md, section 6).
+//! A wrapper around sled that catches its panics and classifies its errors.
 //!
-//! Threat: sled trusts its files. On some damage it panics instead of failing; a panic is caught, kept quiet, and is
-//! damage like any other. So the binary is built with unwinding panics, which is what cargo does unless told otherwise.
+//! sled panics on some corrupt files. Such a panic is silenced and reported as a damaged store, so the binary must be
+//! built with `panic = "unwind"` (the default).
 
 use std::cell::Cell;
 use std::fs::File;
@@ -15,20 +15,18 @@ use super::StoreError;
 use super::blobs::Blobs;
 use super::vault::{Changed, Each, Rows, damaged};
 
-/// sled's page cache, in bytes. Its default is 1 GiB; here everything is read once and closed.
+/// Far below sled's default of 1 GiB, because each row is read only once before the database is closed.
 const CACHE: u64 = 32 * 1024 * 1024;
-/// How long, and how often, a lock of sled's own is waited for.
+/// The timeout for sled's own file lock.
 const WAIT: Duration = Duration::from_secs(10);
 const POLL: Duration = Duration::from_millis(2);
 
-/// sled, with its panics caught and its errors told apart.
 pub(super) struct Database {
-    /// Taken out only when it is dropped.
+    /// `None` only during drop.
     sled: Option<::sled::Db>,
     blobs: Blobs,
-    /// The folder of the database.
     folder: PathBuf,
-    /// The folder of the store, for errors.
+    /// The store directory, for error messages.
     store: PathBuf,
 }
 
@@ -44,7 +42,7 @@ impl Database {
         loop {
             let sled = match caught(|| config.open()) {
                 Ok(Ok(sled)) => sled,
-                // An earlier opening of this process lets its lock go a moment after it was dropped.
+                // A handle that this process just dropped releases its lock with a short delay.
                 Ok(Err(e)) if is_locked(&e) && began.elapsed() < WAIT => {
                     std::thread::sleep(POLL);
                     continue;
@@ -52,7 +50,7 @@ impl Database {
                 Ok(Err(e)) => return Err(reading(store, e)),
                 Err(panicked) => return Err(damaged(store, panicked)),
             };
-            let blobs = Blobs::of(folder).map_err(StoreError::io("cannot read", folder))?;
+            let blobs = Blobs::of(folder).map_err(StoreError::io("failed to read", folder))?;
             return Ok(Self {
                 sled: Some(sled),
                 blobs,
@@ -69,14 +67,14 @@ impl Database {
         let sled = self
             .sled
             .as_ref()
-            .ok_or_else(|| damaged(&self.store, "it is closed"))?;
+            .ok_or_else(|| damaged(&self.store, "the database is closed"))?;
         match caught(|| act(sled)) {
             Ok(result) => result.map_err(|e| reading(&self.store, e)),
             Err(panicked) => Err(damaged(&self.store, panicked)),
         }
     }
 
-    /// Applies all changes or none; they are on disk when it returns.
+    /// Applies the batch atomically and syncs it to disk.
     pub fn apply(&self, changed: Changed) -> Result<(), StoreError> {
         let mut batch = ::sled::Batch::default();
         for (name, row) in changed {
@@ -86,19 +84,19 @@ impl Database {
             }
         }
         let Some(sled) = &self.sled else {
-            return Err(damaged(&self.store, "it is closed"));
+            return Err(damaged(&self.store, "the database is closed"));
         };
         let written = caught(|| {
             sled.apply_batch(batch)?;
-            // Until the flush, the log does not have the end of the batch, without which none of it counts.
+            // The batch only takes effect when the flush writes its end to the log.
             self.blobs.sync()?;
             sled.flush()?;
-            // sled's flush leaves the disk's own cache and the file's length to the system.
+            // sled's flush syncs neither the disk cache nor the file length.
             File::open(self.folder.join("db"))?.sync_all()?;
             Ok(())
         });
         let failed = |source| StoreError::Io {
-            doing: "cannot write the store in",
+            doing: "failed to write the store in",
             path: self.store.clone(),
             source,
         };
@@ -113,8 +111,8 @@ impl Database {
 
 impl Drop for Database {
     fn drop(&mut self) {
-        // Reading may split a page or join two, and closing writes that to the log. What was committed was flushed, or has failed
-        // already.
+        // Reads can split or merge pages, and closing logs those changes. Errors are ignored because every successful
+        // commit is already flushed.
         let _ = self.blobs.sync();
         let sled = self.sled.take();
         let _ = caught(|| drop(sled));
@@ -144,7 +142,7 @@ fn is_locked(e: &::sled::Error) -> bool {
     matches!(e, ::sled::Error::Io(e) if e.to_string().contains("could not acquire lock"))
 }
 
-/// What an error of sled means where it reads.
+/// Distinguishes system errors, such as a full disk, from damage.
 fn reading(store: &Path, e: ::sled::Error) -> StoreError {
     use io::ErrorKind::{
         OutOfMemory, PermissionDenied, QuotaExceeded, ReadOnlyFilesystem, StorageFull,
@@ -157,7 +155,7 @@ fn reading(store: &Path, e: ::sled::Error) -> StoreError {
             ) =>
         {
             StoreError::Io {
-                doing: "cannot open the store in",
+                doing: "failed to open the store in",
                 path: store.to_owned(),
                 source,
             }
@@ -166,16 +164,14 @@ fn reading(store: &Path, e: ::sled::Error) -> StoreError {
     }
 }
 
-/// What is wrong, in words of ours: sled's speak of its inside, and at length.
+/// Replaces sled's messages, which are long and describe its internals.
 fn kind_of(e: &::sled::Error) -> String {
     match e {
-        ::sled::Error::Corruption { .. } => "its database does not add up".to_owned(),
-        ::sled::Error::Io(e) => format!("its database cannot be read: {}", e.kind()),
-        ::sled::Error::Unsupported(_) => {
-            "its database is of a form that this grid does not know".to_owned()
-        }
+        ::sled::Error::Corruption { .. } => "the database is corrupt".to_owned(),
+        ::sled::Error::Io(e) => format!("failed to read the database: {}", e.kind()),
+        ::sled::Error::Unsupported(_) => "unsupported database format".to_owned(),
         ::sled::Error::CollectionNotFound(_) | ::sled::Error::ReportableBug(_) => {
-            "its database contradicts itself".to_owned()
+            "the database is inconsistent".to_owned()
         }
     }
 }
@@ -184,7 +180,7 @@ thread_local! {
     static QUIET: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Runs `act`; a panic in it is returned as its text, and prints nothing.
+/// Runs `act`, turning a panic into an error without printing it.
 fn caught<T>(act: impl FnOnce() -> T) -> Result<T, String> {
     static HOOK: Once = Once::new();
     HOOK.call_once(|| {
@@ -198,6 +194,6 @@ fn caught<T>(act: impl FnOnce() -> T) -> Result<T, String> {
     let was = QUIET.replace(true);
     let result = panic::catch_unwind(AssertUnwindSafe(act));
     QUIET.set(was);
-    // What the panic says is about sled's inside.
-    result.map_err(|_| "its database cannot be made sense of".to_owned())
+    // The panic message only describes sled's internals.
+    result.map_err(|_| "failed to parse the database".to_owned())
 }

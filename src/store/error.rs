@@ -1,4 +1,4 @@
-//! What a store refuses or fails at. Each variant is one thing for an operator to do.
+//! Store errors. Each variant calls for a different action by the operator.
 
 use std::io;
 use std::path::PathBuf;
@@ -6,116 +6,113 @@ use std::path::PathBuf;
 use super::lock::{Holder, by};
 use crate::words::Digest;
 
-/// What to do about a damaged store.
-const REMEDY: &str = "restore the folder from a backup. Without one, move it away: the next push then starts a new \
-store, for which every machine is behind and which needs --take-over to replace what the lost one sent";
+const REMEDY: &str = "restore the directory from a backup, or move it aside and push with --take-over to \
+ create a new store and redeploy every machine";
 
 /// Why a store could not be read or written.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
-    /// There is none yet.
-    #[error("there is no store at {}: the first push makes one", path.display())]
+    /// The store does not exist yet.
+    #[error("no store found at {}: the first push creates it", path.display())]
     Missing {
-        /// Where it would be.
+        /// The store directory.
         path: PathBuf,
     },
-    /// There is one where a new one was to be made.
-    #[error("there is a store at {} already", path.display())]
+    /// A store already exists where a new one was to be created.
+    #[error("a store already exists at {}", path.display())]
     Exists {
-        /// Where.
+        /// The store directory.
         path: PathBuf,
     },
-    /// Its bytes are not what was written. Exit 8.
+    /// The stored data is corrupt or incomplete. Exit code 8.
     #[error("the store at {} is damaged: {why}; {REMEDY}", path.display())]
     Damaged {
-        /// Where.
+        /// The store directory.
         path: PathBuf,
-        /// What was found.
+        /// The damage that was detected.
         why: String,
     },
-    /// The identity at hand opens none of the store's seals. Exit 8.
+    /// The operator's identity is not a recipient of the store. Exit code 8.
     #[error(
-        "the store at {} is sealed for somebody else ({}), and your identity is {identity}",
+        "the store at {} is encrypted for other recipients ({}); your identity is {identity}",
         path.display(),
         recipients.join(", ")
     )]
     SealedForOthers {
-        /// Where.
+        /// The store directory.
         path: PathBuf,
-        /// For whom, by name and public key.
+        /// The name and public key of each recipient.
         recipients: Vec<String>,
-        /// The public key of the identity at hand.
+        /// The operator's public key.
         identity: String,
     },
-    /// A record is whole, but this grid does not know its format. Exit 8.
-    #[error(
-        "{record} in the store has a format that this grid cannot read ({why}): a newer grid wrote it, use that one"
-    )]
+    /// A record is intact but has an unsupported format. Exit code 8.
+    #[error("store record {record} has an unsupported format ({why}): upgrade grid to read it")]
     Format {
         /// The record's name.
         record: String,
-        /// Which format it has, or what does not fit.
+        /// The format number, or the position of the unexpected data.
         why: String,
     },
-    /// Another process's transaction held the store too long.
-    #[error("the store at {} is in use by {} and was not free within {seconds} s: try again", path.display(), by(holder.as_deref()))]
+    /// Timed out waiting for another process's transaction.
+    #[error("timed out after {seconds} s waiting for the store at {}, which is in use by {}: try again", path.display(), by(holder.as_deref()))]
     Busy {
-        /// Where.
+        /// The store directory.
         path: PathBuf,
-        /// Who has it; `None`: it took it this instant.
+        /// The other process, or `None` if it has not written its lock record yet.
         holder: Option<Box<Holder>>,
-        /// How long was waited.
+        /// The timeout.
         seconds: u64,
     },
-    /// A commit without the mesh lock, or after `grid unlock` took it away.
-    #[error("nothing was written: the mesh lock is not held any more, somebody ran `grid unlock`")]
+    /// A commit was attempted without the mesh lock, or after `grid unlock` broke the lock.
+    #[error("nothing was written: the mesh lock was broken by `grid unlock`")]
     NotLocked,
-    /// A content beyond [`super::CONTENT_MOST`].
-    #[error("content {} has {size} bytes, more than a store keeps", digest.short())]
+    /// File content exceeds [`super::MAX_CONTENT_BYTES`].
+    #[error("content {} is too large for the store ({size} bytes)", digest.short())]
     ContentTooLarge {
-        /// Which.
+        /// The content's digest.
         digest: Digest,
         /// Its size in bytes.
         size: usize,
     },
-    /// A content whose bytes are not what its digest says.
-    #[error("content {} does not have the bytes that its digest names", digest.short())]
+    /// File content does not match its digest.
+    #[error("content {} does not match its digest", digest.short())]
     ContentDiffers {
-        /// Which.
+        /// The expected digest.
         digest: Digest,
     },
     /// A recipient's key is not an age public key.
     #[error("the key of recipient {name} is not an age public key (age1…)")]
     Recipient {
-        /// Whose.
+        /// The recipient's name.
         name: String,
     },
-    /// age could not seal the data key.
-    #[error("the data key cannot be sealed for its recipients: {why}")]
+    /// The data key could not be encrypted.
+    #[error("failed to encrypt the store's data key: {why}")]
     Wrap {
-        /// What age says.
+        /// The cause.
         why: String,
     },
-    /// The system refused.
+    /// A file operation failed.
     #[error("{doing} {}: {source}", path.display())]
     Io {
-        /// What was being done.
+        /// The start of the message, such as "failed to read".
         doing: &'static str,
-        /// To what.
+        /// The affected path.
         path: PathBuf,
-        /// What the system says.
+        /// The underlying error.
         source: io::Error,
     },
     /// A simulated failure: the commit was not applied.
     #[error("the simulated store failed")]
     Simulated,
-    /// A simulated death of the controller: nothing works until the store is opened again.
-    #[error("the simulated controller is dead")]
+    /// A simulated controller crash. Every call fails until the store is reopened.
+    #[error("the simulated controller crashed")]
     SimulatedDeath,
 }
 
 impl StoreError {
-    /// For `map_err` of a system call.
+    /// Builds an `Io` error, for use with `map_err`.
     pub(super) fn io(
         doing: &'static str,
         path: impl Into<PathBuf>,

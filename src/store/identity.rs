@@ -1,8 +1,7 @@
-//! The operator's identity: the age key that opens the store and the operator's own secret files
-//! (DESIGN.md, section 6).
+//! The operator's identity: the age key that decrypts the store and secret files.
 //!
-//! Threat: who has the identity has every secret of the mesh. The file is made 0600 in a folder 0700, is never
-//! overwritten, and neither it nor `$GRID_IDENTITY` is ever printed.
+//! The identity gives access to every secret of the mesh. Its file is created with mode 0600 in a 0700 directory and is
+//! never overwritten. The key is never printed, whether it comes from a file or `$GRID_IDENTITY`.
 
 mod protected;
 
@@ -31,82 +30,80 @@ const KEY_MARKERS: [&str; 4] = [
 ];
 /// The length of an age secret key without its prefix.
 const BARE_KEY_LENGTH: usize = 58;
-/// The most bytes of an identity file.
 const FILE_MOST: u64 = 64 * 1024;
-/// The most bytes of a secret that an age file holds.
 const SECRET_MOST: u64 = 1024 * 1024;
-/// The most bytes of such a file: armor makes it a third larger.
+/// Leaves room for ASCII armor, which adds a third to the secret's size.
 const AGE_FILE_MOST: usize = 2 * 1024 * 1024;
 
-/// Why there is no identity, or what it does not open.
+/// A failure to load an identity or to decrypt with it.
 #[derive(Debug, thiserror::Error)]
 pub enum IdentityError {
-    /// No file.
-    #[error("there is no identity at {}", path.display())]
+    /// The identity file does not exist.
+    #[error("identity file not found: {}", path.display())]
     Missing {
-        /// Where it was looked for.
+        /// The expected path.
         path: PathBuf,
     },
-    /// Others than its owner may read or write it.
+    /// The file is accessible to its group or to other users.
     #[error(
-        "{} is open to others (mode {mode:04o}), and it opens every secret of the mesh",
+        "permissions {mode:04o} for identity file {} are too open",
         path.display()
     )]
     TooOpen {
-        /// Which file.
+        /// The identity file.
         path: PathBuf,
         /// Its permission bits.
         mode: u32,
     },
-    /// Neither `$XDG_CONFIG_HOME` nor `$HOME` says where it is.
-    #[error("there is no home folder to look for an identity in")]
+    /// Neither `$XDG_CONFIG_HOME` nor `$HOME` is an absolute path.
+    #[error("failed to locate the identity file: no home directory is set")]
     NoHome,
-    /// One is there already.
-    #[error("there is an identity at {} already, and it is left as it is", path.display())]
+    /// The identity file already exists.
+    #[error("identity file already exists: {}", path.display())]
     Exists {
-        /// Where.
+        /// The identity file.
         path: PathBuf,
     },
     /// Not an age identity.
-    #[error("{from} holds no age secret key (a line AGE-SECRET-KEY-1…)")]
+    #[error("{from} is not a valid age identity (expected a line AGE-SECRET-KEY-1…)")]
     NotAnIdentity {
         /// The file, or `$GRID_IDENTITY`.
         from: String,
     },
-    /// An age file for somebody else.
-    #[error("it is encrypted for another key than {identity}")]
+    /// The age file is encrypted for other recipients.
+    #[error("not encrypted for your identity {identity}")]
     NotForUs {
-        /// The public key of the identity at hand.
+        /// The operator's public key.
         identity: String,
     },
-    /// An age file that a passphrase opens.
-    #[error("it is encrypted with a passphrase, which nobody could type in a push")]
+    /// The age file is encrypted with a passphrase.
+    #[error("passphrase-encrypted secret files are not supported")]
     Passphrase,
     /// Not an age file, or a damaged one.
-    #[error("it is not a whole age file: {why}")]
+    #[error("invalid or truncated age file: {why}")]
     NotAnAgeFile {
-        /// What age says.
+        /// The cause.
         why: String,
     },
-    /// More than 1 MiB.
-    #[error("it is too large: a secret has at most 1 MiB")]
+    /// The secret exceeds 1 MiB.
+    #[error("the secret exceeds the limit of 1 MiB")]
     TooLarge,
     /// The secret is not text.
-    #[error("it holds bytes that are not UTF-8 text")]
+    #[error("the secret is not valid UTF-8")]
     NotText,
-    /// The system refused.
+    /// A file operation failed.
     #[error("{doing} {}: {source}", path.display())]
     Io {
-        /// What was being done.
+        /// The start of the message, such as "failed to read".
         doing: &'static str,
-        /// To what.
+        /// The affected path.
         path: PathBuf,
-        /// What the system says.
+        /// The underlying error.
         source: io::Error,
     },
 }
 
-/// One or more age x25519 keys; the first one is who the operator is.
+/// One or more age x25519 keys. The first identifies the operator.
 #[derive(Clone)]
 pub struct Identity {
     first: x25519::Identity,
@@ -120,7 +117,7 @@ impl std::fmt::Debug for Identity {
 }
 
 impl Identity {
-    /// Draws a new identity.
+    /// Generates a random identity.
     #[must_use]
     pub fn generate() -> Self {
         Self {
@@ -129,10 +126,10 @@ impl Identity {
         }
     }
 
-    /// The text of an identity file: one key a line, `#` begins a comment. `from` names it in an error.
+    /// Parses an identity file: one key per line, with `#` comments. `from` names the source in errors.
     ///
     /// # Errors
-    /// When there is no key in it, or a line that is none.
+    /// Fails if the text has no key or has an invalid line.
     pub fn parse(text: &str, from: &str) -> Result<Self, IdentityError> {
         let wrong = || IdentityError::NotAnIdentity {
             from: from.to_owned(),
@@ -151,7 +148,7 @@ impl Identity {
     /// Reads an identity file.
     ///
     /// # Errors
-    /// When it is missing, not one, or, as ssh has it with its keys, a file of this user's that others may read.
+    /// Fails if the file is missing or invalid. Like ssh, rejects a file that the user owns and others can access.
     pub fn read(path: &Path) -> Result<Self, IdentityError> {
         Self::read_with(path, &|_, _| Ok(None))
     }
@@ -162,7 +159,7 @@ impl Identity {
                 path: path.to_owned(),
             },
             _ => IdentityError::Io {
-                doing: "cannot read",
+                doing: "failed to read",
                 path: path.to_owned(),
                 source,
             },
@@ -175,7 +172,7 @@ impl Identity {
         file.take(FILE_MOST).read_to_end(&mut bytes).map_err(io)?;
         // `age -p -o` creates world-readable files; the passphrase protects those.
         let is_plain = protected::encrypted(&bytes).is_none();
-        // What somebody else owns was laid there for us (a mounted secret, say): it is theirs to close.
+        // A file owned by another user, such as a mounted secret, has permissions that this user cannot fix.
         if metadata.is_file() && is_ours && is_plain && mode & 0o077 != 0 {
             return Err(IdentityError::TooOpen {
                 path: path.to_owned(),
@@ -199,16 +196,16 @@ impl Identity {
         let decrypted = protected::encrypted(bytes)
             .map(|file| protected::decrypt(file, name, passphrases))
             .transpose()
-            .map_err(|source| failed("cannot decrypt the identity", source))?;
+            .map_err(|source| failed("failed to decrypt the identity", source))?;
         let plain = decrypted.as_ref().map_or(bytes, |plain| plain.as_slice());
-        let text = io::read_to_string(plain).map_err(|source| failed("cannot read", source))?;
+        let text = io::read_to_string(plain).map_err(|source| failed("failed to read", source))?;
         Self::parse(&Zeroizing::new(text), &name.display().to_string())
     }
 
-    /// The identity of this operator: `$GRID_IDENTITY` (a path, or the key itself), else the default file.
+    /// Loads the identity from `$GRID_IDENTITY` (a path or the key itself), or else from the default file.
     ///
     /// # Errors
-    /// When it is missing, or not one.
+    /// Fails if the identity is missing or invalid.
     pub fn find(
         grid_identity: Option<&str>,
         xdg_config_home: Option<&OsStr>,
@@ -233,30 +230,30 @@ impl Identity {
         }
     }
 
-    /// The file that `$GRID_IDENTITY` names; none where it is empty, or the key itself.
+    /// The path in `$GRID_IDENTITY`, or `None` if the value is empty or is the key itself.
     #[must_use]
     pub fn file_named(grid_identity: &str) -> Option<&Path> {
         let is_key = resembles_key(grid_identity) && !Path::new(grid_identity).exists();
         (!is_key && !grid_identity.is_empty()).then(|| Path::new(grid_identity))
     }
 
-    /// Its public key, `age1…`.
+    /// The public key, `age1…`.
     #[must_use]
     pub fn public(&self) -> String {
         self.first.to_public().to_string()
     }
 
-    /// Writes it to a file that does not exist yet, 0600, and makes the folder 0700.
+    /// Writes the identity to a new file with mode 0600, creating parent directories with mode 0700.
     ///
     /// # Errors
-    /// When there is a file, or none can be written.
+    /// Fails if the file exists or cannot be written.
     pub fn write_new(&self, path: &Path, now: Timestamp) -> Result<(), IdentityError> {
         let io = |source: io::Error| match source.kind() {
             io::ErrorKind::AlreadyExists => IdentityError::Exists {
                 path: path.to_owned(),
             },
             _ => IdentityError::Io {
-                doing: "cannot write",
+                doing: "failed to write",
                 path: path.to_owned(),
                 source,
             },
@@ -275,8 +272,8 @@ impl Identity {
         place::set_mode(path, place::FILE).map_err(io)
     }
 
-    /// Opens what age sealed; at most `most` bytes come out. With them comes the public key of the one that it opened for: that need not
-    /// be the first, where somebody has a new key and keeps the old one.
+    /// Decrypts an age file of at most `max` plaintext bytes. Also returns the public key that matched, which may not
+    /// be the first if the operator keeps an old key after a new one.
     pub(super) fn open(
         &self,
         sealed: &[u8],
@@ -293,7 +290,8 @@ impl Identity {
     }
 }
 
-/// Whether `value` looks like a key of any kind, also a base64-encoded one. Errors print paths, so it must not become one.
+/// Whether `value` looks like any kind of key, even base64-encoded. Errors print paths, so a key must never be treated
+/// as a path.
 fn resembles_key(value: &str) -> bool {
     let value = value.trim();
     let is_encoded = value.len() >= BARE_KEY_LENGTH
@@ -304,7 +302,7 @@ fn resembles_key(value: &str) -> bool {
     is_encoded || value.contains('\n') || KEY_MARKERS.iter().any(|marker| value.contains(marker))
 }
 
-/// `None`: it is sealed for others than this key.
+/// Returns `None` if `key` is not a recipient.
 fn open_with(
     key: &x25519::Identity,
     sealed: &[u8],
@@ -321,7 +319,7 @@ fn open_with(
         Err(age::DecryptError::NoMatchingKeys) => return Ok(None),
         Err(other) => return Err(wrong(&other)),
     };
-    // One buffer of the final size: growing would leave copies of the secret behind.
+    // Allocate once: growing the buffer would leave copies of the secret in memory.
     let size = usize::try_from(most).unwrap_or(0).min(sealed.len());
     let mut plain = Zeroizing::new(Vec::with_capacity(size.saturating_add(1)));
     reader
@@ -334,15 +332,15 @@ fn open_with(
     Ok(Some(plain))
 }
 
-/// Where `grid init` puts an identity: `$XDG_CONFIG_HOME/grid/identity.txt`, or `~/.config/grid/identity.txt`.
+/// The default identity file: `$XDG_CONFIG_HOME/grid/identity.txt`, or `~/.config/grid/identity.txt`.
 ///
 /// # Errors
-/// When neither variable says where that is.
+/// Fails if neither variable is an absolute path.
 pub fn default_path(
     xdg_config_home: Option<&OsStr>,
     home: Option<&OsStr>,
 ) -> Result<PathBuf, IdentityError> {
-    // A relative path is to be ignored (XDG Base Directory Specification).
+    // The XDG Base Directory Specification requires ignoring relative paths.
     let xdg = xdg_config_home
         .map(Path::new)
         .filter(|path| path.is_absolute());
@@ -353,10 +351,10 @@ pub fn default_path(
         .ok_or(IdentityError::NoHome)
 }
 
-/// Opens an operator's own age file, binary or armored. Nothing is trimmed.
+/// Decrypts a binary or armored age file, without trimming the text.
 ///
 /// # Errors
-/// When it is for somebody else, damaged, larger than 1 MiB, or not text.
+/// Fails if the file is encrypted for other keys, damaged, larger than 1 MiB, or not UTF-8.
 pub fn open_age_file(bytes: &[u8], identity: &Identity) -> Result<Secret, IdentityError> {
     if bytes.len() > AGE_FILE_MOST {
         return Err(IdentityError::TooLarge);

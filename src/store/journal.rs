@@ -1,10 +1,10 @@
-//! The journal: who did what, where, from which commit, and how it ended (DESIGN.md, section 6).
+//! The journal: an audit log of commands with their operator, machines, commit and outcome.
 //!
-//! Invariant: each record carries the SHA-256 of the record before it, as that one's bytes are stored, and the
-//! first one that of the store's own id. So no entry can be changed, taken out or put in without a broken link;
-//! the store keeps the number and digest of the last one, so that none can be cut off the end.
-//! Threat: an entry carries what a person typed and what a machine answered. It is bounded and cleaned of control
-//! characters before it is kept.
+//! Records form a hash chain. Each holds the SHA-256 of the previous record's stored bytes, and the first holds a hash
+//! of the store id, so changing, removing or inserting an entry breaks a link. The store also keeps the last record's
+//! number and digest to detect truncation.
+//!
+//! Entries contain untrusted text from operators and machines, which is truncated and stripped of control characters.
 
 use std::collections::BTreeMap;
 
@@ -14,42 +14,41 @@ use serde::{Deserialize, Serialize};
 use super::Holder;
 use crate::words::{Digest, NodeName, StoreId, Token};
 
-/// The format that this grid writes. A record only ever grows by optional fields.
+/// The record format. Only optional fields may be added to it.
 pub const FORMAT: u32 = 1;
 
-/// The longest text of an entry, in characters; what is longer is cut.
 const TEXT_MOST: usize = 500;
 
-/// How something that the journal keeps ended.
+/// The outcome of a command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Outcome {
-    /// It has begun: on disk before anything is sent. A later entry of the same push number ends it; where there is
-    /// none, it still runs, or its controller was killed or lost.
+    /// The push started; written before anything is sent. A later entry with the same push number records its end.
+    /// Without one, the push is still running or its controller was killed or lost.
     Begun,
-    /// It ended with this exit code.
+    /// The command ended with this exit code.
     Exit(u8),
 }
 
-/// How a machine was touched.
+/// The effect of a command on a machine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Touch {
-    /// The bundle is in force there.
+    /// The bundle was activated.
     Applied,
-    /// It was found to hold its bundle.
+    /// The machine was verified to have its bundle.
     Verified,
-    /// It could not be reached.
+    /// The machine was unreachable.
     NotReached,
-    /// What it should hold could not be composed, so that nothing was sent.
+    /// Composing the bundle failed, so nothing was sent.
     Uncomposed,
-    /// It refused before it changed anything.
+    /// The machine rejected the bundle before changing anything.
     Refused,
-    /// Its previous release is in force again.
+    /// The machine was rolled back to its previous release.
     RolledBack,
-    /// Nobody knows what it holds.
+    /// The machine's state is unknown.
     Uncertain,
-    /// The fence held: another send was there.
+    /// The fence stopped the send because the machine had accepted a different one.
     Fenced,
     /// `grid retire` or `grid forget`.
     Forgotten,
@@ -57,36 +56,35 @@ pub enum Touch {
     Cleared,
 }
 
-/// A machine that was touched.
+/// The result of a command on one machine.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct Touched {
-    /// How.
+    /// The effect on the machine.
     pub how: Touch,
-    /// The bundle that was meant for it.
+    /// The digest of the bundle intended for the machine.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub digest: Option<Digest>,
-    /// Of one that was verified: something there had changed, and was mended.
+    /// Whether verification found and repaired drift.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub mended: bool,
-    /// The cause of a failure, or what of it was forgotten; at most 500 characters.
+    /// The cause of a failure, or the part of the machine that was forgotten; at most 500 characters.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
-    /// What to type or to do next, where the failure said so; at most 500 characters.
+    /// The suggested next step after a failure; at most 500 characters.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hint: Option<String>,
-    /// The last lines that the step printed which failed; at most 20 of at most 500 characters.
+    /// The end of the failed step's output; at most 20 lines of 500 characters.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub output: Vec<String>,
-    /// Of a machine that was fenced: what it held instead.
+    /// The state found on a fenced machine.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fence: Option<Fence>,
 }
 
 impl Touched {
-    /// So many lines of what a failed step printed are kept.
     const LINES: usize = 20;
 
-    /// Of a machine of which nothing else is to be kept.
+    /// A result without details.
     #[must_use]
     pub const fn new(how: Touch) -> Self {
         Self {
@@ -100,14 +98,14 @@ impl Touched {
         }
     }
 
-    /// Whether the machine as a whole was forgotten. Where only a service on it was, or what it left behind elsewhere, `why` says
-    /// what: what is known of the machine itself still holds.
+    /// Whether the entire machine was forgotten. If only a service or a former location was, `why` names it and the
+    /// machine's recorded state remains valid.
     #[must_use]
     pub fn is_forgotten_whole(&self) -> bool {
         self.how == Touch::Forgotten && self.why.is_none()
     }
 
-    /// The same, with the last of what the failed step printed.
+    /// Adds the last lines of the failed step's output.
     #[must_use]
     pub fn printed(mut self, lines: &[String]) -> Self {
         let first = lines.len().saturating_sub(Self::LINES);
@@ -116,13 +114,13 @@ impl Touched {
     }
 }
 
-/// What a fenced machine held.
+/// The state found on a fenced machine.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct Fence {
-    /// The token of the send that it had taken; absent: none.
+    /// The token of the last send that the machine accepted, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub held: Option<Token>,
-    /// The last line of its own log: who was there. At most 500 characters.
+    /// The last line of the machine's log, which identifies the sender; at most 500 characters.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub log: Option<String>,
 }
@@ -130,69 +128,68 @@ pub struct Fence {
 /// The commit that a declaration was read from.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct GitCommit {
-    /// Its hash, in hexadecimal.
+    /// The commit hash, in hexadecimal.
     pub hash: String,
-    /// Whether the working tree had changes besides.
+    /// Whether the working tree had uncommitted changes.
     pub dirty: bool,
 }
 
 impl GitCommit {
-    /// Its hash, as people write it.
+    /// The hash abbreviated to seven characters.
     #[must_use]
     pub fn short(&self) -> String {
         self.hash.chars().take(7).collect()
     }
 }
 
-/// What the journal keeps of one command.
+/// The journal entry of one command.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct Entry {
-    /// When it began.
+    /// The start time.
     #[schemars(with = "String")]
     pub started: Timestamp,
-    /// When it ended.
+    /// The end time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub ended: Option<Timestamp>,
-    /// `user@host`, as claimed.
+    /// The operator as `user@host`; not authenticated.
     pub who: String,
-    /// The public key of the identity that opened the store.
+    /// The public key that decrypted the store.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub identity: Option<String>,
-    /// Who opened the store until then and not from then on, as the declaration names them no more: names and public keys.
+    /// The names and public keys of recipients removed from the store because they are no longer declared.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub taken_out: Vec<String>,
-    /// The job of a CI runner.
+    /// The CI job that ran the command.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ci: Option<String>,
-    /// The command as typed; `--take-over`, `--show-secrets` and the like are in it.
+    /// The command line, including flags such as `--take-over` and `--show-secrets`.
     pub command: String,
-    /// The number of the push, if it is one. By it the entry that ends a push refers to the one that began it.
+    /// The push number, if the command was a push. Links the start and end entries.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub push: Option<u64>,
-    /// The machines that were touched.
+    /// The result on each affected machine.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub machines: BTreeMap<NodeName, Touched>,
     /// The digest of the declaration.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub declaration: Option<Digest>,
-    /// The commit it was read from.
+    /// The commit that the declaration was read from.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub commit: Option<GitCommit>,
     /// The version of grid.
     pub version: String,
-    /// How it ended.
+    /// The command's outcome.
     pub outcome: Outcome,
 }
 
 impl Entry {
-    /// Whether `holder` of the mesh lock, in the command for which it holds it, has begun this and not ended it.
+    /// Whether this is the start entry of the command for which `holder` took the mesh lock.
     #[must_use]
     pub fn is_begun_by(&self, holder: &Holder) -> bool {
         self.outcome == Outcome::Begun && self.started == holder.since && self.who == holder.who
     }
 
-    /// The entry with every text cut to 500 characters and without control characters.
     fn cleaned(mut self) -> Self {
         for text in [&mut self.who, &mut self.command, &mut self.version]
             .into_iter()
@@ -212,7 +209,7 @@ impl Entry {
     }
 }
 
-/// A text as the store keeps one that came from outside.
+/// Truncates untrusted text and replaces its control characters.
 pub(super) fn clean(text: &str) -> String {
     text.chars()
         .take(TEXT_MOST)
@@ -220,35 +217,34 @@ pub(super) fn clean(text: &str) -> String {
         .collect()
 }
 
-/// An entry in its place in the chain.
+/// A journal entry with its link in the hash chain.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct JournalRecord {
-    /// The format; 1.
+    /// The format version, currently 1.
     pub format: u32,
-    /// Counted from 1, without a gap.
+    /// The sequence number, consecutive from 1.
     pub number: u64,
-    /// The digest of the record before, as its bytes are stored.
+    /// The digest of the previous record's stored bytes.
     pub previous: Digest,
-    /// What happened.
+    /// The recorded command.
     pub entry: Entry,
 }
 
 impl JournalRecord {
-    /// The most entries that are listed at once.
+    /// The maximum number of entries returned at once.
     pub const LISTED_MOST: usize = 10_000;
 }
 
-/// The end of the chain: what the next record is chained to.
+/// The end of the hash chain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Head {
-    /// The number of the last record; 0: there is none.
+    /// The last record's number, or 0 for an empty journal.
     pub number: u64,
-    /// Its digest.
     pub digest: Digest,
 }
 
 impl Head {
-    /// The head of an empty journal: no store's chain fits another's.
+    /// The head of an empty journal. Includes the store id so that a chain is valid in only one store.
     pub fn of_new(store: StoreId) -> Self {
         Self {
             number: 0,
@@ -256,7 +252,7 @@ impl Head {
         }
     }
 
-    /// Chains an entry: the new head, and the record's canonical bytes.
+    /// Appends an entry, returning the new head and the record's canonical bytes.
     pub fn chain(self, entry: Entry) -> (Self, Vec<u8>) {
         let record = JournalRecord {
             format: FORMAT,
@@ -264,7 +260,7 @@ impl Head {
             previous: self.digest,
             entry: entry.cleaned(),
         };
-        // Neither maps with keys other than text nor failing implementations are among the types.
+        // Cannot fail: all map keys are strings and no serializer returns an error.
         let bytes = serde_json::to_vec(&record).unwrap_or_default();
         let head = Self {
             number: record.number,
@@ -274,16 +270,16 @@ impl Head {
     }
 }
 
-/// Where a chain breaks.
+/// A break in the journal's hash chain.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BrokenLink {
-    /// The number of the first entry that cannot be relied on.
+    /// The number of the first entry that cannot be trusted.
     pub number: u64,
-    /// In what way: what is true of it.
+    /// The problem, worded to follow "entry N".
     pub why: &'static str,
 }
 
-/// Walks a chain from its beginning, record by record in order of number.
+/// Verifies the hash chain record by record, from the start.
 #[derive(Debug)]
 pub(super) struct Walk {
     at: Head,
@@ -296,7 +292,7 @@ impl Walk {
         }
     }
 
-    /// Takes the next record, as it is stored.
+    /// Checks the stored bytes of the next record.
     pub fn step(&mut self, bytes: &[u8]) -> Result<(), BrokenLink> {
         let number = self.at.number.saturating_add(1);
         let broken = |why| BrokenLink { number, why };
@@ -307,7 +303,7 @@ impl Walk {
         }
         if record.previous != self.at.digest {
             return Err(broken(
-                "does not follow from the entry before, one of the two was changed",
+                "does not match the previous entry's digest, so one of them was modified",
             ));
         }
         self.at = Head {
@@ -317,7 +313,7 @@ impl Walk {
         Ok(())
     }
 
-    /// Ends the walk at the head that the store keeps.
+    /// Checks that the chain ends at the stored head.
     pub fn end(&self, head: Head) -> Option<BrokenLink> {
         if self.at == head {
             return None;

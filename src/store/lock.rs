@@ -1,10 +1,10 @@
-//! The mesh lock: who pushes, assigns or otherwise writes, one at a time (DESIGN.md, section 4).
+//! The mesh lock, which allows only one writing command at a time.
 //!
-//! The lock is the system's (`flock`), on a file in the store's folder: it goes with the process that holds it,
-//! however that dies. The record in the file says who that is; a record in a file that nobody has locked
-//! was left by a holder that died.
-//! Threat: `grid unlock` takes a lock away whose holder may live elsewhere. Whoever writes asks before each
-//! commit whether the lock is [still held](MeshLock::is_held), and the fence on the machines does the rest.
+//! The lock is an `flock` on a file in the store directory, so the system releases it when its process dies. The file
+//! contains a record of the holder; a record in an unlocked file means that the holder crashed.
+//!
+//! `grid unlock` can break the lock of a process that is still running on another host. Writers therefore check
+//! [`MeshLock::is_held`] before each commit, and the fence protects the machines.
 
 mod record;
 mod unlocking;
@@ -25,33 +25,31 @@ use super::place::{self, Place};
 pub use record::LockRecord;
 pub use unlocking::{Unlocked, unlock};
 
-/// How often a held lock is asked for again.
 const POLL: Duration = Duration::from_millis(200);
 
-/// The most bytes of a record that are read.
 const RECORD_MOST: u64 = 16 * 1024;
 
-/// Who holds a lock.
+/// The process that holds a lock.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct Holder {
-    /// `user@host`, as claimed.
+    /// The operator as `user@host`; not authenticated.
     pub who: String,
-    /// The host's name.
+    /// The host name.
     pub host: String,
-    /// The process on that host.
+    /// The process id on that host.
     pub pid: u32,
-    /// Since when.
+    /// The command's start time.
     #[schemars(with = "String")]
     pub since: Timestamp,
-    /// What for: `push`, `assign`.
+    /// The operation, such as `push` or `assign`.
     pub what: String,
 }
 
 impl Holder {
-    /// What a push holds the lock for.
+    /// The value of `what` for a push.
     pub const PUSH: &'static str = "push";
 
-    /// Whether it pushes.
+    /// Whether the operation is a push.
     #[must_use]
     pub fn is_a_push(&self) -> bool {
         self.what == Self::PUSH
@@ -70,7 +68,7 @@ impl Holder {
         }
     }
 
-    /// Whether its process is there; `None`: it is on another host, where nobody can look.
+    /// Whether the process is running, or `None` if it is on another host.
     #[must_use]
     pub fn lives(&self) -> Option<bool> {
         (self.host == here()).then(|| process_exists(self.pid))
@@ -111,54 +109,54 @@ fn process_exists(pid: u32) -> bool {
     else {
         return false;
     };
-    // Another user's process refuses the question, and is there.
+    // A permission error means that the process exists and belongs to another user.
     rustix::process::test_kill_process(pid) != Err(rustix::io::Errno::SRCH)
 }
 
-/// The holder for people; `None`: it has written no record yet.
+/// Describes a holder, which is `None` until it has written its record.
 pub(super) fn by(holder: Option<&Holder>) -> String {
     holder.map_or_else(|| "another process".to_owned(), Holder::to_string)
 }
 
-/// Why a lock was not taken, or not taken away.
+/// A failure to acquire or break a lock.
 #[derive(Debug, thiserror::Error)]
 pub enum LockError {
-    /// Somebody has it. Exit 7.
-    #[error("{} holds the lock of this mesh", by(holder.as_deref()))]
+    /// Another process holds the lock. Exit code 7.
+    #[error("{} holds the mesh lock", by(holder.as_deref()))]
     Held {
-        /// Who; `None`: it took the lock this instant.
+        /// The holder, or `None` if it has not written its record yet.
         holder: Option<Box<Holder>>,
     },
-    /// `grid unlock`, and the holder's process is there.
+    /// `grid unlock` found the holder still running.
     #[error("{holder} holds the lock, and its process is running on this host")]
     HolderLives {
-        /// Who.
+        /// The running process.
         holder: Box<Holder>,
     },
-    /// A folder with other things in it is no store, and is not made one: whatever lies in a store is closed to others.
-    #[error("{} is a folder with other things in it, and no store", path.display())]
+    /// The directory contains unrelated files. Creating a store there would make them inaccessible to other users.
+    #[error("{} is not a store and is not empty", path.display())]
     NoStore {
-        /// Which.
+        /// The directory.
         path: PathBuf,
     },
-    /// The file system knows no locks.
+    /// The file system does not support locks.
     #[error(
-        "the file system of {} has no file locks, without which two pushes could run at once: put the store on \
-         another one with $GRID_STORE",
+        "the file system of {} does not support the file locks that prevent concurrent pushes: set $GRID_STORE to a \
+         directory on another file system",
         path.display()
     )]
     NoLocks {
-        /// The file that was to be locked.
+        /// The lock file.
         path: PathBuf,
     },
-    /// The system refused.
+    /// A file operation failed.
     #[error("{doing} {}: {source}", path.display())]
     Io {
-        /// What was being done.
+        /// The start of the message, such as "failed to read".
         doing: &'static str,
-        /// To what.
+        /// The affected path.
         path: PathBuf,
-        /// What the system says.
+        /// The underlying error.
         source: io::Error,
     },
 }
@@ -170,21 +168,20 @@ pub(super) struct FileLock {
     path: PathBuf,
 }
 
-/// How an attempt to take a lock ended.
 pub(super) enum Taking {
-    /// Taken; with the record that a dead holder left.
+    /// The lock was acquired. Includes the record of a crashed holder, if any.
     Taken(FileLock, Option<Holder>),
-    /// Somebody has it; `None`: it has written no record yet.
+    /// Another process holds the lock; `None` if it has not written its record yet.
     Held(Option<Holder>),
 }
 
 impl FileLock {
-    /// Asks once, and writes down who has it.
+    /// Tries once to acquire the lock, and records the holder.
     pub fn try_take(path: &Path, holder: &Holder) -> Result<Taking, LockError> {
         let mut taking = Self::ask(path)?;
         if let Taking::Taken(lock, _) = &mut taking {
             lock.write(holder).map_err(|source| LockError::Io {
-                doing: "cannot write",
+                doing: "failed to write",
                 path: path.to_owned(),
                 source,
             })?;
@@ -192,7 +189,7 @@ impl FileLock {
         Ok(taking)
     }
 
-    /// Asks once for a lock that is held only for an instant: on a full disk nobody is told who has it, and it is held all the same.
+    /// Like `try_take`, but tolerates a failure to record the holder, so that short-lived locks work on a full disk.
     pub fn try_take_for_an_instant(path: &Path, holder: &Holder) -> Result<Taking, LockError> {
         let mut taking = Self::ask(path)?;
         if let Taking::Taken(lock, _) = &mut taking {
@@ -218,7 +215,7 @@ impl FileLock {
                 .truncate(false)
                 .mode(place::FILE)
                 .open(path)
-                .map_err(io("cannot open"))?;
+                .map_err(io("failed to open"))?;
             match file.try_lock() {
                 Ok(()) => {}
                 Err(TryLockError::WouldBlock) => return Ok(Taking::Held(read(&mut file))),
@@ -227,13 +224,13 @@ impl FileLock {
                         path: path.to_owned(),
                     });
                 }
-                Err(TryLockError::Error(e)) => return Err(io("cannot lock")(e)),
+                Err(TryLockError::Error(e)) => return Err(io("failed to lock")(e)),
             }
             let mut lock = Self {
                 file,
                 path: path.to_owned(),
             };
-            // `grid unlock` may have put another file in its place since it was opened.
+            // `grid unlock` may have replaced the file since it was opened.
             if !lock.is_held() {
                 continue;
             }
@@ -242,7 +239,7 @@ impl FileLock {
         }
     }
 
-    /// Asks until the lock is taken or `wait` has passed, every `poll`.
+    /// Retries every `poll` until the lock is acquired or `wait` has passed.
     pub fn take(
         path: &Path,
         holder: &Holder,
@@ -260,12 +257,12 @@ impl FileLock {
         }
     }
 
-    /// The record in a lock's file, whoever holds it.
+    /// Reads the holder record without locking.
     pub fn holder(path: &Path) -> Option<Holder> {
         read(&mut File::open(path).ok()?)
     }
 
-    /// Whether the file that is locked is still the one that others would lock.
+    /// Whether the locked file is still at its path, where other processes look for it.
     pub fn is_held(&self) -> bool {
         is_at(&self.file, &self.path)
     }
@@ -280,21 +277,21 @@ impl FileLock {
 
 impl Drop for FileLock {
     fn drop(&mut self) {
-        // A record that could not be removed says no more than that a holder died.
+        // A leftover record only causes a note about a crashed holder.
         let _ = self.file.set_len(0);
-        // Closing the file would not do: a process that another thread starts this instant has it open as well until
-        // it runs its program, and would hold the lock till then.
+        // Closing is not enough: a child that another thread has just forked shares the file, and would keep the lock
+        // until it calls exec.
         let _ = self.file.unlock();
     }
 }
 
-/// Whether a file system says that it has no locks at all: some say so plainly, NFS without its lock service does not.
+/// NFS without its lock service reports `ENOLCK` rather than an unsupported operation.
 fn knows_no_locks(e: &io::Error) -> bool {
     let none = rustix::io::Errno::NOLCK.raw_os_error();
     e.kind() == io::ErrorKind::Unsupported || e.raw_os_error() == Some(none)
 }
 
-/// Whether this very file is what its path leads to.
+/// Whether `path` still refers to the open `file`.
 fn is_at(file: &File, path: &Path) -> bool {
     match (file.metadata(), fs::metadata(path)) {
         (Ok(locked), Ok(there)) => (locked.dev(), locked.ino()) == (there.dev(), there.ino()),
@@ -302,7 +299,7 @@ fn is_at(file: &File, path: &Path) -> bool {
     }
 }
 
-/// The record in a lock's file; `None`: there is none, or nothing that could be one.
+/// Returns `None` if the record is missing or invalid.
 fn read(file: &mut File) -> Option<Holder> {
     let mut bytes = Vec::new();
     file.rewind().ok()?;
@@ -316,17 +313,17 @@ fn read(file: &mut File) -> Option<Holder> {
 pub struct MeshLock {
     lock: FileLock,
     place: Place,
-    /// Who holds it: this process.
+    /// This process.
     pub holder: Holder,
-    /// The holder that died with the lock, if one did: worth a word, and an entry in the journal.
+    /// The previous holder, if it crashed while holding the lock.
     pub took_over_from_dead: Option<Holder>,
 }
 
 impl MeshLock {
-    /// Takes the lock of the store at `place`, at once or within `wait`. Makes the store's folder, not the store.
+    /// Acquires the lock, waiting up to `wait`. Creates the store directory, but not the database.
     ///
     /// # Errors
-    /// When it is held, when the file system has no locks, when the folder cannot be made.
+    /// Fails if the lock is held, the file system has no locks, or the directory cannot be created.
     pub fn take(place: &Place, holder: Holder, wait: Duration) -> Result<Self, LockError> {
         make(place)?;
         match FileLock::take(&place.lock(), &holder, wait, POLL)? {
@@ -342,37 +339,38 @@ impl MeshLock {
         }
     }
 
-    /// Whether nobody took it away. No further send starts once it is not.
+    /// False once `grid unlock` has broken the lock. No send may start after that.
     #[must_use]
     pub fn is_held(&self) -> bool {
         self.lock.is_held()
     }
 
-    /// [`MeshLock::is_held`] for who does not have the lock itself, as long as that lives.
+    /// Returns an [`is_held`](Self::is_held) check that does not borrow the lock. Valid until the lock is dropped.
     ///
     /// # Errors
-    /// When the system has no room for one more open file.
+    /// Fails if the file descriptor cannot be duplicated.
     pub fn watch(&self) -> Result<impl Fn() -> bool + Send + Sync + use<>, LockError> {
         let path = self.lock.path.clone();
-        // The file stays open, so that no later one has its number.
+        // Keeping the file open prevents reuse of its inode number.
         let file = self.lock.file.try_clone();
         let file = file.map_err(|source| LockError::Io {
-            doing: "cannot watch",
+            doing: "failed to watch",
             path: path.clone(),
             source,
         })?;
         Ok(move || is_at(&file, &path))
     }
 
-    /// Which store it locks.
+    /// The directory of the locked store.
     #[must_use]
     pub fn place(&self) -> &Place {
         &self.place
     }
 }
 
-/// Who holds the mesh lock, as its record says, without asking for the lock: asking would refuse somebody who takes it
-/// this instant. `None`: nobody, or a holder that died on this host.
+/// The holder of the mesh lock, or `None` if the lock is free or its holder died on this host.
+///
+/// Only reads the record, because probing the lock could make a concurrent attempt to acquire it fail.
 #[must_use]
 pub fn running(place: &Place) -> Option<Holder> {
     FileLock::holder(&place.lock()).filter(|holder| holder.lives() != Some(false))
@@ -395,7 +393,7 @@ fn make(place: &Place) -> Result<(), LockError> {
             source,
         },
         other => LockError::Io {
-            doing: "cannot make",
+            doing: "failed to create",
             path: place.path().to_owned(),
             source: io::Error::other(other.to_string()),
         },
@@ -412,7 +410,7 @@ mod tests {
         let path = dir.path().join("lock");
         let holder = Holder::here("maria", "push 1", Timestamp::UNIX_EPOCH);
         let Taking::Taken(lock, None) = FileLock::try_take(&path, &holder).unwrap() else {
-            panic!("somebody holds a new lock");
+            panic!("a new lock is already held");
         };
         let inherited = lock.file.try_clone().unwrap();
         drop(lock);

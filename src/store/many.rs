@@ -1,5 +1,4 @@
-//! Reading many rows: whoever scans hands them on in batches, and all cores open and parse them. Opening and parsing
-//! is nearly all of the work of a load; few rows are read where they are scanned.
+//! Decrypts and parses rows in parallel, since that is nearly all of the cost of loading a store.
 
 use std::num::NonZero;
 use std::sync::mpsc::{Receiver, sync_channel};
@@ -8,14 +7,14 @@ use std::sync::{Mutex, PoisonError};
 use super::StoreError;
 use super::vault::Rows;
 
-/// The bytes of a batch. A store below that starts no thread.
+/// A scan smaller than one batch starts no thread.
 const BATCH: usize = 1024 * 1024;
-/// More threads than this gain nothing: one scans.
+/// The single scanning thread cannot keep more workers busy.
 const THREADS_MOST: usize = 8;
 
 type Batch = Vec<(String, Vec<u8>)>;
 
-/// What `read` makes of each row below `prefix`, in no order. Holds at most two batches a thread besides.
+/// Maps each row under `prefix` with `read`, in no particular order. Buffers at most two batches per thread.
 pub(super) fn read_all<T: Send>(
     rows: &dyn Rows,
     prefix: &str,
@@ -36,7 +35,7 @@ pub(super) fn read_all<T: Send>(
                     threads.push(scope.spawn(|| read_batches(&receiver, &read)));
                 }
                 bytes = 0;
-                // The receiver outlives this loop, and every thread takes batches until there are no more.
+                // Cannot fail: the receiver outlives this loop, and the workers drain the channel.
                 let _ = sender.send(std::mem::take(&mut batch));
             }
             Ok(())
@@ -55,7 +54,7 @@ pub(super) fn read_all<T: Send>(
     })
 }
 
-/// Takes batches until the sender is gone; after an error too, or the sender would wait for ever.
+/// Drains the channel even after an error, because the sender would otherwise block forever.
 fn read_batches<T>(
     receiver: &Mutex<Receiver<Batch>>,
     read: &impl Fn(&str, &[u8]) -> Result<T, StoreError>,

@@ -1,4 +1,4 @@
-//! A store in memory, for simulated meshes and tests: it can be told to fail, or to die, at a commit.
+//! An in-memory store with fault injection, for simulations and tests.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,18 +9,18 @@ use super::journal::{Head, Walk};
 use super::{BrokenLink, Change, JournalRecord, State, Store, StoreError, check_contents};
 use crate::words::{Digest, Era, StoreId};
 
-/// What happens at a commit.
+/// A fault to inject into a commit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fault {
-    /// It fails and is not applied.
+    /// The commit fails and is not applied.
     Fail,
-    /// The controller dies before it is applied.
+    /// The controller crashes before the commit is applied.
     DieBefore,
-    /// The controller dies after it was applied, and never hears of it.
+    /// The controller crashes after the commit is applied, before seeing the result.
     DieAfter,
 }
 
-/// A store in memory. A clone of it is a copy of the store: the same id, going its own way from there.
+/// An in-memory store. A clone is an independent copy with the same id.
 #[derive(Clone)]
 pub struct MemoryStore {
     state: State,
@@ -44,7 +44,7 @@ impl std::fmt::Debug for MemoryStore {
 }
 
 impl MemoryStore {
-    /// A copy of what a store holds, all of it, but for contents and the journal.
+    /// A store with the given state, no file contents and an empty journal.
     #[must_use]
     pub fn of(state: State) -> Self {
         let empty = Self::new(state.id, state.era);
@@ -65,33 +65,33 @@ impl MemoryStore {
         }
     }
 
-    /// How many commits were asked for so far, failed ones included.
+    /// The number of attempted commits, including failed ones.
     #[must_use]
     pub fn commits(&self) -> u64 {
         self.commits
     }
 
-    /// What happens at the `nth` commit from the beginning, counted from 1. Each fault happens once.
+    /// Injects a fault into the `nth` commit, counted from 1.
     pub fn fault_at(&mut self, nth: u64, fault: Fault) {
         self.faults.insert(nth, fault);
     }
 
-    /// What happens at the next commit.
+    /// Injects a fault into the next commit.
     pub fn fault_next(&mut self, fault: Fault) {
         self.fault_at(self.commits.saturating_add(1), fault);
     }
 
-    /// A new controller opens the store after a death. What was committed is there.
+    /// Reopens the store after a simulated crash, keeping the committed data.
     pub fn revive(&mut self) {
         self.dead = false;
     }
 
-    /// Draws a higher era, as `store import` does.
+    /// Sets the era, to simulate importing a store.
     pub fn set_era(&mut self, era: Era) {
         self.state.era = era;
     }
 
-    /// What it holds, without asking whether the controller lives.
+    /// The current state, available even after a simulated crash.
     #[must_use]
     pub fn peek(&self) -> &State {
         &self.state

@@ -1,11 +1,10 @@
-//! The store: what was sent, what was minted, and the journal (DESIGN.md, sections 4 and 6).
+//! The store: sent releases, minted credentials and the journal.
 //!
-//! Invariants, whatever the backend:
-//! - A commit applies all of its changes or none, and is on disk when it returns. What is minted is therefore
-//!   on disk before anything is sent.
-//! - A damaged store is an error of its own, never an empty store. A store that is lost makes every machine
-//!   behind, never none; the fence keeps a new one from overwriting what an old one sent.
-//! - Only names, times and digests can be read without an identity that the store is sealed for.
+//! Every backend guarantees:
+//! - Commits are atomic and durable, so minted credentials are on disk before they are sent.
+//! - A damaged store is an error and never reads as empty. After a store is lost, every machine is behind, and the
+//!   fence stops a new store from overwriting the old one's releases.
+//! - Only names, times and digests can be read without a recipient's identity.
 
 mod blobs;
 mod chance;
@@ -51,31 +50,31 @@ pub use new_file::write_new;
 pub use place::Place;
 pub use sled::{Compacted, SledStore, newest_push};
 
-/// The largest content that a store keeps, in bytes (DESIGN.md, section 6). Larger ones stay on their machine.
+/// The size limit for stored file content. Larger files are kept only on their machine.
 pub const CONTENT_MOST: usize = 64 * 1024;
 
-/// Where a mesh's state is kept.
+/// Persistent storage for a mesh's state.
 pub trait Store {
-    /// Everything the rules need, read in one go.
+    /// Loads a consistent snapshot of the state.
     ///
     /// # Errors
-    /// When the store is missing, damaged, sealed for somebody else, or held by a transaction for too long.
+    /// Fails if the store is missing, damaged, encrypted for other recipients, or busy for too long.
     fn load(&mut self) -> Result<State, StoreError>;
 
-    /// Applies all changes or none, and is on disk (flushed) when it returns.
+    /// Applies the changes atomically and syncs them to disk.
     ///
     /// # Errors
-    /// Those of [`Store::load`]; [`StoreError::NotLocked`] without the mesh lock; a content that is too large or
-    /// is not what its digest says. Then nothing was applied.
+    /// Fails like [`Store::load`], with [`StoreError::NotLocked`] without the mesh lock, or if content is too large or
+    /// does not match its digest. No change is applied in these cases.
     fn commit(&mut self, changes: &[Change]) -> Result<(), StoreError>;
 
-    /// A stored content; `None`: it is not kept.
+    /// Reads file content by digest, or `None` if it is not stored.
     ///
     /// # Errors
     /// Those of [`Store::load`].
     fn content(&mut self, digest: &Digest) -> Result<Option<Zeroizing<Vec<u8>>>, StoreError>;
 
-    /// Those of `digests` that are kept, read in one go.
+    /// Reads several file contents at once, skipping those that are not stored.
     ///
     /// # Errors
     /// Those of [`Store::load`].
@@ -95,7 +94,7 @@ pub trait Store {
     /// Those of [`Store::load`].
     fn journal(&mut self, last: usize) -> Result<Vec<JournalRecord>, StoreError>;
 
-    /// Goes through the whole journal's chain; returns its first broken link, if there is one.
+    /// Verifies the journal's hash chain and returns the first broken link, if any.
     ///
     /// # Errors
     /// Those of [`Store::load`].
@@ -105,25 +104,25 @@ pub trait Store {
 /// Contents by digest.
 pub type Contents = BTreeMap<Digest, Arc<Zeroizing<Vec<u8>>>>;
 
-/// What a store holds, but for contents and the journal.
+/// The store's data, except for file contents and the journal.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct State {
-    /// Which store.
+    /// The store's unique id.
     pub id: StoreId,
-    /// Its era: what is minted now carries it.
+    /// The era given to newly minted credentials.
     pub era: Era,
-    /// The number of the last push; 0: there was none.
+    /// The number of the last push, or 0 before the first.
     pub push: u64,
     /// All provisions.
     pub provisions: Provisions,
-    /// The mesh's authorities, and the identities of its sites.
+    /// The mesh's certificate authorities and site identities.
     pub identities: Identities,
-    /// What machines hold.
+    /// The recorded state of each machine.
     pub fleet: Fleet,
 }
 
 impl State {
-    /// A store in which nothing has happened yet.
+    /// The state of a new store.
     #[must_use]
     pub fn new(id: StoreId, era: Era) -> Self {
         Self {
@@ -136,8 +135,8 @@ impl State {
         }
     }
 
-    /// Every content that a last sent or an unsettled attempt of some machine mentions, wherever it lay: what
-    /// [`Change::KeepContents`] has to name.
+    /// The digests of all files in sent releases and unresolved attempts, including those at former locations.
+    /// [`Change::KeepContents`] must keep all of them.
     #[must_use]
     pub fn contents(&self) -> BTreeSet<Digest> {
         self.fleet
@@ -145,19 +144,19 @@ impl State {
             .flat_map(Machine::releases)
             .flat_map(|manifest| manifest.services.values())
             .flat_map(|service| {
-                let files = service.files.clone(); // what is packed there stays so
+                let files = service.files.clone(); // iterate a copy, so the original stays packed
                 files.iter().map(|file| file.sha256).collect::<Vec<_>>()
             })
             .collect()
     }
 
-    /// What the rules are a function of, with a declaration.
+    /// Combines the state with a declaration, as input to the composition rules.
     #[must_use]
     pub fn world<'a>(&'a self, mesh: &'a Mesh) -> World<'a> {
         World::new(mesh, &self.provisions, &self.fleet).with_identities(&self.identities)
     }
 
-    /// The state after a change. Contents and the journal are no part of it.
+    /// Applies a change, ignoring changes to file contents and the journal.
     pub(super) fn apply(&mut self, change: &Change) {
         match change {
             Change::Push(number) => self.push = *number,
@@ -185,29 +184,29 @@ impl State {
 /// One change of a commit.
 #[derive(Clone, PartialEq, Eq)]
 pub enum Change {
-    /// The number of a push that begins.
+    /// Sets the number of the push that is starting.
     Push(u64),
-    /// A provision as it is now.
+    /// Inserts or replaces a provision.
     Provision(ProvisionId, Provision),
-    /// All certificate authorities of the mesh, as they are now; at least one.
+    /// Replaces all certificate authorities. There must be at least one.
     Authorities(Authorities),
-    /// A site's identity as it is now.
+    /// Inserts or replaces a site's identity.
     Identity(NodeName, SiteIdentity),
-    /// The identity of a site that left.
+    /// Removes a site's identity.
     ForgetIdentity(NodeName),
-    /// What is known of a machine now.
+    /// Inserts or replaces a machine's state.
     Machine(NodeName, Machine),
-    /// `grid forget`, or the end of `grid retire`.
+    /// Removes a machine's state.
     ForgetMachine(NodeName),
-    /// A content, at most [`CONTENT_MOST`] bytes; one that is kept already is not written again.
+    /// Stores file content of at most [`CONTENT_MOST`] bytes, unless it is already stored.
     Content(Digest, Arc<Zeroizing<Vec<u8>>>),
-    /// Every other content goes (see [`State::contents`]).
+    /// Removes all file contents except these. See [`State::contents`].
     KeepContents(BTreeSet<Digest>),
-    /// An entry of the journal; the store numbers and chains it.
+    /// Appends a journal entry. The store numbers and chains it.
     Journal(Entry),
 }
 
-/// Prints no secret: a provision's redact themselves, a content is its size.
+/// Prints no secrets: provisions redact theirs, and file content is shown as a size.
 impl fmt::Debug for Change {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -227,7 +226,7 @@ impl fmt::Debug for Change {
     }
 }
 
-/// Refuses a commit that carries a content it must not carry.
+/// Rejects content that is too large or does not match its digest.
 fn check_contents(changes: &[Change]) -> Result<(), StoreError> {
     for change in changes {
         let Change::Content(digest, bytes) = change else {

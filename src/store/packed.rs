@@ -1,27 +1,24 @@
-//! Long records, packed: a manifest repeats itself in every line, and LZ4 makes a tenth of it. What is smaller on disk is
-//! also opened sooner, and leaves memory to the machines themselves.
+//! LZ4 compression of large records. Manifests shrink to about a tenth, which saves decryption time and memory.
 //!
-//! A packed record is a mark, then an LZ4 block with its size before it. JSON never begins with the mark, so a record
-//! that is not packed is read as it is. Everything here was sealed, so no stranger wrote it; the bound is for
-//! damage that sealing let through.
+//! A compressed record is a marker byte, the uncompressed size and an LZ4 block. Records without the marker are plain
+//! JSON. The size limit is a second defence, since encryption already authenticates records.
 
 use std::borrow::Cow;
 
 use crate::compose::manifest::Manifest;
 
-/// What no JSON begins with.
+/// JSON never starts with this byte.
 const MARK: u8 = 1;
-/// The most that a record may become, in bytes.
+/// The limit on the uncompressed size.
 const MOST: usize = Manifest::LONGEST;
 
-/// Packs a record's JSON.
 pub(super) fn pack(json: &[u8]) -> Vec<u8> {
     let mut packed = vec![MARK];
     packed.extend(lz4_flex::block::compress_prepend_size(json));
     packed
 }
 
-/// A record's JSON, packed or not; an error says why it cannot be unpacked.
+/// Returns a record's JSON, decompressing it if necessary.
 pub(super) fn unpack(record: &[u8]) -> Result<Cow<'_, [u8]>, String> {
     let Some(block) = record.strip_prefix(&[MARK]) else {
         return Ok(Cow::Borrowed(record));
@@ -31,11 +28,15 @@ pub(super) fn unpack(record: &[u8]) -> Result<Cow<'_, [u8]>, String> {
         .map(|size| u32::from_le_bytes(*size));
     match size.map(usize::try_from) {
         Some(Ok(size)) if size <= MOST => {}
-        _ => return Err(format!("it is packed, and not of at most {MOST} bytes")),
+        _ => {
+            return Err(format!(
+                "the uncompressed size is missing or exceeds {MOST} bytes"
+            ));
+        }
     }
     lz4_flex::block::decompress_size_prepended(block)
         .map(Cow::Owned)
-        .map_err(|why| format!("it cannot be unpacked: {why}"))
+        .map_err(|why| format!("decompression failed: {why}"))
 }
 
 #[cfg(test)]
@@ -60,6 +61,9 @@ mod tests {
         let mut large = packed;
         large[1..5].copy_from_slice(&u32::MAX.to_le_bytes());
         let why = unpack(&large).unwrap_err();
-        assert_eq!(why, "it is packed, and not of at most 67108864 bytes");
+        assert_eq!(
+            why,
+            "the uncompressed size is missing or exceeds 67108864 bytes"
+        );
     }
 }

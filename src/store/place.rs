@@ -1,9 +1,9 @@
-//! Where a store lies: the folder `.grid/` beside `mesh.toml`, or `$GRID_STORE` (DESIGN.md, section 6).
+//! The store directory: `.grid/` beside `mesh.toml`, or `$GRID_STORE`.
 //!
-//! Invariant: the folder is 0700 and every file of ours in it 0600, whatever the umask and whatever the libraries
-//! create: modes are set again after each opening.
-//! Threat: `$GRID_STORE` may name any folder by mistake. One that has other things in it, and nothing that only a store has, is
-//! neither written to nor closed to others.
+//! Directories have mode 0700 and files 0600. Modes are reset whenever the store is opened, regardless of the umask and
+//! of how sled created the files.
+//!
+//! `$GRID_STORE` may point to an unrelated directory by mistake. Such a directory's contents and modes are not changed.
 
 use std::ffi::OsStr;
 use std::fs::{self, DirBuilder, Permissions};
@@ -16,7 +16,7 @@ use super::StoreError;
 const FOLDER: u32 = 0o700;
 pub(super) const FILE: u32 = 0o600;
 
-/// The files of a store, those that are being written too.
+/// The store's files, including temporary ones.
 const FILES: [&str; 8] = [
     ".gitignore",
     ".gitignore.next",
@@ -27,28 +27,28 @@ const FILES: [&str; 8] = [
     "witness",
     "witness.next",
 ];
-/// Its folders, but for the database: that name is anybody's.
+/// The store's subdirectories, except `db`, which is too common a name to identify a store.
 const FOLDERS: [&str; 2] = ["db.next", "db.previous"];
 const DATABASE: &str = "db";
 
-/// The folder of a store.
+/// The directory of a store.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Place(PathBuf);
 
 impl Place {
-    /// Beside the declaration, in its folder `dir`.
+    /// The default location for the declaration in `dir`.
     #[must_use]
     pub fn beside(dir: &Path) -> Self {
         Self(dir.join(".grid"))
     }
 
-    /// Where `$GRID_STORE` says.
+    /// An explicit location, as given by `$GRID_STORE`.
     #[must_use]
     pub fn at(folder: PathBuf) -> Self {
         Self(folder)
     }
 
-    /// The folder.
+    /// The directory's path.
     #[must_use]
     pub fn path(&self) -> &Path {
         &self.0
@@ -59,44 +59,41 @@ impl Place {
         self.0.join("lock")
     }
 
-    /// A file that takes the place of the mesh lock's, locked already.
+    /// The replacement lock file that `grid unlock` prepares.
     pub(super) fn next_lock(&self) -> PathBuf {
         self.0.join("lock.next")
     }
 
-    /// The file that a transaction locks, a reading one too.
+    /// The file locked by every transaction, including reads.
     pub(super) fn transaction(&self) -> PathBuf {
         self.0.join("transaction")
     }
 
-    /// The file that is locked by who is next.
+    /// The file locked by the process that is next in line for a transaction.
     pub(super) fn queue(&self) -> PathBuf {
         self.0.join("queue")
     }
 
-    /// Says which store this is and how many commits it took; outside the database, so that one that lost
-    /// some, or all, is found out.
     pub(super) fn witness(&self) -> PathBuf {
         self.0.join("witness")
     }
 
-    /// The database.
     pub(super) fn database(&self) -> PathBuf {
         self.0.join(DATABASE)
     }
 
-    /// A database that is being written, to take the place of the present one.
+    /// A replacement database that is being written.
     pub(super) fn next(&self) -> PathBuf {
         self.0.join("db.next")
     }
 
-    /// A database whose place was taken.
+    /// The old database during a replacement.
     pub(super) fn previous(&self) -> PathBuf {
         self.0.join("db.previous")
     }
 
-    /// Whether the folder is somebody's own: other things lie in it, and nothing that only a store has. What is left of one that was
-    /// being made when the disk was full, or grid was killed, is no other thing.
+    /// Whether the directory contains unrelated files and no store. Files left by an interrupted store creation do not
+    /// count as unrelated.
     pub(super) fn is_no_store(&self) -> bool {
         let proof = [self.witness(), self.database().join("conf")];
         let is_other = |entry: fs::DirEntry| {
@@ -108,25 +105,26 @@ impl Place {
         entries.any(is_other) && !proof.iter().any(|path| path.is_file())
     }
 
-    /// Closes what is the store's to others, and nothing else that lies there.
+    /// Makes the store's own files private and leaves other files unchanged.
     pub(super) fn set_modes(&self) -> io::Result<()> {
         set_modes_of(&self.0, &|name| {
             name == DATABASE || is_among(&FOLDERS, name) || is_among(&FILES, name)
         })
     }
 
-    /// Makes the folder, if it is not there, and keeps it out of git.
+    /// Creates the directory and its `.gitignore` if they are missing.
     pub(super) fn make(&self) -> Result<(), StoreError> {
         let made = DirBuilder::new()
             .recursive(true)
             .mode(FOLDER)
             .create(&self.0);
-        made.map_err(StoreError::io("cannot make the folder", &self.0))?;
-        set_mode(&self.0, FOLDER).map_err(StoreError::io("cannot set the mode of", &self.0))?;
+        made.map_err(StoreError::io("failed to create directory", &self.0))?;
+        set_mode(&self.0, FOLDER)
+            .map_err(StoreError::io("failed to set permissions on", &self.0))?;
         let ignore = self.0.join(".gitignore");
         if !ignore.exists() {
             write_file(&ignore, b"# A store is backed up, not versioned.\n*\n")
-                .map_err(StoreError::io("cannot write", &ignore))?;
+                .map_err(StoreError::io("failed to write", &ignore))?;
         }
         Ok(())
     }
@@ -136,7 +134,7 @@ fn is_among(names: &[&str], name: &OsStr) -> bool {
     names.iter().any(|one| name == *one)
 }
 
-/// Sets a mode, unless it is that already.
+/// Sets the mode if it differs.
 pub(super) fn set_mode(path: &Path, mode: u32) -> io::Result<()> {
     let is = fs::symlink_metadata(path)?.permissions().mode() & 0o7777;
     if is == mode {
@@ -145,12 +143,12 @@ pub(super) fn set_mode(path: &Path, mode: u32) -> io::Result<()> {
     fs::set_permissions(path, Permissions::from_mode(mode))
 }
 
-/// Sets the modes of `folder` and of everything in it.
+/// Makes `folder` private, recursively.
 pub(super) fn set_modes(folder: &Path) -> io::Result<()> {
     set_modes_of(folder, &|_| true)
 }
 
-/// The same for what is ours by its name; what vanishes meanwhile is passed over.
+/// Like `set_modes`, for entries that match `is_ours`. Skips entries that are removed concurrently.
 fn set_modes_of(folder: &Path, is_ours: &dyn Fn(&OsStr) -> bool) -> io::Result<()> {
     set_mode(folder, FOLDER)?;
     for entry in fs::read_dir(folder)? {
@@ -174,7 +172,7 @@ fn set_modes_of(folder: &Path, is_ours: &dyn Fn(&OsStr) -> bool) -> io::Result<(
     Ok(())
 }
 
-/// Replaces a file in one step: 0600, on disk when it returns.
+/// Replaces a file atomically and durably, with mode 0600.
 pub(super) fn write_file(path: &Path, bytes: &[u8]) -> io::Result<()> {
     use std::io::Write as _;
     use std::os::unix::fs::OpenOptionsExt as _;
@@ -193,13 +191,13 @@ pub(super) fn write_file(path: &Path, bytes: &[u8]) -> io::Result<()> {
     sync_folder(path)
 }
 
-/// Puts the renaming of `path` on disk.
+/// Syncs the parent directory, which makes a rename durable.
 pub(super) fn sync_folder(path: &Path) -> io::Result<()> {
     path.parent()
         .map_or(Ok(()), |folder| fs::File::open(folder)?.sync_all())
 }
 
-/// How many bytes the files in `folder` have.
+/// The total size of the files under `folder`, in bytes.
 pub(super) fn size(folder: &Path) -> io::Result<u64> {
     let mut sum = 0_u64;
     for entry in fs::read_dir(folder)? {

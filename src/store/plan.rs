@@ -1,4 +1,4 @@
-//! A commit's changes as rows: what is written, and what is dropped with it.
+//! Translates a commit's changes into row writes and deletions.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +13,7 @@ use super::{Change, StoreError, check_contents};
 use crate::compose::sent::Machine;
 use crate::words::{Digest, NodeName};
 
-/// The changes of one commit, as they add up. A later one sees what an earlier one did.
+/// Accumulates the rows of one commit. Later changes see the effects of earlier ones.
 pub(super) struct Plan<'v, 'r> {
     vault: &'v Vault<'r>,
     changed: Changed,
@@ -21,7 +21,7 @@ pub(super) struct Plan<'v, 'r> {
 }
 
 impl<'v, 'r> Plan<'v, 'r> {
-    /// The rows that `changes` change, the head's among them.
+    /// The batch that applies `changes` and updates the head record.
     pub fn of(vault: &'v Vault<'r>, changes: &[Change]) -> Result<Changed, StoreError> {
         check_contents(changes)?;
         let mut plan = Self {
@@ -137,7 +137,7 @@ impl<'v, 'r> Plan<'v, 'r> {
         self.drop_manifests(node, &BTreeSet::new())
     }
 
-    /// Drops the manifests of a machine but for `wanted`.
+    /// Deletes a machine's manifests except `wanted`.
     fn drop_manifests(
         &mut self,
         node: &NodeName,

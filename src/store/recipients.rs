@@ -1,29 +1,28 @@
-//! Who may open a store (DESIGN.md, section 6): whom the declaration names, whoever made the store, and whoever writes to it now.
+//! Decides the store's recipients: the declared ones, the store's creator and the current writer.
 //!
-//! - Who made a store is in it without being named, as `recipients` are the others. Once the declaration names its key, it is in by
-//!   the declaration only, like everybody else, and is out once it is named no more.
-//! - Whoever writes stays in until somebody else writes: a command that shut its own user out could not be followed by another one.
+//! - The creator is an implicit recipient. Once the creator's key has been declared, it is treated like any other and
+//!   is removed when no longer declared.
+//! - An undeclared writer remains a recipient until another operator writes, so operators cannot lock themselves out.
 //!
-//! Who is taken out keeps what they read, and what a copy of the folder holds that they made: a new data key hides from them
-//! what is in the store from then on.
+//! A removed recipient can still decrypt old copies of the store. The new data key only protects the store from then
+//! on.
 
 use super::record::{Meta, SealedFor};
 use crate::mesh::Recipient;
 
-/// Who may open a store after the next writing command, and who not any more.
+/// The recipients that the next write keeps, adds and removes.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Due {
     pub recipients: Vec<SealedFor>,
     /// See [`Meta::all_are_named`].
     pub all_are_named: bool,
     pub taken_out: Vec<SealedFor>,
-    /// Whether the writer is in only because it writes.
+    /// Whether the writer remains a recipient only because it is the writer.
     pub writer_is_not_named: bool,
 }
 
 impl Due {
-    /// What a store that is sealed as `meta` says owes to a declaration that names `declared`, while the holder of the key `writer`
-    /// writes.
+    /// Compares the recipients in `meta` with `declared`. `writer` is the current operator's public key.
     pub fn of(meta: &Meta, writer: &str, declared: &[Recipient]) -> Self {
         let named = |key: &str| declared.iter().find(|named| named.key.trim() == key);
         let maker = meta.recipients.first().filter(|_| !meta.all_are_named);
@@ -52,7 +51,7 @@ impl Due {
         }
     }
 
-    /// `meta` without those who were taken out; its data key has to be another one then.
+    /// Applies additions and removals. Removals also require a new data key.
     pub fn applied_to(&self, meta: &Meta) -> Meta {
         Meta {
             recipients: self.recipients.clone(),
@@ -61,8 +60,7 @@ impl Due {
         }
     }
 
-    /// `meta` with those who were added, under the data key that it has; who was taken out is in it still. `None`: it is so
-    /// already.
+    /// Applies everything except removals, so the data key can stay. Returns `None` if nothing changes.
     pub fn added_to(&self, meta: &Meta) -> Option<Meta> {
         let mut added = self.applied_to(meta);
         added.recipients.extend(self.taken_out.iter().cloned());
@@ -71,7 +69,7 @@ impl Due {
     }
 }
 
-/// Adds those of `more` whose key is not among `recipients`.
+/// Appends the recipients in `more`, skipping duplicate keys.
 pub(super) fn add(recipients: &mut Vec<SealedFor>, more: &[Recipient]) {
     for recipient in more {
         let key = recipient.key.trim();
@@ -84,8 +82,7 @@ pub(super) fn add(recipients: &mut Vec<SealedFor>, more: &[Recipient]) {
     }
 }
 
-/// Whether somebody is in only one of them, or has another name. Their order is of no account, but for who made the store, and that
-/// one stays first.
+/// Compares names and keys, ignoring order. Only the creator's position matters, and that never changes.
 fn differs(some: &[SealedFor], others: &[SealedFor]) -> bool {
     some.len() != others.len() || !some.iter().all(|one| others.contains(one))
 }

@@ -1,9 +1,10 @@
-//! What a store's records look like, in every backend: their names, and their JSON, format 1.
+//! The names and JSON format of stored records, shared by all backends.
 //!
-//! Invariant: a format only ever grows by optional fields; another meaning is another number, and a number that this
-//! grid does not know is an error of its own. Runtime types are converted here and nowhere else; a manifest
-//! is kept as it is, its JSON being a format of its own that lies on machines too.
-//! Threat: serde's errors quote the value that they refuse, which may be a secret. Only where it stood is kept of one.
+//! A format may only gain optional fields. Any other change needs a new format number, and an unknown number is an
+//! error. All conversion from runtime types happens here, except for manifests, which are stored in the format that
+//! machines use.
+//!
+//! serde's errors quote the rejected value, which may be a secret, so only their position is reported.
 
 use jiff::Timestamp;
 use serde::de::DeserializeOwned;
@@ -26,18 +27,18 @@ pub(super) use machine::MachineRecord;
 /// The format that this grid reads and writes.
 pub(super) const FORMAT: u32 = 1;
 
-/// Room for a record with secrets, so that it is not moved while it is written: moving leaves copies behind.
+/// Preallocated because growing the buffer would leave copies of secrets in memory.
 const ROOM: usize = 4096;
 
 /// The names of records.
 pub(super) mod name {
     use super::{Digest, NodeName, ProvisionId};
 
-    /// In the open: which store, and for whom it is sealed.
+    /// The store id and recipients. Not encrypted.
     pub const META: &str = "meta";
-    /// What changes with every commit.
+    /// The counters that every commit updates.
     pub const HEAD: &str = "head";
-    /// The mesh's certificate authorities, all of them.
+    /// All certificate authorities of the mesh.
     pub const AUTHORITIES: &str = "authorities";
     /// The commit that was pushed last. Optional.
     pub const CHECKOUT: &str = "checkout";
@@ -61,21 +62,20 @@ pub(super) mod name {
     pub fn manifests(node: &NodeName) -> String {
         format!("{MANIFESTS}{node}/")
     }
-    /// A manifest names its machine, so none is ever shared by two; it lies apart from the machine's record so
-    /// that an acknowledgement does not write it again.
+    /// A manifest belongs to one machine. It has its own row so that acknowledging a send does not rewrite it.
     pub fn manifest(node: &NodeName, digest: &Digest) -> String {
         format!("{MANIFESTS}{node}/{digest}")
     }
     pub fn content(digest: &Digest) -> String {
         format!("{CONTENTS}{digest}")
     }
-    /// In order of number.
+    /// Zero-padded so that names sort numerically.
     pub fn journal(number: u64) -> String {
         format!("{JOURNAL}{number:020}")
     }
 }
 
-/// A record that says which format it has.
+/// A record with a format number.
 pub(super) trait Versioned: Serialize + DeserializeOwned {
     fn format(&self) -> u32;
 }
@@ -101,15 +101,14 @@ versioned!(
     JournalRecord
 );
 
-/// A record's JSON.
 pub(super) fn encode(record: &impl Versioned) -> Zeroizing<Vec<u8>> {
     let mut bytes = Zeroizing::new(Vec::with_capacity(ROOM));
-    // Neither maps with keys other than text nor failing implementations are among the types.
+    // Cannot fail: all map keys are strings and no serializer returns an error.
     let _ = serde_json::to_writer(&mut *bytes, record);
     bytes
 }
 
-/// Reads a record, packed or not.
+/// Parses a record, decompressing it if necessary.
 pub(super) fn decode<R: Versioned>(name: &str, bytes: &[u8]) -> Result<R, StoreError> {
     #[derive(Deserialize)]
     struct Probe {
@@ -119,7 +118,7 @@ pub(super) fn decode<R: Versioned>(name: &str, bytes: &[u8]) -> Result<R, StoreE
         record: name.to_owned(),
         why,
     };
-    let other = |format| unknown(format!("format {format}, this grid knows {FORMAT}"));
+    let other = |format| unknown(format!("format {format}, expected {FORMAT}"));
     let bytes = &*packed::unpack(bytes).map_err(unknown)?;
     match serde_json::from_slice::<R>(bytes) {
         Ok(record) if record.format() == FORMAT => Ok(record),
@@ -127,7 +126,7 @@ pub(super) fn decode<R: Versioned>(name: &str, bytes: &[u8]) -> Result<R, StoreE
         Err(e) => match serde_json::from_slice::<Probe>(bytes) {
             Ok(probe) if probe.format != FORMAT => Err(other(probe.format)),
             _ => Err(unknown(format!(
-                "format {FORMAT} with something unknown at line {}, column {}",
+                "format {FORMAT} with unexpected data at line {}, column {}",
                 e.line(),
                 e.column()
             ))),
@@ -135,14 +134,13 @@ pub(super) fn decode<R: Versioned>(name: &str, bytes: &[u8]) -> Result<R, StoreE
     }
 }
 
-/// Somebody for whom the store is sealed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct SealedFor {
     pub name: String,
     pub key: String,
 }
 
-/// Which store this is, and its data key. In the open; `seal` proves that it was not changed.
+/// The store's id and wrapped data key. Stored as plaintext and authenticated by `seal`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Meta {
     pub format: u32,
@@ -150,15 +148,15 @@ pub(super) struct Meta {
     pub store: [u8; 8],
     pub era: Era,
     pub created: Timestamp,
-    /// The first one made the store, and is in it without being named, unless `all_are_named`.
+    /// Unless `all_are_named` is set, the first is the store's creator, an implicit recipient.
     pub recipients: Vec<SealedFor>,
-    /// Whether the declaration names, or named, all of them.
+    /// Whether every recipient, including the creator, has been declared at some point.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub all_are_named: bool,
-    /// The data key under age.
+    /// The data key, encrypted with age.
     #[serde(with = "base64")]
     pub key: Vec<u8>,
-    /// Nothing, sealed under this record's own text.
+    /// An encrypted empty message with the rest of this record as associated data.
     #[serde(with = "base64")]
     pub seal: Vec<u8>,
 }
@@ -168,7 +166,7 @@ impl Meta {
         StoreId(self.store)
     }
 
-    /// The name that `seal` is sealed under: all that stands here, less the seal.
+    /// The associated data for `seal`: this record with that field empty.
     pub fn seal_name(&self) -> String {
         let unsealed = Self {
             seal: Vec::new(),
@@ -178,7 +176,7 @@ impl Meta {
     }
 }
 
-/// What changes with every commit. The counts tell a store that lost a record.
+/// The counters that every commit updates. The record counts detect lost rows.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct HeadRecord {
     pub format: u32,
@@ -186,7 +184,6 @@ pub(super) struct HeadRecord {
     pub commits: u64,
     pub provisions: u64,
     pub machines: u64,
-    /// Absent: there are none.
     #[serde(default, skip_serializing_if = "is_none")]
     pub identities: u64,
     #[serde(default, skip_serializing_if = "is_none")]
@@ -249,7 +246,7 @@ impl From<&Provision> for ProvisionRecord {
 }
 
 impl ProvisionRecord {
-    /// `None`: it has no generation.
+    /// Returns `None` if the record has no generation.
     pub fn into_provision(self) -> Option<Provision> {
         let credentials = self
             .generations
@@ -265,7 +262,7 @@ impl ProvisionRecord {
     }
 }
 
-/// Bytes of a fixed number, as lowercase hexadecimal digits.
+/// A byte array as lowercase hexadecimal.
 mod hex {
     use serde::{Deserialize as _, Deserializer, Serializer, de::Error as _};
 
@@ -280,7 +277,7 @@ mod hex {
     pub fn deserialize<'de, D: Deserializer<'de>, const N: usize>(
         deserializer: D,
     ) -> Result<[u8; N], D::Error> {
-        let wrong = || D::Error::custom("not hexadecimal digits of the right number");
+        let wrong = || D::Error::custom("invalid hexadecimal value or length");
         let text = String::deserialize(deserializer)?;
         if text.len() != 2 * N || !text.bytes().all(|b| matches!(b, b'0'..=b'9' | b'a'..=b'f')) {
             return Err(wrong());

@@ -1,10 +1,10 @@
-//! Sealing, in two layers: records under a data key, the data key under age for people (DESIGN.md, section 6).
+//! Envelope encryption: a data key encrypts the records, and age encrypts the data key for each recipient.
 //!
-//! A sealed record is a byte 1, a random nonce of 24 bytes, and XChaCha20-Poly1305 over the record, with the
-//! record's full name as associated data: a record cannot be put in another one's place.
-//! Threat: who steals a store reads the names of records, how large they are and how often they change; times and
-//! recipients stand in the open in `meta`. Who can write a stolen store can put back an older version of a record,
-//! which the fence finds out; it cannot make one up.
+//! An encrypted row is a version byte, a random 24-byte nonce and the XChaCha20-Poly1305 ciphertext. The row name is
+//! the associated data, so rows cannot be swapped.
+//!
+//! An attacker with the files sees row names, sizes and update frequency, and the times and recipients in `meta`. With
+//! write access, the attacker can restore an older version of a row, which the fence detects, but cannot forge one.
 
 use age::x25519;
 use chacha20poly1305::aead::{Aead as _, KeyInit as _, Payload};
@@ -15,16 +15,15 @@ use super::{Identity, IdentityError, StoreError};
 use crate::mesh::Recipient;
 use crate::words::Chance;
 
-/// The form of a sealed record.
 const FORM: u8 = 1;
 const NONCE: usize = 24;
 const KEY: usize = 32;
 
-/// A sealed record that does not open: other bytes, another name, or another key than it was sealed with.
+/// The row was modified, or was encrypted with another name or key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Torn;
 
-/// The data key, and what it does.
+/// The symmetric key that encrypts all records.
 pub(super) struct Sealer {
     key: Zeroizing<[u8; KEY]>,
     cipher: XChaCha20Poly1305,
@@ -42,14 +41,13 @@ impl Sealer {
         Self { key, cipher }
     }
 
-    /// Draws a new data key.
     pub fn draw(chance: &mut dyn Chance) -> Self {
         let mut key = Zeroizing::new([0; KEY]);
         chance.fill(key.as_mut());
         Self::of(key)
     }
 
-    /// Seals a record under its name.
+    /// Encrypts a record, binding it to `name`.
     pub fn seal(&self, name: &str, plain: &[u8], chance: &mut dyn Chance) -> Vec<u8> {
         let mut nonce = [0; NONCE];
         chance.fill(&mut nonce);
@@ -57,7 +55,7 @@ impl Sealer {
             msg: plain,
             aad: name.as_bytes(),
         };
-        // Only a text of 256 GiB and more cannot be sealed. It would not open, and so be found out.
+        // Only fails from 256 GiB. The resulting row would fail to decrypt, so the error is still detected.
         let sealed = self
             .cipher
             .encrypt(&XNonce::from(nonce), payload)
@@ -69,7 +67,6 @@ impl Sealer {
         row
     }
 
-    /// Opens what was sealed under that name.
     pub fn open(&self, name: &str, row: &[u8]) -> Result<Zeroizing<Vec<u8>>, Torn> {
         let (form, row) = row.split_first().ok_or(Torn)?;
         let (nonce, sealed) = row.split_first_chunk::<NONCE>().ok_or(Torn)?;
@@ -84,7 +81,7 @@ impl Sealer {
         plain.map(Zeroizing::new).map_err(|_| Torn)
     }
 
-    /// The data key for `recipients`, under age.
+    /// Encrypts the data key for `recipients` with age.
     pub fn wrap(&self, recipients: &[Recipient]) -> Result<Vec<u8>, StoreError> {
         let keys: Vec<x25519::Recipient> = recipients
             .iter()
@@ -108,14 +105,14 @@ impl Sealer {
         Ok(wrapped)
     }
 
-    /// The data key that was wrapped for this identity among others, and the public key that it was wrapped for.
+    /// Decrypts a wrapped data key. Also returns the public key that matched.
     pub fn unwrap(wrapped: &[u8], identity: &Identity) -> Result<(Self, String), IdentityError> {
         let (plain, opened_by) = identity.open(wrapped, 64)?;
         let key = plain
             .as_slice()
             .try_into()
             .map_err(|_| IdentityError::NotAnAgeFile {
-                why: "it holds no data key".to_owned(),
+                why: "invalid data key length".to_owned(),
             })?;
         Ok((Self::of(Zeroizing::new(key)), opened_by))
     }

@@ -1,7 +1,6 @@
-//! The embedded store: one sled database in a folder, opened for each transaction and closed again.
+//! The embedded store: a sled database that is opened and closed for each transaction.
 //!
-//! Invariant: nothing but the names of records, and `meta`, reaches a file unsealed. What sled keeps of removed
-//! records is sealed too.
+//! Only row names and `meta` are written as plaintext, so deleted rows that remain in sled's files are encrypted too.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -23,17 +22,15 @@ use super::{
 use crate::mesh::Recipient;
 use crate::words::{Digest, Era, StoreId};
 
-/// Files smaller than this are not worth compacting, in bytes.
+/// Smaller databases are not worth compacting.
 const COMPACT_FROM: u64 = 64 * 1024 * 1024;
-/// How many times larger than its rows a database may be.
+/// Compact when the files are this many times larger than the live rows.
 const COMPACT_RATIO: u64 = 4;
 
-/// What the store was opened for.
 #[derive(Debug)]
 enum Access {
-    /// Reading, by whom.
     Reading(Holder),
-    /// Writing, under the mesh lock, for these declared recipients.
+    /// Write access under the mesh lock, with the declared recipients.
     Locked(MeshLock, Vec<Recipient>),
 }
 
@@ -43,34 +40,34 @@ pub struct SledStore {
     place: Place,
     identity: Identity,
     access: Access,
-    /// What it was when it was last opened.
+    /// The metadata and data key from the last transaction.
     known: Option<Known>,
-    /// What it holds, as it was last read or written under the mesh lock; nobody else changes it as long as that is held.
+    /// Valid only while the mesh lock is held, since no other process can write then.
     held: Option<State>,
 }
 
-/// The number of the newest push of the store at `place`, as its witness says: without opening the store, so without a lock
-/// and without an identity. `None`: there is no store, or it says nothing.
+/// The latest push number, read from the commit marker without a lock or an identity. `None` if the store is missing or
+/// records no push.
 #[must_use]
 pub fn newest_push(place: &Place) -> Option<u64> {
     let push = Witness::read(place)?.push;
     (push > 0).then_some(push)
 }
 
-/// What compacting did, in bytes of all files.
+/// The size of the database files around a compaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Compacted {
-    /// Before.
+    /// The size before, in bytes.
     pub before: u64,
-    /// After.
+    /// The size after, in bytes.
     pub after: u64,
 }
 
 impl SledStore {
-    /// Makes a new store, sealed for `identity` and the declared recipients. Its era is the clock's second.
+    /// Creates a store encrypted for `identity` and the declared recipients. Its era is `now` in Unix seconds.
     ///
     /// # Errors
-    /// [`StoreError::Exists`], also where a damaged store or what is left of one lies.
+    /// Fails with [`StoreError::Exists`] if a database exists, even a damaged one.
     pub fn create(
         lock: MeshLock,
         identity: Identity,
@@ -110,24 +107,24 @@ impl SledStore {
         ))
     }
 
-    /// A store to read from; needs no mesh lock. `holder` is who others see while a transaction is open.
+    /// Opens a store read-only, without the mesh lock. `holder` is shown to processes that wait for a transaction.
     #[must_use]
     pub fn open_reading(place: Place, identity: Identity, holder: Holder) -> Self {
         Self::over(place, identity, Access::Reading(holder))
     }
 
-    /// A store to write to, under its mesh lock. With the first commit it is sealed for declared recipients who were
-    /// added; one who was removed is out after [`SledStore::take_out`].
+    /// Opens a store for writing. The first commit adds newly declared recipients; [`SledStore::take_out`] removes
+    /// undeclared ones.
     #[must_use]
     pub fn open_locked(lock: MeshLock, identity: Identity, declared: &[Recipient]) -> Self {
         let place = lock.place().clone();
         Self::over(place, identity, Access::Locked(lock, declared.to_vec()))
     }
 
-    /// [`SledStore::open_locked`], or [`SledStore::create`] where there is none.
+    /// Opens a store for writing, creating it if it is missing.
     ///
     /// # Errors
-    /// Those of [`SledStore::create`], and what opening an existing one says.
+    /// Fails like [`SledStore::create`] or [`Store::load`].
     pub fn open_or_create(
         lock: MeshLock,
         identity: Identity,
@@ -169,7 +166,7 @@ impl SledStore {
         }
     }
 
-    /// Leaves it sealed for whom it is, whatever is declared, and says who they are; but for whoever made it, and need not be named.
+    /// Keeps the current recipients regardless of the declaration. Returns them, except for an undeclared creator.
     ///
     /// # Errors
     /// Those of [`Store::load`].
@@ -186,7 +183,7 @@ impl SledStore {
         Ok(kept)
     }
 
-    /// For whom the store is sealed now.
+    /// The store's current recipients.
     ///
     /// # Errors
     /// Those of [`Store::load`].
@@ -194,24 +191,22 @@ impl SledStore {
         self.with(|_, vault| Ok(people(&vault.meta.recipients)))
     }
 
-    /// Who may open the store as it was last opened, and is taken out once somebody writes under a declaration that names
-    /// `declared`. Nobody before it was opened.
+    /// The recipients that a write with `declared` would remove. Empty until the store has been read.
     #[must_use]
     pub fn to_be_taken_out(&self, declared: &[Recipient]) -> Vec<Recipient> {
         let due = self.due(declared);
         due.map_or_else(Vec::new, |due| people(&due.taken_out))
     }
 
-    /// Whether the identity at hand opens the store only until somebody else writes to it: the declaration does not name it, and it
-    /// did not make the store.
+    /// Whether this identity is neither declared nor the store's creator, and so loses access when another operator
+    /// writes.
     #[must_use]
     pub fn is_not_named(&self, declared: &[Recipient]) -> bool {
         self.due(declared)
             .is_some_and(|due| due.writer_is_not_named)
     }
 
-    /// Who may open the store once somebody wrote to it under a declaration that names `declared`, the user of this identity among
-    /// them.
+    /// The recipients after a write with `declared`, including this identity.
     #[must_use]
     pub fn to_be_sealed_for(&self, declared: &[Recipient]) -> Vec<Recipient> {
         let due = self.due(declared);
@@ -223,18 +218,17 @@ impl SledStore {
         Some(Due::of(&known.meta, &known.opened_by, declared))
     }
 
-    /// The public key that opened the store, of those of the identity at hand. `None`: it was not opened yet.
+    /// The public key that decrypted the store, or `None` until the store has been read.
     #[must_use]
     pub fn opened_by(&self) -> Option<&str> {
         self.known.as_ref().map(|known| known.opened_by.as_str())
     }
 
-    /// Seals all of the store anew, under another data key, where somebody may open it whom the declaration names no more (see
-    /// [`Self::to_be_taken_out`]), and says who they are: by then nothing in any of its files opens for them. Nobody: nothing was
-    /// written.
+    /// Removes the recipients in [`Self::to_be_taken_out`] by re-encrypting the whole store with a new data key, and
+    /// returns them. No file remains that they can decrypt. Writes nothing if there are none.
     ///
     /// # Errors
-    /// Those of [`Store::commit`]. Then the store is as it was.
+    /// Fails like [`Store::commit`], leaving the store unchanged.
     pub fn take_out(&mut self) -> Result<Vec<Recipient>, StoreError> {
         let holder = self.writer()?.clone();
         let Access::Locked(lock, declared) = &self.access else {
@@ -242,7 +236,7 @@ impl SledStore {
         };
         let known = self.due(declared);
         if known.is_some_and(|due| due.taken_out.is_empty()) {
-            return Ok(Vec::new()); // nobody else writes, so it is as it was opened
+            return Ok(Vec::new()); // the cache is current under the mesh lock
         }
         let transaction = Transaction::open(&self.place, &holder)?;
         let vault = self.vault(&transaction)?;
@@ -251,7 +245,7 @@ impl SledStore {
             return Ok(Vec::new());
         }
         let resealing = vault.resealing(&due)?;
-        // Asked again as late as can be: opening may have waited.
+        // Recheck just before writing, because opening the transaction may have blocked.
         if !lock.is_held() {
             return Err(StoreError::NotLocked);
         }
@@ -260,10 +254,10 @@ impl SledStore {
         Ok(people(&due.taken_out))
     }
 
-    /// Writes the store anew, without what was removed.
+    /// Rewrites the database to reclaim the space of deleted rows.
     ///
     /// # Errors
-    /// Those of [`Store::commit`]. Then the store is as it was.
+    /// Fails like [`Store::commit`], leaving the store unchanged.
     pub fn compact(&mut self) -> Result<Compacted, StoreError> {
         let holder = self.writer()?.clone();
         let transaction = Transaction::open(&self.place, &holder)?;
@@ -286,7 +280,7 @@ impl SledStore {
         self.with(|transaction, vault| transaction.apply(vault.plan_checkout(checkout)))
     }
 
-    /// Who writes; refused without the mesh lock.
+    /// Fails unless the mesh lock is held.
     fn writer(&self) -> Result<&Holder, StoreError> {
         match &self.access {
             Access::Locked(lock, _) if lock.is_held() => Ok(&lock.holder),
@@ -301,7 +295,7 @@ impl SledStore {
         }
     }
 
-    /// Opens the rows, and proves them to be this store's, whole and latest.
+    /// Opens the vault and checks its id and commit count against the commit marker.
     fn vault<'a>(&'a self, transaction: &'a Transaction) -> Result<Vault<'a>, StoreError> {
         let path = self.place.path();
         let vault = Vault::open(
@@ -314,13 +308,13 @@ impl SledStore {
             let (id, commits) = (vault.meta.id().to_string(), vault.head()?.commits);
             if witness.store != id {
                 let why = format!(
-                    "its witness speaks of store {}, its database is {id}",
+                    "the `witness` file belongs to store {}, but the database to store {id}",
                     witness.store
                 );
                 return Err(damaged(path, why));
             }
             if witness.commits > commits {
-                let why = format!("it took {} commits and has {commits}", witness.commits);
+                let why = format!("expected {} commits, found {commits}", witness.commits);
                 return Err(damaged(path, why));
             }
         }
@@ -339,7 +333,7 @@ impl SledStore {
         result
     }
 
-    /// What a commit leaves to be done: the witness, and now and then a compaction.
+    /// Updates the commit marker and compacts the database if needed.
     fn settle(
         &self,
         transaction: Transaction,
@@ -390,7 +384,7 @@ impl Store for SledStore {
     }
 
     fn commit(&mut self, changes: &[Change]) -> Result<(), StoreError> {
-        // Whatever goes wrong from here on, what it holds is read anew.
+        // Invalidate the cache first, so that any failure forces a reload.
         let held = self.held.take();
         let holder = self.writer()?.clone();
         let transaction = Transaction::open(&self.place, &holder)?;
@@ -406,7 +400,7 @@ impl Store for SledStore {
         });
         let (store, commits) = (vault.meta.id().to_string(), head.commits.saturating_add(1));
         let known = vault.known();
-        // Asked again as late as can be: opening may have waited.
+        // Recheck just before writing, because opening the transaction may have blocked.
         if !lock.is_held() {
             return Err(StoreError::NotLocked);
         }

@@ -1,10 +1,9 @@
-//! One opening of a sled database: late, and closed before anything else happens (DESIGN.md, section 6).
+//! Short-lived, exclusive access to the sled database.
 //!
-//! Invariants:
-//! - Nobody else has the database open: the file `transaction` is locked for as long.
-//! - A database that was emptied, truncated or lost commits is found out by what it should hold (`meta`, the
-//!   head) and by the witness beside it, since sled itself takes an empty file for a new database.
-//! - A database takes another one's place by renaming; a death in between leaves the old one or the new one.
+//! - The `transaction` file is locked for as long as the database is open.
+//! - sled treats an empty file as a new database, so truncation and lost commits are detected through the `meta` and
+//!   `head` records and the commit marker.
+//! - A database is replaced by renaming, so a crash leaves either the old or the new one.
 
 use std::fs;
 use std::io;
@@ -19,42 +18,41 @@ use super::lock::{FileLock, Holder, LockError, Taking};
 use super::place::{self, Place};
 use super::vault::{Changed, Rows, damaged};
 
-/// How long another process's transaction is waited for.
+/// The time to wait for another process's transaction.
 const WAIT: Duration = Duration::from_secs(10);
-/// How often it is asked for again, at first; each further time twice as long, up to the last.
+/// The bounds of the exponential backoff.
 const POLL_FIRST: Duration = Duration::from_millis(2);
 const POLL_LAST: Duration = Duration::from_millis(32);
-/// How many bytes are written in one step while a database is copied.
 const COPIED_AT_ONCE: usize = 8 * 1024 * 1024;
 
-/// Makes a row's new bytes of its name and its old ones.
+/// Maps a row's name and bytes to its new bytes.
 type Rewrite<'a> = &'a mut dyn FnMut(&str, &[u8]) -> Result<Vec<u8>, StoreError>;
 
 /// An open database, until it is dropped.
 pub(super) struct Transaction {
     place: Place,
     database: Database,
-    /// Let go after the database is closed.
+    /// Declared last so that it is released after the database is closed.
     _lock: FileLock,
 }
 
-/// What lies beside the database.
+/// The `witness` file, kept outside the database to detect lost commits.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Witness {
-    /// Which store.
+    /// The store id.
     pub store: String,
-    /// The commits that it took, at least.
+    /// A lower bound on the number of commits.
     pub commits: u64,
-    /// How large its files were when its live data was last counted.
+    /// The size of the database files when the live rows were last measured.
     #[serde(default)]
     pub counted_at: u64,
-    /// The number of its newest push: what whoever may not open the database completes numbers by.
+    /// The latest push number, for shell completion, which cannot decrypt the database.
     #[serde(default)]
     pub push: u64,
 }
 
 impl Witness {
-    /// The witness of a store; `None`: there is none, or it was cut short by a crash of the system.
+    /// Returns `None` if the file is missing or was truncated by a system crash.
     pub fn read(place: &Place) -> Option<Self> {
         serde_json::from_slice(&fs::read(place.witness()).ok()?).ok()
     }
@@ -62,12 +60,12 @@ impl Witness {
     pub fn write(&self, place: &Place) -> Result<(), StoreError> {
         let bytes = serde_json::to_vec(self).unwrap_or_default();
         place::write_file(&place.witness(), &bytes)
-            .map_err(StoreError::io("cannot write", place.witness()))
+            .map_err(StoreError::io("failed to write", place.witness()))
     }
 }
 
-/// Locks the store for a transaction. Whoever comes passes `queue` first, and keeps it until the transaction is theirs:
-/// so a process that commits without a pause cannot shut out one that waits.
+/// Acquires the transaction lock. Waiters hold `queue` until they succeed, so a process that commits continuously
+/// cannot starve them.
 fn lock(place: &Place, holder: &Holder) -> Result<FileLock, StoreError> {
     let until = Instant::now() + WAIT;
     let _turn = take(place, &place.queue(), holder, until)?;
@@ -112,27 +110,27 @@ fn of_lock(e: LockError, place: &Place) -> StoreError {
             source,
         },
         other => StoreError::Io {
-            doing: "cannot lock",
+            doing: "failed to lock",
             path: place.transaction(),
             source: io::Error::other(other.to_string()),
         },
     }
 }
 
-/// Whether there is a store: its database, or what a death in the middle of a replacement left of it.
+/// Whether a database exists, including one left by an interrupted replacement.
 fn is_there(place: &Place) -> Result<bool, StoreError> {
     if place.is_no_store() {
         return Ok(false);
     }
     let exists = |path: std::path::PathBuf| {
         path.try_exists()
-            .map_err(StoreError::io("cannot look at", path))
+            .map_err(StoreError::io("failed to access", path))
     };
     if exists(place.database())? || exists(place.previous())? {
         return Ok(true);
     }
     if exists(place.witness())? {
-        return Err(damaged(place.path(), "its database is gone"));
+        return Err(damaged(place.path(), "the database is missing"));
     }
     Ok(false)
 }
@@ -147,11 +145,11 @@ impl Transaction {
         }
         let lock = lock(place, holder)?;
         let tidied = settle_replacement(place).and_then(|()| drop_torn_snapshots(place));
-        tidied.map_err(StoreError::io("cannot tidy", place.path()))?;
+        tidied.map_err(StoreError::io("failed to clean up", place.path()))?;
         let database = Database::open(&place.database(), place.path())?;
         place
             .set_modes()
-            .map_err(StoreError::io("cannot set the modes in", place.path()))?;
+            .map_err(StoreError::io("failed to set permissions in", place.path()))?;
         Ok(Self {
             place: place.clone(),
             database,
@@ -159,7 +157,7 @@ impl Transaction {
         })
     }
 
-    /// Makes the database of a new store.
+    /// Creates the database of a new store.
     pub fn create(
         place: &Place,
         holder: &Holder,
@@ -178,17 +176,16 @@ impl Transaction {
         next.take_place()
     }
 
-    /// The rows.
     pub fn rows(&self) -> &dyn Rows {
         &self.database
     }
 
-    /// Applies all changes or none; they are on disk when it returns.
+    /// Applies the batch atomically and syncs it to disk.
     pub fn apply(&self, changed: Changed) -> Result<(), StoreError> {
         self.database.apply(changed)
     }
 
-    /// How many bytes its files have, and its rows.
+    /// The sizes of the files and of the live rows, in bytes.
     pub fn sizes(&self) -> Result<(u64, u64), StoreError> {
         let mut live = 0_u64;
         self.database.scan("", &mut |name, row| {
@@ -199,20 +196,19 @@ impl Transaction {
         Ok((self.files()?, live))
     }
 
-    /// How many bytes its files have.
     pub fn files(&self) -> Result<u64, StoreError> {
         let path = self.place.database();
-        place::size(&path).map_err(StoreError::io("cannot measure", path))
+        place::size(&path).map_err(StoreError::io("failed to get the size of", path))
     }
 
-    /// Writes every row anew, as `change` makes it, into a fresh database that takes this one's place. Nothing that
-    /// was removed or replaced is left in any file.
+    /// Copies every row through `change` into a new database that replaces this one. No deleted or overwritten data
+    /// remains in any file.
     pub fn rewrite(self, change: Rewrite<'_>) -> Result<(), StoreError> {
         let mut next = Next::begin(&self.place)?;
         self.database.scan("", &mut |name, row| {
             next.put(name.to_owned(), change(name, row)?)
         })?;
-        // Closed before its files are moved; the lock is held until the end.
+        // Close the database before moving its files, but keep the lock.
         let Self {
             database, _lock, ..
         } = self;
@@ -221,7 +217,7 @@ impl Transaction {
     }
 }
 
-/// What a death in the middle of a replacement left: the old database goes back, unless the new one is in its place.
+/// Cleans up after a replacement. Restores the old database if a crash occurred before the new one was installed.
 fn settle_replacement(place: &Place) -> io::Result<()> {
     if !place.database().exists() {
         fs::rename(place.previous(), place.database())?;
@@ -235,9 +231,9 @@ fn settle_replacement(place: &Place) -> io::Result<()> {
     Ok(())
 }
 
-/// sled writes what it found at an opening to `snap.N.generating`, renames it to `snap.N`, and then drops the one
-/// before. After a death in between it takes the torn file for its latest snapshot and refuses to open (seen
-/// with kill -9). Without that file it goes on from the one before, to the same end.
+/// On opening, sled writes `snap.N.generating`, renames it to `snap.N` and deletes the previous snapshot. After a crash
+/// in between, it mistakes the partial file for its latest snapshot and fails to open. Without that file, it recovers
+/// the same state from the previous snapshot.
 fn drop_torn_snapshots(place: &Place) -> io::Result<()> {
     for entry in fs::read_dir(place.database())? {
         let path = entry?.path();
@@ -251,7 +247,7 @@ fn drop_torn_snapshots(place: &Place) -> io::Result<()> {
     Ok(())
 }
 
-/// A database that is to take the place of the present one.
+/// A new database that will replace the current one.
 struct Next<'a> {
     place: &'a Place,
     database: Database,
@@ -263,7 +259,7 @@ impl<'a> Next<'a> {
     fn begin(place: &'a Place) -> Result<Next<'a>, StoreError> {
         let path = place.next();
         if path.exists() {
-            fs::remove_dir_all(&path).map_err(StoreError::io("cannot remove", &path))?;
+            fs::remove_dir_all(&path).map_err(StoreError::io("failed to remove", &path))?;
         }
         Ok(Next {
             place,
@@ -289,7 +285,7 @@ impl<'a> Next<'a> {
         let place = self.place;
         let replace = || {
             place::set_modes(&place.next())?;
-            // The names of its files have to be there before those of the old one are gone.
+            // The new directory entries must be durable before the old database is removed.
             place::sync_folder(&place.next().join("db"))?;
             if place.database().exists() {
                 fs::rename(place.database(), place.previous())?;
@@ -299,7 +295,7 @@ impl<'a> Next<'a> {
             settle_replacement(place)
         };
         replace().map_err(StoreError::io(
-            "cannot replace the database in",
+            "failed to replace the database in",
             place.path(),
         ))
     }

@@ -1,5 +1,4 @@
-//! What a store is, whatever the backend: named rows, each a sealed record; and what reading and changing
-//! one means. A backend only gives rows and takes a set of changed ones, in one atomic step.
+//! Reads and updates the encrypted records in a backend's rows.
 
 use std::collections::{BTreeMap, HashMap};
 use std::path::{Path, PathBuf};
@@ -26,20 +25,19 @@ use crate::mesh::Recipient;
 use crate::provision::ProvisionId;
 use crate::words::{Digest, NodeName, ServiceName};
 
-/// What is asked of each row of a scan.
 pub(super) type Each<'a> = &'a mut dyn FnMut(&str, &[u8]) -> Result<(), StoreError>;
 
-/// Rows to read.
+/// Read access to a backend's rows.
 pub(super) trait Rows {
     fn get(&self, name: &str) -> Result<Option<Vec<u8>>, StoreError>;
-    /// The rows whose name begins with `prefix`, in order of name.
+    /// Visits the rows whose names start with `prefix`, in name order.
     fn scan(&self, prefix: &str, each: Each<'_>) -> Result<(), StoreError>;
 }
 
-/// Rows to write, in one step: their new bytes, or `None` to drop them.
+/// Rows to write atomically. `None` deletes the row.
 pub(super) type Changed = BTreeMap<String, Option<Vec<u8>>>;
 
-/// A store as it was last opened: its data key is opened again only where it is wrapped in another text.
+/// A decrypted data key, reusable while the wrapped key in `meta` is unchanged.
 #[derive(Debug)]
 pub(super) struct Known {
     pub meta: Meta,
@@ -48,18 +46,17 @@ pub(super) struct Known {
     sealer: Arc<Sealer>,
 }
 
-/// A store that was opened: its rows and its data key.
+/// A backend's rows together with the key that decrypts them.
 pub(super) struct Vault<'a> {
     pub rows: &'a dyn Rows,
     pub sealer: Arc<Sealer>,
     pub meta: Meta,
-    /// The public key that opened it: the one of the identity's that it is sealed for.
+    /// The identity's public key that matched a recipient.
     pub opened_by: String,
-    /// Of the store, for errors.
+    /// The store directory, for error messages.
     pub path: &'a Path,
 }
 
-/// Damage, named.
 pub(super) fn damaged(path: &Path, why: impl Into<String>) -> StoreError {
     StoreError::Damaged {
         path: path.to_owned(),
@@ -68,8 +65,7 @@ pub(super) fn damaged(path: &Path, why: impl Into<String>) -> StoreError {
 }
 
 impl<'a> Vault<'a> {
-    /// Opens a store's rows with an identity. `known` is a data key that was opened before, with the text it was
-    /// wrapped in: opening it again is spared.
+    /// Decrypts the data key with `identity`, unless the cached one is still valid, and authenticates `meta`.
     pub fn open(
         rows: &'a dyn Rows,
         path: &'a Path,
@@ -77,7 +73,7 @@ impl<'a> Vault<'a> {
         known: Option<&Known>,
     ) -> Result<Self, StoreError> {
         let row = rows.get(name::META)?;
-        let row = row.ok_or_else(|| damaged(path, "it is empty"))?;
+        let row = row.ok_or_else(|| damaged(path, "the database is empty"))?;
         let meta: Meta = record::decode(name::META, &row)?;
         let (sealer, opened_by) = match known {
             Some(known) if known.meta.key == meta.key => {
@@ -91,13 +87,13 @@ impl<'a> Vault<'a> {
                         recipients: meta.recipients.iter().map(describe).collect(),
                         identity,
                     },
-                    other => damaged(path, format!("its data key: {other}")),
+                    other => damaged(path, format!("failed to decrypt the data key: {other}")),
                 })?;
                 (Arc::new(sealer), opened_by)
             }
         };
         if sealer.open(&meta.seal_name(), &meta.seal).is_err() {
-            return Err(damaged(path, "the record meta was changed"));
+            return Err(damaged(path, "the record meta was modified"));
         }
         Ok(Self {
             rows,
@@ -108,7 +104,6 @@ impl<'a> Vault<'a> {
         })
     }
 
-    /// What spares the next opening.
     pub fn known(&self) -> Known {
         Known {
             meta: self.meta.clone(),
@@ -126,7 +121,7 @@ impl<'a> Vault<'a> {
         row.map(|row| self.plain(name, &row)).transpose()
     }
 
-    /// What `take` makes of each record below `prefix` and of its name there; in no order.
+    /// Maps each record under `prefix` with `take`, which also gets the rest of the row name. The order is unspecified.
     fn all<R: record::Versioned, T: Send>(
         &self,
         prefix: &str,
@@ -151,7 +146,9 @@ impl<'a> Vault<'a> {
         let mut state = State::new(self.meta.id(), self.meta.era);
         state.push = head.push;
         let path = self.path;
-        let odd = |prefix: &str, rest: &str| damaged(path, format!("{prefix}{rest} is no name"));
+        let odd = |prefix: &str, rest: &str| {
+            damaged(path, format!("{prefix}{rest} is not a valid record name"))
+        };
         let provisions = self.all(name::PROVISIONS, |rest, record: ProvisionRecord| {
             let id = provision_id(rest).ok_or_else(|| odd(name::PROVISIONS, rest))?;
             let provision = record.into_provision();
@@ -167,7 +164,7 @@ impl<'a> Vault<'a> {
                 for service in manifest.services.values_mut() {
                     service.files.pack();
                 }
-                // The seal binds a record to its name, so the digest there is the one it was written under.
+                // Encryption authenticates the row name, so its digest need not be recomputed.
                 let digest = rest.rsplit_once('/').map(|(_, digest)| digest.parse());
                 let Some(Ok(digest)) = digest else {
                     return Err(odd(name::MANIFESTS, rest));
@@ -200,7 +197,7 @@ impl<'a> Vault<'a> {
             ),
         ] {
             if u64::try_from(is) != Ok(was) {
-                return Err(damaged(self.path, format!("it has {is} of {was} {what}")));
+                return Err(damaged(self.path, format!("found {is} of {was} {what}")));
             }
         }
         Ok(state)
@@ -210,14 +207,19 @@ impl<'a> Vault<'a> {
         let path = self.path;
         if let Some(plain) = self.get(name::AUTHORITIES)? {
             let record: AuthoritiesRecord = record::decode(name::AUTHORITIES, &plain)?;
-            let none = || damaged(path, "an authority has no key");
+            let none = || damaged(path, "a certificate authority has an invalid key");
             let authorities = record.into_authorities().ok_or_else(none)?;
             state.identities.set_authorities(authorities);
         }
         let identities = self.all(name::IDENTITIES, |rest, record: IdentityRecord| {
-            let odd = || damaged(path, format!("{}{rest} is no name", name::IDENTITIES));
+            let odd = || {
+                damaged(
+                    path,
+                    format!("{}{rest} is not a valid record name", name::IDENTITIES),
+                )
+            };
             let site = NodeName::new(rest).map_err(|_| odd())?;
-            let none = || damaged(path, format!("the identity of {rest} has no key"));
+            let none = || damaged(path, format!("the identity of {rest} has no valid key"));
             Ok((site, record.into_identity().ok_or_else(none)?))
         })?;
         for (site, identity) in identities {
@@ -274,7 +276,7 @@ impl<'a> Vault<'a> {
         }
     }
 
-    /// The rows that `changes` change; with each commit the head, and `meta` where somebody was added.
+    /// The batch for `changes`. Also updates `head`, and `meta` if recipients were added.
     pub fn plan(&self, changes: &[Change], declared: &[Recipient]) -> Result<Changed, StoreError> {
         let mut changed = Plan::of(self, changes)?;
         if let Some(meta) = self.due(declared).added_to(&self.meta) {
@@ -284,17 +286,15 @@ impl<'a> Vault<'a> {
         Ok(changed)
     }
 
-    /// What is due to who may open it.
     pub fn due(&self, declared: &[Recipient]) -> Due {
         Due::of(&self.meta, &self.opened_by, declared)
     }
 
-    /// What seals each row anew, under a new data key for whom `due` leaves in.
+    /// Generates a new data key for the remaining recipients.
     pub fn resealing(&self, due: &Due) -> Result<Resealing, StoreError> {
         if due.recipients.is_empty() {
             return Err(StoreError::Wrap {
-                why: "nobody would open the store any more: name your key in `recipients`"
-                    .to_owned(),
+                why: "no recipients would remain: add your key to `recipients`".to_owned(),
             });
         }
         let new = Sealer::draw(&mut SystemChance);
@@ -308,17 +308,16 @@ impl<'a> Vault<'a> {
     }
 }
 
-/// From one data key to another.
+/// Re-encrypts rows with a new data key.
 pub(super) struct Resealing {
     old: Arc<Sealer>,
     new: Sealer,
-    /// The row of `meta`, for the new one.
+    /// The `meta` row for the new key.
     meta: Vec<u8>,
     path: PathBuf,
 }
 
 impl Resealing {
-    /// A row as it is under the new key.
     pub fn row(&self, name: &str, row: &[u8]) -> Result<Vec<u8>, StoreError> {
         if name == name::META {
             return Ok(self.meta.clone());
@@ -335,7 +334,7 @@ fn plain(
     row: &[u8],
 ) -> Result<Zeroizing<Vec<u8>>, StoreError> {
     let opened = sealer.open(name, row);
-    opened.map_err(|_| damaged(path, format!("the record {name} does not open")))
+    opened.map_err(|_| damaged(path, format!("the record {name} failed to decrypt")))
 }
 
 fn describe(recipient: &SealedFor) -> String {
@@ -350,7 +349,7 @@ fn provision_id(text: &str) -> Option<ProvisionId> {
     })
 }
 
-/// `meta` with the data key wrapped for its recipients, and its seal.
+/// Wraps the data key for the recipients in `meta` and authenticates the result.
 pub(super) fn sealed_meta(mut meta: Meta, sealer: &Sealer) -> Result<Meta, StoreError> {
     let recipients: Vec<Recipient> = meta
         .recipients

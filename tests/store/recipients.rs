@@ -1,4 +1,4 @@
-//! People who come and go: who may open the stored secrets, and who not any more.
+//! Adding and removing store recipients through the command line.
 
 use std::path::PathBuf;
 
@@ -161,7 +161,9 @@ fn any_command_that_writes_takes_out_who_is_named_no_more() {
         carol.grid(&bench, &["provisions"]).exits(0);
         name_them(&bench, &[]);
         let seen = bench.grid(arguments).exits(code);
-        let told = seen.stderr().contains("carol opens the store no more");
+        let told = seen
+            .stderr()
+            .contains("carol can no longer decrypt the store");
         assert!(told, "{}", seen.all());
         let history = bench.grid(&["history"]).exits(0);
         let told = history.all().matches("the store: carol").count();
@@ -192,7 +194,8 @@ fn who_made_the_store_stays_when_another_operator_pushes_and_one_named_no_more_i
     name_them(&bench, &[("otto", &otto.key)]);
     let hers = otto.grid(&bench, &["push", "--behind"]).exits(0);
     assert!(
-        hers.stderr().contains("maria opens the store no more"),
+        hers.stderr()
+            .contains("maria can no longer decrypt the store"),
         "{}",
         hers.all()
     );
@@ -223,7 +226,7 @@ fn a_secret_that_is_not_sealed_yet_is_to_be_sealed_for_whoever_made_the_store_to
     bench.file("notice.j2", "{{ secrets.api }}\n");
     let raw = |seen: &Seen| String::from_utf8(seen.bytes()).unwrap();
     let seal = format!(
-        "next: seal what is in it with `age -r {maker} -r {} -o NEW api.age` and put NEW in its place",
+        "next: encrypt it with `age -r {maker} -r {} -o NEW api.age` and replace the file with NEW",
         otto.key
     );
     for pushed in [
@@ -252,7 +255,7 @@ fn somebody_with_a_new_key_before_the_old_one_is_who_opened_the_store_and_not_sh
     let read = |path: &PathBuf| std::fs::read_to_string(path).unwrap();
     std::fs::write(&file, read(&hers.identity) + &read(&file)).unwrap();
     let raw = |seen: &Seen| String::from_utf8(seen.bytes()).unwrap();
-    let is_not_named = format!("your identity, {old}, opens this store until");
+    let is_not_named = format!("your identity, {old}, is not in `recipients`");
 
     // Whom the declaration names no more, and then nobody at all.
     for named in [&[("otto", otto.key.as_str())][..], &[]] {
@@ -260,7 +263,7 @@ fn somebody_with_a_new_key_before_the_old_one_is_who_opened_the_store_and_not_sh
         for _ in 0..2 {
             let pushed = bench.grid(&["push", "--behind"]).exits(0);
             assert!(raw(&pushed).contains(&is_not_named), "{}", pushed.all());
-            assert!(!pushed.all().contains("maria opens"), "{}", pushed.all());
+            assert!(!pushed.all().contains("maria can "), "{}", pushed.all());
         }
     }
     let history = bench.grid(&["history", "--last", "1", "--json"]).exits(0);
@@ -271,7 +274,7 @@ fn somebody_with_a_new_key_before_the_old_one_is_who_opened_the_store_and_not_sh
     bench.grid(&["push", "--behind"]).exits(0);
     let pushed = bench.grid(&["push", "--behind"]).exits(0);
     assert!(
-        raw(&pushed).contains("maria opens the store no more"),
+        raw(&pushed).contains("maria can no longer decrypt the store"),
         "{}",
         pushed.all()
     );

@@ -19,7 +19,7 @@ const PROMPT_TIMEOUT: Duration = Duration::from_secs(120);
 /// The source of the operator's identity. Clones share one cache.
 #[derive(Clone)]
 pub(super) struct IdentityLoader {
-    /// A path or the key text; absent: the default file.
+    /// A path or the key text. `None` selects the default file.
     given: Option<Arc<Zeroizing<String>>>,
     terminal: Option<Arc<dyn AskPassphrase>>,
     cache: Arc<Mutex<Option<Result<Identity, IdentityError>>>>,
@@ -74,7 +74,7 @@ impl IdentityLoader {
             // The value stays out of the error because it could be the passphrase itself.
             (Some(file), _) => first_line(file.as_ref()).map(Some).map_err(|error| {
                 io::Error::other(format!(
-                    "cannot read the file named by ${PASSPHRASE_FILE}: {error}"
+                    "failed to read the file named by ${PASSPHRASE_FILE}: {error}"
                 ))
             }),
             (None, Some(terminal)) => {

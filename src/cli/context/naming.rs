@@ -1,4 +1,4 @@
-//! The machines that somebody names on the command line, and what to type where there is none of that name.
+//! Resolves machine arguments, with hints for names that match nothing.
 
 use std::collections::BTreeSet;
 
@@ -12,19 +12,20 @@ use crate::mesh::{Mesh, SelectError, Selector, select};
 use crate::store::Store as _;
 use crate::words::NodeName;
 
-/// The commands that take several machines, one word each.
+/// The commands that accept several machine arguments.
 const TAKE_SEVERAL: [&str; 4] = ["push", "status", "assign", "diff"];
 
-/// Whether a name, or a tag, was meant to be all machines, or all that are called like it.
+/// Whether a name or tag is `all` or a glob, neither of which is supported.
 fn means_all(name: &str) -> bool {
     name == "all" || name.contains(['*', '?', '['])
 }
 
 impl Context {
-    /// The machines that are named: by name, or by `@tag`.
+    /// Resolves machine names and `@tag` selectors.
     ///
     /// # Errors
-    /// When a name or a tag names none. One that left the declaration and may still hold what it was sent is told apart.
+    /// Fails if a name or tag matches nothing. A machine that is in the store but no longer declared gets its own
+    /// error.
     pub fn choose(
         &self,
         folder: &Utf8Path,
@@ -59,9 +60,9 @@ impl Context {
                     let tags: BTreeSet<_> =
                         mesh.nodes.values().flat_map(|node| &node.tags).collect();
                     Some(if tags.is_empty() {
-                        format!("`tags = [\"{tag}\"]` gives a machine that tag")
+                        format!("no tags are declared; add `tags = [\"{tag}\"]` to a machine")
                     } else {
-                        format!("the tags of this mesh: {}", some_of(tags))
+                        format!("declared tags: {}", some_of(tags))
                     })
                 }
             };
@@ -69,11 +70,10 @@ impl Context {
         })
     }
 
-    /// What to type where there is no machine of that name: a service may have been meant.
     fn instead_of(&self, mesh: &Mesh, name: &str, has_suggestion: bool) -> Option<String> {
         if name.contains('/') {
             return Some(
-                "a machine's name has no \"/\": PROVIDER/CONSUMER names an account, and `grid provisions` lists those"
+                "machine names cannot contain \"/\"; to list PROVIDER/CONSUMER accounts, run `grid provisions`"
                     .to_owned(),
             );
         }
@@ -90,7 +90,7 @@ impl Context {
             if service.nodes.is_empty() {
                 let first = mesh.nodes.keys().next();
                 return Some(first.map_or(phrases::NO_MACHINES.to_owned(), |node| {
-                    format!("{name} is a service, on no machine: `grid assign {name} {node}` puts it on {node}, say")
+                    format!("{name} is an unassigned service: assign it, for example with `grid assign {name} {node}`")
                 }));
             }
             let most = match self.is_typed(name, &TAKE_SEVERAL) {
@@ -100,7 +100,7 @@ impl Context {
             let nodes = service.nodes.iter().take(most).map(ToString::to_string);
             let nodes = nodes.collect::<Vec<String>>().join(" ");
             return Some(format!(
-                "{name} is a service, on {}: {}",
+                "{name} is a service on {}: run {}",
                 some_of(&service.nodes),
                 self.typed_with(name, &nodes)
             ));
@@ -109,28 +109,29 @@ impl Context {
             return Some(phrases::NO_MACHINES.to_owned());
         }
         (!has_suggestion).then(|| {
-            let there = format!("the machines of this mesh: {}", some_of(mesh.nodes.keys()));
+            let there = format!("declared machines: {}", some_of(mesh.nodes.keys()));
             match NodeName::new(name) {
-                Ok(name) => format!("{there}; `[nodes.{name}]` in mesh.toml declares another"),
+                Ok(name) => {
+                    format!("{there}; to declare a new one, add `[nodes.{name}]` to mesh.toml")
+                }
                 Err(wrong) => format!("{wrong}; {there}"),
             }
         })
     }
 
-    /// What was typed, with `names` in the place of the word `name`.
+    /// The command line with the argument `name` replaced by `names`.
     fn typed_with(&self, name: &str, names: &str) -> String {
         let words = self.typed.split(' ');
         let words = words.map(|word| if word == name { names } else { word });
         format!("`grid {}`", words.collect::<Vec<_>>().join(" "))
     }
 
-    /// The command that was typed, if it is one of `commands`.
+    /// Whether one of `commands` precedes the argument `name`.
     fn is_typed(&self, name: &str, commands: &[&str]) -> bool {
         let mut before = self.typed.split(' ').take_while(|word| *word != name);
         before.any(|word| commands.contains(&word))
     }
 
-    /// Of several names in one word, with commas: what to type instead.
     fn apart(&self, mesh: &Mesh, word: &str) -> String {
         let names = word.split(',').map(str::trim).filter(|one| !one.is_empty());
         // `@eu,us` means two tags, unless there is such a machine.
@@ -140,34 +141,33 @@ impl Context {
         });
         let names: Vec<String> = names.collect();
         if names.is_empty() {
-            return format!("the machines of this mesh: {}", some_of(mesh.nodes.keys()));
+            return format!("declared machines: {}", some_of(mesh.nodes.keys()));
         }
         match self.is_typed(word, &TAKE_SEVERAL) {
             true => format!(
-                "spaces stand between names, and no commas: {}",
+                "separate names with spaces, not commas: {}",
                 self.typed_with(word, &names.join(" "))
             ),
             false => format!(
-                "this command takes one name at a time: {}; @TAG names all machines that carry a tag",
+                "this command takes one name at a time: {}; @TAG selects all machines with a tag",
                 names.join(", then ")
             ),
         }
     }
 
-    /// What to type to name all machines, or many.
     fn all_or_some(&self, name: &str) -> String {
         let all = if self.is_typed(name, &["push"]) {
-            "`grid push --all` names every machine, "
+            "use `grid push --all` for all machines; "
         } else if self.is_typed(name, &["status", "diff"]) {
-            "without a name it is all machines, "
+            "omit the name to select all machines; "
         } else {
             ""
         };
-        format!("{all}@TAG names all that carry a tag, and else each is named in full")
+        format!("{all}patterns are not supported, so use full names or @TAG")
     }
 
-    /// What is to be said of a machine that the declaration does not have, if the store knows it. What goes wrong
-    /// here is not what was asked for.
+    /// The error for a machine that is in the store but no longer declared. Store errors are ignored so that they do
+    /// not hide the unknown name.
     fn undeclared(&self, folder: &Utf8Path, name: &str) -> Option<CommandError> {
         let mut store = self.open_reading(folder, "read").ok()?;
         let state = store.load().ok()?;
@@ -178,10 +178,10 @@ impl Context {
         let at = machine.elsewhere(None);
         let at = at.map_or(String::new(), |at| format!("; it was last reached at {at}"));
         let error = CommandError::usage(format!(
-            "{name} left the declaration, and may still hold what it was sent{at}"
+            "{name} is no longer declared, but may still have a release installed{at}"
         ));
         Some(error.hint(format!(
-            "`grid forget {name}` takes it as gone, once it is; to send to it again, declare it again"
+            "run `grid forget {name}` once the machine is decommissioned, or declare it again to push to it"
         )))
     }
 }

@@ -10,10 +10,10 @@ use crate::store::{
 };
 
 impl Context {
-    /// The identity that can write into the journal of the store at `place`: it opens that. `None`: there is no store yet.
+    /// The identity for journaling a command, checked against the store. `None` if no store exists yet.
     ///
     /// # Errors
-    /// When there is no identity, or the store does not open.
+    /// Fails if the identity cannot be loaded or the store cannot be opened.
     pub fn who_notes(&self, place: &Place) -> Result<Option<Identity>, CommandError> {
         if !place.path().exists() {
             return Ok(None);
@@ -28,21 +28,21 @@ impl Context {
         }
     }
 
-    /// Notes this command in the journal of the store that is locked, and lets the lock go.
+    /// Journals this command and releases the lock. Does not read the declaration, which may be invalid.
     ///
     /// # Errors
-    /// When the store fails.
+    /// Fails if the store cannot be written.
     pub fn note_under(&self, lock: MeshLock, identity: Identity) -> Result<(), CommandError> {
         let public = identity.public();
         let mut store = SledStore::open_locked(lock, identity, &[]);
-        // Who else may open it, the declaration says.
+        // Without a declaration, the recipients must not change.
         store.keep_recipients()?;
         let public = store.opened_by().map_or(public, str::to_owned);
         let entry = self.entry_by(public, Exit::Done);
         Ok(store.commit(&[Change::Journal(entry)])?)
     }
 
-    /// An entry of the journal for this command, which read no declaration.
+    /// A journal entry for this command, without declaration details.
     pub(super) fn entry_by(&self, identity: String, exit: Exit) -> Entry {
         Entry {
             started: self.started,

@@ -1,4 +1,4 @@
-//! Whether a later push superseded the declaration at hand.
+//! Detects whether a later push superseded the local declaration.
 
 use std::collections::BTreeSet;
 
@@ -12,15 +12,15 @@ use crate::mesh::{FileContent, Loaded, SecretSource, this_version};
 use crate::push::{Kinship, Origin, Superseded, compare_checkout, superseded, superseded_copy};
 use crate::store::{SledStore, Store as _};
 
-/// How many entries of the journal are looked through for what happened before.
+/// The number of journal entries searched for earlier pushes.
 pub(in crate::cli) const JOURNAL_READ: usize = 1000;
-/// As many entries of the journal mostly have the last push.
+/// The last push is usually among this many entries.
 const LATELY: usize = 8;
 
-/// What superseded what `folder` declares, if the last push did.
+/// Reports how the last push superseded the declaration in `folder`, if it did.
 ///
 /// # Errors
-/// When the journal cannot be read.
+/// Fails if the journal cannot be read.
 pub(in crate::cli) fn superseded_by(
     folder: &Utf8Path,
     loaded: &Loaded,
@@ -37,7 +37,7 @@ pub(in crate::cli) fn superseded_by(
             && last.commit == commit
             && last.version == version.to_string()
     }) {
-        return Ok(None); // what is pushed nearly always
+        return Ok(None); // the common case
     }
     let ours = Origin {
         declaration: loaded.digest,
@@ -125,19 +125,19 @@ fn inputs(loaded: &Loaded) -> BTreeSet<&Utf8Path> {
     paths
 }
 
-/// What to do about a declaration that was superseded, unless it is meant.
+/// The hint for a superseded declaration.
 pub(in crate::cli) fn newer_one(found: &Superseded) -> &'static str {
     match found {
-        Superseded::Commit { .. } => "check the newer commit out, and push that",
-        Superseded::Unpulled { .. } => "`git pull`, and push again",
+        Superseded::Commit { .. } => "check out the newer commit and push again",
+        Superseded::Unpulled { .. } => "run `git pull` and push again",
         Superseded::Declaration { .. } => {
-            "find the newer one (`grid history` says who pushed it, and from where), and push that"
+            "push the newer declaration (`grid history` shows who pushed it and from where)"
         }
-        Superseded::Version { .. } => "install the newer grid, and push with that",
+        Superseded::Version { .. } => "upgrade grid and push again",
     }
 }
 
-/// When a file of the declaration was last written, or one was put in or taken out.
+/// The last time that a declaration file was modified, added or removed.
 fn edited(folder: &Utf8Path, loaded: &Loaded) -> Option<Timestamp> {
     let files = loaded.files.iter().map(|file| folder.join(file));
     let folders = [folder.to_owned(), folder.join("mesh.d")];

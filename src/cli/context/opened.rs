@@ -1,4 +1,4 @@
-//! The declaration with its store: to read from, without a lock, or to write to, under the mesh lock.
+//! Opens the store for a command, reports lock and recipient changes, and journals the command.
 
 use std::time::Duration;
 
@@ -15,51 +15,51 @@ use crate::store::{
 };
 use crate::words::{Era, NodeName, StoreId};
 
-/// A store that is open for writing, under the mesh lock, and the declaration as it was read under that lock.
+/// A store opened for writing, with the declaration as read under the mesh lock.
 #[derive(Debug)]
 pub struct Writing {
     /// The declaration.
     pub loaded: Loaded,
-    /// Its folder.
+    /// The declaration's directory.
     pub folder: Utf8PathBuf,
     /// The store.
     pub store: SledStore,
-    /// Its state when it was opened.
+    /// The state when the store was opened.
     pub state: State,
-    /// The public key of the identity that opened it.
+    /// The public key that decrypted the store.
     pub identity: String,
-    /// Who may open it.
+    /// The store's recipients.
     pub sealed_for: Vec<Recipient>,
-    /// Where the declaration stands in git.
+    /// The declaration's git branch and commit.
     pub git: Option<GitPlace>,
     /// The later push that superseded the declaration, if one did.
     pub superseded: Option<Superseded>,
 }
 
-/// What a command reads: the declaration and the state, without a lock.
+/// A declaration and a snapshot of the state, read without the mesh lock.
 #[derive(Debug)]
 pub struct Reading {
     /// The declaration.
     pub loaded: Loaded,
-    /// Its folder.
+    /// The declaration's directory.
     pub folder: Utf8PathBuf,
-    /// The state; of a mesh that was never pushed, an empty one.
+    /// The state, which is empty before the first push.
     pub state: State,
-    /// Whether there is a store at all.
+    /// Whether the store exists.
     pub has_store: bool,
-    /// Who opens it, and does not once it is written to: the declaration names them no more.
+    /// The recipients that the next write removes because they are no longer declared.
     pub to_be_taken_out: Vec<Recipient>,
-    /// Who opens it once it is written to; of a mesh that was never pushed, whom the declaration names.
+    /// The recipients after the next write, or the declared ones if no store exists.
     pub sealed_for: Vec<Recipient>,
-    /// Where the declaration stands in git.
+    /// The declaration's git branch and commit.
     pub git: Option<GitPlace>,
 }
 
 impl Context {
-    /// Reads the declaration and the state, under no lock. A mesh that was never pushed has an empty state.
+    /// Reads the declaration and the state without the mesh lock.
     ///
     /// # Errors
-    /// When the declaration is wrong, or the store cannot be read.
+    /// Fails if the declaration is invalid or the store cannot be read.
     pub fn reading(&self) -> Result<Reading, CommandError> {
         let (folder, loaded) = self.load()?;
         let git = git::place(&folder);
@@ -92,14 +92,14 @@ impl Context {
         })
     }
 
-    /// Opens the store to read from.
+    /// Opens the store read-only.
     ///
     /// # Errors
-    /// When there is no identity and there is a store.
+    /// Fails if the store directory is missing or the identity cannot be loaded.
     pub fn open_reading(&self, folder: &Utf8Path, what: &str) -> Result<SledStore, CommandError> {
         let place = self.place(folder);
         if !place.path().exists() {
-            // Told before a missing identity is: without a store none is needed.
+            // Checked first because no identity is needed without a store.
             return Err(StoreError::Missing {
                 path: place.path().to_owned(),
             }
@@ -109,17 +109,17 @@ impl Context {
         Ok(SledStore::open_reading(place, identity, self.holder(what)))
     }
 
-    /// Takes the mesh lock, reads the declaration under it, and opens the store, or makes it.
+    /// Acquires the mesh lock, reads the declaration, and opens or creates the store.
     ///
     /// # Errors
-    /// When the declaration is wrong, the lock is held, or the store cannot be opened.
+    /// Fails if the declaration is invalid, the lock is held, or the store cannot be opened.
     pub fn writing(&mut self, what: &str, wait: Duration) -> Result<Writing, CommandError> {
-        // A declaration that is wrong is told at once, and leaves no store behind.
+        // Validate first, so that an invalid declaration neither waits for the lock nor creates a store.
         let (folder, loaded) = self.load()?;
         self.writing_to(folder, loaded, what, wait)
     }
 
-    /// The same for a declaration that was read without the lock. It is read again only if it changed meanwhile.
+    /// Like [`Context::writing`], for a declaration that is already loaded. Reloads it under the lock if it changed.
     ///
     /// # Errors
     /// Those of [`Context::writing`].
@@ -132,7 +132,7 @@ impl Context {
     ) -> Result<Writing, CommandError> {
         let place = self.place(&folder);
         let identity = self.identity_for(&place)?;
-        // Beside the declaration the first push makes one; elsewhere the place may be misspelt, or not there yet.
+        // Creating a store at $GRID_STORE deserves a note, because the path may be a typo.
         let is_made = self.store_dir.is_some() && !place.path().exists();
         let mut lock = MeshLock::take(&place, self.holder(what), Duration::ZERO);
         if let Err(LockError::Held { holder }) = &lock
@@ -140,17 +140,17 @@ impl Context {
         {
             let holder = holder.as_deref();
             let holder = holder.map_or_else(|| "another process".to_owned(), Holder::to_string);
-            let text = format!("waits up to {} s for {holder}", wait.as_secs());
+            let text = format!("waiting up to {} s for {holder}", wait.as_secs());
             self.ui.note(&Line::note(text));
             lock = MeshLock::take(&place, self.holder(what), wait);
         }
         let lock = lock.map_err(|error| {
             let is_held = matches!(error, LockError::Held { .. });
             let error = CommandError::from(error);
-            // Only a push can wait; and one that did was told how long.
+            // Only `push` has `--wait`.
             if is_held && what == Holder::PUSH && wait.is_zero() {
                 error.hint(format!(
-                    "`grid {} --wait` waits for it by itself",
+                    "run `grid {} --wait` to wait for the lock",
                     self.typed
                 ))
             } else {
@@ -159,7 +159,7 @@ impl Context {
         })?;
         self.under_way.locks(&lock);
         if let Some(dead) = &lock.took_over_from_dead {
-            let text = format!("{dead} died and left the lock of this mesh behind");
+            let text = format!("recovered a stale mesh lock from {dead}");
             self.ui.note(&Line::note(text));
         }
         let loaded = mesh::load_again(&folder, loaded)?;
@@ -168,7 +168,7 @@ impl Context {
             SledStore::open_or_create(lock, identity, &loaded.mesh.recipients, self.started)?;
         if is_made {
             let text = format!(
-                "there was no store at {}, where $GRID_STORE says: a new one was made",
+                "created a new store at {} ($GRID_STORE)",
                 place.path().display()
             );
             self.ui.note(&Line::note(text));
@@ -177,13 +177,13 @@ impl Context {
         let public = store.opened_by().map_or(public, str::to_owned);
         let git = git::place(&folder);
         let superseded = superseded_by(&folder, &loaded, git.as_ref(), &mut store)?;
-        // An old clone may name somebody who left, and lack who joined.
+        // A stale checkout may have an outdated recipient list.
         let recipients = match superseded {
             Some(_) => store.keep_recipients()?,
             None => loaded.mesh.recipients.clone(),
         };
         let is_not_named = store.is_not_named(&recipients);
-        // Asked before it is sealed anew: what the store is sealed for is known of the one that was read.
+        // Must precede re-encryption, which clears the cached recipients.
         let sealed_for = store.to_be_sealed_for(&recipients);
         let taken_out = store.take_out()?;
         let mut writing = Writing {
@@ -200,8 +200,7 @@ impl Context {
         Ok(writing)
     }
 
-    /// Says who was taken out of the store, since the declaration names them no more, and writes it into the journal before the command
-    /// does anything that may fail.
+    /// Reports and journals removed recipients before the command does anything that may fail.
     fn tell_of_recipients(
         &mut self,
         writing: &mut Writing,
@@ -225,7 +224,7 @@ impl Context {
         Ok(())
     }
 
-    /// An entry of the journal for this command.
+    /// A journal entry for this command.
     #[must_use]
     pub fn entry(&self, writing: &Writing, exit: Exit) -> Entry {
         Entry {
@@ -235,10 +234,10 @@ impl Context {
         }
     }
 
-    /// Commits what a command changed, with its entry in the journal, in one transaction.
+    /// Commits the command's changes and its journal entry in one transaction.
     ///
     /// # Errors
-    /// When the store fails; then nothing was changed.
+    /// Fails if the store cannot be written.
     pub fn commit(
         &self,
         writing: &mut Writing,
@@ -252,7 +251,7 @@ impl Context {
     }
 }
 
-/// Whether an error says that there is no store yet.
+/// Whether the error is [`StoreError::Missing`].
 pub(in crate::cli) fn is_missing(error: &CommandError) -> bool {
     matches!(
         error.cause.downcast_ref::<StoreError>(),

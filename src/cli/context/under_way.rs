@@ -1,4 +1,4 @@
-//! What a command has begun and not ended, as a thread sees it that is told to quit: sends, and the lock of the mesh.
+//! Tracks the sends in progress and the mesh lock, for a forced exit from the signal handler.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -7,7 +7,7 @@ use crate::cli::phrases;
 use crate::store::{LockRecord, MeshLock};
 use crate::words::NodeName;
 
-/// The machines whose send has begun and not ended, and the record of the lock that was taken last.
+/// The machines being sent to, and the record of the most recently acquired lock.
 #[derive(Debug, Clone, Default)]
 pub(in crate::cli) struct UnderWay {
     machines: Arc<Mutex<BTreeSet<NodeName>>>,
@@ -15,23 +15,22 @@ pub(in crate::cli) struct UnderWay {
 }
 
 impl UnderWay {
-    /// A send to it begins.
+    /// Records the start of a send.
     pub fn begins(&self, node: &NodeName) {
         self.all().insert(node.clone());
     }
 
-    /// It has ended, however.
+    /// Records the end of a send, successful or not.
     pub fn ends(&self, node: &NodeName) {
         self.all().remove(node);
     }
 
-    /// The lock is taken.
     pub(super) fn locks(&self, lock: &MeshLock) {
-        // Without it, the next one says that this one died.
+        // On failure, the only effect is that the next command reports a forced exit as a crash.
         *self.record() = LockRecord::of(lock).ok();
     }
 
-    /// Says in the lock's file that nobody died with it.
+    /// Keeps the next command from reporting this exit as a crash.
     pub(super) fn leave_in_order(&self) {
         if let Some(record) = &mut *self.record() {
             record.clear();
@@ -42,18 +41,14 @@ impl UnderWay {
         self.lock.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// What is left by quitting now.
+    /// Describes the machines that exiting now leaves uncertain.
     pub(super) fn left(&self) -> String {
         let nodes = self.all();
-        let asks = "`grid push --behind` goes on from here";
+        let asks = "run `grid push --behind` to resume";
         match nodes.len() {
-            0 => format!("no send was under way; {asks}"),
-            1 => format!(
-                "nobody knows what {} holds, whose send was under way: the next push asks it first; {asks}",
-                phrases::list(&*nodes)
-            ),
+            0 => format!("no send was in progress; {asks}"),
             _ => format!(
-                "nobody knows what {} hold, whose sends were under way: the next push asks them first; {asks}",
+                "sending was interrupted, so the state of {} is unknown until the next push; {asks}",
                 phrases::list(&*nodes)
             ),
         }

@@ -1,10 +1,9 @@
-//! Files of a service that a command runs by their bare name: that is looked for among the programs of the machine.
+//! Warns about commands that run a service's file by its bare name, which is resolved through `PATH` instead.
 
 use super::commands;
 use crate::mesh::{FileMode, FilePath, Service};
 use crate::words::interpreter_of;
 
-/// A sentence for each. No error: the machine may have a program of that name, too.
 pub(super) fn run(service: &Service) -> Vec<String> {
     let mut notes = Vec::new();
     for (key, of, command) in commands(service) {
@@ -20,8 +19,8 @@ pub(super) fn run(service: &Service) -> Vec<String> {
             _ => String::new(),
         };
         notes.push(format!(
-            "`{key}` of {of} runs {program}, which is looked for among the programs of the machine: the file that is sent runs by \
-             `{key} = [{runs}\"{{release}}/{program}\"]`"
+            "`{key}` of {of} runs {program}, which is looked up in the machine's PATH: to run the service's file, \
+             use `{key} = [{runs}\"{{release}}/{program}\"]`"
         ));
     }
     notes

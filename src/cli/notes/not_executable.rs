@@ -1,13 +1,12 @@
-//! Files of a service that a command runs, and that nobody may execute: the machine says 126 to that.
+//! Warns about commands that run a file without execute permission, which fails with exit status 126.
 
 use super::commands;
 use crate::mesh::{FileDeclaration, FileMode, FilePath, Service};
 use crate::words::interpreter_of;
 
-/// The mode of a file that has none in the declaration, unless it holds a secret.
+/// The default mode of a file without secrets.
 const MODE: u16 = 0o644;
 
-/// A sentence for each. No error: a command that ran before may change the mode.
 pub(super) fn run(service: &Service) -> Vec<String> {
     let mut notes = Vec::new();
     for (key, of, command) in commands(service) {
@@ -16,10 +15,11 @@ pub(super) fn run(service: &Service) -> Vec<String> {
         };
         let mode = file(service, program).map(|file| file.mode.map_or(MODE, FileMode::bits));
         if let Some(mode) = mode.filter(|mode| mode & 0o111 == 0) {
-            // Whoever may read it may run it.
+            // Add an execute bit for each read bit.
             let runs = mode | ((mode & 0o444) >> 2);
             notes.push(format!(
-                "`{key}` of {of} runs {program}, which nobody may execute: put `{}` before it, or give the file `mode = \"{runs:04o}\"`",
+                "`{key}` of {of} runs {program}, but the file is not executable: run it with `{}`, or set `mode = \
+                 \"{runs:04o}\"`",
                 interpreter_of(program)
             ));
         }
@@ -27,7 +27,7 @@ pub(super) fn run(service: &Service) -> Vec<String> {
     notes
 }
 
-/// The file of a service that a command runs by its own name.
+/// The service's file that `program` refers to.
 fn file<'a>(service: &'a Service, program: &str) -> Option<&'a FileDeclaration> {
     let below = ["./", "{release}/"]
         .iter()

@@ -1,25 +1,23 @@
-//! What a shell would fill in in a command, which no shell reads.
+//! Warns about shell expansions in commands, which run without a shell.
 
 use super::{Declared, program};
 
-/// Programs that fill in such things themselves, or have a shell do it.
+/// Programs that interpret `$` themselves or pass their arguments to a shell.
 const FILL_IN: [&str; 7] = ["awk", "envsubst", "gawk", "jq", "make", "perl", "ssh"];
-/// What machines have in their environment for the folder of the service, and a command as `{release}`.
+/// The environment variable that corresponds to `{release}`.
 const RELEASE: &str = "$GRID_RELEASE";
 
-/// What is said of a command that has such a thing. No error: a program may mean just that.
 pub(super) fn by_a_shell((key, of, command): &Declared<'_>) -> Option<String> {
     let meant = left(command.words())?;
     let instead = match meant.replace(['{', '}'], "") == RELEASE {
-        true => "`{release}` is filled in, with the folder of the service",
-        false => "a line of shell is [\"sh\", \"-c\", \"…\"]",
+        true => "use `{release}` for the service's directory",
+        false => "use [\"sh\", \"-c\", \"…\"]",
     };
     Some(format!(
-        "`{key}` of {of} says {meant}, which stays as it is, since no shell reads it: {instead}"
+        "`{key}` of {of} contains {meant}, which is not expanded because commands run without a shell: {instead}"
     ))
 }
 
-/// The first thing in a command that is left as it is.
 fn left(words: &[String]) -> Option<&str> {
     if words.iter().any(|word| FILL_IN.contains(&program(word))) {
         return None;
@@ -27,7 +25,7 @@ fn left(words: &[String]) -> Option<&str> {
     own(words).find_map(|word| filled_in(word))
 }
 
-/// The words that no shell reads: what follows an option like `-c` is a script.
+/// The arguments before an option such as `-c`, which introduces a script.
 pub(super) fn own(words: &[String]) -> impl Iterator<Item = &String> {
     let is_script = |word: &str| {
         let letters = word.strip_prefix('-').and_then(|it| it.strip_suffix('c'));
@@ -36,7 +34,7 @@ pub(super) fn own(words: &[String]) -> impl Iterator<Item = &String> {
     words.iter().take_while(move |word| !is_script(word))
 }
 
-/// What a shell would fill in in a word: a variable, what a command prints, or the home folder.
+/// Finds a variable, a command substitution or a leading `~/`.
 fn filled_in(word: &str) -> Option<&str> {
     if word.starts_with("~/") {
         return word.get(..2);
@@ -48,7 +46,7 @@ fn filled_in(word: &str) -> Option<&str> {
     if after.starts_with('(') {
         return up_to(')');
     }
-    // In a longer text it is part of something else.
+    // Here the `$` is probably part of a pattern or of ordinary text.
     if word.contains(|c: char| c.is_whitespace() || "'\"\\^".contains(c)) {
         return None;
     }

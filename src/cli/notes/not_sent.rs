@@ -1,4 +1,4 @@
-//! Files below `{release}` that a command names and that nothing puts there.
+//! Warns about commands that refer to files missing from the release.
 
 use std::collections::BTreeSet;
 
@@ -12,10 +12,9 @@ use crate::words::{ReleasePath, below_bindings, nearest};
 const INTERPRETERS: [&str; 12] = [
     "ash", "bash", "dash", "fish", "ksh", "node", "perl", "php", "python", "python3", "ruby", "sh",
 ];
-/// Stands in a command for the folder of its service in the release.
+/// The placeholder for the service's directory in the release.
 const RELEASE: &str = "{release}/";
 
-/// A sentence for each. No error: a command may make the file itself.
 pub(super) fn named(service: &Service) -> Vec<String> {
     let mut notes = Vec::new();
     let provides = service.provides.as_ref();
@@ -23,12 +22,12 @@ pub(super) fn named(service: &Service) -> Vec<String> {
     for (key, of, command) in commands(service) {
         let words = command.words();
         let mut paths: BTreeSet<&str> = words.iter().filter_map(|word| below(word)).collect();
-        // Those of `provides` run elsewhere by `via`.
+        // With `via`, the commands in `provides` have a different working directory.
         let is_here = via.is_none() || of == service.name.as_str();
         paths.extend(run_from_here(words).filter(|_| is_here));
         for path in paths.into_iter().filter(|path| !is_there(service, path)) {
             notes.push(format!(
-                "`{key}` of {of} names {RELEASE}{path}, and {}",
+                "`{key}` of {of} refers to {RELEASE}{path}, but {}",
                 instead(service, path)
             ));
         }
@@ -36,7 +35,7 @@ pub(super) fn named(service: &Service) -> Vec<String> {
     notes
 }
 
-/// That nothing is sent there, and what would be right.
+/// Explains why `path` is missing and suggests a fix.
 fn instead(service: &Service, path: &str) -> String {
     let name = &service.name;
     if let Some(meant) = meant(service, path) {
@@ -46,15 +45,16 @@ fn instead(service: &Service, path: &str) -> String {
     }
     match below_bindings(path).and_then(|below| below.split('/').next()) {
         Some(provider) => {
-            format!("{name} has no account on {provider}: `consumes` of it says where it has one")
+            format!("{name} has no account on {provider}: check its `consumes`")
         }
         None => format!(
-            "no file in `files` of {name} has `path = \"{path}\"`: `[[services.{name}.files]]` puts one there, unless the command makes it itself"
+            "no file in `files` of {name} has `path = \"{path}\"`: add it to `[[services.{name}.files]]`, unless the \
+             command creates it"
         ),
     }
 }
 
-/// The script that a command runs by a relative name: it is looked for in the folder of the service, where the command runs.
+/// The script that a command runs by a path relative to the service's directory.
 fn run_from_here(words: &[String]) -> Option<&str> {
     let first = words.first()?;
     let word = match first.strip_prefix("./") {
@@ -66,20 +66,19 @@ fn run_from_here(words: &[String]) -> Option<&str> {
     (!path.starts_with('-') && is_plain(path)).then_some(path)
 }
 
-/// The path below the release that a word of a command ends with, if nothing but a path follows `{release}/`.
+/// The path after `{release}/`, if the rest of the argument is a plain path.
 fn below(word: &str) -> Option<&str> {
     let (_, path) = word.split_once(RELEASE)?;
     let path = path.strip_suffix('/').unwrap_or(path);
     is_plain(path).then_some(path)
 }
 
-/// Whether it is a path in a release and nothing else. One that leads out of the folder, say, is not looked at.
+/// Whether `path` has no special characters and stays inside the release.
 fn is_plain(path: &str) -> bool {
     let is_inside = |c: char| c.is_ascii_alphanumeric() || "._-/".contains(c);
     path.chars().all(is_inside) && ReleasePath::new(path).is_ok()
 }
 
-/// The files of a service that lie in its folder.
 fn own(service: &Service) -> impl Iterator<Item = &str> {
     service.files.iter().filter_map(|file| match &file.path {
         FilePath::Release(path) => Some(path.as_str()),
@@ -87,7 +86,7 @@ fn own(service: &Service) -> impl Iterator<Item = &str> {
     })
 }
 
-/// Whether something is sent there: a file of the service or a folder of one, or what grid itself puts there (DESIGN.md, section 3).
+/// Whether `path` is a declared file, a parent directory of one, or a file that grid generates.
 fn is_there(service: &Service, path: &str) -> bool {
     let is_it = |file: &str| {
         let rest = file.strip_prefix(path);
@@ -103,18 +102,18 @@ fn is_there(service: &Service, path: &str) -> bool {
     own(service).any(is_it) || is_bound || is_list
 }
 
-/// The environment file of what a service consumes.
+/// The name of a consumer's environment file.
 fn environment(service: &Service) -> String {
     format!("{}.env", service.name)
 }
 
-/// Whether a file may have been meant by a path: a script is not run where variables were.
+/// Prevents suggestions such as an environment file in place of a script.
 fn is_of_a_sort(file: &str, path: &str) -> bool {
     let ends = |path| Utf8Path::new(path).extension();
     ends(path).is_none() || ends(path) == ends(file)
 }
 
-/// What was likely meant by a path where nothing is sent, as a command writes it.
+/// The closest existing path, written as a command would refer to it.
 fn meant(service: &Service, path: &str) -> Option<String> {
     let mut there: Vec<String> = own(service).map(str::to_owned).collect();
     if !service.consumes.is_empty() {
@@ -132,7 +131,7 @@ fn meant(service: &Service, path: &str) -> Option<String> {
     if let Some(near) = nearest(path, alike.filter(|there| is_of_a_sort(there, path))) {
         return Some(format!("{RELEASE}{near}"));
     }
-    // A file of that name in another folder, or installed elsewhere.
+    // Fall back to a similar file name in any directory.
     let last = |path| str::rsplit(path, '/').next().unwrap_or("");
     let names = service.files.iter().map(|file| last(shown(&file.path)));
     let near = nearest(last(path), names.filter(|name| is_of_a_sort(name, path)))?;

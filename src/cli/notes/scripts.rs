@@ -1,5 +1,4 @@
-//! What no shell reads as it was meant, in the scripts that a command runs: the line ends of Windows, of which it takes the CR for a part of
-//! the last word, and `{release}`, which is filled in only in a command itself.
+//! Warns about shell scripts with CRLF line endings, or with `{release}`, which is only substituted in commands.
 
 use std::collections::BTreeSet;
 use std::io::Read as _;
@@ -10,12 +9,10 @@ use super::{commands, program, shown};
 use crate::cli::quoted;
 use crate::mesh::{FileContent, FileDeclaration, Service};
 
-/// Programs that read a script and take no CR.
+/// Shells that treat a carriage return as part of the last word on the line.
 const SHELLS: [&str; 5] = ["ash", "bash", "dash", "ksh", "sh"];
-/// So much of a file is looked at.
 const LOOKED_AT: u64 = 64 * 1024;
 
-/// A sentence for each script and fault. No error: a script may mean just that.
 pub(super) fn run(folder: &Utf8Path, service: &Service) -> BTreeSet<String> {
     let mut notes = BTreeSet::new();
     for (_, _, command) in commands(service) {
@@ -26,7 +23,7 @@ pub(super) fn run(folder: &Utf8Path, service: &Service) -> BTreeSet<String> {
     notes
 }
 
-/// The files of a service that a command runs, itself or by a shell.
+/// The service's files that a command runs directly or through a shell.
 fn scripts<'a>(
     service: &'a Service,
     words: &'a [String],
@@ -50,7 +47,7 @@ fn in_script(folder: &Utf8Path, service: &Service, file: &FileDeclaration) -> Ve
             let path = folder.join(path);
             let path = path.strip_prefix(".").unwrap_or(&path);
             let mended = format!(
-                "`sed -i 's/\\r$//' {}` takes them away",
+                "convert them with `sed -i 's/\\r$//' {}`",
                 quoted(path.as_str())
             );
             (path.to_string(), begin_of(path), mended)
@@ -58,24 +55,25 @@ fn in_script(folder: &Utf8Path, service: &Service, file: &FileDeclaration) -> Ve
         FileContent::Inline(text) => (
             format!("`content` of {} of {}", shown(&file.path), service.name),
             text.clone(),
-            "save the file that declares it with those of Unix".to_owned(),
+            "save the declaration with Unix line endings".to_owned(),
         ),
     };
     let mut notes = Vec::new();
     if text.contains("\r\n") {
         notes.push(format!(
-            "{what} has the line ends of Windows (CRLF), at which a shell fails: {instead}"
+            "{what} has Windows line endings (CRLF), which break shell scripts: {instead}"
         ));
     }
     if text.contains("{release}") {
         notes.push(format!(
-            "{what} says {{release}}, which is filled in only in a command of the declaration: a script has `$GRID_RELEASE` for it"
+            "{what} contains {{release}}, which is only substituted in declared commands: use `$GRID_RELEASE` in \
+             scripts"
         ));
     }
     notes
 }
 
-/// Nothing of what is no file, which might be waited for for ever, or cannot be read: that is told elsewhere.
+/// Reads the start of a regular file; other kinds could block. Read errors are reported elsewhere.
 fn begin_of(path: &Utf8Path) -> String {
     let mut text = Vec::new();
     let file = path.is_file().then(|| std::fs::File::open(path).ok());

@@ -1,4 +1,4 @@
-//! What the file of a secret tells whoever has no key to it: whether age sealed it, and for how many.
+//! Checks a secret file's age header, which needs no key.
 
 use std::io::{BufRead as _, BufReader, Read as _};
 
@@ -9,34 +9,25 @@ use super::FsSources;
 use crate::mesh::SecretSource;
 use crate::words::SecretName;
 
-/// The most bytes that are read of a file: the header of one that is sealed for some hundred people.
+/// Enough for several hundred recipients.
 const HEADER_MOST: u64 = 64 * 1024;
 
-/// What is wrong with the seal of a file.
+/// A problem with a secret file's encryption.
 #[derive(Debug)]
 pub(in crate::cli) enum Seal {
-    /// It has none.
-    Missing {
-        /// What is there instead.
-        why: String,
-        /// What seals it, as a clause.
-        remedy: String,
-    },
-    /// Fewer can open it than push the mesh.
+    /// The file is not encrypted with age.
+    Missing { why: String, remedy: String },
+    /// The file has fewer recipients than the mesh has operators.
     ForFewer {
-        /// Which file.
         path: Utf8PathBuf,
-        /// How many can.
         readers: usize,
-        /// How many push.
         operators: usize,
-        /// What seals it for all of them, as a clause.
         remedy: String,
     },
 }
 
 impl FsSources {
-    /// What is wrong with the seal of a secret's file, as far as its first bytes tell; nothing, if it cannot be read.
+    /// Checks the header of a secret's file. Returns `None` if it is fine or cannot be read.
     pub(in crate::cli) fn seal(&self, name: &SecretName) -> Option<Seal> {
         let Some(SecretSource::AgeFile(path)) = self.secrets.get(name) else {
             return None;
@@ -65,9 +56,8 @@ impl FsSources {
     }
 }
 
-/// For how many age keys a file is sealed, by its header (<https://age-encryption.org/v1>): a line `-> X25519 …` for each, up to one
-/// that begins with `---`. Nothing where it has others too, of which nobody here knows whom they let in; what
-/// ends in `-grease` lets in nobody.
+/// Counts the `-> X25519` stanzas in an age header (<https://age-encryption.org/v1>), ignoring `-grease` padding.
+/// Returns `None` if there are other stanzas, since their number of readers is unknown.
 fn readers(bytes: &[u8]) -> Option<usize> {
     let mut readers = 0_usize;
     for line in BufReader::new(ArmoredReader::new(bytes)).split(b'\n') {

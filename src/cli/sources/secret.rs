@@ -1,5 +1,5 @@
-//! The value of an operator's secret: out of a file that age sealed, a variable, or what a command prints. A newline at the end of a
-//! file or of what is printed is none of the secret: whoever writes a line writes one.
+//! Reads a secret from an age file, an environment variable or a command. One trailing newline is removed from files
+//! and command output.
 
 use std::process::Command;
 use std::sync::Arc;
@@ -15,22 +15,18 @@ use crate::mesh::SecretSource;
 use crate::store::{IdentityError, open_age_file};
 use crate::words::{Secret, SecretName};
 
-/// The most bytes that a secret's command prints.
 const SECRET_MOST: u64 = 64 * 1024;
-/// The most bytes of an age file.
 const AGE_FILE_MOST: u64 = 2 * 1024 * 1024;
-/// What to do where an empty value is meant.
 const WHERE_EMPTY_GOES: &str =
-    "(a value that is to be empty is no secret, and stands in the template itself)";
-/// The most keys that a command names.
+    "(secrets cannot be empty; write an empty value directly in the template)";
+/// With more keys, hints suggest a recipients file instead.
 const KEYS_MOST: usize = 5;
-/// How the files begin that age writes: as bytes, and as text.
+/// The binary and armored age headers.
 const AGE_BEGINS: [&[u8]; 2] = [b"age-encryption.org/", b"-----BEGIN AGE ENCRYPTED FILE"];
-/// How long a secret's command may take.
 const COMMAND_DEADLINE: Duration = Duration::from_secs(30);
 
 impl FsSources {
-    /// The public keys of those who may open the store and of whoever runs this, as far as that is known, each once.
+    /// The distinct public keys of the store's recipients and the current operator.
     pub(super) fn keys<'a>(&'a self, own: Option<&'a str>) -> Vec<&'a str> {
         let mut keys: Vec<&str> = Vec::new();
         for key in self.sealed_for.iter().map(String::as_str).chain(own) {
@@ -41,8 +37,8 @@ impl FsSources {
         keys
     }
 
-    /// Seal a text with age for everybody who may open the store, as a clause: `lead` says who does, `opens` makes the text where it
-    /// is not that of the file `plain`.
+    /// A hint that starts with `lead` and gives the `age` command for all recipients. The input is the file `plain` or
+    /// the output of `pipeline`.
     fn to_seal(
         &self,
         lead: &str,
@@ -52,13 +48,13 @@ impl FsSources {
     ) -> String {
         let keys = self.keys(own);
         let (to, whose) = if keys.is_empty() {
-            let whose = " (with one `-r` for everybody who pushes this mesh)".to_owned();
+            let whose = " (with one `-r` for each operator of this mesh)".to_owned();
             ("-r age1…".to_owned(), whose)
         } else if keys.len() > KEYS_MOST {
             let own = own.map_or_else(String::new, |own| format!("yours, {own}, "));
             let whose = format!(
-                " (KEYS is a file with a line for each of the {} keys that open the store: {own}those of `recipients` in \
-                 mesh.toml, and that of whoever made the store)",
+                " (KEYS is a file that lists the store's {} public keys, one per line: {own}those of `recipients` in \
+                 mesh.toml, and the store creator's)",
                 keys.len()
             );
             ("-R KEYS".to_owned(), whose)
@@ -67,20 +63,19 @@ impl FsSources {
             (to.join(" "), String::new())
         };
         let plain = plain.map_or_else(String::new, |plain| format!(" {plain}"));
-        format!("{lead} `{opens}age {to} -o NEW{plain}`{whose} and put NEW in its place")
+        format!("{lead} `{opens}age {to} -o NEW{plain}`{whose} and replace the file with NEW")
     }
 
-    /// Have a file that others can open sealed anew, as a clause.
     pub(super) fn to_seal_anew(&self, path: &Utf8Path, own: Option<&str>) -> String {
         self.to_seal(
-            "have somebody who can open it run",
+            "ask one of the file's recipients to run",
             &format!("age -d -i THEIR_KEY {path} | "),
             None,
             own,
         )
     }
 
-    /// Why a file that begins with these bytes is none that age sealed, and what seals it.
+    /// The error and hint for a file that has no age header.
     pub(super) fn not_sealed(
         &self,
         path: &Utf8Path,
@@ -88,18 +83,17 @@ impl FsSources {
         own: Option<&str>,
     ) -> Option<(String, String)> {
         if bytes.is_empty() {
-            let lead = "seal the secret itself, which stands in a file PLAIN, with";
+            let lead = "write the secret to a file PLAIN, encrypt it with";
             let remedy = self.to_seal(lead, "", Some("PLAIN".into()), own);
             return Some((format!("{path} is empty"), remedy));
         }
         if AGE_BEGINS.iter().any(|begin| bytes.starts_with(begin)) {
             return None;
         }
-        let remedy = self.to_seal("seal what is in it with", "", Some(path), own);
-        Some((format!("{path} is no file that age sealed"), remedy))
+        let remedy = self.to_seal("encrypt it with", "", Some(path), own);
+        Some((format!("{path} is not encrypted with age"), remedy))
     }
 
-    /// The value of a secret, from wherever the declaration has it.
     pub(super) fn read_secret(&self, name: &SecretName) -> Result<Secret, SourceError> {
         let failed = |why: String, remedy: String| SourceError {
             what: format!("secret {name}"),
@@ -108,12 +102,12 @@ impl FsSources {
         };
         let table = format!("[secrets.{name}]");
         let Some(source) = self.secrets.get(name) else {
-            let why = "the declaration has no such secret".to_owned();
+            let why = "not declared".to_owned();
             return Err(failed(why, format!("declare {table}")));
         };
         match source {
             SecretSource::AgeFile(path) => {
-                let error = |why: String| failed(why, format!("mend {path}, or `file` of {table}"));
+                let error = |why: String| failed(why, format!("fix {path}, or `file` of {table}"));
                 let bytes = self
                     .read_at_most(path, AGE_FILE_MOST)
                     .map_err(|e| error(e.to_string()))?;
@@ -122,9 +116,7 @@ impl FsSources {
                         IdentityError::Missing { .. } => None,
                         _ => for_an_identity(&wrong),
                     };
-                    let usual = || {
-                        "put your identity in its place, or name it with $GRID_IDENTITY".to_owned()
-                    };
+                    let usual = || "restore your identity file, or set $GRID_IDENTITY".to_owned();
                     failed(wrong.to_string(), remedy.unwrap_or_else(usual))
                 })?;
                 let own = identity.public();
@@ -139,11 +131,10 @@ impl FsSources {
                         }
                         _ => return error(format!("{path}: {wrong}")),
                     };
-                    // Whoever sealed it pushes the mesh as well, and no store here knows them.
+                    // Without a store the other operators are unknown, but at least one encrypted this file.
                     if self.sealed_for.is_empty() {
-                        remedy.push_str(
-                            ", with one more `-r` for everybody else who pushes this mesh",
-                        );
+                        remedy
+                            .push_str(", with one more `-r` for each other operator of this mesh");
                     }
                     failed(format!("{path}: {wrong}"), remedy)
                 };
@@ -154,8 +145,8 @@ impl FsSources {
                 };
                 if secret.expose().is_empty() {
                     return Err(failed(
-                        format!("{path} holds an empty text"),
-                        format!("seal the secret in {path} {WHERE_EMPTY_GOES}"),
+                        format!("{path} contains an empty secret"),
+                        format!("encrypt a value into {path} {WHERE_EMPTY_GOES}"),
                     ));
                 }
                 Ok(secret)
@@ -170,7 +161,7 @@ impl FsSources {
                     )),
                     Ok(value) => Ok(Secret::new(value)),
                     Err(std::env::VarError::NotPresent) => Err(error("is not set")),
-                    Err(std::env::VarError::NotUnicode(_)) => Err(error("is not UTF-8 text")),
+                    Err(std::env::VarError::NotUnicode(_)) => Err(error("is not valid UTF-8")),
                 }
             }
             SecretSource::Command(command) => {
@@ -179,7 +170,9 @@ impl FsSources {
                 let error = |why: String| {
                     failed(
                         why,
-                        format!("see what `{program}` says by hand, or mend `command` of {table}"),
+                        format!(
+                            "run `{program}` manually to check its output, or fix `command` of {table}"
+                        ),
                     )
                 };
                 let mut run = Command::new(program);
@@ -195,13 +188,14 @@ impl FsSources {
                     return Err(failed(
                         format!("`{program}` printed nothing"),
                         format!(
-                            "see what `{program}` says by hand, or mend `command` of {table} {WHERE_EMPTY_GOES}"
+                            "run `{program}` manually to check its output, or fix `command` of {table} \
+                             {WHERE_EMPTY_GOES}"
                         ),
                     ));
                 }
                 match std::str::from_utf8(&bytes) {
                     Ok(text) => Ok(Secret::new(text.to_owned())),
-                    Err(_) => Err(error(format!("`{program}` printed what is not UTF-8 text"))),
+                    Err(_) => Err(error(format!("`{program}` printed invalid UTF-8"))),
                 }
             }
         }

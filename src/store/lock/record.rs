@@ -5,7 +5,7 @@ use std::io;
 
 use super::{Holder, MeshLock, read};
 
-/// The record in the file of a lock that this process holds or held.
+/// A handle for clearing this process's holder record when it exits without dropping the lock.
 #[derive(Debug)]
 pub struct LockRecord {
     file: File,
@@ -13,10 +13,10 @@ pub struct LockRecord {
 }
 
 impl LockRecord {
-    /// That of a lock.
+    /// Creates a handle for `lock`.
     ///
     /// # Errors
-    /// When the system has no further file for this process.
+    /// Fails if the file descriptor cannot be duplicated.
     pub fn of(lock: &MeshLock) -> io::Result<Self> {
         Ok(Self {
             file: lock.lock.file.try_clone()?,
@@ -24,11 +24,11 @@ impl LockRecord {
         })
     }
 
-    /// Takes it away, so that nobody takes the holder for one that died. The lock itself stays held until the process ends. The record
-    /// of somebody who holds the lock by now stays.
+    /// Clears the record so that the exit is not reported as a crash. Does not release the lock, and leaves a later
+    /// holder's record unchanged.
     pub fn clear(&mut self) {
         if read(&mut self.file).as_ref() == Some(&self.holder) {
-            // A record that could not be removed says no more than that a holder died.
+            // A leftover record only causes a note about a crashed holder.
             let _ = self.file.set_len(0);
         }
     }

@@ -7,25 +7,25 @@ use std::time::Duration;
 use super::{FileLock, Holder, LockError, MeshLock, POLL, Taking};
 use crate::store::place::Place;
 
-/// How long somebody is waited for who has the lock, or unlocks it, only for an instant.
+/// The time allowed for a concurrent process to finish acquiring or breaking the lock.
 const INSTANT: Duration = Duration::from_secs(1);
 
-/// What `grid unlock` found.
+/// The result of `grid unlock`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Unlocked {
-    /// Nobody held the lock.
+    /// The lock was not held.
     WasFree,
-    /// Its holder is dead; its record is gone now.
+    /// The holder had died, and its record was removed.
     HolderWasDead(Holder),
-    /// Its holder's process is not on this host. The lock was taken away from it: what it still commits is refused.
+    /// The holder is not running on this host. The lock was broken, so its further commits fail.
     TakenAway(Option<Holder>),
 }
 
-/// `grid unlock`: removes what a dead holder left, and takes the lock from one that is not on this host. Where there was one, `by`
-/// holds the lock from then on, until it is dropped.
+/// Clears a dead holder's record, or breaks the lock of a holder on another host. In both cases `by` gets the lock, so
+/// that no other command runs before the unlock is journaled.
 ///
 /// # Errors
-/// When the holder's process runs on this host; when somebody else unlocks it too; when the system refuses.
+/// Fails if the holder is running on this host, another unlock is in progress, or a file operation fails.
 pub fn unlock(place: &Place, by: &Holder) -> Result<(Unlocked, Option<MeshLock>), LockError> {
     let path = place.lock();
     if place.is_no_store() || !path.exists() {
@@ -33,7 +33,7 @@ pub fn unlock(place: &Place, by: &Holder) -> Result<(Unlocked, Option<MeshLock>)
     }
     let mut taking = FileLock::try_take(&path, by)?;
     if matches!(taking, Taking::Held(None)) {
-        // It took the lock this instant: its record is about to be written.
+        // The holder has just acquired the lock and is about to write its record.
         taking = FileLock::take(&path, by, INSTANT, POLL)?;
     }
     let (unlocked, lock) = match taking {
@@ -58,7 +58,7 @@ pub fn unlock(place: &Place, by: &Holder) -> Result<(Unlocked, Option<MeshLock>)
     Ok((unlocked, Some(lock)))
 }
 
-/// Puts a file that `by` has locked in the place of the one that `holder` has: a push that waits finds the lock held all the while.
+/// Replaces the lock file with one that `by` has already locked, so that a waiting push never finds it free.
 fn replace(place: &Place, holder: Option<&Holder>, by: &Holder) -> Result<FileLock, LockError> {
     let (path, next) = (place.lock(), place.next_lock());
     let held = |holder: Option<Holder>| LockError::Held {
@@ -68,15 +68,15 @@ fn replace(place: &Place, holder: Option<&Holder>, by: &Holder) -> Result<FileLo
         Taking::Taken(lock, _) => lock,
         Taking::Held(other) => return Err(held(other)),
     };
-    // Somebody else may have unlocked it since it was looked at, and a push may have taken it.
+    // Another process may have broken or acquired the lock since the last check.
     let now = FileLock::holder(&path);
     if now.as_ref() != holder {
-        // One that stays is in nobody's way.
+        // A leftover file is harmless.
         let _ = fs::remove_file(&next);
         return Err(held(now));
     }
     fs::rename(&next, &path).map_err(|source| LockError::Io {
-        doing: "cannot replace",
+        doing: "failed to replace",
         path: path.clone(),
         source,
     })?;

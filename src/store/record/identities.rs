@@ -1,4 +1,4 @@
-//! The records of identities and authorities.
+//! The records of site identities and certificate authorities.
 
 use jiff::civil::Date;
 use serde::{Deserialize, Serialize};
@@ -11,7 +11,7 @@ use crate::provision::{Authorities, Authority, Identity, SiteIdentity};
 #[derive(Serialize, Deserialize)]
 pub(in crate::store) struct AuthoritiesRecord {
     pub format: u32,
-    /// The greatest serial that was given.
+    /// The highest serial number issued.
     given: u64,
     /// Oldest first.
     authorities: Vec<AuthorityRecord>,
@@ -47,7 +47,7 @@ struct GenerationRecord {
     goes_on: bool,
 }
 
-/// A key, as base64 that leaves no copy in memory.
+/// A private key in base64, zeroed on drop.
 #[derive(Serialize, Deserialize)]
 #[serde(transparent)]
 struct KeyRecord(Zeroizing<String>);
@@ -81,7 +81,7 @@ impl AuthoritiesRecord {
         }
     }
 
-    /// `None`: a key is none.
+    /// Returns `None` if a key is invalid.
     pub fn into_authorities(self) -> Option<Authorities> {
         let authority = |record: AuthorityRecord| {
             Some(Authority {
@@ -117,7 +117,7 @@ impl From<&SiteIdentity> for IdentityRecord {
 }
 
 impl IdentityRecord {
-    /// `None`: it has no generation, or a key is none.
+    /// Returns `None` if the record has no generation or a key is invalid.
     pub fn into_identity(self) -> Option<SiteIdentity> {
         let generation = |record: GenerationRecord| {
             Some(Identity {

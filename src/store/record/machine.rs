@@ -1,5 +1,5 @@
-//! The record of a machine: where it lies, what it took, and what was tried. Its releases are named by their digests, and
-//! kept in records of their own.
+//! The record of a machine's location, sent release and last attempt. Releases are separate records, referenced by
+//! digest.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -22,7 +22,7 @@ pub(in crate::store) struct MachineRecord {
     token: Option<Token>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     sent: Option<SentRecord>,
-    /// Absent also where it was written before these places were kept.
+    /// Missing in older records.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     put_back: Option<LocationRecord>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -33,7 +33,7 @@ pub(in crate::store) struct MachineRecord {
     forgotten: BTreeSet<ServiceName>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     unwell: Option<u64>,
-    /// Absent also where it was written before services were told apart: `unwell` is of the machine then.
+    /// Missing in older records, where `unwell` covers the whole machine.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     unwell_services: BTreeMap<ServiceName, u64>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -61,7 +61,7 @@ struct SentRecord {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     lists: BTreeMap<ServiceName, Grants>,
     address: String,
-    /// Absent: it was written before roots were kept.
+    /// Missing in older records.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     root: Option<AbsolutePath>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -74,7 +74,7 @@ struct SentRecord {
 struct AttemptRecord {
     token: Token,
     manifest: Digest,
-    /// Absent: it was written before places of attempts were kept.
+    /// Missing in older records.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     at: Option<LocationRecord>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -104,7 +104,7 @@ impl LocationRecord {
     }
 }
 
-/// A release, named by its digest and kept in a record of its own.
+/// The releases that a machine record references.
 type Manifests = Vec<Arc<Release>>;
 
 fn name_release(release: &Arc<Release>, manifests: &mut Manifests) -> Digest {
@@ -161,7 +161,7 @@ impl AttemptRecord {
     }
 }
 
-/// What may be absent, converted; `None`: it is there, and cannot be.
+/// Converts an optional value. The outer `None` means that the conversion failed.
 fn converted<A, B>(record: Option<A>, convert: impl FnOnce(A) -> Option<B>) -> Option<Option<B>> {
     match record {
         None => Some(None),
@@ -170,7 +170,7 @@ fn converted<A, B>(record: Option<A>, convert: impl FnOnce(A) -> Option<B>) -> O
 }
 
 impl MachineRecord {
-    /// A machine's record, and the manifests that it names.
+    /// Returns a machine's record and the releases that it references.
     pub fn of(machine: &Machine) -> (Self, Vec<Arc<Release>>) {
         let mut manifests = Manifests::new();
         let all = &mut manifests;
@@ -198,7 +198,7 @@ impl MachineRecord {
         (record, manifests)
     }
 
-    /// The machine; `None`: a manifest that it names is not there.
+    /// Returns `None` if a referenced manifest is missing.
     pub fn into_machine(
         self,
         mut manifest: impl FnMut(&Digest) -> Option<Arc<Release>>,

@@ -1,4 +1,4 @@
-//! Records read back as what was written, today and with the text of format 1 that lies in stores already.
+//! Round trips of records, and compatibility with stored format 1 data.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -197,7 +197,7 @@ proptest! {
     }
 }
 
-/// A record of each type as a store of format 1 holds it. These texts never change: stores hold them.
+/// One format 1 record of each type. Never change these: existing stores contain such records.
 const PINNED: [(&str, &str); 6] = [
     (
         "meta",
@@ -228,7 +228,7 @@ const PINNED: [(&str, &str); 6] = [
 fn pinned<R: Versioned>(name: &str) -> R {
     let (_, text) = PINNED.iter().find(|(known, _)| *known == name).unwrap();
     let record: R = decode(name, text.as_bytes()).unwrap();
-    // Nothing is lost by a grid that reads it and writes it again.
+    // Reading and rewriting must lose nothing.
     let (written, text): (serde_json::Value, serde_json::Value) = (
         serde_json::from_slice(&encode(&record)).unwrap(),
         serde_json::from_str(text).unwrap(),
@@ -314,15 +314,15 @@ fn every_record_of_a_future_format_is_an_error_of_its_own() {
             .err()
             .unwrap();
         assert!(
-            newer.to_string().contains("format 2, this grid knows 1"),
+            newer.to_string().contains("format 2, expected 1"),
             "{newer}"
         );
-        // Told by the number, whatever else became of it.
+        // The format number is reported even if the rest does not parse.
         let newer = decode::<R>(name, br#"{"format":7,"all":"new"}"#)
             .err()
             .unwrap();
         assert!(
-            newer.to_string().contains("format 7, this grid knows 1"),
+            newer.to_string().contains("format 7, expected 1"),
             "{newer}"
         );
     }
@@ -385,7 +385,7 @@ fn a_journal_that_was_tampered_with_names_the_first_entry_that_does_not_hold() {
         let mut changed = chain.clone();
         let text = String::from_utf8(changed[at].clone()).unwrap();
         changed[at] = text.replace("grid push", "grid pull").into_bytes();
-        // Its own text is not checked until the next one speaks of it; the last one's digest is in the head.
+        // A change is detected at the next record, or at the head for the last one.
         assert_eq!(
             check(id, &changed),
             Some((number + 1).min(5)),

@@ -1,4 +1,4 @@
-//! What somebody does who can write rows and has no key; what a backend does that loses some.
+//! Detection of lost rows, and of tampering by a writer without the key.
 
 use super::*;
 use crate::compose::sent::Machine;
@@ -27,7 +27,7 @@ fn account(consumer: &str) -> ProvisionId {
     }
 }
 
-/// A store with two accounts and two machines, and who may open it.
+/// A store with two accounts and two machines, and its identity.
 fn store() -> (Table, Identity) {
     let identity = Identity::generate();
     let sealer = Sealer::draw(&mut SystemChance);
@@ -111,21 +111,21 @@ fn a_row_that_is_lost_changed_or_in_another_ones_place_is_damage() {
     let (table, identity) = store();
     let mut lost = table.clone();
     lost.remove("provision/broker/mailer");
-    assert_eq!(why(&lost, &identity), "it has 1 of 2 provisions");
+    assert_eq!(why(&lost, &identity), "found 1 of 2 provisions");
     let mut lost = table.clone();
     lost.remove("machine/atlas");
-    assert_eq!(why(&lost, &identity), "it has 1 of 2 machines");
+    assert_eq!(why(&lost, &identity), "found 1 of 2 machines");
     let mut lost = table.clone();
     lost.remove("head");
     assert_eq!(why(&lost, &identity), "the record head is missing");
-    assert_eq!(why(&Table::new(), &identity), "it is empty");
+    assert_eq!(why(&Table::new(), &identity), "the database is empty");
 
     let mut swapped = table.clone();
     let other = swapped["provision/broker/billing"].clone();
     swapped.insert("provision/broker/mailer".to_owned(), other);
     assert_eq!(
         why(&swapped, &identity),
-        "the record provision/broker/mailer does not open"
+        "the record provision/broker/mailer failed to decrypt"
     );
 
     for name in table.keys().filter(|name| *name != "meta") {
@@ -135,7 +135,7 @@ fn a_row_that_is_lost_changed_or_in_another_ones_place_is_damage() {
         }
         assert_eq!(
             why(&flipped, &identity),
-            format!("the record {name} does not open")
+            format!("the record {name} failed to decrypt")
         );
     }
 }
@@ -152,7 +152,7 @@ fn meta_cannot_be_changed_by_who_has_no_key_though_it_lies_in_the_open() {
         assert!(text.contains(from));
         let mut changed = table.clone();
         changed.insert("meta".to_owned(), text.replacen(from, to, 1).into_bytes());
-        assert_eq!(why(&changed, &identity), "the record meta was changed");
+        assert_eq!(why(&changed, &identity), "the record meta was modified");
     }
 }
 

@@ -1,4 +1,4 @@
-//! `kill -9` in the middle of commits: this test program runs itself again as the process that is killed.
+//! Recovery from `kill -9` during commits. The test binary re-executes itself as the process to kill.
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::PathBuf;

@@ -1,4 +1,4 @@
-//! A damaged store is an error of its own, whatever happened to its bytes, and never an empty store.
+//! A damaged store is reported as damaged and never reads as empty.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -93,7 +93,7 @@ fn a_database_that_lost_its_latest_commits_is_damaged() {
     fs::remove_dir_all(home.place().path().join("db")).unwrap();
     fs::rename(copy, home.place().path().join("db")).unwrap();
     let told = home.read().load().unwrap_err().to_string();
-    assert!(told.contains("it took 21 commits and has 20"), "{told}");
+    assert!(told.contains("expected 21 commits, found 20"), "{told}");
     assert_damaged(&home, "an older database");
 }
 

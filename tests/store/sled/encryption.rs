@@ -1,4 +1,4 @@
-//! What somebody reads who has the store's files and no identity.
+//! The store's files reveal no secrets without an identity.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;

@@ -1,4 +1,4 @@
-//! A store in a folder of its own, and something to put into it.
+//! A store in a temporary directory, and sample data.
 
 use std::path::Path;
 use std::sync::Arc;

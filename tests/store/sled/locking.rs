@@ -1,4 +1,4 @@
-//! Who may write, and who waits for whom.
+//! The mesh lock and the transaction lock.
 
 use std::time::Duration;
 

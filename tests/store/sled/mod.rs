@@ -1,5 +1,4 @@
-//! The embedded store as a person's disk sees it: what is kept through deaths, what damage is told, what a thief
-//! can read, and who may write.
+//! The embedded store on a real disk: crash recovery, damage detection, encryption and locking.
 
 mod crash;
 mod damage;

@@ -1,4 +1,4 @@
-//! Who may open the store, as recipients come and go.
+//! Adding and removing store recipients through the library.
 
 use std::fs;
 use std::path::Path;

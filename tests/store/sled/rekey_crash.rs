@@ -1,5 +1,5 @@
-//! `kill -9` at each system call by which somebody is taken out of the store: this test program runs itself again as the process
-//! that is killed, under strace, which kills it at the chosen call before that call does anything.
+//! Recovery from `kill -9` during re-encryption. The test binary re-executes itself under strace, which kills it just
+//! before each system call in turn.
 
 use std::os::unix::process::ExitStatusExt as _;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,5 @@
-//! How large and how fast: to be looked at, not to pass or fail. `cargo test --release --test integration store::sled::scale -- --ignored --nocapture`
+//! Prints sizes and timings for manual inspection:
+//! `cargo test --release --test integration store::sled::scale -- --ignored --nocapture`
 
 use std::sync::Arc;
 use std::time::Instant;

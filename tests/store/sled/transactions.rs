@@ -1,4 +1,4 @@
-//! What is committed is what is loaded, whoever opens the store next.
+//! Committed changes are visible after reopening the store.
 
 use std::collections::BTreeSet;
 
