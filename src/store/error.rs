@@ -1,9 +1,9 @@
 //! Store errors. Each variant calls for a different action by the operator.
 
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
-use super::lock::{Holder, by};
+use super::holder::{Holder, describe_holder};
 use crate::words::Digest;
 
 const REMEDY: &str = "restore the directory from a backup, or move it aside and push with --take-over to \
@@ -55,7 +55,7 @@ pub enum StoreError {
         why: String,
     },
     /// Timed out waiting for another process's transaction.
-    #[error("timed out after {seconds} s waiting for the store at {}, which is in use by {}: try again", path.display(), by(holder.as_deref()))]
+    #[error("timed out after {seconds} s waiting for the store at {}, which is in use by {}: try again", path.display(), describe_holder(holder.as_deref()))]
     Busy {
         /// The store directory.
         path: PathBuf,
@@ -123,5 +123,12 @@ impl StoreError {
             path,
             source,
         }
+    }
+}
+
+pub(super) fn damaged(path: &Path, why: impl Into<String>) -> StoreError {
+    StoreError::Damaged {
+        path: path.to_owned(),
+        why: why.into(),
     }
 }

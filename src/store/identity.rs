@@ -17,8 +17,7 @@ use jiff::Timestamp;
 use zeroize::Zeroizing;
 
 use self::protected::PassphraseSource;
-use super::new_file::write_new;
-use super::place;
+use super::files::{FILE_MODE, set_mode, write_new};
 use crate::words::Secret;
 
 /// Text that marks a value as key material rather than a path.
@@ -30,10 +29,10 @@ const KEY_MARKERS: [&str; 4] = [
 ];
 /// The length of an age secret key without its prefix.
 const BARE_KEY_LENGTH: usize = 58;
-const FILE_MOST: u64 = 64 * 1024;
-const SECRET_MOST: u64 = 1024 * 1024;
+const MAX_IDENTITY_BYTES: u64 = 64 * 1024;
+const MAX_SECRET_BYTES: u64 = 1024 * 1024;
 /// Leaves room for ASCII armor, which adds a third to the secret's size.
-const AGE_FILE_MOST: usize = 2 * 1024 * 1024;
+const MAX_AGE_FILE_BYTES: usize = 2 * 1024 * 1024;
 
 /// A failure to load an identity or to decrypt with it.
 #[derive(Debug, thiserror::Error)]
@@ -131,7 +130,7 @@ impl Identity {
     /// # Errors
     /// Fails if the text has no key or has an invalid line.
     pub fn parse(text: &str, from: &str) -> Result<Self, IdentityError> {
-        let wrong = || IdentityError::NotAnIdentity {
+        let invalid = || IdentityError::NotAnIdentity {
             from: from.to_owned(),
         };
         let mut keys = text
@@ -139,8 +138,8 @@ impl Identity {
             .lines()
             .map(str::trim)
             .filter(|line| !line.is_empty() && !line.starts_with('#'))
-            .map(|line| line.parse::<x25519::Identity>().map_err(|_| wrong()));
-        let first = keys.next().ok_or_else(wrong)??;
+            .map(|line| line.parse::<x25519::Identity>().map_err(|_| invalid()));
+        let first = keys.next().ok_or_else(invalid)??;
         let more = keys.collect::<Result<_, _>>()?;
         Ok(Self { first, more })
     }
@@ -169,7 +168,9 @@ impl Identity {
         let metadata = file.metadata().map_err(io)?;
         let mode = metadata.mode() & 0o7777;
         let is_ours = metadata.uid() == rustix::process::getuid().as_raw();
-        file.take(FILE_MOST).read_to_end(&mut bytes).map_err(io)?;
+        file.take(MAX_IDENTITY_BYTES)
+            .read_to_end(&mut bytes)
+            .map_err(io)?;
         // `age -p -o` creates world-readable files; the passphrase protects those.
         let is_plain = protected::encrypted(&bytes).is_none();
         // A file owned by another user, such as a mounted secret, has permissions that this user cannot fix.
@@ -258,8 +259,11 @@ impl Identity {
                 source,
             },
         };
-        if let Some(folder) = path.parent() {
-            let made = DirBuilder::new().recursive(true).mode(0o700).create(folder);
+        if let Some(directory) = path.parent() {
+            let made = DirBuilder::new()
+                .recursive(true)
+                .mode(0o700)
+                .create(directory);
             made.map_err(io)?;
         }
         let key = self.first.to_string();
@@ -268,19 +272,19 @@ impl Identity {
             self.public(),
             key.expose_secret()
         ));
-        write_new(path, text.as_bytes(), place::FILE).map_err(io)?;
-        place::set_mode(path, place::FILE).map_err(io)
+        write_new(path, text.as_bytes(), FILE_MODE).map_err(io)?;
+        set_mode(path, FILE_MODE).map_err(io)
     }
 
     /// Decrypts an age file of at most `max` plaintext bytes. Also returns the public key that matched, which may not
     /// be the first if the operator keeps an old key after a new one.
-    pub(super) fn open(
+    pub(super) fn decrypt(
         &self,
-        sealed: &[u8],
-        most: u64,
+        ciphertext: &[u8],
+        max: u64,
     ) -> Result<(Zeroizing<Vec<u8>>, String), IdentityError> {
         for key in std::iter::once(&self.first).chain(&self.more) {
-            if let Some(plain) = open_with(key, sealed, most)? {
+            if let Some(plain) = decrypt_with(key, ciphertext, max)? {
                 return Ok((plain, key.to_public().to_string()));
             }
         }
@@ -303,30 +307,30 @@ fn resembles_key(value: &str) -> bool {
 }
 
 /// Returns `None` if `key` is not a recipient.
-fn open_with(
+fn decrypt_with(
     key: &x25519::Identity,
-    sealed: &[u8],
-    most: u64,
+    ciphertext: &[u8],
+    max: u64,
 ) -> Result<Option<Zeroizing<Vec<u8>>>, IdentityError> {
-    let wrong = |e: &dyn std::fmt::Display| IdentityError::NotAnAgeFile { why: e.to_string() };
-    let decryptor = age::Decryptor::new_buffered(age::armor::ArmoredReader::new(sealed))
-        .map_err(|e| wrong(&e))?;
+    let invalid = |e: &dyn std::fmt::Display| IdentityError::NotAnAgeFile { why: e.to_string() };
+    let decryptor = age::Decryptor::new_buffered(age::armor::ArmoredReader::new(ciphertext))
+        .map_err(|e| invalid(&e))?;
     if decryptor.is_scrypt() {
         return Err(IdentityError::Passphrase);
     }
     let reader = match decryptor.decrypt(std::iter::once(key as &dyn age::Identity)) {
         Ok(reader) => reader,
         Err(age::DecryptError::NoMatchingKeys) => return Ok(None),
-        Err(other) => return Err(wrong(&other)),
+        Err(other) => return Err(invalid(&other)),
     };
     // Allocate once: growing the buffer would leave copies of the secret in memory.
-    let size = usize::try_from(most).unwrap_or(0).min(sealed.len());
+    let size = usize::try_from(max).unwrap_or(0).min(ciphertext.len());
     let mut plain = Zeroizing::new(Vec::with_capacity(size.saturating_add(1)));
     reader
-        .take(most.saturating_add(1))
+        .take(max.saturating_add(1))
         .read_to_end(&mut plain)
-        .map_err(|e| wrong(&e))?;
-    if u64::try_from(plain.len()).is_ok_and(|len| len > most) {
+        .map_err(|e| invalid(&e))?;
+    if u64::try_from(plain.len()).is_ok_and(|len| len > max) {
         return Err(IdentityError::TooLarge);
     }
     Ok(Some(plain))
@@ -356,10 +360,10 @@ pub fn default_path(
 /// # Errors
 /// Fails if the file is encrypted for other keys, damaged, larger than 1 MiB, or not UTF-8.
 pub fn open_age_file(bytes: &[u8], identity: &Identity) -> Result<Secret, IdentityError> {
-    if bytes.len() > AGE_FILE_MOST {
+    if bytes.len() > MAX_AGE_FILE_BYTES {
         return Err(IdentityError::TooLarge);
     }
-    let (mut plain, _) = identity.open(bytes, SECRET_MOST)?;
+    let (mut plain, _) = identity.decrypt(bytes, MAX_SECRET_BYTES)?;
     String::from_utf8(std::mem::take(&mut *plain))
         .map(Secret::new)
         .map_err(|e| {
@@ -373,7 +377,7 @@ mod tests {
     use super::*;
     use std::os::unix::fs::PermissionsExt as _;
 
-    fn sealed(identity: &Identity, plain: &[u8]) -> Vec<u8> {
+    fn ciphertext(identity: &Identity, plain: &[u8]) -> Vec<u8> {
         let to: x25519::Recipient = identity.public().parse().unwrap();
         age::encrypt(&to, plain).unwrap()
     }
@@ -437,14 +441,14 @@ mod tests {
             Identity::find(None, None, None),
             Err(IdentityError::NoHome)
         ));
-        let wrong = Identity::find(Some("AGE-SECRET-KEY-1HUNTER2"), None, None).unwrap_err();
-        insta::assert_snapshot!(wrong, @"$GRID_IDENTITY holds no age secret key (a line AGE-SECRET-KEY-1…)");
+        let invalid = Identity::find(Some("AGE-SECRET-KEY-1HUNTER2"), None, None).unwrap_err();
+        insta::assert_snapshot!(invalid, @"$GRID_IDENTITY holds no age secret key (a line AGE-SECRET-KEY-1…)");
     }
 
     #[test]
     fn an_age_file_opens_for_its_recipient_only_and_has_a_bound() {
         let (ours, theirs) = (Identity::generate(), Identity::generate());
-        let file = sealed(&ours, b"hunter2\n");
+        let file = ciphertext(&ours, b"hunter2\n");
         assert_eq!(open_age_file(&file, &ours).unwrap().expose(), "hunter2\n");
         let armored = age::encrypt_and_armor(&ours.first.to_public(), b"hunter2").unwrap();
         assert_eq!(
@@ -465,20 +469,20 @@ mod tests {
             IdentityError::NotAnAgeFile { .. }
         ));
         assert!(matches!(
-            refused(&sealed(&ours, &[0xff]), &ours),
+            refused(&ciphertext(&ours, &[0xff]), &ours),
             IdentityError::NotText
         ));
-        let most = vec![b'a'; 1024 * 1024];
+        let max = vec![b'a'; 1024 * 1024];
         assert_eq!(
-            open_age_file(&sealed(&ours, &most), &ours)
+            open_age_file(&ciphertext(&ours, &max), &ours)
                 .unwrap()
                 .expose()
                 .len(),
-            most.len()
+            max.len()
         );
         let more = vec![b'a'; 1024 * 1024 + 1];
         assert!(matches!(
-            refused(&sealed(&ours, &more), &ours),
+            refused(&ciphertext(&ours, &more), &ours),
             IdentityError::TooLarge
         ));
     }

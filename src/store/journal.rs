@@ -11,13 +11,12 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::Holder;
 use crate::words::{Digest, NodeName, StoreId, Token};
 
 /// The record format. Only optional fields may be added to it.
 pub const FORMAT: u32 = 1;
 
-const TEXT_MOST: usize = 500;
+const MAX_TEXT_CHARS: usize = 500;
 
 /// The outcome of a command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
@@ -82,7 +81,7 @@ pub struct Touched {
 }
 
 impl Touched {
-    const LINES: usize = 20;
+    const MAX_OUTPUT_LINES: usize = 20;
 
     /// A result without details.
     #[must_use]
@@ -108,7 +107,7 @@ impl Touched {
     /// Adds the last lines of the failed step's output.
     #[must_use]
     pub fn printed(mut self, lines: &[String]) -> Self {
-        let first = lines.len().saturating_sub(Self::LINES);
+        let first = lines.len().saturating_sub(Self::MAX_OUTPUT_LINES);
         self.output = lines.iter().skip(first).cloned().collect();
         self
     }
@@ -184,12 +183,6 @@ pub struct Entry {
 }
 
 impl Entry {
-    /// Whether this is the start entry of the command for which `holder` took the mesh lock.
-    #[must_use]
-    pub fn is_begun_by(&self, holder: &Holder) -> bool {
-        self.outcome == Outcome::Begun && self.started == holder.since && self.who == holder.who
-    }
-
     fn cleaned(mut self) -> Self {
         for text in [&mut self.who, &mut self.command, &mut self.version]
             .into_iter()
@@ -199,8 +192,8 @@ impl Entry {
             .chain(self.commit.iter_mut().map(|commit| &mut commit.hash))
             .chain(self.machines.values_mut().flat_map(|touched| {
                 let log = touched.fence.as_mut().and_then(|fence| fence.log.as_mut());
-                let told = touched.why.iter_mut().chain(&mut touched.hint);
-                told.chain(&mut touched.output).chain(log)
+                let messages = touched.why.iter_mut().chain(&mut touched.hint);
+                messages.chain(&mut touched.output).chain(log)
             }))
         {
             *text = clean(text);
@@ -212,7 +205,7 @@ impl Entry {
 /// Truncates untrusted text and replaces its control characters.
 pub(super) fn clean(text: &str) -> String {
     text.chars()
-        .take(TEXT_MOST)
+        .take(MAX_TEXT_CHARS)
         .map(|c| if c.is_control() { '\u{fffd}' } else { c })
         .collect()
 }
@@ -232,7 +225,7 @@ pub struct JournalRecord {
 
 impl JournalRecord {
     /// The maximum number of entries returned at once.
-    pub const LISTED_MOST: usize = 10_000;
+    pub const MAX_LISTED: usize = 10_000;
 }
 
 /// The end of the hash chain.
@@ -245,7 +238,7 @@ pub(super) struct Head {
 
 impl Head {
     /// The head of an empty journal. Includes the store id so that a chain is valid in only one store.
-    pub fn of_new(store: StoreId) -> Self {
+    pub fn initial(store: StoreId) -> Self {
         Self {
             number: 0,
             digest: Digest::of(format!("grid journal {store}").as_bytes()),
@@ -281,14 +274,14 @@ pub struct BrokenLink {
 
 /// Verifies the hash chain record by record, from the start.
 #[derive(Debug)]
-pub(super) struct Walk {
+pub(super) struct ChainVerifier {
     at: Head,
 }
 
-impl Walk {
+impl ChainVerifier {
     pub fn of(store: StoreId) -> Self {
         Self {
-            at: Head::of_new(store),
+            at: Head::initial(store),
         }
     }
 

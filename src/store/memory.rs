@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use zeroize::Zeroizing;
 
-use super::journal::{Head, Walk};
+use super::journal::{ChainVerifier, Head};
 use super::{BrokenLink, Change, JournalRecord, State, Store, StoreError, check_contents};
 use crate::words::{Digest, Era, StoreId};
 
@@ -58,7 +58,7 @@ impl MemoryStore {
             state: State::new(id, era),
             contents: BTreeMap::new(),
             journal: Vec::new(),
-            head: Head::of_new(id),
+            head: Head::initial(id),
             commits: 0,
             faults: BTreeMap::new(),
             dead: false,
@@ -162,7 +162,7 @@ impl Store for MemoryStore {
 
     fn journal(&mut self, last: usize) -> Result<Vec<JournalRecord>, StoreError> {
         self.alive()?;
-        let last = last.min(JournalRecord::LISTED_MOST);
+        let last = last.min(JournalRecord::MAX_LISTED);
         let skipped = self.journal.len().saturating_sub(last);
         Ok(self
             .journal
@@ -174,13 +174,13 @@ impl Store for MemoryStore {
 
     fn check_journal(&mut self) -> Result<Option<BrokenLink>, StoreError> {
         self.alive()?;
-        let mut walk = Walk::of(self.state.id);
+        let mut verifier = ChainVerifier::of(self.state.id);
         for bytes in &self.journal {
-            if let Err(broken) = walk.step(bytes) {
+            if let Err(broken) = verifier.step(bytes) {
                 return Ok(Some(broken));
             }
         }
-        Ok(walk.end(self.head))
+        Ok(verifier.end(self.head))
     }
 }
 

@@ -6,25 +6,18 @@
 //!   fence stops a new store from overwriting the old one's releases.
 //! - Only names, times and digests can be read without a recipient's identity.
 
-mod blobs;
-mod chance;
-mod checkout;
-mod database;
+mod backend;
+mod cipher;
 mod error;
+mod files;
+mod holder;
 mod identity;
 mod journal;
-mod lock;
-mod many;
 mod memory;
-mod new_file;
-mod packed;
-mod place;
-mod plan;
+mod random;
 mod recipients;
 mod record;
-mod seal;
 mod sled;
-mod transaction;
 mod vault;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -39,19 +32,20 @@ use crate::mesh::Mesh;
 use crate::provision::{Authorities, Identities, Provision, ProvisionId, Provisions, SiteIdentity};
 use crate::words::{Digest, Era, NodeName, StoreId};
 
-pub use chance::SystemChance;
-pub(crate) use checkout::{CheckoutRecord, FileVersion, FileVersions};
 pub use error::StoreError;
+pub use files::write_new;
+pub use holder::Holder;
 pub use identity::{Identity, IdentityError, default_path, open_age_file};
 pub use journal::{BrokenLink, Entry, Fence, GitCommit, JournalRecord, Outcome, Touch, Touched};
-pub use lock::{Holder, LockError, LockRecord, MeshLock, Unlocked, running, unlock};
 pub use memory::{Fault, MemoryStore};
-pub use new_file::write_new;
-pub use place::Place;
+pub use random::SystemRandom;
+pub(crate) use record::checkout::{CheckoutRecord, FileVersion, FileVersions};
+pub use sled::directory::StoreDir;
+pub use sled::lock::{LockError, LockRecord, MeshLock, Unlocked, running, unlock};
 pub use sled::{Compacted, SledStore, newest_push};
 
 /// The size limit for stored file content. Larger files are kept only on their machine.
-pub const CONTENT_MOST: usize = 64 * 1024;
+pub const MAX_CONTENT_BYTES: usize = 64 * 1024;
 
 /// Persistent storage for a mesh's state.
 pub trait Store {
@@ -88,7 +82,7 @@ pub trait Store {
         Ok(found)
     }
 
-    /// The `last` newest entries of the journal, oldest first; at most [`JournalRecord::LISTED_MOST`].
+    /// The `last` newest entries of the journal, oldest first; at most [`JournalRecord::MAX_LISTED`].
     ///
     /// # Errors
     /// Those of [`Store::load`].
@@ -198,7 +192,7 @@ pub enum Change {
     Machine(NodeName, Machine),
     /// Removes a machine's state.
     ForgetMachine(NodeName),
-    /// Stores file content of at most [`CONTENT_MOST`] bytes, unless it is already stored.
+    /// Stores file content of at most [`MAX_CONTENT_BYTES`] bytes, unless it is already stored.
     Content(Digest, Arc<Zeroizing<Vec<u8>>>),
     /// Removes all file contents except these. See [`State::contents`].
     KeepContents(BTreeSet<Digest>),
@@ -232,7 +226,7 @@ fn check_contents(changes: &[Change]) -> Result<(), StoreError> {
         let Change::Content(digest, bytes) = change else {
             continue;
         };
-        if bytes.len() > CONTENT_MOST {
+        if bytes.len() > MAX_CONTENT_BYTES {
             return Err(StoreError::ContentTooLarge {
                 digest: *digest,
                 size: bytes.len(),
@@ -243,4 +237,15 @@ fn check_contents(changes: &[Change]) -> Result<(), StoreError> {
         }
     }
     Ok(())
+}
+
+// Paths released in 0.1.0.
+#[doc(hidden)]
+pub use self::{
+    MAX_CONTENT_BYTES as CONTENT_MOST, StoreDir as Place, SystemRandom as SystemChance,
+};
+
+impl JournalRecord {
+    #[doc(hidden)]
+    pub const LISTED_MOST: usize = Self::MAX_LISTED;
 }

@@ -7,35 +7,35 @@
 //! A removed recipient can still decrypt old copies of the store. The new data key only protects the store from then
 //! on.
 
-use super::record::{Meta, SealedFor};
+use super::record::{Meta, StoredRecipient};
 use crate::mesh::Recipient;
 
 /// The recipients that the next write keeps, adds and removes.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Due {
-    pub recipients: Vec<SealedFor>,
+pub(super) struct RecipientChanges {
+    pub recipients: Vec<StoredRecipient>,
     /// See [`Meta::all_are_named`].
     pub all_are_named: bool,
-    pub taken_out: Vec<SealedFor>,
+    pub removed: Vec<StoredRecipient>,
     /// Whether the writer remains a recipient only because it is the writer.
-    pub writer_is_not_named: bool,
+    pub writer_is_undeclared: bool,
 }
 
-impl Due {
+impl RecipientChanges {
     /// Compares the recipients in `meta` with `declared`. `writer` is the current operator's public key.
     pub fn of(meta: &Meta, writer: &str, declared: &[Recipient]) -> Self {
         let named = |key: &str| declared.iter().find(|named| named.key.trim() == key);
-        let maker = meta.recipients.first().filter(|_| !meta.all_are_named);
-        let maker = maker.map(|maker| maker.key.as_str());
-        let stays = |known: &&SealedFor| {
+        let creator = meta.recipients.first().filter(|_| !meta.all_are_named);
+        let creator = creator.map(|creator| creator.key.as_str());
+        let stays = |known: &&StoredRecipient| {
             let key = known.key.as_str();
-            named(key).is_some() || maker == Some(key) || writer == key
+            named(key).is_some() || creator == Some(key) || writer == key
         };
-        let (stay, taken_out): (Vec<&SealedFor>, Vec<&SealedFor>) =
+        let (stay, removed): (Vec<&StoredRecipient>, Vec<&StoredRecipient>) =
             meta.recipients.iter().partition(stays);
-        let mut recipients: Vec<SealedFor> = stay
+        let mut recipients: Vec<StoredRecipient> = stay
             .into_iter()
-            .map(|known| SealedFor {
+            .map(|known| StoredRecipient {
                 name: named(&known.key)
                     .map_or(&known.name, |named| &named.name)
                     .clone(),
@@ -45,9 +45,10 @@ impl Due {
         add(&mut recipients, declared);
         Self {
             recipients,
-            all_are_named: meta.all_are_named || maker.is_some_and(|maker| named(maker).is_some()),
-            taken_out: taken_out.into_iter().cloned().collect(),
-            writer_is_not_named: maker != Some(writer) && named(writer).is_none(),
+            all_are_named: meta.all_are_named
+                || creator.is_some_and(|creator| named(creator).is_some()),
+            removed: removed.into_iter().cloned().collect(),
+            writer_is_undeclared: creator != Some(writer) && named(writer).is_none(),
         }
     }
 
@@ -63,18 +64,18 @@ impl Due {
     /// Applies everything except removals, so the data key can stay. Returns `None` if nothing changes.
     pub fn added_to(&self, meta: &Meta) -> Option<Meta> {
         let mut added = self.applied_to(meta);
-        added.recipients.extend(self.taken_out.iter().cloned());
+        added.recipients.extend(self.removed.iter().cloned());
         (added.all_are_named != meta.all_are_named || differs(&added.recipients, &meta.recipients))
             .then_some(added)
     }
 }
 
 /// Appends the recipients in `more`, skipping duplicate keys.
-pub(super) fn add(recipients: &mut Vec<SealedFor>, more: &[Recipient]) {
+pub(super) fn add(recipients: &mut Vec<StoredRecipient>, more: &[Recipient]) {
     for recipient in more {
         let key = recipient.key.trim();
         if !recipients.iter().any(|known| known.key == key) {
-            recipients.push(SealedFor {
+            recipients.push(StoredRecipient {
                 name: recipient.name.clone(),
                 key: key.to_owned(),
             });
@@ -83,7 +84,7 @@ pub(super) fn add(recipients: &mut Vec<SealedFor>, more: &[Recipient]) {
 }
 
 /// Compares names and keys, ignoring order. Only the creator's position matters, and that never changes.
-fn differs(some: &[SealedFor], others: &[SealedFor]) -> bool {
+fn differs(some: &[StoredRecipient], others: &[StoredRecipient]) -> bool {
     some.len() != others.len() || !some.iter().all(|one| others.contains(one))
 }
 
@@ -93,7 +94,7 @@ mod tests {
     use crate::words::Era;
 
     fn meta(recipients: &[&str], all_are_named: bool) -> Meta {
-        let recipients = recipients.iter().map(|name| SealedFor {
+        let recipients = recipients.iter().map(|name| StoredRecipient {
             name: (*name).to_owned(),
             key: format!("key-of-{name}"),
         });
@@ -117,17 +118,21 @@ mod tests {
         named.collect()
     }
 
-    fn due(meta: &Meta, writer: &str, names: &[&str]) -> (String, String, bool, bool) {
-        let due = Due::of(meta, &format!("key-of-{writer}"), &declared(names));
-        let told = |all: &[SealedFor]| {
+    fn recipient_changes(
+        meta: &Meta,
+        writer: &str,
+        names: &[&str],
+    ) -> (String, String, bool, bool) {
+        let changes = RecipientChanges::of(meta, &format!("key-of-{writer}"), &declared(names));
+        let joined = |all: &[StoredRecipient]| {
             let names: Vec<&str> = all.iter().map(|one| one.name.as_str()).collect();
             names.join(" ")
         };
         (
-            told(&due.recipients),
-            told(&due.taken_out),
-            due.all_are_named,
-            due.writer_is_not_named,
+            joined(&changes.recipients),
+            joined(&changes.removed),
+            changes.all_are_named,
+            changes.writer_is_undeclared,
         )
     }
 
@@ -136,52 +141,58 @@ mod tests {
     }
 
     #[test]
-    fn who_made_the_store_stays_without_being_named_whoever_writes() {
+    fn the_creator_is_an_implicit_recipient() {
         let meta = meta(&["maria", "otto", "carol"], false);
-        let left = due(&meta, "maria", &["otto"]);
+        let left = recipient_changes(&meta, "maria", &["otto"]);
         assert_eq!(left, is("maria otto", "carol", false, false));
-        let left = due(&meta, "otto", &["otto"]);
+        let left = recipient_changes(&meta, "otto", &["otto"]);
         assert_eq!(left, is("maria otto", "carol", false, false));
     }
 
     #[test]
-    fn who_made_the_store_and_was_named_once_is_out_once_named_no_more() {
+    fn a_creator_who_was_declared_can_be_removed() {
         let before = meta(&["maria", "otto"], false);
-        let named = due(&before, "maria", &["otto", "maria"]);
+        let named = recipient_changes(&before, "maria", &["otto", "maria"]);
         assert_eq!(named, is("maria otto", "", true, false));
         let named = meta(&["maria", "otto"], true);
-        let left = due(&named, "otto", &["otto"]);
+        let left = recipient_changes(&named, "otto", &["otto"]);
         assert_eq!(left, is("otto", "maria", true, false));
     }
 
     #[test]
-    fn a_writer_who_is_named_no_more_stays_until_somebody_else_writes() {
+    fn an_undeclared_writer_stays_until_another_operator_writes() {
         let meta = meta(&["maria", "carol"], false);
-        assert_eq!(due(&meta, "carol", &[]), is("maria carol", "", false, true));
-        assert_eq!(due(&meta, "maria", &[]), is("maria", "carol", false, false));
+        assert_eq!(
+            recipient_changes(&meta, "carol", &[]),
+            is("maria carol", "", false, true)
+        );
+        assert_eq!(
+            recipient_changes(&meta, "maria", &[]),
+            is("maria", "carol", false, false)
+        );
     }
 
     #[test]
     fn nothing_is_due_where_the_store_is_as_declared_in_whatever_order() {
         let meta = meta(&["maria", "otto", "carol"], false);
         let names = declared(&["carol", "otto"]);
-        let as_declared = Due::of(&meta, "key-of-maria", &names);
-        assert!(as_declared.taken_out.is_empty());
+        let as_declared = RecipientChanges::of(&meta, "key-of-maria", &names);
+        assert!(as_declared.removed.is_empty());
         assert_eq!(as_declared.added_to(&meta), None);
-        let one_more = Due::of(&meta, "key-of-maria", &declared(&["eve"]));
+        let one_more = RecipientChanges::of(&meta, "key-of-maria", &declared(&["eve"]));
         let added = one_more.added_to(&meta).unwrap();
         let names: Vec<&str> = added.recipients.iter().map(|r| r.name.as_str()).collect();
         assert_eq!(names, ["maria", "eve", "otto", "carol"]);
     }
 
     #[test]
-    fn somebody_who_has_another_name_now_is_told_by_it() {
+    fn a_renamed_recipient_gets_the_new_name() {
         let meta = meta(&["maria", "otto"], false);
         let renamed = [Recipient {
             name: "ci".to_owned(),
             key: "key-of-otto".to_owned(),
         }];
-        let due = Due::of(&meta, "key-of-maria", &renamed);
-        assert_eq!(due.added_to(&meta).unwrap().recipients[1].name, "ci");
+        let changes = RecipientChanges::of(&meta, "key-of-maria", &renamed);
+        assert_eq!(changes.added_to(&meta).unwrap().recipients[1].name, "ci");
     }
 }

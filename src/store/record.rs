@@ -11,12 +11,14 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
+pub(super) mod checkout;
+pub(super) mod compression;
 mod identities;
 mod machine;
 
+use self::checkout::CheckoutRecord;
+use super::StoreError;
 use super::journal::{Head, JournalRecord};
-use super::packed;
-use super::{CheckoutRecord, StoreError};
 use crate::compose::manifest::Manifest;
 use crate::provision::{Credential, Provision, ProvisionId, State};
 use crate::words::{Digest, Era, Generation, NodeName, Salt, Secret, StoreId};
@@ -28,7 +30,7 @@ pub(super) use machine::MachineRecord;
 pub(super) const FORMAT: u32 = 1;
 
 /// Preallocated because growing the buffer would leave copies of secrets in memory.
-const ROOM: usize = 4096;
+const BUFFER_BYTES: usize = 4096;
 
 /// The names of records.
 pub(super) mod name {
@@ -102,7 +104,7 @@ versioned!(
 );
 
 pub(super) fn encode(record: &impl Versioned) -> Zeroizing<Vec<u8>> {
-    let mut bytes = Zeroizing::new(Vec::with_capacity(ROOM));
+    let mut bytes = Zeroizing::new(Vec::with_capacity(BUFFER_BYTES));
     // Cannot fail: all map keys are strings and no serializer returns an error.
     let _ = serde_json::to_writer(&mut *bytes, record);
     bytes
@@ -119,7 +121,7 @@ pub(super) fn decode<R: Versioned>(name: &str, bytes: &[u8]) -> Result<R, StoreE
         why,
     };
     let other = |format| unknown(format!("format {format}, expected {FORMAT}"));
-    let bytes = &*packed::unpack(bytes).map_err(unknown)?;
+    let bytes = &*compression::unpack(bytes).map_err(unknown)?;
     match serde_json::from_slice::<R>(bytes) {
         Ok(record) if record.format() == FORMAT => Ok(record),
         Ok(record) => Err(other(record.format())),
@@ -135,7 +137,7 @@ pub(super) fn decode<R: Versioned>(name: &str, bytes: &[u8]) -> Result<R, StoreE
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct SealedFor {
+pub(super) struct StoredRecipient {
     pub name: String,
     pub key: String,
 }
@@ -149,7 +151,7 @@ pub(super) struct Meta {
     pub era: Era,
     pub created: Timestamp,
     /// Unless `all_are_named` is set, the first is the store's creator, an implicit recipient.
-    pub recipients: Vec<SealedFor>,
+    pub recipients: Vec<StoredRecipient>,
     /// Whether every recipient, including the creator, has been declared at some point.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub all_are_named: bool,
@@ -167,7 +169,7 @@ impl Meta {
     }
 
     /// The associated data for `seal`: this record with that field empty.
-    pub fn seal_name(&self) -> String {
+    pub fn associated_data(&self) -> String {
         let unsealed = Self {
             seal: Vec::new(),
             ..self.clone()
@@ -184,19 +186,19 @@ pub(super) struct HeadRecord {
     pub commits: u64,
     pub provisions: u64,
     pub machines: u64,
-    #[serde(default, skip_serializing_if = "is_none")]
+    #[serde(default, skip_serializing_if = "is_zero")]
     pub identities: u64,
-    #[serde(default, skip_serializing_if = "is_none")]
+    #[serde(default, skip_serializing_if = "is_zero")]
     pub authorities: u64,
     pub journal: Head,
 }
 
-fn is_none(count: &u64) -> bool {
+fn is_zero(count: &u64) -> bool {
     *count == 0
 }
 
 impl HeadRecord {
-    pub fn of_new(store: StoreId) -> Self {
+    pub fn initial(store: StoreId) -> Self {
         Self {
             format: FORMAT,
             push: 0,
@@ -205,7 +207,7 @@ impl HeadRecord {
             machines: 0,
             identities: 0,
             authorities: 0,
-            journal: Head::of_new(store),
+            journal: Head::initial(store),
         }
     }
 }
@@ -277,15 +279,15 @@ mod hex {
     pub fn deserialize<'de, D: Deserializer<'de>, const N: usize>(
         deserializer: D,
     ) -> Result<[u8; N], D::Error> {
-        let wrong = || D::Error::custom("invalid hexadecimal value or length");
+        let invalid = || D::Error::custom("invalid hexadecimal value or length");
         let text = String::deserialize(deserializer)?;
         if text.len() != 2 * N || !text.bytes().all(|b| matches!(b, b'0'..=b'9' | b'a'..=b'f')) {
-            return Err(wrong());
+            return Err(invalid());
         }
         let mut bytes = [0; N];
         for (at, byte) in bytes.iter_mut().enumerate() {
-            let pair = text.get(2 * at..2 * at + 2).ok_or_else(wrong)?;
-            *byte = u8::from_str_radix(pair, 16).map_err(|_| wrong())?;
+            let pair = text.get(2 * at..2 * at + 2).ok_or_else(invalid)?;
+            *byte = u8::from_str_radix(pair, 16).map_err(|_| invalid())?;
         }
         Ok(bytes)
     }

@@ -2,28 +2,36 @@
 //!
 //! Only row names and `meta` are written as plaintext, so deleted rows that remain in sled's files are encrypted too.
 
+mod blobs;
+mod database;
+pub(super) mod directory;
+pub(super) mod lock;
+mod transaction;
+
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use jiff::Timestamp;
 use zeroize::Zeroizing;
 
-use super::chance::SystemChance;
-use super::lock::{Holder, MeshLock};
-use super::place::Place;
-use super::recipients::{self, Due};
-use super::record::{self, Meta, SealedFor};
-use super::seal::Sealer;
-use super::transaction::{Transaction, Witness};
-use super::vault::{self, Known, Vault, damaged};
-use super::{
-    BrokenLink, Change, CheckoutRecord, Contents, Identity, JournalRecord, State, Store, StoreError,
-};
+use self::directory::StoreDir;
+use self::lock::MeshLock;
+use self::transaction::{CommitMarker, Transaction};
 use crate::mesh::Recipient;
+use crate::store::cipher::DataKey;
+use crate::store::error::damaged;
+use crate::store::random::SystemRandom;
+use crate::store::recipients::{self, RecipientChanges};
+use crate::store::record::{self, Meta, StoredRecipient};
+use crate::store::vault::{self, KeyCache, Vault};
+use crate::store::{
+    BrokenLink, Change, CheckoutRecord, Contents, Holder, Identity, JournalRecord, State, Store,
+    StoreError,
+};
 use crate::words::{Digest, Era, StoreId};
 
 /// Smaller databases are not worth compacting.
-const COMPACT_FROM: u64 = 64 * 1024 * 1024;
+const MIN_COMPACT_BYTES: u64 = 64 * 1024 * 1024;
 /// Compact when the files are this many times larger than the live rows.
 const COMPACT_RATIO: u64 = 4;
 
@@ -37,20 +45,20 @@ enum Access {
 /// A store on this machine's disk.
 #[derive(Debug)]
 pub struct SledStore {
-    place: Place,
+    dir: StoreDir,
     identity: Identity,
     access: Access,
     /// The metadata and data key from the last transaction.
-    known: Option<Known>,
+    key_cache: Option<KeyCache>,
     /// Valid only while the mesh lock is held, since no other process can write then.
-    held: Option<State>,
+    cached_state: Option<State>,
 }
 
 /// The latest push number, read from the commit marker without a lock or an identity. `None` if the store is missing or
 /// records no push.
 #[must_use]
-pub fn newest_push(place: &Place) -> Option<u64> {
-    let push = Witness::read(place)?.push;
+pub fn newest_push(dir: &StoreDir) -> Option<u64> {
+    let push = CommitMarker::read(dir)?.push;
     (push > 0).then_some(push)
 }
 
@@ -74,13 +82,13 @@ impl SledStore {
         declared: &[Recipient],
         now: Timestamp,
     ) -> Result<Self, StoreError> {
-        let id = StoreId::draw(&mut SystemChance);
-        let mut sealed_for = vec![SealedFor {
+        let id = StoreId::draw(&mut SystemRandom);
+        let mut sealed_for = vec![StoredRecipient {
             name: lock.holder.who.clone(),
             key: identity.public(),
         }];
         recipients::add(&mut sealed_for, declared);
-        let sealer = Sealer::draw(&mut SystemChance);
+        let data_key = DataKey::generate(&mut SystemRandom);
         let meta = Meta {
             format: record::FORMAT,
             store: id.0,
@@ -91,17 +99,17 @@ impl SledStore {
             key: Vec::new(),
             seal: Vec::new(),
         };
-        let place = lock.place().clone();
-        Transaction::create(&place, &lock.holder, vault::new_rows(meta, &sealer)?)?;
-        let witness = Witness {
+        let dir = lock.place().clone();
+        Transaction::create(&dir, &lock.holder, vault::new_rows(meta, &data_key)?)?;
+        let marker = CommitMarker {
             store: id.to_string(),
             commits: 0,
             counted_at: 0,
             push: 0,
         };
-        witness.write(&place)?;
-        Ok(Self::over(
-            place,
+        marker.write(&dir)?;
+        Ok(Self::new(
+            dir,
             identity,
             Access::Locked(lock, declared.to_vec()),
         ))
@@ -109,16 +117,16 @@ impl SledStore {
 
     /// Opens a store read-only, without the mesh lock. `holder` is shown to processes that wait for a transaction.
     #[must_use]
-    pub fn open_reading(place: Place, identity: Identity, holder: Holder) -> Self {
-        Self::over(place, identity, Access::Reading(holder))
+    pub fn open_reading(dir: StoreDir, identity: Identity, holder: Holder) -> Self {
+        Self::new(dir, identity, Access::Reading(holder))
     }
 
     /// Opens a store for writing. The first commit adds newly declared recipients; [`SledStore::take_out`] removes
     /// undeclared ones.
     #[must_use]
     pub fn open_locked(lock: MeshLock, identity: Identity, declared: &[Recipient]) -> Self {
-        let place = lock.place().clone();
-        Self::over(place, identity, Access::Locked(lock, declared.to_vec()))
+        let dir = lock.place().clone();
+        Self::new(dir, identity, Access::Locked(lock, declared.to_vec()))
     }
 
     /// Opens a store for writing, creating it if it is missing.
@@ -147,13 +155,13 @@ impl SledStore {
         }
     }
 
-    fn over(place: Place, identity: Identity, access: Access) -> Self {
+    fn new(dir: StoreDir, identity: Identity, access: Access) -> Self {
         Self {
-            place,
+            dir,
             identity,
             access,
-            known: None,
-            held: None,
+            key_cache: None,
+            cached_state: None,
         }
     }
 
@@ -171,9 +179,9 @@ impl SledStore {
     /// # Errors
     /// Those of [`Store::load`].
     pub fn keep_recipients(&mut self) -> Result<Vec<Recipient>, StoreError> {
-        let kept = self.with(|_, vault| {
+        let kept = self.with_vault(|_, vault| {
             let unnamed = usize::from(!vault.meta.all_are_named);
-            Ok(people(
+            Ok(to_recipients(
                 vault.meta.recipients.get(unnamed..).unwrap_or_default(),
             ))
         })?;
@@ -188,40 +196,49 @@ impl SledStore {
     /// # Errors
     /// Those of [`Store::load`].
     pub fn sealed_for(&mut self) -> Result<Vec<Recipient>, StoreError> {
-        self.with(|_, vault| Ok(people(&vault.meta.recipients)))
+        self.with_vault(|_, vault| Ok(to_recipients(&vault.meta.recipients)))
     }
 
     /// The recipients that a write with `declared` would remove. Empty until the store has been read.
     #[must_use]
     pub fn to_be_taken_out(&self, declared: &[Recipient]) -> Vec<Recipient> {
-        let due = self.due(declared);
-        due.map_or_else(Vec::new, |due| people(&due.taken_out))
+        let changes = self.recipient_changes(declared);
+        changes.map_or_else(Vec::new, |changes| to_recipients(&changes.removed))
     }
 
     /// Whether this identity is neither declared nor the store's creator, and so loses access when another operator
     /// writes.
     #[must_use]
     pub fn is_not_named(&self, declared: &[Recipient]) -> bool {
-        self.due(declared)
-            .is_some_and(|due| due.writer_is_not_named)
+        self.recipient_changes(declared)
+            .is_some_and(|changes| changes.writer_is_undeclared)
     }
 
     /// The recipients after a write with `declared`, including this identity.
     #[must_use]
     pub fn to_be_sealed_for(&self, declared: &[Recipient]) -> Vec<Recipient> {
-        let due = self.due(declared);
-        due.map_or_else(|| declared.to_vec(), |due| people(&due.recipients))
+        let changes = self.recipient_changes(declared);
+        changes.map_or_else(
+            || declared.to_vec(),
+            |changes| to_recipients(&changes.recipients),
+        )
     }
 
-    fn due(&self, declared: &[Recipient]) -> Option<Due> {
-        let known = self.known.as_ref()?;
-        Some(Due::of(&known.meta, &known.opened_by, declared))
+    fn recipient_changes(&self, declared: &[Recipient]) -> Option<RecipientChanges> {
+        let key_cache = self.key_cache.as_ref()?;
+        Some(RecipientChanges::of(
+            &key_cache.meta,
+            &key_cache.opened_by,
+            declared,
+        ))
     }
 
     /// The public key that decrypted the store, or `None` until the store has been read.
     #[must_use]
     pub fn opened_by(&self) -> Option<&str> {
-        self.known.as_ref().map(|known| known.opened_by.as_str())
+        self.key_cache
+            .as_ref()
+            .map(|key_cache| key_cache.opened_by.as_str())
     }
 
     /// Removes the recipients in [`Self::to_be_taken_out`] by re-encrypting the whole store with a new data key, and
@@ -234,24 +251,24 @@ impl SledStore {
         let Access::Locked(lock, declared) = &self.access else {
             return Err(StoreError::NotLocked);
         };
-        let known = self.due(declared);
-        if known.is_some_and(|due| due.taken_out.is_empty()) {
+        let cached = self.recipient_changes(declared);
+        if cached.is_some_and(|changes| changes.removed.is_empty()) {
             return Ok(Vec::new()); // the cache is current under the mesh lock
         }
-        let transaction = Transaction::open(&self.place, &holder)?;
+        let transaction = Transaction::open(&self.dir, &holder)?;
         let vault = self.vault(&transaction)?;
-        let due = vault.due(declared);
-        if due.taken_out.is_empty() {
+        let changes = vault.recipient_changes(declared);
+        if changes.removed.is_empty() {
             return Ok(Vec::new());
         }
-        let resealing = vault.resealing(&due)?;
+        let rekey = vault.rekey(&changes)?;
         // Recheck just before writing, because opening the transaction may have blocked.
         if !lock.is_held() {
             return Err(StoreError::NotLocked);
         }
-        transaction.rewrite(&mut |name, row| resealing.row(name, row))?;
-        self.known = None;
-        Ok(people(&due.taken_out))
+        transaction.rewrite(&mut |name, row| rekey.row(name, row))?;
+        self.key_cache = None;
+        Ok(to_recipients(&changes.removed))
     }
 
     /// Rewrites the database to reclaim the space of deleted rows.
@@ -260,24 +277,24 @@ impl SledStore {
     /// Fails like [`Store::commit`], leaving the store unchanged.
     pub fn compact(&mut self) -> Result<Compacted, StoreError> {
         let holder = self.writer()?.clone();
-        let transaction = Transaction::open(&self.place, &holder)?;
+        let transaction = Transaction::open(&self.dir, &holder)?;
         self.vault(&transaction)?;
-        let before = transaction.files()?;
+        let before = transaction.disk_bytes()?;
         transaction.rewrite(&mut |_, row| Ok(row.to_vec()))?;
-        let transaction = Transaction::open(&self.place, &holder)?;
-        let after = transaction.files()?;
+        let transaction = Transaction::open(&self.dir, &holder)?;
+        let after = transaction.disk_bytes()?;
         Ok(Compacted { before, after })
     }
 
     /// The record of the commit that was pushed last, if one was saved.
     pub(crate) fn checkout(&mut self) -> Result<Option<CheckoutRecord>, StoreError> {
-        self.with(|_, vault| vault.checkout())
+        self.with_vault(|_, vault| vault.checkout())
     }
 
     /// Replaces the checkout record. Requires the mesh lock.
     pub(crate) fn save_checkout(&mut self, checkout: &CheckoutRecord) -> Result<(), StoreError> {
         self.writer()?;
-        self.with(|transaction, vault| transaction.apply(vault.plan_checkout(checkout)))
+        self.with_vault(|transaction, vault| transaction.apply(vault.plan_checkout(checkout)))
     }
 
     /// Fails unless the mesh lock is held.
@@ -297,97 +314,97 @@ impl SledStore {
 
     /// Opens the vault and checks its id and commit count against the commit marker.
     fn vault<'a>(&'a self, transaction: &'a Transaction) -> Result<Vault<'a>, StoreError> {
-        let path = self.place.path();
+        let path = self.dir.path();
         let vault = Vault::open(
             transaction.rows(),
             path,
             &self.identity,
-            self.known.as_ref(),
+            self.key_cache.as_ref(),
         )?;
-        if let Some(witness) = Witness::read(&self.place) {
+        if let Some(marker) = CommitMarker::read(&self.dir) {
             let (id, commits) = (vault.meta.id().to_string(), vault.head()?.commits);
-            if witness.store != id {
+            if marker.store != id {
                 let why = format!(
                     "the `witness` file belongs to store {}, but the database to store {id}",
-                    witness.store
+                    marker.store
                 );
                 return Err(damaged(path, why));
             }
-            if witness.commits > commits {
-                let why = format!("expected {} commits, found {commits}", witness.commits);
+            if marker.commits > commits {
+                let why = format!("expected {} commits, found {commits}", marker.commits);
                 return Err(damaged(path, why));
             }
         }
         Ok(vault)
     }
 
-    fn with<T>(
+    fn with_vault<T>(
         &mut self,
-        act: impl FnOnce(&Transaction, &Vault<'_>) -> Result<T, StoreError>,
+        operation: impl FnOnce(&Transaction, &Vault<'_>) -> Result<T, StoreError>,
     ) -> Result<T, StoreError> {
-        let transaction = Transaction::open(&self.place, self.holder())?;
+        let transaction = Transaction::open(&self.dir, self.holder())?;
         let vault = self.vault(&transaction)?;
-        let known = vault.known();
-        let result = act(&transaction, &vault);
-        self.known = Some(known);
+        let key_cache = vault.key_cache();
+        let result = operation(&transaction, &vault);
+        self.key_cache = Some(key_cache);
         result
     }
 
     /// Updates the commit marker and compacts the database if needed.
-    fn settle(
+    fn after_commit(
         &self,
         transaction: Transaction,
         store: String,
         commits: u64,
         push: u64,
     ) -> Result<(), StoreError> {
-        let counted_at = Witness::read(&self.place).map_or(0, |witness| witness.counted_at);
-        let mut witness = Witness {
+        let counted_at = CommitMarker::read(&self.dir).map_or(0, |marker| marker.counted_at);
+        let mut marker = CommitMarker {
             store,
             commits,
             counted_at,
             push,
         };
-        witness.write(&self.place)?;
-        if transaction.files()? <= COMPACT_FROM.max(counted_at.saturating_mul(2)) {
+        marker.write(&self.dir)?;
+        if transaction.disk_bytes()? <= MIN_COMPACT_BYTES.max(counted_at.saturating_mul(2)) {
             return Ok(());
         }
-        let (files, live) = transaction.sizes()?;
-        witness.counted_at = files;
-        if files > live.saturating_mul(COMPACT_RATIO) {
+        let (disk_bytes, live) = transaction.sizes()?;
+        marker.counted_at = disk_bytes;
+        if disk_bytes > live.saturating_mul(COMPACT_RATIO) {
             transaction.rewrite(&mut |_, row| Ok(row.to_vec()))?;
-            witness.counted_at = 0;
+            marker.counted_at = 0;
         }
-        witness.write(&self.place)
+        marker.write(&self.dir)
     }
 }
 
-fn people(sealed_for: &[SealedFor]) -> Vec<Recipient> {
-    let people = sealed_for.iter().map(|one| Recipient {
+fn to_recipients(sealed_for: &[StoredRecipient]) -> Vec<Recipient> {
+    let to_recipients = sealed_for.iter().map(|one| Recipient {
         name: one.name.clone(),
         key: one.key.clone(),
     });
-    people.collect()
+    to_recipients.collect()
 }
 
 impl Store for SledStore {
     fn load(&mut self) -> Result<State, StoreError> {
-        let is_alone = self.writer().is_ok();
-        if let Some(held) = self.held.as_ref().filter(|_| is_alone) {
-            return Ok(held.clone());
+        let has_lock = self.writer().is_ok();
+        if let Some(cached_state) = self.cached_state.as_ref().filter(|_| has_lock) {
+            return Ok(cached_state.clone());
         }
-        let state = self.with(|_, vault| vault.load())?;
-        if is_alone {
-            self.held = Some(state.clone());
+        let state = self.with_vault(|_, vault| vault.load())?;
+        if has_lock {
+            self.cached_state = Some(state.clone());
         }
         Ok(state)
     }
 
     fn commit(&mut self, changes: &[Change]) -> Result<(), StoreError> {
         // Invalidate the cache first, so that any failure forces a reload.
-        let held = self.held.take();
+        let cached_state = self.cached_state.take();
         let holder = self.writer()?.clone();
-        let transaction = Transaction::open(&self.place, &holder)?;
+        let transaction = Transaction::open(&self.dir, &holder)?;
         let vault = self.vault(&transaction)?;
         let Access::Locked(lock, declared) = &self.access else {
             return Err(StoreError::NotLocked);
@@ -399,30 +416,30 @@ impl Store for SledStore {
             _ => push,
         });
         let (store, commits) = (vault.meta.id().to_string(), head.commits.saturating_add(1));
-        let known = vault.known();
+        let key_cache = vault.key_cache();
         // Recheck just before writing, because opening the transaction may have blocked.
         if !lock.is_held() {
             return Err(StoreError::NotLocked);
         }
         transaction.apply(changed)?;
-        self.settle(transaction, store, commits, push)?;
-        self.known = Some(known);
-        self.held = held.map(|mut held| {
-            changes.iter().for_each(|change| held.apply(change));
-            held
+        self.after_commit(transaction, store, commits, push)?;
+        self.key_cache = Some(key_cache);
+        self.cached_state = cached_state.map(|mut cached_state| {
+            changes.iter().for_each(|change| cached_state.apply(change));
+            cached_state
         });
         Ok(())
     }
 
     fn content(&mut self, digest: &Digest) -> Result<Option<Zeroizing<Vec<u8>>>, StoreError> {
-        self.with(|_, vault| vault.content(digest))
+        self.with_vault(|_, vault| vault.content(digest))
     }
 
     fn contents(&mut self, digests: &BTreeSet<Digest>) -> Result<Contents, StoreError> {
         if digests.is_empty() {
             return Ok(Contents::new());
         }
-        self.with(|_, vault| {
+        self.with_vault(|_, vault| {
             let found = digests.iter().filter_map(|digest| {
                 let bytes = vault.content(digest).transpose()?;
                 Some(bytes.map(|bytes| (*digest, Arc::new(bytes))))
@@ -432,10 +449,10 @@ impl Store for SledStore {
     }
 
     fn journal(&mut self, last: usize) -> Result<Vec<JournalRecord>, StoreError> {
-        self.with(|_, vault| vault.journal(last))
+        self.with_vault(|_, vault| vault.journal(last))
     }
 
     fn check_journal(&mut self) -> Result<Option<BrokenLink>, StoreError> {
-        self.with(|_, vault| vault.check_journal())
+        self.with_vault(|_, vault| vault.check_journal())
     }
 }

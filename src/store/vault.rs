@@ -1,23 +1,27 @@
 //! Reads and updates the encrypted records in a backend's rows.
 
-use std::collections::{BTreeMap, HashMap};
+mod parallel_scan;
+mod plan;
+
+use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use zeroize::Zeroizing;
 
-use super::chance::SystemChance;
-use super::journal::Walk;
-use super::plan::Plan;
-use super::recipients::Due;
+use self::plan::Plan;
+use super::backend::{Rows, WriteBatch};
+use super::cipher::DataKey;
+use super::error::damaged;
+use super::journal::ChainVerifier;
+use super::random::SystemRandom;
+use super::recipients::RecipientChanges;
 use super::record::{
     self, AuthoritiesRecord, HeadRecord, IdentityRecord, MachineRecord, Meta, ProvisionRecord,
-    SealedFor, name,
+    StoredRecipient, name,
 };
-use super::seal::Sealer;
 use super::{
     BrokenLink, Change, CheckoutRecord, Identity, IdentityError, JournalRecord, State, StoreError,
-    many,
 };
 use crate::compose::Release;
 use crate::compose::manifest::Manifest;
@@ -25,43 +29,24 @@ use crate::mesh::Recipient;
 use crate::provision::ProvisionId;
 use crate::words::{Digest, NodeName, ServiceName};
 
-pub(super) type Each<'a> = &'a mut dyn FnMut(&str, &[u8]) -> Result<(), StoreError>;
-
-/// Read access to a backend's rows.
-pub(super) trait Rows {
-    fn get(&self, name: &str) -> Result<Option<Vec<u8>>, StoreError>;
-    /// Visits the rows whose names start with `prefix`, in name order.
-    fn scan(&self, prefix: &str, each: Each<'_>) -> Result<(), StoreError>;
-}
-
-/// Rows to write atomically. `None` deletes the row.
-pub(super) type Changed = BTreeMap<String, Option<Vec<u8>>>;
-
 /// A decrypted data key, reusable while the wrapped key in `meta` is unchanged.
 #[derive(Debug)]
-pub(super) struct Known {
+pub(super) struct KeyCache {
     pub meta: Meta,
     /// See [`Vault::opened_by`].
     pub opened_by: String,
-    sealer: Arc<Sealer>,
+    data_key: Arc<DataKey>,
 }
 
 /// A backend's rows together with the key that decrypts them.
 pub(super) struct Vault<'a> {
     pub rows: &'a dyn Rows,
-    pub sealer: Arc<Sealer>,
+    pub data_key: Arc<DataKey>,
     pub meta: Meta,
     /// The identity's public key that matched a recipient.
     pub opened_by: String,
     /// The store directory, for error messages.
     pub path: &'a Path,
-}
-
-pub(super) fn damaged(path: &Path, why: impl Into<String>) -> StoreError {
-    StoreError::Damaged {
-        path: path.to_owned(),
-        why: why.into(),
-    }
 }
 
 impl<'a> Vault<'a> {
@@ -70,18 +55,18 @@ impl<'a> Vault<'a> {
         rows: &'a dyn Rows,
         path: &'a Path,
         identity: &Identity,
-        known: Option<&Known>,
+        key_cache: Option<&KeyCache>,
     ) -> Result<Self, StoreError> {
         let row = rows.get(name::META)?;
         let row = row.ok_or_else(|| damaged(path, "the database is empty"))?;
         let meta: Meta = record::decode(name::META, &row)?;
-        let (sealer, opened_by) = match known {
-            Some(known) if known.meta.key == meta.key => {
-                (Arc::clone(&known.sealer), known.opened_by.clone())
+        let (data_key, opened_by) = match key_cache {
+            Some(key_cache) if key_cache.meta.key == meta.key => {
+                (Arc::clone(&key_cache.data_key), key_cache.opened_by.clone())
             }
             _ => {
-                let unwrapped = Sealer::unwrap(&meta.key, identity);
-                let (sealer, opened_by) = unwrapped.map_err(|e| match e {
+                let unwrapped = DataKey::unwrap(&meta.key, identity);
+                let (data_key, opened_by) = unwrapped.map_err(|e| match e {
                     IdentityError::NotForUs { identity } => StoreError::SealedForOthers {
                         path: path.to_owned(),
                         recipients: meta.recipients.iter().map(describe).collect(),
@@ -89,36 +74,39 @@ impl<'a> Vault<'a> {
                     },
                     other => damaged(path, format!("failed to decrypt the data key: {other}")),
                 })?;
-                (Arc::new(sealer), opened_by)
+                (Arc::new(data_key), opened_by)
             }
         };
-        if sealer.open(&meta.seal_name(), &meta.seal).is_err() {
+        if data_key
+            .decrypt(&meta.associated_data(), &meta.seal)
+            .is_err()
+        {
             return Err(damaged(path, "the record meta was modified"));
         }
         Ok(Self {
             rows,
-            sealer,
+            data_key,
             meta,
             opened_by,
             path,
         })
     }
 
-    pub fn known(&self) -> Known {
-        Known {
+    pub fn key_cache(&self) -> KeyCache {
+        KeyCache {
             meta: self.meta.clone(),
             opened_by: self.opened_by.clone(),
-            sealer: Arc::clone(&self.sealer),
+            data_key: Arc::clone(&self.data_key),
         }
     }
 
-    fn plain(&self, name: &str, row: &[u8]) -> Result<Zeroizing<Vec<u8>>, StoreError> {
-        plain(&self.sealer, self.path, name, row)
+    fn decrypt_row(&self, name: &str, row: &[u8]) -> Result<Zeroizing<Vec<u8>>, StoreError> {
+        decrypt_row(&self.data_key, self.path, name, row)
     }
 
     fn get(&self, name: &str) -> Result<Option<Zeroizing<Vec<u8>>>, StoreError> {
         let row = self.rows.get(name)?;
-        row.map(|row| self.plain(name, &row)).transpose()
+        row.map(|row| self.decrypt_row(name, &row)).transpose()
     }
 
     /// Maps each record under `prefix` with `take`, which also gets the rest of the row name. The order is unspecified.
@@ -127,9 +115,9 @@ impl<'a> Vault<'a> {
         prefix: &str,
         take: impl Fn(&str, R) -> Result<T, StoreError> + Sync,
     ) -> Result<Vec<T>, StoreError> {
-        let (sealer, path) = (&*self.sealer, self.path);
-        many::read_all(self.rows, prefix, |name, row| {
-            let plain = plain(sealer, path, name, row)?;
+        let (data_key, path) = (&*self.data_key, self.path);
+        parallel_scan::read_all(self.rows, prefix, |name, row| {
+            let plain = decrypt_row(data_key, path, name, row)?;
             let rest = name.strip_prefix(prefix).unwrap_or(name);
             take(rest, record::decode(name, &plain)?)
         })
@@ -146,14 +134,14 @@ impl<'a> Vault<'a> {
         let mut state = State::new(self.meta.id(), self.meta.era);
         state.push = head.push;
         let path = self.path;
-        let odd = |prefix: &str, rest: &str| {
+        let invalid_name = |prefix: &str, rest: &str| {
             damaged(path, format!("{prefix}{rest} is not a valid record name"))
         };
         let provisions = self.all(name::PROVISIONS, |rest, record: ProvisionRecord| {
-            let id = provision_id(rest).ok_or_else(|| odd(name::PROVISIONS, rest))?;
+            let id = provision_id(rest).ok_or_else(|| invalid_name(name::PROVISIONS, rest))?;
             let provision = record.into_provision();
-            let none = || damaged(path, format!("the provision {id} has no generation"));
-            Ok((id.clone(), provision.ok_or_else(none)?))
+            let missing = || damaged(path, format!("the provision {id} has no generation"));
+            Ok((id.clone(), provision.ok_or_else(missing)?))
         })?;
         for (id, provision) in provisions {
             state.provisions.insert(id, provision);
@@ -167,22 +155,22 @@ impl<'a> Vault<'a> {
                 // Encryption authenticates the row name, so its digest need not be recomputed.
                 let digest = rest.rsplit_once('/').map(|(_, digest)| digest.parse());
                 let Some(Ok(digest)) = digest else {
-                    return Err(odd(name::MANIFESTS, rest));
+                    return Err(invalid_name(name::MANIFESTS, rest));
                 };
                 Ok((rest.to_owned(), Arc::new(Release::named(manifest, digest))))
             })?
             .into_iter()
             .collect();
         let machines = self.all(name::MACHINES, |rest, record: MachineRecord| {
-            let node = NodeName::new(rest).map_err(|_| odd(name::MACHINES, rest))?;
+            let node = NodeName::new(rest).map_err(|_| invalid_name(name::MACHINES, rest))?;
             let manifest = |digest: &Digest| manifests.get(&format!("{node}/{digest}")).cloned();
             let machine = record.into_machine(manifest);
-            let none = || damaged(path, format!("a manifest of {node} is missing"));
-            let machine = machine.ok_or_else(none)?;
+            let missing = || damaged(path, format!("a manifest of {node} is missing"));
+            let machine = machine.ok_or_else(missing)?;
             Ok((node, machine))
         })?;
         state.fleet.extend(machines);
-        for (what, is, was) in [
+        for (what, found, expected) in [
             ("provisions", state.provisions.len(), head.provisions),
             ("machines", state.fleet.len(), head.machines),
             (
@@ -196,8 +184,11 @@ impl<'a> Vault<'a> {
                 head.authorities,
             ),
         ] {
-            if u64::try_from(is) != Ok(was) {
-                return Err(damaged(self.path, format!("found {is} of {was} {what}")));
+            if u64::try_from(found) != Ok(expected) {
+                return Err(damaged(
+                    self.path,
+                    format!("found {found} of {expected} {what}"),
+                ));
             }
         }
         Ok(state)
@@ -207,20 +198,20 @@ impl<'a> Vault<'a> {
         let path = self.path;
         if let Some(plain) = self.get(name::AUTHORITIES)? {
             let record: AuthoritiesRecord = record::decode(name::AUTHORITIES, &plain)?;
-            let none = || damaged(path, "a certificate authority has an invalid key");
-            let authorities = record.into_authorities().ok_or_else(none)?;
+            let missing = || damaged(path, "a certificate authority has an invalid key");
+            let authorities = record.into_authorities().ok_or_else(missing)?;
             state.identities.set_authorities(authorities);
         }
         let identities = self.all(name::IDENTITIES, |rest, record: IdentityRecord| {
-            let odd = || {
+            let invalid_name = || {
                 damaged(
                     path,
                     format!("{}{rest} is not a valid record name", name::IDENTITIES),
                 )
             };
-            let site = NodeName::new(rest).map_err(|_| odd())?;
-            let none = || damaged(path, format!("the identity of {rest} has no valid key"));
-            Ok((site, record.into_identity().ok_or_else(none)?))
+            let site = NodeName::new(rest).map_err(|_| invalid_name())?;
+            let missing = || damaged(path, format!("the identity of {rest} has no valid key"));
+            Ok((site, record.into_identity().ok_or_else(missing)?))
         })?;
         for (site, identity) in identities {
             state.identities.insert(site, identity);
@@ -240,16 +231,16 @@ impl<'a> Vault<'a> {
     }
 
     /// The row that replaces the checkout record.
-    pub fn plan_checkout(&self, checkout: &CheckoutRecord) -> Changed {
-        let row = self
-            .sealer
-            .seal(name::CHECKOUT, &record::encode(checkout), &mut SystemChance);
-        Changed::from([(name::CHECKOUT.to_owned(), Some(row))])
+    pub fn plan_checkout(&self, checkout: &CheckoutRecord) -> WriteBatch {
+        let row =
+            self.data_key
+                .encrypt(name::CHECKOUT, &record::encode(checkout), &mut SystemRandom);
+        WriteBatch::from([(name::CHECKOUT.to_owned(), Some(row))])
     }
 
     pub fn journal(&self, last: usize) -> Result<Vec<JournalRecord>, StoreError> {
         let end = self.head()?.journal.number;
-        let last = u64::try_from(last.min(JournalRecord::LISTED_MOST)).unwrap_or(0);
+        let last = u64::try_from(last.min(JournalRecord::MAX_LISTED)).unwrap_or(0);
         (end.saturating_sub(last)..end)
             .map(|before| {
                 let name = name::journal(before.saturating_add(1));
@@ -262,45 +253,49 @@ impl<'a> Vault<'a> {
     }
 
     pub fn check_journal(&self) -> Result<Option<BrokenLink>, StoreError> {
-        let mut walk = Walk::of(self.meta.id());
+        let mut verifier = ChainVerifier::of(self.meta.id());
         let mut broken = None;
         self.rows.scan(name::JOURNAL, &mut |name, row| {
             if broken.is_none() {
-                broken = walk.step(&self.plain(name, row)?).err();
+                broken = verifier.step(&self.decrypt_row(name, row)?).err();
             }
             Ok(())
         })?;
         match broken {
             Some(broken) => Ok(Some(broken)),
-            None => Ok(walk.end(self.head()?.journal)),
+            None => Ok(verifier.end(self.head()?.journal)),
         }
     }
 
     /// The batch for `changes`. Also updates `head`, and `meta` if recipients were added.
-    pub fn plan(&self, changes: &[Change], declared: &[Recipient]) -> Result<Changed, StoreError> {
+    pub fn plan(
+        &self,
+        changes: &[Change],
+        declared: &[Recipient],
+    ) -> Result<WriteBatch, StoreError> {
         let mut changed = Plan::of(self, changes)?;
-        if let Some(meta) = self.due(declared).added_to(&self.meta) {
-            let meta = record::encode(&sealed_meta(meta, &self.sealer)?);
+        if let Some(meta) = self.recipient_changes(declared).added_to(&self.meta) {
+            let meta = record::encode(&authenticated_meta(meta, &self.data_key)?);
             changed.insert(name::META.to_owned(), Some(meta.to_vec()));
         }
         Ok(changed)
     }
 
-    pub fn due(&self, declared: &[Recipient]) -> Due {
-        Due::of(&self.meta, &self.opened_by, declared)
+    pub fn recipient_changes(&self, declared: &[Recipient]) -> RecipientChanges {
+        RecipientChanges::of(&self.meta, &self.opened_by, declared)
     }
 
     /// Generates a new data key for the remaining recipients.
-    pub fn resealing(&self, due: &Due) -> Result<Resealing, StoreError> {
-        if due.recipients.is_empty() {
+    pub fn rekey(&self, changes: &RecipientChanges) -> Result<Rekey, StoreError> {
+        if changes.recipients.is_empty() {
             return Err(StoreError::Wrap {
                 why: "no recipients would remain: add your key to `recipients`".to_owned(),
             });
         }
-        let new = Sealer::draw(&mut SystemChance);
-        let meta = record::encode(&sealed_meta(due.applied_to(&self.meta), &new)?);
-        Ok(Resealing {
-            old: Arc::clone(&self.sealer),
+        let new = DataKey::generate(&mut SystemRandom);
+        let meta = record::encode(&authenticated_meta(changes.applied_to(&self.meta), &new)?);
+        Ok(Rekey {
+            old: Arc::clone(&self.data_key),
             new,
             meta: meta.to_vec(),
             path: self.path.to_owned(),
@@ -309,35 +304,35 @@ impl<'a> Vault<'a> {
 }
 
 /// Re-encrypts rows with a new data key.
-pub(super) struct Resealing {
-    old: Arc<Sealer>,
-    new: Sealer,
+pub(super) struct Rekey {
+    old: Arc<DataKey>,
+    new: DataKey,
     /// The `meta` row for the new key.
     meta: Vec<u8>,
     path: PathBuf,
 }
 
-impl Resealing {
+impl Rekey {
     pub fn row(&self, name: &str, row: &[u8]) -> Result<Vec<u8>, StoreError> {
         if name == name::META {
             return Ok(self.meta.clone());
         }
-        let plain = plain(&self.old, &self.path, name, row)?;
-        Ok(self.new.seal(name, &plain, &mut SystemChance))
+        let plain = decrypt_row(&self.old, &self.path, name, row)?;
+        Ok(self.new.encrypt(name, &plain, &mut SystemRandom))
     }
 }
 
-fn plain(
-    sealer: &Sealer,
+fn decrypt_row(
+    data_key: &DataKey,
     path: &Path,
     name: &str,
     row: &[u8],
 ) -> Result<Zeroizing<Vec<u8>>, StoreError> {
-    let opened = sealer.open(name, row);
+    let opened = data_key.decrypt(name, row);
     opened.map_err(|_| damaged(path, format!("the record {name} failed to decrypt")))
 }
 
-fn describe(recipient: &SealedFor) -> String {
+fn describe(recipient: &StoredRecipient) -> String {
     format!("{} {}", recipient.name, recipient.key)
 }
 
@@ -350,7 +345,7 @@ fn provision_id(text: &str) -> Option<ProvisionId> {
 }
 
 /// Wraps the data key for the recipients in `meta` and authenticates the result.
-pub(super) fn sealed_meta(mut meta: Meta, sealer: &Sealer) -> Result<Meta, StoreError> {
+pub(super) fn authenticated_meta(mut meta: Meta, data_key: &DataKey) -> Result<Meta, StoreError> {
     let recipients: Vec<Recipient> = meta
         .recipients
         .iter()
@@ -359,16 +354,19 @@ pub(super) fn sealed_meta(mut meta: Meta, sealer: &Sealer) -> Result<Meta, Store
             key: recipient.key.clone(),
         })
         .collect();
-    meta.key = sealer.wrap(&recipients)?;
-    meta.seal = sealer.seal(&meta.seal_name(), &[], &mut SystemChance);
+    meta.key = data_key.wrap(&recipients)?;
+    meta.seal = data_key.encrypt(&meta.associated_data(), &[], &mut SystemRandom);
     Ok(meta)
 }
 
 /// The rows of a new store.
-pub(super) fn new_rows(meta: Meta, sealer: &Sealer) -> Result<Vec<(String, Vec<u8>)>, StoreError> {
-    let head = record::encode(&HeadRecord::of_new(meta.id()));
-    let meta = record::encode(&sealed_meta(meta, sealer)?).to_vec();
-    let head = sealer.seal(name::HEAD, &head, &mut SystemChance);
+pub(super) fn new_rows(
+    meta: Meta,
+    data_key: &DataKey,
+) -> Result<Vec<(String, Vec<u8>)>, StoreError> {
+    let head = record::encode(&HeadRecord::initial(meta.id()));
+    let meta = record::encode(&authenticated_meta(meta, data_key)?).to_vec();
+    let head = data_key.encrypt(name::HEAD, &head, &mut SystemRandom);
     Ok(vec![
         (name::META.to_owned(), meta),
         (name::HEAD.to_owned(), head),

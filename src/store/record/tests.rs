@@ -12,12 +12,12 @@ use crate::compose::location::Location;
 use crate::compose::manifest::Manifest;
 use crate::compose::sent::{Attempt, Machine, Sent};
 use crate::compose::unwell::Unwell;
-use crate::store::journal::{Entry, Head, Walk};
-use crate::words::{AbsolutePath, Chance, ServiceName, Token};
+use crate::store::journal::{ChainVerifier, Entry, Head};
+use crate::words::{AbsolutePath, RandomSource, ServiceName, Token};
 
 /// Bytes from proptest's own seed.
 struct Seeded(u64);
-impl Chance for Seeded {
+impl RandomSource for Seeded {
     fn fill(&mut self, bytes: &mut [u8]) {
         for byte in bytes {
             // xorshift64: any will do.
@@ -343,10 +343,10 @@ fn every_record_of_a_future_format_is_an_error_of_its_own() {
 fn a_record_that_cannot_be_read_is_told_without_its_values() {
     let text =
         r#"{"format":1,"by_hand":true,"generations":[{"generation":"hunter2","state":"live"}]}"#;
-    let told = decode::<ProvisionRecord>("provision/broker/billing", text.as_bytes())
+    let message = decode::<ProvisionRecord>("provision/broker/billing", text.as_bytes())
         .err()
         .unwrap();
-    insta::assert_snapshot!(told, @"provision/broker/billing in the store has a format that this grid cannot read (format 1 with something unknown at line 1, column 65): a newer grid wrote it, use that one");
+    insta::assert_snapshot!(message, @"provision/broker/billing in the store has a format that this grid cannot read (format 1 with something unknown at line 1, column 65): a newer grid wrote it, use that one");
 }
 
 fn entry(command: &str) -> Entry {
@@ -365,17 +365,17 @@ fn entry(command: &str) -> Entry {
 #[test]
 fn a_journal_that_was_tampered_with_names_the_first_entry_that_does_not_hold() {
     let id = StoreId([1; 8]);
-    let (mut head, mut chain) = (Head::of_new(id), Vec::new());
+    let (mut head, mut chain) = (Head::initial(id), Vec::new());
     for n in 1..=5 {
         let (next, bytes) = head.chain(entry(&format!("grid push node-{n}")));
         head = next;
         chain.push(bytes);
     }
     let check = |id, chain: &[Vec<u8>]| {
-        let mut walk = Walk::of(id);
-        let broken = chain.iter().find_map(|bytes| walk.step(bytes).err());
+        let mut verifier = ChainVerifier::of(id);
+        let broken = chain.iter().find_map(|bytes| verifier.step(bytes).err());
         broken
-            .or_else(|| walk.end(head))
+            .or_else(|| verifier.end(head))
             .map(|broken| broken.number)
     };
     assert_eq!(check(id, &chain), None);
@@ -401,7 +401,7 @@ fn a_journal_that_was_tampered_with_names_the_first_entry_that_does_not_hold() {
 #[test]
 fn an_entry_is_kept_short_and_without_control_characters() {
     let long = format!("grid push \u{1b}[31m{}", "x".repeat(9000));
-    let (_, bytes) = Head::of_new(StoreId([1; 8])).chain(entry(&long));
+    let (_, bytes) = Head::initial(StoreId([1; 8])).chain(entry(&long));
     let record: JournalRecord = decode("journal", &bytes).unwrap();
     assert_eq!(record.entry.command.chars().count(), 500);
     assert!(

@@ -1,9 +1,12 @@
 //! Detection of lost rows, and of tampering by a writer without the key.
 
+use std::collections::BTreeMap;
+
 use super::*;
 use crate::compose::sent::Machine;
 use crate::provision::Provision;
-use crate::store::SystemChance;
+use crate::store::SystemRandom;
+use crate::store::backend::RowVisitor;
 use crate::words::{Era, StoreId};
 
 impl Rows for BTreeMap<String, Vec<u8>> {
@@ -11,10 +14,10 @@ impl Rows for BTreeMap<String, Vec<u8>> {
         Ok(BTreeMap::get(self, name).cloned())
     }
 
-    fn scan(&self, prefix: &str, each: Each<'_>) -> Result<(), StoreError> {
+    fn scan(&self, prefix: &str, visit: RowVisitor<'_>) -> Result<(), StoreError> {
         self.iter()
             .filter(|(name, _)| name.starts_with(prefix))
-            .try_for_each(|(name, row)| each(name, row))
+            .try_for_each(|(name, row)| visit(name, row))
     }
 }
 
@@ -30,13 +33,13 @@ fn account(consumer: &str) -> ProvisionId {
 /// A store with two accounts and two machines, and its identity.
 fn store() -> (Table, Identity) {
     let identity = Identity::generate();
-    let sealer = Sealer::draw(&mut SystemChance);
+    let data_key = DataKey::generate(&mut SystemRandom);
     let meta = Meta {
         format: record::FORMAT,
         store: [7; 8],
         era: Era(5),
         created: jiff::Timestamp::UNIX_EPOCH,
-        recipients: vec![SealedFor {
+        recipients: vec![StoredRecipient {
             name: "maria".to_owned(),
             key: identity.public(),
         }],
@@ -44,11 +47,11 @@ fn store() -> (Table, Identity) {
         key: Vec::new(),
         seal: Vec::new(),
     };
-    let mut table: Table = new_rows(meta, &sealer).unwrap().into_iter().collect();
+    let mut table: Table = new_rows(meta, &data_key).unwrap().into_iter().collect();
     let mint = |consumer| {
         Change::Provision(
             account(consumer),
-            Provision::draw(false, Era(5), &mut SystemChance),
+            Provision::draw(false, Era(5), &mut SystemRandom),
         )
     };
     let changes = [
@@ -163,25 +166,25 @@ fn a_store_of_a_future_format_is_told_and_is_neither_empty_nor_damaged() {
     let text = String::from_utf8(table["meta"].clone()).unwrap();
     let text = text.replacen("\"format\":1", "\"format\":2", 1);
     future.insert("meta".to_owned(), text.into_bytes());
-    let told = load(&future, &identity).unwrap_err();
-    insta::assert_snapshot!(told, @"meta in the store has a format that this grid cannot read (format 2, this grid knows 1): a newer grid wrote it, use that one");
+    let message = load(&future, &identity).unwrap_err();
+    insta::assert_snapshot!(message, @"meta in the store has a format that this grid cannot read (format 2, this grid knows 1): a newer grid wrote it, use that one");
 }
 
 #[test]
-fn no_row_that_is_sealed_anew_opens_under_the_key_before() {
+fn the_old_key_decrypts_no_rekeyed_row() {
     let (table, identity) = store();
     let vault = open(&table, &identity).unwrap();
-    let due = vault.due(&[]);
-    let resealed = vault.resealing(&due).unwrap();
-    let anew: Table = table
+    let recipient_changes = vault.recipient_changes(&[]);
+    let rekey = vault.rekey(&recipient_changes).unwrap();
+    let rekeyed: Table = table
         .iter()
-        .map(|(name, row)| (name.clone(), resealed.row(name, row).unwrap()))
+        .map(|(name, row)| (name.clone(), rekey.row(name, row).unwrap()))
         .collect();
-    for (name, row) in anew.iter().filter(|(name, _)| *name != "meta") {
-        assert!(vault.sealer.open(name, row).is_err(), "{name}");
+    for (name, row) in rekeyed.iter().filter(|(name, _)| *name != "meta") {
+        assert!(vault.data_key.decrypt(name, row).is_err(), "{name}");
         assert_ne!(row, &table[name], "{name}");
     }
-    assert_eq!(load(&anew, &identity).unwrap(), vault.load().unwrap());
+    assert_eq!(load(&rekeyed, &identity).unwrap(), vault.load().unwrap());
 }
 
 #[test]

@@ -12,33 +12,34 @@ use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 
-use super::StoreError;
 use super::database::Database;
-use super::lock::{FileLock, Holder, LockError, Taking};
-use super::place::{self, Place};
-use super::vault::{Changed, Rows, damaged};
+use super::directory::{self, StoreDir};
+use super::lock::{FileLock, LockAttempt, LockError};
+use crate::store::backend::{Rows, WriteBatch};
+use crate::store::error::damaged;
+use crate::store::{Holder, StoreError};
 
 /// The time to wait for another process's transaction.
-const WAIT: Duration = Duration::from_secs(10);
+const LOCK_TIMEOUT: Duration = Duration::from_secs(10);
 /// The bounds of the exponential backoff.
-const POLL_FIRST: Duration = Duration::from_millis(2);
-const POLL_LAST: Duration = Duration::from_millis(32);
-const COPIED_AT_ONCE: usize = 8 * 1024 * 1024;
+const MIN_BACKOFF: Duration = Duration::from_millis(2);
+const MAX_BACKOFF: Duration = Duration::from_millis(32);
+const COPY_BATCH_BYTES: usize = 8 * 1024 * 1024;
 
 /// Maps a row's name and bytes to its new bytes.
 type Rewrite<'a> = &'a mut dyn FnMut(&str, &[u8]) -> Result<Vec<u8>, StoreError>;
 
 /// An open database, until it is dropped.
 pub(super) struct Transaction {
-    place: Place,
+    dir: StoreDir,
     database: Database,
     /// Declared last so that it is released after the database is closed.
     _lock: FileLock,
 }
 
-/// The `witness` file, kept outside the database to detect lost commits.
+/// The `commit_marker` file, kept outside the database to detect lost commits.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Witness {
+pub(super) struct CommitMarker {
     /// The store id.
     pub store: String,
     /// A lower bound on the number of commits.
@@ -51,54 +52,54 @@ pub(super) struct Witness {
     pub push: u64,
 }
 
-impl Witness {
+impl CommitMarker {
     /// Returns `None` if the file is missing or was truncated by a system crash.
-    pub fn read(place: &Place) -> Option<Self> {
-        serde_json::from_slice(&fs::read(place.witness()).ok()?).ok()
+    pub fn read(dir: &StoreDir) -> Option<Self> {
+        serde_json::from_slice(&fs::read(dir.commit_marker()).ok()?).ok()
     }
 
-    pub fn write(&self, place: &Place) -> Result<(), StoreError> {
+    pub fn write(&self, dir: &StoreDir) -> Result<(), StoreError> {
         let bytes = serde_json::to_vec(self).unwrap_or_default();
-        place::write_file(&place.witness(), &bytes)
-            .map_err(StoreError::io("failed to write", place.witness()))
+        directory::write_file(&dir.commit_marker(), &bytes)
+            .map_err(StoreError::io("failed to write", dir.commit_marker()))
     }
 }
 
 /// Acquires the transaction lock. Waiters hold `queue` until they succeed, so a process that commits continuously
 /// cannot starve them.
-fn lock(place: &Place, holder: &Holder) -> Result<FileLock, StoreError> {
-    let until = Instant::now() + WAIT;
-    let _turn = take(place, &place.queue(), holder, until)?;
-    take(place, &place.transaction(), holder, until)
+fn lock(dir: &StoreDir, holder: &Holder) -> Result<FileLock, StoreError> {
+    let until = Instant::now() + LOCK_TIMEOUT;
+    let _turn = take(dir, &dir.queue(), holder, until)?;
+    take(dir, &dir.transaction(), holder, until)
 }
 
 fn take(
-    place: &Place,
+    dir: &StoreDir,
     path: &Path,
     holder: &Holder,
     until: Instant,
 ) -> Result<FileLock, StoreError> {
-    let mut poll = POLL_FIRST;
+    let mut poll = MIN_BACKOFF;
     loop {
         let left = until.saturating_duration_since(Instant::now());
-        match FileLock::try_take_for_an_instant(path, holder).map_err(|e| of_lock(e, place))? {
-            Taking::Taken(lock, _) => return Ok(lock),
-            Taking::Held(_) if left.is_zero() => return Err(busy(place)),
-            Taking::Held(_) => std::thread::sleep(poll.min(left)),
+        match FileLock::try_take_transient(path, holder).map_err(|e| from_lock_error(e, dir))? {
+            LockAttempt::Acquired(lock, _) => return Ok(lock),
+            LockAttempt::Held(_) if left.is_zero() => return Err(busy(dir)),
+            LockAttempt::Held(_) => std::thread::sleep(poll.min(left)),
         }
-        poll = poll.saturating_mul(2).min(POLL_LAST);
+        poll = poll.saturating_mul(2).min(MAX_BACKOFF);
     }
 }
 
-fn busy(place: &Place) -> StoreError {
+fn busy(dir: &StoreDir) -> StoreError {
     StoreError::Busy {
-        path: place.path().to_owned(),
-        holder: FileLock::holder(&place.transaction()).map(Box::new),
-        seconds: WAIT.as_secs(),
+        path: dir.path().to_owned(),
+        holder: FileLock::holder(&dir.transaction()).map(Box::new),
+        seconds: LOCK_TIMEOUT.as_secs(),
     }
 }
 
-fn of_lock(e: LockError, place: &Place) -> StoreError {
+fn from_lock_error(e: LockError, dir: &StoreDir) -> StoreError {
     match e {
         LockError::Io {
             doing,
@@ -111,47 +112,46 @@ fn of_lock(e: LockError, place: &Place) -> StoreError {
         },
         other => StoreError::Io {
             doing: "failed to lock",
-            path: place.transaction(),
+            path: dir.transaction(),
             source: io::Error::other(other.to_string()),
         },
     }
 }
 
 /// Whether a database exists, including one left by an interrupted replacement.
-fn is_there(place: &Place) -> Result<bool, StoreError> {
-    if place.is_no_store() {
+fn database_exists(dir: &StoreDir) -> Result<bool, StoreError> {
+    if dir.is_unrelated() {
         return Ok(false);
     }
     let exists = |path: std::path::PathBuf| {
         path.try_exists()
             .map_err(StoreError::io("failed to access", path))
     };
-    if exists(place.database())? || exists(place.previous())? {
+    if exists(dir.database())? || exists(dir.previous())? {
         return Ok(true);
     }
-    if exists(place.witness())? {
-        return Err(damaged(place.path(), "the database is missing"));
+    if exists(dir.commit_marker())? {
+        return Err(damaged(dir.path(), "the database is missing"));
     }
     Ok(false)
 }
 
 impl Transaction {
     /// Opens the database of an existing store.
-    pub fn open(place: &Place, holder: &Holder) -> Result<Self, StoreError> {
-        if !is_there(place)? {
+    pub fn open(dir: &StoreDir, holder: &Holder) -> Result<Self, StoreError> {
+        if !database_exists(dir)? {
             return Err(StoreError::Missing {
-                path: place.path().to_owned(),
+                path: dir.path().to_owned(),
             });
         }
-        let lock = lock(place, holder)?;
-        let tidied = settle_replacement(place).and_then(|()| drop_torn_snapshots(place));
-        tidied.map_err(StoreError::io("failed to clean up", place.path()))?;
-        let database = Database::open(&place.database(), place.path())?;
-        place
-            .set_modes()
-            .map_err(StoreError::io("failed to set permissions in", place.path()))?;
+        let lock = lock(dir, holder)?;
+        let cleaned = clean_up_replacement(dir).and_then(|()| remove_partial_snapshots(dir));
+        cleaned.map_err(StoreError::io("failed to clean up", dir.path()))?;
+        let database = Database::open(&dir.database(), dir.path())?;
+        dir.set_modes()
+            .map_err(StoreError::io("failed to set permissions in", dir.path()))?;
         Ok(Self {
-            place: place.clone(),
+            dir: dir.clone(),
             database,
             _lock: lock,
         })
@@ -159,21 +159,21 @@ impl Transaction {
 
     /// Creates the database of a new store.
     pub fn create(
-        place: &Place,
+        dir: &StoreDir,
         holder: &Holder,
         rows: Vec<(String, Vec<u8>)>,
     ) -> Result<(), StoreError> {
-        let _lock = lock(place, holder)?;
-        if is_there(place)? {
+        let _lock = lock(dir, holder)?;
+        if database_exists(dir)? {
             return Err(StoreError::Exists {
-                path: place.path().to_owned(),
+                path: dir.path().to_owned(),
             });
         }
-        let mut next = Next::begin(place)?;
+        let mut next = Replacement::begin(dir)?;
         for (name, row) in rows {
             next.put(name, row)?;
         }
-        next.take_place()
+        next.install()
     }
 
     pub fn rows(&self) -> &dyn Rows {
@@ -181,7 +181,7 @@ impl Transaction {
     }
 
     /// Applies the batch atomically and syncs it to disk.
-    pub fn apply(&self, changed: Changed) -> Result<(), StoreError> {
+    pub fn apply(&self, changed: WriteBatch) -> Result<(), StoreError> {
         self.database.apply(changed)
     }
 
@@ -193,18 +193,18 @@ impl Transaction {
             live = live.saturating_add(u64::try_from(bytes).unwrap_or(u64::MAX));
             Ok(())
         })?;
-        Ok((self.files()?, live))
+        Ok((self.disk_bytes()?, live))
     }
 
-    pub fn files(&self) -> Result<u64, StoreError> {
-        let path = self.place.database();
-        place::size(&path).map_err(StoreError::io("failed to get the size of", path))
+    pub fn disk_bytes(&self) -> Result<u64, StoreError> {
+        let path = self.dir.database();
+        directory::size(&path).map_err(StoreError::io("failed to get the size of", path))
     }
 
     /// Copies every row through `change` into a new database that replaces this one. No deleted or overwritten data
     /// remains in any file.
     pub fn rewrite(self, change: Rewrite<'_>) -> Result<(), StoreError> {
-        let mut next = Next::begin(&self.place)?;
+        let mut next = Replacement::begin(&self.dir)?;
         self.database.scan("", &mut |name, row| {
             next.put(name.to_owned(), change(name, row)?)
         })?;
@@ -213,17 +213,17 @@ impl Transaction {
             database, _lock, ..
         } = self;
         drop(database);
-        next.take_place()
+        next.install()
     }
 }
 
 /// Cleans up after a replacement. Restores the old database if a crash occurred before the new one was installed.
-fn settle_replacement(place: &Place) -> io::Result<()> {
-    if !place.database().exists() {
-        fs::rename(place.previous(), place.database())?;
-        place::sync_folder(&place.database())?;
+fn clean_up_replacement(dir: &StoreDir) -> io::Result<()> {
+    if !dir.database().exists() {
+        fs::rename(dir.previous(), dir.database())?;
+        directory::sync_parent(&dir.database())?;
     }
-    for left in [place.previous(), place.next()] {
+    for left in [dir.previous(), dir.next()] {
         if left.exists() {
             fs::remove_dir_all(left)?;
         }
@@ -234,8 +234,8 @@ fn settle_replacement(place: &Place) -> io::Result<()> {
 /// On opening, sled writes `snap.N.generating`, renames it to `snap.N` and deletes the previous snapshot. After a crash
 /// in between, it mistakes the partial file for its latest snapshot and fails to open. Without that file, it recovers
 /// the same state from the previous snapshot.
-fn drop_torn_snapshots(place: &Place) -> io::Result<()> {
-    for entry in fs::read_dir(place.database())? {
+fn remove_partial_snapshots(dir: &StoreDir) -> io::Result<()> {
+    for entry in fs::read_dir(dir.database())? {
         let path = entry?.path();
         if path
             .extension()
@@ -248,55 +248,55 @@ fn drop_torn_snapshots(place: &Place) -> io::Result<()> {
 }
 
 /// A new database that will replace the current one.
-struct Next<'a> {
-    place: &'a Place,
+struct Replacement<'a> {
+    dir: &'a StoreDir,
     database: Database,
-    waiting: Changed,
+    pending: WriteBatch,
     bytes: usize,
 }
 
-impl<'a> Next<'a> {
-    fn begin(place: &'a Place) -> Result<Next<'a>, StoreError> {
-        let path = place.next();
+impl<'a> Replacement<'a> {
+    fn begin(dir: &'a StoreDir) -> Result<Replacement<'a>, StoreError> {
+        let path = dir.next();
         if path.exists() {
             fs::remove_dir_all(&path).map_err(StoreError::io("failed to remove", &path))?;
         }
-        Ok(Next {
-            place,
-            database: Database::open(&path, place.path())?,
-            waiting: Changed::new(),
+        Ok(Replacement {
+            dir,
+            database: Database::open(&path, dir.path())?,
+            pending: WriteBatch::new(),
             bytes: 0,
         })
     }
 
     fn put(&mut self, name: String, row: Vec<u8>) -> Result<(), StoreError> {
         self.bytes = self.bytes.saturating_add(row.len());
-        self.waiting.insert(name, Some(row));
-        if self.bytes < COPIED_AT_ONCE {
+        self.pending.insert(name, Some(row));
+        if self.bytes < COPY_BATCH_BYTES {
             return Ok(());
         }
         self.bytes = 0;
-        self.database.apply(std::mem::take(&mut self.waiting))
+        self.database.apply(std::mem::take(&mut self.pending))
     }
 
-    fn take_place(self) -> Result<(), StoreError> {
-        self.database.apply(self.waiting)?;
+    fn install(self) -> Result<(), StoreError> {
+        self.database.apply(self.pending)?;
         drop(self.database);
-        let place = self.place;
+        let dir = self.dir;
         let replace = || {
-            place::set_modes(&place.next())?;
+            directory::set_modes(&dir.next())?;
             // The new directory entries must be durable before the old database is removed.
-            place::sync_folder(&place.next().join("db"))?;
-            if place.database().exists() {
-                fs::rename(place.database(), place.previous())?;
+            directory::sync_parent(&dir.next().join("db"))?;
+            if dir.database().exists() {
+                fs::rename(dir.database(), dir.previous())?;
             }
-            fs::rename(place.next(), place.database())?;
-            place::sync_folder(&place.database())?;
-            settle_replacement(place)
+            fs::rename(dir.next(), dir.database())?;
+            directory::sync_parent(&dir.database())?;
+            clean_up_replacement(dir)
         };
         replace().map_err(StoreError::io(
             "failed to replace the database in",
-            place.path(),
+            dir.path(),
         ))
     }
 }

@@ -8,29 +8,29 @@ use std::borrow::Cow;
 use crate::compose::manifest::Manifest;
 
 /// JSON never starts with this byte.
-const MARK: u8 = 1;
+const MARKER: u8 = 1;
 /// The limit on the uncompressed size.
-const MOST: usize = Manifest::LONGEST;
+const MAX_RECORD_BYTES: usize = Manifest::LONGEST;
 
-pub(super) fn pack(json: &[u8]) -> Vec<u8> {
-    let mut packed = vec![MARK];
+pub(in crate::store) fn pack(json: &[u8]) -> Vec<u8> {
+    let mut packed = vec![MARKER];
     packed.extend(lz4_flex::block::compress_prepend_size(json));
     packed
 }
 
 /// Returns a record's JSON, decompressing it if necessary.
-pub(super) fn unpack(record: &[u8]) -> Result<Cow<'_, [u8]>, String> {
-    let Some(block) = record.strip_prefix(&[MARK]) else {
+pub(in crate::store) fn unpack(record: &[u8]) -> Result<Cow<'_, [u8]>, String> {
+    let Some(block) = record.strip_prefix(&[MARKER]) else {
         return Ok(Cow::Borrowed(record));
     };
     let size = block
         .first_chunk::<4>()
         .map(|size| u32::from_le_bytes(*size));
     match size.map(usize::try_from) {
-        Some(Ok(size)) if size <= MOST => {}
+        Some(Ok(size)) if size <= MAX_RECORD_BYTES => {}
         _ => {
             return Err(format!(
-                "the uncompressed size is missing or exceeds {MOST} bytes"
+                "the uncompressed size is missing or exceeds {MAX_RECORD_BYTES} bytes"
             ));
         }
     }
@@ -55,8 +55,8 @@ mod tests {
     #[test]
     fn what_is_torn_or_too_large_is_refused() {
         let packed = pack("{\"format\":1}".repeat(100).as_bytes());
-        for torn in [&packed[..3], &packed[..packed.len() - 1]] {
-            assert!(unpack(torn).is_err());
+        for truncated in [&packed[..3], &packed[..packed.len() - 1]] {
+            assert!(unpack(truncated).is_err());
         }
         let mut large = packed;
         large[1..5].copy_from_slice(&u32::MAX.to_le_bytes());

@@ -11,50 +11,52 @@ use std::path::{Path, PathBuf};
 use std::sync::Once;
 use std::time::{Duration, Instant};
 
-use super::StoreError;
 use super::blobs::Blobs;
-use super::vault::{Changed, Each, Rows, damaged};
+use crate::store::StoreError;
+use crate::store::backend::{RowVisitor, Rows, WriteBatch};
+use crate::store::error::damaged;
 
 /// Far below sled's default of 1 GiB, because each row is read only once before the database is closed.
-const CACHE: u64 = 32 * 1024 * 1024;
+const CACHE_BYTES: u64 = 32 * 1024 * 1024;
 /// The timeout for sled's own file lock.
-const WAIT: Duration = Duration::from_secs(10);
-const POLL: Duration = Duration::from_millis(2);
+const LOCK_TIMEOUT: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 pub(super) struct Database {
     /// `None` only during drop.
     sled: Option<::sled::Db>,
     blobs: Blobs,
-    folder: PathBuf,
+    directory: PathBuf,
     /// The store directory, for error messages.
     store: PathBuf,
 }
 
 impl Database {
-    pub fn open(folder: &Path, store: &Path) -> Result<Self, StoreError> {
+    pub fn open(directory: &Path, store: &Path) -> Result<Self, StoreError> {
         let config = ::sled::Config::new()
-            .path(folder)
-            .cache_capacity(CACHE)
+            .path(directory)
+            .cache_capacity(CACHE_BYTES)
             .mode(::sled::Mode::LowSpace)
             .flush_every_ms(None)
             .use_compression(false);
-        let began = Instant::now();
+        let started = Instant::now();
         loop {
-            let sled = match caught(|| config.open()) {
+            let sled = match catch_panic(|| config.open()) {
                 Ok(Ok(sled)) => sled,
                 // A handle that this process just dropped releases its lock with a short delay.
-                Ok(Err(e)) if is_locked(&e) && began.elapsed() < WAIT => {
-                    std::thread::sleep(POLL);
+                Ok(Err(e)) if is_locked(&e) && started.elapsed() < LOCK_TIMEOUT => {
+                    std::thread::sleep(POLL_INTERVAL);
                     continue;
                 }
-                Ok(Err(e)) => return Err(reading(store, e)),
+                Ok(Err(e)) => return Err(classify_error(store, e)),
                 Err(panicked) => return Err(damaged(store, panicked)),
             };
-            let blobs = Blobs::of(folder).map_err(StoreError::io("failed to read", folder))?;
+            let blobs =
+                Blobs::new(directory).map_err(StoreError::io("failed to read", directory))?;
             return Ok(Self {
                 sled: Some(sled),
                 blobs,
-                folder: folder.to_owned(),
+                directory: directory.to_owned(),
                 store: store.to_owned(),
             });
         }
@@ -62,20 +64,20 @@ impl Database {
 
     fn read<T>(
         &self,
-        act: impl FnOnce(&::sled::Db) -> Result<T, ::sled::Error>,
+        operation: impl FnOnce(&::sled::Db) -> Result<T, ::sled::Error>,
     ) -> Result<T, StoreError> {
         let sled = self
             .sled
             .as_ref()
             .ok_or_else(|| damaged(&self.store, "the database is closed"))?;
-        match caught(|| act(sled)) {
-            Ok(result) => result.map_err(|e| reading(&self.store, e)),
+        match catch_panic(|| operation(sled)) {
+            Ok(result) => result.map_err(|e| classify_error(&self.store, e)),
             Err(panicked) => Err(damaged(&self.store, panicked)),
         }
     }
 
     /// Applies the batch atomically and syncs it to disk.
-    pub fn apply(&self, changed: Changed) -> Result<(), StoreError> {
+    pub fn apply(&self, changed: WriteBatch) -> Result<(), StoreError> {
         let mut batch = ::sled::Batch::default();
         for (name, row) in changed {
             match row {
@@ -86,13 +88,13 @@ impl Database {
         let Some(sled) = &self.sled else {
             return Err(damaged(&self.store, "the database is closed"));
         };
-        let written = caught(|| {
+        let written = catch_panic(|| {
             sled.apply_batch(batch)?;
             // The batch only takes effect when the flush writes its end to the log.
             self.blobs.sync()?;
             sled.flush()?;
             // sled's flush syncs neither the disk cache nor the file length.
-            File::open(self.folder.join("db"))?.sync_all()?;
+            File::open(self.directory.join("db"))?.sync_all()?;
             Ok(())
         });
         let failed = |source| StoreError::Io {
@@ -103,7 +105,7 @@ impl Database {
         match written {
             Ok(Ok(())) => Ok(()),
             Ok(Err(::sled::Error::Io(source))) => Err(failed(source)),
-            Ok(Err(e)) => Err(reading(&self.store, e)),
+            Ok(Err(e)) => Err(classify_error(&self.store, e)),
             Err(panicked) => Err(failed(io::Error::other(panicked))),
         }
     }
@@ -115,7 +117,7 @@ impl Drop for Database {
         // commit is already flushed.
         let _ = self.blobs.sync();
         let sled = self.sled.take();
-        let _ = caught(|| drop(sled));
+        let _ = catch_panic(|| drop(sled));
     }
 }
 
@@ -124,12 +126,12 @@ impl Rows for Database {
         self.read(|sled| Ok(sled.get(name)?.map(|row| row.to_vec())))
     }
 
-    fn scan(&self, prefix: &str, each: Each<'_>) -> Result<(), StoreError> {
+    fn scan(&self, prefix: &str, visit: RowVisitor<'_>) -> Result<(), StoreError> {
         self.read(|sled| {
             for item in sled.scan_prefix(prefix) {
                 let (name, row) = item?;
                 let name = String::from_utf8_lossy(&name);
-                if let Err(e) = each(&name, &row) {
+                if let Err(e) = visit(&name, &row) {
                     return Ok(Err(e));
                 }
             }
@@ -143,7 +145,7 @@ fn is_locked(e: &::sled::Error) -> bool {
 }
 
 /// Distinguishes system errors, such as a full disk, from damage.
-fn reading(store: &Path, e: ::sled::Error) -> StoreError {
+fn classify_error(store: &Path, e: ::sled::Error) -> StoreError {
     use io::ErrorKind::{
         OutOfMemory, PermissionDenied, QuotaExceeded, ReadOnlyFilesystem, StorageFull,
     };
@@ -160,12 +162,12 @@ fn reading(store: &Path, e: ::sled::Error) -> StoreError {
                 source,
             }
         }
-        other => damaged(store, kind_of(&other)),
+        other => damaged(store, describe_damage(&other)),
     }
 }
 
 /// Replaces sled's messages, which are long and describe its internals.
-fn kind_of(e: &::sled::Error) -> String {
+fn describe_damage(e: &::sled::Error) -> String {
     match e {
         ::sled::Error::Corruption { .. } => "the database is corrupt".to_owned(),
         ::sled::Error::Io(e) => format!("failed to read the database: {}", e.kind()),
@@ -180,8 +182,8 @@ thread_local! {
     static QUIET: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Runs `act`, turning a panic into an error without printing it.
-fn caught<T>(act: impl FnOnce() -> T) -> Result<T, String> {
+/// Runs `operation`, turning a panic into an error without printing it.
+fn catch_panic<T>(operation: impl FnOnce() -> T) -> Result<T, String> {
     static HOOK: Once = Once::new();
     HOOK.call_once(|| {
         let before = panic::take_hook();
@@ -191,9 +193,9 @@ fn caught<T>(act: impl FnOnce() -> T) -> Result<T, String> {
             }
         }));
     });
-    let was = QUIET.replace(true);
-    let result = panic::catch_unwind(AssertUnwindSafe(act));
-    QUIET.set(was);
+    let was_quiet = QUIET.replace(true);
+    let result = panic::catch_unwind(AssertUnwindSafe(operation));
+    QUIET.set(was_quiet);
     // The panic message only describes sled's internals.
     result.map_err(|_| "failed to parse the database".to_owned())
 }

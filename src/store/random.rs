@@ -4,15 +4,15 @@ use rand::rand_core::UnwrapErr;
 use rand::rngs::SysRng;
 use rand::{Rng as _, TryRng as _};
 
-use crate::words::Chance;
+use crate::words::RandomSource;
 
 /// The operating system's random source, used for keys, secrets and tokens.
 ///
 /// Panics if the system provides no random bytes, because continuing would mint all-zero secrets.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct SystemChance;
+pub struct SystemRandom;
 
-impl Chance for SystemChance {
+impl RandomSource for SystemRandom {
     fn fill(&mut self, bytes: &mut [u8]) {
         // Retry once, because the call may have been interrupted.
         if SysRng.try_fill_bytes(bytes).is_err() {
@@ -28,8 +28,8 @@ mod tests {
     #[test]
     fn the_system_fills_everything_and_never_the_same_twice() {
         let (mut a, mut b) = ([0; 64], [0; 64]);
-        SystemChance.fill(&mut a);
-        SystemChance.fill(&mut b);
+        SystemRandom.fill(&mut a);
+        SystemRandom.fill(&mut b);
         assert_ne!(a, b);
         assert_ne!(a[32..], [0; 32]);
     }

@@ -4,13 +4,13 @@ use std::num::NonZero;
 use std::sync::mpsc::{Receiver, sync_channel};
 use std::sync::{Mutex, PoisonError};
 
-use super::StoreError;
-use super::vault::Rows;
+use crate::store::StoreError;
+use crate::store::backend::Rows;
 
 /// A scan smaller than one batch starts no thread.
-const BATCH: usize = 1024 * 1024;
+const BATCH_BYTES: usize = 1024 * 1024;
 /// The single scanning thread cannot keep more workers busy.
-const THREADS_MOST: usize = 8;
+const MAX_THREADS: usize = 8;
 
 type Batch = Vec<(String, Vec<u8>)>;
 
@@ -20,9 +20,9 @@ pub(super) fn read_all<T: Send>(
     prefix: &str,
     read: impl Fn(&str, &[u8]) -> Result<T, StoreError> + Sync,
 ) -> Result<Vec<T>, StoreError> {
-    let most = std::thread::available_parallelism().map_or(1, NonZero::get);
-    let most = most.min(THREADS_MOST);
-    let (sender, receiver) = sync_channel::<Batch>(most);
+    let max = std::thread::available_parallelism().map_or(1, NonZero::get);
+    let max = max.min(MAX_THREADS);
+    let (sender, receiver) = sync_channel::<Batch>(max);
     let receiver = Mutex::new(receiver);
     std::thread::scope(|scope| {
         let mut threads = Vec::new();
@@ -30,8 +30,8 @@ pub(super) fn read_all<T: Send>(
         let scanned = rows.scan(prefix, &mut |name, row| {
             bytes = bytes.saturating_add(row.len());
             batch.push((name.to_owned(), row.to_vec()));
-            if bytes >= BATCH {
-                if threads.len() < most {
+            if bytes >= BATCH_BYTES {
+                if threads.len() < max {
                     threads.push(scope.spawn(|| read_batches(&receiver, &read)));
                 }
                 bytes = 0;
@@ -108,12 +108,12 @@ mod tests {
     #[test]
     fn an_error_in_any_row_ends_the_reading_with_it() {
         let table = table(5000);
-        for wrong in ["machine/000000", "machine/002500", "machine/004999"] {
+        for invalid in ["machine/000000", "machine/002500", "machine/004999"] {
             let read = read_all(&table, "machine/", |name, _| match name {
-                _ if name == wrong => Err(StoreError::Simulated),
+                _ if name == invalid => Err(StoreError::Simulated),
                 _ => Ok(()),
             });
-            assert!(matches!(read, Err(StoreError::Simulated)), "{wrong}");
+            assert!(matches!(read, Err(StoreError::Simulated)), "{invalid}");
         }
         let all = read_all(&table, "machine/", |_, _| {
             Err::<(), _>(StoreError::Simulated)

@@ -13,72 +13,72 @@ use zeroize::Zeroizing;
 
 use super::{Identity, IdentityError, StoreError};
 use crate::mesh::Recipient;
-use crate::words::Chance;
+use crate::words::RandomSource;
 
-const FORM: u8 = 1;
-const NONCE: usize = 24;
-const KEY: usize = 32;
+const VERSION: u8 = 1;
+const NONCE_BYTES: usize = 24;
+const KEY_BYTES: usize = 32;
 
 /// The row was modified, or was encrypted with another name or key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Torn;
+pub(super) struct DecryptError;
 
 /// The symmetric key that encrypts all records.
-pub(super) struct Sealer {
-    key: Zeroizing<[u8; KEY]>,
+pub(super) struct DataKey {
+    key: Zeroizing<[u8; KEY_BYTES]>,
     cipher: XChaCha20Poly1305,
 }
 
-impl std::fmt::Debug for Sealer {
+impl std::fmt::Debug for DataKey {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("Sealer([redacted])")
     }
 }
 
-impl Sealer {
-    fn of(key: Zeroizing<[u8; KEY]>) -> Self {
+impl DataKey {
+    fn new(key: Zeroizing<[u8; KEY_BYTES]>) -> Self {
         let cipher = XChaCha20Poly1305::new((&*key).into());
         Self { key, cipher }
     }
 
-    pub fn draw(chance: &mut dyn Chance) -> Self {
-        let mut key = Zeroizing::new([0; KEY]);
-        chance.fill(key.as_mut());
-        Self::of(key)
+    pub fn generate(random: &mut dyn RandomSource) -> Self {
+        let mut key = Zeroizing::new([0; KEY_BYTES]);
+        random.fill(key.as_mut());
+        Self::new(key)
     }
 
     /// Encrypts a record, binding it to `name`.
-    pub fn seal(&self, name: &str, plain: &[u8], chance: &mut dyn Chance) -> Vec<u8> {
-        let mut nonce = [0; NONCE];
-        chance.fill(&mut nonce);
+    pub fn encrypt(&self, name: &str, plain: &[u8], random: &mut dyn RandomSource) -> Vec<u8> {
+        let mut nonce = [0; NONCE_BYTES];
+        random.fill(&mut nonce);
         let payload = Payload {
             msg: plain,
             aad: name.as_bytes(),
         };
         // Only fails from 256 GiB. The resulting row would fail to decrypt, so the error is still detected.
-        let sealed = self
+        let ciphertext = self
             .cipher
             .encrypt(&XNonce::from(nonce), payload)
             .unwrap_or_default();
-        let mut row = Vec::with_capacity(1 + NONCE + sealed.len());
-        row.push(FORM);
+        let mut row = Vec::with_capacity(1 + NONCE_BYTES + ciphertext.len());
+        row.push(VERSION);
         row.extend_from_slice(&nonce);
-        row.extend_from_slice(&sealed);
+        row.extend_from_slice(&ciphertext);
         row
     }
 
-    pub fn open(&self, name: &str, row: &[u8]) -> Result<Zeroizing<Vec<u8>>, Torn> {
-        let (form, row) = row.split_first().ok_or(Torn)?;
-        let (nonce, sealed) = row.split_first_chunk::<NONCE>().ok_or(Torn)?;
-        if *form != FORM {
-            return Err(Torn);
+    pub fn decrypt(&self, name: &str, row: &[u8]) -> Result<Zeroizing<Vec<u8>>, DecryptError> {
+        let (version, row) = row.split_first().ok_or(DecryptError)?;
+        let (nonce, ciphertext) = row.split_first_chunk::<NONCE_BYTES>().ok_or(DecryptError)?;
+        if *version != VERSION {
+            return Err(DecryptError);
         }
         let payload = Payload {
-            msg: sealed,
+            msg: ciphertext,
             aad: name.as_bytes(),
         };
         let plain = self.cipher.decrypt(&XNonce::from(*nonce), payload);
-        plain.map(Zeroizing::new).map_err(|_| Torn)
+        plain.map(Zeroizing::new).map_err(|_| DecryptError)
     }
 
     /// Encrypts the data key for `recipients` with age.
@@ -107,42 +107,46 @@ impl Sealer {
 
     /// Decrypts a wrapped data key. Also returns the public key that matched.
     pub fn unwrap(wrapped: &[u8], identity: &Identity) -> Result<(Self, String), IdentityError> {
-        let (plain, opened_by) = identity.open(wrapped, 64)?;
+        let (plain, opened_by) = identity.decrypt(wrapped, 64)?;
         let key = plain
             .as_slice()
             .try_into()
             .map_err(|_| IdentityError::NotAnAgeFile {
                 why: "invalid data key length".to_owned(),
             })?;
-        Ok((Self::of(Zeroizing::new(key)), opened_by))
+        Ok((Self::new(Zeroizing::new(key)), opened_by))
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::store::SystemChance;
+    use crate::store::SystemRandom;
 
     #[test]
     fn a_record_opens_under_its_own_name_and_key_only() {
         let (ours, theirs) = (
-            Sealer::draw(&mut SystemChance),
-            Sealer::draw(&mut SystemChance),
+            DataKey::generate(&mut SystemRandom),
+            DataKey::generate(&mut SystemRandom),
         );
-        let row = ours.seal("machine/atlas", b"hunter2", &mut SystemChance);
+        let row = ours.encrypt("machine/atlas", b"hunter2", &mut SystemRandom);
         assert_eq!(
-            ours.open("machine/atlas", &row).unwrap().as_slice(),
+            ours.decrypt("machine/atlas", &row).unwrap().as_slice(),
             b"hunter2"
         );
-        assert_eq!(ours.open("machine/borealis", &row), Err(Torn));
-        assert_eq!(theirs.open("machine/atlas", &row), Err(Torn));
+        assert_eq!(ours.decrypt("machine/borealis", &row), Err(DecryptError));
+        assert_eq!(theirs.decrypt("machine/atlas", &row), Err(DecryptError));
         for at in 0..row.len() {
             let mut flipped = row.clone();
             flipped[at] ^= 1;
-            assert_eq!(ours.open("machine/atlas", &flipped), Err(Torn), "byte {at}");
             assert_eq!(
-                ours.open("machine/atlas", &row[..at]),
-                Err(Torn),
+                ours.decrypt("machine/atlas", &flipped),
+                Err(DecryptError),
+                "byte {at}"
+            );
+            assert_eq!(
+                ours.decrypt("machine/atlas", &row[..at]),
+                Err(DecryptError),
                 "cut at {at}"
             );
         }
@@ -159,23 +163,23 @@ mod tests {
             name: name.to_owned(),
             key,
         };
-        let sealer = Sealer::draw(&mut SystemChance);
-        let wrapped = sealer
+        let data_key = DataKey::generate(&mut SystemRandom);
+        let wrapped = data_key
             .wrap(&[
                 recipient("maria", maria.public()),
                 recipient("otto", otto.public()),
             ])
             .unwrap();
         for who in [&maria, &otto] {
-            let (unwrapped, opened_by) = Sealer::unwrap(&wrapped, who).unwrap();
-            assert_eq!(unwrapped.key, sealer.key);
+            let (unwrapped, opened_by) = DataKey::unwrap(&wrapped, who).unwrap();
+            assert_eq!(unwrapped.key, data_key.key);
             assert_eq!(opened_by, who.public());
         }
         assert!(matches!(
-            Sealer::unwrap(&wrapped, &eve),
+            DataKey::unwrap(&wrapped, &eve),
             Err(IdentityError::NotForUs { .. })
         ));
-        let wrong = sealer.wrap(&[recipient("eve", "age1nonsense".to_owned())]);
-        insta::assert_snapshot!(wrong.unwrap_err(), @"the key of recipient eve is not an age public key (age1…)");
+        let invalid = data_key.wrap(&[recipient("eve", "age1nonsense".to_owned())]);
+        insta::assert_snapshot!(invalid.unwrap_err(), @"the key of recipient eve is not an age public key (age1…)");
     }
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::record::FORMAT;
+use super::FORMAT;
 
 /// The files that a declaration reads, by path from the top of the repository.
 pub(crate) type FileVersions = BTreeMap<String, FileVersion>;

@@ -6,123 +6,25 @@
 //! `grid unlock` can break the lock of a process that is still running on another host. Writers therefore check
 //! [`MeshLock::is_held`] before each commit, and the fence protects the machines.
 
-mod record;
-mod unlocking;
-
-use std::fmt;
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, Read as _, Seek as _, Write as _};
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use jiff::Timestamp;
-use serde::{Deserialize, Serialize};
+use super::directory::StoreDir;
+use crate::store::files::FILE_MODE;
+use crate::store::holder::{Holder, describe_holder};
 
-use super::journal::clean;
-use super::place::{self, Place};
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-pub use record::LockRecord;
-pub use unlocking::{Unlocked, unlock};
-
-const POLL: Duration = Duration::from_millis(200);
-
-const RECORD_MOST: u64 = 16 * 1024;
-
-/// The process that holds a lock.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
-pub struct Holder {
-    /// The operator as `user@host`; not authenticated.
-    pub who: String,
-    /// The host name.
-    pub host: String,
-    /// The process id on that host.
-    pub pid: u32,
-    /// The command's start time.
-    #[schemars(with = "String")]
-    pub since: Timestamp,
-    /// The operation, such as `push` or `assign`.
-    pub what: String,
-}
-
-impl Holder {
-    /// The value of `what` for a push.
-    pub const PUSH: &'static str = "push";
-
-    /// Whether the operation is a push.
-    #[must_use]
-    pub fn is_a_push(&self) -> bool {
-        self.what == Self::PUSH
-    }
-
-    /// This process on this host.
-    #[must_use]
-    pub fn here(user: &str, what: &str, since: Timestamp) -> Self {
-        let host = here();
-        Self {
-            who: format!("{user}@{host}"),
-            host,
-            pid: std::process::id(),
-            since,
-            what: what.to_owned(),
-        }
-    }
-
-    /// Whether the process is running, or `None` if it is on another host.
-    #[must_use]
-    pub fn lives(&self) -> Option<bool> {
-        (self.host == here()).then(|| process_exists(self.pid))
-    }
-
-    fn cleaned(mut self) -> Self {
-        self.who = clean(&self.who);
-        self.host = clean(&self.host);
-        self.what = clean(&self.what);
-        self
-    }
-}
-
-impl fmt::Display for Holder {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self {
-            who,
-            host: _,
-            pid,
-            since,
-            what,
-        } = self;
-        write!(f, "{who} ({what}, process {pid}, since {since:.0})")
-    }
-}
-
-fn here() -> String {
-    rustix::system::uname()
-        .nodename()
-        .to_string_lossy()
-        .into_owned()
-}
-
-fn process_exists(pid: u32) -> bool {
-    let Some(pid) = i32::try_from(pid)
-        .ok()
-        .and_then(rustix::process::Pid::from_raw)
-    else {
-        return false;
-    };
-    // A permission error means that the process exists and belongs to another user.
-    rustix::process::test_kill_process(pid) != Err(rustix::io::Errno::SRCH)
-}
-
-/// Describes a holder, which is `None` until it has written its record.
-pub(super) fn by(holder: Option<&Holder>) -> String {
-    holder.map_or_else(|| "another process".to_owned(), Holder::to_string)
-}
+const MAX_RECORD_BYTES: u64 = 16 * 1024;
 
 /// A failure to acquire or break a lock.
 #[derive(Debug, thiserror::Error)]
 pub enum LockError {
     /// Another process holds the lock. Exit code 7.
-    #[error("{} holds the mesh lock", by(holder.as_deref()))]
+    #[error("{} holds the mesh lock", describe_holder(holder.as_deref()))]
     Held {
         /// The holder, or `None` if it has not written its record yet.
         holder: Option<Box<Holder>>,
@@ -168,37 +70,37 @@ pub(super) struct FileLock {
     path: PathBuf,
 }
 
-pub(super) enum Taking {
+pub(super) enum LockAttempt {
     /// The lock was acquired. Includes the record of a crashed holder, if any.
-    Taken(FileLock, Option<Holder>),
+    Acquired(FileLock, Option<Holder>),
     /// Another process holds the lock; `None` if it has not written its record yet.
     Held(Option<Holder>),
 }
 
 impl FileLock {
     /// Tries once to acquire the lock, and records the holder.
-    pub fn try_take(path: &Path, holder: &Holder) -> Result<Taking, LockError> {
-        let mut taking = Self::ask(path)?;
-        if let Taking::Taken(lock, _) = &mut taking {
+    pub fn try_take(path: &Path, holder: &Holder) -> Result<LockAttempt, LockError> {
+        let mut attempt = Self::try_lock(path)?;
+        if let LockAttempt::Acquired(lock, _) = &mut attempt {
             lock.write(holder).map_err(|source| LockError::Io {
                 doing: "failed to write",
                 path: path.to_owned(),
                 source,
             })?;
         }
-        Ok(taking)
+        Ok(attempt)
     }
 
     /// Like `try_take`, but tolerates a failure to record the holder, so that short-lived locks work on a full disk.
-    pub fn try_take_for_an_instant(path: &Path, holder: &Holder) -> Result<Taking, LockError> {
-        let mut taking = Self::ask(path)?;
-        if let Taking::Taken(lock, _) = &mut taking {
+    pub fn try_take_transient(path: &Path, holder: &Holder) -> Result<LockAttempt, LockError> {
+        let mut attempt = Self::try_lock(path)?;
+        if let LockAttempt::Acquired(lock, _) = &mut attempt {
             let _ = lock.write(holder);
         }
-        Ok(taking)
+        Ok(attempt)
     }
 
-    fn ask(path: &Path) -> Result<Taking, LockError> {
+    fn try_lock(path: &Path) -> Result<LockAttempt, LockError> {
         let io = |doing| {
             let path = path.to_owned();
             move |source| LockError::Io {
@@ -213,13 +115,13 @@ impl FileLock {
                 .write(true)
                 .create(true)
                 .truncate(false)
-                .mode(place::FILE)
+                .mode(FILE_MODE)
                 .open(path)
                 .map_err(io("failed to open"))?;
             match file.try_lock() {
                 Ok(()) => {}
-                Err(TryLockError::WouldBlock) => return Ok(Taking::Held(read(&mut file))),
-                Err(TryLockError::Error(e)) if knows_no_locks(&e) => {
+                Err(TryLockError::WouldBlock) => return Ok(LockAttempt::Held(read(&mut file))),
+                Err(TryLockError::Error(e)) if locks_unsupported(&e) => {
                     return Err(LockError::NoLocks {
                         path: path.to_owned(),
                     });
@@ -235,7 +137,7 @@ impl FileLock {
                 continue;
             }
             let left = read(&mut lock.file);
-            return Ok(Taking::Taken(lock, left));
+            return Ok(LockAttempt::Acquired(lock, left));
         }
     }
 
@@ -245,13 +147,13 @@ impl FileLock {
         holder: &Holder,
         wait: Duration,
         poll: Duration,
-    ) -> Result<Taking, LockError> {
-        let began = Instant::now();
+    ) -> Result<LockAttempt, LockError> {
+        let started = Instant::now();
         loop {
-            let taking = Self::try_take(path, holder)?;
-            let left = wait.saturating_sub(began.elapsed());
-            if matches!(taking, Taking::Taken(..)) || left.is_zero() {
-                return Ok(taking);
+            let attempt = Self::try_take(path, holder)?;
+            let left = wait.saturating_sub(started.elapsed());
+            if matches!(attempt, LockAttempt::Acquired(..)) || left.is_zero() {
+                return Ok(attempt);
             }
             std::thread::sleep(poll.min(left));
         }
@@ -286,7 +188,7 @@ impl Drop for FileLock {
 }
 
 /// NFS without its lock service reports `ENOLCK` rather than an unsupported operation.
-fn knows_no_locks(e: &io::Error) -> bool {
+fn locks_unsupported(e: &io::Error) -> bool {
     let none = rustix::io::Errno::NOLCK.raw_os_error();
     e.kind() == io::ErrorKind::Unsupported || e.raw_os_error() == Some(none)
 }
@@ -294,7 +196,7 @@ fn knows_no_locks(e: &io::Error) -> bool {
 /// Whether `path` still refers to the open `file`.
 fn is_at(file: &File, path: &Path) -> bool {
     match (file.metadata(), fs::metadata(path)) {
-        (Ok(locked), Ok(there)) => (locked.dev(), locked.ino()) == (there.dev(), there.ino()),
+        (Ok(locked), Ok(current)) => (locked.dev(), locked.ino()) == (current.dev(), current.ino()),
         _ => false,
     }
 }
@@ -303,7 +205,7 @@ fn is_at(file: &File, path: &Path) -> bool {
 fn read(file: &mut File) -> Option<Holder> {
     let mut bytes = Vec::new();
     file.rewind().ok()?;
-    file.take(RECORD_MOST).read_to_end(&mut bytes).ok()?;
+    file.take(MAX_RECORD_BYTES).read_to_end(&mut bytes).ok()?;
     let holder: Holder = serde_json::from_slice(&bytes).ok()?;
     Some(holder.cleaned())
 }
@@ -312,7 +214,7 @@ fn read(file: &mut File) -> Option<Holder> {
 #[derive(Debug)]
 pub struct MeshLock {
     lock: FileLock,
-    place: Place,
+    dir: StoreDir,
     /// This process.
     pub holder: Holder,
     /// The previous holder, if it crashed while holding the lock.
@@ -324,16 +226,16 @@ impl MeshLock {
     ///
     /// # Errors
     /// Fails if the lock is held, the file system has no locks, or the directory cannot be created.
-    pub fn take(place: &Place, holder: Holder, wait: Duration) -> Result<Self, LockError> {
-        make(place)?;
-        match FileLock::take(&place.lock(), &holder, wait, POLL)? {
-            Taking::Taken(lock, left) => Ok(Self {
+    pub fn take(dir: &StoreDir, holder: Holder, wait: Duration) -> Result<Self, LockError> {
+        create_directory(dir)?;
+        match FileLock::take(&dir.lock(), &holder, wait, POLL_INTERVAL)? {
+            LockAttempt::Acquired(lock, left) => Ok(Self {
                 lock,
-                place: place.clone(),
+                dir: dir.clone(),
                 holder,
                 took_over_from_dead: left,
             }),
-            Taking::Held(holder) => Err(LockError::Held {
+            LockAttempt::Held(holder) => Err(LockError::Held {
                 holder: holder.map(Box::new),
             }),
         }
@@ -363,8 +265,8 @@ impl MeshLock {
 
     /// The directory of the locked store.
     #[must_use]
-    pub fn place(&self) -> &Place {
-        &self.place
+    pub fn place(&self) -> &StoreDir {
+        &self.dir
     }
 }
 
@@ -372,18 +274,18 @@ impl MeshLock {
 ///
 /// Only reads the record, because probing the lock could make a concurrent attempt to acquire it fail.
 #[must_use]
-pub fn running(place: &Place) -> Option<Holder> {
-    FileLock::holder(&place.lock()).filter(|holder| holder.lives() != Some(false))
+pub fn running(dir: &StoreDir) -> Option<Holder> {
+    FileLock::holder(&dir.lock()).filter(|holder| holder.lives() != Some(false))
 }
 
-fn make(place: &Place) -> Result<(), LockError> {
-    if place.is_no_store() {
+fn create_directory(dir: &StoreDir) -> Result<(), LockError> {
+    if dir.is_unrelated() {
         return Err(LockError::NoStore {
-            path: place.path().to_owned(),
+            path: dir.path().to_owned(),
         });
     }
-    place.make().map_err(|e| match e {
-        super::StoreError::Io {
+    dir.create_directory().map_err(|e| match e {
+        crate::store::StoreError::Io {
             doing,
             path,
             source,
@@ -394,10 +296,116 @@ fn make(place: &Place) -> Result<(), LockError> {
         },
         other => LockError::Io {
             doing: "failed to create",
-            path: place.path().to_owned(),
+            path: dir.path().to_owned(),
             source: io::Error::other(other.to_string()),
         },
     })
+}
+
+/// A handle for clearing this process's holder record when it exits without dropping the lock.
+#[derive(Debug)]
+pub struct LockRecord {
+    file: File,
+    holder: Holder,
+}
+
+impl LockRecord {
+    /// Creates a handle for `lock`.
+    ///
+    /// # Errors
+    /// Fails if the file descriptor cannot be duplicated.
+    pub fn of(lock: &MeshLock) -> io::Result<Self> {
+        Ok(Self {
+            file: lock.lock.file.try_clone()?,
+            holder: lock.holder.clone().cleaned(),
+        })
+    }
+
+    /// Clears the record so that the exit is not reported as a crash. Does not release the lock, and leaves a later
+    /// holder's record unchanged.
+    pub fn clear(&mut self) {
+        if read(&mut self.file).as_ref() == Some(&self.holder) {
+            // A leftover record only causes a note about a crashed holder.
+            let _ = self.file.set_len(0);
+        }
+    }
+}
+
+/// The time allowed for a concurrent process to finish acquiring or breaking the lock.
+const GRACE_PERIOD: Duration = Duration::from_secs(1);
+
+/// The result of `grid unlock`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Unlocked {
+    /// The lock was not held.
+    WasFree,
+    /// The holder had died, and its record was removed.
+    HolderWasDead(Holder),
+    /// The holder is not running on this host. The lock was broken, so its further commits fail.
+    TakenAway(Option<Holder>),
+}
+
+/// Clears a dead holder's record, or breaks the lock of a holder on another host. In both cases `by` gets the lock, so
+/// that no other command runs before the unlock is journaled.
+///
+/// # Errors
+/// Fails if the holder is running on this host, another unlock is in progress, or a file operation fails.
+pub fn unlock(dir: &StoreDir, by: &Holder) -> Result<(Unlocked, Option<MeshLock>), LockError> {
+    let path = dir.lock();
+    if dir.is_unrelated() || !path.exists() {
+        return Ok((Unlocked::WasFree, None));
+    }
+    let mut attempt = FileLock::try_take(&path, by)?;
+    if matches!(attempt, LockAttempt::Held(None)) {
+        // The holder has just acquired the lock and is about to write its record.
+        attempt = FileLock::take(&path, by, GRACE_PERIOD, POLL_INTERVAL)?;
+    }
+    let (unlocked, lock) = match attempt {
+        LockAttempt::Acquired(_, None) => return Ok((Unlocked::WasFree, None)),
+        LockAttempt::Acquired(lock, Some(dead)) => (Unlocked::HolderWasDead(dead), lock),
+        LockAttempt::Held(Some(holder)) if holder.lives() == Some(true) => {
+            return Err(LockError::HolderLives {
+                holder: Box::new(holder),
+            });
+        }
+        LockAttempt::Held(holder) => {
+            let lock = replace(dir, holder.as_ref(), by)?;
+            (Unlocked::TakenAway(holder), lock)
+        }
+    };
+    let lock = MeshLock {
+        lock,
+        dir: dir.clone(),
+        holder: by.clone(),
+        took_over_from_dead: None,
+    };
+    Ok((unlocked, Some(lock)))
+}
+
+/// Replaces the lock file with one that `by` has already locked, so that a waiting push never finds it free.
+fn replace(dir: &StoreDir, holder: Option<&Holder>, by: &Holder) -> Result<FileLock, LockError> {
+    let (path, next) = (dir.lock(), dir.next_lock());
+    let held = |holder: Option<Holder>| LockError::Held {
+        holder: holder.map(Box::new),
+    };
+    let mut lock = match FileLock::take(&next, by, GRACE_PERIOD, POLL_INTERVAL)? {
+        LockAttempt::Acquired(lock, _) => lock,
+        LockAttempt::Held(other) => return Err(held(other)),
+    };
+    // Another process may have broken or acquired the lock since the last check.
+    let now = FileLock::holder(&path);
+    if now.as_ref() != holder {
+        // A leftover file is harmless.
+        let _ = fs::remove_file(&next);
+        return Err(held(now));
+    }
+    fs::rename(&next, &path).map_err(|source| LockError::Io {
+        doing: "failed to replace",
+        path: path.clone(),
+        source,
+    })?;
+    lock.path = path;
+    Ok(lock)
 }
 
 #[cfg(test)]
@@ -408,14 +416,14 @@ mod tests {
     fn a_lock_that_is_let_go_is_free_although_a_process_that_starts_still_has_its_file() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("lock");
-        let holder = Holder::here("maria", "push 1", Timestamp::UNIX_EPOCH);
-        let Taking::Taken(lock, None) = FileLock::try_take(&path, &holder).unwrap() else {
+        let holder = Holder::here("maria", "push 1", jiff::Timestamp::UNIX_EPOCH);
+        let LockAttempt::Acquired(lock, None) = FileLock::try_take(&path, &holder).unwrap() else {
             panic!("a new lock is already held");
         };
         let inherited = lock.file.try_clone().unwrap();
         drop(lock);
         let again = FileLock::try_take(&path, &holder).unwrap();
-        assert!(matches!(again, Taking::Taken(_, None)));
+        assert!(matches!(again, LockAttempt::Acquired(_, None)));
         drop(inherited);
     }
 }

@@ -2,31 +2,32 @@
 
 use std::collections::BTreeSet;
 
-use super::chance::SystemChance;
-use super::journal::Entry;
-use super::packed;
-use super::record::{
+use super::Vault;
+use crate::compose::sent::Machine;
+use crate::store::backend::WriteBatch;
+use crate::store::journal::Entry;
+use crate::store::random::SystemRandom;
+use crate::store::record::compression;
+use crate::store::record::{
     self, AuthoritiesRecord, HeadRecord, IdentityRecord, MachineRecord, ProvisionRecord, name,
 };
-use super::vault::{Changed, Vault};
-use super::{Change, StoreError, check_contents};
-use crate::compose::sent::Machine;
+use crate::store::{Change, StoreError, check_contents};
 use crate::words::{Digest, NodeName};
 
 /// Accumulates the rows of one commit. Later changes see the effects of earlier ones.
 pub(super) struct Plan<'v, 'r> {
     vault: &'v Vault<'r>,
-    changed: Changed,
+    changed: WriteBatch,
     head: HeadRecord,
 }
 
 impl<'v, 'r> Plan<'v, 'r> {
     /// The batch that applies `changes` and updates the head record.
-    pub fn of(vault: &'v Vault<'r>, changes: &[Change]) -> Result<Changed, StoreError> {
+    pub fn of(vault: &'v Vault<'r>, changes: &[Change]) -> Result<WriteBatch, StoreError> {
         check_contents(changes)?;
         let mut plan = Self {
             vault,
-            changed: Changed::new(),
+            changed: WriteBatch::new(),
             head: vault.head()?,
         };
         for change in changes {
@@ -39,7 +40,7 @@ impl<'v, 'r> Plan<'v, 'r> {
     }
 
     fn put(&mut self, name: String, plain: &[u8]) {
-        let row = self.vault.sealer.seal(&name, plain, &mut SystemChance);
+        let row = self.vault.data_key.encrypt(&name, plain, &mut SystemRandom);
         self.changed.insert(name, Some(row));
     }
 
@@ -96,12 +97,13 @@ impl<'v, 'r> Plan<'v, 'r> {
     fn keep_contents(&mut self, kept: &BTreeSet<Digest>) -> Result<(), StoreError> {
         let kept: BTreeSet<String> = kept.iter().map(name::content).collect();
         let is_content = |name: &&String| name.starts_with(name::CONTENTS);
-        let mut there: BTreeSet<String> = self.changed.keys().filter(is_content).cloned().collect();
+        let mut existing: BTreeSet<String> =
+            self.changed.keys().filter(is_content).cloned().collect();
         self.vault.rows.scan(name::CONTENTS, &mut |name, _| {
-            there.insert(name.to_owned());
+            existing.insert(name.to_owned());
             Ok(())
         })?;
-        for name in there.difference(&kept) {
+        for name in existing.difference(&kept) {
             self.changed.insert(name.clone(), None);
         }
         Ok(())
@@ -122,7 +124,7 @@ impl<'v, 'r> Plan<'v, 'r> {
         for release in manifests {
             let name = name::manifest(node, &release.digest());
             if !self.exists(&name)? {
-                self.put(name, &packed::pack(&release.canonical()));
+                self.put(name, &compression::pack(&release.canonical()));
             }
         }
         Ok(())
@@ -144,17 +146,17 @@ impl<'v, 'r> Plan<'v, 'r> {
         wanted: &BTreeSet<String>,
     ) -> Result<(), StoreError> {
         let prefix = name::manifests(node);
-        let mut there: BTreeSet<String> = self
+        let mut existing: BTreeSet<String> = self
             .changed
             .keys()
             .filter(|name| name.starts_with(&prefix))
             .cloned()
             .collect();
         self.vault.rows.scan(&prefix, &mut |name, _| {
-            there.insert(name.to_owned());
+            existing.insert(name.to_owned());
             Ok(())
         })?;
-        for name in there.difference(wanted) {
+        for name in existing.difference(wanted) {
             self.changed.insert(name.clone(), None);
         }
         Ok(())

@@ -6,15 +6,15 @@
 //! `$GRID_STORE` may point to an unrelated directory by mistake. Such a directory's contents and modes are not changed.
 
 use std::ffi::OsStr;
-use std::fs::{self, DirBuilder, Permissions};
+use std::fs::{self, DirBuilder};
 use std::io;
-use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
+use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
-use super::StoreError;
+use crate::store::StoreError;
+use crate::store::files::{FILE_MODE, set_mode};
 
-const FOLDER: u32 = 0o700;
-pub(super) const FILE: u32 = 0o600;
+const DIRECTORY_MODE: u32 = 0o700;
 
 /// The store's files, including temporary ones.
 const FILES: [&str; 8] = [
@@ -28,14 +28,14 @@ const FILES: [&str; 8] = [
     "witness.next",
 ];
 /// The store's subdirectories, except `db`, which is too common a name to identify a store.
-const FOLDERS: [&str; 2] = ["db.next", "db.previous"];
+const DIRECTORIES: [&str; 2] = ["db.next", "db.previous"];
 const DATABASE: &str = "db";
 
 /// The directory of a store.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Place(PathBuf);
+pub struct StoreDir(PathBuf);
 
-impl Place {
+impl StoreDir {
     /// The default location for the declaration in `dir`.
     #[must_use]
     pub fn beside(dir: &Path) -> Self {
@@ -44,8 +44,8 @@ impl Place {
 
     /// An explicit location, as given by `$GRID_STORE`.
     #[must_use]
-    pub fn at(folder: PathBuf) -> Self {
-        Self(folder)
+    pub fn at(directory: PathBuf) -> Self {
+        Self(directory)
     }
 
     /// The directory's path.
@@ -74,7 +74,7 @@ impl Place {
         self.0.join("queue")
     }
 
-    pub(super) fn witness(&self) -> PathBuf {
+    pub(super) fn commit_marker(&self) -> PathBuf {
         self.0.join("witness")
     }
 
@@ -94,32 +94,36 @@ impl Place {
 
     /// Whether the directory contains unrelated files and no store. Files left by an interrupted store creation do not
     /// count as unrelated.
-    pub(super) fn is_no_store(&self) -> bool {
-        let proof = [self.witness(), self.database().join("conf")];
-        let is_other = |entry: fs::DirEntry| {
-            let is_folder = entry.file_type().is_ok_and(|kind| kind.is_dir());
-            let own = if is_folder { &FOLDERS[..] } else { &FILES[..] };
+    pub(super) fn is_unrelated(&self) -> bool {
+        let proof = [self.commit_marker(), self.database().join("conf")];
+        let is_unrelated = |entry: fs::DirEntry| {
+            let is_directory = entry.file_type().is_ok_and(|kind| kind.is_dir());
+            let own = if is_directory {
+                &DIRECTORIES[..]
+            } else {
+                &FILES[..]
+            };
             !is_among(own, &entry.file_name())
         };
         let mut entries = fs::read_dir(&self.0).into_iter().flatten().flatten();
-        entries.any(is_other) && !proof.iter().any(|path| path.is_file())
+        entries.any(is_unrelated) && !proof.iter().any(|path| path.is_file())
     }
 
     /// Makes the store's own files private and leaves other files unchanged.
     pub(super) fn set_modes(&self) -> io::Result<()> {
         set_modes_of(&self.0, &|name| {
-            name == DATABASE || is_among(&FOLDERS, name) || is_among(&FILES, name)
+            name == DATABASE || is_among(&DIRECTORIES, name) || is_among(&FILES, name)
         })
     }
 
     /// Creates the directory and its `.gitignore` if they are missing.
-    pub(super) fn make(&self) -> Result<(), StoreError> {
+    pub(super) fn create_directory(&self) -> Result<(), StoreError> {
         let made = DirBuilder::new()
             .recursive(true)
-            .mode(FOLDER)
+            .mode(DIRECTORY_MODE)
             .create(&self.0);
         made.map_err(StoreError::io("failed to create directory", &self.0))?;
-        set_mode(&self.0, FOLDER)
+        set_mode(&self.0, DIRECTORY_MODE)
             .map_err(StoreError::io("failed to set permissions on", &self.0))?;
         let ignore = self.0.join(".gitignore");
         if !ignore.exists() {
@@ -134,24 +138,15 @@ fn is_among(names: &[&str], name: &OsStr) -> bool {
     names.iter().any(|one| name == *one)
 }
 
-/// Sets the mode if it differs.
-pub(super) fn set_mode(path: &Path, mode: u32) -> io::Result<()> {
-    let is = fs::symlink_metadata(path)?.permissions().mode() & 0o7777;
-    if is == mode {
-        return Ok(());
-    }
-    fs::set_permissions(path, Permissions::from_mode(mode))
-}
-
-/// Makes `folder` private, recursively.
-pub(super) fn set_modes(folder: &Path) -> io::Result<()> {
-    set_modes_of(folder, &|_| true)
+/// Makes `directory` private, recursively.
+pub(super) fn set_modes(directory: &Path) -> io::Result<()> {
+    set_modes_of(directory, &|_| true)
 }
 
 /// Like `set_modes`, for entries that match `is_ours`. Skips entries that are removed concurrently.
-fn set_modes_of(folder: &Path, is_ours: &dyn Fn(&OsStr) -> bool) -> io::Result<()> {
-    set_mode(folder, FOLDER)?;
-    for entry in fs::read_dir(folder)? {
+fn set_modes_of(directory: &Path, is_ours: &dyn Fn(&OsStr) -> bool) -> io::Result<()> {
+    set_mode(directory, DIRECTORY_MODE)?;
+    for entry in fs::read_dir(directory)? {
         let entry = entry?;
         if !is_ours(&entry.file_name()) {
             continue;
@@ -160,7 +155,7 @@ fn set_modes_of(folder: &Path, is_ours: &dyn Fn(&OsStr) -> bool) -> io::Result<(
         let done = if kind.is_dir() {
             set_modes(&entry.path())
         } else if kind.is_file() {
-            set_mode(&entry.path(), FILE)
+            set_mode(&entry.path(), FILE_MODE)
         } else {
             Ok(())
         };
@@ -182,32 +177,32 @@ pub(super) fn write_file(path: &Path, bytes: &[u8]) -> io::Result<()> {
         .write(true)
         .create(true)
         .truncate(true)
-        .mode(FILE)
+        .mode(FILE_MODE)
         .open(&next)?;
-    set_mode(&next, FILE)?;
+    set_mode(&next, FILE_MODE)?;
     file.write_all(bytes)?;
     file.sync_all()?;
     fs::rename(&next, path)?;
-    sync_folder(path)
+    sync_parent(path)
 }
 
 /// Syncs the parent directory, which makes a rename durable.
-pub(super) fn sync_folder(path: &Path) -> io::Result<()> {
+pub(super) fn sync_parent(path: &Path) -> io::Result<()> {
     path.parent()
-        .map_or(Ok(()), |folder| fs::File::open(folder)?.sync_all())
+        .map_or(Ok(()), |directory| fs::File::open(directory)?.sync_all())
 }
 
-/// The total size of the files under `folder`, in bytes.
-pub(super) fn size(folder: &Path) -> io::Result<u64> {
+/// The total size of the files under `directory`, in bytes.
+pub(super) fn size(directory: &Path) -> io::Result<u64> {
     let mut sum = 0_u64;
-    for entry in fs::read_dir(folder)? {
+    for entry in fs::read_dir(directory)? {
         let entry = entry?;
-        let of_entry = if entry.file_type()?.is_dir() {
+        let entry_size = if entry.file_type()?.is_dir() {
             size(&entry.path())
         } else {
             entry.metadata().map(|metadata| metadata.len())
         };
-        match of_entry {
+        match entry_size {
             Ok(bytes) => sum = sum.saturating_add(bytes),
             Err(e) if e.kind() == io::ErrorKind::NotFound => {}
             Err(e) => return Err(e),

@@ -9,16 +9,16 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 pub(super) struct Blobs {
-    folder: PathBuf,
+    directory: PathBuf,
     /// The highest blob number synced so far. Numbers only increase.
     newest: Cell<u64>,
 }
 
 impl Blobs {
     /// Starts tracking a newly opened database.
-    pub fn of(database: &Path) -> io::Result<Self> {
+    pub fn new(database: &Path) -> io::Result<Self> {
         let blobs = Self {
-            folder: database.join("blobs"),
+            directory: database.join("blobs"),
             newest: Cell::new(0),
         };
         let newest = blobs.numbers()?.into_iter().max();
@@ -34,21 +34,21 @@ impl Blobs {
             return Ok(());
         };
         for number in new {
-            match File::open(self.folder.join(number.to_string())) {
+            match File::open(self.directory.join(number.to_string())) {
                 Ok(file) => file.sync_all()?,
                 // The blob has already been replaced.
                 Err(e) if e.kind() == io::ErrorKind::NotFound => {}
                 Err(e) => return Err(e),
             }
         }
-        File::open(&self.folder)?.sync_all()?;
+        File::open(&self.directory)?.sync_all()?;
         self.newest.set(newest);
         Ok(())
     }
 
     fn numbers(&self) -> io::Result<Vec<u64>> {
         let mut numbers = Vec::new();
-        for entry in fs::read_dir(&self.folder)? {
+        for entry in fs::read_dir(&self.directory)? {
             let name = entry?.file_name();
             numbers.extend(name.to_str().and_then(|name| name.parse::<u64>().ok()));
         }
