@@ -1,12 +1,9 @@
 //! The state shared by all commands: output streams, mesh and store locations, and the operator's identity.
 
-mod identity;
-mod naming;
-mod noted;
-mod older;
-mod opened;
+mod in_progress;
 pub(super) mod recipients;
-mod under_way;
+mod selection;
+mod store;
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -16,17 +13,16 @@ use camino::{Utf8Path, Utf8PathBuf};
 use jiff::Timestamp;
 
 use super::exit::CommandError;
-use super::sources::FsSources;
 use super::ui::{Line, Look, Ui};
 use super::{GlobalArgs, exported, folder, interrupt, who};
 use crate::delivery::Gate;
 use crate::mesh::{self, Loaded, Mesh, Recipient};
-use crate::store::{Holder, Identity, Place, running};
-use identity::IdentityLoader;
-pub(super) use older::{JOURNAL_READ, newer_one, record_checkout, superseded_by};
-pub(super) use opened::is_missing;
-pub use opened::{Reading, Writing};
-pub(super) use under_way::UnderWay;
+use crate::ops::sources::FsSources;
+use crate::ops::store::IdentityLoader;
+pub use crate::ops::store::{Reading, Writing};
+use crate::store::{Holder, Identity, StoreDir, running};
+pub(super) use in_progress::InProgress;
+pub(super) use store::{is_missing, superseded_hint};
 
 /// The state shared by all commands.
 #[derive(Debug)]
@@ -46,11 +42,11 @@ pub struct Context {
     identity: IdentityLoader,
     interrupted: Option<Arc<AtomicBool>>,
     /// The sends in progress, shared with the signal handler.
-    pub(super) under_way: UnderWay,
+    pub(super) under_way: InProgress,
 }
 
 /// The directory in `$GRID_STORE`. An empty value counts as unset, because CI systems often export empty variables.
-pub(super) fn named_store() -> Option<PathBuf> {
+pub(super) fn store_from_env() -> Option<PathBuf> {
     let named = std::env::var_os("GRID_STORE").filter(|named| !named.is_empty());
     named.map(PathBuf::from)
 }
@@ -76,11 +72,11 @@ impl Context {
             mesh_dir: global
                 .mesh
                 .clone()
-                .filter(|named| !named.as_str().is_empty() || !exported::names_mesh(named)),
-            store_dir: named_store(),
+                .filter(|named| !named.as_str().is_empty() || !exported::is_mesh_from_env(named)),
+            store_dir: store_from_env(),
             identity,
             interrupted: None,
-            under_way: UnderWay::default(),
+            under_way: InProgress::default(),
         }
     }
 
@@ -103,17 +99,20 @@ impl Context {
                     "finishing the sends in progress and starting no new ones; interrupt again to quit now, which \
                      leaves those machines uncertain until the next push",
                 );
-                let (tell, under_way) = (self.ui.last_teller(), self.under_way.clone());
-                let quits = move || {
-                    under_way.leave_in_order();
+                let (print, under_way) = (self.ui.last_teller(), self.under_way.clone());
+                let on_quit = move || {
+                    under_way.clear_lock_record();
                     let line = Line::new()
                         .look(Look::Bad, "quit: ")
-                        .plain(under_way.left());
-                    tell(&line);
+                        .plain(under_way.exit_message());
+                    print(&line);
                 };
-                let flag = interrupt::note(self.ui.announcement(line), quits).map_err(|error| {
-                    CommandError::failed(format!("failed to install the signal handler: {error}"))
-                })?;
+                let flag =
+                    interrupt::note(self.ui.announcement(line), on_quit).map_err(|error| {
+                        CommandError::failed(format!(
+                            "failed to install the signal handler: {error}"
+                        ))
+                    })?;
                 self.interrupted = Some(Arc::clone(&flag));
                 flag
             }
@@ -138,7 +137,7 @@ impl Context {
     /// Warns if `$GRID_MESH` overrides the current directory's mesh, as it may after `grid try`.
     pub(super) fn tell_of_another_mesh(&mut self) {
         let named = self.mesh_dir.as_deref();
-        if let Some(text) = named.and_then(exported::another_mesh) {
+        if let Some(text) = named.and_then(exported::override_warning) {
             self.ui.chat(&Line::note(text));
         }
     }
@@ -161,10 +160,10 @@ impl Context {
 
     /// The store directory for the declaration in `folder`.
     #[must_use]
-    pub fn place(&self, folder: &Utf8Path) -> Place {
+    pub fn place(&self, folder: &Utf8Path) -> StoreDir {
         match &self.store_dir {
-            Some(store) => Place::at(store.clone()),
-            None => Place::beside(folder.as_std_path()),
+            Some(store) => StoreDir::at(store.clone()),
+            None => StoreDir::beside(folder.as_std_path()),
         }
     }
 
@@ -181,7 +180,7 @@ impl Context {
     }
 
     /// Loads the identity. If the store exists, a failure gets a hint about restoring the identity.
-    fn identity_for(&self, place: &Place) -> Result<Identity, CommandError> {
+    fn identity_for(&self, place: &StoreDir) -> Result<Identity, CommandError> {
         self.identity.find().map_err(|error| {
             if place.path().exists() {
                 super::exit::identity_lost(error, place.path())
@@ -208,16 +207,34 @@ impl Context {
         sealed_for: &[Recipient],
     ) -> Arc<FsSources> {
         let identity = self.identity.clone();
-        let tell = self.ui.teller();
-        let sources = FsSources::new(
+        let print = self.ui.teller();
+        let mut sources = FsSources::new(
             folder.to_owned(),
             mesh.secrets.clone(),
             Box::new(move || identity.find()),
         );
+        sources.identity_hint = super::exit::for_an_identity;
         let keys = sealed_for.iter().map(|one| one.key.trim().to_owned());
         let sources = sources.sealed_for(keys.collect());
         Arc::new(sources.heard_by(Arc::new(move |secret, line| {
-            tell(&Line::of(format!("secret {secret} | {line}")));
+            print(&Line::of(format!("secret {secret} | {line}")));
         })))
     }
+}
+
+pub(super) use self::{
+    InProgress as UnderWay, store_from_env as named_store, superseded_hint as newer_one,
+}; // TEMPORARY
+pub(super) use crate::ops::store::{MAX_JOURNAL_ENTRIES as JOURNAL_READ, record_checkout}; // TEMPORARY
+
+// TEMPORARY: converts the error type.
+pub(super) fn superseded_by(
+    folder: &Utf8Path,
+    loaded: &Loaded,
+    git: Option<&crate::ops::git::GitCheckout>,
+    store: &mut crate::store::SledStore,
+) -> Result<Option<crate::push::Superseded>, CommandError> {
+    Ok(crate::ops::store::superseded_by(
+        folder, loaded, git, store,
+    )?)
 }

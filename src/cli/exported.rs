@@ -14,7 +14,7 @@ pub(super) const TRIAL: &str = "grid-try-";
 pub(super) const UNSET: &str = "unset GRID_MESH GRID_IDENTITY";
 
 /// Whether `folder` is the value of `$GRID_MESH`.
-pub(super) fn names_mesh(folder: &Utf8Path) -> bool {
+pub(super) fn is_mesh_from_env(folder: &Utf8Path) -> bool {
     std::env::var_os("GRID_MESH").is_some_and(|named| named == folder.as_str())
 }
 
@@ -39,8 +39,8 @@ pub(super) fn is_temporary(path: &Path) -> bool {
 }
 
 /// The warning for when `$GRID_MESH` overrides a different mesh in the current directory.
-pub(super) fn another_mesh(named: &Utf8Path) -> Option<String> {
-    if !names_mesh(named) {
+pub(super) fn override_warning(named: &Utf8Path) -> Option<String> {
+    if !is_mesh_from_env(named) {
         return None;
     }
     let (here, there) = (folder::find(None).ok()?, folder::find(Some(named)).ok()?);

@@ -10,36 +10,38 @@ use super::exported;
 /// # Errors
 /// Fails if no directory is found or its `mesh.toml` is not a file.
 pub(super) fn find(named: Option<&Utf8Path>) -> Result<Utf8PathBuf, CommandError> {
-    let folder = match named {
-        Some(folder) => is_folder(folder)?.to_owned(),
+    let directory = match named {
+        Some(directory) => require_directory(directory)?.to_owned(),
         None => nearest()?,
     };
     // Print the path as declaration errors do.
-    let declaration = folder.join("mesh.toml");
+    let declaration = directory.join("mesh.toml");
     is_a_file(declaration.strip_prefix(".").unwrap_or(&declaration))?;
-    Ok(folder)
+    Ok(directory)
 }
 
 /// Requires a directory. One from `$GRID_MESH` must also contain a declaration.
-fn is_folder(folder: &Utf8Path) -> Result<&Utf8Path, CommandError> {
-    let is_exported = exported::names_mesh(folder);
-    let by = if is_exported {
+fn require_directory(directory: &Utf8Path) -> Result<&Utf8Path, CommandError> {
+    let is_exported = exported::is_mesh_from_env(directory);
+    let source = if is_exported {
         "$GRID_MESH="
     } else {
         "--mesh "
     };
-    let what = match folder.file_name() {
-        _ if !folder.exists() => "no such directory",
-        _ if folder.is_dir() && is_exported && !is_there(folder) => "mesh.toml not found",
-        _ if folder.is_dir() => return Ok(folder),
+    let problem = match directory.file_name() {
+        _ if !directory.exists() => "no such directory",
+        _ if directory.is_dir() && is_exported && !has_declaration(directory) => {
+            "mesh.toml not found"
+        }
+        _ if directory.is_dir() => return Ok(directory),
         Some("mesh.toml") => "expected the directory that contains this file",
         _ => "not a directory",
     };
-    let error = CommandError::usage(format!("{by}{folder}: {what}"));
+    let error = CommandError::usage(format!("{source}{directory}: {problem}"));
     Err(if is_exported {
         error.hint(format!(
             "run `{}` to use the current directory, or set $GRID_MESH to a directory that contains mesh.toml",
-            exported::unset(folder)
+            exported::unset(directory)
         ))
     } else {
         error.hint("pass a directory that contains mesh.toml to `--mesh`, or create one with `grid init DIR`")
@@ -53,13 +55,13 @@ fn nearest() -> Result<Utf8PathBuf, CommandError> {
         CommandError::failed(format!("{}: path is not valid UTF-8", path.display()))
     })?;
     here.ancestors()
-        .find(|folder| is_there(folder))
-        .map(|folder| {
+        .find(|directory| has_declaration(directory))
+        .map(|directory| {
             // Keeps paths in messages short.
-            if folder == here {
+            if directory == here {
                 Utf8PathBuf::from(".")
             } else {
-                folder.to_owned()
+                directory.to_owned()
             }
         })
         .ok_or_else(|| {
@@ -72,8 +74,8 @@ fn nearest() -> Result<Utf8PathBuf, CommandError> {
 }
 
 /// Whether `mesh.toml` exists, even as a directory or broken link.
-fn is_there(folder: &Utf8Path) -> bool {
-    folder.join("mesh.toml").symlink_metadata().is_ok()
+fn has_declaration(directory: &Utf8Path) -> bool {
+    directory.join("mesh.toml").symlink_metadata().is_ok()
 }
 
 /// Accepts a path that is a file or does not exist.
@@ -81,14 +83,14 @@ fn is_there(folder: &Utf8Path) -> bool {
 /// # Errors
 /// Fails for a directory or a broken symbolic link.
 pub(super) fn is_a_file(path: &Utf8Path) -> Result<(), CommandError> {
-    let what = if path.is_dir() {
+    let problem = if path.is_dir() {
         "a directory, not a file"
     } else if path.is_symlink() && !path.exists() {
         "a broken symbolic link"
     } else {
         return Ok(());
     };
-    let error = anyhow::anyhow!("{path} is {what}");
+    let error = anyhow::anyhow!("{path} is {problem}");
     Err(CommandError::new(Exit::Declaration, error)
         .hint("move it aside, then restore the file or create one with `grid init`"))
 }

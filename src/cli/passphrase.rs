@@ -20,8 +20,8 @@ use crate::delivery::{AskPassphrase, Gate};
 use crate::words::Secret;
 
 /// The time to wait for the signal handler to run.
-const NOTED_WITHIN: usize = 1000;
-const LONGEST: usize = 1024;
+const SIGNAL_TIMEOUT_MS: usize = 1000;
+const MAX_PASSPHRASE_BYTES: usize = 1024;
 
 /// The controlling terminal.
 pub(super) struct Terminal {
@@ -48,18 +48,18 @@ impl AskPassphrase for Terminal {
             return None;
         }
         let again = if attempt > 1 { "Wrong. " } else { "" };
-        let question = format!(
+        let prompt = format!(
             "{again}Passphrase of {}: ",
             clean(&file.display().to_string())
         );
-        let read = meanwhile(&self.bars, || read(&question, until));
+        let read = meanwhile(&self.bars, || read(&prompt, until));
         match read {
-            Ok(Read::Line(secret)) => Some(secret),
-            Ok(Read::Nothing) | Err(_) => None,
-            Ok(Read::Interrupted) => {
+            Ok(Input::Line(secret)) => Some(secret),
+            Ok(Input::Cancelled) | Err(_) => None,
+            Ok(Input::Interrupted) => {
                 // The handler may run on another thread, so wait until it closes the gate.
                 let _ = kill_process(getpid(), Signal::INT);
-                for _ in 0..NOTED_WITHIN {
+                for _ in 0..SIGNAL_TIMEOUT_MS {
                     if self.gate.is_shut() {
                         break;
                     }
@@ -71,19 +71,19 @@ impl AskPassphrase for Terminal {
     }
 }
 
-enum Read {
+enum Input {
     Line(Secret),
-    Nothing,
+    Cancelled,
     Interrupted,
 }
 
 /// Disables echo until dropped.
-struct Quiet<'a> {
+struct EchoGuard<'a> {
     terminal: &'a File,
     before: Termios,
 }
 
-impl<'a> Quiet<'a> {
+impl<'a> EchoGuard<'a> {
     fn new(terminal: &'a File) -> io::Result<Self> {
         let before = tcgetattr(terminal)?;
         let mut quiet = before.clone();
@@ -97,7 +97,7 @@ impl<'a> Quiet<'a> {
     }
 }
 
-impl Drop for Quiet<'_> {
+impl Drop for EchoGuard<'_> {
     fn drop(&mut self) {
         // Fails only if the terminal was closed.
         let _ = tcsetattr(self.terminal, OptionalActions::Flush, &self.before);
@@ -105,16 +105,16 @@ impl Drop for Quiet<'_> {
     }
 }
 
-fn read(question: &str, until: Instant) -> io::Result<Read> {
+fn read(prompt: &str, until: Instant) -> io::Result<Input> {
     let terminal = OpenOptions::new().read(true).write(true).open("/dev/tty")?;
     // A background process would be stopped for using the terminal.
     if tcgetpgrp(&terminal)? != getpgrp() {
-        return Ok(Read::Nothing);
+        return Ok(Input::Cancelled);
     }
-    let quiet = Quiet::new(&terminal)?;
-    (&mut &terminal).write_all(question.as_bytes())?;
-    let mut line = Zeroizing::new(String::with_capacity(LONGEST));
-    let mut bytes = Zeroizing::new(Vec::with_capacity(LONGEST));
+    let quiet = EchoGuard::new(&terminal)?;
+    (&mut &terminal).write_all(prompt.as_bytes())?;
+    let mut line = Zeroizing::new(String::with_capacity(MAX_PASSPHRASE_BYTES));
+    let mut bytes = Zeroizing::new(Vec::with_capacity(MAX_PASSPHRASE_BYTES));
     loop {
         let left = until.saturating_duration_since(Instant::now());
         let timeout = Timespec {
@@ -122,28 +122,28 @@ fn read(question: &str, until: Instant) -> io::Result<Read> {
             tv_nsec: i64::from(left.subsec_nanos()),
         };
         match poll(&mut [PollFd::new(&terminal, PollFlags::IN)], Some(&timeout)) {
-            Ok(0) => return Ok(Read::Nothing),
+            Ok(0) => return Ok(Input::Cancelled),
             Ok(_) => {}
             Err(rustix::io::Errno::INTR) => continue,
             Err(error) => return Err(error.into()),
         }
         let mut byte = [0];
         if (&mut &terminal).read(&mut byte)? == 0 {
-            return Ok(Read::Nothing);
+            return Ok(Input::Cancelled);
         }
         match byte {
             [b'\r' | b'\n'] => break,
             // Ctrl-C, Ctrl-\; Ctrl-D; Ctrl-U; backspace.
-            [0x03 | 0x1c] => return Ok(Read::Interrupted),
-            [0x04] if bytes.is_empty() => return Ok(Read::Nothing),
+            [0x03 | 0x1c] => return Ok(Input::Interrupted),
+            [0x04] if bytes.is_empty() => return Ok(Input::Cancelled),
             [0x04] => break,
             [0x15] => bytes.clear(),
             [0x08 | 0x7f] => while bytes.pop().is_some_and(|byte| byte & 0xc0 == 0x80) {},
-            [byte] if bytes.len() < LONGEST => bytes.push(byte),
-            _ => return Ok(Read::Nothing),
+            [byte] if bytes.len() < MAX_PASSPHRASE_BYTES => bytes.push(byte),
+            _ => return Ok(Input::Cancelled),
         }
     }
     drop(quiet);
     line.push_str(std::str::from_utf8(&bytes).map_err(io::Error::other)?);
-    Ok(Read::Line(Secret::new(std::mem::take(&mut *line))))
+    Ok(Input::Line(Secret::new(std::mem::take(&mut *line))))
 }

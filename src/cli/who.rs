@@ -3,24 +3,24 @@
 /// The user name from `$USER`, `$LOGNAME` or `/etc/passwd`, falling back to the uid.
 #[must_use]
 pub fn user() -> String {
-    let said = ["USER", "LOGNAME"]
+    let from_env = ["USER", "LOGNAME"]
         .into_iter()
         .filter_map(|name| std::env::var(name).ok())
         .find(|user| !user.is_empty());
-    said.unwrap_or_else(|| {
-        let number = rustix::process::getuid().as_raw();
+    from_env.unwrap_or_else(|| {
+        let uid = rustix::process::getuid().as_raw();
         let users = std::fs::read_to_string("/etc/passwd").unwrap_or_default();
-        name_in(&users, number).map_or_else(|| format!("uid-{number}"), str::to_owned)
+        name_in(&users, uid).map_or_else(|| format!("uid-{uid}"), str::to_owned)
     })
 }
 
 /// Looks up a uid in passwd(5) text.
-fn name_in(users: &str, number: u32) -> Option<&str> {
-    let number = number.to_string();
+fn name_in(users: &str, uid: u32) -> Option<&str> {
+    let uid = uid.to_string();
     users.lines().find_map(|line| {
         let mut fields = line.split(':');
         let name = fields.next().filter(|name| !name.is_empty())?;
-        (fields.nth(1)? == number).then_some(name)
+        (fields.nth(1)? == uid).then_some(name)
     })
 }
 
@@ -42,12 +42,12 @@ fn ci_job_from(variable: &dyn Fn(&str) -> Option<String>) -> Option<String> {
             .into_iter()
             .find_map(variable)
     };
-    let some = || {
+    let generic = || {
         variable("CI")
             .filter(|value| value != "false")
             .map(|_| "CI".to_owned())
     };
-    github().or_else(named).or_else(some)
+    github().or_else(named).or_else(generic)
 }
 
 #[cfg(test)]

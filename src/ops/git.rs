@@ -1,1 +1,135 @@
-//! Operations for git.
+//! Queries git for the declaration's branch and commit, and for the relation between two commits.
+
+mod repository;
+
+pub(crate) use repository::{GitRepository, has_replaced_content};
+
+use std::process::Command;
+use std::time::Duration;
+
+use camino::Utf8Path;
+use jiff::Timestamp;
+
+use super::child;
+use crate::push::Kinship;
+use crate::store::GitCommit;
+
+/// After this time a push continues without git information.
+const TIMEOUT: Duration = Duration::from_secs(2);
+const MAX_OUTPUT_BYTES: u64 = 1024 * 1024;
+
+/// The checked-out branch and commit.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct GitCheckout {
+    /// The branch, or `None` for a detached HEAD.
+    pub branch: Option<String>,
+    /// The commit, and whether the declaration's directory has uncommitted changes.
+    pub commit: GitCommit,
+}
+
+impl std::fmt::Display for GitCheckout {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        if let Some(branch) = &self.branch {
+            write!(f, "{branch}@")?;
+        }
+        f.write_str(&self.commit.short())?;
+        if self.commit.dirty {
+            f.write_str("+changes")?;
+        }
+        Ok(())
+    }
+}
+
+/// The checkout that contains `directory`. `None` outside a repository, before the first commit, or if git fails.
+#[must_use]
+pub fn checkout(directory: &Utf8Path) -> Option<GitCheckout> {
+    let arguments = [
+        "status",
+        "--porcelain=v2",
+        "--branch",
+        "--untracked-files=no",
+        "--",
+        ".",
+    ];
+    parse(&query(directory, &arguments)?)
+}
+
+/// The relation of commit `ours` to `theirs`, or `None` if git cannot determine it, as in a shallow clone.
+#[must_use]
+pub fn commit_relation(directory: &Utf8Path, ours: &str, theirs: &str) -> Option<Kinship> {
+    let revision = format!("{theirs}^{{commit}}");
+    if query(directory, &["cat-file", "-e", &revision]).is_none() {
+        let shallow = query(directory, &["rev-parse", "--is-shallow-repository"])?;
+        let committed = query(directory, &["show", "-s", "--format=%ct", ours, "--"])?;
+        let committed = Timestamp::from_second(committed.trim().parse().ok()?).ok()?;
+        return (shallow.trim() == "false").then_some(Kinship::Unpulled(committed));
+    }
+    let both = format!("{ours}...{theirs}");
+    let counted = query(
+        directory,
+        &["rev-list", "--count", "--left-right", &both, "--"],
+    )?;
+    let (only_ours, only_theirs) = counted.trim().split_once('\t')?;
+    Some(match (only_ours, only_theirs) {
+        (_, "0") => Kinship::Newer,
+        ("0", _) => Kinship::Older,
+        _ => Kinship::Apart,
+    })
+}
+
+fn query(directory: &Utf8Path, arguments: &[&str]) -> Option<String> {
+    String::from_utf8(run(directory, arguments, TIMEOUT, MAX_OUTPUT_BYTES)?).ok()
+}
+
+fn run(
+    directory: &Utf8Path,
+    arguments: &[&str],
+    timeout: Duration,
+    max_bytes: u64,
+) -> Option<Vec<u8>> {
+    let mut git = Command::new("git");
+    git.args(["-c", "core.fsmonitor=false", "-C", directory.as_str()])
+        .args(arguments)
+        .env("GIT_LITERAL_PATHSPECS", "1")
+        .env("GIT_OPTIONAL_LOCKS", "0");
+    let mut output = child::output(&mut git, timeout, max_bytes, drop).ok()?;
+    Some(std::mem::take(&mut *output))
+}
+
+fn parse(output: &str) -> Option<GitCheckout> {
+    let head = |key| output.lines().find_map(|line| line.strip_prefix(key));
+    let hash = head("# branch.oid ")?;
+    if !(40..=64).contains(&hash.len()) || !hash.bytes().all(|b| b.is_ascii_hexdigit()) {
+        return None; // "(initial)": nothing was committed yet
+    }
+    let branch = head("# branch.head ").filter(|branch| *branch != "(detached)");
+    Some(GitCheckout {
+        branch: branch.map(str::to_owned),
+        commit: GitCommit {
+            hash: hash.to_owned(),
+            dirty: output.lines().any(|line| !line.starts_with('#')),
+        },
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const OID: &str = "41ab2c7f00000000000000000000000000000000";
+
+    #[test]
+    fn a_branch_a_commit_and_changes_are_told() {
+        let describe = |output: &str| parse(output).map(|checkout| checkout.to_string());
+        let clean = format!("# branch.oid {OID}\n# branch.head main\n");
+        assert_eq!(describe(&clean).as_deref(), Some("main@41ab2c7"));
+        let dirty = format!("{clean}1 .M N... 100644 100644 100644 a a mesh.toml\n");
+        assert_eq!(describe(&dirty).as_deref(), Some("main@41ab2c7+changes"));
+        let detached = format!("# branch.oid {OID}\n# branch.head (detached)\n");
+        assert_eq!(describe(&detached).as_deref(), Some("41ab2c7"));
+        assert_eq!(
+            describe("# branch.oid (initial)\n# branch.head main\n"),
+            None
+        );
+    }
+}

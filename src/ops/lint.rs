@@ -1,1 +1,316 @@
-//! Operations for lint.
+//! Lints for declarations that are valid but probably mistaken. None is an error, because each pattern can be intended.
+//!
+//! `grid check` prints all notes. A push prints those of services whose commands failed.
+
+mod bare_name;
+mod missing_file;
+mod not_executable;
+mod private_source;
+mod scripts;
+mod shell_expansion;
+
+pub(crate) use private_source::private_sources;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use camino::Utf8Path;
+
+use crate::compose::templates::{asks_as_a_template, reads_like_one};
+use crate::delivery::CourierSettings;
+use crate::kinds::Provider;
+use crate::mesh::{
+    CourierKind, FileContent, FileDeclaration, FilePath, Loaded, Mesh, SecretSource, Service,
+};
+use crate::ops::text::{list, short_list};
+use crate::words::{Command, NodeName, ServiceName, nearest};
+
+/// Limits the misspelling check, which compares each candidate with every service name.
+const MAX_SPELLING_CHECKS: usize = 16;
+
+const TEMPLATE_EXTENSIONS: [&str; 3] = ["j2", "jinja", "jinja2"];
+
+const SHELL_OPERATORS: [&str; 8] = ["&&", "||", "|", ";", "&", ">", ">>", "<"];
+
+/// Runs every lint and returns one message per finding.
+pub(crate) fn run(directory: &Utf8Path, loaded: &Loaded) -> Vec<String> {
+    let mesh = &loaded.mesh;
+    let mut notes = Vec::new();
+    for (file, nodes) in missing_ssh_keys(directory, mesh) {
+        // The push may run on another host that has the key.
+        notes.push(format!(
+            "`identity` of {}: {file} does not exist, so a push from this host needs another SSH key",
+            list(nodes)
+        ));
+    }
+    notes.extend(shell_syntax(&secret_commands(mesh)));
+    let services = mesh.services.values();
+    notes.extend(
+        services
+            .flat_map(|service| lint_service(directory, service))
+            .flatten(),
+    );
+    notes.extend(private_sources(directory, mesh));
+    let misspelt = misspelt(loaded);
+    notes.extend(unassigned(mesh, &misspelt));
+    notes.extend(misspelt.into_values());
+    notes
+}
+
+/// The notes on a service's commands and files, grouped by lint.
+fn lint_service(directory: &Utf8Path, service: &Service) -> [Vec<String>; 7] {
+    [
+        not_rendered(service),
+        templated_commands(service),
+        shell_syntax(&commands(service)),
+        missing_file::run(service),
+        bare_name::run(service),
+        not_executable::run(service),
+        scripts::run(directory, service).into_iter().collect(),
+    ]
+}
+
+/// One line per lint for these services: its first note, and the number of further ones.
+pub(crate) fn summarize<'a>(
+    directory: &Utf8Path,
+    services: impl Iterator<Item = &'a Service>,
+) -> Vec<String> {
+    let mut by_lint: BTreeMap<usize, BTreeSet<String>> = BTreeMap::new();
+    for service in services {
+        for (lint, notes) in lint_service(directory, service).into_iter().enumerate() {
+            by_lint.entry(lint).or_default().extend(notes);
+        }
+    }
+    let fold = |mut notes: BTreeSet<String>| {
+        let first = notes.pop_first()?;
+        Some(match notes.len() {
+            0 => first,
+            more => format!("{first} (and {more} more; `grid check` lists all)"),
+        })
+    };
+    by_lint.into_values().filter_map(fold).collect()
+}
+
+/// Unassigned services, which a push silently skips, and the consumers that wait for them.
+fn unassigned(mesh: &Mesh, reported: &BTreeMap<&ServiceName, String>) -> Vec<String> {
+    if mesh.nodes.is_empty() {
+        return Vec::new();
+    }
+    let mut waiting: BTreeMap<&ServiceName, Vec<&ServiceName>> = BTreeMap::new();
+    for consumer in mesh.services.values().filter(|s| !s.nodes.is_empty()) {
+        for provider in consumer.consumes.keys() {
+            waiting.entry(provider).or_default().push(&consumer.name);
+        }
+    }
+    let unassigned = mesh.services.values().filter(|s| s.nodes.is_empty());
+    let unassigned = unassigned.filter(|service| !reported.contains_key(&service.name));
+    let (waited_for, others): (Vec<_>, Vec<_>) = unassigned
+        .map(|service| &service.name)
+        .partition(|name| waiting.contains_key(name));
+    let mut notes = Vec::new();
+    for provider in waited_for {
+        let consumers = waiting.remove(provider).unwrap_or_default();
+        let wait = if consumers.len() == 1 {
+            "waits"
+        } else {
+            "wait"
+        };
+        notes.push(format!(
+            "{provider} is not assigned to a machine, so {} {wait} for it: run `grid assign {provider} NODE`",
+            list(consumers)
+        ));
+    }
+    match others.as_slice() {
+        [] => {}
+        [one] => notes.push(format!(
+            "{one} is not assigned to a machine: run `grid assign {one} NODE`"
+        )),
+        several => notes.push(format!(
+            "{} are not assigned to a machine: run `grid assign SERVICE NODE`",
+            short_list(several)
+        )),
+    }
+    notes
+}
+
+/// Services declared only by a subtable such as `[[services.NAME.files]]`, with a name close to an assigned service's.
+fn misspelt(loaded: &Loaded) -> BTreeMap<&ServiceName, String> {
+    let services = &loaded.mesh.services;
+    let is_consumed = |name: &ServiceName| {
+        let mut services = services.values();
+        services.any(|service| service.consumes.contains_key(name))
+    };
+    let fragments = services
+        .values()
+        .filter(|service| loaded.headless.contains(&service.name) && is_fragment(service));
+    let assigned = || services.values().filter(|s| !s.nodes.is_empty());
+    let fragments = fragments
+        .filter(|s| !is_consumed(&s.name))
+        .take(MAX_SPELLING_CHECKS);
+    fragments
+        .filter_map(|service| {
+            let name = &service.name;
+            let near = nearest(name.as_str(), assigned().map(|other| other.name.as_str()))?;
+            let text = format!(
+                "{name} is not assigned to a machine and has no consumers: did you mean {near}? Otherwise run `grid \
+                 assign {name} NODE`"
+            );
+            Some((name, text))
+        })
+        .collect()
+}
+
+fn is_fragment(service: &Service) -> bool {
+    service.nodes.is_empty()
+        && service.provides.is_none()
+        && service.consumes.is_empty()
+        && commands(service).is_empty()
+}
+
+/// The base name of a program.
+fn program(argument: &str) -> &str {
+    argument.rsplit('/').next().unwrap_or(argument)
+}
+
+/// Commands that use shell syntax although they run without a shell.
+fn shell_syntax(commands: &[DeclaredCommand<'_>]) -> Vec<String> {
+    let unsplit_command = commands.iter().filter_map(unsplit_command);
+    let expansions = commands.iter().filter_map(shell_expansion::run);
+    unsplit_command.chain(expansions).collect()
+}
+
+/// Detects several arguments in one string, and shell operators.
+fn unsplit_command((key, owner, command): &DeclaredCommand<'_>) -> Option<String> {
+    let words = command.words();
+    let first = words.first().map_or("", String::as_str);
+    // `find -exec` takes `;` as an argument.
+    let finds = words.iter().any(|argument| argument.starts_with("-exec"));
+    let is_operator = |argument: &&String| SHELL_OPERATORS.contains(&argument.as_str()) && !finds;
+    let problem = if first.contains(char::is_whitespace) {
+        format!("uses \"{first}\" as the program name, including the whitespace")
+    } else if let Some(argument) =
+        shell_expansion::literal_arguments(words).find(is_script_with_arguments)
+    {
+        format!("uses \"{argument}\" as one file name, including the whitespace")
+    } else if let Some(argument) = words.iter().find(is_operator) {
+        format!("passes \"{argument}\" to `{first}` as a literal argument")
+    } else {
+        return None;
+    };
+    Some(format!(
+        "`{key}` of {owner} {problem}: commands run without a shell, so write one string per argument or use [\"sh\", \
+         \"-c\", \"…\"]"
+    ))
+}
+
+/// Whether one string holds both a script path and its arguments.
+fn is_script_with_arguments(argument: &&String) -> bool {
+    let (path, _) = argument.split_once(' ').unwrap_or_default();
+    path.starts_with("{release}/") || path.ends_with(".sh")
+}
+
+/// Commands that contain template expressions, which are not rendered.
+fn templated_commands(service: &Service) -> Vec<String> {
+    let commands = commands(service).into_iter();
+    let templated = commands.filter(|(_, _, command)| {
+        command
+            .words()
+            .iter()
+            .any(|argument| asks_as_a_template(argument))
+    });
+    templated.map(|(key, owner, _)| {
+        format!(
+            "`{key}` of {owner} contains a template expression, but commands are not rendered: read the value from a \
+             template in `files`, or credentials from `bindings/`"
+        )
+    })
+    .collect()
+}
+
+/// A command's key, its owner as shown in messages, and the command.
+type DeclaredCommand<'a> = (&'static str, String, &'a Command);
+
+fn secret_commands(mesh: &Mesh) -> Vec<DeclaredCommand<'_>> {
+    let commands = mesh.secrets.iter();
+    commands
+        .filter_map(|(name, secret)| match secret {
+            SecretSource::Command(command) => {
+                Some(("command", format!("[secrets.{name}]"), command))
+            }
+            _ => None,
+        })
+        .collect()
+}
+
+/// A service's commands, including those in `provides`.
+fn commands(service: &Service) -> Vec<DeclaredCommand<'_>> {
+    let own = [
+        ("test", &service.test),
+        ("apply", &service.apply),
+        ("check", &service.check),
+        ("remove", &service.remove),
+    ];
+    let own = own.into_iter();
+    let own = own.filter_map(|(key, command)| Some((key, command.as_ref()?)));
+    let mut all: Vec<_> = own
+        .map(|(key, command)| (key, service.name.to_string(), command))
+        .collect();
+    let provides = service.provides.as_ref();
+    if let Some(Provider::Custom(custom)) = provides.map(|provides| &provides.provider) {
+        let owner = || format!("[services.{}.provides]", service.name);
+        all.push(("load", owner(), &custom.load));
+        all.push(("check", owner(), &custom.check));
+    }
+    all
+}
+
+/// Files that look like templates, by content or extension, but are sent unrendered.
+fn not_rendered(service: &Service) -> Vec<String> {
+    let name = &service.name;
+    let note = |file: &FileDeclaration| match &file.content {
+        FileContent::Inline(text) if reads_like_one(text) => Some(format!(
+            "`content` of {} of {name} contains a template expression but is not rendered: move the text to a file \
+             and use `template`",
+            path_text(&file.path)
+        )),
+        FileContent::Source(path)
+            if path
+                .extension()
+                .is_some_and(|end| TEMPLATE_EXTENSIONS.contains(&end)) =>
+        {
+            Some(format!(
+                "`source = \"{path}\"` of {name} is not rendered: use `template = \"{path}\"` to render it"
+            ))
+        }
+        FileContent::Inline(_) | FileContent::Source(_) | FileContent::Template(_) => None,
+    };
+    service.files.iter().filter_map(note).collect()
+}
+
+fn path_text(path: &FilePath) -> &str {
+    match path {
+        FilePath::Release(path) => path.as_str(),
+        FilePath::Absolute(path) => path.as_str(),
+    }
+}
+
+/// The SSH key files that are missing on the controller, with the machines that use each.
+fn missing_ssh_keys<'a>(
+    directory: &Utf8Path,
+    mesh: &'a Mesh,
+) -> BTreeMap<String, BTreeSet<&'a NodeName>> {
+    let settings = CourierSettings::new(directory.to_owned());
+    let mut missing: BTreeMap<String, BTreeSet<&NodeName>> = BTreeMap::new();
+    for node in mesh.nodes.values() {
+        if matches!(node.courier, CourierKind::Ssh | CourierKind::Openssh)
+            && let Some(file) = settings.identity_of(node)
+            && !file.exists()
+        {
+            let path_text = file.strip_prefix(".").unwrap_or(&file).display();
+            missing
+                .entry(path_text.to_string())
+                .or_default()
+                .insert(&node.name);
+        }
+    }
+    missing
+}

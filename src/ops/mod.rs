@@ -1,6 +1,7 @@
 //! Operations behind the commands: they read the store, git and source files, and return results without printing.
 
 pub(crate) mod accounts;
+mod child;
 pub(crate) mod forget;
 pub(crate) mod git;
 pub(crate) mod lint;
@@ -8,3 +9,4 @@ pub(crate) mod push;
 pub(crate) mod sources;
 pub(crate) mod status;
 pub(crate) mod store;
+pub(crate) mod text;

@@ -1,1 +1,302 @@
-//! Operations for sources.
+//! Reads templates, files and secrets on the controller.
+//!
+//! Each source is read once per push, so all machines are composed from the same bytes. If a large file changes after
+//! it is hashed, sending it fails with an error that names it. Secret values never appear in errors, and commands do
+//! not inherit `$GRID_IDENTITY`.
+
+mod age_header;
+mod secret;
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::Read as _;
+use std::sync::{Arc, Mutex, PoisonError};
+
+pub(crate) use age_header::EncryptionProblem;
+use camino::{Utf8Path, Utf8PathBuf};
+use zeroize::Zeroizing;
+
+use crate::compose::render::STORED_AT_MOST;
+use crate::compose::sources::{SourceError, SourceFile, Sources, leads_out};
+use crate::mesh::SecretSource;
+use crate::store::{Identity, IdentityError};
+use crate::words::{Digest, Secret, SecretName};
+
+const MAX_TEMPLATE_BYTES: u64 = 4 * 1024 * 1024;
+
+/// Loads the identity. Called only when an age file needs it.
+pub type FindIdentity = Box<dyn Fn() -> Result<Identity, IdentityError> + Send + Sync>;
+
+/// Receives a secret's name and each unsanitized line of its command's standard error.
+pub type StderrHandler = Arc<dyn Fn(&SecretName, &str) + Send + Sync>;
+
+/// Sources resolved relative to a declaration's directory.
+pub struct FsSources {
+    directory: Utf8PathBuf,
+    secrets: BTreeMap<SecretName, SecretSource>,
+    identity: FindIdentity,
+    /// Supplies a specific hint when the identity fails to load.
+    pub(crate) identity_hint: fn(&IdentityError) -> Option<String>,
+    /// The public keys of the store's recipients.
+    sealed_for: Vec<String>,
+    on_stderr: StderrHandler,
+    cache: Mutex<Cache>,
+}
+
+#[derive(Default)]
+struct Cache {
+    templates: BTreeMap<Utf8PathBuf, Result<String, SourceError>>,
+    files: BTreeMap<Utf8PathBuf, Result<SourceFile, SourceError>>,
+    secrets: BTreeMap<SecretName, Result<Secret, SourceError>>,
+}
+
+impl std::fmt::Debug for FsSources {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "FsSources({})", self.directory)
+    }
+}
+
+impl FsSources {
+    /// The sources of the declaration in `directory`.
+    #[must_use]
+    pub fn new(
+        directory: Utf8PathBuf,
+        secrets: BTreeMap<SecretName, SecretSource>,
+        identity: FindIdentity,
+    ) -> Self {
+        Self {
+            directory,
+            secrets,
+            identity,
+            identity_hint: |_| None,
+            sealed_for: Vec::new(),
+            on_stderr: Arc::new(|_, _| ()),
+            cache: Mutex::new(Cache::default()),
+        }
+    }
+
+    /// Sets the handler for the standard error of secret commands.
+    #[must_use]
+    pub fn heard_by(mut self, on_stderr: StderrHandler) -> Self {
+        self.on_stderr = on_stderr;
+        self
+    }
+
+    /// Sets the public keys of the store's recipients, so that suggested `age` commands include all of them.
+    #[must_use]
+    pub fn sealed_for(mut self, keys: Vec<String>) -> Self {
+        self.sealed_for = keys;
+        self
+    }
+
+    fn open(&self, path: &Utf8Path) -> Result<(File, u64), SourceError> {
+        let error = |why: String| SourceError {
+            what: path.to_string(),
+            why,
+            remedy: None,
+        };
+        let full = self.directory.join(path);
+        // Check first, because opening a FIFO would block.
+        let metadata = std::fs::metadata(&full).map_err(|e| error(e.to_string()))?;
+        if !metadata.is_file() {
+            return Err(error("not a regular file".to_owned()));
+        }
+        let file = File::open(&full).map_err(|e| error(e.to_string()))?;
+        Ok((file, metadata.len()))
+    }
+
+    fn read_at_most(&self, path: &Utf8Path, max: u64) -> Result<Zeroizing<Vec<u8>>, SourceError> {
+        let error = |why: String| SourceError {
+            what: path.to_string(),
+            why,
+            remedy: None,
+        };
+        let (file, size) = self.open(path)?;
+        let too_large = || error(format!("file exceeds the limit of {max} bytes"));
+        if size > max {
+            return Err(too_large());
+        }
+        let mut bytes = Zeroizing::new(Vec::with_capacity(
+            usize::try_from(size).unwrap_or(0).saturating_add(2),
+        ));
+        file.take(max.saturating_add(1))
+            .read_to_end(&mut bytes)
+            .map_err(|e| error(e.to_string()))?;
+        if u64::try_from(bytes.len()).is_ok_and(|len| len > max) {
+            return Err(too_large());
+        }
+        Ok(bytes)
+    }
+
+    fn read_template(&self, path: &Utf8Path) -> Result<String, SourceError> {
+        let bytes = self.read_at_most(path, MAX_TEMPLATE_BYTES)?;
+        String::from_utf8(bytes.to_vec()).map_err(|_| SourceError {
+            what: path.to_string(),
+            why: "template is not valid UTF-8".to_owned(),
+            remedy: None,
+        })
+    }
+
+    fn read_file(&self, path: &Utf8Path) -> Result<SourceFile, SourceError> {
+        let (mut file, size) = self.open(path)?;
+        if size <= STORED_AT_MOST {
+            let bytes = self.read_at_most(path, STORED_AT_MOST)?;
+            return Ok(SourceFile {
+                digest: Digest::of(&bytes),
+                size: u64::try_from(bytes.len()).unwrap_or(u64::MAX),
+                bytes: Some(Arc::new(bytes)),
+            });
+        }
+        let (digest, size) = Digest::of_reader(&mut file).map_err(|e| SourceError {
+            what: path.to_string(),
+            why: e.to_string(),
+            remedy: None,
+        })?;
+        Ok(SourceFile {
+            digest,
+            size,
+            bytes: None,
+        })
+    }
+}
+
+fn cached<K: Ord + Clone, V: Clone>(
+    cache: &mut BTreeMap<K, V>,
+    key: &K,
+    make: impl FnOnce() -> V,
+) -> V {
+    if let Some(value) = cache.get(key) {
+        return value.clone();
+    }
+    let value = make();
+    cache.insert(key.clone(), value.clone());
+    value
+}
+
+impl Sources for FsSources {
+    fn template(&self, path: &Utf8Path) -> Result<String, SourceError> {
+        let mut cache = self.cache.lock().unwrap_or_else(PoisonError::into_inner);
+        cached(&mut cache.templates, &path.to_owned(), || {
+            self.read_template(path)
+        })
+    }
+
+    fn included(&self, path: &Utf8Path) -> Result<String, SourceError> {
+        let refused = || SourceError {
+            what: path.to_string(),
+            why: "templates can only include files below the declaration's directory".to_owned(),
+            remedy: None,
+        };
+        let error = |e: std::io::Error| SourceError {
+            what: path.to_string(),
+            why: e.to_string(),
+            remedy: None,
+        };
+        if leads_out(path) {
+            return Err(refused());
+        }
+        // A symbolic link could also escape the directory.
+        let directory = self.directory.canonicalize_utf8().map_err(error)?;
+        let real = directory.join(path).canonicalize_utf8().map_err(error)?;
+        if !real.starts_with(&directory) {
+            return Err(refused());
+        }
+        self.template(path)
+    }
+
+    fn file(&self, path: &Utf8Path) -> Result<SourceFile, SourceError> {
+        let mut cache = self.cache.lock().unwrap_or_else(PoisonError::into_inner);
+        cached(&mut cache.files, &path.to_owned(), || self.read_file(path))
+    }
+
+    fn place(&self, path: &Utf8Path) -> Utf8PathBuf {
+        self.directory.join(path)
+    }
+
+    fn secret(&self, name: &SecretName) -> Result<Secret, SourceError> {
+        let mut cache = self.cache.lock().unwrap_or_else(PoisonError::into_inner);
+        cached(&mut cache.secrets, name, || self.read_secret(name))
+    }
+
+    fn told_secrets(&self) -> Vec<Secret> {
+        let cache = self.cache.lock().unwrap_or_else(PoisonError::into_inner);
+        cache.secrets.values().flatten().cloned().collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Sources in a directory, without an identity.
+    pub(crate) fn sources(
+        directory: &std::path::Path,
+        secrets: &[(&str, SecretSource)],
+    ) -> FsSources {
+        let directory = Utf8PathBuf::from_path_buf(directory.to_owned()).unwrap();
+        let secrets = secrets
+            .iter()
+            .map(|(name, source)| (SecretName::new(name).unwrap(), source.clone()))
+            .collect();
+        FsSources::new(directory, secrets, Box::new(|| Err(IdentityError::NoHome)))
+    }
+
+    #[test]
+    fn a_source_is_read_once_whatever_happens_to_it_meanwhile() {
+        let dir = tempfile::tempdir().unwrap();
+        std::fs::write(dir.path().join("a"), "one").unwrap();
+        let sources = sources(dir.path(), &[]);
+        let first = sources.file("a".into()).unwrap();
+        std::fs::write(dir.path().join("a"), "two").unwrap();
+        let again = sources.file("a".into()).unwrap();
+        assert_eq!(first.digest, again.digest);
+        assert_eq!(again.bytes.unwrap().as_slice(), b"one");
+        assert_eq!(sources.template("a".into()).unwrap(), "two");
+    }
+
+    #[test]
+    fn a_large_file_is_hashed_and_not_held() {
+        let dir = tempfile::tempdir().unwrap();
+        let bytes = vec![7; 64 * 1024 + 1];
+        std::fs::write(dir.path().join("large"), &bytes).unwrap();
+        let file = sources(dir.path(), &[]).file("large".into()).unwrap();
+        assert_eq!((file.digest, file.size), (Digest::of(&bytes), 65_537));
+        assert!(file.bytes.is_none());
+    }
+
+    #[test]
+    fn a_template_includes_only_what_lies_below_the_declaration() {
+        let dir = tempfile::tempdir().unwrap();
+        let mesh = dir.path().join("mesh");
+        std::fs::create_dir_all(mesh.join("parts")).unwrap();
+        std::fs::write(dir.path().join("secret"), "hunter2").unwrap();
+        std::fs::write(mesh.join("parts/a"), "a").unwrap();
+        std::os::unix::fs::symlink("../secret", mesh.join("link")).unwrap();
+        std::os::unix::fs::symlink("parts", mesh.join("inside")).unwrap();
+        let sources = sources(&mesh, &[]);
+        assert_eq!(sources.included("parts/a".into()).unwrap(), "a");
+        assert_eq!(sources.included("inside/a".into()).unwrap(), "a");
+        let absolute = dir.path().join("secret").to_str().unwrap().to_owned();
+        for invalid in ["../secret", "parts/../../secret", "link", &absolute] {
+            let error = sources.included(invalid.into()).unwrap_err();
+            assert!(error.why.contains("below the declaration"), "{error}");
+        }
+    }
+
+    #[test]
+    fn what_is_not_a_file_is_named() {
+        let dir = tempfile::tempdir().unwrap();
+        let sources = sources(dir.path(), &[]);
+        assert!(
+            sources
+                .file("absent".into())
+                .unwrap_err()
+                .to_string()
+                .starts_with("absent: ")
+        );
+        std::fs::create_dir(dir.path().join("folder")).unwrap();
+        insta::assert_snapshot!(sources.file("folder".into()).unwrap_err(), @"folder: it is not a regular file");
+        std::fs::write(dir.path().join("bytes"), [0xff]).unwrap();
+        insta::assert_snapshot!(sources.template("bytes".into()).unwrap_err(), @"bytes: a template is UTF-8 text, and this is not");
+    }
+}

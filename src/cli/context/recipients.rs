@@ -6,33 +6,33 @@ use crate::cli::ui::Line;
 use crate::mesh::{Mesh, Recipient};
 use crate::store::State;
 
-fn names(people: &[Recipient]) -> String {
-    list(people.iter().map(|one| one.name.trim()))
+fn names(recipients: &[Recipient]) -> String {
+    list(recipients.iter().map(|one| one.name.trim()))
 }
 
 /// Reports removed recipients and how to rotate the secrets that they may still know.
-pub(super) fn taken_out(people: &[Recipient], mesh: &Mesh, state: &State) -> String {
-    let names = names(people);
-    let mut ends = Vec::new();
+pub(super) fn taken_out(recipients: &[Recipient], mesh: &Mesh, state: &State) -> String {
+    let names = names(recipients);
+    let mut steps = Vec::new();
     if !state.provisions.is_empty() {
-        ends.push("run `grid rotate --all` and push to rotate the accounts".to_owned());
+        steps.push("run `grid rotate --all` and push to rotate the accounts".to_owned());
     }
     if state.identities.authorities().newest().is_some() {
-        ends.push(
+        steps.push(
             "run `grid rotate --ca` and push to rotate the CA and site identities".to_owned(),
         );
     }
     if !mesh.secrets.is_empty() {
-        ends.push("rotate the values in `[secrets]` at their source".to_owned());
+        steps.push("rotate the values in `[secrets]` at their source".to_owned());
     }
-    let ends = if ends.is_empty() {
+    let steps = if steps.is_empty() {
         String::new()
     } else {
-        format!(": {}", ends.join("; "))
+        format!(": {}", steps.join("; "))
     };
     format!(
         "{names} can no longer decrypt the store, which was re-encrypted with a new key, but may know its secrets \
-         and can still decrypt older copies{ends}"
+         and can still decrypt older copies{steps}"
     )
 }
 
@@ -44,16 +44,16 @@ pub(in crate::cli) fn note(context: &mut Context, reading: &Reading) {
     }
 }
 
-fn to_be_taken_out(people: &[Recipient]) -> String {
+fn to_be_taken_out(recipients: &[Recipient]) -> String {
     format!(
         "{} can still decrypt the store without being in `recipients` in mesh.toml: the next push revokes that \
          access",
-        names(people)
+        names(recipients)
     )
 }
 
 /// Warns a writer whose key is not declared.
-pub(super) fn not_named(identity: &str) -> String {
+pub(super) fn undeclared_writer(identity: &str) -> String {
     format!(
         "your identity, {identity}, is not in `recipients` in mesh.toml and loses access when another operator \
          writes to the store"

@@ -18,7 +18,7 @@ const PROMPT_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The source of the operator's identity. Clones share one cache.
 #[derive(Clone)]
-pub(super) struct IdentityLoader {
+pub(crate) struct IdentityLoader {
     /// A path or the key text. `None` selects the default file.
     given: Option<Arc<Zeroizing<String>>>,
     terminal: Option<Arc<dyn AskPassphrase>>,

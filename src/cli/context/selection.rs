@@ -13,10 +13,10 @@ use crate::store::Store as _;
 use crate::words::NodeName;
 
 /// The commands that accept several machine arguments.
-const TAKE_SEVERAL: [&str; 4] = ["push", "status", "assign", "diff"];
+const MULTI_NODE_COMMANDS: [&str; 4] = ["push", "status", "assign", "diff"];
 
 /// Whether a name or tag is `all` or a glob, neither of which is supported.
-fn means_all(name: &str) -> bool {
+fn is_wildcard(name: &str) -> bool {
     name == "all" || name.contains(['*', '?', '['])
 }
 
@@ -28,7 +28,7 @@ impl Context {
     /// error.
     pub fn choose(
         &self,
-        folder: &Utf8Path,
+        directory: &Utf8Path,
         mesh: &Mesh,
         texts: &[String],
     ) -> Result<BTreeSet<NodeName>, CommandError> {
@@ -42,16 +42,16 @@ impl Context {
         select(mesh, &selectors).map_err(|error| {
             let hint = match &error {
                 SelectError::UnknownNode { name, nearest } => {
-                    if let Some(error) = self.undeclared(folder, name) {
+                    if let Some(error) = self.undeclared(directory, name) {
                         return error;
                     }
-                    self.instead_of(mesh, name, nearest.is_some())
+                    self.unknown_node_hint(mesh, name, nearest.is_some())
                 }
                 SelectError::UnknownTag { tag, .. } if tag.contains(',') => {
-                    Some(self.apart(mesh, &format!("@{tag}")))
+                    Some(self.comma_hint(mesh, &format!("@{tag}")))
                 }
-                SelectError::UnknownTag { tag, .. } if means_all(tag) => {
-                    Some(self.all_or_some(&format!("@{tag}")))
+                SelectError::UnknownTag { tag, .. } if is_wildcard(tag) => {
+                    Some(self.wildcard_hint(&format!("@{tag}")))
                 }
                 SelectError::UnknownTag {
                     nearest: Some(_), ..
@@ -70,7 +70,7 @@ impl Context {
         })
     }
 
-    fn instead_of(&self, mesh: &Mesh, name: &str, has_suggestion: bool) -> Option<String> {
+    fn unknown_node_hint(&self, mesh: &Mesh, name: &str, has_suggestion: bool) -> Option<String> {
         if name.contains('/') {
             return Some(
                 "machine names cannot contain \"/\"; to list PROVIDER/CONSUMER accounts, run `grid provisions`"
@@ -81,10 +81,10 @@ impl Context {
             return Some(wait);
         }
         if !mesh.nodes.is_empty() && name.contains(',') {
-            return Some(self.apart(mesh, name));
+            return Some(self.comma_hint(mesh, name));
         }
-        if !mesh.nodes.is_empty() && means_all(name) {
-            return Some(self.all_or_some(name));
+        if !mesh.nodes.is_empty() && is_wildcard(name) {
+            return Some(self.wildcard_hint(name));
         }
         if let Some(service) = mesh.services.get(name) {
             if service.nodes.is_empty() {
@@ -93,49 +93,55 @@ impl Context {
                     format!("{name} is an unassigned service: assign it, for example with `grid assign {name} {node}`")
                 }));
             }
-            let most = match self.is_typed(name, &TAKE_SEVERAL) {
+            let max = match self.command_is(name, &MULTI_NODE_COMMANDS) {
                 true => usize::MAX,
                 false => 1,
             };
-            let nodes = service.nodes.iter().take(most).map(ToString::to_string);
+            let nodes = service.nodes.iter().take(max).map(ToString::to_string);
             let nodes = nodes.collect::<Vec<String>>().join(" ");
             return Some(format!(
                 "{name} is a service on {}: run {}",
                 some_of(&service.nodes),
-                self.typed_with(name, &nodes)
+                self.corrected_command(name, &nodes)
             ));
         }
         if mesh.nodes.is_empty() {
             return Some(phrases::NO_MACHINES.to_owned());
         }
         (!has_suggestion).then(|| {
-            let there = format!("declared machines: {}", some_of(mesh.nodes.keys()));
+            let declared = format!("declared machines: {}", some_of(mesh.nodes.keys()));
             match NodeName::new(name) {
                 Ok(name) => {
-                    format!("{there}; to declare a new one, add `[nodes.{name}]` to mesh.toml")
+                    format!("{declared}; to declare a new one, add `[nodes.{name}]` to mesh.toml")
                 }
-                Err(wrong) => format!("{wrong}; {there}"),
+                Err(invalid) => format!("{invalid}; {declared}"),
             }
         })
     }
 
     /// The command line with the argument `name` replaced by `names`.
-    fn typed_with(&self, name: &str, names: &str) -> String {
+    fn corrected_command(&self, name: &str, names: &str) -> String {
         let words = self.typed.split(' ');
-        let words = words.map(|word| if word == name { names } else { word });
+        let words = words.map(|argument| if argument == name { names } else { argument });
         format!("`grid {}`", words.collect::<Vec<_>>().join(" "))
     }
 
     /// Whether one of `commands` precedes the argument `name`.
-    fn is_typed(&self, name: &str, commands: &[&str]) -> bool {
-        let mut before = self.typed.split(' ').take_while(|word| *word != name);
-        before.any(|word| commands.contains(&word))
+    fn command_is(&self, name: &str, commands: &[&str]) -> bool {
+        let mut before = self
+            .typed
+            .split(' ')
+            .take_while(|argument| *argument != name);
+        before.any(|argument| commands.contains(&argument))
     }
 
-    fn apart(&self, mesh: &Mesh, word: &str) -> String {
-        let names = word.split(',').map(str::trim).filter(|one| !one.is_empty());
+    fn comma_hint(&self, mesh: &Mesh, argument: &str) -> String {
+        let names = argument
+            .split(',')
+            .map(str::trim)
+            .filter(|one| !one.is_empty());
         // `@eu,us` means two tags, unless there is such a machine.
-        let names = names.map(|one| match word.starts_with('@') {
+        let names = names.map(|one| match argument.starts_with('@') {
             true if !one.starts_with('@') && !mesh.nodes.contains_key(one) => format!("@{one}"),
             _ => one.to_owned(),
         });
@@ -143,10 +149,10 @@ impl Context {
         if names.is_empty() {
             return format!("declared machines: {}", some_of(mesh.nodes.keys()));
         }
-        match self.is_typed(word, &TAKE_SEVERAL) {
+        match self.command_is(argument, &MULTI_NODE_COMMANDS) {
             true => format!(
                 "separate names with spaces, not commas: {}",
-                self.typed_with(word, &names.join(" "))
+                self.corrected_command(argument, &names.join(" "))
             ),
             false => format!(
                 "this command takes one name at a time: {}; @TAG selects all machines with a tag",
@@ -155,10 +161,10 @@ impl Context {
         }
     }
 
-    fn all_or_some(&self, name: &str) -> String {
-        let all = if self.is_typed(name, &["push"]) {
+    fn wildcard_hint(&self, name: &str) -> String {
+        let all = if self.command_is(name, &["push"]) {
             "use `grid push --all` for all machines; "
-        } else if self.is_typed(name, &["status", "diff"]) {
+        } else if self.command_is(name, &["status", "diff"]) {
             "omit the name to select all machines; "
         } else {
             ""
@@ -168,8 +174,8 @@ impl Context {
 
     /// The error for a machine that is in the store but no longer declared. Store errors are ignored so that they do
     /// not hide the unknown name.
-    fn undeclared(&self, folder: &Utf8Path, name: &str) -> Option<CommandError> {
-        let mut store = self.open_reading(folder, "read").ok()?;
+    fn undeclared(&self, directory: &Utf8Path, name: &str) -> Option<CommandError> {
+        let mut store = self.open_reading(directory, "read").ok()?;
         let state = store.load().ok()?;
         let machine = state.fleet.get(name)?;
         if !machine.is_known() {

@@ -10,11 +10,11 @@ use crate::mesh::SecretSource;
 use crate::words::SecretName;
 
 /// Enough for several hundred recipients.
-const HEADER_MOST: u64 = 64 * 1024;
+const MAX_HEADER_BYTES: u64 = 64 * 1024;
 
 /// A problem with a secret file's encryption.
 #[derive(Debug)]
-pub(in crate::cli) enum Seal {
+pub(crate) enum EncryptionProblem {
     /// The file is not encrypted with age.
     Missing { why: String, remedy: String },
     /// The file has fewer recipients than the mesh has operators.
@@ -28,30 +28,30 @@ pub(in crate::cli) enum Seal {
 
 impl FsSources {
     /// Checks the header of a secret's file. Returns `None` if it is fine or cannot be read.
-    pub(in crate::cli) fn seal(&self, name: &SecretName) -> Option<Seal> {
+    pub(crate) fn seal(&self, name: &SecretName) -> Option<EncryptionProblem> {
         let Some(SecretSource::AgeFile(path)) = self.secrets.get(name) else {
             return None;
         };
         let bytes = self.header(path)?;
         let own = (self.identity)().ok().map(|identity| identity.public());
         let own = own.as_deref();
-        if let Some((why, remedy)) = self.not_sealed(path, &bytes, own) {
-            return Some(Seal::Missing { why, remedy });
+        if let Some((why, remedy)) = self.not_encrypted(path, &bytes, own) {
+            return Some(EncryptionProblem::Missing { why, remedy });
         }
         let (readers, operators) = (readers(&bytes)?, self.keys(own).len());
-        (readers < operators).then(|| Seal::ForFewer {
+        (readers < operators).then(|| EncryptionProblem::ForFewer {
             path: path.clone(),
             readers,
             operators,
-            remedy: self.to_seal_anew(path, own),
+            remedy: self.reencrypt_hint(path, own),
         })
     }
 
     fn header(&self, path: &Utf8Path) -> Option<zeroize::Zeroizing<Vec<u8>>> {
         let (file, _) = self.open(path).ok()?;
-        let most = usize::try_from(HEADER_MOST).unwrap_or(0);
-        let mut bytes = zeroize::Zeroizing::new(Vec::with_capacity(most));
-        file.take(HEADER_MOST).read_to_end(&mut bytes).ok()?;
+        let max = usize::try_from(MAX_HEADER_BYTES).unwrap_or(0);
+        let mut bytes = zeroize::Zeroizing::new(Vec::with_capacity(max));
+        file.take(MAX_HEADER_BYTES).read_to_end(&mut bytes).ok()?;
         Some(bytes)
     }
 }
@@ -68,10 +68,10 @@ fn readers(bytes: &[u8]) -> Option<usize> {
         let Some(stanza) = line.strip_prefix(b"-> ") else {
             continue;
         };
-        let sort = stanza.split(|byte| *byte == b' ').next()?;
-        if sort == b"X25519" {
+        let kind = stanza.split(|byte| *byte == b' ').next()?;
+        if kind == b"X25519" {
             readers = readers.saturating_add(1);
-        } else if !sort.ends_with(b"-grease") {
+        } else if !kind.ends_with(b"-grease") {
             return None;
         }
     }

@@ -5,19 +5,19 @@ use std::io::Read as _;
 
 use camino::Utf8Path;
 
-use super::{commands, program, shown};
-use crate::cli::quoted;
+use super::{commands, path_text, program};
 use crate::mesh::{FileContent, FileDeclaration, Service};
+use crate::ops::text::quoted;
 
 /// Shells that treat a carriage return as part of the last word on the line.
 const SHELLS: [&str; 5] = ["ash", "bash", "dash", "ksh", "sh"];
-const LOOKED_AT: u64 = 64 * 1024;
+const MAX_SCRIPT_BYTES: u64 = 64 * 1024;
 
-pub(super) fn run(folder: &Utf8Path, service: &Service) -> BTreeSet<String> {
+pub(super) fn run(directory: &Utf8Path, service: &Service) -> BTreeSet<String> {
     let mut notes = BTreeSet::new();
     for (_, _, command) in commands(service) {
         for file in scripts(service, command.words()) {
-            notes.extend(in_script(folder, service, file));
+            notes.extend(lint_script(directory, service, file));
         }
     }
     notes
@@ -29,31 +29,36 @@ fn scripts<'a>(
     words: &'a [String],
 ) -> impl Iterator<Item = &'a FileDeclaration> {
     let before = std::iter::once(None).chain(words.iter().map(Some));
-    let run = words.iter().zip(before).filter(|(word, before)| {
-        let is_of_a_shell = before.is_none_or(|before| SHELLS.contains(&program(before)));
-        is_of_a_shell || word.ends_with(".sh")
+    let run = words.iter().zip(before).filter(|(argument, before)| {
+        let is_script = before.is_none_or(|before| SHELLS.contains(&program(before)));
+        is_script || argument.ends_with(".sh")
     });
-    run.filter_map(|(word, _)| {
-        let folders = ["./", "{release}/"];
-        let below = folders.iter().find_map(|folder| word.strip_prefix(folder));
-        let below = below.unwrap_or(word);
-        service.files.iter().find(|file| shown(&file.path) == below)
+    run.filter_map(|(argument, _)| {
+        let directories = ["./", "{release}/"];
+        let below = directories
+            .iter()
+            .find_map(|directory| argument.strip_prefix(directory));
+        let below = below.unwrap_or(argument);
+        service
+            .files
+            .iter()
+            .find(|file| path_text(&file.path) == below)
     })
 }
 
-fn in_script(folder: &Utf8Path, service: &Service, file: &FileDeclaration) -> Vec<String> {
-    let (what, text, instead) = match &file.content {
+fn lint_script(directory: &Utf8Path, service: &Service, file: &FileDeclaration) -> Vec<String> {
+    let (what, text, hint) = match &file.content {
         FileContent::Template(path) | FileContent::Source(path) => {
-            let path = folder.join(path);
+            let path = directory.join(path);
             let path = path.strip_prefix(".").unwrap_or(&path);
-            let mended = format!(
+            let fix = format!(
                 "convert them with `sed -i 's/\\r$//' {}`",
                 quoted(path.as_str())
             );
-            (path.to_string(), begin_of(path), mended)
+            (path.to_string(), read_prefix(path), fix)
         }
         FileContent::Inline(text) => (
-            format!("`content` of {} of {}", shown(&file.path), service.name),
+            format!("`content` of {} of {}", path_text(&file.path), service.name),
             text.clone(),
             "save the declaration with Unix line endings".to_owned(),
         ),
@@ -61,7 +66,7 @@ fn in_script(folder: &Utf8Path, service: &Service, file: &FileDeclaration) -> Ve
     let mut notes = Vec::new();
     if text.contains("\r\n") {
         notes.push(format!(
-            "{what} has Windows line endings (CRLF), which break shell scripts: {instead}"
+            "{what} has Windows line endings (CRLF), which break shell scripts: {hint}"
         ));
     }
     if text.contains("{release}") {
@@ -74,11 +79,11 @@ fn in_script(folder: &Utf8Path, service: &Service, file: &FileDeclaration) -> Ve
 }
 
 /// Reads the start of a regular file; other kinds could block. Read errors are reported elsewhere.
-fn begin_of(path: &Utf8Path) -> String {
+fn read_prefix(path: &Utf8Path) -> String {
     let mut text = Vec::new();
     let file = path.is_file().then(|| std::fs::File::open(path).ok());
     if let Some(file) = file.flatten() {
-        let _ = file.take(LOOKED_AT).read_to_end(&mut text);
+        let _ = file.take(MAX_SCRIPT_BYTES).read_to_end(&mut text);
     }
     String::from_utf8_lossy(&text).into_owned()
 }

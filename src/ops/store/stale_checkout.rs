@@ -6,31 +6,30 @@ use camino::Utf8Path;
 use jiff::Timestamp;
 
 use super::Writing;
-use crate::cli::exit::CommandError;
-use crate::cli::git::{self, GitPlace, GitRepository};
 use crate::mesh::{FileContent, Loaded, SecretSource, this_version};
+use crate::ops::git::{self, GitCheckout, GitRepository};
 use crate::push::{Kinship, Origin, Superseded, compare_checkout, superseded, superseded_copy};
-use crate::store::{SledStore, Store as _};
+use crate::store::{SledStore, Store as _, StoreError};
 
 /// The number of journal entries searched for earlier pushes.
-pub(in crate::cli) const JOURNAL_READ: usize = 1000;
+pub(crate) const MAX_JOURNAL_ENTRIES: usize = 1000;
 /// The last push is usually among this many entries.
-const LATELY: usize = 8;
+const RECENT_ENTRIES: usize = 8;
 
-/// Reports how the last push superseded the declaration in `folder`, if it did.
+/// Reports how the last push superseded the declaration in `directory`, if it did.
 ///
 /// # Errors
 /// Fails if the journal cannot be read.
-pub(in crate::cli) fn superseded_by(
-    folder: &Utf8Path,
+pub(crate) fn superseded_by(
+    directory: &Utf8Path,
     loaded: &Loaded,
-    git: Option<&GitPlace>,
+    git: Option<&GitCheckout>,
     store: &mut SledStore,
-) -> Result<Option<Superseded>, CommandError> {
-    let lately = store.journal(LATELY)?;
-    let mut pushes = lately.iter().rev().map(|record| &record.entry);
+) -> Result<Option<Superseded>, StoreError> {
+    let recent = store.journal(RECENT_ENTRIES)?;
+    let mut pushes = recent.iter().rev().map(|record| &record.entry);
     let last = pushes.find(|entry| entry.push.is_some());
-    let commit = git.map(|place| place.commit.clone());
+    let commit = git.map(|checkout| checkout.commit.clone());
     let version = this_version();
     if last.is_some_and(|last| {
         last.declaration == Some(loaded.digest)
@@ -42,10 +41,10 @@ pub(in crate::cli) fn superseded_by(
     let ours = Origin {
         declaration: loaded.digest,
         commit,
-        edited: edited(folder, loaded),
+        edited: edited(directory, loaded),
         version,
     };
-    let journal = store.journal(JOURNAL_READ)?;
+    let journal = store.journal(MAX_JOURNAL_ENTRIES)?;
     let mut entries = journal.iter().rev().map(|record| &record.entry);
     let Some(last) = entries.find(|entry| entry.push.is_some()) else {
         return Ok(None);
@@ -59,28 +58,28 @@ pub(in crate::cli) fn superseded_by(
     if git.is_none()
         && saved
             .as_ref()
-            .is_some_and(|saved| git::has_replaced_content(folder, saved))
+            .is_some_and(|saved| git::has_replaced_content(directory, saved))
     {
         return Ok(superseded_copy(last));
     }
-    let kinship = |theirs: &str| {
+    let relation = |theirs: &str| {
         let ours = &ours.commit.as_ref()?.hash;
-        let ancestry = git::kinship(folder, ours, theirs);
+        let ancestry = git::commit_relation(directory, ours, theirs);
         if matches!(ancestry, Some(Kinship::Newer | Kinship::Older)) {
             return ancestry;
         }
-        let compared = GitRepository::containing(folder).and_then(|repository| {
+        let compared = GitRepository::containing(directory).and_then(|repository| {
             let record = saved.or_else(|| repository.record(theirs, &inputs(loaded)));
             compare_checkout(&repository, ours, theirs, record.as_ref())
         });
         compared.or(ancestry)
     };
-    Ok(superseded(&journal, &ours, kinship))
+    Ok(superseded(&journal, &ours, relation))
 }
 
 /// Saves a summary of the commit being pushed, for later comparison with other checkouts.
-pub(in crate::cli) fn record_checkout(writing: &mut Writing) -> Result<(), CommandError> {
-    let Some(GitPlace { commit, .. }) = &writing.git else {
+pub(crate) fn record_checkout(writing: &mut Writing) -> Result<(), StoreError> {
+    let Some(GitCheckout { commit, .. }) = &writing.git else {
         return Ok(());
     };
     if writing
@@ -125,23 +124,11 @@ fn inputs(loaded: &Loaded) -> BTreeSet<&Utf8Path> {
     paths
 }
 
-/// The hint for a superseded declaration.
-pub(in crate::cli) fn newer_one(found: &Superseded) -> &'static str {
-    match found {
-        Superseded::Commit { .. } => "check out the newer commit and push again",
-        Superseded::Unpulled { .. } => "run `git pull` and push again",
-        Superseded::Declaration { .. } => {
-            "push the newer declaration (`grid history` shows who pushed it and from where)"
-        }
-        Superseded::Version { .. } => "upgrade grid and push again",
-    }
-}
-
 /// The last time that a declaration file was modified, added or removed.
-fn edited(folder: &Utf8Path, loaded: &Loaded) -> Option<Timestamp> {
-    let files = loaded.files.iter().map(|file| folder.join(file));
-    let folders = [folder.to_owned(), folder.join("mesh.d")];
-    let written = files.chain(folders).filter_map(|path| {
+fn edited(directory: &Utf8Path, loaded: &Loaded) -> Option<Timestamp> {
+    let files = loaded.files.iter().map(|file| directory.join(file));
+    let directories = [directory.to_owned(), directory.join("mesh.d")];
+    let written = files.chain(directories).filter_map(|path| {
         let written = path.metadata().ok()?.modified().ok()?;
         Timestamp::try_from(written).ok()
     });

@@ -9,12 +9,12 @@ use crate::words::NodeName;
 
 /// The machines being sent to, and the record of the most recently acquired lock.
 #[derive(Debug, Clone, Default)]
-pub(in crate::cli) struct UnderWay {
+pub(in crate::cli) struct InProgress {
     machines: Arc<Mutex<BTreeSet<NodeName>>>,
     lock: Arc<Mutex<Option<LockRecord>>>,
 }
 
-impl UnderWay {
+impl InProgress {
     /// Records the start of a send.
     pub fn begins(&self, node: &NodeName) {
         self.all().insert(node.clone());
@@ -25,13 +25,13 @@ impl UnderWay {
         self.all().remove(node);
     }
 
-    pub(super) fn locks(&self, lock: &MeshLock) {
+    pub(super) fn track_lock(&self, lock: &MeshLock) {
         // On failure, the only effect is that the next command reports a forced exit as a crash.
         *self.record() = LockRecord::of(lock).ok();
     }
 
     /// Keeps the next command from reporting this exit as a crash.
-    pub(super) fn leave_in_order(&self) {
+    pub(super) fn clear_lock_record(&self) {
         if let Some(record) = &mut *self.record() {
             record.clear();
         }
@@ -42,13 +42,13 @@ impl UnderWay {
     }
 
     /// Describes the machines that exiting now leaves uncertain.
-    pub(super) fn left(&self) -> String {
+    pub(super) fn exit_message(&self) -> String {
         let nodes = self.all();
-        let asks = "run `grid push --behind` to resume";
+        let hint = "run `grid push --behind` to resume";
         match nodes.len() {
-            0 => format!("no send was in progress; {asks}"),
+            0 => format!("no send was in progress; {hint}"),
             _ => format!(
-                "sending was interrupted, so the state of {} is unknown until the next push; {asks}",
+                "sending was interrupted, so the state of {} is unknown until the next push; {hint}",
                 phrases::list(&*nodes)
             ),
         }

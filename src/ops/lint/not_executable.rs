@@ -5,20 +5,21 @@ use crate::mesh::{FileDeclaration, FileMode, FilePath, Service};
 use crate::words::interpreter_of;
 
 /// The default mode of a file without secrets.
-const MODE: u16 = 0o644;
+const DEFAULT_MODE: u16 = 0o644;
 
 pub(super) fn run(service: &Service) -> Vec<String> {
     let mut notes = Vec::new();
-    for (key, of, command) in commands(service) {
+    for (key, owner, command) in commands(service) {
         let Some(program) = command.words().first() else {
             continue;
         };
-        let mode = file(service, program).map(|file| file.mode.map_or(MODE, FileMode::bits));
+        let mode =
+            file(service, program).map(|file| file.mode.map_or(DEFAULT_MODE, FileMode::bits));
         if let Some(mode) = mode.filter(|mode| mode & 0o111 == 0) {
             // Add an execute bit for each read bit.
             let runs = mode | ((mode & 0o444) >> 2);
             notes.push(format!(
-                "`{key}` of {of} runs {program}, but the file is not executable: run it with `{}`, or set `mode = \
+                "`{key}` of {owner} runs {program}, but the file is not executable: run it with `{}`, or set `mode = \
                  \"{runs:04o}\"`",
                 interpreter_of(program)
             ));
@@ -31,7 +32,7 @@ pub(super) fn run(service: &Service) -> Vec<String> {
 fn file<'a>(service: &'a Service, program: &str) -> Option<&'a FileDeclaration> {
     let below = ["./", "{release}/"]
         .iter()
-        .find_map(|folder| program.strip_prefix(folder));
+        .find_map(|directory| program.strip_prefix(directory));
     service.files.iter().find(|file| match &file.path {
         FilePath::Release(path) => below == Some(path.as_str()),
         FilePath::Absolute(path) => program == path.as_str(),

@@ -6,7 +6,7 @@ use crate::words::interpreter_of;
 
 pub(super) fn run(service: &Service) -> Vec<String> {
     let mut notes = Vec::new();
-    for (key, of, command) in commands(service) {
+    for (key, owner, command) in commands(service) {
         let program = command.words().first().map_or("", String::as_str);
         let mut files = service.files.iter();
         let file = files
@@ -19,7 +19,7 @@ pub(super) fn run(service: &Service) -> Vec<String> {
             _ => String::new(),
         };
         notes.push(format!(
-            "`{key}` of {of} runs {program}, which is looked up in the machine's PATH: to run the service's file, \
+            "`{key}` of {owner} runs {program}, which is looked up in the machine's PATH: to run the service's file, \
              use `{key} = [{runs}\"{{release}}/{program}\"]`"
         ));
     }

@@ -20,16 +20,16 @@ const MAX_FILE_BYTES: usize = 2 * 1024 * 1024;
 const MAX_TOTAL_BYTES: usize = 8 * 1024 * 1024;
 
 /// The git repository that contains a declaration.
-pub(in crate::cli) struct GitRepository {
+pub(crate) struct GitRepository {
     top: Utf8PathBuf,
     /// The declaration's directory from `top`.
     prefix: String,
 }
 
 impl GitRepository {
-    pub fn containing(folder: &Utf8Path) -> Option<Self> {
+    pub fn containing(directory: &Utf8Path) -> Option<Self> {
         let output = run(
-            folder,
+            directory,
             &["rev-parse", "--show-toplevel", "--show-prefix"],
             TIMEOUT,
             MAX_OUTPUT,
@@ -44,10 +44,10 @@ impl GitRepository {
     /// Summarizes `commit`. `inputs` are the files that the declaration reads, relative to its directory.
     pub fn record(&self, commit: &str, inputs: &BTreeSet<&Utf8Path>) -> Option<CheckoutRecord> {
         let history = self.history(commit)?;
-        let folder = self.top.join(&self.prefix);
+        let directory = self.top.join(&self.prefix);
         let resolved: Vec<_> = inputs
             .iter()
-            .filter_map(|path| folder.join(path).canonicalize_utf8().ok())
+            .filter_map(|path| directory.join(path).canonicalize_utf8().ok())
             .collect();
         let inside = resolved
             .iter()
@@ -218,8 +218,8 @@ impl Repository for GitRepository {
     }
 }
 
-/// Whether a file below `folder` is an earlier version of a deployed file. Works without git.
-pub(in crate::cli) fn has_replaced_content(folder: &Utf8Path, deployed: &CheckoutRecord) -> bool {
+/// Whether a file below `directory` is an earlier version of a deployed file. Works without git.
+pub(crate) fn has_replaced_content(directory: &Utf8Path, deployed: &CheckoutRecord) -> bool {
     let algorithm = match deployed.commit.len() {
         64 => &digest::SHA256,
         _ => &digest::SHA1_FOR_LEGACY_USE_ONLY,
@@ -227,7 +227,7 @@ pub(in crate::cli) fn has_replaced_content(folder: &Utf8Path, deployed: &Checkou
     deployed.replaced.iter().any(|(path, earlier)| {
         let current = deployed.files.get(path).map(|file| &file.blob);
         path.strip_prefix(&deployed.prefix)
-            .and_then(|path| blob_id(&folder.join(path), algorithm))
+            .and_then(|path| blob_id(&directory.join(path), algorithm))
             .is_some_and(|blob| earlier.contains(&blob) && current != Some(&blob))
     })
 }

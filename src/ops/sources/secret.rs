@@ -8,22 +8,21 @@ use std::time::Duration;
 use camino::Utf8Path;
 
 use super::FsSources;
-use crate::cli::child;
-use crate::cli::exit::for_an_identity;
 use crate::compose::sources::SourceError;
 use crate::mesh::SecretSource;
+use crate::ops::child;
 use crate::store::{IdentityError, open_age_file};
 use crate::words::{Secret, SecretName};
 
-const SECRET_MOST: u64 = 64 * 1024;
-const AGE_FILE_MOST: u64 = 2 * 1024 * 1024;
-const WHERE_EMPTY_GOES: &str =
+const MAX_OUTPUT_BYTES: u64 = 64 * 1024;
+const MAX_AGE_FILE_BYTES: u64 = 2 * 1024 * 1024;
+const EMPTY_VALUE_HINT: &str =
     "(secrets cannot be empty; write an empty value directly in the template)";
 /// With more keys, hints suggest a recipients file instead.
-const KEYS_MOST: usize = 5;
+const MAX_HINT_KEYS: usize = 5;
 /// The binary and armored age headers.
-const AGE_BEGINS: [&[u8]; 2] = [b"age-encryption.org/", b"-----BEGIN AGE ENCRYPTED FILE"];
-const COMMAND_DEADLINE: Duration = Duration::from_secs(30);
+const AGE_HEADERS: [&[u8]; 2] = [b"age-encryption.org/", b"-----BEGIN AGE ENCRYPTED FILE"];
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl FsSources {
     /// The distinct public keys of the store's recipients and the current operator.
@@ -39,35 +38,37 @@ impl FsSources {
 
     /// A hint that starts with `lead` and gives the `age` command for all recipients. The input is the file `plain` or
     /// the output of `pipeline`.
-    fn to_seal(
+    fn encrypt_hint(
         &self,
         lead: &str,
-        opens: &str,
+        pipeline: &str,
         plain: Option<&Utf8Path>,
         own: Option<&str>,
     ) -> String {
         let keys = self.keys(own);
-        let (to, whose) = if keys.is_empty() {
-            let whose = " (with one `-r` for each operator of this mesh)".to_owned();
-            ("-r age1…".to_owned(), whose)
-        } else if keys.len() > KEYS_MOST {
+        let (to, explanation) = if keys.is_empty() {
+            let explanation = " (with one `-r` for each operator of this mesh)".to_owned();
+            ("-r age1…".to_owned(), explanation)
+        } else if keys.len() > MAX_HINT_KEYS {
             let own = own.map_or_else(String::new, |own| format!("yours, {own}, "));
-            let whose = format!(
+            let explanation = format!(
                 " (KEYS is a file that lists the store's {} public keys, one per line: {own}those of `recipients` in \
                  mesh.toml, and the store creator's)",
                 keys.len()
             );
-            ("-R KEYS".to_owned(), whose)
+            ("-R KEYS".to_owned(), explanation)
         } else {
             let to: Vec<String> = keys.iter().map(|key| format!("-r {key}")).collect();
             (to.join(" "), String::new())
         };
         let plain = plain.map_or_else(String::new, |plain| format!(" {plain}"));
-        format!("{lead} `{opens}age {to} -o NEW{plain}`{whose} and replace the file with NEW")
+        format!(
+            "{lead} `{pipeline}age {to} -o NEW{plain}`{explanation} and replace the file with NEW"
+        )
     }
 
-    pub(super) fn to_seal_anew(&self, path: &Utf8Path, own: Option<&str>) -> String {
-        self.to_seal(
+    pub(super) fn reencrypt_hint(&self, path: &Utf8Path, own: Option<&str>) -> String {
+        self.encrypt_hint(
             "ask one of the file's recipients to run",
             &format!("age -d -i THEIR_KEY {path} | "),
             None,
@@ -76,7 +77,7 @@ impl FsSources {
     }
 
     /// The error and hint for a file that has no age header.
-    pub(super) fn not_sealed(
+    pub(super) fn not_encrypted(
         &self,
         path: &Utf8Path,
         bytes: &[u8],
@@ -84,13 +85,13 @@ impl FsSources {
     ) -> Option<(String, String)> {
         if bytes.is_empty() {
             let lead = "write the secret to a file PLAIN, encrypt it with";
-            let remedy = self.to_seal(lead, "", Some("PLAIN".into()), own);
+            let remedy = self.encrypt_hint(lead, "", Some("PLAIN".into()), own);
             return Some((format!("{path} is empty"), remedy));
         }
-        if AGE_BEGINS.iter().any(|begin| bytes.starts_with(begin)) {
+        if AGE_HEADERS.iter().any(|begin| bytes.starts_with(begin)) {
             return None;
         }
-        let remedy = self.to_seal("encrypt it with", "", Some(path), own);
+        let remedy = self.encrypt_hint("encrypt it with", "", Some(path), own);
         Some((format!("{path} is not encrypted with age"), remedy))
     }
 
@@ -109,36 +110,36 @@ impl FsSources {
             SecretSource::AgeFile(path) => {
                 let error = |why: String| failed(why, format!("fix {path}, or `file` of {table}"));
                 let bytes = self
-                    .read_at_most(path, AGE_FILE_MOST)
+                    .read_at_most(path, MAX_AGE_FILE_BYTES)
                     .map_err(|e| error(e.to_string()))?;
-                let identity = (self.identity)().map_err(|wrong| {
-                    let remedy = match &wrong {
+                let identity = (self.identity)().map_err(|cause| {
+                    let remedy = match &cause {
                         IdentityError::Missing { .. } => None,
-                        _ => for_an_identity(&wrong),
+                        _ => (self.identity_hint)(&cause),
                     };
                     let usual = || "restore your identity file, or set $GRID_IDENTITY".to_owned();
-                    failed(wrong.to_string(), remedy.unwrap_or_else(usual))
+                    failed(cause.to_string(), remedy.unwrap_or_else(usual))
                 })?;
                 let own = identity.public();
-                if let Some((why, remedy)) = self.not_sealed(path, &bytes, Some(&own)) {
+                if let Some((why, remedy)) = self.not_encrypted(path, &bytes, Some(&own)) {
                     return Err(failed(why, remedy));
                 }
-                let sealed_for_another = |wrong: IdentityError| {
-                    let mut remedy = match &wrong {
-                        IdentityError::NotForUs { .. } => self.to_seal_anew(path, Some(&own)),
+                let decrypt_error = |cause: IdentityError| {
+                    let mut remedy = match &cause {
+                        IdentityError::NotForUs { .. } => self.reencrypt_hint(path, Some(&own)),
                         IdentityError::Passphrase => {
-                            self.to_seal("run", &format!("age -d {path} | "), None, Some(&own))
+                            self.encrypt_hint("run", &format!("age -d {path} | "), None, Some(&own))
                         }
-                        _ => return error(format!("{path}: {wrong}")),
+                        _ => return error(format!("{path}: {cause}")),
                     };
                     // Without a store the other operators are unknown, but at least one encrypted this file.
                     if self.sealed_for.is_empty() {
                         remedy
                             .push_str(", with one more `-r` for each other operator of this mesh");
                     }
-                    failed(format!("{path}: {wrong}"), remedy)
+                    failed(format!("{path}: {cause}"), remedy)
                 };
-                let secret = open_age_file(&bytes, &identity).map_err(sealed_for_another)?;
+                let secret = open_age_file(&bytes, &identity).map_err(decrypt_error)?;
                 let secret = match secret.expose().strip_suffix('\n') {
                     Some(line) => Secret::new(line.to_owned()),
                     None => secret,
@@ -146,7 +147,7 @@ impl FsSources {
                 if secret.expose().is_empty() {
                     return Err(failed(
                         format!("{path} contains an empty secret"),
-                        format!("encrypt a value into {path} {WHERE_EMPTY_GOES}"),
+                        format!("encrypt a value into {path} {EMPTY_VALUE_HINT}"),
                     ));
                 }
                 Ok(secret)
@@ -157,7 +158,7 @@ impl FsSources {
                 match std::env::var(variable) {
                     Ok(value) if value.is_empty() => Err(failed(
                         format!("${variable} is empty"),
-                        format!("set ${variable} {WHERE_EMPTY_GOES}"),
+                        format!("set ${variable} {EMPTY_VALUE_HINT}"),
                     )),
                     Ok(value) => Ok(Secret::new(value)),
                     Err(std::env::VarError::NotPresent) => Err(error("is not set")),
@@ -176,11 +177,12 @@ impl FsSources {
                     )
                 };
                 let mut run = Command::new(program);
-                run.args(words).current_dir(&self.folder);
-                let (hear, secret) = (Arc::clone(&self.hear), name.clone());
-                let hear = move |line: String| hear(&secret, &line);
-                let mut bytes = child::output(&mut run, COMMAND_DEADLINE, SECRET_MOST, hear)
-                    .map_err(|e| error(format!("`{program}` {e}")))?;
+                run.args(words).current_dir(&self.directory);
+                let (on_stderr, secret) = (Arc::clone(&self.on_stderr), name.clone());
+                let on_stderr = move |line: String| on_stderr(&secret, &line);
+                let mut bytes =
+                    child::output(&mut run, COMMAND_TIMEOUT, MAX_OUTPUT_BYTES, on_stderr)
+                        .map_err(|e| error(format!("`{program}` {e}")))?;
                 if bytes.last() == Some(&b'\n') {
                     bytes.pop();
                 }
@@ -189,7 +191,7 @@ impl FsSources {
                         format!("`{program}` printed nothing"),
                         format!(
                             "run `{program}` manually to check its output, or fix `command` of {table} \
-                             {WHERE_EMPTY_GOES}"
+                             {EMPTY_VALUE_HINT}"
                         ),
                     ));
                 }
@@ -207,14 +209,14 @@ mod tests {
     use camino::Utf8PathBuf;
 
     use super::*;
-    use crate::cli::sources::tests::sources;
     use crate::compose::sources::Sources as _;
+    use crate::ops::sources::tests::sources;
     use crate::store::Identity;
 
     #[test]
     fn a_file_has_a_secret_without_its_last_newline() {
         let dir = tempfile::tempdir().unwrap();
-        let folder = Utf8PathBuf::from_path_buf(dir.path().to_owned()).unwrap();
+        let directory = Utf8PathBuf::from_path_buf(dir.path().to_owned()).unwrap();
         let at = dir.path().join("identity.txt");
         let identity = Identity::generate();
         identity
@@ -229,7 +231,7 @@ mod tests {
             let name = SecretName::new(name).unwrap();
             secrets.insert(name, SecretSource::AgeFile(file.into()));
         }
-        let sources = FsSources::new(folder, secrets, Box::new(move || Identity::read(&at)));
+        let sources = FsSources::new(directory, secrets, Box::new(move || Identity::read(&at)));
         let secret = |name| sources.secret(&SecretName::new(name).unwrap()).unwrap();
         assert_eq!(secret("line").expose(), "hunter2 ");
         assert_eq!(secret("two").expose(), "a\nb\n");
@@ -305,15 +307,15 @@ mod tests {
             let source = SecretSource::AgeFile(format!("{name}.age").into());
             (SecretName::new(name).unwrap(), source)
         });
-        let folder = Utf8PathBuf::from_path_buf(dir.path().to_owned()).unwrap();
-        let sources = FsSources::new(folder, secrets.into(), Box::new(find));
-        let said = |name: &str| match sources.secret(&SecretName::new(name).unwrap()) {
+        let directory = Utf8PathBuf::from_path_buf(dir.path().to_owned()).unwrap();
+        let sources = FsSources::new(directory, secrets.into(), Box::new(find));
+        let message = |name: &str| match sources.secret(&SecretName::new(name).unwrap()) {
             Ok(secret) => secret.expose().to_owned(),
             Err(error) => format!("{error}; {}", error.remedy()).replace(&file, "age1…"),
         };
-        let said = names.map(said).join("\n");
-        assert!(!said.contains("hunter2"), "{said}");
-        insta::assert_snapshot!(said, @"
+        let message = names.map(message).join("\n");
+        assert!(!message.contains("hunter2"), "{message}");
+        insta::assert_snapshot!(message, @"
         secret empty: empty.age holds an empty text; seal the secret in empty.age (a value that is to be empty is no secret, and stands in the template itself)
         7
         8
@@ -323,7 +325,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_said_of_a_sealed_file_shuts_out_nobody_who_may_open_the_store() {
+    fn encryption_hints_include_every_store_recipient() {
         let dir = tempfile::tempdir().unwrap();
         let own = Identity::generate();
         let others: Vec<String> = (0..6).map(|_| Identity::generate().public()).collect();
@@ -337,34 +339,34 @@ mod tests {
         std::fs::write(dir.path().join("plain.age"), "hunter2\n").unwrap();
         let key = dir.path().join("identity.txt");
         own.write_new(&key, jiff::Timestamp::UNIX_EPOCH).unwrap();
-        let said = |name: &str, keys: &[&str]| {
+        let message = |name: &str, keys: &[&str]| {
             let key = key.clone();
             let secret = SecretName::new("api").unwrap();
             let source = SecretSource::AgeFile(format!("{name}.age").into());
-            let folder = Utf8PathBuf::from_path_buf(dir.path().to_owned()).unwrap();
+            let directory = Utf8PathBuf::from_path_buf(dir.path().to_owned()).unwrap();
             let find = Box::new(move || Identity::read(&key));
-            let sources = FsSources::new(folder, [(secret.clone(), source)].into(), find)
+            let sources = FsSources::new(directory, [(secret.clone(), source)].into(), find)
                 .sealed_for(keys.iter().map(|key| (*key).to_owned()).collect());
             let error = sources.secret(&secret).unwrap_err();
-            let mut said = format!("{error}; {}", error.remedy());
+            let mut message = format!("{error}; {}", error.remedy());
             for (at, other) in others.iter().enumerate() {
-                said = said.replace(other, &format!("age1other{at}"));
+                message = message.replace(other, &format!("age1other{at}"));
             }
-            said.replace(&own.public(), "age1own")
+            message.replace(&own.public(), "age1own")
         };
         let public = own.public();
         let few = [others[0].as_str(), public.as_str(), others[1].as_str()];
         let many: Vec<&str> = others.iter().map(String::as_str).collect();
-        let said = [
-            said("plain", &few),
-            said("plain", &few[2..]),
-            said("plain", &many),
-            said("other", &few),
-            said("phrase", &few),
+        let message = [
+            message("plain", &few),
+            message("plain", &few[2..]),
+            message("plain", &many),
+            message("other", &few),
+            message("phrase", &few),
         ]
         .join("\n");
-        assert!(!said.contains("hunter2"), "{said}");
-        insta::assert_snapshot!(said, @"
+        assert!(!message.contains("hunter2"), "{message}");
+        insta::assert_snapshot!(message, @"
         secret api: plain.age is no file that age sealed; seal what is in it with `age -r age1other0 -r age1own -r age1other1 -o NEW plain.age` and put NEW in its place
         secret api: plain.age is no file that age sealed; seal what is in it with `age -r age1other1 -r age1own -o NEW plain.age` and put NEW in its place
         secret api: plain.age is no file that age sealed; seal what is in it with `age -R KEYS -o NEW plain.age` (KEYS is a file with a line for each of the 7 keys that open the store: yours, age1own, those of `recipients` in mesh.toml, and that of whoever made the store) and put NEW in its place

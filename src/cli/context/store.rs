@@ -3,57 +3,20 @@
 use std::time::Duration;
 
 use camino::{Utf8Path, Utf8PathBuf};
+use jiff::Timestamp;
 
-use super::{Context, recipients, superseded_by};
+use super::{Context, recipients};
 use crate::cli::exit::{CommandError, Exit};
-use crate::cli::git::{self, GitPlace};
 use crate::cli::ui::Line;
+use crate::cli::who;
 use crate::mesh::{self, Loaded, Recipient};
+use crate::ops::store::{Reading, Writing};
 use crate::push::Superseded;
 use crate::store::{
-    Change, Entry, Holder, LockError, MeshLock, SledStore, State, Store as _, StoreError, Touched,
+    Change, Entry, Holder, Identity, LockError, MeshLock, Outcome, SledStore, Store as _, StoreDir,
+    StoreError, Touched,
 };
-use crate::words::{Era, NodeName, StoreId};
-
-/// A store opened for writing, with the declaration as read under the mesh lock.
-#[derive(Debug)]
-pub struct Writing {
-    /// The declaration.
-    pub loaded: Loaded,
-    /// The declaration's directory.
-    pub folder: Utf8PathBuf,
-    /// The store.
-    pub store: SledStore,
-    /// The state when the store was opened.
-    pub state: State,
-    /// The public key that decrypted the store.
-    pub identity: String,
-    /// The store's recipients.
-    pub sealed_for: Vec<Recipient>,
-    /// The declaration's git branch and commit.
-    pub git: Option<GitPlace>,
-    /// The later push that superseded the declaration, if one did.
-    pub superseded: Option<Superseded>,
-}
-
-/// A declaration and a snapshot of the state, read without the mesh lock.
-#[derive(Debug)]
-pub struct Reading {
-    /// The declaration.
-    pub loaded: Loaded,
-    /// The declaration's directory.
-    pub folder: Utf8PathBuf,
-    /// The state, which is empty before the first push.
-    pub state: State,
-    /// Whether the store exists.
-    pub has_store: bool,
-    /// The recipients that the next write removes because they are no longer declared.
-    pub to_be_taken_out: Vec<Recipient>,
-    /// The recipients after the next write, or the declared ones if no store exists.
-    pub sealed_for: Vec<Recipient>,
-    /// The declaration's git branch and commit.
-    pub git: Option<GitPlace>,
-}
+use crate::words::NodeName;
 
 impl Context {
     /// Reads the declaration and the state without the mesh lock.
@@ -62,34 +25,12 @@ impl Context {
     /// Fails if the declaration is invalid or the store cannot be read.
     pub fn reading(&self) -> Result<Reading, CommandError> {
         let (folder, loaded) = self.load()?;
-        let git = git::place(&folder);
-        let recipients = &loaded.mesh.recipients;
-        let read = self.open_reading(&folder, "read").and_then(|mut store| {
-            let state = store.load()?;
-            Ok((state, store))
-        });
-        let (state, store) = match read {
-            Ok((state, store)) => (state, Some(store)),
-            Err(error) if is_missing(&error) => (State::new(StoreId([0; 8]), Era(0)), None),
+        let store = match self.open_reading(&folder, "read") {
+            Ok(store) => Some(store),
+            Err(error) if is_missing(&error) => None,
             Err(error) => return Err(error),
         };
-        let (to_be_taken_out, sealed_for) = match &store {
-            Some(store) => (
-                store.to_be_taken_out(recipients),
-                store.to_be_sealed_for(recipients),
-            ),
-            None => (Vec::new(), recipients.clone()),
-        };
-        let has_store = store.is_some();
-        Ok(Reading {
-            loaded,
-            folder,
-            state,
-            has_store,
-            to_be_taken_out,
-            sealed_for,
-            git,
-        })
+        Ok(Reading::load(folder, loaded, store)?)
     }
 
     /// Opens the store read-only.
@@ -133,7 +74,7 @@ impl Context {
         let place = self.place(&folder);
         let identity = self.identity_for(&place)?;
         // Creating a store at $GRID_STORE deserves a note, because the path may be a typo.
-        let is_made = self.store_dir.is_some() && !place.path().exists();
+        let is_new = self.store_dir.is_some() && !place.path().exists();
         let mut lock = MeshLock::take(&place, self.holder(what), Duration::ZERO);
         if let Err(LockError::Held { holder }) = &lock
             && !wait.is_zero()
@@ -157,55 +98,33 @@ impl Context {
                 error
             }
         })?;
-        self.under_way.locks(&lock);
+        self.under_way.track_lock(&lock);
         if let Some(dead) = &lock.took_over_from_dead {
             let text = format!("recovered a stale mesh lock from {dead}");
             self.ui.note(&Line::note(text));
         }
         let loaded = mesh::load_again(&folder, loaded)?;
         let public = identity.public();
-        let mut store =
+        let store =
             SledStore::open_or_create(lock, identity, &loaded.mesh.recipients, self.started)?;
-        if is_made {
+        if is_new {
             let text = format!(
                 "created a new store at {} ($GRID_STORE)",
                 place.path().display()
             );
             self.ui.note(&Line::note(text));
         }
-        let state = store.load()?;
-        let public = store.opened_by().map_or(public, str::to_owned);
-        let git = git::place(&folder);
-        let superseded = superseded_by(&folder, &loaded, git.as_ref(), &mut store)?;
-        // A stale checkout may have an outdated recipient list.
-        let recipients = match superseded {
-            Some(_) => store.keep_recipients()?,
-            None => loaded.mesh.recipients.clone(),
-        };
-        let is_not_named = store.is_not_named(&recipients);
-        // Must precede re-encryption, which clears the cached recipients.
-        let sealed_for = store.to_be_sealed_for(&recipients);
-        let taken_out = store.take_out()?;
-        let mut writing = Writing {
-            loaded,
-            folder,
-            store,
-            state,
-            identity: public,
-            sealed_for,
-            git,
-            superseded,
-        };
-        self.tell_of_recipients(&mut writing, &taken_out, is_not_named)?;
+        let (mut writing, update) = Writing::begin(folder, loaded, store, public)?;
+        self.report_recipients(&mut writing, &update.removed, update.writer_is_undeclared)?;
         Ok(writing)
     }
 
     /// Reports and journals removed recipients before the command does anything that may fail.
-    fn tell_of_recipients(
+    fn report_recipients(
         &mut self,
         writing: &mut Writing,
         taken_out: &[Recipient],
-        is_not_named: bool,
+        writer_is_undeclared: bool,
     ) -> Result<(), CommandError> {
         if !taken_out.is_empty() {
             let mut entry = self.entry(writing, Exit::Done);
@@ -217,9 +136,10 @@ impl Context {
             self.ui.note(&Line::note(text));
             writing.store.commit(&[Change::Journal(entry)])?;
         }
-        if is_not_named {
-            self.ui
-                .note(&Line::note(recipients::not_named(&writing.identity)));
+        if writer_is_undeclared {
+            self.ui.note(&Line::note(recipients::undeclared_writer(
+                &writing.identity,
+            )));
         }
         Ok(())
     }
@@ -230,7 +150,7 @@ impl Context {
         Entry {
             declaration: Some(writing.loaded.digest),
             commit: writing.git.as_ref().map(|place| place.commit.clone()),
-            ..self.entry_by(writing.identity.clone(), exit)
+            ..self.base_entry(writing.identity.clone(), exit)
         }
     }
 
@@ -248,6 +168,69 @@ impl Context {
         entry.machines.extend(machines);
         changes.push(Change::Journal(entry));
         Ok(writing.store.commit(&changes)?)
+    }
+
+    /// The identity for journaling a command, checked against the store. `None` if no store exists yet.
+    ///
+    /// # Errors
+    /// Fails if the identity cannot be loaded or the store cannot be opened.
+    pub fn who_notes(&self, place: &StoreDir) -> Result<Option<Identity>, CommandError> {
+        if !place.path().exists() {
+            return Ok(None);
+        }
+        let identity = self.identity_for(place)?;
+        let holder = self.holder("read");
+        let mut store = SledStore::open_reading(place.clone(), identity.clone(), holder);
+        match store.sealed_for() {
+            Ok(_) => Ok(Some(identity)),
+            Err(StoreError::Missing { .. }) => Ok(None),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// Journals this command and releases the lock. Does not read the declaration, which may be invalid.
+    ///
+    /// # Errors
+    /// Fails if the store cannot be written.
+    pub fn note_under(&self, lock: MeshLock, identity: Identity) -> Result<(), CommandError> {
+        let public = identity.public();
+        let mut store = SledStore::open_locked(lock, identity, &[]);
+        // Without a declaration, the recipients must not change.
+        store.keep_recipients()?;
+        let public = store.opened_by().map_or(public, str::to_owned);
+        let entry = self.base_entry(public, Exit::Done);
+        Ok(store.commit(&[Change::Journal(entry)])?)
+    }
+
+    /// A journal entry for this command, without declaration details.
+    fn base_entry(&self, identity: String, exit: Exit) -> Entry {
+        Entry {
+            started: self.started,
+            ended: Some(Timestamp::now()),
+            who: self.holder("").who,
+            identity: Some(identity),
+            taken_out: Vec::new(),
+            ci: who::ci_job(),
+            command: self.typed.clone(),
+            push: None,
+            machines: std::collections::BTreeMap::new(),
+            declaration: None,
+            commit: None,
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            outcome: Outcome::Exit(exit.code()),
+        }
+    }
+}
+
+/// The hint for a superseded declaration.
+pub(in crate::cli) fn superseded_hint(found: &Superseded) -> &'static str {
+    match found {
+        Superseded::Commit { .. } => "check out the newer commit and push again",
+        Superseded::Unpulled { .. } => "run `git pull` and push again",
+        Superseded::Declaration { .. } => {
+            "push the newer declaration (`grid history` shows who pushed it and from where)"
+        }
+        Superseded::Version { .. } => "upgrade grid and push again",
     }
 }
 

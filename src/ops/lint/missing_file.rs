@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use camino::Utf8Path;
 
-use super::{commands, program, shown};
+use super::{commands, path_text, program};
 use crate::mesh::{FilePath, Service};
 use crate::words::{ReleasePath, below_bindings, nearest};
 
@@ -15,20 +15,26 @@ const INTERPRETERS: [&str; 12] = [
 /// The placeholder for the service's directory in the release.
 const RELEASE: &str = "{release}/";
 
-pub(super) fn named(service: &Service) -> Vec<String> {
+pub(super) fn run(service: &Service) -> Vec<String> {
     let mut notes = Vec::new();
     let provides = service.provides.as_ref();
     let via = provides.and_then(|provides| provides.runs.via.as_ref());
-    for (key, of, command) in commands(service) {
+    for (key, owner, command) in commands(service) {
         let words = command.words();
-        let mut paths: BTreeSet<&str> = words.iter().filter_map(|word| below(word)).collect();
+        let mut paths: BTreeSet<&str> = words
+            .iter()
+            .filter_map(|argument| subpath(argument))
+            .collect();
         // With `via`, the commands in `provides` have a different working directory.
-        let is_here = via.is_none() || of == service.name.as_str();
-        paths.extend(run_from_here(words).filter(|_| is_here));
-        for path in paths.into_iter().filter(|path| !is_there(service, path)) {
+        let runs_in_release = via.is_none() || owner == service.name.as_str();
+        paths.extend(relative_script(words).filter(|_| runs_in_release));
+        for path in paths
+            .into_iter()
+            .filter(|path| !is_in_release(service, path))
+        {
             notes.push(format!(
-                "`{key}` of {of} refers to {RELEASE}{path}, but {}",
-                instead(service, path)
+                "`{key}` of {owner} refers to {RELEASE}{path}, but {}",
+                explain(service, path)
             ));
         }
     }
@@ -36,14 +42,14 @@ pub(super) fn named(service: &Service) -> Vec<String> {
 }
 
 /// Explains why `path` is missing and suggests a fix.
-fn instead(service: &Service, path: &str) -> String {
+fn explain(service: &Service, path: &str) -> String {
     let name = &service.name;
-    if let Some(meant) = meant(service, path) {
+    if let Some(suggestion) = suggestion(service, path) {
         return format!(
-            "no file in `files` of {name} has `path = \"{path}\"`: did you mean {meant}?"
+            "no file in `files` of {name} has `path = \"{path}\"`: did you mean {suggestion}?"
         );
     }
-    match below_bindings(path).and_then(|below| below.split('/').next()) {
+    match below_bindings(path).and_then(|subpath| subpath.split('/').next()) {
         Some(provider) => {
             format!("{name} has no account on {provider}: check its `consumes`")
         }
@@ -55,20 +61,20 @@ fn instead(service: &Service, path: &str) -> String {
 }
 
 /// The script that a command runs by a path relative to the service's directory.
-fn run_from_here(words: &[String]) -> Option<&str> {
+fn relative_script(words: &[String]) -> Option<&str> {
     let first = words.first()?;
-    let word = match first.strip_prefix("./") {
+    let argument = match first.strip_prefix("./") {
         Some(own) => own,
         None if INTERPRETERS.contains(&program(first)) => words.get(1)?,
         None => return None,
     };
-    let path = word.strip_prefix("./").unwrap_or(word);
+    let path = argument.strip_prefix("./").unwrap_or(argument);
     (!path.starts_with('-') && is_plain(path)).then_some(path)
 }
 
 /// The path after `{release}/`, if the rest of the argument is a plain path.
-fn below(word: &str) -> Option<&str> {
-    let (_, path) = word.split_once(RELEASE)?;
+fn subpath(argument: &str) -> Option<&str> {
+    let (_, path) = argument.split_once(RELEASE)?;
     let path = path.strip_suffix('/').unwrap_or(path);
     is_plain(path).then_some(path)
 }
@@ -79,7 +85,7 @@ fn is_plain(path: &str) -> bool {
     path.chars().all(is_inside) && ReleasePath::new(path).is_ok()
 }
 
-fn own(service: &Service) -> impl Iterator<Item = &str> {
+fn release_files(service: &Service) -> impl Iterator<Item = &str> {
     service.files.iter().filter_map(|file| match &file.path {
         FilePath::Release(path) => Some(path.as_str()),
         FilePath::Absolute(_) => None,
@@ -87,8 +93,8 @@ fn own(service: &Service) -> impl Iterator<Item = &str> {
 }
 
 /// Whether `path` is a declared file, a parent directory of one, or a file that grid generates.
-fn is_there(service: &Service, path: &str) -> bool {
-    let is_it = |file: &str| {
+fn is_in_release(service: &Service, path: &str) -> bool {
+    let matches_path = |file: &str| {
         let rest = file.strip_prefix(path);
         rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
     };
@@ -99,7 +105,7 @@ fn is_there(service: &Service, path: &str) -> bool {
             .is_none_or(|provider| service.consumes.contains_key(provider));
     let is_bound = !service.consumes.is_empty() && (is_binding || path == environment(service));
     let is_list = service.provides.is_some() && path.starts_with("grants.") && !path.contains('/');
-    own(service).any(is_it) || is_bound || is_list
+    release_files(service).any(matches_path) || is_bound || is_list
 }
 
 /// The name of a consumer's environment file.
@@ -108,35 +114,41 @@ fn environment(service: &Service) -> String {
 }
 
 /// Prevents suggestions such as an environment file in place of a script.
-fn is_of_a_sort(file: &str, path: &str) -> bool {
-    let ends = |path| Utf8Path::new(path).extension();
-    ends(path).is_none() || ends(path) == ends(file)
+fn extension_matches(file: &str, path: &str) -> bool {
+    let extension = |path| Utf8Path::new(path).extension();
+    extension(path).is_none() || extension(path) == extension(file)
 }
 
 /// The closest existing path, written as a command would refer to it.
-fn meant(service: &Service, path: &str) -> Option<String> {
-    let mut there: Vec<String> = own(service).map(str::to_owned).collect();
+fn suggestion(service: &Service, path: &str) -> Option<String> {
+    let mut candidates: Vec<String> = release_files(service).map(str::to_owned).collect();
     if !service.consumes.is_empty() {
-        there.push(environment(service));
+        candidates.push(environment(service));
     }
-    if let Some(below) = below_bindings(path) {
-        let entry = below.split_once('/').map_or("", |(_, entry)| entry);
+    if let Some(subpath) = below_bindings(path) {
+        let entry = subpath.split_once('/').map_or("", |(_, entry)| entry);
         let bound = service.consumes.keys();
-        there.extend(bound.map(|provider| match entry {
+        candidates.extend(bound.map(|provider| match entry {
             "" => format!("bindings/{provider}"),
             entry => format!("bindings/{provider}/{entry}"),
         }));
     }
-    let alike = there.iter().map(String::as_str);
-    if let Some(near) = nearest(path, alike.filter(|there| is_of_a_sort(there, path))) {
+    let alike = candidates.iter().map(String::as_str);
+    if let Some(near) = nearest(
+        path,
+        alike.filter(|candidates| extension_matches(candidates, path)),
+    ) {
         return Some(format!("{RELEASE}{near}"));
     }
     // Fall back to a similar file name in any directory.
     let last = |path| str::rsplit(path, '/').next().unwrap_or("");
-    let names = service.files.iter().map(|file| last(shown(&file.path)));
-    let near = nearest(last(path), names.filter(|name| is_of_a_sort(name, path)))?;
+    let names = service.files.iter().map(|file| last(path_text(&file.path)));
+    let near = nearest(
+        last(path),
+        names.filter(|name| extension_matches(name, path)),
+    )?;
     let mut files = service.files.iter().map(|file| &file.path);
-    let file = files.find(|file| last(shown(file)) == near)?;
+    let file = files.find(|file| last(path_text(file)) == near)?;
     Some(match file {
         FilePath::Release(path) => format!("{RELEASE}{path}"),
         FilePath::Absolute(path) => path.to_string(),
