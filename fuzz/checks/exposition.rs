@@ -1,4 +1,4 @@
-//! A body of metrics: of a provider that is scraped, and of a peer that is polled.
+//! Checks the parsing of metrics from providers and peers.
 
 use grid::signals::EpochMs;
 use grid::signals::contract::{Accepted, OLDEST_MS, scrape};
@@ -10,7 +10,7 @@ use grid::words::{NodeName, ProviderName};
 
 const NOW: EpochMs = EpochMs::new(784_111_777_000);
 
-/// Small ones beside the contract's, so that a small body reaches them.
+/// Reduced limits that a small input can reach.
 const SMALL: Limits = Limits {
     body: 4096,
     line: 200,
@@ -20,7 +20,7 @@ const SMALL: Limits = Limits {
 };
 
 /// # Panics
-/// When a bound or the contract is passed, or what is served or was taken is read otherwise than it was written.
+/// If a limit or format rule is violated, or output does not round-trip.
 pub fn check(body: &[u8]) {
     for limits in [Limits::CONTRACT, SMALL] {
         if let Ok(reader) = Reader::new(body, limits) {
@@ -54,7 +54,7 @@ fn within(mut reader: Reader<'_>, body: &[u8], limits: Limits) {
     assert!(samples <= limits.samples);
     let lines = body.split(|&byte| byte == b'\n').count() as u64;
     let flaws: u64 = reader.flaws().iter().map(|(_, count)| count).sum();
-    // What does not end in a line feed is a flaw beside those of the line itself.
+    // A missing final line feed counts as an additional error.
     assert!(items + flaws <= lines + 1, "{items} {flaws} {lines}");
 }
 

@@ -1,12 +1,12 @@
-//! The headers of a report: any bytes, one header a line.
+//! Checks the parsing of report headers. The input has one header per line.
 
 use grid::evidence::headers::{parse, write};
 
-/// The longest that a refusal may be, in bytes: nothing of what was sent is repeated in it.
+/// The length limit of an error, in bytes. Errors must not echo the input.
 const SAID: usize = 200;
 
 /// # Panics
-/// When something other than the one spelling of a report is taken, or a refusal depends on what it should not.
+/// If a non-canonical report is accepted, or the result depends on header order or case.
 pub fn check(data: &[u8]) {
     let headers: Vec<(&str, &[u8])> = data
         .split(|&byte| byte == b'\n')
@@ -19,7 +19,7 @@ pub fn check(data: &[u8]) {
         .collect();
     let read = parse(headers.iter().copied());
 
-    // Neither their order nor the case of their names says anything.
+    // Order and the case of names must not matter.
     let upper: Vec<(String, &[u8])> = headers
         .iter()
         .rev()

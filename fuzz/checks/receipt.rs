@@ -1,44 +1,43 @@
-//! What a machine says in a delivery: the protocol of its receipt, in whatever pieces it arrives. The first byte says
-//! how large these are.
+//! Checks the delivery protocol parser. The first input byte is the chunk size.
 
-#[allow(dead_code, reason = "the messages are looked at whole")]
-#[path = "../../src/delivery/message.rs"]
+#[allow(dead_code, reason = "messages are only compared as a whole")]
+#[path = "../../src/delivery/protocol/message.rs"]
 mod message;
-#[path = "../../src/delivery/protocol.rs"]
-mod protocol;
+#[path = "../../src/delivery/protocol/parser.rs"]
+mod parser;
 
-/// Where the parser looks for what it takes secrets out with.
+/// Resolves the import in `message.rs`.
 mod redact {
     pub use grid::delivery::Secrets;
 }
 
 use message::Message;
-use protocol::{Garbage, Parser};
+use parser::{Parser, ProtocolError};
 
-/// The bounds of `protocol.rs`, stated once more: this is what they are held to.
+/// The parser's limits, repeated so that the check is independent of them.
 const TEXT: usize = 500;
 const NOISE: usize = 64 * 1024;
 const LINES: usize = 1024 * 1024;
 const FRAMES: usize = 16 * 1024 * 1024;
 
 /// # Panics
-/// When it depends on the pieces what is heard, or something passes a bound or reaches a terminal as it came.
+/// If the result depends on the chunk size, a limit is exceeded, or text is not sanitized.
 pub fn check(data: &[u8]) {
-    let Some((first, said)) = data.split_first() else {
+    let Some((first, input)) = data.split_first() else {
         return;
     };
-    let whole = hear(said.chunks(said.len().max(1)));
-    let pieces = hear(said.chunks(usize::from(*first).max(1)));
+    let whole = parse(input.chunks(input.len().max(1)));
+    let pieces = parse(input.chunks(usize::from(*first).max(1)));
     assert_eq!(whole, pieces);
 
-    let (messages, garbage) = whole;
+    let (messages, error) = whole;
     let (mut noise, mut framed, mut begun) = (0, 0, false);
     for message in &messages {
         match message {
             Message::Noise(text) => {
                 assert!(!begun);
                 noise += 1;
-                shown(text);
+                assert_printable(text);
             }
             Message::Hello => {
                 assert!(!begun);
@@ -46,30 +45,29 @@ pub fn check(data: &[u8]) {
             }
             Message::Frame(_, bytes) => framed += bytes.len(),
             Message::Out { line: text, .. }
-            | Message::Mended(text)
+            | Message::Repaired(text)
             | Message::Note(text)
             | Message::Log(text)
             | Message::Fail { cause: text, .. }
             | Message::Fenced(Some(text))
-            | Message::Token(Some(text)) => shown(text),
+            | Message::Token(Some(text)) => assert_printable(text),
             Message::Step { step, .. } => {
                 assert!((1..=32).contains(&step.len()));
-                shown(step);
+                assert_printable(step);
             }
             _ => {}
         }
         assert!(begun || matches!(message, Message::Noise(_)));
     }
-    // Each message is a line at least, and frames are bytes that were sent.
-    assert!(noise <= NOISE && framed <= FRAMES.min(said.len()));
-    assert!(messages.len() <= said.len().min(LINES));
-    if let Some(garbage) = garbage {
-        shown(&garbage.to_string());
+    // Each message takes at least one line, and frames cannot be larger than the input.
+    assert!(noise <= NOISE && framed <= FRAMES.min(input.len()));
+    assert!(messages.len() <= input.len().min(LINES));
+    if let Some(error) = error {
+        assert_printable(&error.to_string());
     }
 }
 
-/// Fit for a terminal.
-fn shown(text: &str) {
+fn assert_printable(text: &str) {
     assert!(text.chars().count() <= TEXT + 100, "{text}");
     assert!(!text.contains(char::is_control), "{text:?}");
     assert!(
@@ -78,18 +76,18 @@ fn shown(text: &str) {
     );
 }
 
-fn hear<'a>(pieces: impl Iterator<Item = &'a [u8]>) -> (Vec<Message>, Option<Garbage>) {
+fn parse<'a>(pieces: impl Iterator<Item = &'a [u8]>) -> (Vec<Message>, Option<ProtocolError>) {
     let mut parser = Parser::default();
-    let mut heard = Vec::new();
+    let mut messages = Vec::new();
     for piece in pieces {
         parser.push(piece);
         loop {
             match parser.next() {
-                Ok(Some(message)) => heard.push(message),
+                Ok(Some(message)) => messages.push(message),
                 Ok(None) => break,
-                Err(garbage) => return (heard, Some(garbage)),
+                Err(error) => return (messages, Some(error)),
             }
         }
     }
-    (heard, None)
+    (messages, None)
 }

@@ -1,6 +1,6 @@
 #![no_main]
 
-// What the parser, which is no part of the library's face, imports.
+// Resolves the imports of the private parser, which is included by path.
 use grid::words;
 
 #[path = "../checks/receipt.rs"]

@@ -1,4 +1,4 @@
-//! What the push asks of couriers.
+//! Requests from a push to the couriers, and the events that they report.
 
 use std::sync::Arc;
 
@@ -9,118 +9,123 @@ use crate::compose::bundle::Bundle;
 use crate::mesh::Node;
 use crate::words::{MeshName, NodeName, ServiceName, Token};
 
-/// A machine to be reached.
+/// A machine to connect to.
 #[derive(Debug, Clone)]
 pub struct Target {
-    /// Of which mesh.
+    /// The machine's mesh.
     pub mesh: MeshName,
-    /// As declared; for an undeclared machine, as it was last reached.
+    /// The machine's declaration, or its last known settings if it is no longer declared.
     pub node: Arc<Node>,
 }
 
-/// One send.
+/// A request to send a bundle to one machine.
 #[derive(Debug, Clone)]
-pub struct Parcel {
-    /// To whom.
+pub struct SendRequest {
+    /// The destination.
     pub target: Target,
-    /// What.
+    /// The release to send.
     pub bundle: Arc<Bundle>,
     /// The token of this send.
     pub token: Token,
-    /// The tokens that the machine may hold: of last sent, and of the attempt that is not settled. Empty: it was
-    /// never sent to, so it must hold none. Its own token is always accepted.
+    /// Fence tokens that the machine may hold besides `token`: those of the last send and of an uncertain attempt. If
+    /// empty, the machine must hold no other token.
     pub replaces: Vec<Token>,
-    /// `--take-over`: replace whatever is there.
+    /// `--take-over`: ignore the fence.
     pub take_over: bool,
-    /// What the machine is thought to hold: files equal there (path, hash, mode, owner) are not sent.
+    /// The release expected on the machine. Files with the same path, hash, mode and owner are not sent again.
     pub base: Option<Arc<Release>>,
-    /// One line for the machine's own log: who sent what from where. No secret, no control character.
+    /// Identifies the sender in the machine's log: one line, without secrets or control characters.
     pub sender: String,
-    /// Somebody waits for a provider on it: it is sent to even where too many have failed.
+    /// A consumer waits for a provider on this machine, so the send is exempt from the failure limit.
     pub awaited: bool,
-    /// What its commands may know, and what is taken out of all that they print.
+    /// Secrets to redact from the machine's output.
     pub secrets: Secrets,
 }
 
-/// How a machine is asked.
+/// The kind of query.
 #[derive(Debug, Clone)]
-pub enum Manner {
-    /// What was cut short is finished first, under its lock; it answers what it [holds](Answer::Holds).
+pub enum QueryMode {
+    /// Takes the machine's lock, recovers from an interrupted send, and returns [`Answer::Holds`].
     Settle,
-    /// It is only looked at, under no lock, and nothing is written there: whether this release, if there is one, lies there as
-    /// it was sent. It answers what was [seen](Answer::Seen), which may be of a moment ago.
+    /// Compares the machine's files with this release, if any, without locking or writing. Returns [`Answer::Seen`],
+    /// which a concurrent send may already have outdated.
     Look(Option<Arc<Release>>),
 }
 
-/// Asks a machine what it holds.
+/// A query for a machine's state.
 #[derive(Debug, Clone)]
-pub struct Question {
-    /// Whom.
+pub struct QueryRequest {
+    /// The machine to query.
     pub target: Target,
-    /// How.
-    pub manner: Manner,
-    /// What its commands may know, and what is taken out of all that they print.
+    /// The kind of query.
+    pub manner: QueryMode,
+    /// Secrets to redact from the machine's output.
     pub secrets: Secrets,
 }
 
-/// What happens while a send or a question is under way.
+/// The progress of a send or query.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Progress {
-    /// A connection is being made again after a failure that a retry can help.
+    /// The connection is retried after a transient failure.
     Retrying {
         /// Counted from 1.
         attempt: u32,
-        /// Why the last one failed.
+        /// The cause of the previous failure.
         why: String,
     },
-    /// Bytes of the tar that were written so far.
+    /// Part of the archive was written.
     Sent {
-        /// So far.
+        /// Bytes written so far.
         bytes: u64,
-        /// In all.
+        /// Total bytes.
         of: u64,
     },
     /// The machine began a step (`verify`, `test`, `switch`, `load`, `apply`, `check`, `remove`, …).
     Step {
-        /// Its name.
+        /// The name of the step.
         step: String,
-        /// Of which service.
+        /// The service that the step belongs to, if any.
         service: Option<ServiceName>,
     },
     /// A line that a service's command printed; cleaned of control characters and bounded.
     Output {
-        /// Whose command.
+        /// The service that runs the command.
         service: ServiceName,
         /// The line.
         line: String,
     },
 }
 
-/// What the push hears from a machine.
+/// An event from the delivery to one machine.
 #[derive(Debug)]
-pub enum Heard {
-    /// While it is under way.
+pub enum DeliveryEvent {
+    /// The request is in progress.
     Progress(Progress),
-    /// The end of a send.
+    /// The result of a send.
     Settled(Outcome),
-    /// The end of a question.
+    /// The result of a query.
     Answered(Answer),
-    /// Of a machine that has settled: for a short while nobody else may have anything to tell. What was put off until
-    /// then is to be done now.
+    /// The batching interval after this machine's result has ended: the caller should commit buffered results.
     Lull,
 }
 
 /// Sends to several machines at a time.
 ///
-/// Every call returns once all machines have settled, each within its deadline. `hear` is called on
-/// the caller's thread, so that it can record an acknowledgement before the next is looked at; exactly
-/// one `Settled` (or `Answered`) a machine, and nothing of that machine after it but a `Lull`. A `Settled`
-/// is followed within a short while by a `Lull`, or by the end of the call.
+/// A call returns when every machine has finished or timed out. `on_event` runs on the caller's thread, so it can
+/// record one result before it sees the next. Each machine produces exactly one `Settled` or `Answered`, and after that
+/// at most a `Lull`. A `Settled` is soon followed by a `Lull` or by the end of the call.
 pub trait Dispatch {
-    /// Sends each parcel.
-    fn send(&mut self, parcels: Vec<Parcel>, hear: &mut dyn FnMut(&NodeName, Heard));
+    /// Sends each bundle.
+    fn send(
+        &mut self,
+        requests: Vec<SendRequest>,
+        on_event: &mut dyn FnMut(&NodeName, DeliveryEvent),
+    );
 
-    /// Asks each machine what it holds. One whose release was not applied to its end (a crash in mid apply)
-    /// first finishes it, or puts the previous one back, so that the answer is certain.
-    fn ask(&mut self, questions: Vec<Question>, hear: &mut dyn FnMut(&NodeName, Heard));
+    /// Queries each machine. With [`QueryMode::Settle`], an interrupted release is first completed or rolled back.
+    fn ask(
+        &mut self,
+        questions: Vec<QueryRequest>,
+        on_event: &mut dyn FnMut(&NodeName, DeliveryEvent),
+    );
 }

@@ -1,26 +1,25 @@
-//! Many machines at a time: the [`Dispatch`] of the binary.
+//! Parallel delivery.
 //!
-//! Each machine is one job on tokio's blocking pool, which runs at most [`CourierSettings::parallel`] of them;
-//! the rest waits its turn. A job tells what it hears over a channel, and the caller's thread alone calls `hear`.
+//! Each machine is a job on tokio's blocking pool, which runs at most [`CourierSettings::parallel`] at a time. Jobs
+//! pass their events to the caller's thread over a channel.
 
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
-use super::courier::{Dispatch, Heard, Parcel, Progress, Question};
-use super::ear::failure;
-use super::receipt::{Answer, FailedStep, Failure, Outcome};
+use super::courier::{DeliveryEvent, Dispatch, Progress, QueryRequest, SendRequest};
+use super::receipt::{Answer, FailedStep, Failure, Outcome, failure};
 use super::settings::CourierSettings;
 use super::worker::Worker;
 use crate::mesh::Loaded;
 use crate::words::NodeName;
 
-/// How long the end of a send waits for others to be recorded with, in one commit: so many times what recording took,
-/// so that it takes a small part of the whole, but no less and no more than this.
-const LULLS: u32 = 20;
-const LULL: Duration = Duration::from_millis(150);
-const LULL_MOST: Duration = Duration::from_secs(2);
+/// Results are batched for this multiple of the last commit's duration, within the bounds below, so that commits take a
+/// small share of a push.
+const BATCH_FACTOR: u32 = 20;
+const MIN_BATCH_INTERVAL: Duration = Duration::from_millis(150);
+const MAX_BATCH_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Sends by the courier that each machine's declaration names.
+/// Delivers to each machine with its declared courier.
 #[derive(Debug)]
 pub struct Couriers(Worker);
 
@@ -31,8 +30,8 @@ impl Couriers {
         Self(Worker::new(settings))
     }
 
-    /// Lets machines that declare no `courier` use the system's `ssh` when the built-in client lacks a feature that they
-    /// need. Otherwise such a connection is refused.
+    /// Lets machines that declare no `courier` use the system's `ssh` when the built-in client lacks a feature that
+    /// they need. Otherwise such a connection is refused.
     #[must_use]
     pub fn with_ssh_fallback(mut self, loaded: &Loaded) -> Self {
         self.0.allow_fallback(loaded.without_courier.clone());
@@ -55,14 +54,14 @@ impl Couriers {
         self.0.clone()
     }
 
-    /// Runs a job for each of `tasks`, and hears them all.
+    /// Runs `job` for each task and forwards the events.
     fn run<T: Send + 'static>(
         &self,
         tasks: Vec<T>,
         name: fn(&T) -> &NodeName,
-        lost: fn(Failure) -> Heard,
-        job: fn(&Worker, &T, &mut dyn FnMut(Progress)) -> Heard,
-        hear: &mut dyn FnMut(&NodeName, Heard),
+        on_failure: fn(Failure) -> DeliveryEvent,
+        job: fn(&Worker, &T, &mut dyn FnMut(Progress)) -> DeliveryEvent,
+        on_event: &mut dyn FnMut(&NodeName, DeliveryEvent),
     ) {
         let runtime = match tokio::runtime::Builder::new_current_thread()
             .max_blocking_threads(self.0.parallel().max(1))
@@ -70,50 +69,58 @@ impl Couriers {
         {
             Ok(runtime) => runtime,
             Err(error) => {
-                let cause = format!("no threads can be started: {error}");
+                let cause = format!("failed to start worker threads: {error}");
                 for task in &tasks {
-                    hear(name(task), lost(failure(FailedStep::Start, cause.clone())));
+                    on_event(
+                        name(task),
+                        on_failure(failure(FailedStep::Start, cause.clone())),
+                    );
                 }
                 return;
             }
         };
-        let (tell, heard) = mpsc::channel();
+        let (sender, channel) = mpsc::channel();
         for task in tasks {
             let worker = self.worker();
-            let mut told = Told {
+            let mut events = EventSender {
                 node: name(&task).clone(),
-                tell: tell.clone(),
-                lost: Some(lost),
+                sender: sender.clone(),
+                on_failure: Some(on_failure),
             };
             runtime.spawn_blocking(move || {
                 let end = job(&worker, &task, &mut |progress| {
-                    told.tell(Heard::Progress(progress));
+                    events.emit(DeliveryEvent::Progress(progress));
                 });
-                told.lost = None;
-                told.end(end);
+                events.on_failure = None;
+                events.end(end);
             });
         }
-        drop(tell);
-        let mut lull = LULL;
+        drop(sender);
+        let mut interval = MIN_BATCH_INTERVAL;
         let mut first_end: Option<(NodeName, Instant)> = None;
         loop {
             let next = match &first_end {
-                None => heard.recv().ok(),
-                Some((_, at)) => heard.recv_timeout(lull.saturating_sub(at.elapsed())).ok(),
+                None => channel.recv().ok(),
+                Some((_, at)) => channel
+                    .recv_timeout(interval.saturating_sub(at.elapsed()))
+                    .ok(),
             };
             match (next, &mut first_end) {
-                (Some((node, what, until)), first) => {
-                    if first.is_none() && !matches!(what, Heard::Progress(_)) {
+                (Some((node, event, handled)), first) => {
+                    if first.is_none() && !matches!(event, DeliveryEvent::Progress(_)) {
                         *first = Some((node.clone(), Instant::now()));
                     }
-                    hear(&node, what);
-                    drop(until);
+                    on_event(&node, event);
+                    drop(handled);
                 }
-                // Nothing more for a while, or nobody is left to tell anything.
+                // The batching interval has ended, or all jobs have finished.
                 (None, Some((node, _))) => {
                     let began = Instant::now();
-                    hear(node, Heard::Lull);
-                    lull = began.elapsed().saturating_mul(LULLS).clamp(LULL, LULL_MOST);
+                    on_event(node, DeliveryEvent::Lull);
+                    interval = began
+                        .elapsed()
+                        .saturating_mul(BATCH_FACTOR)
+                        .clamp(MIN_BATCH_INTERVAL, MAX_BATCH_INTERVAL);
                     first_end = None;
                 }
                 (None, None) => break,
@@ -122,63 +129,70 @@ impl Couriers {
     }
 }
 
-/// Of whom, what, and something that goes once it was heard.
-type Message = (NodeName, Heard, Option<mpsc::Sender<()>>);
+/// An event, with an optional sender that is dropped once the event has been handled.
+type Message = (NodeName, DeliveryEvent, Option<mpsc::Sender<()>>);
 
-/// Tells of one machine. A job that dies without an end is told as that.
-struct Told {
+/// Sends one machine's events. Reports a failure if dropped without a result.
+struct EventSender {
     node: NodeName,
-    tell: mpsc::Sender<Message>,
-    lost: Option<fn(Failure) -> Heard>,
+    sender: mpsc::Sender<Message>,
+    on_failure: Option<fn(Failure) -> DeliveryEvent>,
 }
 
-impl Told {
-    fn tell(&self, what: Heard) {
-        // Nobody listens only when the caller itself is gone.
-        let _ = self.tell.send((self.node.clone(), what, None));
+impl EventSender {
+    fn emit(&self, event: DeliveryEvent) {
+        // Fails only if the caller has gone.
+        let _ = self.sender.send((self.node.clone(), event, None));
     }
 
-    /// Tells the end. Of a failure this returns once it was heard: it may close the gate to the next machine.
-    fn end(&self, what: Heard) {
-        if matches!(what, Heard::Settled(Outcome::Applied(_))) {
-            return self.tell(what);
+    /// Sends the result. A failure blocks until it is handled, because it may close the gate for the next machine.
+    fn end(&self, event: DeliveryEvent) {
+        if matches!(event, DeliveryEvent::Settled(Outcome::Applied(_))) {
+            return self.emit(event);
         }
-        let (heard, until) = mpsc::channel();
-        let _ = self.tell.send((self.node.clone(), what, Some(heard)));
-        // Its end is all that there is to hear.
-        let _ = until.recv();
+        let (channel, handled) = mpsc::channel();
+        let _ = self.sender.send((self.node.clone(), event, Some(channel)));
+        let _ = handled.recv();
     }
 }
 
-impl Drop for Told {
+impl Drop for EventSender {
     fn drop(&mut self) {
-        if let Some(lost) = self.lost.take() {
-            self.tell(lost(failure(
+        if let Some(on_failure) = self.on_failure.take() {
+            self.emit(on_failure(failure(
                 FailedStep::Receipt,
-                "grid itself failed in the middle of it",
+                "internal error: the delivery thread panicked",
             )));
         }
     }
 }
 
 impl Dispatch for Couriers {
-    fn send(&mut self, parcels: Vec<Parcel>, hear: &mut dyn FnMut(&NodeName, Heard)) {
+    fn send(
+        &mut self,
+        requests: Vec<SendRequest>,
+        on_event: &mut dyn FnMut(&NodeName, DeliveryEvent),
+    ) {
         self.run(
-            parcels,
-            |parcel| &parcel.target.node.name,
-            |failure| Heard::Settled(Outcome::Uncertain(failure)),
-            |worker, parcel, hear| Heard::Settled(worker.send(parcel, hear)),
-            hear,
+            requests,
+            |request| &request.target.node.name,
+            |failure| DeliveryEvent::Settled(Outcome::Uncertain(failure)),
+            |worker, request, on_event| DeliveryEvent::Settled(worker.send(request, on_event)),
+            on_event,
         );
     }
 
-    fn ask(&mut self, questions: Vec<Question>, hear: &mut dyn FnMut(&NodeName, Heard)) {
+    fn ask(
+        &mut self,
+        questions: Vec<QueryRequest>,
+        on_event: &mut dyn FnMut(&NodeName, DeliveryEvent),
+    ) {
         self.run(
             questions,
             |question| &question.target.node.name,
-            |failure| Heard::Answered(Answer::Unknown(failure)),
-            |worker, question, hear| Heard::Answered(worker.ask(question, hear)),
-            hear,
+            |failure| DeliveryEvent::Answered(Answer::Unknown(failure)),
+            |worker, question, on_event| DeliveryEvent::Answered(worker.ask(question, on_event)),
+            on_event,
         );
     }
 }

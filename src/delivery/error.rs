@@ -1,26 +1,26 @@
-//! What can go wrong before the machine side runs. After that, the machine says what is wrong.
+//! Errors that occur before the remote script starts.
 
 use std::path::Path;
 
 use super::receipt::{FailedStep, Failure};
 use super::script::quote;
 
-/// A key file that is not there, as it is told of a login.
+/// The message for a missing key file.
 pub(super) fn absent(file: &Path) -> String {
     let shown = file.strip_prefix(".").unwrap_or(file);
     format!("{} does not exist", shown.display())
 }
 
-/// What prints a host key's fingerprint on the machine itself; `kind` as its sshd names it, where that is known.
+/// Describes the command that prints a host key's fingerprint on the machine. `kind` is the SSH key type, if known.
 #[must_use]
-pub fn prints_its_key(kind: Option<&str>) -> String {
+pub fn fingerprint_command(kind: Option<&str>) -> String {
     let file = match kind {
         Some("ssh-rsa") => "rsa",
         Some(kind) if kind.starts_with("ecdsa-") => "ecdsa",
         _ => "ed25519",
     };
     format!(
-        "`ssh-keygen -lf /etc/ssh/ssh_host_{file}_key.pub` (or the file that `HostKey` of its sshd_config names)"
+        "`ssh-keygen -lf /etc/ssh/ssh_host_{file}_key.pub` (or the `HostKey` file in sshd_config)"
     )
 }
 
@@ -59,10 +59,9 @@ impl AuthCause {
     }
 }
 
-/// Why a machine was not reached.
+/// A failure to connect to a machine or to start its script.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(super) enum DeliveryError {
-    /// The name has no address.
     #[error("cannot resolve {host}: {why}")]
     Resolve { host: String, why: String },
     /// The TCP connection failed.
@@ -80,13 +79,11 @@ pub(super) enum DeliveryError {
     /// The client and the server did not agree on algorithms.
     #[error("SSH algorithm negotiation with {address} failed: {why}")]
     Negotiate { address: String, why: String },
-    /// `~/.ssh/config` cannot be used as it is.
+    /// The SSH configuration is invalid or unreadable.
     #[error("{file}: {why}")]
     Config { file: String, why: String },
-    /// A known_hosts file cannot be read.
-    #[error("{file} cannot be read: {why}")]
+    #[error("failed to read {file}: {why}")]
     KnownHosts { file: String, why: String },
-    /// Nobody vouches for the machine's key.
     #[error("the host key of {host} is not known: {kind} {fingerprint}")]
     HostUnknown {
         host: String,
@@ -94,10 +91,7 @@ pub(super) enum DeliveryError {
         kind: String,
         fingerprint: String,
     },
-    /// Another key was known.
-    #[error(
-        "the host key of {host} has changed: it shows {kind} {fingerprint}, but {place} has another"
-    )]
+    #[error("the host key of {host} has changed: {kind} {fingerprint} does not match {place}")]
     HostChanged {
         host: String,
         node: String,
@@ -105,14 +99,12 @@ pub(super) enum DeliveryError {
         fingerprint: String,
         place: String,
     },
-    /// The key is on a list of revoked ones.
     #[error("the host key of {host} is revoked at {place}: {fingerprint}")]
     HostRevoked {
         host: String,
         fingerprint: String,
         place: String,
     },
-    /// Only an authority vouches for it, which libssh2 cannot check.
     #[error(
         "{place} trusts {host} by a certificate authority, which the built-in SSH client cannot check"
     )]
@@ -125,7 +117,6 @@ pub(super) enum DeliveryError {
         tried: String,
         why: AuthCause,
     },
-    /// The only key is locked.
     #[error(
         "SSH authentication failed for {user}@{host}: the key {file} has a passphrase, and no agent holds it"
     )]
@@ -134,7 +125,6 @@ pub(super) enum DeliveryError {
         host: String,
         file: String,
     },
-    /// Its passphrase was not known to who was asked.
     #[error(
         "SSH authentication failed for {user}@{host}: the passphrase of {file} was wrong three times"
     )]
@@ -143,20 +133,17 @@ pub(super) enum DeliveryError {
         host: String,
         file: String,
     },
-    /// The machine let us in and then opened no session.
     #[error("cannot open an SSH session: {why}")]
     Session { why: String },
-    /// The machine let us in and then did not run a command.
     #[error("cannot start the remote command: {why}")]
     Channel { why: String },
-    /// The shell of this machine was not started.
-    #[error("{program} cannot be started: {why}")]
+    #[error("failed to start {program}: {why}")]
     Spawn { program: String, why: String },
 }
 
 impl DeliveryError {
-    /// Whether the same again may work a moment later.
-    pub(super) fn a_retry_can_help(&self) -> bool {
+    /// Whether a retry may succeed.
+    pub(super) fn is_transient(&self) -> bool {
         matches!(self, Self::Connect { .. } | Self::Handshake { .. })
     }
 
@@ -208,7 +195,7 @@ impl DeliveryError {
                 ..
             } => format!(
                 "run {} on the machine's console; if the fingerprint matches, run `grid trust {node} {fingerprint}`",
-                prints_its_key(Some(kind))
+                fingerprint_command(Some(kind))
             ),
             Self::HostChanged {
                 node,
@@ -217,7 +204,7 @@ impl DeliveryError {
                 ..
             } => format!(
                 "run {} on the machine's console; only if the fingerprint matches, run `grid trust {node} {fingerprint}`",
-                prints_its_key(Some(kind))
+                fingerprint_command(Some(kind))
             ),
             Self::HostRevoked { .. } => {
                 "give the machine a new host key; a revoked one is never accepted".to_owned()

@@ -1,13 +1,12 @@
-//! Whether further machines may be reached: shut by whoever interrupts, or takes the mesh lock away, and narrowed once too many have
-//! failed.
+//! Stops new deliveries after an interrupt or the loss of the mesh lock, and restricts them after too many failures.
 //!
-//! What is under way is never cut short by it: a machine in the middle of a send would be uncertain for nothing.
+//! A send in progress is never cancelled, because that would leave its machine uncertain.
 
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// Whether further sends may start. Clones are the same gate.
+/// Decides whether further sends may start. Clones share their state.
 #[derive(Debug, Clone, Default)]
 pub struct Gate {
     shut: Arc<AtomicBool>,
@@ -15,7 +14,7 @@ pub struct Gate {
     allowed: Option<Allowed>,
 }
 
-/// Asked before each machine is reached.
+/// A condition that is checked before each connection.
 #[derive(Clone)]
 struct Allowed(Arc<dyn Fn() -> bool + Send + Sync>);
 
@@ -26,7 +25,7 @@ impl fmt::Debug for Allowed {
 }
 
 impl Gate {
-    /// A gate that is shut once this flag is set, as by a signal.
+    /// A gate that shuts when `flag` is set, for example by a signal handler.
     #[must_use]
     pub fn shut_by(flag: Arc<AtomicBool>) -> Self {
         Self {
@@ -35,37 +34,37 @@ impl Gate {
         }
     }
 
-    /// The same gate, shut also once `allowed` says no: a push whose lock was taken away would send what a later one replaced.
+    /// Also shuts the gate while `allowed` returns false. A push that lost its lock could send an outdated release.
     #[must_use]
     pub fn while_allowed(mut self, allowed: impl Fn() -> bool + Send + Sync + 'static) -> Self {
         self.allowed = Some(Allowed(Arc::new(allowed)));
         self
     }
 
-    /// From now on nobody is reached any more.
+    /// Stops all new deliveries.
     pub fn shut(&self) {
         self.shut.store(true, Ordering::SeqCst);
     }
 
-    /// Whether nobody is reached any more.
+    /// Whether new deliveries are stopped.
     #[must_use]
     pub fn is_shut(&self) -> bool {
         let is_allowed = || self.allowed.as_ref().is_none_or(|allowed| (allowed.0)());
         self.shut.load(Ordering::SeqCst) || !is_allowed()
     }
 
-    /// From now on only those are reached whom somebody waits for.
+    /// Restricts new sends to machines with a provider that a consumer waits for.
     pub fn narrow(&self) {
         self.narrowed.store(true, Ordering::SeqCst);
     }
 
-    /// Whether only those are reached whom somebody waits for.
+    /// Whether [`Self::narrow`] was called.
     #[must_use]
     pub fn is_narrow(&self) -> bool {
         self.narrowed.load(Ordering::SeqCst)
     }
 
-    /// Whether a machine may be reached; `awaited`: somebody waits for a provider on it.
+    /// Whether a send may start. `awaited` means that a consumer waits for a provider on the machine.
     #[must_use]
     pub fn admits(&self, awaited: bool) -> bool {
         !self.is_shut() && (awaited || !self.is_narrow())
@@ -77,7 +76,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_narrow_gate_admits_whom_somebody_waits_for_and_a_shut_one_nobody() {
+    fn a_narrow_gate_allows_only_awaited_machines_and_a_shut_gate_none() {
         let gate = Gate::default();
         let admits = || (gate.admits(false), gate.admits(true));
         assert_eq!(admits(), (true, true));

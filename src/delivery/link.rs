@@ -1,4 +1,4 @@
-//! The bytes between us and a machine side that was started; every courier has its own kind.
+//! The transport interface that couriers implement.
 
 use std::io;
 use std::time::Instant;
@@ -6,64 +6,65 @@ use std::time::Instant;
 use super::courier::Target;
 use super::error::DeliveryError;
 use super::receipt::Failure;
-use super::script::Launch;
+use super::script::{Launch, framed};
 
-/// The most of a standard error that is kept, in bytes.
-pub(super) const MOST_SAID: usize = 4096;
+pub(super) const MAX_STDERR_BYTES: usize = 4096;
 
-/// Reads of a standard error between two of the output: who floods it holds nothing up.
-pub(super) const READS: usize = 64;
+/// The limit on consecutive reads of standard error, so that a flood cannot starve standard output.
+pub(super) const MAX_STDERR_READS: usize = 64;
 
-/// A machine side that runs: its standard input and output. Its standard error is nothing but what a login shell or sudo
-/// says, since the script closes it; it is kept apart, for it may come at any moment and forge no message.
+/// The standard streams of a remote script. Standard error comes from the login shell or sudo at any time, and is kept
+/// separate so that it cannot forge a message.
 pub(super) trait Link {
-    /// Reads some bytes; none: it has ended.
-    ///
-    /// # Errors
-    /// [`io::ErrorKind::TimedOut`] past the deadline; else the connection broke.
+    /// Returns 0 at the end of the stream, and [`io::ErrorKind::TimedOut`] after the deadline.
     fn read(&mut self, buffer: &mut [u8], deadline: Instant) -> io::Result<usize>;
 
-    /// The end of what came on standard error so far, at most [`MOST_SAID`] bytes.
-    fn said(&self) -> &[u8];
+    /// The last [`MAX_STDERR_BYTES`] bytes of standard error.
+    fn stderr(&self) -> &[u8];
 
-    /// Writes all bytes.
-    ///
-    /// # Errors
-    /// [`io::ErrorKind::TimedOut`] past the deadline; else the connection broke, or the machine side takes no more.
+    /// Writes all bytes. Returns [`io::ErrorKind::TimedOut`] after the deadline.
     fn write(&mut self, bytes: &[u8], deadline: Instant) -> io::Result<()>;
 
-    /// How it ended, once it has: for people. `None`: nobody knows.
-    fn ended(&mut self, deadline: Instant) -> Option<String>;
+    /// Waits for the exit status and describes it; `None` if it is unknown.
+    fn exit_status(&mut self, deadline: Instant) -> Option<String>;
 
-    /// Why the courier itself failed, where that is known only at the end: the machine side was then never started.
-    fn failed_itself(&mut self) -> Option<Failure> {
+    /// A failure of the transport that is only known after it exits. The script did not start in that case.
+    fn transport_failure(&mut self) -> Option<Failure> {
         None
     }
 
-    /// Why there was no connection at all, where that is known only at the end: the same again may work a moment later, and meets
-    /// nothing of this attempt.
-    fn was_not_connected(&mut self) -> Option<String> {
+    /// The cause, if the transport exited without connecting. A retry is then safe.
+    fn connect_failure(&mut self) -> Option<String> {
         None
     }
 }
 
-/// Keeps the end of what is said.
-pub(super) fn keep_said(said: &mut Vec<u8>, bytes: &[u8]) {
-    said.extend_from_slice(bytes);
-    let over = said.len().saturating_sub(MOST_SAID);
-    said.drain(..over);
+/// Appends `bytes`, keeping the last [`MAX_STDERR_BYTES`].
+pub(super) fn append_stderr(stderr: &mut Vec<u8>, bytes: &[u8]) {
+    stderr.extend_from_slice(bytes);
+    let over = stderr.len().saturating_sub(MAX_STDERR_BYTES);
+    stderr.drain(..over);
 }
 
-/// Starts machine sides.
+/// A transport that can start a script on a machine.
 pub(super) trait Courier {
-    /// Reaches the machine and starts its side.
-    ///
-    /// # Errors
-    /// When that is not possible: the machine has then received nothing.
+    /// Connects and starts the script. After an error the machine has received nothing.
     fn start(
         &self,
         target: &Target,
         launch: &Launch,
         deadline: Instant,
     ) -> Result<Box<dyn Link>, DeliveryError>;
+}
+
+/// Sends `script` to a loader that has requested it.
+///
+/// # Errors
+/// On a timeout. After any other failure the next read reports how the command ended, which says more than a broken
+/// pipe.
+pub(super) fn upload(link: &mut dyn Link, script: &str, deadline: Instant) -> io::Result<()> {
+    match link.write(framed(script).as_bytes(), deadline) {
+        Err(error) if error.kind() == io::ErrorKind::TimedOut => Err(error),
+        _ => Ok(()),
+    }
 }

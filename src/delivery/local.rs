@@ -1,7 +1,6 @@
-//! The courier `local`: a directory of the controller's own machine.
+//! The `local` courier, which delivers to a directory on the controller.
 //!
-//! The machine side is a child in a process group of its own, so that Ctrl-C on the controller's terminal does
-//! not reach it: it finishes what it began, as on any other machine.
+//! The script runs in its own process group, so it finishes after Ctrl-C as it would on a remote machine.
 
 use std::io::{self, Read, Write};
 use std::os::fd::OwnedFd;
@@ -17,40 +16,37 @@ use rustix::net::{RecvFlags, recv};
 
 use super::courier::Target;
 use super::error::DeliveryError;
-use super::link::{Courier, Link, READS, keep_said};
+use super::link::{Courier, Link, MAX_STDERR_READS, append_stderr};
 use super::script::Launch;
 
-/// Starts the machine side as a child.
+/// Runs the script as a child process.
 #[derive(Debug, Clone)]
 pub(super) struct Local {
-    /// What runs `-c SCRIPT ARGUMENTS`.
+    /// The shell command, to which `-c SCRIPT ARGUMENTS` is appended.
     pub shell: Vec<String>,
 }
 
 /// A child at the other end of a socket pair.
 pub(super) struct Pipe {
     stream: UnixStream,
-    /// Its standard error; `None`: it is closed.
+    /// Standard error; `None` once closed.
     error: Option<UnixStream>,
-    said: Vec<u8>,
+    stderr: Vec<u8>,
     child: Option<Child>,
     code: Option<i32>,
 }
 
 impl Pipe {
-    /// Its exit code, once it was found to have ended.
+    /// The exit code, once the child has been reaped.
     pub(super) fn code(&self) -> Option<i32> {
         self.code
     }
-}
-
-impl Pipe {
-    /// Waits until something was said, or it ended.
+    /// Waits until a stream is readable or closed.
     fn wait(&self, deadline: Instant) -> io::Result<()> {
-        let left = left(deadline)?;
+        let remaining = remaining(deadline)?;
         let timeout = Timespec {
-            tv_sec: i64::try_from(left.as_secs()).unwrap_or(i64::MAX),
-            tv_nsec: i64::from(left.subsec_nanos()),
+            tv_sec: i64::try_from(remaining.as_secs()).unwrap_or(i64::MAX),
+            tv_nsec: i64::from(remaining.subsec_nanos()),
         };
         let mut streams = vec![PollFd::new(&self.stream, PollFlags::IN)];
         streams.extend(
@@ -65,14 +61,14 @@ impl Pipe {
         }
     }
 
-    /// Takes what there is on standard error; whoever writes there must not be held up.
-    fn hear_error(&mut self) {
+    /// Reads pending standard error, so that the child does not block.
+    fn drain_stderr(&mut self) {
         let mut buffer = [0; 1024];
-        for _ in 0..READS {
+        for _ in 0..MAX_STDERR_READS {
             let Some(error) = &mut self.error else { return };
             match error.read(&mut buffer) {
                 Ok(n) if n > 0 => {
-                    keep_said(&mut self.said, buffer.get(..n).unwrap_or_default());
+                    append_stderr(&mut self.stderr, buffer.get(..n).unwrap_or_default());
                 }
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => return,
                 _ => self.error = None,
@@ -81,8 +77,8 @@ impl Pipe {
     }
 }
 
-/// The variables that the machine side gets, besides `LC_*`.
-const PASSED_ON: &[&str] = &[
+/// The environment variables that the script inherits, besides `LC_*`.
+const INHERITED_VARIABLES: &[&str] = &[
     "HOME", "LANG", "LOGNAME", "PATH", "SHELL", "TMPDIR", "TZ", "USER",
 ];
 
@@ -96,21 +92,18 @@ impl Courier for Local {
         let words = launch.words(&self.shell);
         let program = words.first().cloned().unwrap_or_default();
         let mut command = Command::new(program);
-        // As a login would: a secret of the operator's, or the identity, may stand in a variable.
+        // Other variables may hold secrets, such as the key in `GRID_IDENTITY`.
         command.env_clear();
         command.envs(std::env::vars_os().filter(|(name, _)| {
             let name = name.to_string_lossy();
-            PASSED_ON.contains(&name.as_ref()) || name.starts_with("LC_")
+            INHERITED_VARIABLES.contains(&name.as_ref()) || name.starts_with("LC_")
         }));
         let pipe = start(command.args(words.get(1..).unwrap_or_default()))?;
         Ok(Box::new(pipe))
     }
 }
 
-/// Starts a child in a process group of its own, input and output in one socket, standard error in another.
-///
-/// # Errors
-/// When the system does not start it.
+/// Starts a child in its own process group, with one socket for input and output and another for standard error.
 pub(super) fn start(command: &mut Command) -> Result<Pipe, DeliveryError> {
     let program = command.get_program().to_string_lossy().into_owned();
     let failed = |error: io::Error| DeliveryError::Spawn {
@@ -132,7 +125,7 @@ pub(super) fn start(command: &mut Command) -> Result<Pipe, DeliveryError> {
         .process_group(0)
         .spawn()
         .map_err(failed)?;
-    // The command holds the child's end open, else its end would not be heard.
+    // Drop the command's copies of the child's sockets, or end of file would never arrive.
     command
         .stdin(Stdio::null())
         .stdout(Stdio::null())
@@ -140,19 +133,19 @@ pub(super) fn start(command: &mut Command) -> Result<Pipe, DeliveryError> {
     Ok(Pipe {
         stream: ours,
         error: Some(error),
-        said: Vec::new(),
+        stderr: Vec::new(),
         child: Some(child),
         code: None,
     })
 }
 
-/// What is left until `deadline`; a socket takes no timeout of zero.
-pub(super) fn left(deadline: Instant) -> io::Result<Duration> {
-    let left = deadline.saturating_duration_since(Instant::now());
-    if left.is_zero() {
+/// The time until `deadline`. Fails if there is none, since sockets reject a zero timeout.
+pub(super) fn remaining(deadline: Instant) -> io::Result<Duration> {
+    let remaining = deadline.saturating_duration_since(Instant::now());
+    if remaining.is_zero() {
         Err(io::ErrorKind::TimedOut.into())
     } else {
-        Ok(left)
+        Ok(remaining)
     }
 }
 
@@ -167,24 +160,24 @@ impl Link for Pipe {
     fn read(&mut self, buffer: &mut [u8], deadline: Instant) -> io::Result<usize> {
         loop {
             self.wait(deadline)?;
-            self.hear_error();
+            self.drain_stderr();
             match recv(&self.stream, &mut *buffer, RecvFlags::DONTWAIT) {
                 Ok((n, _)) => return Ok(n),
                 Err(Errno::INTR | Errno::AGAIN) => {}
-                // It ended without having read all that was sent to it.
+                // The child exited with unread input.
                 Err(Errno::CONNRESET) => return Ok(0),
                 Err(error) => return Err(error.into()),
             }
         }
     }
 
-    fn said(&self) -> &[u8] {
-        &self.said
+    fn stderr(&self) -> &[u8] {
+        &self.stderr
     }
 
     fn write(&mut self, mut bytes: &[u8], deadline: Instant) -> io::Result<()> {
         while !bytes.is_empty() {
-            self.stream.set_write_timeout(Some(left(deadline)?))?;
+            self.stream.set_write_timeout(Some(remaining(deadline)?))?;
             match self.stream.write(bytes) {
                 Ok(0) => return Err(io::ErrorKind::WriteZero.into()),
                 Ok(n) => bytes = bytes.get(n..).unwrap_or_default(),
@@ -195,7 +188,7 @@ impl Link for Pipe {
         Ok(())
     }
 
-    fn ended(&mut self, deadline: Instant) -> Option<String> {
+    fn exit_status(&mut self, deadline: Instant) -> Option<String> {
         let child = self.child.as_mut()?;
         loop {
             match child.try_wait() {
@@ -212,10 +205,10 @@ impl Link for Pipe {
 
 impl Drop for Pipe {
     fn drop(&mut self) {
-        // Whoever still waits for bytes learns that none will come.
+        // Unblocks a child that is waiting for input.
         let _ = self.stream.shutdown(std::net::Shutdown::Both);
         if let Some(mut child) = self.child.take() {
-            // It is reaped when it ends; it is not waited for.
+            // Reap it in the background.
             if !matches!(child.try_wait(), Ok(Some(_))) {
                 let _ = thread::Builder::new().spawn(move || child.wait());
             }

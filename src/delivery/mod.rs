@@ -1,60 +1,48 @@
-//! Delivery: bundles to machines and back what these say (DESIGN.md, section 5).
+//! Sends releases to machines and queries their state.
 //!
-//! | file | what it owns |
-//! |---|---|
-//! | `courier` | what the push asks of couriers |
-//! | `receipt` | what comes back |
-//! | `settings` | how machines are reached |
-//! | `dispatch` | many machines at a time |
-//! | `worker` | one of them, with retries |
-//! | `prepared` | a send before anybody is reached |
-//! | `exchange`, `question`, `ear` | the conversation with one machine, over any courier: a send, and a question |
-//! | `remote` | one command on a machine |
-//! | `gate` | whether further machines may be reached |
-//! | `receive.sh`, `script` | the machine side, and how it is started |
-//! | `plan`, `tar` | what it is sent |
-//! | `protocol` | what it says: lines, frames and their bounds |
-//! | `message` | what each line says |
-//! | `remedy` | what to do about a failure that it tells |
-//! | `link` | what a courier is; `local`, `ssh` and `openssh` are those that reach a machine |
-//! | `manifests` | the one that reaches nobody: a site's resources, in a folder |
+//! [`Couriers`] handles machines in parallel. The `ssh`, `openssh` and `local` couriers run `receive.sh` on the
+//! machine, which verifies, activates and rolls back releases. The `manifests` courier writes files for GitOps instead.
 
 mod courier;
 mod dispatch;
-mod ear;
-mod encoded;
 mod error;
-mod exchange;
 mod gate;
 mod link;
 mod local;
 mod manifests;
-mod message;
 mod openssh;
-mod plan;
-mod prepared;
 mod protocol;
-mod question;
 mod receipt;
 mod redact;
-mod remedy;
 mod remote;
 mod script;
 mod settings;
 mod ssh;
-mod tar;
+mod ssh_files;
 mod worker;
 
-pub use courier::{Dispatch, Heard, Manner, Parcel, Progress, Question, Target};
+pub use courier::{
+    DeliveryEvent, Dispatch, Progress, QueryMode, QueryRequest, SendRequest, Target,
+};
 pub use dispatch::Couriers;
-pub use ear::LAST_LINES;
-pub use error::prints_its_key;
+pub use error::fingerprint_command;
 pub use gate::Gate;
 pub use manifests::NOT_OBSERVED;
-pub use plan::{LeftAlone, left_alone};
-pub use prepared::load_of;
-pub use receipt::{Answer, Applied, FailedStep, Failure, Holding, Outcome, Sight};
+pub use protocol::plan::{SkippedServices, skipped_services};
+pub use protocol::prepared::transfer_size;
+pub use protocol::reader::MAX_OUTPUT_LINES;
+pub use receipt::{Answer, Applied, FailedStep, Failure, Outcome, ProbeResult, RemoteState};
 pub use redact::Secrets;
-pub use remote::{Ran, RemoteCommand};
-pub use settings::CourierSettings;
-pub use ssh::{AskPassphrase, SeenKey, host_keys, match_blocks};
+pub use remote::{CommandOutput, RemoteCommand};
+pub use settings::{AskPassphrase, CourierSettings};
+pub use ssh::{HostKey, host_keys, match_blocks};
+
+// Paths released in 0.1.0.
+#[doc(hidden)]
+pub use self::{
+    CommandOutput as Ran, DeliveryEvent as Heard, HostKey as SeenKey,
+    MAX_OUTPUT_LINES as LAST_LINES, ProbeResult as Sight, QueryMode as Manner,
+    QueryRequest as Question, RemoteState as Holding, SendRequest as Parcel,
+    SkippedServices as LeftAlone, fingerprint_command as prints_its_key,
+    skipped_services as left_alone, transfer_size as load_of,
+};

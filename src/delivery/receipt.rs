@@ -1,5 +1,4 @@
-//! What comes back from a machine. All of it is data from outside: bounded, cleaned of control
-//! characters, and checked before it is believed.
+//! The results of sends and queries. Data from a machine is size-limited, sanitized and validated.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -8,7 +7,7 @@ use crate::compose::Release;
 use crate::compose::manifest::Grants;
 use crate::words::{Digest, ServiceName, Token};
 
-/// The step at which a send failed. Each is a message and, in JSON, a stable label of its own.
+/// The step at which a send failed. The JSON labels are stable.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, schemars::JsonSchema,
 )]
@@ -20,17 +19,17 @@ pub enum FailedStep {
     Connect,
     /// The host key is unknown, changed or revoked.
     HostKey,
-    /// Nobody logged in.
+    /// SSH authentication failed.
     Authenticate,
-    /// The machine side did not start: no POSIX shell, sudo wants a password, a tool is missing.
+    /// The remote script did not start: a POSIX shell or a tool is missing, or sudo requires a password.
     Start,
     /// Another send holds the machine's lock.
     Lock,
     /// A source file changed or vanished while it was sent.
     Source,
-    /// Files did not arrive whole: the connection broke, the disk is full.
+    /// The transfer was incomplete: the connection was lost or the disk is full.
     Unpack,
-    /// A hash is not what it should be.
+    /// A checksum does not match.
     Verify,
     /// A service's `test`.
     Test,
@@ -38,155 +37,167 @@ pub enum FailedStep {
     Switch,
     /// A file could not be installed.
     Install,
-    /// A provider refused its list.
+    /// A provider failed to load its grant list.
     Load,
     /// A service's `apply`.
     Apply,
-    /// A service's `check`, or the reading back of a list.
+    /// A service's `check`, or the verification of a loaded grant list.
     Check,
     /// A service's `remove`.
     Remove,
-    /// The connection broke, or what came back made no sense, after the machine side was started.
+    /// The connection was lost, or the response was invalid, after the remote script started.
     Receipt,
 }
 
 impl FailedStep {
-    /// Whether it runs a command that the declaration has. A `remove` came with an earlier push: what is declared by now changes
-    /// nothing in it.
+    /// Whether the step runs a command from the current declaration. `remove` comes from an earlier release.
     #[must_use]
     pub fn runs_what_is_declared(self) -> bool {
         matches!(self, Self::Test | Self::Load | Self::Apply | Self::Check)
     }
 }
 
-/// The wording of a timeout in a cause. Callers build a [`Failure`] from its fields, so it cannot carry an error code.
-const NOT_DONE: &str = "it was not done within ";
+/// Matches the timeout message of `receive.sh`. Callers construct [`Failure`], so it cannot gain an error code field.
+const TIMEOUT_TEXT: &str = "timed out after ";
+/// The same message in 0.1.0, which callers may still put in a [`Failure`].
+const LEGACY_TIMEOUT_TEXT: &str = "it was not done within ";
+
+/// A failure with only a step and a cause.
+pub(super) fn failure(step: FailedStep, cause: impl Into<String>) -> Failure {
+    Failure {
+        step,
+        service: None,
+        cause: cause.into(),
+        output: Vec::new(),
+        hint: None,
+    }
+}
 
 /// Why a send failed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Failure {
-    /// At which step.
+    /// The failed step.
     pub step: FailedStep,
-    /// Of which service, if it is a service's step.
+    /// The service that the step belongs to, if any.
     pub service: Option<ServiceName>,
     /// The cause, one line.
     pub cause: String,
     /// The last lines that the step printed; at most 20 of at most 500 characters.
     pub output: Vec<String>,
-    /// What to type or to do next, if there is something.
+    /// A suggested fix.
     pub hint: Option<String>,
 }
 
 impl Failure {
-    /// Whether a command of a service had not ended when its time was up.
+    /// Whether a service's command timed out.
     #[must_use]
     pub fn is_out_of_time(&self) -> bool {
-        self.service.is_some() && self.cause.contains(NOT_DONE)
+        self.service.is_some()
+            && (self.cause.contains(TIMEOUT_TEXT) || self.cause.contains(LEGACY_TIMEOUT_TEXT))
     }
 }
 
 /// A send that the machine acknowledged.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Applied {
-    /// Bytes of content that were sent; 0: the machine had every file.
+    /// Bytes of file content that were sent.
     pub bytes: u64,
     /// Files that were sent.
     pub files: u64,
-    /// Providers whose list was loaded, in that order.
+    /// Providers whose grant list was loaded, in order.
     pub loaded: Vec<ServiceName>,
-    /// Services that took their files, in that order.
+    /// Services that were applied, in order.
     pub applied: Vec<ServiceName>,
-    /// What was found to have drifted and was mended: one line each.
+    /// Repaired drift, one line each.
     pub mended: Vec<String>,
-    /// Services that left.
+    /// Services that were removed.
     pub removed: Vec<ServiceName>,
-    /// What deserves a word: one line each.
+    /// Notes for the operator, one line each.
     pub notes: Vec<String>,
 }
 
 impl Applied {
-    /// Of a contact: whether anything was mended, loaded or started anew.
+    /// Whether resending an unchanged release repaired, reloaded or reapplied anything.
     #[must_use]
     pub fn has_mended(&self) -> bool {
         !(self.mended.is_empty() && self.loaded.is_empty() && self.applied.is_empty())
     }
 }
 
-/// How a send ended.
+/// The result of a send.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Outcome {
-    /// The bundle is in force, every list loaded, every check held.
+    /// The release is active, its grant lists are loaded and its checks passed.
     Applied(Applied),
-    /// It was not its turn before the [`Gate`](super::Gate) closed: nobody tried to reach it.
+    /// Skipped because the [`Gate`](super::Gate) closed first.
     KeptBack,
     /// No connection was made: the machine received nothing.
     NotReached(Failure),
-    /// The machine refused before it changed anything: it holds what it held.
+    /// The send failed before the machine's release changed.
     Refused(Failure),
-    /// The previous release is in force again; the lists of these providers, which were there before, are the new ones.
+    /// The machine rolled back to the previous release. Existing providers keep grant lists that loaded successfully.
     RolledBack {
-        /// What failed.
+        /// The cause of the rollback.
         failure: Failure,
-        /// The providers whose newer list stayed loaded.
+        /// The providers whose newer grant list stayed loaded.
         lists: BTreeSet<ServiceName>,
     },
-    /// Nobody knows what the machine holds: the connection broke, or the roll-back failed.
+    /// The machine's state is unknown: the connection was lost or the rollback failed.
     Uncertain(Failure),
     /// The fence: the machine holds the token of another send. Nothing was changed.
     Fenced {
-        /// What it holds; `None`: nothing, where something was expected.
+        /// The machine's token; `None` if it is missing or invalid.
         held: Option<Token>,
-        /// The last lines of the machine's own log: who was there.
+        /// The last lines of the machine's log, which name the senders.
         log: Vec<String>,
     },
 }
 
-/// What a machine holds.
+/// The deployed state that a machine reports.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Holding {
-    /// The token of the send that it last took; `None`: never any.
+pub struct RemoteState {
+    /// The token of the last accepted send, if any.
     pub token: Option<Token>,
-    /// The manifest of its current release; `None`: it has none, or that is damaged.
+    /// The current release; `None` if it is missing or its manifest is corrupt.
     pub manifest: Option<Arc<Release>>,
-    /// Its current release, if the manifest there is not what was sent any more.
+    /// The digest of the current release, if its manifest is corrupt.
     pub damaged: Option<Digest>,
-    /// Lists newer than the manifest's, kept from a send that was rolled back.
+    /// Grant lists newer than the manifest's, kept from a send that was rolled back.
     pub lists: BTreeMap<ServiceName, Grants>,
     /// The last lines of the machine's own log.
     pub log: Vec<String>,
 }
 
-/// What was seen of a machine that was only looked at.
+/// The result of a read-only inspection of a machine.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Sight {
-    /// The token of the send that it last took; `None`: never any.
+pub struct ProbeResult {
+    /// The token of the last accepted send, if any.
     pub token: Option<Token>,
-    /// The digest of its current release; `None`: it has none.
+    /// The digest of the current release, if any.
     pub current: Option<Digest>,
-    /// What stands where its `current` should lead to a release.
+    /// Describes the problem if `current` is not a link to a release.
     pub odd: Option<String>,
-    /// A send is under way there: nobody looked at its files.
+    /// A send is in progress, so file differences are not reported.
     pub busy: bool,
-    /// How many files of the release that was asked for are not as they were sent.
+    /// The number of modified or missing files in the expected release.
     pub differing: u64,
-    /// The first of them, by path; at most 20. One that is installed has its absolute path.
+    /// The first 20 of their paths. Installed files have absolute paths.
     pub differs: Vec<String>,
 }
 
-impl Sight {
-    /// The most files that are named.
-    pub(super) const DIFFERING: usize = 20;
+impl ProbeResult {
+    pub(super) const MAX_LISTED_FILES: usize = 20;
 }
 
-/// How a question ended.
+/// The result of a query.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Answer {
-    /// What it holds.
-    Holds(Holding),
-    /// What was seen there.
-    Seen(Sight),
-    /// Nobody tried to ask it: the [`Gate`](super::Gate) was shut before.
+    /// The machine's deployed state.
+    Holds(RemoteState),
+    /// The result of a read-only inspection.
+    Seen(ProbeResult),
+    /// Skipped because the [`Gate`](super::Gate) closed first.
     KeptBack,
-    /// It could not be asked.
+    /// The query failed.
     Unknown(Failure),
 }

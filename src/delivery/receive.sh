@@ -1,56 +1,50 @@
-# The machine side of a send and of a question.
+# Runs on a machine to receive a release or to answer a query.
 #
-# It arrives on standard input, without comments and indentation (script.rs). A line "#@ NAME" marks a point where a test can
-# kill it. A send also sets $declared_modes: the installed paths whose mode is explicit, one per line.
+# It arrives on standard input, without comments and indentation (script.rs). A line "#@ NAME" marks a point
+# where a test can kill it. A send also sets $declared_modes: the installed paths with an explicit mode, one per line.
 #
 #   sh -c LOADER grid send ROOT WAIT NAME SENDER TOKEN REPLACES TAKE_OVER DIGEST SUMS BASE DELTA ALL
 #   sh -c LOADER grid ask  ROOT WAIT NAME SENDER
 #   sh -c LOADER grid peek ROOT WAIT NAME SENDER DIGEST SUMS
-#                                                    under no lock, and nothing is finished first: its token, and whether
-#                                                    release DIGEST lies there as it was sent. It writes nothing.
 #
-# Standard output is the protocol (protocol.rs reads it): a line is a word and its values. What a command of a service
-# prints comes as "out SERVICE LINE", so it can forge nothing.
-# A "fail" line is for people; the "code" lines before it identify the failure for the controller (ErrorCode in message.rs).
+# "peek" reports the token and verifies release DIGEST without locking, recovering or writing.
 #
-# What lies under ROOT:
+# Standard output is the protocol (protocol/message.rs): each line is a keyword and its values. Service output is
+# wrapped as "out SERVICE LINE", so it cannot forge a message. A "fail" line is for people; the "code" lines before it
+# identify the failure for the controller.
 #
-#   current -> releases/DIGEST       switched by one rename
-#   releases/DIGEST/                 manifest.json, plan, sums, and the files that they name
-#     .previous                      to what it is rolled back; "-": to nothing
-#     .goes-on                       providers whose accounts are not closed where they leave: they are in use elsewhere
-#     .shut-out                      RELEASE/SERVICE of those whose check says nothing: an account of theirs is closed
-#     .said-gone                     services that leave whatever their remove says: the operator said that they are gone
-#     .former                        of a first release: other roots below which the machine lay before
-#     .permissions                 modes and owners that installed files keep from the files they replaced
-#     .pruned                      no longer a release: only its plan and the service directories in use remain
-#     .applied                       written last: all of it is in force
-#     .broken                        a roll-back to it failed; the next send applies all of its own
-#   in-use                           SERVICE APPLY-DIGEST RELEASE...: where each service was last applied; its last line counts
-#   undo                             a roll-back is under way: what to undo, why, which lists stay
-#   token                            the fence
-#   lists/DIGEST/PROVIDER/           a list newer than that of release DIGEST, kept from a roll-back to it
-#   saved/PATH                       what stood at an absolute path before grid
-#   lock/N                           the highest N is the holder: process, its start, boot; empty: nobody
-#   log, log.1                       who sent what
-#   run/                             scratch of the holder of the lock, and closed to others; run/new/ is being received
+# Layout of ROOT:
 #
-# Crash safety. Whatever instant everything is killed at, the next send or question finds one of: nothing to do;
-# "undo", and rolls back (again); or a current release without ".applied", and applies all of it (again). Each change
-# of state is one rename.
+#   current -> releases/DIGEST   switched atomically
+#   releases/DIGEST/             manifest.json, plan, sums, and the files that they list
+#     .previous                  the rollback target, or "-"
+#     .goes-on                   providers whose accounts stay open on removal, because they are in use elsewhere
+#     .shut-out                  RELEASE/SERVICE entries whose check is skipped, because an account is closed
+#     .said-gone                 forgotten services, which are removed even if their commands fail
+#     .former                    in a first release: the machine's previous roots
+#     .permissions               modes and owners that installed files keep from the files they replaced
+#     .pruned                    no longer a release: only its plan and the service directories in use remain
+#     .applied                   written last: the release is fully active
+#     .broken                    a rollback to it failed, so the next send applies every service
+#   in-use                       SERVICE APPLY-DIGEST RELEASE...: where each service was applied; the last line wins
+#   undo                         a rollback in progress: its scope, its cause and the grant lists to keep
+#   token                        the fence
+#   lists/DIGEST/PROVIDER/       a grant list newer than release DIGEST, kept from a rollback to it
+#   saved/PATH                   the backup of a file that grid replaced
+#   lock/N                       the highest N names the holder (PID, start time, boot ID); empty if unlocked
+#   log, log.1                   the history of sends
+#   run/                         the lock holder's private scratch space; run/new/ is the incoming release
 #
-# The same holds where the machine loses its power. A file system may put a name on disk half a minute before what the file
-# says, and comes back with an empty file. So all that a change of state speaks of is on disk before that change (flush), and the
-# change itself before it is acknowledged.
+# Crash safety: each state change is one rename. After a crash, the next send or query rolls back if "undo" exists, and
+# otherwise reapplies a current release that lacks ".applied". After a power loss a renamed file can be empty, so data
+# is synced before the state change that refers to it, and the change before it is acknowledged.
 #
-# Threats. Names of services are [a-z0-9-]; paths hold no control character and no backslash; both may else be
-# anything, so every expansion is quoted and every path is made to begin with "./" or "/". Word splitting is used on
-# purpose in few places, by tabs or newlines, with globbing off.
+# Quoting: service names match [a-z0-9-]. Paths may contain anything except control characters and backslashes, so
+# expansions are quoted and paths start with "./" or "/". Word splitting is deliberate, with globbing off.
 #
-# "-ef" stands in POSIX since 2024, and has long been in every shell that is sh somewhere.
+# Portability: "-ef" is in POSIX.1-2024, and every common sh supported it long before.
 #
-# Cost. What a send costs a machine is the processes that it starts, 1 to 2 ms each; the shell itself hardly counts. So nothing here starts
-# one, a subshell included, for what the shell can do.
+# Performance: starting processes (1 to 2 ms each) dominates, so built-ins are preferred to commands and subshells.
 #
 # shellcheck shell=sh disable=SC2015,SC2086,SC2119,SC2120,SC3013
 set -uf
@@ -65,7 +59,7 @@ mode=$1 root=$2 wait=$3 name=$4 sender=$5
 shift 5
 releases=$root/releases
 run=$root/run new=$root/run/new
-f_step="" f_svc=- f_text="" used=0 runs=0 locked="" t_load="" t_apply="" loaded="" lost="" all=0 settling=0 mends=0 most="" made="" base=- trash="" kept_token="" placed="" plan_file="" plan="" plan_i="" other_file="" other_plan="" other_i="" stay="" drifted=""
+f_step="" f_svc=- f_text="" used=0 runs=0 locked="" t_load="" t_apply="" loaded="" lost="" all=0 settling=0 repairs=0 most="" made="" base=- trash="" kept_token="" placed="" plan_file="" plan="" plan_i="" other_file="" other_plan="" other_i="" stay="" drifted=""
 f_codes="" why_code="" permissions="" in_use="" declared_modes=${declared_modes-}
 
 say() { printf "%s\n" "$1"; }
@@ -74,15 +68,15 @@ step() {
 	now
 	heard=$now
 }
-# A sign of life, where much is done that says nothing: every few seconds the step once more.
+# Repeats the step message every few seconds as a heartbeat.
 alive() {
 	now
 	[ $((now - heard)) -lt 5 ] || step "$1" - 20
 }
-# About this send; silent about an earlier one that is settled first.
-tell() { [ $settling = 1 ] || say "$1"; }
+# Prints a message, except during recovery from an earlier send.
+report() { [ $settling = 1 ] || say "$1"; }
 # Records the first failure: step, service, cause (one line of at most 1,000 characters) and error codes.
-bad() {
+record_failure() {
 	[ "$f_step" ] || { f_step=$1 f_svc=$2 f_codes=${4-} f_text=$(printf "%.1000s" "${3%%"$nl"*}"); }
 	return 1
 }
@@ -97,8 +91,8 @@ failed() {
 }
 finish() {
 	[ "$mode" != send ] || journal "$1"
-	# Before the disk is waited for: whoever is killed there leaves nothing that somebody would look for.
-	[ -z "$locked" ] || throw_away "$run" "$root/lock/new.$$" "$root/lock/$((locked - 1))"
+	# Clean up before the slow sync, so that a kill during it leaves no scratch files.
+	[ -z "$locked" ] || empty_trash "$run" "$root/lock/new.$$" "$root/lock/$((locked - 1))"
 	#@ ending
 	[ -z "$kept_token" ] || {
 		step sync - 20
@@ -110,7 +104,7 @@ finish() {
 }
 die() {
 	f_step=""
-	bad "$@"
+	record_failure "$@"
 	failed
 	finish refused
 }
@@ -124,52 +118,51 @@ now() {
 	read -r now _ </proc/uptime
 	now=${now%%.*}
 }
-nap() { sleep "$1" || sleep 1; }
-# Whether mv can put one thing in the place of another.
+short_sleep() { sleep "$1" || sleep 1; }
+# Whether mv supports -T here.
 renames() { : >"$run/a" && mv -T -- "$run/a" "$run/b"; }
 # Removes the temporary file of a failed write, and fails.
 abandon() {
 	rm -f -- "$1" 2>/dev/null
 	return 1
 }
-# A small file, replaced at once.
+# Replaces a small file atomically.
 put() { printf "%s\n" "$2" >"$1.new" && mv -T -- "$1.new" "$1" || abandon "$1.new"; }
-# The same, on disk with all that was written before it.
+# Like put, but first syncs the content and all earlier writes.
 put_safe() { printf "%s\n" "$2" >"$1.new" && flush && mv -T -- "$1.new" "$1" || abandon "$1.new"; }
-# Has the disk take what was written below root, and in the folders $placed. It may have much of others to take: then this
-# goes on after a while, since a sync cannot be ended. So it is neither this shell that waits for it nor timeout, which is the command
-# itself in a busybox.
+# Syncs the file systems of $root and of the directories in $placed, waiting at most 20 seconds. sync cannot be killed,
+# and BusyBox's timeout execs its command, so an intermediate shell does the waiting.
 flush() {
 	IFS=$nl
 	timeout 20 sh -c "{ sync -f \"\$@\" || sync; } & wait" sh "$root" $placed >/dev/null 2>&1
 	IFS=$ifs placed=""
 }
-# What a command that failed said on descriptor 6, into $e: its first line. So none needs a subshell only to be heard; but what is
-# heard must be short, for nobody reads meanwhile.
-why_not() {
+# Reads the first error line on descriptor 6 into $e, and fails. This avoids a subshell, but the error output must fit
+# in the pipe's buffer.
+read_error() {
 	echo >&6
 	read -r e <&6
 	[ -z "$e" ] || while read -r l <&6 && [ "$l" ]; do :; done
 	return 1
 }
-# What was mended: a line each, of the first hundred.
-mended() {
-	mends=$((mends + 1))
-	[ $mends -gt 100 ] || printf "mended %.1000s\n" "$1"
+# Reports a repair, up to 100 times.
+repaired() {
+	repairs=$((repairs + 1))
+	[ $repairs -gt 100 ] || printf "mended %.1000s\n" "$1"
 }
-# Takes much away, which may take its time.
+# Deletes directory trees, with extra time allowed.
 sweep() {
 	step tidy - 60
 	rm -rf -- "$@"
 }
-unfit() { die start - "$root cannot be used: $1" "root-io ${2-}"; }
+unusable_root() { die start - "$root cannot be used: $1" "root-io ${2-}"; }
 private() { [ -d "$1" ] || mkdir -m 700 "$1"; }
-there() { [ -e "$1" ] || [ -L "$1" ]; }
+exists() { [ -e "$1" ] || [ -L "$1" ]; }
 is_directory() { [ -d "$1" ] && ! [ -L "$1" ]; }
 
-# --- the lock: whoever links the next number holds it, if the highest one belongs to nobody alive
+# --- locking: if the highest number has no live owner, the process that links the next number holds the lock
 
-# When process $1 started, into $began; fails if it is not alive.
+# Sets $began to the start time of process $1; fails if it is not alive.
 began() {
 	began=""
 	[ -r "/proc/$1/stat" ] && read -r began <"/proc/$1/stat" || return 1
@@ -186,12 +179,12 @@ top() {
 	done
 	set -f
 }
-# Which start of this machine it is.
+# Sets $boot to the boot ID.
 boot() {
 	boot=-
 	[ -r /proc/sys/kernel/random/boot_id ] && read -r boot </proc/sys/kernel/random/boot_id
 }
-# Whether somebody holds the lock and lives: $pid, $who. $top is the highest number there.
+# Whether a live process ($pid, $who) holds the lock. Sets $top to the highest lock number.
 busy() {
 	top=0 pid="" start="" b="" who=""
 	[ ! -d "$root/lock" ] || top
@@ -199,7 +192,7 @@ busy() {
 	[ "$pid" ] && [ "$b" = "$boot" ] && began "$pid" && [ "$began" = "$start" ]
 }
 lock() {
-	[ -d "$root/lock" ] && [ -d "$releases" ] || e=$(mkdir -p "$root/lock" "$releases" 2>&1) || unfit "$e"
+	[ -d "$root/lock" ] && [ -d "$releases" ] || e=$(mkdir -p "$root/lock" "$releases" 2>&1) || unusable_root "$e"
 	boot
 	began $$
 	mine="$$ $began $boot $sender"
@@ -208,13 +201,13 @@ lock() {
 	while :; do
 		if busy; then
 			now
-			[ "$now" -lt "$end" ] || die lock - "process $pid holds it: $who" locked
-			nap 0.2
+			[ "$now" -lt "$end" ] || die lock - "locked by process $pid: $who" locked
+			short_sleep 0.2
 			continue
 		fi
 		n=$((top + 1))
 		e=$({ printf "%s\n" "$mine" >"$root/lock/new.$$" && ln "$root/lock/new.$$" "$root/lock/$n"; } 2>&1) || {
-			there "$root/lock/$n" || die lock - "$root/lock cannot be written: ${e:-it is not said why}" root-io
+			exists "$root/lock/$n" || die lock - "$root/lock cannot be written: ${e:-unknown error}" root-io
 			continue
 		}
 		top
@@ -226,18 +219,17 @@ lock() {
 	if [ -f "$run/temporary" ] && IFS= read -r t <"$run/temporary"; then
 		case ${t##*/} in .grid-*) rm -f -- "$t" ;; esac
 	fi
-	# All that somebody left behind is rubbish now, and goes at once. What every lock leaves goes at the end (finish). An older grid
-	# received into releases/.new-NAME.
+	# Delete the leftovers of interrupted runs; finish deletes this run's. Earlier versions used releases/.new-NAME.
 	set +f
 	set --
 	for f in "$root"/lock/* "$releases"/.new-* "$releases"/.old-* "$run"; do
-		case $f in "$root/lock/$n" | "$root/lock/$((n - 1))" | "$root/lock/new.$$") ;; *) ! there "$f" || set -- "$@" "$f" ;; esac
+		case $f in "$root/lock/$n" | "$root/lock/$((n - 1))" | "$root/lock/new.$$") ;; *) ! exists "$f" || set -- "$@" "$f" ;; esac
 	done
 	set -f
 	[ $# = 0 ] || sweep "$@"
 	set -- "$run"
 	[ "$mode" != send ] || { set -- "$run" "$new" && made=1; }
-	e=$({ mkdir -m 700 "$@" && mkfifo "$run/d" "$run/e" "$run/o1"; } 2>&1) || unfit "$e"
+	e=$({ mkdir -m 700 "$@" && mkfifo "$run/d" "$run/e" "$run/o1"; } 2>&1) || unusable_root "$e"
 	exec 5<>"$run/d" 6<>"$run/e"
 	mark=$name$$
 	[ -r /proc/sys/kernel/random/uuid ] && read -r mark </proc/sys/kernel/random/uuid
@@ -249,7 +241,7 @@ unlock() {
 }
 journal() {
 	[ "$locked" ] || return 0
-	# Of a megabyte or little more it becomes the earlier one: at ten locks in a row of a hundred somebody looks.
+	# Rotate at 1 MiB. To save a process, only ten runs in a hundred check the size.
 	case $locked in *0?) size=$(wc -c <"$root/log") && [ "$size" -gt 1048576 ] && mv -T "$root/log" "$root/log.1" ;; esac
 	at=$(date -u +%Y-%m-%dT%H:%M:%SZ)
 	umask 077
@@ -266,14 +258,12 @@ show_log() {
 
 # --- commands of services
 
-# Prints what it reads, as the output of service $1, until the mark or the end: its beginning, and its last lines, where the
-# reason stands, within $2 bytes. Where that is too little for a beginning, its last lines go to a file and are held back.
-# Then it tells so on descriptor 5, and drains: a daemon that was left behind must neither hold up the send nor find its
-# output broken.
+# Forwards the output of service $1 until $mark or end of file: the first and last lines, within $2 bytes. If the budget
+# is too small, the last lines go to $run/held instead. Then reports the size on descriptor 5 and keeps draining, so
+# that a background daemon neither blocks the send nor gets SIGPIPE.
 #
-# It reads pieces, since a shell reads lines a byte at a time, and ends them with a full stop, which keeps a last newline.
-# $text is what is not shown yet: lines, of at most what is shown of one, and one that is not whole. Of eight megabytes
-# the rest is not looked at. Nothing here may take the square of a length: no "%%" or "##" with a star.
+# Input is read in blocks, because "read" takes one byte at a time; an appended "." preserves trailing newlines. $text
+# holds pending lines. Input beyond 8 MiB is ignored. Avoid "%%" and "##" with "*" here: they take quadratic time.
 relay() {
 	exec 4>&- 6>&-
 	n=0 whole=0 got=0 of=$1 room=$(($2 - 12000)) text=. from=+1
@@ -296,7 +286,7 @@ relay() {
 		IFS=$ifs
 	done
 	begins=$from from=+1
-	# Most say nothing, and need no processes for that.
+	# Most commands print nothing, which needs no extra process.
 	if [ "$text" = "$nl$mark$nl." ]; then text=$mark.; else shorten; fi
 	text=${text%.}
 	IFS=$nl
@@ -309,33 +299,33 @@ relay() {
 		k=$((k + 1))
 	done
 	[ $k -le 20 ] || {
-		say "out $of [lines are left out here]"
+		say "out $of [lines omitted]"
 		shift $((k - 20))
 	}
 	for l in "$@"; do
 		[ "$l" != "$mark" ] || break
 		out "$l"
 	done
-	[ $whole = 1 ] || say "out $of [it printed more, which is not shown]"
+	[ $whole = 1 ] || say "out $of [output truncated]"
 	[ $room -gt 0 ] || n=0
 	printf "%s\n" "$n" >&5
 	exec cat >/dev/null 5>&-
 }
-# Of $text: the beginnings of its lines, from line $from on; of what is no longer shown at once, the last.
+# Truncates each line of $text, and keeps the lines that "tail -n $from" selects.
 shorten() { text=$(printf "%s\n" "$text" | tr -s "\n" | cut -b-501 | tail -n $from); }
 out() {
 	printf "out %s %.500s\n" "$of" "$1"
 	n=$((n + ${#1} + 80))
 }
-# Runs a command of service $1 for at most $2 seconds: file $3, in folder $4, with $5 on standard input. Why it failed
-# is then in $why and $why_code. All that is shown of all commands stays below a megabyte: first as it comes, until $most or 700,000 bytes
-# are shown, and then only what a command that failed printed last.
+# Runs script $3 of service $1 in directory $4, with input $5 and a timeout of $2 seconds. Sets $why and $why_code on
+# failure. Total output stays below 1 MB: after $most (default 700,000) bytes, only the last lines of failures are
+# shown.
 run() {
 	cap=$((${most:-700000} - used))
 	[ "$cap" -lt 65536 ] || cap=65536
 	runs=$((runs + 1)) why_code=""
-	[ -p "$run/o$runs" ] || mkfifo "$run/o$runs" || { why="no fifo can be made in $run" && return 1; }
-	# Opened both ways, since that never waits; and closed only once the relay has answered, so that it finds a writer.
+	[ -p "$run/o$runs" ] || mkfifo "$run/o$runs" || { why="failed to create a FIFO in $run" && return 1; }
+	# Opening read-write never blocks. It stays open until the relay has answered, so that the relay finds a writer.
 	exec 4<>"$run/o$runs"
 	relay "$1" "$cap" <"$run/o$runs" &
 	now
@@ -354,23 +344,23 @@ run() {
 		[ ! -f "$run/said" ] || rm "$run/said"
 		return 0
 	}
-	# A command may end by itself as one does that was ended.
+	# A command can also return timeout's exit codes by itself, so check the elapsed time.
 	now
-	why="it exited with $rc" why_code=exit-$rc
-	case $rc in 124 | 137 | 143) [ $((now - at)) -lt "$2" ] || why="it was not done within $2 s" why_code=timeout ;; esac
+	why="command exited with $rc" why_code=exit-$rc
+	case $rc in 124 | 137 | 143) [ $((now - at)) -lt "$2" ] || why="timed out after $2 s" why_code=timeout ;; esac
 	[ "$most" ] || show_held
 	return 1
 }
-# What the command that failed printed, if it was held back.
+# Prints the withheld output of a failed command.
 show_held() {
 	[ -f "$run/said" ] || return 0
 	[ $used -gt 950000 ] || cat "$run/said"
 	used=$((used + 12000))
 	rm "$run/said"
 }
-# The same, again and again until it holds or time is up. Of all tries so much is shown at once as of one command; then
-# the last that printed something.
-until_holds() {
+# Like run, but retries until success or timeout. All attempts share one command's output budget; beyond it, only the
+# last output is shown.
+retry() {
 	now
 	most=$((used + 65536))
 	[ $most -lt 700000 ] || most=700000
@@ -379,35 +369,32 @@ until_holds() {
 		left=$((end - now))
 		[ "$left" -gt 0 ] || left=1
 		run "$1" "$left" "$3" "$4" "$5" && most="" && return 0
-		# What had to stop with the time says less than what ended by itself before.
+		# An earlier exit status is more informative than the final timeout.
 		[ "$why_code" = timeout ] || told=$why told_code=$why_code
 		now
 		[ "$now" -lt "$end" ] || {
-			why="it did not succeed within $2 s; ${told:-$why}" why_code=${told_code:-$why_code}
+			why="still failing after $2 s; ${told:-$why}" why_code=${told_code:-$why_code}
 			most=""
 			show_held
 			return 1
 		}
-		nap $pause
+		short_sleep $pause
 		now
 		case $pause in 0.2) pause=0.5 ;; *) pause=1 ;; esac
 	done
 }
 
-# --- plans: lines of services, in the order in which they are applied, then of files, then of installed files
+# --- plans: services in apply order, then files, then installed files
 
-# All that stands on standard input into $p: the shell reads a byte at a time, which beats a process for a short text only.
+# Appends standard input to $p. "read" is faster than cat only for short input.
 read_all() {
 	n=0
 	while [ $n -lt 50 ] && IFS= read -r l; do p=$p$l$nl n=$((n + 1)); done
 	[ $n -lt 50 ] || p=$p$(cat)
 	p=${p%"$nl"}
 }
-# The text of a plan into $p, and its lines of installed files into $i. The last two are kept, of the two releases of a send; but
-# what a subshell reads is lost with it, so who asks in subshells again and again calls this first.
-#
-# Nothing here may take the square of the length of a plan: text is cut into lines by a loop, since a shell that cuts off
-# its beginning by a pattern ("#*") compares all of that once for each byte of it.
+# Loads plan $1 into $p, and its installed files into $i. The last two plans are cached. Subshells cannot fill the
+# cache, so call this before them. Split plans with loops: "#*" patterns take quadratic time.
 plan_of() {
 	case $1 in
 	"$plan_file") p=$plan i=$plan_i ;;
@@ -420,12 +407,12 @@ plan_of() {
 		;;
 	esac
 }
-# Whether release $1 can tell what it has, which may be nothing.
+# Whether release $1 has a valid plan, which may be empty.
 whole() {
 	plan_of "$releases/$1/plan"
 	case $p$nl in "plan 1$nl"*) ;; *) return 1 ;; esac
 }
-# The lines of $p of one kind. For subshells.
+# Prints the lines of $p of kind $1. Changes IFS, so call it in a subshell.
 lines() {
 	IFS=$nl
 	for l in $p; do case $l in "$1$tab"*) say "$l" ;; esac; done
@@ -437,7 +424,7 @@ plan_placed() {
 	case $plan_file in "$new/plan") plan_file=$releases/$digest/plan ;; "$releases/$digest/plan") plan_file="" ;; esac
 	case $other_file in "$new/plan") other_file=$releases/$digest/plan ;; "$releases/$digest/plan") other_file="" ;; esac
 }
-# The lines of the services of release $1 into $r; they come first.
+# Sets $r to the service lines of release $1.
 # S name steps list loads applies others test load apply check remove
 # F mode owner service path
 # I mode owner hash service install path
@@ -461,7 +448,7 @@ reversed() {
 	for l in $1; do r=$l$nl$r; done
 	IFS=$ifs
 }
-# The fields of a line of a service.
+# Parses a service line.
 service() {
 	IFS=$tab
 	set -- $1
@@ -482,8 +469,8 @@ find() {
 
 # --- files
 
-# Checks the release in folder $1, with the sums and the plan of folder $2: what is missing or edited, or has another
-# mode or owner, is then in $wrong, a line each.
+# Verifies directory $1 against the sums and plan in directory $2. Lists in $wrong the files that are missing or have a
+# different content, mode or owner.
 verify() {
 	wrong=""
 	e=$(cd "$1" && printf "%s  ./sums\n" "$sums" | sha256sum -c - "$2/sums") || {
@@ -496,13 +483,13 @@ verify() {
 	each F "$2/plan" "$1"
 	[ -z "$wrong" ]
 }
-# Whose $1 is, into $us: by number where one of the two has no name.
-whose() {
+# Sets $us to the owner and group of $1, numeric if either has no name.
+read_owner() {
 	us=$(stat -c %U:%G "$1")
 	case $us in *UNKNOWN*) us=$(stat -c %u:%g "$1") ;; esac
 }
-# Compares files with what lines $1 of plan $2 say of them: hundreds in one call, and one by one if these differ.
-# Below folder $3; of installed ones the path itself. What is wrong: into $wrong.
+# Checks the modes and owners of the files of kind $1 in plan $2, relative to directory $3, and adds mismatches to
+# $wrong. Works in batches of 200, and file by file only if a batch differs.
 each() {
 	where=$3 kind=$1 some=""
 	plan_of "$2"
@@ -521,7 +508,7 @@ each() {
 	[ $# = 0 ] || compare "$@"
 	IFS=$ifs
 }
-# The fields of a line of a file.
+# Parses a file line.
 entry() {
 	x=$1
 	case $x in "$kind$tab"*) ;; *) return 1 ;; esac
@@ -542,7 +529,7 @@ compare() {
 	[ "$us" ] || {
 		us=${got%%"$nl"*} got=${got#*"$nl"}
 		us=${us#* }
-		case $us in *UNKNOWN*) whose "$where" ;; esac
+		case $us in *UNKNOWN*) read_owner "$where" ;; esac
 	}
 	for l in $some; do entry "$l" && want="$want$hex $owner$nl"; done
 	[ "$got" = "$want" ] && return
@@ -553,7 +540,7 @@ compare() {
 		case " $got " in *" $hex $owner "*) ;; *) wrong=$wrong${path#./}$nl ;; esac
 	done
 }
-# Gives the files of the new release to their owners.
+# Sets the owners of the new release's files.
 own() {
 	kind=F us=- last=- e=""
 	set --
@@ -569,9 +556,9 @@ own() {
 		[ "$o" = - ] || set -- "$@" "$path"
 	done
 	IFS=$ifs
-	[ -z "$e" ] || die verify - "files cannot be given to $last: $e" chown
-	[ $# = 0 ] || e=$(cd "$new" && chown -h -- "$last" "$@" 2>&1) || die verify - "files cannot be given to $last: $e" chown
-	# Giving a file away takes these bits from it.
+	[ -z "$e" ] || die verify - "failed to change the owner to $last: $e" chown
+	[ $# = 0 ] || e=$(cd "$new" && chown -h -- "$last" "$@" 2>&1) || die verify - "failed to change the owner to $last: $e" chown
+	# chown clears the setuid and setgid bits.
 	IFS=$nl
 	for l in $p; do
 		entry "$l" || continue
@@ -587,13 +574,13 @@ receive() {
 	say "want $1"
 	e=$(head -c "$2" | {
 		tar -xpomf - -C "$root" 2>&1 || {
-			# What it left must not be taken for the beginning of the next one.
+			# Drain the rest, so that it is not read as the start of the next archive.
 			[ "$1" = all ] || cat >/dev/null
 			false
 		}
 	}) || {
 		[ "$1" = delta ] || die unpack - "${e:-tar failed}" root-io
-		# A file to carry over is gone; or the disk is full, and then the next one says so.
+		# A link target is missing, or the disk is full, which the full transfer then reports.
 		return 1
 	}
 	#@ unpacked
@@ -603,12 +590,12 @@ receive() {
 	step verify - 0
 	verify "$new" "$new"
 }
-# Adds the service of file $2, as plan $1 says, to $drifted: those whose files were not what they should be.
+# Adds the service that owns file $2 in plan $1 to $drifted.
 drift() {
 	e=$nl$(lines_of F "$1")$nl
 	case $e in *"$tab$2$nl"*) e=${e%%"$tab$2$nl"*} && drifted="$drifted ${e##*"$tab"}" ;; esac
 }
-# Finds out whose files were edited in the current release, so that they could not be carried over.
+# Adds the services with modified files in the current release to $drifted.
 edited() {
 	step verify - 0
 	verify "$releases/$cur" "$releases/$cur"
@@ -616,7 +603,7 @@ edited() {
 	for l in $wrong; do drift "$releases/$cur/plan" "$l"; done
 	IFS=$ifs
 }
-# What the controller cannot send, since only this machine has it.
+# Links the files that the controller lacks from the current release.
 carry() {
 	[ "$cur" = - ] && return
 	kind=F us=-
@@ -629,13 +616,13 @@ carry() {
 }
 unverified() {
 	stat -c %f "$root" >/dev/null || die start - "this machine lacks: stat with -c" missing-tools
-	die verify - "$1 ${wrong%%"$nl"*} is not what was sent, or is missing"
+	die verify - "$1 ${wrong%%"$nl"*} is modified or missing"
 }
 
 # --- permissions that an installed file keeps from the file it replaced
 #
-# They depend on the machine, so they are stored beside the plan. A line has: the resulting mode (as in the plan), the mode of the
-# replaced file (octal), its UID:GID, the path. "-": not kept.
+# They depend on the machine, so they are stored beside the plan. A line has: the resulting mode (as in the plan), the
+# mode of the replaced file (octal), its UID:GID, the path. "-": not kept.
 
 read_permissions() {
 	permissions=""
@@ -686,47 +673,47 @@ record_permissions() {
 	read_permissions "$releases/$1"
 	[ "$record" != "${permissions#"$nl"}" ] || return 0
 	step sync - 20
-	put_safe "$releases/$1/.permissions" "${record%"$nl"}" 2>&6 || why_not || unwritten "the permissions of installed files"
+	put_safe "$releases/$1/.permissions" "${record%"$nl"}" 2>&6 || read_error || write_failed "the permissions of installed files"
 }
 
 # --- installed files
 
-# The lines of what release $1 installs into $i, and of release $2 into $theirs.
+# Sets $i to the installed files of release $1, and $theirs to those of release $2.
 both() {
 	plan_of "$releases/$2/plan"
 	theirs=$i
 	plan_of "$releases/$1/plan"
 	kind=I us=-
 }
-# Puts the installed files of release $1 in place, where they are not; $2: the other release, whose files are known to be
-# of grid; $3: "fresh" if nothing of it can have been installed yet. What was mended is in $wrong, and whose it is in $drifted.
+# Installs the missing or modified files of release $1. Files of release $2 need no backup. $3 is "fresh" on the first
+# attempt. Lists the written paths in $wrong and their services in $drifted.
 install_all() {
 	wrong="" rel=$releases/$1
 	both "$1" "$2"
 	[ "$i" ] || return 0
 	alive install
-	whose "$run"
+	read_owner "$run"
 	IFS=$nl
 	[ "$3" != fresh ] || for l in $i; do
 		entry "$l"
 		installed "$path" || {
-			! there "$root/saved$path" || rm -f -- "$root/saved$path"
+			! exists "$root/saved$path" || rm -f -- "$root/saved$path"
 			save "$path" || return 1
 		}
 	done
-	displaced "$rel"
+	verify_installed "$rel"
 	IFS=$nl
 	for l in $i; do
 		entry "$l"
 		case $nl$wrong in *"$nl$path$nl"*) ;; *) continue ;; esac
-		make_way "$path" || return 1
+		clear_path "$path" || return 1
 		if installed "$path"; then drifted="$drifted $owns"; else save "$path" || return 1; fi
 		place "$rel/./$from" "$path" || return 1
 	done
 	IFS=$ifs
 }
-# What the release in folder $1 installs and is not in place: added to $wrong.
-displaced() {
+# Adds the missing or modified installed files of release directory $1 to $wrong.
+verify_installed() {
 	read_permissions "$1"
 	kind=I
 	e=$(sums_of_installed "$1" | sha256sum -c) || {
@@ -741,13 +728,13 @@ sums_of_installed() {
 	IFS=$nl
 	for l in $i; do entry "$l" && printf "%s  %s\n" "$hash" "$path"; done
 }
-# Whether the other release, of lines $theirs, installs $1.
+# Whether the other release ($theirs) installs $1.
 installed() {
 	case $theirs in *"$tab$1$tab"*) ;; *) return 1 ;; esac
 }
-# Takes away what the other release installed as a file where $1 needs a folder, or in the folder that stands where $1 is to be
-# a file; and that folder, once nothing is in it.
-make_way() {
+# Uninstalls the other release's files that block path $1: a file in place of a parent directory, or files in a
+# directory at $1, which is removed once empty.
+clear_path() {
 	[ ! -d "${1%/*}/" ] || [ -d "$1" ] || return 0
 	for m in $theirs; do
 		m=${m#I"$tab"*"$tab"*"$tab"*"$tab"*"$tab"}
@@ -771,16 +758,15 @@ temporary() {
 place() {
 	alive install
 	dir=${2%/*}/
-	[ -d "$2" ] && ! [ -L "$2" ] && { IFS=$ifs && bad install "$owns" "$2 is a folder" obstructed || return 1; }
+	[ -d "$2" ] && ! [ -L "$2" ] && { IFS=$ifs && record_failure install "$owns" "$2 is a directory" obstructed || return 1; }
 	temporary "$dir"
 	placed "$dir"
 	e=$({ mkdir -p "$dir" && umask 077 && cp -- "$1" "$t" && chown -- "$owner" "$t" && chmod "$(printf %o $((0x$hex & 07777)))" "$t" && mv -T -- "$t" "$2"; } 2>&1) && return
 	rm -f -- "$t"
 	IFS=$ifs
-	bad install "$owns" "$2: $e"
+	record_failure install "$owns" "$2: $e"
 }
-# What stood at a path before grid. It is kept until the release without that path is settled, so that a path can be
-# given back once more.
+# Whether path $1 has a backup. Backups stay until a release without the path is active, so a restore can be repeated.
 saved() { [ -L "$root/saved$1" ] || { [ -e "$root/saved$1" ] && ! [ -d "$root/saved$1" ]; }; }
 forget_saved() {
 	both "$1" "$2"
@@ -791,20 +777,19 @@ forget_saved() {
 	done
 	IFS=$ifs
 }
-# Keeps what stands at path $1, or at that path below $2.
+# Backs up path $1, reading it under the prefix $2 if given.
 save() {
 	alive install
 	o=${2-}$1
-	there "$o" || return 0
+	exists "$o" || return 0
 	saved "$1" && return 0
 	[ -d "$o" ] && ! [ -L "$o" ] && return 0
 	e=$({ private "$root/saved" && mkdir -p "$root/saved${1%/*}" && cp -pP -- "$o" "$run/saved" && flush && mv -T -- "$run/saved" "$root/saved$1"; } 2>&1) && return
 	IFS=$ifs
-	bad install - "$1 cannot be saved: $e"
+	record_failure install - "failed to back up $1: $e"
 }
-# Where this machine lay below root $1 before, a file that was installed from there is one of grid, and what stood there before it
-# was kept below that root. So it is taken over from there, once a release is as good as in force: until then what is
-# put back is what was found.
+# Adopts the backups from previous root $1 for files that were installed from there. Runs just before activation, so
+# that an earlier rollback restores the files as this send found them.
 inherit() {
 	plan_of "$1/current/plan"
 	theirs=$i
@@ -819,21 +804,21 @@ inherit() {
 	done
 	IFS=$ifs
 }
-# Takes an installed file away, and puts back what stood there before.
+# Removes an installed file, or restores its backup.
 uninstall() {
 	alive install
 	[ -d "$1" ] && ! [ -L "$1" ] && return 0
-	there "$1" || saved "$1" || return 0
+	exists "$1" || saved "$1" || return 0
 	placed "${1%/*}/"
 	if saved "$1"; then
 		temporary "${1%/*}/"
-		# Where nothing could be put in its place, it stands there still.
+		# A failed restore is harmless if the original was never replaced.
 		e=$({ mkdir -p "${1%/*}/" && cp -pP -- "$root/saved$1" "$t" && mv -T -- "$t" "$1"; } 2>&1) || abandon "$t" || cmp -s "$root/saved$1" "$1"
 	else
 		e=$(rm -f -- "$1" 2>&1)
-	fi || { IFS=$ifs && bad install - "$1: $e"; }
+	fi || { IFS=$ifs && record_failure install - "$1: $e"; }
 }
-# Takes away what release $1 installed and $2 does not: of service $3; "": of those services that are in both.
+# Uninstalls the files that release $1 has and $2 lacks: those of service $3 or, if it is empty, of the services in $4.
 uninstall_left() {
 	both "$1" "$2"
 	IFS=$nl
@@ -847,9 +832,9 @@ uninstall_left() {
 	IFS=$ifs
 }
 
-# --- a service's steps. All after "service LINE"; $1: its release, which is current
+# --- service steps: call "service LINE" first; $1 is the service's release
 
-# What came with the release that is sent, besides its files.
+# Reads the incoming release's metadata file .$1 into $with.
 with() {
 	with=""
 	[ ! -f "$releases/$digest/.$1" ] || read -r with <"$releases/$digest/.$1"
@@ -861,89 +846,90 @@ load() {
 	[ -f "$kept/list" ] && it=$kept l_list=$kept/list
 	load_from "$root/current" "$l_list"
 }
-# The list in file $2, with the files of the service that lie in $1.
+# Loads and verifies grant list $2, running in release directory $1.
 load_from() {
 	step load "$s" "$m_load"
 	#@ load
-	run "$s" "$m_load" "$it/load" "$1/services/$s" "$2" || bad load "$s" "$why" "$why_code" || return 1
+	run "$s" "$m_load" "$it/load" "$1/services/$s" "$2" || record_failure load "$s" "$why" "$why_code" || return 1
 	#@ loaded
 	[ -f "$it/verify" ] || return 0
 	step read-back "$s" "$m_load"
-	until_holds "$s" "$m_load" "$it/verify" "$1/services/$s" "$2" || bad check "$s" "the list was loaded, but reading it back: $why" "read-back $why_code"
+	retry "$s" "$m_load" "$it/verify" "$1/services/$s" "$2" || record_failure check "$s" "the grant list was loaded, but verification failed: $why" "read-back $why_code"
 }
 apply() {
 	if does a; then
 		step apply "$s" "$m_apply"
 		#@ apply
-		run "$s" "$m_apply" "$releases/$1/commands/$s/apply" "$root/current/services/$s" /dev/null || bad apply "$s" "$why" "$why_code" || return 1
+		run "$s" "$m_apply" "$releases/$1/commands/$s/apply" "$root/current/services/$s" /dev/null || record_failure apply "$s" "$why" "$why_code" || return 1
 		#@ applied
 	fi
 	# find_in_use recovers from a missing line.
 	append_in_use "$s $d_apply $1$nl" || :
 }
-shut_out() {
+has_closed_account() {
 	with shut-out
 	has "$with" "$1/$s"
 }
 check() {
 	does c || return 0
-	if shut_out "$1"; then
-		tell "note $s is not checked: an account of it is closed"
+	if has_closed_account "$1"; then
+		report "note skipped the check of $s: one of its accounts is closed"
 		return
 	fi
 	step check "$s" "$m_check"
-	until_holds "$s" "$m_check" "$releases/$1/commands/$s/check" "$root/current/services/$s" /dev/null || bad check "$s" "$why" "$why_code"
+	retry "$s" "$m_check" "$releases/$1/commands/$s/check" "$root/current/services/$s" /dev/null || record_failure check "$s" "$why" "$why_code"
 }
-# Shuts out whom the service admits, but where it goes on elsewhere.
-shut() {
+# Closes the provider's accounts, unless they remain in use.
+close_accounts() {
 	it=$releases/$1/commands/$s
 	does l && [ -f "$it/empty" ] || return 0
 	with goes-on
 	if has "$with" "$s"; then
-		say "note $s goes on at its host: its accounts there stay open"
+		say "note $s is still provided at the same host: its accounts stay open"
 	else
 		load_from "$releases/$1" "$it/empty"
 	fi
 }
-# The same on the way back. Who never heard of its list need not be told that it is empty, and may not even run; where
-# that is not known, it is tried: a load that failed, or that could not be read back, may have let in somebody.
-shut_again() {
+# Closes accounts during a rollback. A provider that never got a grant list is skipped, as it may not be running. A
+# failed load may have opened some accounts, so closing them is attempted.
+undo_grants() {
 	if has "$loaded" "$s"; then
-		shut "$digest"
+		close_accounts "$digest"
 	elif [ "$t_load" = "*" ] || has "$t_load" "$s"; then
 		b=$f_step
-		shut "$digest" || {
-			say "note whether $s still admits somebody is not known: ${f_text:-$why}"
+		close_accounts "$digest" || {
+			say "note $s may still have open accounts: ${f_text:-$why}"
 			[ "$b" ] || f_step="" f_svc=- f_text=""
 		}
 	fi
 }
-# A service that leaves: nobody is admitted any more, it is removed, its installed files go. $2: what stays.
+# Closes a service's accounts, runs its remove command and uninstalls its files. $2 is the release that stays.
 leave() {
 	it=$releases/$1/commands/$s
-	shut "$1" || goes_anyway "closing its accounts" || return 1
+	close_accounts "$1" || ignore_if_forgotten "closing its accounts" || return 1
 	if does r; then
 		step remove "$s" "$m_remove"
 		#@ remove
-		run "$s" "$m_remove" "$it/remove" "$releases/$1/services/$s" /dev/null || bad remove "$s" "$why" "$why_code" || goes_anyway "its remove" || return 1
+		run "$s" "$m_remove" "$it/remove" "$releases/$1/services/$s" /dev/null || record_failure remove "$s" "$why" "$why_code" || ignore_if_forgotten "its remove command" || return 1
 		#@ removed
 	elif does a; then
-		say "note $s has no remove: what its apply started may still run"
+		say "note $s has no remove command: its processes may still be running"
 	fi
 	uninstall_left "$1" "$2" "$s" ""
 }
-# What was said to be gone goes also where $1 failed.
-goes_anyway() {
+# Ignores the failure of step $1 for a forgotten service.
+ignore_if_forgotten() {
 	with said-gone
 	has "$with" "$s" && [ "$f_svc" = "$s" ] || return 1
-	say "note $s was said to be gone, and goes: $1 failed ($f_text)"
+	say "note removed forgotten service $s, although $1 failed ($f_text)"
 	f_step="" f_svc=- f_text=""
 }
 
 # --- pruning
 #
-# A daemon keeps the directory in which its service was applied as its working directory, or remembers the physical path. So that
-# directory stays, with its inode and path, until the service is next applied or removed. The rest of its release is deleted.
+# A daemon keeps the directory in which its service was applied as its working directory, or remembers the physical
+# path. So that directory stays, with its inode and path, until the service is next applied or removed. The rest of its
+# release is deleted.
 
 # The file is private, since an apply digest is derived from secrets.
 append_in_use() {
@@ -971,7 +957,8 @@ find_in_use() {
 	IFS=$ifs
 	[ "$record" = "$recorded" ] || { [ -z "$recorded" ] || true >"$root/in-use" && append_in_use "$record"; }
 }
-# Without a record (earlier versions of grid wrote none), service $s may run in any release that has its current files: into $dirs.
+# Without a record (earlier versions of grid wrote none), service $s may run in any release that has its current files:
+# into $dirs.
 possibly_in_use() {
 	set +f
 	set -- "$releases"/*
@@ -999,10 +986,11 @@ prune() {
 		.pruned | plan | services | *"$nl"*) continue ;;
 		services/*) ! has "$in_use" "${pruned##*/}/${part##*/}" || { refresh_list "${part##*/}"; continue; } ;;
 		esac
-		! there "$part" || trash=$trash$part$nl
+		! exists "$part" || trash=$trash$part$nl
 	done
 }
-# The grant list of provider $1 changes without an apply and holds secrets of other services, so $pruned gets the current list.
+# The grant list of provider $1 changes without an apply and holds secrets of other services, so $pruned gets the
+# current list.
 refresh_list() {
 	set +f
 	set -- "$1" "$pruned/services/$1"/grants.*
@@ -1016,20 +1004,20 @@ refresh_list() {
 discard() {
 	find_in_use
 	prune "$1"
-	throw_away
+	empty_trash
 }
 # Moves the contents of directory $1 into $2, keeping the directories that $2 already has.
 merge() {
 	set +f
 	for part in "$1"/* "$1"/.[!.]* "$1"/..?*; do
 		set -f
-		there "$part" || continue
+		exists "$part" || continue
 		into=$2/${part##*/}
 		alive unpack
 		if [ -d "$part" ] && is_directory "$into"; then
 			merge "$part" "$into" || return 1
 		elif [ -L "$into" ] || ! [ "$part" -ef "$into" ]; then
-			if there "$into" && { [ -d "$part" ] || [ -d "$into" ] || [ -L "$into" ]; }; then rm -rf -- "$into" 2>/dev/null; fi
+			if exists "$into" && { [ -d "$part" ] || [ -d "$into" ] || [ -L "$into" ]; }; then rm -rf -- "$into" 2>/dev/null; fi
 			mv -fT -- "$part" "$into" || return 1
 		fi
 	done
@@ -1046,35 +1034,35 @@ place_release() {
 	fi
 }
 
-# --- forward and back
+# --- activation and rollback
 
 switch() {
 	step switch - 0
 	cur=$1
 	[ "$leads" = "releases/$1" ] && return
-	{ ln -sfn "releases/$1" "$run/current" && mv -T -- "$run/current" "$root/current"; } 2>&6 || why_not || bad switch - "$e" || return 1
+	{ ln -sfn "releases/$1" "$run/current" && mv -T -- "$run/current" "$root/current"; } 2>&6 || read_error || record_failure switch - "$e" || return 1
 	leads=releases/$1
 }
 put_token() {
 	step sync - 20
-	put_safe "$root/token" "$token" 2>&6 || why_not || unwritten "the token" || refuse
+	put_safe "$root/token" "$token" 2>&6 || read_error || write_failed "the token" || refuse
 	kept_token=1
 }
-# All of the current release is in force.
+# Marks the current release as fully active.
 mark() {
 	flush_placed
 	{ printf "%s\n" "$sender" >"$releases/$cur/.applied"; } 2>&6 && return
 	rm -f "$releases/$cur/.applied"
-	why_not || unwritten "that it is applied"
+	read_error || write_failed "the .applied marker"
 }
-# Before it is said that files are installed, and what stood there before is kept no more.
+# Syncs installed files before they are acknowledged and their backups are deleted.
 flush_placed() {
 	[ "$placed" ] || return 0
 	step sync - 20
 	flush
 }
-unwritten() { bad switch - "$1 cannot be written: ${e:-it is not said why}" root-io; }
-# Puts $digest in force, which is current; $old: the release before it. $all: as if nothing of it were in force yet.
+write_failed() { record_failure switch - "$1 cannot be written: ${e:-unknown error}" root-io; }
+# Activates $digest, which is already current and follows $old. With $all set, unchanged services are applied too.
 forward() {
 	services_of "$digest"
 	ours=$r
@@ -1098,18 +1086,17 @@ forward() {
 		fi
 		service "$line"
 		loads=0 applies=0 checks=0 reloads=0
-		[ "$all" = 0 ] && [ "$w_load" = "$d_load" ] && ! there "$root/lists/$old/$s" || loads=1
+		[ "$all" = 0 ] && [ "$w_load" = "$d_load" ] && ! exists "$root/lists/$old/$s" || loads=1
 		[ "$all" = 0 ] && [ "$w_apply" = "$d_apply" ] || applies=1
 		[ "$w_other" = "$d_other" ] || checks=1
 		does l || loads=0
 		[ $applies = 1 ] || ! has "$drifted" "$s" || {
 			applies=1
-			mended "$s: a file of it was not as sent"
+			repaired "$s: one of its files had drifted"
 		}
-		# What loads the list may be one of its files, and what is loaded may not outlive a changed one.
+		# Reload after an apply: the loader may have changed, or a restart may have lost the accounts.
 		[ $applies = 1 ] && [ "$was" ] && [ "$all" = 0 ] && does l && reloads=1
-		# A provider that runs is told first, so that a failing apply does not keep somebody from being shut out.
-		# One that may not run yet is started first.
+		# A running provider loads first, so that a failed apply cannot block a revocation. A new one starts first.
 		[ $loads = 1 ] && [ "$was" ] && [ "$all" = 0 ] && { forward_load || return 1; }
 		if [ $applies = 1 ]; then
 			t_apply="$t_apply $s"
@@ -1118,7 +1105,7 @@ forward() {
 		[ $loads = 1 ] && { [ -z "$was" ] || [ "$all" = 1 ]; } && { forward_load || return 1; }
 		[ $reloads = 0 ] || forward_reload || return 1
 		if [ $applies = 0 ] && [ "$loads$checks" != 00 ]; then check "$digest" || return 1; fi
-		[ $applies = 0 ] || tell "applied $s"
+		[ $applies = 0 ] || report "applied $s"
 	done
 	IFS=$ifs
 	reversed "$theirs_s"
@@ -1129,7 +1116,7 @@ forward() {
 		find "$ours" "$s" && continue
 		t_load="$t_load $s" t_apply="$t_apply $s"
 		leave "$old" "$digest" || return 1
-		tell "removed $s"
+		report "removed $s"
 	done
 	IFS=$ifs
 	if [ -f "$releases/$digest/.former" ]; then
@@ -1144,15 +1131,15 @@ forward_load() {
 	forward_reload || return 1
 	loaded="$loaded $s"
 }
-# The same, of a list that is no newer than the one before, so that nothing of it stays if the rest is put back.
+# Loads a grant list without marking it to be kept after a rollback.
 forward_reload() {
 	t_load="$t_load $s"
 	load "$digest" || return 1
-	# It fails where nobody listens any more.
-	has "$loaded" "$s" || tell "loaded $s" || :
+	# Printing fails if the controller has disconnected.
+	has "$loaded" "$s" || report "loaded $s" || :
 }
-# Keeps the current release and the one before it, and no newer lists but those of the current one. From a machine that holds no
-# service any more the one before goes too: nothing goes back to it, and its secrets would stay.
+# Prunes all but the current and previous releases, and the kept grant lists of all but the current one. If no service
+# remains, the previous release is pruned too, to delete its secrets.
 tidy() {
 	services_of "$cur"
 	[ "$r" ] || old=-
@@ -1161,20 +1148,20 @@ tidy() {
 	[ ! -f "$releases/$old/.pruned" ] || old=-
 	find_in_use
 	set +f
-	for f in "$releases"/* "$releases"/.old-*; do has "$cur ${old:--}" "${f##*/}" || ! there "$f" || prune "${f##*/}"; done
+	for f in "$releases"/* "$releases"/.old-*; do has "$cur ${old:--}" "${f##*/}" || ! exists "$f" || prune "${f##*/}"; done
 	set +f
-	for f in "$root"/lists/*; do [ "$f" = "$root/lists/$cur" ] || ! there "$f" || rm -rf "$f"; done
+	for f in "$root"/lists/*; do [ "$f" = "$root/lists/$cur" ] || ! exists "$f" || rm -rf "$f"; done
 	set -f
-	# What is settled first is followed by a send, which may bring one of them back.
-	[ $settling = 0 ] || throw_away
+	# Delete now after a recovery, because the send that follows may recreate one of these releases.
+	[ $settling = 0 ] || empty_trash
 }
-throw_away() {
+empty_trash() {
 	[ -z "$trash" ] || step tidy - 60
 	IFS=$nl
 	rm -rf -- $trash "$@"
 	IFS=$ifs trash=""
 }
-# Keeps the list of $digest that service $1 has loaded, beside $old.
+# Saves the grant list that service $1 loaded from $digest, for use with $old.
 keep() {
 	find "$theirs_s" "$1" || return 1
 	service "$found"
@@ -1188,8 +1175,8 @@ keep() {
 	rm -rf "$root/lists/$old/$s"
 	mv -T "$run/l" "$root/lists/$old/$s"
 }
-# Puts $old in force again, which stands for nothing if it is "-". $t_load and $t_apply: what may have been touched;
-# "*": everything. $loaded: the lists that stay. It does what can be done, and fails if something could not.
+# Rolls back to $old ("-" for no release). $t_load and $t_apply list the affected services ("*" for all), and $loaded
+# the grant lists to keep. Continues after errors, and fails at the end.
 back() {
 	services_of "$digest"
 	ours=$r
@@ -1208,15 +1195,15 @@ back() {
 		IFS=$ifs
 		named
 		if find "$theirs_s" "$s"; then
-			# Where it provided nothing before, whom it let in since is shut out again.
+			# If the service was not a provider before, close its new accounts.
 			service "$found"
-			does l || { service "$line" && shut_again; } || back=1
+			does l || { service "$line" && undo_grants; } || back=1
 			continue
 		fi
 		service "$line"
 		has "$t_load $t_apply" "$s" || [ "$t_load" = "*" ] || { uninstall_left "$digest" "$old" "$s" "" || back=1; continue; }
 		has "$loaded" "$s" || {
-			shut_again
+			undo_grants
 			case $steps in *l*) steps=${steps%l*}${steps#*l} ;; esac
 		}
 		leave "$digest" "$old" || back=1
@@ -1254,25 +1241,25 @@ back() {
 	#@ back-applied
 	if [ $back = 0 ]; then
 		f_step=$why_step f_svc=$why_svc f_text=$why_text
-		undone
+		finish_rollback
 	fi
 	return $back
 }
-undone() {
+finish_rollback() {
 	flush_placed
-	for s in $stay; do tell "kept $s"; done
+	for s in $stay; do report "kept $s"; done
 	rm -f "$root/undo"
 	forget_saved "$digest" "$old"
 	discard "$digest"
 	plans_moved
 }
-# What a crash left behind is finished, or rolled back. Where neither can be done, the previous release is current,
-# marked as broken; a provider whose list is then not known is said to have none.
-settle() {
+# Completes or rolls back an interrupted send. If both fail, the previous release becomes current and is marked broken,
+# and grant lists that failed to load are marked unknown.
+recover() {
 	aside=${digest-} failed_back=0 settling=1
 	if [ -f "$root/undo" ]; then
 		say settling
-		say "note a roll-back that was cut short is done again"
+		say "note resuming an interrupted rollback"
 		{
 			read -r digest old
 			read -r f_step f_svc f_text
@@ -1284,13 +1271,13 @@ settle() {
 		journal "rolled back again"
 	elif [ "$cur" != - ] && ! [ -f "$releases/$cur/.applied" ] && ! [ -f "$releases/$cur/.broken" ]; then
 		say settling
-		say "note a send that was cut short is finished"
+		say "note resuming an interrupted send"
 		digest=$cur old=-
 		[ -f "$releases/$cur/.previous" ] && read -r old <"$releases/$cur/.previous"
 		[ "$old" ] && [ -d "$releases/$old" ] || old=-
 		all=1
-		if whole "$cur"; then forward; else bad verify - "its release is damaged"; fi || {
-			say "note it could not be finished: $f_step $f_svc $f_text"
+		if whole "$cur"; then forward; else record_failure verify - "its release is damaged"; fi || {
+			say "note the interrupted send failed: $f_step $f_svc $f_text"
 			t_load="*"
 			back || failed_back=1
 		}
@@ -1298,7 +1285,7 @@ settle() {
 		all=0
 	fi
 	if [ $failed_back = 1 ]; then
-		say "note the roll-back failed again: $f_step $f_svc $f_text"
+		say "note the rollback failed again: $f_step $f_svc $f_text"
 		for s in $lost; do
 			private "$root/lists" && mkdir -p "$root/lists/$old/$s" && : >"$root/lists/$old/$s/unknown"
 		done
@@ -1306,31 +1293,31 @@ settle() {
 			put "$releases/$old/.broken" "$sender"
 			rm -f "$releases/$old/.applied"
 		fi
-		undone
+		finish_rollback
 	fi
 	settling=0 digest=$aside f_step="" f_svc=- f_text="" t_load="" t_apply="" loaded="" lost="" drifted=""
 }
-# What is held, and what is out of order with it: into $odd.
-look() {
+# Reads the token into $held and the current release into $cur. $odd describes an invalid "current".
+read_state() {
 	held=- cur=- odd="" leads=""
 	[ -f "$root/token" ] && read -r held <"$root/token"
 	if [ -L "$root/current" ]; then
-		# Mostly to what the sender thinks, which takes no process to see.
+		# The link usually points to the expected release, which can be checked without a process.
 		if [ "$root/current" -ef "$releases/$base" ]; then leads=releases/$base; else leads=$(readlink "$root/current"); fi
 		cur=${leads#releases/}
-		case $cur in *[!0-9a-f]* | "") odd="$root/current points to $cur, which is no release" cur=- ;; esac
+		case $cur in *[!0-9a-f]* | "") odd="$root/current points to $cur, which is not a release" cur=- ;; esac
 		[ -d "$releases/$cur" ] && ! [ -f "$releases/$cur/.pruned" ] || cur=-
 	elif [ -e "$root/current" ]; then
 		odd="$root/current is not a symbolic link"
 	fi
 }
-# The same, where what is out of order cannot be gone on from.
-look_well() {
-	look
+# Like read_state, but an invalid "current" is fatal.
+require_valid_state() {
+	read_state
 	[ -z "$odd" ] || die switch - "$odd" bad-current
 }
 
-# --- a question
+# --- queries
 
 frame() {
 	[ -f "$3" ] || return 0
@@ -1353,26 +1340,25 @@ ask() {
 	finish answered
 }
 
-# Goes no further if file $1 is kept from this login: it is then not known whether it differs.
+# Exits if reading file $1 is denied, since it then cannot be compared.
 may_read() {
 	e=$(LC_ALL=C cat -- "$1" 2>&1 >/dev/null)
-	case $e in *"ermission denied"*) unfit "$e" ;; esac
+	case $e in *"ermission denied"*) unusable_root "$e" ;; esac
 }
-# Goes no further if a send could not begin here: below a folder that is not there yet, the nearest one that is has to take it.
+# Exits unless $root, or its nearest existing ancestor, is a writable directory.
 may_write() {
 	d=$root
-	while ! there "$d"; do
+	while ! exists "$d"; do
 		case $d in */*) d=${d%/*} ;; *) d=. ;; esac
 		d=${d:-/}
 	done
-	[ -d "$d" ] || unfit "$d: Not a directory" obstructed
+	[ -d "$d" ] || unusable_root "$d: Not a directory" obstructed
 	[ ! -w "$d" ] || return 0
 	code=denied
 	[ "$(id -u)" != 0 ] || code=read-only
-	unfit "$d cannot be written by $(id -un)" $code
+	unusable_root "$d cannot be written by $(id -un)" $code
 }
-# Looks whether what is held lies there as it was sent, as a contact does. What is changed meanwhile by a send is no
-# difference.
+# Verifies the current release's files without changing them. Reports "busy" instead during a concurrent send.
 peek() {
 	wrong="" was="$held $cur $odd"
 	may_write
@@ -1384,10 +1370,10 @@ peek() {
 		IFS=$nl
 		for l in $wrong; do [ -r "$rel/$l" ] || may_read "$rel/$l"; done
 		IFS=$ifs
-		whose "$rel"
-		displaced "$rel"
+		read_owner "$rel"
+		verify_installed "$rel"
 	fi
-	look
+	read_state
 	boot
 	if busy || [ "$was" != "$held $cur $odd" ]; then
 		wrong="" odd=""
@@ -1406,23 +1392,23 @@ peek() {
 	finish answered
 }
 
-# --- a send
+# --- sends
 
-# The machine holds this release already: verify, check, mend. $1: "sent" if its files were verified a moment ago.
-contact() {
+# Verifies, checks and repairs a release that is already current. $1 is "sent" if its files were just verified.
+recheck() {
 	step verify - 0
 	plan_of "$releases/$cur/plan"
 	broken=0 old=-
 	[ -f "$releases/$cur/.previous" ] && read -r old <"$releases/$cur/.previous"
 	[ -f "$releases/$cur/.applied" ] || broken=1
 	[ "${1-}" = sent ] || verify "$releases/$cur" "$releases/$cur" || {
-		mend
+		repair
 		plans_moved
 	}
 	[ ! -f "$releases/$cur/.permissions" ] || record_permissions "$cur" "$cur" || refuse
 	install_all "$cur" "$cur" again || refuse
 	IFS=$nl
-	for l in $wrong; do mended "$l was not as installed"; done
+	for l in $wrong; do repaired "installed file $l had drifted"; done
 	services_of "$cur"
 	IFS=$nl
 	for line in $r; do
@@ -1431,11 +1417,11 @@ contact() {
 		again=$broken
 		it=$releases/$cur/commands/$s here=$root/current/services/$s
 		has "$drifted" "$s" && again=1
-		if [ $again = 0 ] && does c && ! shut_out "$cur"; then
+		if [ $again = 0 ] && does c && ! has_closed_account "$cur"; then
 			step check "$s" "$m_check"
 			run "$s" "$m_check" "$it/check" "$here" /dev/null || {
 				again=1
-				mended "$s: its check failed ($why)"
+				repaired "$s: its check failed ($why)"
 			}
 		fi
 		[ $again = 0 ] || { apply "$cur" && check "$cur"; } || refuse
@@ -1449,7 +1435,7 @@ contact() {
 				step read-back "$s" "$m_load"
 				run "$s" "$m_load" "$it/verify" "$here" "$l_list" || reload=1
 			fi
-			[ $reload = 0 ] || mended "$s: its accounts differed from its list"
+			[ $reload = 0 ] || repaired "$s: its accounts differed from its grant list"
 		fi
 		if does l && [ $reload = 1 ]; then
 			load "$cur" || refuse
@@ -1464,9 +1450,9 @@ contact() {
 	tidy
 	finish applied
 }
-# Fetches all, and puts in place what was not as it was sent.
-mend() {
-	receive all "$all_size" || unverified "on its way to $root,"
+# Fetches the full archive and replaces the files that have drifted.
+repair() {
+	receive all "$all_size" || unverified "after the transfer to $root,"
 	here=$releases/$cur
 	verify "$here" "$new"
 	cp -p "$new/plan" "$run/plan"
@@ -1477,8 +1463,8 @@ mend() {
 			[ -d "$here/$l" ] && ! [ -L "$here/$l" ] && rm -rf "${here:?}/$l"
 			case $l in */*) mkdir -p "$here/${l%/*}" ;; esac
 			mv -T -- "$new/$l" "$here/$l"
-		} 2>&1) || die verify - "$l cannot be put in place: $e" root-io
-		mended "$l was not as sent"
+		} 2>&1) || die verify - "failed to restore $l: $e" root-io
+		repaired "$l had drifted"
 		drift "$run/plan" "$l"
 	done
 	IFS=$ifs
@@ -1495,16 +1481,16 @@ send() {
 			show_log
 			finish fenced
 		}
-		[ "$held" = - ] || say "note it held what another send brought, and is taken over"
+		[ "$held" = - ] || say "note took over the machine from another send"
 		;;
 	esac
-	settle
-	# Somebody took the link away, or turned it to an earlier release: what it led to is in force.
+	recover
+	# The release is still active, but its link was deleted or redirected outside grid.
 	if [ "$take_over$6" = "0$digest" ] && [ "$cur" != "$digest" ] && [ -f "$releases/$digest/.applied" ]; then
 		switch "$digest" || refuse
-		mended "current did not lead to what was sent"
+		repaired "current did not point to the sent release"
 	fi
-	[ "$cur" = "$digest" ] && contact
+	[ "$cur" = "$digest" ] && recheck
 	step unpack - 0
 	if [ "$base" != - ] && [ "$base" = "$cur" ]; then
 		receive delta "$delta_size" || {
@@ -1514,12 +1500,12 @@ send() {
 	else
 		wrong=x
 		false
-	fi || receive all "$all_size" || unverified "after all was sent,"
+	fi || receive all "$all_size" || unverified "after a full transfer,"
 	old=$cur
 	#@ verified
 	find_in_use
 	place_release 2>&6 || {
-		why_not
+		read_error
 		renames || die start - "the mv of this machine has no -T, or cannot rename below $root: $e"
 		die unpack - "$e" root-io
 	}
@@ -1529,9 +1515,9 @@ send() {
 		[ -f "$releases/$old/.applied" ] || all=1
 		whole "$old" || {
 			all=1
-			# If it is put back, it is to be mended and applied by whoever comes next.
+			# After a rollback to it, the next send must repair and reapply it.
 			put "$releases/$old/.broken" "$sender" && rm -f "$releases/$old/.applied"
-			say "note what it held is damaged: what left it since is not taken away"
+			say "note the previous release is damaged: its obsolete services and files are not removed"
 		}
 	fi
 	services_of "$old"
@@ -1550,7 +1536,7 @@ send() {
 		[ "$was" ] && [ $all = 0 ] && [ "$w" = "$d_apply $d_other" ] && continue
 		step test "$s" "$m_test"
 		run "$s" "$m_test" "$releases/$digest/commands/$s/test" "$releases/$digest/services/$s" /dev/null || {
-			bad test "$s" "$why" "$why_code"
+			record_failure test "$s" "$why" "$why_code"
 			discard "$digest"
 			refuse
 		}
@@ -1567,8 +1553,8 @@ send() {
 	if switch "$digest"; then
 		#@ switched
 		if forward; then
-			# It was to be a contact, and found what another store sent: what that left alone nobody has looked at.
-			case ",$replaces," in *",$token,"*) drifted="" && contact sent ;; esac
+			# A resend replaced another store's release, so the unchanged services still need verifying.
+			case ",$replaces," in *",$token,"*) drifted="" && recheck sent ;; esac
 			finish applied
 		fi
 	fi
@@ -1578,10 +1564,10 @@ send() {
 	finish roll-back-failed
 }
 
-# --- begin
+# --- main
 
 trap "" HUP PIPE
-# A line of its own, whatever a start-up file printed before.
+# The leading newline ends any partial line from a start-up file.
 printf "\ngrid-receive 1\n"
 exec 2>/dev/null
 missing=""
@@ -1593,7 +1579,7 @@ codes=${missing:+missing-tools}
 [ -z "$missing" ] || die start - "this machine lacks:$missing" "$codes"
 if [ "$mode" = peek ]; then
 	digest=$1 sums=$2
-	look
+	read_state
 	peek
 fi
 if [ "$mode" = ask ] && ! [ -d "$root" ]; then
@@ -1601,14 +1587,14 @@ if [ "$mode" = ask ] && ! [ -d "$root" ]; then
 	ask
 fi
 lock
-# A contact leaves the link as it is, so it looks where that leads.
+# A resend does not rewrite the link, so it must read the link's real target.
 [ "$mode" != send ] || [ "$6" = "$4" ] || base=$6
-look_well
+require_valid_state
 case $mode in
 send) send "$@" ;;
 *)
-	settle
-	look_well
+	recover
+	require_valid_state
 	ask
 	;;
 esac

@@ -1,41 +1,42 @@
-//! Takes the secrets that a machine was given out of what its commands print: a client that cannot log in likes to
-//! print the URI that it was given, and a database the statement that it refuses.
+//! Redacts secrets from command output. Clients often print their connection URI on failure, and databases the
+//! rejected statement.
 //!
-//! Invariant: a line that a machine said holds no secret of that machine, nor the beginning of one where it was cut short,
-//! once it has left [`super::ear`]. It is known in base64 and in hexadecimal digits too; in another form, or where such a text is broken into
-//! lines, it is not.
+//! A secret is recognized as plain text, base64 or hexadecimal, and when it is truncated at the end of a line. Other
+//! encodings, and encoded text that is wrapped across lines, are not recognized.
 
 use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::{Arc, OnceLock};
 
-use super::encoded::{in_base64, in_hexadecimal};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD_NO_PAD;
+use zeroize::Zeroizing;
+
 use crate::words::Secret;
 
-/// What stands in its place.
 const REDACTED: &str = "[redacted]";
-/// A shorter text is no secret: every other line would have it.
-const SHORTEST: usize = 4;
-/// The shortest beginning of a secret that is looked for at the end of a line.
-const SHORTEST_BEGINNING: usize = 8;
-/// How long a minted secret is, which is of `[A-Za-z0-9_-]`.
-const MINTED: usize = 43;
-/// How much of one is always seen in base64, and in hexadecimal digits.
-const IN_BASE64: usize = 56;
-const IN_HEXADECIMAL: usize = 2 * MINTED;
+/// Shorter secrets are not redacted, because they would match ordinary output.
+const MIN_SECRET_LEN: usize = 4;
+/// The shortest truncated secret that is recognized at the end of a line.
+const MIN_PREFIX_LEN: usize = 8;
+/// The length of a minted secret, which consists of `[A-Za-z0-9_-]`.
+const MINTED_LEN: usize = 43;
+/// The number of base64 characters that a minted secret determines at any alignment.
+const MINTED_BASE64_LEN: usize = 56;
+const MINTED_HEX_LEN: usize = 2 * MINTED_LEN;
 
-/// The secrets that a machine was given. Clones are the same ones.
+/// The secrets to redact from a machine's output. Clones share the data.
 #[derive(Clone, Default)]
 pub struct Secrets {
-    /// Minted ones: many, and looked up.
+    /// Minted secrets are many but have one length, so each window of a line is looked up.
     minted: Arc<BTreeSet<Text>>,
-    /// Others: few, and searched for; in other forms too.
+    /// Other secrets and their encodings are few, so each is searched for.
     others: Arc<BTreeSet<Text>>,
-    /// The minted ones in other forms: made when something is printed, which is rare.
+    /// Computed on first use, since most sends print nothing.
     encoded: Arc<OnceLock<Encoded>>,
 }
 
-/// Minted secrets in other forms, looked up like themselves.
+/// The encodings of minted secrets.
 struct Encoded {
     base64: BTreeSet<Text>,
     hexadecimal: BTreeSet<Text>,
@@ -45,7 +46,7 @@ impl Encoded {
     fn of(minted: &BTreeSet<Text>) -> Self {
         let all = || minted.iter().map(|text| text.0.expose());
         let seen = |secret: Secret| {
-            let seen = secret.expose().get(..IN_BASE64).unwrap_or_default();
+            let seen = secret.expose().get(..MINTED_BASE64_LEN).unwrap_or_default();
             Text(Secret::new(seen.to_owned()))
         };
         Self {
@@ -55,7 +56,7 @@ impl Encoded {
     }
 }
 
-/// A secret in its order.
+/// A secret that can be a set key.
 #[derive(Clone, PartialEq, Eq)]
 struct Text(Secret);
 
@@ -84,7 +85,7 @@ impl fmt::Debug for Secrets {
 }
 
 impl Secrets {
-    /// These; of one of several lines each line.
+    /// Indexes `secrets`. Each line of a multi-line secret is redacted separately.
     #[must_use]
     pub fn new(secrets: impl IntoIterator<Item = Secret>) -> Self {
         let (mut minted, mut others) = (BTreeSet::new(), BTreeSet::new());
@@ -94,11 +95,11 @@ impl Secrets {
                 continue;
             }
             let lines = secret.expose().lines().map(str::trim);
-            for line in lines.filter(|line| line.len() >= SHORTEST) {
+            for line in lines.filter(|line| line.len() >= MIN_SECRET_LEN) {
                 others.insert(Text(Secret::new(line.to_owned())));
                 let encoded = in_base64(line).chain([in_hexadecimal(line)]);
-                let told = encoded.filter(|text| text.expose().len() >= SHORTEST_BEGINNING);
-                others.extend(told.map(Text));
+                let usable = encoded.filter(|text| text.expose().len() >= MIN_PREFIX_LEN);
+                others.extend(usable.map(Text));
             }
         }
         Self {
@@ -108,7 +109,7 @@ impl Secrets {
         }
     }
 
-    /// A line without them.
+    /// Replaces each secret in `line` with `[redacted]`.
     #[must_use]
     pub fn redact(&self, line: String) -> String {
         if self.minted.is_empty() && self.others.is_empty() {
@@ -124,18 +125,18 @@ impl Secrets {
             }
         }
         let encoded = self.encoded.get_or_init(|| Encoded::of(&self.minted));
-        line = without(line, &self.minted, MINTED);
-        line = without(line, &encoded.base64, IN_BASE64);
-        line = without(line, &encoded.hexadecimal, IN_HEXADECIMAL);
-        if let Some(cut) = self.beginning(&line) {
+        line = redact_windows(line, &self.minted, MINTED_LEN);
+        line = redact_windows(line, &encoded.base64, MINTED_BASE64_LEN);
+        line = redact_windows(line, &encoded.hexadecimal, MINTED_HEX_LEN);
+        if let Some(cut) = self.truncated_secret(&line) {
             line.truncate(cut);
             line.push_str(REDACTED);
         }
         line
     }
 
-    /// Where the beginning of one stands at the end of a line.
-    fn beginning(&self, line: &str) -> Option<usize> {
+    /// The offset of a truncated secret at the end of `line`.
+    fn truncated_secret(&self, line: &str) -> Option<usize> {
         let starts = |text: &str| {
             let begins = |set: &BTreeSet<Text>| {
                 use std::ops::Bound::{Included, Unbounded};
@@ -151,15 +152,15 @@ impl Secrets {
             .map(|text| text.0.expose().len())
             .max()
             .unwrap_or(0)
-            .max(MINTED);
+            .max(MINTED_LEN);
         let from = line.len().saturating_sub(longest);
-        let to = line.len().checked_sub(SHORTEST_BEGINNING)?;
+        let to = line.len().checked_sub(MIN_PREFIX_LEN)?;
         (from..=to).find(|&at| line.get(at..).is_some_and(starts))
     }
 }
 
-/// A line without those of `texts`, each of which is `length` bytes long.
-fn without(line: String, texts: &BTreeSet<Text>, length: usize) -> String {
+/// Redacts every occurrence of `texts`, which are all `length` bytes long.
+fn redact_windows(line: String, texts: &BTreeSet<Text>, length: usize) -> String {
     let (mut kept, mut copied, mut at) = (String::new(), 0, 0_usize);
     while let Some(end) = at.checked_add(length).filter(|end| *end <= line.len()) {
         let found = line
@@ -185,7 +186,30 @@ fn is_letter(b: u8) -> bool {
 }
 
 fn is_as_minted(text: &str) -> bool {
-    text.len() == MINTED && text.bytes().all(is_letter)
+    text.len() == MINTED_LEN && text.bytes().all(is_letter)
+}
+
+/// The base64 forms of `secret` inside a longer text, such as an `Authorization: Basic` header: one for each alignment.
+fn in_base64(secret: &str) -> impl Iterator<Item = Secret> {
+    // The offset in a three-byte group, and the first character that depends only on the secret.
+    [(0, 0), (1, 2), (2, 3)].into_iter().map(|(before, first)| {
+        let mut bytes = Zeroizing::new(vec![0; before]);
+        bytes.extend_from_slice(secret.as_bytes());
+        let end = bytes.len().saturating_mul(8) / 6;
+        let text = Zeroizing::new(STANDARD_NO_PAD.encode(&*bytes));
+        Secret::new(text.get(first..end).unwrap_or_default().to_owned())
+    })
+}
+
+fn in_hexadecimal(secret: &str) -> Secret {
+    // Preallocated, because reallocation would leave a copy in memory.
+    let mut digits = String::with_capacity(secret.len().saturating_mul(2));
+    for byte in secret.bytes() {
+        for half in [byte >> 4, byte & 15] {
+            digits.extend(char::from_digit(u32::from(half), 16));
+        }
+    }
+    Secret::new(digits)
 }
 
 #[cfg(test)]
@@ -222,7 +246,7 @@ mod tests {
             "PASSWORD '[redacted]' [redacted]"
         );
         assert_eq!(redacted("üü key two, key one"), "üü [redacted], [redacted]");
-        // Too short to be one.
+        // Too short to redact.
         assert_eq!(redacted("abc }"), "abc }");
         for plain in [
             "",
@@ -237,13 +261,13 @@ mod tests {
     }
 
     #[test]
-    fn one_in_base64_or_in_digits_is_taken_out_wherever_it_stands_in_that() {
+    fn base64_and_hex_are_redacted_at_any_offset() {
         use base64::{Engine as _, engine::general_purpose::STANDARD};
         for secret in [MINTED_ONE, "hunter2 and more"] {
             for around in ["", "u:", "us:", "usr:"] {
                 let login = format!("{around}{secret}{around}");
                 let shown = redacted(&format!("> Basic {}", STANDARD.encode(&login)));
-                // What is left of it are the letters that it shares with its neighbours.
+                // Only the characters shared with adjacent bytes remain.
                 let left: String = shown.replace("> Basic ", "").replace(REDACTED, "");
                 let others = STANDARD.encode(around).trim_end_matches('=').len() * 2;
                 assert!(shown.contains(REDACTED), "{shown}");
@@ -256,7 +280,7 @@ mod tests {
 
     #[test]
     fn one_that_is_cut_short_at_the_end_of_a_line_is_taken_out() {
-        for length in SHORTEST_BEGINNING..MINTED {
+        for length in MIN_PREFIX_LEN..MINTED_LEN {
             let cut = MINTED_ONE.get(..length).unwrap();
             assert_eq!(
                 redacted(&format!("ü password {cut}")),
@@ -268,7 +292,7 @@ mod tests {
     }
 
     #[test]
-    fn it_prints_none_of_them() {
+    fn debug_output_has_no_secrets() {
         assert_eq!(format!("{:?}", secrets()), "Secrets([redacted])");
     }
 }

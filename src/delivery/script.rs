@@ -1,27 +1,25 @@
 //! Starts a script on a machine: a short command runs `sh`, and the script follows on standard input.
 //!
-//! The command is one line that Bourne shells, csh and fish all read alike, and is far below dropbear's limit of 9,000 bytes.
+//! The command is one line that Bourne shells, csh and fish all read alike, and is far below dropbear's limit of 9,000
+//! bytes.
 
-use std::io;
 use std::sync::LazyLock;
-use std::time::Instant;
 
-use super::link::Link;
 use crate::mesh::Become;
 
 /// The longest command, in bytes, quoting included: libssh2 sends it in one packet.
-pub(super) const LONGEST: usize = 30_000;
+pub(super) const MAX_COMMAND_BYTES: usize = 30_000;
 
 /// The line with which [`LOADER`] requests the script. By then the login's start-up files have finished printing.
 pub(super) const READY: &str = "grid-ready";
 
-/// Reads a length and a script of that length, and runs the script. `head` may read ahead, so nothing more is written until the
-/// script asks for it. With `dd` as the fallback, the script can report a missing `head`.
+/// Reads a length and a script of that length, and runs the script. `head` may read ahead, so nothing more is written
+/// until the script asks for it. With `dd` as the fallback, the script can report a missing `head`.
 const LOADER: &str =
     r#"echo; echo grid-ready; read -r n && eval "$(head -c "$n" || dd bs=1 count="$n")""#;
 
 /// The receiving script, without comments and indentation.
-pub(super) fn receiving() -> &'static str {
+pub(super) fn receive_script() -> &'static str {
     static STRIPPED: LazyLock<String> = LazyLock::new(|| {
         let lines = include_str!("receive.sh").lines().map(str::trim_start);
         let code = lines.filter(|line| !line.is_empty() && !line.starts_with('#'));
@@ -30,34 +28,22 @@ pub(super) fn receiving() -> &'static str {
     &STRIPPED
 }
 
-/// Answers [`READY`] with `script`.
-///
-/// # Errors
-/// On a timeout. After any other failure the next read reports how the command ended, which says more than a broken pipe.
-pub(super) fn upload(link: &mut dyn Link, script: &str, deadline: Instant) -> io::Result<()> {
-    match link.write(framed(script).as_bytes(), deadline) {
-        Err(error) if error.kind() == io::ErrorKind::TimedOut => Err(error),
-        _ => Ok(()),
-    }
-}
-
 /// The braces make a truncated script a syntax error, so that no part of it runs.
-fn framed(script: &str) -> String {
+pub(super) fn framed(script: &str) -> String {
     let group = format!("{{\n{script}\n}}");
     format!("{}\n{group}", group.len())
 }
 
-/// The command that starts a machine side.
+/// The command that starts a remote script.
 #[derive(Debug, Clone)]
 pub(super) struct Launch {
-    /// How it gains root.
     pub become_root: Option<Become>,
-    /// The arguments of the script; none is secret, for all can be seen in the machine's process list.
+    /// The script's arguments. They appear in the machine's process list, so they must not be secret.
     pub arguments: Vec<String>,
 }
 
 impl Launch {
-    /// The words of the command, where `shell` runs the script.
+    /// The argument vector that runs the script with `shell`.
     pub(super) fn words(&self, shell: &[String]) -> Vec<String> {
         let sudo: &[&str] = match self.become_root {
             Some(Become::Sudo) => &["sudo", "-n"],
@@ -82,7 +68,8 @@ impl Launch {
     }
 }
 
-/// Quotes a word for any login shell. Inside single quotes csh still expands `!`, and fish still reads `\` as an escape.
+/// Quotes a word for any login shell. Inside single quotes csh still expands `!`, and fish still reads `\` as an
+/// escape.
 pub(super) fn quote(word: &str) -> String {
     let plain = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_' | b'/' | b'.' | b',');
     if !word.is_empty() && word.bytes().all(plain) {
@@ -145,8 +132,8 @@ mod tests {
 
     #[test]
     fn the_script_has_no_trace_of_test_hooks() {
-        assert!(!receiving().contains("#@"));
-        assert!(!receiving().contains("GRID_TEST"));
+        assert!(!receive_script().contains("#@"));
+        assert!(!receive_script().contains("GRID_TEST"));
         assert!(include_str!("receive.sh").contains("#@ switched"));
     }
 

@@ -1,54 +1,58 @@
-//! How machines are reached: what the declaration does not say of each.
+//! Connection settings shared by all machines.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use camino::Utf8PathBuf;
 
 use super::gate::Gate;
-use super::ssh::AskPassphrase;
 use crate::mesh::Node;
+use crate::words::Secret;
 
-/// How long a question waits for the machine's lock: the send that was interrupted may still run there.
-const ASK_WAITS: Duration = Duration::from_secs(120);
+const QUERY_LOCK_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// How machines are reached.
+/// Prompts the user for a passphrase.
+pub trait AskPassphrase: Send + Sync + std::fmt::Debug {
+    /// The passphrase for `file`; `None` if none is entered by `until`. `attempt` starts at 1.
+    fn ask(&self, file: &Path, attempt: u32, until: Instant) -> Option<Secret>;
+}
+
+/// Connection settings shared by all machines.
 #[derive(Debug, Clone)]
 pub struct CourierSettings {
-    /// Machines at a time; at least 1.
+    /// The number of concurrent machines; at least 1.
     pub parallel: usize,
-    /// How long a machine may take to be reached, and how long it may be silent where nothing
-    /// else (a service's own time limit, the size of its files) allows it more.
+    /// The connection and inactivity timeout. Service time limits and large files extend the latter.
     pub timeout: Duration,
-    /// How long a question waits for the machine's lock, which the send that was cut short may still hold.
+    /// The time a query waits for the machine's lock, which an interrupted send may still hold.
     pub ask_waits: Duration,
-    /// The folder of the declaration: its `known_hosts`, and what identity files are relative to.
+    /// The declaration's directory, which contains `known_hosts` and is the base of relative key paths.
     pub declaration_dir: Utf8PathBuf,
-    /// The operator's home folder, for `.ssh`; `None`: there is none.
+    /// The operator's home directory, for `.ssh`.
     pub home: Option<PathBuf>,
-    /// How often a connection is tried that a retry can help; at least 1.
+    /// The number of connection attempts on transient failures; at least 1.
     pub attempts: u32,
-    /// What runs the receiving script where the courier is `local`.
+    /// The shell command of the `local` courier.
     pub local_shell: Vec<String>,
-    /// Who asks, for the machine's own log: one line.
+    /// Identifies the sender of a query in the machine's log: one line.
     pub sender: String,
-    /// How long a whole send to a machine may take; `None`: as long as its steps may.
+    /// The overall timeout per machine. With `None`, only the limits of the steps apply.
     pub limit: Option<Duration>,
-    /// Whether further machines may be reached.
+    /// Decides whether further deliveries may start.
     pub gate: Gate,
-    /// Who is asked for the passphrase of a key file that no agent holds; `None`: nobody. Only the courier `ssh` asks.
+    /// Prompts for key passphrases; `None` disables prompts. Only the `ssh` courier uses it.
     pub passphrases: Option<Arc<dyn AskPassphrase>>,
 }
 
 impl CourierSettings {
-    /// The defaults: 16 machines at a time, 30 seconds, three attempts; the home folder from `HOME`.
+    /// The defaults: 16 machines at a time, 30 seconds, three attempts, and the home directory from `HOME`.
     #[must_use]
     pub fn new(declaration_dir: Utf8PathBuf) -> Self {
         Self {
             parallel: 16,
             timeout: Duration::from_secs(30),
-            ask_waits: ASK_WAITS,
+            ask_waits: QUERY_LOCK_TIMEOUT,
             declaration_dir,
             home: std::env::var_os("HOME").map(PathBuf::from),
             attempts: 3,
@@ -60,19 +64,19 @@ impl CourierSettings {
         }
     }
 
-    /// Where the key file lies that the declaration names for a machine; `None`: it names none.
+    /// The resolved path of the machine's `identity` key file, if it declares one.
     #[must_use]
     pub fn identity_of(&self, node: &Node) -> Option<PathBuf> {
-        let folder = self.declaration_dir.as_std_path();
+        let directory = self.declaration_dir.as_std_path();
         let path = node.identity.as_ref()?;
-        Some(within(self.home.as_deref(), folder, path.as_str()))
+        Some(within(self.home.as_deref(), directory, path.as_str()))
     }
 }
 
-/// Where a file lies that is named with `~/` or relative to `folder`.
-pub(super) fn within(home: Option<&Path>, folder: &Path, path: &str) -> PathBuf {
+/// Resolves a path that starts with `~/` or is relative to `directory`.
+pub(super) fn within(home: Option<&Path>, directory: &Path, path: &str) -> PathBuf {
     match (path.strip_prefix("~/"), home) {
         (Some(rest), Some(home)) => home.join(rest),
-        _ => folder.join(path),
+        _ => directory.join(path),
     }
 }

@@ -1,7 +1,6 @@
-//! One machine: reached over its courier, with retries, and the conversation within the time of the send.
+//! Delivery to one machine: courier selection, retries and the overall timeout.
 //!
-//! Retried is only what failed before the machine side was started, and of that only what a moment can change:
-//! from then on a second try could meet the first one.
+//! Only transient failures before the script starts are retried. A later retry could overlap with the first attempt.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -11,31 +10,28 @@ use std::time::{Duration, Instant};
 
 use rand::RngExt as _;
 
-use super::courier::{Parcel, Progress, Question, Target};
-use super::ear::failure;
+use super::courier::{Progress, QueryRequest, SendRequest, Target};
 use super::link::{Courier, Link};
 use super::local::Local;
 use super::manifests;
 use super::openssh::OpenSsh;
-use super::prepared::{self, Prepared};
-use super::receipt::{Answer, FailedStep, Failure, Outcome};
+use super::protocol::prepared::{self, PreparedSend};
+use super::protocol::{query, send};
+use super::receipt::{Answer, FailedStep, Failure, Outcome, failure};
 use super::script::Launch;
 use super::settings::CourierSettings;
 use super::ssh::{Fallback, HandshakeLimiter, Permit, Ssh};
-use super::{exchange, question};
 use crate::mesh::CourierKind;
 use crate::words::NodeName;
 
-/// The first pause before a connection is tried again; each further one is twice as long, give or take a half.
-const FIRST_PAUSE: Duration = Duration::from_millis(300);
-/// How long a send waits for the machine's lock.
-const SEND_WAITS: Duration = Duration::from_secs(5);
+/// The initial retry delay, which doubles with each attempt.
+const INITIAL_BACKOFF: Duration = Duration::from_millis(300);
+const SEND_LOCK_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How long to wait after so many attempts (the first is 1), by a `chance` from 0 to 1: machines that one fault hit at once are
-/// not all tried again at once.
-fn pause_after(attempts: u32, chance: f64) -> Duration {
-    let doubled = FIRST_PAUSE.saturating_mul(1 << attempts.saturating_sub(1).min(5));
-    doubled.mul_f64(0.5 + chance)
+/// The backoff delay. `jitter`, from 0 to 1, spreads the retries of machines that failed together.
+fn backoff(attempts: u32, jitter: f64) -> Duration {
+    let doubled = INITIAL_BACKOFF.saturating_mul(1 << attempts.saturating_sub(1).min(5));
+    doubled.mul_f64(0.5 + jitter)
 }
 
 /// The duration of each machine's latest send, without its time in the queue. Clones share the data.
@@ -54,7 +50,7 @@ impl SendTimes {
     }
 }
 
-/// What reaches one machine after the other.
+/// Performs requests. Clones share the couriers.
 #[derive(Debug, Clone)]
 pub(super) struct Worker {
     settings: Arc<CourierSettings>,
@@ -67,7 +63,6 @@ pub(super) struct Worker {
 }
 
 impl Worker {
-    /// Who reaches machines with these settings.
     pub(super) fn new(settings: CourierSettings) -> Self {
         Self {
             ssh: Arc::new(Ssh::new(&settings)),
@@ -123,36 +118,39 @@ impl Worker {
         }
     }
 
-    /// How many machines at a time.
     pub(super) fn parallel(&self) -> usize {
         self.settings.parallel
     }
 
-    /// Reaches a machine, starts its side and has `talk` speak with it, with retries. A courier that knows only at the end that it
-    /// had no connection has `talk` try each time; what it says of the last one counts.
-    ///
-    /// # Errors
-    /// When its side was not started.
-    pub(super) fn speak<T>(
+    /// Starts the script and runs `exchange` on its link, with retries. The `openssh` courier detects a failed
+    /// connection only afterwards, so `exchange` may run several times; the last result is returned.
+    pub(super) fn with_link<T>(
         &self,
         target: &Target,
         launch: &Launch,
         end: Option<Instant>,
-        hear: &mut dyn FnMut(Progress),
-        talk: impl FnMut(&mut dyn Link, &mut dyn FnMut(Progress)) -> T,
+        on_progress: &mut dyn FnMut(Progress),
+        exchange: impl FnMut(&mut dyn Link, &mut dyn FnMut(Progress)) -> T,
     ) -> Result<T, Failure> {
-        self.connect(target, launch, self.queue(target), end, hear, talk)
+        self.connect(
+            target,
+            launch,
+            self.queue(target),
+            end,
+            on_progress,
+            exchange,
+        )
     }
 
-    /// [`Self::speak`] after the wait in the queue.
+    /// [`Self::with_link`] after the wait in the queue.
     fn connect<T>(
         &self,
         target: &Target,
         launch: &Launch,
         mut permit: Option<Permit<'_>>,
         end: Option<Instant>,
-        hear: &mut dyn FnMut(Progress),
-        mut talk: impl FnMut(&mut dyn Link, &mut dyn FnMut(Progress)) -> T,
+        on_progress: &mut dyn FnMut(Progress),
+        mut exchange: impl FnMut(&mut dyn Link, &mut dyn FnMut(Progress)) -> T,
     ) -> Result<T, Failure> {
         let mut attempt = 1;
         loop {
@@ -160,21 +158,21 @@ impl Worker {
             let deadline = end.map_or(now + self.settings.timeout, |end| {
                 end.min(now + self.settings.timeout)
             });
-            let (told, why) = match self.courier(target)?.start(target, launch, deadline) {
+            let (result, why) = match self.courier(target)?.start(target, launch, deadline) {
                 Ok(link) => {
-                    let mut link = Limited {
+                    let mut link = DeadlineLink {
                         link,
                         end,
                         permit: permit.take(),
                     };
-                    let told = talk(&mut link, hear);
+                    let result = exchange(&mut link, on_progress);
                     permit = link.permit.take();
-                    match link.was_not_connected() {
-                        Some(why) => (Ok(told), why),
-                        None => return Ok(told),
+                    match link.connect_failure() {
+                        Some(why) => (Ok(result), why),
+                        None => return Ok(result),
                     }
                 }
-                Err(error) if error.a_retry_can_help() => {
+                Err(error) if error.is_transient() => {
                     let why = error.to_string();
                     (Err(error.into()), why)
                 }
@@ -188,90 +186,105 @@ impl Worker {
             };
             let is_over = end.is_some_and(|end| end <= Instant::now());
             if attempt >= self.settings.attempts || is_over || self.settings.gate.is_shut() {
-                return told;
+                return result;
             }
-            let pause = pause_after(attempt, rand::rng().random_range(0.0..1.0));
+            let pause = backoff(attempt, rand::rng().random_range(0.0..1.0));
             attempt = attempt.saturating_add(1);
-            hear(Progress::Retrying { attempt, why });
+            on_progress(Progress::Retrying { attempt, why });
             thread::sleep(pause);
             if self.settings.gate.is_shut() {
-                return told;
+                return result;
             }
         }
     }
 
-    pub(super) fn send(&self, parcel: &Parcel, hear: &mut dyn FnMut(Progress)) -> Outcome {
-        let permit = self.queue(&parcel.target);
-        if !self.settings.gate.admits(parcel.awaited) {
+    pub(super) fn send(
+        &self,
+        request: &SendRequest,
+        on_progress: &mut dyn FnMut(Progress),
+    ) -> Outcome {
+        let permit = self.queue(&request.target);
+        if !self.settings.gate.admits(request.awaited) {
             return Outcome::KeptBack;
         }
         let started = Instant::now();
-        let outcome = self.deliver(parcel, permit, hear);
+        let outcome = self.deliver(request, permit, on_progress);
         self.times
-            .record(&parcel.target.node.name, started.elapsed());
+            .record(&request.target.node.name, started.elapsed());
         outcome
     }
 
     fn deliver(
         &self,
-        parcel: &Parcel,
+        request: &SendRequest,
         permit: Option<Permit<'_>>,
-        hear: &mut dyn FnMut(Progress),
+        on_progress: &mut dyn FnMut(Progress),
     ) -> Outcome {
-        if parcel.target.node.courier == CourierKind::Manifests {
-            return manifests::send(parcel);
+        if request.target.node.courier == CourierKind::Manifests {
+            return manifests::send(request);
         }
         let end = self.end();
-        let mut outcome = self.send_until(parcel, permit, end, hear);
+        let mut outcome = self.send_until(request, permit, end, on_progress);
         if let Outcome::NotReached(failure)
         | Outcome::Refused(failure)
         | Outcome::Uncertain(failure) = &mut outcome
         {
-            self.name_the_limit(failure, end);
+            self.report_timeout(failure, end);
         }
         outcome
     }
 
-    /// When the time is up that a machine has for all that is said to it now.
+    /// The overall deadline of a request that starts now.
     fn end(&self) -> Option<Instant> {
         self.settings.limit.map(|limit| Instant::now() + limit)
     }
 
-    /// Has a failure say that it was the limit that ended it, where it was.
-    fn name_the_limit(&self, failure: &mut Failure, end: Option<Instant>) {
+    /// Names `--timeout` as the cause if the overall deadline has passed.
+    fn report_timeout(&self, failure: &mut Failure, end: Option<Instant>) {
         if let (Some(limit), Some(end)) = (self.settings.limit, end)
             && Instant::now() >= end
             && failure.service.is_none()
         {
-            failure.cause = format!("it was not done within {} s (--timeout)", limit.as_secs());
+            failure.cause = format!("timed out after {} s (--timeout)", limit.as_secs());
         }
     }
 
     fn send_until(
         &self,
-        parcel: &Parcel,
+        request: &SendRequest,
         permit: Option<Permit<'_>>,
         end: Option<Instant>,
-        hear: &mut dyn FnMut(Progress),
+        on_progress: &mut dyn FnMut(Progress),
     ) -> Outcome {
-        let prepared = match Prepared::new(parcel, &chance(), SEND_WAITS) {
+        let prepared = match PreparedSend::new(request, &random_suffix(), SEND_LOCK_TIMEOUT) {
             Ok(prepared) => prepared,
             Err(failure) => return Outcome::NotReached(failure),
         };
-        let (target, launch, timeout) = (&parcel.target, prepared.launch(), self.settings.timeout);
-        self.connect(target, launch, permit, end, hear, |link, hear| {
-            let outcome = exchange::send(link, parcel, &prepared, timeout, hear);
-            match outcome {
-                Outcome::Refused(failure) if failure.step == FailedStep::Start => link
-                    .failed_itself()
-                    .map_or(Outcome::Refused(failure), Outcome::NotReached),
-                outcome => outcome,
-            }
-        })
+        let (target, launch, timeout) = (&request.target, prepared.launch(), self.settings.timeout);
+        self.connect(
+            target,
+            launch,
+            permit,
+            end,
+            on_progress,
+            |link, on_progress| {
+                let outcome = send::send(link, request, &prepared, timeout, on_progress);
+                match outcome {
+                    Outcome::Refused(failure) if failure.step == FailedStep::Start => link
+                        .transport_failure()
+                        .map_or(Outcome::Refused(failure), Outcome::NotReached),
+                    outcome => outcome,
+                }
+            },
+        )
         .unwrap_or_else(Outcome::NotReached)
     }
 
-    pub(super) fn ask(&self, question: &Question, hear: &mut dyn FnMut(Progress)) -> Answer {
+    pub(super) fn ask(
+        &self,
+        question: &QueryRequest,
+        on_progress: &mut dyn FnMut(Progress),
+    ) -> Answer {
         let permit = self.queue(&question.target);
         if self.settings.gate.is_shut() {
             return Answer::KeptBack;
@@ -280,46 +293,53 @@ impl Worker {
             return manifests::ask(question);
         }
         let waits = self.settings.ask_waits;
-        let sender = super::message::clean(&self.settings.sender);
-        let launch = match prepared::question(question, &chance(), &sender, waits) {
+        let sender = super::protocol::message::sanitize(&self.settings.sender);
+        let launch = match prepared::question(question, &random_suffix(), &sender, waits) {
             Ok(launch) => launch,
             Err(failure) => return Answer::Unknown(failure),
         };
         let waits = waits.saturating_add(prepared::hashing(&question.manner));
         let (target, timeout) = (&question.target, self.settings.timeout);
         let end = self.end();
-        let answer = self.connect(target, &launch, permit, end, hear, |link, hear| {
-            let answer = question::ask(link, question, timeout, waits, hear);
-            match answer {
-                Answer::Unknown(failure) if failure.step == FailedStep::Start => {
-                    Answer::Unknown(link.failed_itself().unwrap_or(failure))
+        let answer = self.connect(
+            target,
+            &launch,
+            permit,
+            end,
+            on_progress,
+            |link, on_progress| {
+                let answer = query::ask(link, question, timeout, waits, on_progress);
+                match answer {
+                    Answer::Unknown(failure) if failure.step == FailedStep::Start => {
+                        Answer::Unknown(link.transport_failure().unwrap_or(failure))
+                    }
+                    answer => answer,
                 }
-                answer => answer,
-            }
-        });
+            },
+        );
         let mut answer = answer.unwrap_or_else(Answer::Unknown);
         if let Answer::Unknown(failure) = &mut answer {
-            self.name_the_limit(failure, end);
+            self.report_timeout(failure, end);
         }
         answer
     }
 }
 
-/// A link on which nothing waits past the end of the whole send.
-struct Limited<'a> {
+/// A link that caps every wait at the overall deadline.
+struct DeadlineLink<'a> {
     /// Held until the machine's first output, which proves that the handshake is over.
     permit: Option<Permit<'a>>,
     link: Box<dyn Link>,
     end: Option<Instant>,
 }
 
-impl Limited<'_> {
+impl DeadlineLink<'_> {
     fn within(&self, deadline: Instant) -> Instant {
         self.end.map_or(deadline, |end| end.min(deadline))
     }
 }
 
-impl Link for Limited<'_> {
+impl Link for DeadlineLink<'_> {
     fn read(&mut self, buffer: &mut [u8], deadline: Instant) -> io::Result<usize> {
         let deadline = self.within(deadline);
         let count = self.link.read(buffer, deadline)?;
@@ -329,8 +349,8 @@ impl Link for Limited<'_> {
         Ok(count)
     }
 
-    fn said(&self) -> &[u8] {
-        self.link.said()
+    fn stderr(&self) -> &[u8] {
+        self.link.stderr()
     }
 
     fn write(&mut self, bytes: &[u8], deadline: Instant) -> io::Result<()> {
@@ -338,22 +358,22 @@ impl Link for Limited<'_> {
         self.link.write(bytes, deadline)
     }
 
-    fn ended(&mut self, deadline: Instant) -> Option<String> {
+    fn exit_status(&mut self, deadline: Instant) -> Option<String> {
         let deadline = self.within(deadline);
-        self.link.ended(deadline)
+        self.link.exit_status(deadline)
     }
 
-    fn failed_itself(&mut self) -> Option<Failure> {
-        self.link.failed_itself()
+    fn transport_failure(&mut self) -> Option<Failure> {
+        self.link.transport_failure()
     }
 
-    fn was_not_connected(&mut self) -> Option<String> {
-        self.link.was_not_connected()
+    fn connect_failure(&mut self) -> Option<String> {
+        self.link.connect_failure()
     }
 }
 
-/// Sixteen hexadecimal digits that nobody guesses, for the names of what a send puts beside other files.
-fn chance() -> String {
+/// An unpredictable suffix for temporary files on the machine.
+fn random_suffix() -> String {
     format!("{:016x}", rand::random::<u64>())
 }
 
@@ -363,7 +383,7 @@ mod tests {
 
     #[test]
     fn each_pause_is_twice_as_long_as_the_one_before_give_or_take_a_half_and_none_is_endless() {
-        let pause = |attempts, chance| pause_after(attempts, chance).as_millis();
+        let pause = |attempts, jitter| backoff(attempts, jitter).as_millis();
         let least = [1, 2, 3, 6, 7, 100].map(|attempts| pause(attempts, 0.0));
         assert_eq!(least, [150, 300, 600, 4800, 4800, 4800]);
         let most = [1, 2, 3, 6, 7, 100].map(|attempts| pause(attempts, 1.0));

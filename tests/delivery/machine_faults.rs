@@ -1,5 +1,4 @@
-//! What goes wrong on a machine and on the way to it, on real file systems and a real sshd: nothing is lost, and the next
-//! send goes on. Needs root, as CI has.
+//! File system, connection and protocol faults lose no data, and the next send succeeds. Needs root.
 
 use std::fs;
 use std::io::{BufRead as _, BufReader};
@@ -71,7 +70,7 @@ fn a_root_that_is_read_only_is_told_and_the_next_send_goes_on(shell: Shell) {
     // Nobody else sends there: the lock cannot be written, and that is what the hint is about.
     assert_eq!(refused.step, FailedStep::Lock);
     let hint = refused.hint.unwrap();
-    assert!(hint.contains("mount that disk writable"), "{hint}");
+    assert!(hint.contains("remount it writable"), "{hint}");
     let answer = bed.answer();
     let Answer::Unknown(failure) = answer else {
         panic!("{answer:?}");
@@ -271,49 +270,61 @@ fn a_hostile_receipt_is_bounded_cleaned_and_not_believed() {
     let hello = "printf '\\ngrid-receive 1\\n'; ";
     let digest = "a".repeat(64);
     let sends: &[(&str, &str, &str)] = &[
-        ("", "yes", "came before the machine side spoke"),
+        ("", "yes", "before the remote script started"),
         ("", "yes | tr -d '\\n'", "a line is longer than 8192 bytes"),
-        ("", "yes >&2", "nothing was heard for"),
-        ("", "sleep 100", "nothing was heard for"),
-        (hello, "sleep 100", "nothing was heard for"),
-        (hello, "yes 'note x'", "it says more than 1048576 bytes"),
+        ("", "yes >&2", "timed out: no response for"),
+        ("", "sleep 100", "timed out: no response for"),
+        (hello, "sleep 100", "timed out: no response for"),
+        (
+            hello,
+            "yes 'note x'",
+            "the machine's output exceeds 1048576 bytes",
+        ),
         (hello, "cat /dev/zero", "a line is longer than 8192 bytes"),
         (
             hello,
             "echo end applied twice",
-            "not understood: end applied twice",
+            "invalid message from the machine: end applied twice",
         ),
         (
             hello,
             "echo end rolled-back",
-            "its receipt contradicts itself",
+            "the machine's result is inconsistent",
         ),
-        (hello, "echo end refused", "its receipt contradicts itself"),
-        (hello, "echo end answered", "its receipt contradicts itself"),
+        (
+            hello,
+            "echo end refused",
+            "the machine's result is inconsistent",
+        ),
+        (
+            hello,
+            "echo end answered",
+            "the machine's result is inconsistent",
+        ),
         (
             hello,
             "echo fail apply ../../etc/passwd x",
-            "not understood",
+            "invalid message from the machine",
         ),
         (
             hello,
             "echo out app x; echo applied ../app",
-            "not understood",
+            "invalid message from the machine",
         ),
         (
             hello,
             "echo frame manifest - 99999999999",
-            "a frame is longer",
+            "frames exceed the total limit",
         ),
         (
             hello,
             "echo step apply app 18446744073709551616",
-            "not understood",
+            "invalid message from the machine",
         ),
         (
             hello,
             "echo want all; echo want all; cat >/dev/null",
-            "it asks for the same again",
+            "the machine requested the same files twice",
         ),
         (
             hello,
@@ -325,10 +336,13 @@ fn a_hostile_receipt_is_bounded_cleaned_and_not_believed() {
     let answers: &[(&str, &str)] = &[
         (
             "echo 'frame manifest - 2'; echo '{}'; echo end answered",
-            "and no release",
+            "but has no current release",
         ),
-        ("echo end applied", "contradicts itself"),
-        ("while :; do echo 'log x'; done", "it says more than"),
+        ("echo end applied", "result is inconsistent"),
+        (
+            "while :; do echo 'log x'; done",
+            "the machine's output exceeds",
+        ),
     ];
     let install = |text: &str| {
         // It does not mind that its terminal is gone; the test must not leave it behind.
@@ -341,7 +355,7 @@ fn a_hostile_receipt_is_bounded_cleaned_and_not_believed() {
     for (hello, text, expected) in sends {
         install(&format!("{hello}{text}"));
         // Who says nothing is waited for; who says too much has time to say it.
-        let is_silent = expected.starts_with("nothing was heard");
+        let is_silent = expected.starts_with("timed out: no response");
         bed.timeout = Duration::from_secs(if is_silent { 1 } else { 30 });
         let begun = Instant::now();
         let outcome = bed.send(&changed);

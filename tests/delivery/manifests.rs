@@ -1,4 +1,4 @@
-//! The courier `manifests`: a site without sshd, whose resources a push writes to a folder (DESIGN.md, section 7).
+//! The `manifests` courier, which writes a site's resources to a directory.
 
 use std::os::unix::fs::PermissionsExt as _;
 
@@ -122,7 +122,7 @@ fn a_file_that_grid_did_not_write_refuses_the_push_by_name() {
     bench.file(&format!("{FOLDER}/resources.yaml"), "theirs");
     let refused = bench.grid(&["push", "--all"]).exits(4).all();
     assert!(
-        refused.contains("resources.yaml is there, and grid did not write it"),
+        refused.contains("resources.yaml already exists, and grid did not write it"),
         "{refused}"
     );
     assert_eq!(bench.read(&format!("{FOLDER}/resources.yaml")), "theirs");

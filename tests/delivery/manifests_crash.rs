@@ -1,5 +1,5 @@
-//! The courier `manifests` cut short: killed at each of its system calls, refused by the system at each, and on a full disk. What
-//! lies in the folder then is the older set of files or the newer one, or the next push makes it so (DESIGN.md, section 7).
+//! The `manifests` courier with a kill or an error at each system call, and on a full disk. The directory has all old
+//! or all new files, at the latest after the next push.
 
 use std::collections::BTreeMap;
 use std::process::Output;
@@ -168,7 +168,7 @@ fn a_push_to_a_full_disk_changes_nothing_and_goes_on_once_there_is_room() {
     let refused = bench.grid(&["push", "--behind"]).exits(4).all();
     assert!(refused.contains("No space left on device"), "{refused}");
     assert_eq!(rendered(&bench), older);
-    assert_eq!(files(&bench).len(), 4, "what was put aside is gone");
+    assert_eq!(files(&bench).len(), 4, "no staged file remains");
     std::fs::remove_file(&filler).unwrap();
     bench.grid(&["push", "--behind"]).exits(0);
     for file in rendered(&bench) {

@@ -1,4 +1,4 @@
-//! A key with a passphrase, at a real terminal and without one, on a real sshd. Needs root, as CI has, and python3.
+//! Encrypted SSH keys, with and without a terminal, against a real sshd. Needs root and python3.
 
 use std::io::{Read as _, Write as _};
 use std::process::Stdio;

@@ -1,5 +1,4 @@
-//! A machine that loses its power: what it acknowledged is there when it comes back, and what was under way is finished. On a real
-//! file system, which has the names of files on disk before what they say. Needs root, as CI has.
+//! Power loss on a real file system: acknowledged releases survive and interrupted ones are completed. Needs root.
 
 use std::collections::BTreeSet;
 use std::fs;

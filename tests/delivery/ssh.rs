@@ -1,4 +1,4 @@
-//! The courier `ssh` against a real sshd. Needs root, as CI has.
+//! The `ssh` courier against a real sshd. Needs root.
 
 mod queue;
 
@@ -566,7 +566,7 @@ fn a_machine_is_trusted_by_exactly_the_key_that_was_named() {
     assert!(
         refused
             .stderr()
-            .contains(&format!("it shows ssh-ed25519 {fingerprint}")),
+            .contains(&format!("has changed: ssh-ed25519 {fingerprint}")),
         "{}",
         refused.all()
     );

@@ -1,5 +1,4 @@
-//! What `ssh` reads of its configuration files, grid reads too: against a real sshd, with an `/etc/ssh/ssh_config` of the
-//! test's own. Needs root, as CI has.
+//! grid reads the same configuration files as `ssh`. Uses a real sshd and a private `/etc/ssh/ssh_config`; needs root.
 
 mod fallback;
 

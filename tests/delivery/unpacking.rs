@@ -1,4 +1,4 @@
-//! What a machine's side costs: unpacking starts no process for each file.
+//! Unpacking does not start a process per file.
 
 use std::fmt::Write as _;
 

@@ -1,5 +1,4 @@
-//! Every way in which a machine cannot be reached, at once, on a real sshd with real users: each its own message, exit 4,
-//! and the others are still sent. Needs root, as CI has.
+//! Each connection failure has its own message, exits with 4 and does not block other machines. Needs root.
 
 use std::fs;
 use std::path::Path;
@@ -189,7 +188,7 @@ fn each_way_not_to_reach_a_machine_has_its_own_message_and_the_others_are_sent()
     let expected = [
         (
             "absent",
-            "SSH authentication failed for root@127.0.0.2:[PORT]: there is no agent; [DIR]/mesh/../key3 does not exist",
+            "SSH authentication failed for root@127.0.0.2:[PORT]: no SSH agent is available; [DIR]/mesh/../key3 does not exist",
             "correct the key's path",
         ),
         (
@@ -199,10 +198,10 @@ fn each_way_not_to_reach_a_machine_has_its_own_message_and_the_others_are_sent()
         ),
         (
             "changed",
-            "has changed: it shows ssh-ed25519 [FINGERPRINT], but known_hosts:2 has another",
+            "has changed: ssh-ed25519 [FINGERPRINT] does not match known_hosts:2",
             "only if the fingerprint matches, run `grid trust changed [FINGERPRINT]`",
         ),
-        ("full", "no answer within 1 s", "`grid hold "),
+        ("full", "connection timed out after 1 s", "`grid hold "),
         (
             "locked",
             "mesh/locked has a passphrase, and no agent holds it",
@@ -210,7 +209,7 @@ fn each_way_not_to_reach_a_machine_has_its_own_message_and_the_others_are_sent()
         ),
         (
             "no-shell",
-            "the machine side did not start: exit status: 1",
+            "the remote script did not start: exit status: 1",
             "",
         ),
         (
@@ -226,7 +225,7 @@ fn each_way_not_to_reach_a_machine_has_its_own_message_and_the_others_are_sent()
         ),
         (
             "stranger",
-            "SSH authentication failed for root@127.0.0.2:[PORT]: there is no agent; tried [DIR]/mesh/mine",
+            "SSH authentication failed for root@127.0.0.2:[PORT]: no SSH agent is available; tried [DIR]/mesh/mine",
             "",
         ),
         ("sudo", "sudo: a password is required", "NOPASSWD"),
@@ -309,12 +308,12 @@ fn a_login_with_fish_is_sent_to_and_so_is_one_whose_start_up_file_prints() {
     let told = field.told(&pushed);
     let failed = line(&told, "failed flood ");
     assert!(
-        failed.contains("came before the machine side spoke"),
+        failed.contains("before the remote script started"),
         "{failed}"
     );
     let next = line(&told, "! next: flood: ");
     assert!(
-        next.contains("a start-up file of the login's shell prints"),
+        next.contains("make the login shell's start-up files print only"),
         "{next}"
     );
     assert!(told.contains("2 machines sent, 1 failed"), "{told}");
@@ -380,9 +379,7 @@ fn a_machine_that_was_set_up_anew_shows_another_key_and_once_it_is_trusted_is_se
     let fingerprint = field.fingerprint();
     let refused = field.bench.grid(&["push", "atlas"]).exits(4);
     let told = field.told(&refused);
-    assert!(
-        line(&told, "failed atlas ").contains("has changed: it shows ssh-ed25519 [FINGERPRINT]")
-    );
+    assert!(line(&told, "failed atlas ").contains("has changed: ssh-ed25519 [FINGERPRINT]"));
     assert!(line(&told, "! next: atlas: ").contains("only if the fingerprint matches"));
     // As it says: the key is trusted, and takes the place of the old one.
     field.bench.grid(&["trust", "atlas", &fingerprint]).exits(0);
@@ -451,7 +448,7 @@ fn an_agent_with_more_keys_than_sshd_takes_is_told_and_the_named_one_is_offered_
     };
     let told = push(4);
     assert!(
-        line(&told, "failed atlas ").contains("keys of the agent were tried"),
+        line(&told, "failed atlas ").contains(" agent keys"),
         "{told}"
     );
     assert!(to_do_on(&told, "atlas").contains("MaxAuthTries"), "{told}");

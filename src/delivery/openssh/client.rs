@@ -7,11 +7,11 @@ use std::time::Instant;
 
 use nix::unistd::{Uid, User};
 
-use super::super::error::DeliveryError;
-use super::super::link::Link as _;
-use super::super::local::start;
-use super::super::settings::CourierSettings;
 use super::temp_file::TempFile;
+use crate::delivery::error::DeliveryError;
+use crate::delivery::link::Link as _;
+use crate::delivery::local::start;
+use crate::delivery::settings::CourierSettings;
 
 /// The system-wide client configuration.
 pub(in crate::delivery) const SYSTEM_CONFIG: &str = "/etc/ssh/ssh_config";
@@ -132,7 +132,8 @@ pub(super) fn quoted(word: &str) -> String {
     format!("\"{}\"", word.replace('\\', "\\\\").replace('"', "\\\""))
 }
 
-/// The user's configuration if `ssh` would miss it: `ssh` takes the home directory from the user database, not from `$HOME`.
+/// The user's configuration if `ssh` would miss it: `ssh` takes the home directory from the user database, not from
+/// `$HOME`.
 fn relocated_config(settings: &CourierSettings) -> Option<PathBuf> {
     let user = User::from_uid(Uid::current()).ok().flatten()?;
     let home = settings.home.as_ref()?;

@@ -5,7 +5,7 @@ use std::io::{self, Read as _, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::PathBuf;
 
-use super::super::error::DeliveryError;
+use crate::delivery::error::DeliveryError;
 
 /// The limit on what is read back, in bytes.
 const MAX_READ: u64 = 64 * 1024;

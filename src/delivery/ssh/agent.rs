@@ -1,9 +1,8 @@
-//! What the agent holds, tried with an end.
+//! SSH agent authentication with a timeout.
 //!
-//! libssh2 speaks with an agent over a socket that blocks, and keeps the session to itself meanwhile. An agent may never
-//! answer: where it runs was suspended, or it waits for a touch that nobody gives. So a thread of its own speaks with it, and has
-//! the whole connection for that. If it does not come back in time, the connection is given up with it, and key files go over
-//! another one.
+//! libssh2 blocks on the agent's socket while holding the session, and an agent may never answer, for example while it
+//! waits for a touch. So a separate thread owns the connection meanwhile. On a timeout that connection is abandoned,
+//! and key files are tried on a new one.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -15,134 +14,128 @@ use std::time::Instant;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
-use super::super::error::DeliveryError;
-use super::auth::{Tried, accepted};
-use super::config::bounded;
+use super::attempts::{Attempts, accepted};
+use super::connection::Connection;
 use super::host_key::kind_of;
 use super::route::Route;
-use super::wire::Wire;
+use crate::delivery::error::DeliveryError;
+use crate::delivery::ssh_files::read_limited;
 
-/// More keys than this, and the machine hangs up (MaxAuthTries).
-const MOST: usize = 20;
+/// Servers disconnect before this many attempts (`MaxAuthTries`).
+const MAX_KEYS: usize = 20;
 
-/// The agents, and which of them are not worth asking.
 #[derive(Debug, Default)]
 pub(super) struct Agents {
-    /// Those that did not even say what they hold: the next machine would wait as long, for nothing.
+    /// Agents that timed out while listing their keys. Later connections skip them.
     dead: Mutex<BTreeSet<PathBuf>>,
 }
 
-/// What came of the keys of an agent.
+/// The result of trying an agent's keys.
 pub(super) struct Answered {
-    pub wire: Wire,
-    pub tried: Tried,
-    pub is_let_in: Result<bool, DeliveryError>,
+    pub connection: Connection,
+    pub tried: Attempts,
+    pub authenticated: Result<bool, DeliveryError>,
 }
 
-/// What came of asking an agent.
-pub(super) enum Asked {
-    /// It answered.
+pub(super) enum AgentOutcome {
     Answered(Box<Answered>),
-    /// It did not. The connection is left only where nobody asked.
-    Silent(Option<Wire>),
+    /// The agent is unresponsive. The connection is returned only if the agent was skipped.
+    Silent(Option<Connection>),
 }
 
-/// What is heard of whoever speaks with an agent.
-enum Heard {
-    /// From now on it is the agent that is waited for.
-    Asks,
-    /// Now it is not.
+/// An event from the agent thread.
+enum AgentEvent {
+    /// A call to the agent has started.
+    Waiting,
+    /// The call has returned.
     Answered,
     Done(Box<Answered>),
 }
 
 impl Agents {
-    /// Tries what the agent at `socket` holds. Of the time that is left, it may take two thirds for an answer, or all of it where
-    /// `is_last`: there is nothing else to try.
-    ///
-    /// # Errors
-    /// When the system has no room for a thread.
+    /// Tries the keys of the agent at `socket`. Each reply may take two thirds of the remaining time, or all of it if
+    /// there is no key file to try afterwards (`is_last`). Fails if the thread cannot start.
     pub(super) fn ask(
         &self,
         socket: &Path,
-        wire: Wire,
+        connection: Connection,
         route: &Route,
         deadline: Instant,
         is_last: bool,
-    ) -> Result<Asked, DeliveryError> {
+    ) -> Result<AgentOutcome, DeliveryError> {
         let dead = || self.dead.lock().unwrap_or_else(PoisonError::into_inner);
         if dead().contains(socket) {
-            return Ok(Asked::Silent(Some(wire)));
+            return Ok(AgentOutcome::Silent(Some(connection)));
         }
-        let ends = wire.ends();
-        let (tell, heard) = mpsc::channel();
+        let server_socket = connection.clone_socket();
+        let (sender, receiver) = mpsc::channel();
         let (at, to) = (socket.to_owned(), route.clone());
         thread::Builder::new()
             .spawn(move || {
-                let mut tried = Tried::default();
-                let is_let_in = try_keys(&at, &wire, &to, deadline, &mut tried, &tell);
+                let mut tried = Attempts::default();
+                let authenticated = try_keys(&at, &connection, &to, deadline, &mut tried, &sender);
                 let answered = Answered {
-                    wire,
+                    connection,
                     tried,
-                    is_let_in,
+                    authenticated,
                 };
-                // Nobody listens any more where it took too long.
-                let _ = tell.send(Heard::Done(Box::new(answered)));
+                // The receiver is gone after a timeout.
+                let _ = sender.send(AgentEvent::Done(Box::new(answered)));
             })
             .map_err(|error| DeliveryError::Spawn {
                 program: "the thread for the SSH agent".to_owned(),
                 why: error.to_string(),
             })?;
         let mut has_answered = false;
-        // The machine is waited for over there, until the deadline at most; here, only the agent is.
+        // Only calls to the agent are timed here. The thread applies the deadline to the server.
         let mut until: Option<Instant> = None;
         loop {
             let next = match until {
-                None => heard.recv().ok(),
+                None => receiver.recv().ok(),
                 Some(until) => {
                     let left = until.saturating_duration_since(Instant::now());
-                    heard.recv_timeout(left).ok()
+                    receiver.recv_timeout(left).ok()
                 }
             };
             match next {
-                Some(Heard::Asks) => {
+                Some(AgentEvent::Waiting) => {
                     let left = deadline.saturating_duration_since(Instant::now());
-                    let most = if is_last { left } else { left * 2 / 3 };
-                    until = Some(Instant::now() + most);
+                    let timeout = if is_last { left } else { left * 2 / 3 };
+                    until = Some(Instant::now() + timeout);
                 }
-                Some(Heard::Answered) => (until, has_answered) = (None, true),
-                Some(Heard::Done(answered)) => return Ok(Asked::Answered(answered)),
+                Some(AgentEvent::Answered) => (until, has_answered) = (None, true),
+                Some(AgentEvent::Done(answered)) => return Ok(AgentOutcome::Answered(answered)),
                 None => break,
             }
         }
         if !has_answered {
             dead().insert(socket.to_owned());
         }
-        // The machine need not wait for it either.
-        if let Some(ends) = ends {
-            let _ = rustix::net::shutdown(ends, rustix::net::Shutdown::Both);
+        // Release the server's side of the abandoned connection.
+        if let Some(server_socket) = server_socket {
+            let _ = rustix::net::shutdown(server_socket, rustix::net::Shutdown::Both);
         }
-        Ok(Asked::Silent(None))
+        Ok(AgentOutcome::Silent(None))
     }
 }
 
 fn try_keys(
     socket: &Path,
-    wire: &Wire,
+    connection: &Connection,
     route: &Route,
     deadline: Instant,
-    tried: &mut Tried,
-    tell: &Sender<Heard>,
+    tried: &mut Attempts,
+    sender: &Sender<AgentEvent>,
 ) -> Result<bool, DeliveryError> {
-    let Ok(mut agent) = wire.session.agent() else {
+    let Ok(mut agent) = connection.session.agent() else {
         return Ok(false);
     };
-    let _ = tell.send(Heard::Asks);
-    let is_there = agent.set_identity_path(socket).is_ok()
+    let _ = sender.send(AgentEvent::Waiting);
+    let is_available = agent.set_identity_path(socket).is_ok()
         && agent.connect().is_ok()
         && agent.list_identities().is_ok();
-    let _ = tell.send(Heard::Answered);
-    if !is_there {
+    let _ = sender.send(AgentEvent::Answered);
+    if !is_available {
         return Ok(false);
     }
     let wanted: Vec<Vec<u8>> = route.identities.iter().filter_map(|p| public(p)).collect();
@@ -153,15 +146,15 @@ fn try_keys(
     if route.identities_only {
         identities.retain(|identity| wanted.iter().any(|blob| blob == identity.blob()));
     }
-    // The agent's own first that the declaration or the configuration names: a machine hangs up after a few.
+    // Configured keys go first, because servers limit the attempts.
     identities.sort_by_key(|identity| !wanted.iter().any(|blob| blob == identity.blob()));
     tried.agent = Some(0);
-    for identity in identities.iter().take(MOST) {
-        // What waits for the machine returns at once; what waits for a signature does not.
-        let result = wire.drive(deadline, || {
-            let _ = tell.send(Heard::Asks);
+    for identity in identities.iter().take(MAX_KEYS) {
+        // The call blocks only on the agent's signature, never on the server.
+        let result = connection.drive(deadline, || {
+            let _ = sender.send(AgentEvent::Waiting);
             let result = agent.userauth(&route.user, identity);
-            let _ = tell.send(Heard::Answered);
+            let _ = sender.send(AgentEvent::Answered);
             result
         });
         tried.agent = tried.agent.map(|n| n.saturating_add(1));
@@ -173,12 +166,12 @@ fn try_keys(
     Ok(false)
 }
 
-/// The public half of a key file, as its blob: beside it, or the file itself where the private half is with an agent only.
+/// The public key blob from `FILE.pub`, or from `file` itself if only an agent has the private key.
 pub(super) fn public(file: &Path) -> Option<Vec<u8>> {
     let mut beside = file.as_os_str().to_owned();
     beside.push(".pub");
     [Path::new(&beside), file].into_iter().find_map(|path| {
-        let text = String::from_utf8(bounded(path).ok()?).ok()?;
+        let text = String::from_utf8(read_limited(path).ok()?).ok()?;
         let mut words = text.split_whitespace();
         let kind = words.next().filter(|kind| !kind.starts_with('-'));
         STANDARD.decode(kind.and(words.next())?).ok()

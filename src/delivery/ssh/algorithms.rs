@@ -2,9 +2,9 @@
 
 use ssh2::{MethodType, Session};
 
-use super::super::error::DeliveryError;
-use super::host_key::any_match;
-use super::setting::{Said, Setting};
+use super::patterns::any_match;
+use super::setting::{HostSettings, Setting};
+use crate::delivery::error::DeliveryError;
 
 /// Algorithms that libssh2 offers by default and OpenSSH does not.
 const LEGACY: [&str; 6] = [
@@ -27,7 +27,7 @@ pub(super) struct Algorithms {
 }
 
 impl Algorithms {
-    pub(super) fn read(config: &Said<'_>) -> Result<Self, DeliveryError> {
+    pub(super) fn read(config: &HostSettings<'_>) -> Result<Self, DeliveryError> {
         let list = |keyword| config.of(keyword).map(Setting::word).transpose();
         Ok(Self {
             kex: list("kexalgorithms")?,

@@ -1,111 +1,98 @@
-//! What the declaration and, under it, ssh's configuration say of how a machine is reached.
+//! Resolves a machine's connection parameters. The declaration takes precedence over ssh_config.
 
-use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
 use nix::unistd::{Uid, User};
 
-use super::super::courier::Target;
-use super::super::error::DeliveryError;
-use super::super::settings::{CourierSettings, within};
 use super::algorithms::Algorithms;
 use super::config_files::ConfigFiles;
 use super::credentials;
 use super::route::Route;
-use super::setting::{Said, Setting};
+use super::setting::{HostSettings, Setting};
+use crate::delivery::courier::Target;
+use crate::delivery::error::DeliveryError;
+use crate::delivery::settings::{CourierSettings, within};
 use crate::mesh::Node;
 
-/// The largest file that is read, in bytes.
-pub(super) const LARGEST: u64 = 4 * 1024 * 1024;
-
-/// Reads a file of ssh's. A part of one is never taken for the whole: what it forbids may stand in the rest.
-pub(super) fn bounded(path: &Path) -> std::io::Result<Vec<u8>> {
-    let mut bytes = Vec::new();
-    let most = LARGEST.saturating_add(1);
-    std::fs::File::open(path)?
-        .take(most)
-        .read_to_end(&mut bytes)?;
-    if u64::try_from(bytes.len()).is_ok_and(|found| found <= LARGEST) {
-        return Ok(bytes);
-    }
-    Err(std::io::Error::new(
-        std::io::ErrorKind::FileTooLarge,
-        format!("it is larger than {LARGEST} bytes"),
-    ))
-}
-
-/// How `target` is reached.
-///
-/// # Errors
-/// When the configuration has a value that is none: what it says is never left out silently, else a command could land on
-/// another machine.
+/// The route to `target`. An invalid value is an error, because ignoring it could select a different machine.
 pub(super) fn route(
     target: &Target,
     config: &ConfigFiles,
     settings: &CourierSettings,
 ) -> Result<Route, DeliveryError> {
     let node = &target.node;
-    let said = config.of(node.host());
-    if let Some(feature) = config.unsupported(node.host(), &host_name(node, &said)?) {
+    let host_settings = config.of(node.host());
+    if let Some(feature) = config.unsupported(node.host(), &host_name(node, &host_settings)?) {
         return Err(DeliveryError::Unsupported { feature });
     }
-    let family = said.of("addressfamily").map(Setting::word).transpose()?;
+    let family = host_settings
+        .of("addressfamily")
+        .map(Setting::word)
+        .transpose()?;
     let home = settings.home.as_deref();
-    let ours = std::env::var("USER").or_else(|_| std::env::var("LOGNAME"));
-    let ours = ours.or_else(|_| {
+    let local_user = std::env::var("USER").or_else(|_| std::env::var("LOGNAME"));
+    let local_user = local_user.or_else(|_| {
         let own = User::from_uid(Uid::current()).ok().flatten();
         own.map(|own| own.name).ok_or("root")
     });
-    let ours = ours.unwrap_or_else(str::to_owned);
-    let user = match (&node.user, said.of("user")) {
+    let local_user = local_user.unwrap_or_else(str::to_owned);
+    let user = match (&node.user, host_settings.of("user")) {
         (Some(user), _) => user.clone(),
         (None, Some(user)) => user.word()?,
-        (None, None) => ours.clone(),
+        (None, None) => local_user.clone(),
     };
-    let port = match (node.port, said.of("port")) {
+    let port = match (node.port, host_settings.of("port")) {
         (Some(port), _) => port,
         (None, Some(port)) => port.port()?,
         (None, None) => 22,
     };
-    let time = |keyword| said.of(keyword).map_or(Ok(None), Setting::time);
+    let time = |keyword| host_settings.of(keyword).map_or(Ok(None), Setting::time);
     let mut route = Route {
         name: node.host().to_owned(),
-        proxy: said.proxy(),
-        algorithms: Algorithms::read(&said)?,
+        proxy: host_settings.proxy(),
+        algorithms: Algorithms::read(&host_settings)?,
         ipv6: family
             .filter(|family| !family.eq_ignore_ascii_case("any"))
             .map(|family| family.eq_ignore_ascii_case("inet6")),
-        other_methods: credentials::other_methods(&said),
-        alive: time("serveraliveinterval")?,
-        alive_count: said
+        other_methods: credentials::other_methods(&host_settings),
+        keepalive: time("serveraliveinterval")?,
+        max_unanswered: host_settings
             .of("serveralivecountmax")
             .map(Setting::number)
             .transpose()?,
-        host: host_name(node, &said)?,
+        host: host_name(node, &host_settings)?,
         port,
         user,
-        alias: said.of("hostkeyalias").map(Setting::word).transpose()?,
+        alias: host_settings
+            .of("hostkeyalias")
+            .map(Setting::word)
+            .transpose()?,
         agent: None,
         identities: settings.identity_of(node).into_iter().collect(),
-        identities_named: node.identity.is_some() || said.of("identityfile").is_some(),
-        identities_only: match said.of("identitiesonly") {
+        identities_named: node.identity.is_some() || host_settings.of("identityfile").is_some(),
+        identities_only: match host_settings.of("identitiesonly") {
             Some(only) => ["yes", "true"].contains(&only.word()?.to_lowercase().as_str()),
             None => false,
         },
         known_hosts: vec![settings.declaration_dir.join("known_hosts").into()],
-        // None at all has `ssh` wait for as long as it takes.
+        // For `ssh`, zero means no timeout.
         connect_timeout: time("connecttimeout")?.filter(|time| !time.is_zero()),
     };
     let environment = |variable: &str| std::env::var_os(variable).map(PathBuf::from);
-    let folder = home.unwrap_or(Path::new("/"));
+    let directory = home.unwrap_or(Path::new("/"));
     let files = |names: Vec<String>| {
         let named = names.into_iter().filter(|name| name != "none");
-        let files =
-            named.map(|name| within(home, folder, &filled_file(&name, &route, home, &ours)));
+        let files = named.map(|name| {
+            within(
+                home,
+                directory,
+                &expand_path(&name, &route, home, &local_user),
+            )
+        });
         files.collect::<Vec<PathBuf>>()
     };
     let mut keys = Vec::new();
-    for key in said.all("identityfile") {
+    for key in host_settings.all("identityfile") {
         keys.push(key.word()?);
     }
     if let (Some(_), false) = (home, route.identities_named) {
@@ -114,7 +101,11 @@ pub(super) fn route(
             .into();
     }
     let keys = files(keys);
-    let agent = match said.of("identityagent").map(Setting::word).transpose()? {
+    let agent = match host_settings
+        .of("identityagent")
+        .map(Setting::word)
+        .transpose()?
+    {
         None => environment("SSH_AUTH_SOCK"),
         Some(agent) if agent == "SSH_AUTH_SOCK" => environment(&agent),
         Some(agent) => match agent.strip_prefix('$') {
@@ -122,7 +113,7 @@ pub(super) fn route(
             _ => files(vec![agent]).pop(),
         },
     };
-    let mut known = match said.of("userknownhostsfile") {
+    let mut known = match host_settings.of("userknownhostsfile") {
         Some(named) => files(named.words()?),
         None if home.is_none() => vec![],
         None => files(
@@ -131,7 +122,7 @@ pub(super) fn route(
                 .into(),
         ),
     };
-    known.extend(match said.of("globalknownhostsfile") {
+    known.extend(match host_settings.of("globalknownhostsfile") {
         Some(named) => files(named.words()?),
         None => vec![
             "/etc/ssh/ssh_known_hosts".into(),
@@ -144,31 +135,34 @@ pub(super) fn route(
     Ok(route)
 }
 
-/// The name or address that leads to `node`.
-pub(super) fn host_name(node: &Node, said: &Said<'_>) -> Result<String, DeliveryError> {
+/// The name or address of `node` after applying `HostName`.
+pub(super) fn host_name(
+    node: &Node,
+    host_settings: &HostSettings<'_>,
+) -> Result<String, DeliveryError> {
     let declared = node.host();
-    match said.of("hostname") {
+    match host_settings.of("hostname") {
         Some(name) => Ok(name.word()?.replace("%h", declared).replace("%%", "%")),
         None => Ok(declared.to_owned()),
     }
 }
 
-/// The name of a file, with what it says of the machine, of the operator and of the environment filled in.
-fn filled_file(name: &str, route: &Route, home: Option<&Path>, ours: &str) -> String {
+/// Expands `${VARIABLE}` and `%` tokens in a path.
+fn expand_path(name: &str, route: &Route, home: Option<&Path>, local_user: &str) -> String {
     let home = home.map(|home| home.to_string_lossy());
-    let (mut filled, mut rest) = (String::new(), name);
+    let (mut expanded, mut rest) = (String::new(), name);
     while let Some((before, (variable, after))) = rest
         .split_once("${")
         .and_then(|(before, named)| Some((before, named.split_once('}')?)))
     {
-        filled.push_str(before);
-        filled.push_str(&std::env::var(variable).unwrap_or_default());
+        expanded.push_str(before);
+        expanded.push_str(&std::env::var(variable).unwrap_or_default());
         rest = after;
     }
-    filled.push_str(rest);
-    route.filled(&filled, |token| match token {
+    expanded.push_str(rest);
+    route.expand(&expanded, |token| match token {
         'd' => home.as_deref().map(str::to_owned),
-        'u' => Some(ours.to_owned()),
+        'u' => Some(local_user.to_owned()),
         _ => None,
     })
 }
@@ -181,7 +175,7 @@ mod tests {
 
     use camino::Utf8PathBuf;
 
-    use super::super::route::Proxy;
+    use super::super::setting::Proxy;
     use super::*;
     use crate::mesh::CourierKind;
     use crate::words::{AbsolutePath, MeshName, NodeName};

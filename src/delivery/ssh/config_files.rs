@@ -1,5 +1,4 @@
-//! The files of ssh's configuration, as `ssh` reads them (ssh_config(5)): the user's own, then the system's, each with what it
-//! includes in its place. Of a keyword the first value holds.
+//! Reads ssh_config(5) files in OpenSSH's order: the user's, then the system's, with includes expanded in place.
 //!
 //! Conditional `Match` blocks are not evaluated. They are recorded with the other lines that need the system's `ssh`.
 
@@ -8,25 +7,23 @@ use std::path::{Path, PathBuf};
 
 use glob::{MatchOptions, Pattern, glob_with};
 
-use super::super::error::DeliveryError;
-use super::super::openssh::SYSTEM_CONFIG;
-use super::config::bounded;
-use super::host_key::{any_match, names_match};
 use super::keywords::{Support, classify, needs_expansion};
-use super::setting::{self, Said, Setting};
+use super::patterns::{any_match, names_match};
+use super::setting::{self, HostSettings, Setting};
+use crate::delivery::error::DeliveryError;
+use crate::delivery::openssh::SYSTEM_CONFIG;
+use crate::delivery::ssh_files::read_limited;
 
-/// How deep files may include each other, as for `ssh`.
-const DEEPEST: usize = 16;
-/// The most that all files say together, in bytes.
-const LARGEST: usize = 16 * 1024 * 1024;
+/// The same limit as in OpenSSH.
+const MAX_INCLUDE_DEPTH: usize = 16;
+const MAX_TOTAL_BYTES: usize = 16 * 1024 * 1024;
 
-/// What all the files say.
+/// The parsed contents of all configuration files.
 #[derive(Debug, Default)]
 pub(super) struct ConfigFiles {
     home: PathBuf,
     sections: Vec<Section>,
-    /// Those of the user's files, in their order. What the system's say nobody at a terminal can change, and it would be said of every
-    /// push.
+    /// The `Match` blocks in the user's files. The system's are omitted, because users cannot act on a note about them.
     pub matches: Vec<MatchBlock>,
     unsupported: Vec<UnsupportedLine>,
 }
@@ -46,7 +43,7 @@ struct UnsupportedLine {
 #[derive(Debug)]
 struct Section {
     file: String,
-    /// `Host` lines: each must be about the machine.
+    /// The enclosing `Host` lines, which must all match.
     hosts: Vec<Vec<String>>,
     /// Supported keywords, with their values as written.
     lines: Vec<(&'static str, String)>,
@@ -62,30 +59,27 @@ impl Section {
     }
 }
 
-/// A `Match` block, which is not read.
+/// A `Match` block, which is not evaluated.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct MatchBlock {
     /// Its file and line.
     pub place: String,
-    /// The patterns of the hosts that it is about; `None`: it may be about any.
+    /// The block's host patterns; `None` if it may apply to any host.
     pub hosts: Option<String>,
-    /// Whether something stands there that would be taken.
+    /// Whether the block has a setting that affects connections.
     pub matters: bool,
 }
 
-/// Under which conditions a line stands.
+/// The conditions that enclose a line.
 #[derive(Debug, Clone, Default)]
 struct Scope {
     hosts: Vec<Vec<String>>,
-    /// The `Match` block around it, by its place in the list.
+    /// The index of the enclosing `Match` block.
     block: Option<usize>,
 }
 
 impl ConfigFiles {
-    /// Reads the files of whoever's home this is; those that are not there say nothing.
-    ///
-    /// # Errors
-    /// When one cannot be read, or includes itself.
+    /// Reads the user's and the system's files, skipping missing ones. Fails on an unreadable file or an include loop.
     pub(super) fn read(home: Option<&Path>) -> Result<Self, DeliveryError> {
         Self::with_system(home, Path::new(SYSTEM_CONFIG))
     }
@@ -95,12 +89,12 @@ impl ConfigFiles {
             home: home.map(Path::to_owned).unwrap_or_default(),
             ..Self::default()
         };
-        let mut left = LARGEST;
+        let mut left = MAX_TOTAL_BYTES;
         if let Some(users) = home.map(|home| home.join(".ssh/config")) {
             files.file(&users, &users, &Scope::default(), 0, &mut left)?;
         }
         let own = files.matches.len();
-        // `ssh` too passes over a system's file that it may not read.
+        // Like `ssh`, skip an unreadable system file.
         if std::fs::File::open(system).is_ok() {
             files.file(system, system, &Scope::default(), 0, &mut left)?;
         }
@@ -108,51 +102,51 @@ impl ConfigFiles {
         Ok(files)
     }
 
-    /// Reads `file`, which `top` includes or is.
+    /// Reads `file`. Relative includes resolve against the directory of `top`.
     fn file(
         &mut self,
         file: &Path,
         top: &Path,
-        around: &Scope,
+        enclosing: &Scope,
         depth: usize,
         left: &mut usize,
     ) -> Result<(), DeliveryError> {
         let shown = self.shown(file);
-        let wrong = |why: String| DeliveryError::Config {
+        let invalid = |why: String| DeliveryError::Config {
             file: shown.clone(),
             why,
         };
-        let text = match bounded(file) {
+        let text = match read_limited(file) {
             Ok(bytes) => String::from_utf8_lossy(&bytes).into_owned(),
-            Err(error) if is_nothing(&error) => return Ok(()),
-            Err(error) => return Err(wrong(error.to_string())),
+            Err(error) if is_skippable(&error) => return Ok(()),
+            Err(error) => return Err(invalid(error.to_string())),
         };
         *left = left.checked_sub(text.len()).ok_or_else(|| {
-            wrong(format!(
-                "with what is included it is larger than {LARGEST} bytes"
+            invalid(format!(
+                "the configuration and its includes are larger than {MAX_TOTAL_BYTES} bytes"
             ))
         })?;
-        let mut scope = around.clone();
+        let mut scope = enclosing.clone();
         self.begin(&shown, &scope);
         for (index, line) in text.lines().enumerate() {
             let (keyword, value) = split(line);
             let number = index.saturating_add(1);
             let words = || {
                 setting::words(value)
-                    .ok_or_else(|| wrong(format!("line {number}: a quote is not closed")))
+                    .ok_or_else(|| invalid(format!("line {number}: a quote is not closed")))
             };
             match keyword.as_str() {
                 "host" => {
-                    scope = around.clone();
+                    scope = enclosing.clone();
                     scope.hosts.push(words()?);
                     self.begin(&shown, &scope);
                 }
                 "match" if value.eq_ignore_ascii_case("all") => {
-                    scope = around.clone();
+                    scope = enclosing.clone();
                     self.begin(&shown, &scope);
                 }
                 "match" => {
-                    scope = around.clone();
+                    scope = enclosing.clone();
                     scope.block = scope.block.or(Some(self.matches.len()));
                     self.matches.push(MatchBlock {
                         place: format!("{shown}:{number}"),
@@ -160,9 +154,9 @@ impl ConfigFiles {
                         matters: false,
                     });
                 }
-                "include" if depth == DEEPEST => {
-                    return Err(wrong(format!(
-                        "line {number}: files include each other more than {DEEPEST} deep"
+                "include" if depth == MAX_INCLUDE_DEPTH => {
+                    return Err(invalid(format!(
+                        "line {number}: includes are nested more than {MAX_INCLUDE_DEPTH} deep"
                     )));
                 }
                 "include" if needs_expansion("include", value) => {
@@ -175,7 +169,7 @@ impl ConfigFiles {
                     for name in words()? {
                         let files = self
                             .named(&name, top)
-                            .map_err(|why| wrong(format!("line {number}: {name}: {why}")))?;
+                            .map_err(|why| invalid(format!("line {number}: {name}: {why}")))?;
                         for file in files {
                             self.file(&file, top, &scope, depth.saturating_add(1), left)?;
                         }
@@ -234,13 +228,13 @@ impl ConfigFiles {
         Some(line.feature.clone())
     }
 
-    /// The files that an `Include` names, in the order of their names.
+    /// The files that an `Include` pattern matches, sorted by name.
     fn named(&self, name: &str, top: &Path) -> Result<Vec<PathBuf>, glob::PatternError> {
-        let within = |folder: &Path, rest: &str| {
-            let folder = Pattern::escape(&folder.to_string_lossy());
-            format!("{folder}/{rest}")
+        let within = |directory: &Path, rest: &str| {
+            let directory = Pattern::escape(&directory.to_string_lossy());
+            format!("{directory}/{rest}")
         };
-        // For ssh, two stars are one.
+        // `ssh` treats `**` as `*`.
         let mut name = name.to_owned();
         while name.contains("**") {
             name = name.replace("**", "*");
@@ -250,16 +244,16 @@ impl ConfigFiles {
             None if name.starts_with('/') => name,
             None => within(top.parent().unwrap_or(top), &name),
         };
-        let as_the_shell = MatchOptions {
+        let options = MatchOptions {
             case_sensitive: true,
             require_literal_separator: true,
             require_literal_leading_dot: true,
         };
-        let files = glob_with(&pattern, as_the_shell)?;
+        let files = glob_with(&pattern, options)?;
         Ok(files.flatten().collect())
     }
 
-    /// For people.
+    /// The path with the home directory abbreviated to `~`.
     fn shown(&self, file: &Path) -> String {
         match file.strip_prefix(&self.home) {
             Ok(rest) if !self.home.as_os_str().is_empty() => format!("~/{}", rest.display()),
@@ -267,9 +261,9 @@ impl ConfigFiles {
         }
     }
 
-    /// What is said of `host`, as the declaration names it.
-    pub(super) fn of(&self, host: &str) -> Said<'_> {
-        Said(
+    /// The settings for `host`, the name in the declaration.
+    pub(super) fn of(&self, host: &str) -> HostSettings<'_> {
+        HostSettings(
             self.sections
                 .iter()
                 .filter(|section| all_match(&section.hosts, host))
@@ -286,15 +280,15 @@ fn all_match(lines: &[Vec<String>], host: &str) -> bool {
         .all(|patterns| any_match(patterns.iter().map(String::as_str), host))
 }
 
-/// `ssh` passes over what an `Include` names and is not there, or is a folder.
-fn is_nothing(error: &io::Error) -> bool {
+/// Like `ssh`, skip an included path that is missing or is a directory.
+fn is_skippable(error: &io::Error) -> bool {
     matches!(
         error.kind(),
         io::ErrorKind::NotFound | io::ErrorKind::NotADirectory | io::ErrorKind::IsADirectory
     )
 }
 
-/// The keyword of a line, in lower case, and its value as written; a comment has none.
+/// Splits a line into its lower-case keyword and raw value.
 fn split(line: &str) -> (String, &str) {
     let line = line.trim();
     let is_between = |c: char| c.is_whitespace() || c == '=';
@@ -302,7 +296,7 @@ fn split(line: &str) -> (String, &str) {
     (keyword.to_lowercase(), value.trim_start_matches(is_between))
 }
 
-/// Which hosts a `Match` line names.
+/// The host patterns of a `Match` line.
 fn hosts_of(words: &[String]) -> Option<String> {
     let words: Vec<&str> = words.iter().flat_map(|word| word.split('=')).collect();
     let named = words.windows(2).rev().find_map(|pair| match pair {
@@ -336,9 +330,9 @@ mod tests {
         ConfigFiles::with_system(Some(home.path()), &system)
     }
 
-    fn said(files: &ConfigFiles, host: &str, keyword: &str) -> Option<String> {
-        let said = files.of(host).of(keyword)?;
-        Some(said.word().unwrap())
+    fn settings(files: &ConfigFiles, host: &str, keyword: &str) -> Option<String> {
+        let settings = files.of(host).of(keyword)?;
+        Some(settings.word().unwrap())
     }
 
     #[test]
@@ -357,14 +351,14 @@ mod tests {
             ("hosts/.c.conf", "Port 1\n"),
         ]);
         let files = read(&home).unwrap();
-        assert_eq!(said(&files, "atlas", "user").as_deref(), Some("first"));
-        assert_eq!(said(&files, "atlas", "port").as_deref(), Some("22"));
-        assert_eq!(said(&files, "borealis", "user"), None);
-        assert_eq!(said(&files, "borealis", "port").as_deref(), Some("7"));
+        assert_eq!(settings(&files, "atlas", "user").as_deref(), Some("first"));
+        assert_eq!(settings(&files, "atlas", "port").as_deref(), Some("22"));
+        assert_eq!(settings(&files, "borealis", "user"), None);
+        assert_eq!(settings(&files, "borealis", "port").as_deref(), Some("7"));
     }
 
     #[test]
-    fn the_systems_file_comes_last_and_includes_from_its_own_folder() {
+    fn the_systems_file_comes_last_and_includes_from_its_own_directory() {
         let home = home(&[
             ("config", "Host atlas\n User maria\n"),
             ("system/ssh_config", "Include more/*\nUser all\nPort 9\n"),
@@ -372,11 +366,11 @@ mod tests {
             ("system/more/a", "ProxyCommand nc \"%h\" '%p' # x\n"),
         ]);
         let files = read(&home).unwrap();
-        assert_eq!(said(&files, "atlas", "user").as_deref(), Some("maria"));
-        assert_eq!(said(&files, "borealis", "user").as_deref(), Some("all"));
+        assert_eq!(settings(&files, "atlas", "user").as_deref(), Some("maria"));
+        assert_eq!(settings(&files, "borealis", "user").as_deref(), Some("all"));
         assert_eq!(
             files.of("borealis").proxy(),
-            Some(super::super::route::Proxy::Command(
+            Some(super::super::setting::Proxy::Command(
                 "nc \"%h\" '%p' # x".to_owned()
             ))
         );
@@ -394,7 +388,7 @@ mod tests {
             ("port", "Host *\n Port 2\n"),
         ]);
         let files = read(&home).unwrap();
-        assert_eq!(said(&files, "c", "port").as_deref(), Some("3"));
+        assert_eq!(settings(&files, "c", "port").as_deref(), Some("3"));
         let named: Vec<_> = files.matches.iter().filter(|block| block.matters).collect();
         let block = |place: &str, hosts: &str| MatchBlock {
             place: place.to_owned(),
@@ -415,7 +409,7 @@ mod tests {
         let home = home(&[("config", "# \u{fc}\nInclude none ~/.ssh\nInclude con*\n")]);
         let refused = read(&home).unwrap_err().to_string();
         assert!(refused.contains("more than 16 deep"), "{refused}");
-        let nobody = ConfigFiles::with_system(None, Path::new("/nowhere")).unwrap();
-        assert_eq!(said(&nobody, "atlas", "user"), None);
+        let empty = ConfigFiles::with_system(None, Path::new("/nowhere")).unwrap();
+        assert_eq!(settings(&empty, "atlas", "user"), None);
     }
 }

@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 use super::agent::public;
 use super::host_key::kind_of;
 use super::route::Route;
-use super::setting::Said;
+use super::setting::HostSettings;
 
 /// Describes the user certificate that `ssh` would offer, if any.
-pub(super) fn certificate(route: &Route, config: &Said<'_>) -> Option<String> {
+pub(super) fn certificate(route: &Route, config: &HostSettings<'_>) -> Option<String> {
     if let Some(setting) = config.of("certificatefile") {
         return Some(format!(
             "user certificates (`CertificateFile` in {})",
@@ -27,7 +27,7 @@ pub(super) fn certificate(route: &Route, config: &Said<'_>) -> Option<String> {
 /// Describes the hardware key that `ssh` would offer, if any.
 pub(super) fn hardware_key(
     route: &Route,
-    config: &Said<'_>,
+    config: &HostSettings<'_>,
     home: Option<&Path>,
 ) -> Option<String> {
     let provider = config.of("pkcs11provider");
@@ -45,7 +45,7 @@ pub(super) fn hardware_key(
 }
 
 /// The enabled non-interactive authentication methods that libssh2 lacks, by their protocol names.
-pub(super) fn other_methods(config: &Said<'_>) -> Vec<&'static str> {
+pub(super) fn other_methods(config: &HostSettings<'_>) -> Vec<&'static str> {
     let is_enabled = |keyword| {
         let word = config.of(keyword).and_then(|setting| setting.word().ok());
         word.is_some_and(|word| matches!(word.to_lowercase().as_str(), "yes" | "true"))

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::{Condvar, Mutex, PoisonError};
 
-/// By default sshd starts dropping connections at 10 unauthenticated ones (`MaxStartups`). Two are left for other clients.
+/// By default sshd starts dropping connections at 10 unauthenticated ones (`MaxStartups`). Two are left for other
+/// clients.
 const MAX_HANDSHAKES: usize = 8;
 
 /// The first hop of a proxied connection.

@@ -1,8 +1,7 @@
-//! Whether a machine is the one that it says it is.
+//! Host key verification, which always precedes authentication.
 //!
-//! Invariant: nobody logs in anywhere before the machine's key was found, for this name, in a
-//! known_hosts file. Files are parsed here, since libssh2 passes over ports, `@revoked` and `@cert-authority`; it is only
-//! asked whether a hashed name is this one.
+//! known_hosts files are parsed here because libssh2 ignores ports, `@revoked` and `@cert-authority`. libssh2 is only
+//! used to match hashed names.
 
 use std::io::ErrorKind;
 use std::path::Path;
@@ -11,9 +10,10 @@ use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
 use ssh2::{CheckResult, KnownHostFileKind, Session};
 
-use super::super::error::DeliveryError;
-use super::config::bounded;
+use super::patterns::names_match;
 use super::route::Route;
+use crate::delivery::error::DeliveryError;
+use crate::delivery::ssh_files::read_limited;
 use crate::words::Digest;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -23,7 +23,7 @@ enum Marker {
     Authority,
 }
 
-/// A line of a known_hosts file that is about this machine.
+/// A known_hosts line that matches the machine.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Entry {
     marker: Marker,
@@ -33,16 +33,13 @@ pub(super) struct Entry {
     place: String,
 }
 
-/// What the files say of this machine.
-pub(super) struct Known {
+/// The known_hosts entries for one machine.
+pub(super) struct KnownHosts {
     entries: Vec<Entry>,
 }
 
-impl Known {
-    /// Reads the files of `route`. `session`: only for its way with hashed names.
-    ///
-    /// # Errors
-    /// When a file that is there cannot be read.
+impl KnownHosts {
+    /// Reads the known_hosts files of `route`, skipping missing ones. `session` is used to match hashed names.
     pub(super) fn read(route: &Route, session: &Session) -> Result<Self, DeliveryError> {
         let name = route.known_as();
         let hashed = |line: &str, key: &[u8]| is_hashed_name(session, line, &name, key);
@@ -56,8 +53,7 @@ impl Known {
         Ok(Self { entries })
     }
 
-    /// The host key algorithms to ask for, so that the machine shows a key of a kind that is known. `None`: whatever it
-    /// likes.
+    /// The host key algorithms that have a known key, to request from the server; `None` if there are none.
     pub(super) fn algorithms(&self) -> Option<String> {
         let mut kinds = Vec::new();
         for entry in self.entries.iter().filter(|e| e.marker == Marker::None) {
@@ -72,11 +68,13 @@ impl Known {
         (!kinds.is_empty()).then(|| kinds.join(","))
     }
 
-    /// Judges the key that the machine shows.
-    ///
-    /// # Errors
-    /// When it is not known, another one is, or it is revoked.
-    pub(super) fn judge(&self, route: &Route, node: &str, key: &[u8]) -> Result<(), DeliveryError> {
+    /// Fails if the server's key is unknown, changed or revoked.
+    pub(super) fn verify(
+        &self,
+        route: &Route,
+        node: &str,
+        key: &[u8],
+    ) -> Result<(), DeliveryError> {
         let host = route.shown();
         let fingerprint = fingerprint(key);
         let same = |marker| {
@@ -127,7 +125,7 @@ pub(super) fn fingerprint(key: &[u8]) -> String {
     format!("SHA256:{}", STANDARD_NO_PAD.encode(digest.as_bytes()))
 }
 
-/// The kind of a key, which stands in front of it.
+/// The key type at the start of a key blob.
 pub(super) fn kind_of(key: &[u8]) -> String {
     let length = key
         .first_chunk::<4>()
@@ -136,12 +134,12 @@ pub(super) fn kind_of(key: &[u8]) -> String {
         .and_then(|length| key.get(4..)?.get(..length))
         .map_or_else(
             || "key".to_owned(),
-            |kind| super::super::message::clean(&String::from_utf8_lossy(kind)),
+            |kind| crate::delivery::protocol::message::sanitize(&String::from_utf8_lossy(kind)),
         )
 }
 
 fn text_of(path: &Path) -> Result<Option<String>, DeliveryError> {
-    match bounded(path) {
+    match read_limited(path) {
         Ok(bytes) => Ok(Some(String::from_utf8_lossy(&bytes).into_owned())),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
         Err(error) => Err(DeliveryError::KnownHosts {
@@ -161,7 +159,7 @@ fn is_hashed_name(session: &Session, names: &str, name: &str, key: &[u8]) -> boo
         .is_ok_and(|()| matches!(hosts.check(name, key), CheckResult::Match))
 }
 
-/// The lines of a file that are about `name`. What is no such line is passed over, as ssh does.
+/// The entries that match `name`. Like `ssh`, skips invalid lines.
 fn parse(
     text: &str,
     name: &str,
@@ -204,55 +202,6 @@ fn parse(
     entries
 }
 
-/// Whether a list of patterns, in any case, is about `name`, which is in lower case.
-pub(super) fn names_match(patterns: &str, name: &str) -> bool {
-    any_match(patterns.to_lowercase().split(','), name)
-}
-
-/// Whether patterns are about `name`: one matches, and none with `!` does.
-pub(super) fn any_match<'a>(patterns: impl IntoIterator<Item = &'a str>, name: &str) -> bool {
-    let mut found = false;
-    for pattern in patterns {
-        match pattern.strip_prefix('!') {
-            Some(not) if wildcard(not, name) => return false,
-            Some(_) => {}
-            None => found |= wildcard(pattern, name),
-        }
-    }
-    found
-}
-
-/// `*` stands for any characters, `?` for one. In time proportional to the product of the lengths.
-fn wildcard(pattern: &str, text: &str) -> bool {
-    if !pattern.contains(['*', '?']) {
-        return pattern == text;
-    }
-    let text: Vec<char> = text.chars().collect();
-    let mut reach = vec![false; text.len().saturating_add(1)];
-    if let Some(first) = reach.first_mut() {
-        *first = true;
-    }
-    for p in pattern.chars() {
-        let mut next = vec![false; reach.len()];
-        let mut before = false; // whether some earlier place is reached
-        for (at, slot) in next.iter_mut().enumerate() {
-            let here = reach.get(at).copied().unwrap_or(false);
-            let previous = at
-                .checked_sub(1)
-                .and_then(|at| Some((reach.get(at).copied()?, *text.get(at)?)));
-            before |= here;
-            *slot = match (p, previous) {
-                ('*', _) => before,
-                ('?', Some((reached, _))) => reached,
-                (p, Some((reached, c))) => reached && p == c,
-                (_, None) => false,
-            };
-        }
-        reach = next;
-    }
-    reach.last().copied().unwrap_or(false)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -267,7 +216,7 @@ mod tests {
         file.set_len(4 * 1024 * 1024 + 1).unwrap();
         let refused = text_of(&path).unwrap_err().to_string();
         assert!(
-            refused.contains("it is larger than 4194304 bytes"),
+            refused.contains("file is larger than 4194304 bytes"),
             "{refused}"
         );
     }
@@ -283,14 +232,14 @@ mod tests {
         }
     }
 
-    fn known(text: &str, route: &Route) -> Known {
-        Known {
+    fn known(text: &str, route: &Route) -> KnownHosts {
+        KnownHosts {
             entries: parse(text, &route.known_as(), "known_hosts", &|_, _| false),
         }
     }
 
     fn judged(text: &str, route: &Route) -> Result<(), DeliveryError> {
-        known(text, route).judge(route, "atlas", &STANDARD.decode(ED).unwrap())
+        known(text, route).verify(route, "atlas", &STANDARD.decode(ED).unwrap())
     }
 
     #[test]

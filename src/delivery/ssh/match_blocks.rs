@@ -1,11 +1,11 @@
-//! `Match` blocks of ssh's configuration, which this courier does not read: where one may apply, that is said.
+//! Notes about `Match` blocks in ssh_config, which the built-in client does not evaluate.
 
 use std::collections::BTreeSet;
 
-use super::super::settings::CourierSettings;
 use super::config::host_name;
 use super::config_files::{ConfigFiles, MatchBlock};
-use super::host_key::names_match;
+use super::patterns::names_match;
+use crate::delivery::settings::CourierSettings;
 use crate::mesh::{CourierKind, Node};
 use crate::words::NodeName;
 
@@ -16,7 +16,7 @@ pub fn match_blocks<'a>(
     nodes: impl IntoIterator<Item = &'a Node>,
 ) -> Vec<String> {
     let Ok(files) = ConfigFiles::read(settings.home.as_deref()) else {
-        return Vec::new(); // what is wrong with it is said where it is used
+        return Vec::new(); // the connection reports the error
     };
     let nodes: Vec<&Node> = nodes
         .into_iter()
@@ -24,7 +24,7 @@ pub fn match_blocks<'a>(
         .collect();
     let mut notes = Vec::new();
     for MatchBlock { place, hosts, .. } in files.matches.iter().filter(|block| block.matters) {
-        // `host` is about where the machine is found, and `originalhost` about how it is named.
+        // `host` matches the resolved name, and `originalhost` the declared one.
         let is_about = |hosts: &String, node: &Node| {
             let found = host_name(node, &files.of(node.host())).unwrap_or_default();
             let names = [node.host().to_lowercase(), found.to_lowercase()];
@@ -43,7 +43,7 @@ pub fn match_blocks<'a>(
             many => format!("{} machines", many.len()),
         };
         notes.push(format!(
-            "{place}: this `Match` block may apply to {of}, and is not read; with `courier = \"openssh\"` it is"
+            "{place}: this `Match` block may apply to {of}, but only `courier = \"openssh\"` evaluates it"
         ));
     }
     notes

@@ -1,22 +1,24 @@
-//! The courier `ssh`: libssh2, one connection and one channel a send.
+//! The `ssh` courier: the built-in libssh2 client, with one connection and one channel per request.
 
 mod agent;
 mod algorithms;
+mod attempts;
 mod auth;
 mod config;
 mod config_files;
+mod connection;
 mod credentials;
 mod fallback;
 mod handshakes;
 mod host_key;
+mod keyscan;
 mod keywords;
 mod match_blocks;
 mod passphrase;
+mod patterns;
 mod proxy;
 mod route;
-mod seen;
 mod setting;
-mod wire;
 
 use std::io::{self, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream, ToSocketAddrs};
@@ -28,34 +30,33 @@ use std::time::{Duration, Instant};
 use ssh2::{Channel, ErrorCode, MethodType};
 
 use self::agent::Agents;
-pub(super) use self::auth::has_passphrase;
 use self::config_files::ConfigFiles;
+use self::connection::{Connection, SessionError, Socket};
 pub(super) use self::fallback::Fallback;
 pub(super) use self::handshakes::{FirstHop, HandshakeLimiter, Permit};
-use self::host_key::Known;
+use self::host_key::KnownHosts;
+pub use self::keyscan::{HostKey, host_keys};
 pub use self::match_blocks::match_blocks;
-pub use self::passphrase::AskPassphrase;
 use self::passphrase::Passphrases;
-use self::route::{Proxy, Route};
-pub use self::seen::{SeenKey, host_keys};
-use self::wire::{Socket, Stop, Wire};
+use self::route::Route;
+use self::setting::Proxy;
 use super::courier::Target;
 use super::error::DeliveryError;
-use super::link::{Courier, Link, READS, keep_said};
+use super::link::{Courier, Link, MAX_STDERR_READS, append_stderr};
 use super::openssh::OpenSsh;
-use super::script::{LONGEST, Launch};
+use super::script::{Launch, MAX_COMMAND_BYTES};
 use super::settings::CourierSettings;
+use super::ssh_files::has_passphrase;
 
-/// How long one attempt to connect takes at most, unless ssh_config says otherwise.
-const CONNECT: Duration = Duration::from_secs(10);
-/// So often a call is tried again without a wait: a machine may send what nobody reads.
-const AGAIN: usize = 16;
-/// How long an orderly end is waited for.
-const GOODBYE: Duration = Duration::from_secs(3);
-/// `LIBSSH2_ERROR_KEX_FAILURE`, `_METHOD_NONE`, `_METHOD_NOT_SUPPORTED`: no retry changes that.
-const NO_COMMON_WAY: [i32; 3] = [-5, -17, -33];
+/// The default for `ConnectTimeout`.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+/// Limits retries without polling, since a server may send data that is never consumed.
+const MAX_IMMEDIATE_RETRIES: usize = 16;
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(3);
+/// `LIBSSH2_ERROR_KEX_FAILURE`, `_METHOD_NONE` and `_METHOD_NOT_SUPPORTED`, which are permanent.
+const NEGOTIATION_ERRORS: [i32; 3] = [-5, -17, -33];
 
-/// Reaches machines by ssh.
+/// Connects with libssh2.
 pub(super) struct Ssh {
     settings: CourierSettings,
     /// Read when the first machine needs it.
@@ -87,8 +88,8 @@ impl Ssh {
         self.config.get_or_init(read).as_ref().map_err(Clone::clone)
     }
 
-    /// A user certificate for which the system's `ssh` is preferable from the start: servers penalise failed logins. With
-    /// an encrypted key the built-in client goes first, since only it can prompt.
+    /// A user certificate for which the system's `ssh` is preferable from the start: servers penalise failed logins.
+    /// With an encrypted key the built-in client goes first, since only it can prompt.
     pub(super) fn certificate(&self, target: &Target) -> Option<String> {
         let config = self.config().ok()?;
         let route = config::route(target, config, &self.settings).ok()?;
@@ -113,41 +114,49 @@ impl Ssh {
         Some(proxy::first_hop(proxy?, config))
     }
 
-    /// Connects, makes sure of the machine, and logs in. Says until when the rest of it may take: what a person took to
-    /// type a passphrase does not count.
+    /// Connects, verifies the host key and authenticates. The returned deadline excludes time spent at prompts.
     fn connect(
         &self,
         target: &Target,
         deadline: Instant,
-    ) -> Result<(Wire, Instant), DeliveryError> {
+    ) -> Result<(Connection, Instant), DeliveryError> {
         let config = self.config()?;
         let route = config::route(target, config, &self.settings)?;
-        let meet = || {
-            let mut wire = wire(&route, &self.settings, deadline)?;
-            let known = Known::read(&route, &wire.session)?;
+        let connect_verified = || {
+            let mut connection = open_connection(&route, &self.settings, deadline)?;
+            let known = KnownHosts::read(&route, &connection.session)?;
             if let Some(algorithms) = known.algorithms() {
-                // Where libssh2 knows none of them, whatever is shown will be judged as changed.
-                let _ = wire.session.method_pref(MethodType::HostKey, &algorithms);
+                // If libssh2 supports none of them, verification reports a changed key.
+                let _ = connection
+                    .session
+                    .method_pref(MethodType::HostKey, &algorithms);
             }
-            shake_hands(&mut wire, &route, deadline)?;
-            let key = wire.session.host_key().map(|(key, _)| key.to_vec());
+            handshake(&mut connection, &route, deadline)?;
+            let key = connection.session.host_key().map(|(key, _)| key.to_vec());
             let (node, key) = (target.node.name.as_str(), key.unwrap_or_default());
-            match known.judge(&route, node, &key) {
+            match known.verify(&route, node, &key) {
                 // Like `ssh`, accept an entry without a port when there is none for this port.
                 Err(unknown @ DeliveryError::HostUnknown { .. }) => {
                     let portless = Route {
                         port: 22,
                         ..route.clone()
                     };
-                    let known = Known::read(&portless, &wire.session)?;
-                    known.judge(&portless, node, &key).map_err(|_| unknown)?;
+                    let known = KnownHosts::read(&portless, &connection.session)?;
+                    known.verify(&portless, node, &key).map_err(|_| unknown)?;
                 }
                 verdict => verdict?,
             }
-            Ok(wire)
+            Ok(connection)
         };
         let secrets = (&self.agents, &self.passphrases);
-        auth::log_in(meet()?, &route, secrets, deadline, meet).map_err(|error| {
+        auth::authenticate(
+            connect_verified()?,
+            &route,
+            secrets,
+            deadline,
+            connect_verified,
+        )
+        .map_err(|error| {
             let (config, home) = (config.of(&route.name), self.settings.home.as_deref());
             let unused = credentials::certificate(&route, &config)
                 .or_else(|| credentials::hardware_key(&route, &config, home));
@@ -156,35 +165,39 @@ impl Ssh {
     }
 }
 
-/// The way to a machine; nothing was said yet.
-fn wire(
+/// Opens a direct or proxied connection, without the SSH handshake.
+fn open_connection(
     route: &Route,
     settings: &CourierSettings,
     deadline: Instant,
-) -> Result<Wire, DeliveryError> {
+) -> Result<Connection, DeliveryError> {
     let socket = match &route.proxy {
         None => Socket::Tcp(open(route, deadline)?),
         Some(proxy) => {
-            let (socket, lead) = proxy::start(proxy, route, settings, deadline)?;
-            Socket::Led(socket, lead)
+            let (socket, process) = proxy::start(proxy, route, settings, deadline)?;
+            Socket::Proxied(socket, process)
         }
     };
-    let wire = Wire::new(socket, route).map_err(|error| DeliveryError::Connect {
+    let connection = Connection::new(socket, route).map_err(|error| DeliveryError::Connect {
         address: route.shown(),
         why: error.to_string(),
     })?;
-    route.algorithms.apply(&wire.session)?;
-    Ok(wire)
+    route.algorithms.apply(&connection.session)?;
+    Ok(connection)
 }
 
-fn shake_hands(wire: &mut Wire, route: &Route, deadline: Instant) -> Result<(), DeliveryError> {
-    let session = std::cell::RefCell::new(wire.session.clone());
-    wire.drive(deadline, || session.borrow_mut().handshake())
+fn handshake(
+    connection: &mut Connection,
+    route: &Route,
+    deadline: Instant,
+) -> Result<(), DeliveryError> {
+    let session = std::cell::RefCell::new(connection.session.clone());
+    connection.drive(deadline, || session.borrow_mut().handshake())
         .map_err(|stop| {
-            let (address, why) = (route.shown(), format!("{stop}{}", wire.lead_said()));
+            let (address, why) = (route.shown(), format!("{stop}{}", connection.proxy_error_suffix()));
             match stop {
-                Stop::Refused(error)
-                    if matches!(error.code(), ErrorCode::Session(code) if NO_COMMON_WAY.contains(&code)) =>
+                SessionError::Refused(error)
+                    if matches!(error.code(), ErrorCode::Session(code) if NEGOTIATION_ERRORS.contains(&code)) =>
                 {
                     DeliveryError::Negotiate { address, why }
                 }
@@ -199,13 +212,13 @@ fn shake_hands(wire: &mut Wire, route: &Route, deadline: Instant) -> Result<(), 
         })
 }
 
-/// Resolving has no deadline of its own in the system, so somebody else waits for it.
+/// Resolves the host on a separate thread, because the system resolver takes no deadline.
 fn resolve(route: &Route, deadline: Instant) -> Result<Vec<SocketAddr>, DeliveryError> {
     let unknown = |why: String| DeliveryError::Resolve {
         host: route.host.clone(),
         why,
     };
-    let (tell, told) = mpsc::channel();
+    let (sender, receiver) = mpsc::channel();
     let name = (route.host.clone(), route.port);
     let ipv6 = route.ipv6;
     let is_allowed = move |address: &SocketAddr| ipv6.is_none_or(|ipv6| address.is_ipv6() == ipv6);
@@ -214,11 +227,11 @@ fn resolve(route: &Route, deadline: Instant) -> Result<Vec<SocketAddr>, Delivery
             let found = name
                 .to_socket_addrs()
                 .map(|all| all.filter(is_allowed).collect::<Vec<_>>());
-            let _ = tell.send(found);
+            let _ = sender.send(found);
         })
         .map_err(|error| unknown(error.to_string()))?;
     let left = deadline.saturating_duration_since(Instant::now());
-    match told.recv_timeout(left) {
+    match receiver.recv_timeout(left) {
         Ok(Ok(found)) if !found.is_empty() => Ok(found),
         Ok(Ok(_)) => Err(unknown(
             "no address of the configured `AddressFamily`".to_owned(),
@@ -233,13 +246,13 @@ fn open(route: &Route, deadline: Instant) -> Result<TcpStream, DeliveryError> {
     let mut why = String::new();
     for address in resolve(route, deadline)? {
         let left = deadline.saturating_duration_since(Instant::now());
-        let wait = route.connect_timeout.unwrap_or(CONNECT).min(left);
+        let wait = route.connect_timeout.unwrap_or(CONNECT_TIMEOUT).min(left);
         if wait.is_zero() {
             break;
         }
         match TcpStream::connect_timeout(&address, wait) {
             Ok(socket) => return Ok(socket),
-            Err(error) => why = told(&error, wait),
+            Err(error) => why = describe_connect_error(&error, wait),
         }
     }
     Err(DeliveryError::Connect {
@@ -252,10 +265,12 @@ fn open(route: &Route, deadline: Instant) -> Result<TcpStream, DeliveryError> {
     })
 }
 
-fn told(error: &io::Error, wait: Duration) -> String {
+fn describe_connect_error(error: &io::Error, wait: Duration) -> String {
     match error.kind() {
         io::ErrorKind::ConnectionRefused => "connection refused".to_owned(),
-        io::ErrorKind::TimedOut => format!("no answer within {} s", wait.as_secs().max(1)),
+        io::ErrorKind::TimedOut => {
+            format!("connection timed out after {} s", wait.as_secs().max(1))
+        }
         io::ErrorKind::HostUnreachable | io::ErrorKind::NetworkUnreachable => {
             "no route to host".to_owned()
         }
@@ -271,63 +286,62 @@ impl Courier for Ssh {
         deadline: Instant,
     ) -> Result<Box<dyn Link>, DeliveryError> {
         let line = launch.line();
-        if line.len() > LONGEST {
+        if line.len() > MAX_COMMAND_BYTES {
             return Err(DeliveryError::Channel {
                 why: format!(
-                    "the command has {} bytes, and {LONGEST} is the most",
+                    "the command has {} bytes; the limit is {MAX_COMMAND_BYTES}",
                     line.len()
                 ),
             });
         }
-        let (wire, deadline) = self.connect(target, deadline)?;
-        let refused = |stop: Stop| DeliveryError::Channel {
+        let (connection, deadline) = self.connect(target, deadline)?;
+        let refused = |stop: SessionError| DeliveryError::Channel {
             why: stop.to_string(),
         };
-        let mut channel = wire
-            .drive(deadline, || wire.session.channel_session())
+        let mut channel = connection
+            .drive(deadline, || connection.session.channel_session())
             .map_err(|stop| DeliveryError::Session {
                 why: stop.to_string(),
             })?;
-        wire.drive(deadline, || channel.exec(&line))
+        connection
+            .drive(deadline, || channel.exec(&line))
             .map_err(refused)?;
-        Ok(Box::new(Line {
+        Ok(Box::new(SshLink {
             channel,
-            wire,
-            said: Vec::new(),
+            connection,
+            stderr: Vec::new(),
             early: Vec::new(),
         }))
     }
 }
 
-/// A channel with the machine side at its other end.
-struct Line {
+/// A link over an SSH channel.
+struct SshLink {
     channel: Channel,
-    wire: Wire,
-    /// What came on standard error.
-    said: Vec<u8>,
-    /// What was read while files were written, and is still to be heard: at most 1 KiB.
+    connection: Connection,
+    stderr: Vec<u8>,
+    /// Up to 1 KiB of output that arrived during a write, for the next read.
     early: Vec<u8>,
 }
 
-/// Takes what there is on standard error. It takes up room on the wire until it is read.
-fn hear_error(channel: &mut Channel, said: &mut Vec<u8>) {
+/// Reads pending standard error, which would otherwise fill the channel's window.
+fn drain_stderr(channel: &mut Channel, stderr: &mut Vec<u8>) {
     let mut buffer = [0; 1024];
-    for _ in 0..READS {
+    for _ in 0..MAX_STDERR_READS {
         match channel.stderr().read(&mut buffer) {
-            Ok(n) if n > 0 => keep_said(said, buffer.get(..n).unwrap_or_default()),
+            Ok(n) if n > 0 => append_stderr(stderr, buffer.get(..n).unwrap_or_default()),
             _ => return,
         }
     }
 }
 
-/// Whether to try again at once: a call found nothing to do, but something that was taken from the socket in passing is left to
-/// read, or the end was, and the socket wakes nobody for that any more.
-fn is_again(channel: &Channel, result: &io::Result<usize>) -> bool {
+/// Whether to retry without polling: libssh2 has already buffered data or end of file, so `poll` would not wake up.
+fn should_retry(channel: &Channel, result: &io::Result<usize>) -> bool {
     matches!(result, Err(error) if error.kind() == io::ErrorKind::WouldBlock)
         && (channel.read_window().available > 0 || channel.eof())
 }
 
-impl Link for Line {
+impl Link for SshLink {
     fn read(&mut self, buffer: &mut [u8], deadline: Instant) -> io::Result<usize> {
         if !self.early.is_empty() {
             let n = buffer.len().min(self.early.len());
@@ -336,42 +350,42 @@ impl Link for Line {
             }
             return Ok(n);
         }
-        let (channel, said) = (&mut self.channel, &mut self.said);
-        self.wire.drive_io(deadline, || {
-            let mut tries = 0..AGAIN;
+        let (channel, stderr) = (&mut self.channel, &mut self.stderr);
+        self.connection.drive_io(deadline, || {
+            let mut tries = 0..MAX_IMMEDIATE_RETRIES;
             loop {
                 let read = channel.read(buffer);
                 if matches!(read, Ok(1..)) {
                     return read;
                 }
-                hear_error(channel, said);
-                if tries.next().is_none() || !is_again(channel, &read) {
+                drain_stderr(channel, stderr);
+                if tries.next().is_none() || !should_retry(channel, &read) {
                     return read;
                 }
             }
         })
     }
 
-    fn said(&self) -> &[u8] {
-        &self.said
+    fn stderr(&self) -> &[u8] {
+        &self.stderr
     }
 
     fn write(&mut self, mut bytes: &[u8], deadline: Instant) -> io::Result<()> {
-        let (channel, said, early) = (&mut self.channel, &mut self.said, &mut self.early);
+        let (channel, stderr, early) = (&mut self.channel, &mut self.stderr, &mut self.early);
         while !bytes.is_empty() {
-            let n = self.wire.drive_io(deadline, || {
-                let mut tries = 0..AGAIN;
+            let n = self.connection.drive_io(deadline, || {
+                let mut tries = 0..MAX_IMMEDIATE_RETRIES;
                 loop {
-                    // Nobody reads any more at the other end.
+                    // The script has exited.
                     if channel.eof() {
                         return Err(io::ErrorKind::BrokenPipe.into());
                     }
                     let written = channel.write(bytes);
-                    if tries.next().is_none() || !is_again(channel, &written) {
+                    if tries.next().is_none() || !should_retry(channel, &written) {
                         return written;
                     }
-                    hear_error(channel, said);
-                    // While it takes files it says nothing, but why it stops.
+                    drain_stderr(channel, stderr);
+                    // During a transfer the script prints only to report a failure.
                     let mut buffer = [0; 1024];
                     if let Ok(n @ 1..) = channel.read(&mut buffer) {
                         early.extend_from_slice(buffer.get(..n).unwrap_or_default());
@@ -384,26 +398,30 @@ impl Link for Line {
         Ok(())
     }
 
-    fn ended(&mut self, deadline: Instant) -> Option<String> {
-        let deadline = deadline.min(Instant::now() + GOODBYE);
-        let (wire, channel) = (&self.wire, &mut self.channel);
-        wire.drive(deadline, || channel.close()).ok()?;
-        wire.drive(deadline, || channel.wait_close()).ok()?;
+    fn exit_status(&mut self, deadline: Instant) -> Option<String> {
+        let deadline = deadline.min(Instant::now() + CLOSE_TIMEOUT);
+        let (connection, channel) = (&self.connection, &mut self.channel);
+        connection.drive(deadline, || channel.close()).ok()?;
+        connection.drive(deadline, || channel.wait_close()).ok()?;
         if let Some(signal) = channel.exit_signal().ok()?.exit_signal {
-            return Some(format!("killed by SIG{}", super::message::clean(&signal)));
+            return Some(format!(
+                "killed by SIG{}",
+                super::protocol::message::sanitize(&signal)
+            ));
         }
         let status = channel.exit_status().ok()?;
         Some(format!("exit status: {status}"))
     }
 }
 
-impl Drop for Line {
+impl Drop for SshLink {
     fn drop(&mut self) {
         let deadline = Instant::now() + Duration::from_millis(200);
-        let (wire, channel) = (&self.wire, &mut self.channel);
-        let _ = wire.drive(deadline, || channel.close());
-        let _ = wire.drive(deadline, || {
-            wire.session
+        let (connection, channel) = (&self.connection, &mut self.channel);
+        let _ = connection.drive(deadline, || channel.close());
+        let _ = connection.drive(deadline, || {
+            connection
+                .session
                 .disconnect(Some(ssh2::DisconnectCode::ByApplication), "done", None)
         });
     }

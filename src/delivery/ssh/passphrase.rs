@@ -1,50 +1,41 @@
-//! Passphrases of key files: asked for once a file, however many machines want it, and never where nobody can be asked.
+//! Prompts for key passphrases, once per key file for all machines.
 //!
-//! Threat: a passphrase is a secret. It is kept in memory that is wiped, for as long as the couriers live, and goes to
-//! libssh2 only.
+//! Passphrases are passed only to libssh2, and are wiped from memory when the couriers are dropped.
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use crate::delivery::settings::AskPassphrase;
 use crate::words::Secret;
 
-/// How often a passphrase may be wrong.
-const TRIES: u32 = 3;
-/// How long all of it may take: the machine, which waits meanwhile, hangs up after two minutes (LoginGraceTime).
-const PATIENCE: Duration = Duration::from_secs(90);
+const MAX_ATTEMPTS: u32 = 3;
+/// The time for all attempts. By default sshd disconnects after two minutes (`LoginGraceTime`).
+const PROMPT_TIMEOUT: Duration = Duration::from_secs(90);
 
-/// Asks a person for a passphrase.
-pub trait AskPassphrase: Send + Sync + fmt::Debug {
-    /// The passphrase of the key in this file; `attempt` is counted from 1. Returns at `until` at the latest; `None`:
-    /// nobody says it.
-    fn ask(&self, file: &Path, attempt: u32, until: Instant) -> Option<Secret>;
-}
-
-/// What became of a key with a passphrase.
+/// The result of trying an encrypted key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Unlocked {
-    /// It was unlocked, and the machine said whether it wants it.
+pub(super) enum UnlockOutcome {
+    /// The key was decrypted. True if the server accepted it.
     Tried(bool),
     /// The passphrase was wrong each time.
     Wrong,
-    /// Nobody said it, or can be asked.
-    Unasked,
+    /// No passphrase was entered, or prompts are disabled.
+    NotEntered,
 }
 
 #[derive(Debug, Clone)]
-enum Known {
-    Right(Secret),
-    Not(Unlocked),
+enum CacheEntry {
+    Valid(Secret),
+    Failed(UnlockOutcome),
 }
 
-/// What is known of the passphrases of all files.
+/// Caches the result of the prompt for each key file.
 #[derive(Debug, Default)]
 pub(super) struct Passphrases {
     ask: Option<Arc<dyn AskPassphrase>>,
-    known: Mutex<BTreeMap<PathBuf, Known>>,
+    known: Mutex<BTreeMap<PathBuf, CacheEntry>>,
 }
 
 impl Passphrases {
@@ -55,42 +46,42 @@ impl Passphrases {
         }
     }
 
-    /// Tries a key file with its passphrase, which is asked for if it is not known. `tries` says whether the machine
-    /// wants the key; `None`: the passphrase is wrong.
-    ///
-    /// # Errors
-    /// Those of `tries`.
+    /// Calls `try_key` with the cached or prompted passphrase. `try_key` returns whether the server accepted the key,
+    /// or `None` if the passphrase is incorrect.
     pub(super) fn unlock<E>(
         &self,
         file: &Path,
-        mut tries: impl FnMut(&Secret) -> Result<Option<bool>, E>,
-    ) -> Result<Unlocked, E> {
+        mut try_key: impl FnMut(&Secret) -> Result<Option<bool>, E>,
+    ) -> Result<UnlockOutcome, E> {
         let Some(ask) = &self.ask else {
-            return Ok(Unlocked::Unasked);
+            return Ok(UnlockOutcome::NotEntered);
         };
-        // Whoever else wants this file, or another, waits: one question at a time.
+        // Holding the lock allows one prompt at a time.
         let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
         match known.get(file).cloned() {
-            Some(Known::Right(secret)) => {
+            Some(CacheEntry::Valid(secret)) => {
                 drop(known);
-                return Ok(tries(&secret)?.map_or(Unlocked::Wrong, Unlocked::Tried));
+                return Ok(try_key(&secret)?.map_or(UnlockOutcome::Wrong, UnlockOutcome::Tried));
             }
-            Some(Known::Not(why)) => return Ok(why),
+            Some(CacheEntry::Failed(why)) => return Ok(why),
             None => {}
         }
-        let until = Instant::now() + PATIENCE;
-        for attempt in 1..=TRIES {
+        let until = Instant::now() + PROMPT_TIMEOUT;
+        for attempt in 1..=MAX_ATTEMPTS {
             let Some(secret) = ask.ask(file, attempt, until) else {
-                known.insert(file.to_owned(), Known::Not(Unlocked::Unasked));
-                return Ok(Unlocked::Unasked);
+                known.insert(
+                    file.to_owned(),
+                    CacheEntry::Failed(UnlockOutcome::NotEntered),
+                );
+                return Ok(UnlockOutcome::NotEntered);
             };
-            if let Some(wanted) = tries(&secret)? {
-                known.insert(file.to_owned(), Known::Right(secret));
-                return Ok(Unlocked::Tried(wanted));
+            if let Some(wanted) = try_key(&secret)? {
+                known.insert(file.to_owned(), CacheEntry::Valid(secret));
+                return Ok(UnlockOutcome::Tried(wanted));
             }
         }
-        known.insert(file.to_owned(), Known::Not(Unlocked::Wrong));
-        Ok(Unlocked::Wrong)
+        known.insert(file.to_owned(), CacheEntry::Failed(UnlockOutcome::Wrong));
+        Ok(UnlockOutcome::Wrong)
     }
 }
 
@@ -101,7 +92,7 @@ mod tests {
 
     use super::*;
 
-    /// Says these words, one after the other, and then nothing.
+    /// Returns these passphrases in order, then `None`.
     #[derive(Debug, Default)]
     struct Person {
         says: Vec<&'static str>,
@@ -111,8 +102,8 @@ mod tests {
     impl AskPassphrase for Person {
         fn ask(&self, _: &Path, attempt: u32, until: Instant) -> Option<Secret> {
             let number = self.asked.fetch_add(1, Ordering::SeqCst);
-            assert_eq!(attempt, number % TRIES + 1);
-            assert!(until <= Instant::now() + PATIENCE);
+            assert_eq!(attempt, number % MAX_ATTEMPTS + 1);
+            assert!(until <= Instant::now() + PROMPT_TIMEOUT);
             let word = self.says.get(usize::try_from(number).unwrap())?;
             Some(Secret::new((*word).to_owned()))
         }
@@ -136,30 +127,30 @@ mod tests {
         let (person, passphrases) = person(&["wrong", "right"]);
         for _ in 0..5 {
             let Ok(unlocked) = passphrases.unlock(Path::new("key"), is_right);
-            assert_eq!(unlocked, Unlocked::Tried(true));
+            assert_eq!(unlocked, UnlockOutcome::Tried(true));
         }
         assert_eq!(person.asked.load(Ordering::SeqCst), 2);
     }
 
     #[test]
     fn three_wrong_ones_are_enough_and_silence_is_not_asked_again() {
-        let (wrong, passphrases) = person(&["a", "b", "c", "right"]);
+        let (invalid, passphrases) = person(&["a", "b", "c", "right"]);
         for _ in 0..2 {
             let Ok(unlocked) = passphrases.unlock(Path::new("key"), is_right);
-            assert_eq!(unlocked, Unlocked::Wrong);
+            assert_eq!(unlocked, UnlockOutcome::Wrong);
         }
-        assert_eq!(wrong.asked.load(Ordering::SeqCst), 3);
+        assert_eq!(invalid.asked.load(Ordering::SeqCst), 3);
         let (silent, passphrases) = person(&[]);
         for _ in 0..2 {
             let Ok(unlocked) = passphrases.unlock(Path::new("key"), is_right);
-            assert_eq!(unlocked, Unlocked::Unasked);
+            assert_eq!(unlocked, UnlockOutcome::NotEntered);
         }
         assert_eq!(silent.asked.load(Ordering::SeqCst), 1);
     }
 
     #[test]
-    fn nobody_is_asked_where_there_is_nobody() {
+    fn no_prompt_without_a_prompter() {
         let Ok(unlocked) = Passphrases::new(None).unlock(Path::new("key"), is_right);
-        assert_eq!(unlocked, Unlocked::Unasked);
+        assert_eq!(unlocked, UnlockOutcome::NotEntered);
     }
 }

@@ -1,7 +1,6 @@
-//! Machines that are reached through a child: ProxyCommand, and ProxyJump by way of the system's `ssh -W`.
+//! `ProxyCommand` and `ProxyJump`, as child processes that libssh2 talks to over a socket pair.
 //!
-//! The child speaks over a socket pair, so that libssh2 takes it for a connection. A jump is done by `ssh` itself, nested
-//! ones included: whose key a jump host has, and how it is logged in to, is then as `ssh` knows it.
+//! Jumps use the system's `ssh -W`, which also verifies and authenticates to the jump hosts.
 
 use std::ffi::OsString;
 use std::io::{self, Read as _};
@@ -13,62 +12,59 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use super::super::error::DeliveryError;
-use super::super::openssh::{Client, summarize};
-use super::super::settings::CourierSettings;
 use super::config_files::ConfigFiles;
 use super::handshakes::FirstHop;
-use super::route::{Proxy, Route};
+use super::route::Route;
+use super::setting::Proxy;
+use crate::delivery::error::DeliveryError;
+use crate::delivery::openssh::{Client, summarize};
+use crate::delivery::settings::CourierSettings;
 
-/// What a child says on standard error, in bytes that are kept.
-const SAID: u64 = 4096;
-/// How long a child that ends may take to say why.
-const LAST_WORDS: Duration = Duration::from_secs(1);
+const MAX_STDERR_BYTES: u64 = 4096;
+/// The wait for an exiting proxy's error message.
+const STDERR_TIMEOUT: Duration = Duration::from_secs(1);
 /// The limit on jump hosts that are followed through the configuration, which may contain a loop.
 const MAX_HOPS: usize = 8;
 
-/// A child that leads to the machine; ended with its connection.
-pub(super) struct Lead {
+/// A proxy process, killed when dropped.
+pub(super) struct ProxyProcess {
     child: Child,
-    said: Arc<Mutex<Vec<u8>>>,
+    stderr: Arc<Mutex<Vec<u8>>>,
     _client: Option<Client>,
 }
 
-impl Lead {
-    /// The last lines that the child printed for people, once its connection has broken.
-    pub(super) fn said(&self) -> Option<String> {
-        // Whoever reads it holds it too, until there is no more; a child that goes on is not waited for.
-        let end = Instant::now() + LAST_WORDS;
-        while Arc::strong_count(&self.said) > 1 && Instant::now() < end {
+impl ProxyProcess {
+    /// The proxy's last error lines, for use after a disconnect.
+    pub(super) fn stderr(&self) -> Option<String> {
+        // The reader thread drops its reference at end of file.
+        let end = Instant::now() + STDERR_TIMEOUT;
+        while Arc::strong_count(&self.stderr) > 1 && Instant::now() < end {
             thread::sleep(Duration::from_millis(5));
         }
-        let said = self.said.lock().unwrap_or_else(PoisonError::into_inner);
-        summarize(&String::from_utf8_lossy(&said))
+        let stderr = self.stderr.lock().unwrap_or_else(PoisonError::into_inner);
+        summarize(&String::from_utf8_lossy(&stderr))
     }
 }
 
-impl Drop for Lead {
+impl Drop for ProxyProcess {
     fn drop(&mut self) {
-        // It may have ended by itself meanwhile.
+        // The process may already have exited.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
 }
 
-/// Starts the child that leads to the machine of `route`.
-///
-/// # Errors
-/// When it cannot be started.
+/// Starts the proxy for `route`.
 pub(super) fn start(
     proxy: &Proxy,
     route: &Route,
     settings: &CourierSettings,
     deadline: Instant,
-) -> Result<(UnixStream, Lead), DeliveryError> {
+) -> Result<(UnixStream, ProxyProcess), DeliveryError> {
     let (mut command, client) = match proxy {
         Proxy::Command(line) => {
             let mut command = Command::new("sh");
-            command.args(["-c", &format!("exec {}", route.filled(line, |_| None))]);
+            command.args(["-c", &format!("exec {}", route.expand(line, |_| None))]);
             (command, None)
         }
         Proxy::Jump(jumps) => {
@@ -89,30 +85,30 @@ pub(super) fn start(
         .stdin(Stdio::from(OwnedFd::from(input)))
         .stdout(Stdio::from(OwnedFd::from(theirs)))
         .stderr(Stdio::piped())
-        // Ctrl-C on the controller's terminal is not for it: what is under way is finished.
+        // A send in progress must survive Ctrl-C.
         .process_group(0)
         .spawn()
         .map_err(failed)?;
-    let said = Arc::new(Mutex::new(Vec::new()));
-    if let Some(mut stderr) = child.stderr.take() {
-        let said = Arc::clone(&said);
-        // Without the thread nothing is said, and the child may find its standard error closed.
+    let stderr = Arc::new(Mutex::new(Vec::new()));
+    if let Some(mut pipe) = child.stderr.take() {
+        let stderr = Arc::clone(&stderr);
+        // If the thread cannot start, the proxy's standard error is closed.
         let _ = thread::Builder::new().spawn(move || {
             let mut buffer = [0; 1024];
-            while let Ok(n @ 1..) = stderr.read(&mut buffer) {
-                let mut said = said.lock().unwrap_or_else(PoisonError::into_inner);
-                let is_room = u64::try_from(said.len()).is_ok_and(|len| len < SAID);
+            while let Ok(n @ 1..) = pipe.read(&mut buffer) {
+                let mut stderr = stderr.lock().unwrap_or_else(PoisonError::into_inner);
+                let is_room = u64::try_from(stderr.len()).is_ok_and(|len| len < MAX_STDERR_BYTES);
                 if is_room {
-                    said.extend_from_slice(buffer.get(..n).unwrap_or_default());
+                    stderr.extend_from_slice(buffer.get(..n).unwrap_or_default());
                 }
             }
         });
     }
     Ok((
         ours,
-        Lead {
+        ProxyProcess {
             child,
-            said,
+            stderr,
             _client: client,
         },
     ))
@@ -141,21 +137,21 @@ pub(super) fn first_hop(mut proxy: Proxy, config: &ConfigFiles) -> FirstHop {
     FirstHop::Command
 }
 
-/// The arguments of `ssh` for `a,b`: to `b` by way of `a`, and from there to the machine.
+/// The `ssh` arguments that forward to the machine through `jumps`, in order.
 fn jump(jumps: &[String], route: &Route) -> Result<Vec<OsString>, DeliveryError> {
-    let wrong = || DeliveryError::Config {
+    let invalid = || DeliveryError::Config {
         file: "~/.ssh/config".to_owned(),
-        why: format!("ProxyJump {} names no host", jumps.join(",")),
+        why: format!("invalid host in ProxyJump {}", jumps.join(",")),
     };
     let jumps: Vec<String> = jumps
         .iter()
-        .map(|jump| route.filled(jump, |_| None))
+        .map(|jump| route.expand(jump, |_| None))
         .collect();
     let is_host = |jump: &&String| !jump.is_empty() && !jump.starts_with('-');
     if !jumps.iter().all(|jump| is_host(&jump)) {
-        return Err(wrong());
+        return Err(invalid());
     }
-    let (last, before) = jumps.split_last().ok_or_else(wrong)?;
+    let (last, before) = jumps.split_last().ok_or_else(invalid)?;
     let to = if route.host.contains(':') {
         format!("[{}]:{}", route.host, route.port)
     } else {
@@ -165,7 +161,7 @@ fn jump(jumps: &[String], route: &Route) -> Result<Vec<OsString>, DeliveryError>
     if !before.is_empty() {
         arguments.extend(["-J", &before.join(",")].map(OsString::from));
     }
-    // `user@host:port` or a URI; only in the latter form ssh takes a port.
+    // `ssh` accepts a port in the destination only in URI form.
     let last = match last.strip_prefix("ssh://") {
         Some(_) => last.clone(),
         None => format!("ssh://{last}"),
@@ -191,7 +187,7 @@ mod tests {
     #[test]
     fn a_proxy_command_has_its_tokens_filled_in() {
         assert_eq!(
-            route().filled("nc -x '%r@p' %h %p %n 100%% %q %", |_| None),
+            route().expand("nc -x '%r@p' %h %p %n 100%% %q %", |_| None),
             "nc -x 'deploy@p' fe80::1 2222 atlas 100% %q %"
         );
     }

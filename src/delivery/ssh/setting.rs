@@ -1,13 +1,12 @@
-//! What ssh's configuration says of one machine, and how values are written there (ssh_config(5)).
+//! The ssh_config(5) settings of one host, and the syntax of their values.
 
 use std::str::FromStr;
 use std::time::Duration;
 
-use super::super::error::DeliveryError;
-use super::route::Proxy;
+use crate::delivery::error::DeliveryError;
 
-/// The lines that are about one machine, in their order.
-pub(super) struct Said<'a>(pub Vec<Setting<'a>>);
+/// The settings that apply to one host, in file order.
+pub(super) struct HostSettings<'a>(pub Vec<Setting<'a>>);
 
 /// One line.
 #[derive(Debug, Clone, Copy)]
@@ -16,12 +15,12 @@ pub(super) struct Setting<'a> {
     pub keyword: &'static str,
     /// As written.
     pub value: &'a str,
-    /// Where it stands, for people.
+    /// The source file, for messages.
     pub file: &'a str,
 }
 
-impl<'a> Said<'a> {
-    /// What holds: of a keyword the first value.
+impl<'a> HostSettings<'a> {
+    /// The effective setting: the first one with this keyword.
     pub(super) fn of(&self, keyword: &str) -> Option<Setting<'a>> {
         self.all(keyword).next()
     }
@@ -31,7 +30,7 @@ impl<'a> Said<'a> {
         lines.filter(move |line| line.keyword == keyword)
     }
 
-    /// The child that leads there: of the two keywords for it the first one holds too.
+    /// The first `ProxyCommand` or `ProxyJump` wins.
     pub(super) fn proxy(&self) -> Option<Proxy> {
         let mut lines = self.0.iter();
         let proxy = lines.find_map(|line| match line.keyword {
@@ -44,23 +43,23 @@ impl<'a> Said<'a> {
 }
 
 impl Setting<'_> {
-    /// The words, without quotes and without a comment.
+    /// The arguments, without quotes or a trailing comment.
     pub(super) fn words(self) -> Result<Vec<String>, DeliveryError> {
-        words(self.value).ok_or_else(|| self.wrong("a quote is not closed"))
+        words(self.value).ok_or_else(|| self.invalid("a quote is not closed"))
     }
 
     pub(super) fn word(self) -> Result<String, DeliveryError> {
         let first = self.words()?.into_iter().next();
-        first.ok_or_else(|| self.wrong("it has no value"))
+        first.ok_or_else(|| self.invalid("missing value"))
     }
 
     pub(super) fn number<N: FromStr>(self) -> Result<N, DeliveryError> {
         let word = self.word()?;
         word.parse()
-            .map_err(|_| self.wrong(&format!("{word} is no number that it may have")))
+            .map_err(|_| self.invalid(&format!("{word} is not a valid number")))
     }
 
-    /// A port, or the service that it belongs to.
+    /// A port number, or the service name `ssh`.
     pub(super) fn port(self) -> Result<u16, DeliveryError> {
         match self.word()?.as_str() {
             "ssh" => Ok(22),
@@ -68,7 +67,7 @@ impl Setting<'_> {
         }
     }
 
-    /// A time like `90`, `10s` or `1h30m`; `None`: as where nothing stands.
+    /// A duration such as `90`, `10s` or `1h30m`; `None` for `none`.
     pub(super) fn time(self) -> Result<Option<Duration>, DeliveryError> {
         let word = self.word()?;
         if word.eq_ignore_ascii_case("none") {
@@ -86,16 +85,17 @@ impl Setting<'_> {
                 _ => None,
             };
             let more = digits.parse::<u64>().ok().zip(unit);
-            let more = more.and_then(|(many, unit)| many.checked_mul(unit));
+            let more = more.and_then(|(count, unit)| count.checked_mul(unit));
             seconds = seconds
                 .zip(more)
                 .and_then(|(sum, more)| sum.checked_add(more));
         }
-        let seconds = seconds.ok_or_else(|| self.wrong(&format!("{word} is no time")))?;
+        let seconds =
+            seconds.ok_or_else(|| self.invalid(&format!("{word} is not a valid duration")))?;
         Ok(Some(Duration::from_secs(seconds)))
     }
 
-    fn wrong(self, why: &str) -> DeliveryError {
+    fn invalid(self, why: &str) -> DeliveryError {
         DeliveryError::Config {
             file: self.file.to_owned(),
             why: format!("{} {}: {why}", self.keyword, self.value.trim_end()),
@@ -103,8 +103,39 @@ impl Setting<'_> {
     }
 }
 
-/// The words of a line, as `ssh` splits it: with quotes, and backslashes that stand before what would end a word. A comment ends
-/// the line. `None`: a quote is not closed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Proxy {
+    /// ProxyCommand, as written.
+    Command(String),
+    /// The ProxyJump hosts, in order.
+    Jump(Vec<String>),
+}
+
+impl Proxy {
+    /// Parses a `ProxyCommand` value; `None` for `none`.
+    pub(super) fn command(value: &str) -> Option<Self> {
+        let command = value.trim();
+        (!command.eq_ignore_ascii_case("none")).then(|| Self::Command(command.to_owned()))
+    }
+
+    /// Parses a `ProxyJump` value; `None` for `none`.
+    pub(super) fn jump(value: &str) -> Option<Self> {
+        let hosts = value.split('#').next().unwrap_or_default();
+        let hosts = hosts.trim().trim_matches('"');
+        let list = || hosts.split(',').map(|host| host.trim().to_owned());
+        (!hosts.eq_ignore_ascii_case("none")).then(|| Self::Jump(list().collect()))
+    }
+
+    /// For error messages. A command is not shown, since it may hold a password.
+    pub(super) fn shown(&self) -> String {
+        match self {
+            Self::Command(_) => "ProxyCommand".to_owned(),
+            Self::Jump(hosts) => format!("ProxyJump {}", hosts.join(",")),
+        }
+    }
+}
+
+/// Splits a line as `ssh` does, with quotes, backslash escapes and comments; `None` if a quote is not closed.
 pub(super) fn words(line: &str) -> Option<Vec<String>> {
     let mut words = Vec::new();
     let mut rest = line.trim_start().chars().peekable();
@@ -166,12 +197,12 @@ mod tests {
         assert_eq!(time("1h30m"), Ok(Some(5_400)));
         assert_eq!(time("\"10S\""), Ok(Some(10)));
         assert_eq!(time("none"), Ok(None));
-        for wrong in ["", "s", "10x", "99999999999999999w", "1\u{fc}"] {
-            assert!(time(wrong).is_err(), "{wrong}");
+        for invalid in ["", "s", "10x", "99999999999999999w", "1\u{fc}"] {
+            assert!(time(invalid).is_err(), "{invalid}");
         }
         assert_eq!(
             time("10x").unwrap_err().to_string(),
-            "~/.ssh/config: connecttimeout 10x: 10x is no time"
+            "~/.ssh/config: connecttimeout 10x: 10x is not a valid duration"
         );
     }
 

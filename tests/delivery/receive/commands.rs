@@ -1,4 +1,4 @@
-//! How commands are run: their time, their output, what they leave behind.
+//! Service commands: timeouts, output limits and background processes.
 
 use std::fs;
 use std::path::Path;
@@ -31,7 +31,7 @@ fn a_command_that_hangs_is_ended_by_its_limit(shell: Shell) {
         .limit(1);
     let failure = bed.refused(&[hangs]);
     assert_eq!(failure.step, FailedStep::Test);
-    assert_eq!(failure.cause, "it was not done within 1 s");
+    assert_eq!(failure.cause, "timed out after 1 s");
     assert_eq!(failure.output, ["waiting"]);
     // Each step ends alike, and what is there comes back.
     for (step, expected) in [
@@ -47,7 +47,7 @@ fn a_command_that_hangs_is_ended_by_its_limit(shell: Shell) {
             .limit(1);
         let (failure, _) = bed.rolled_back(&[hangs]);
         assert_eq!(failure.step, expected, "{step}");
-        assert!(failure.cause.contains("within 1 s"), "{step}: {failure:?}");
+        assert!(failure.cause.contains("after 1 s"), "{step}: {failure:?}");
         assert_eq!(
             failure.output.last().map(String::as_str),
             Some("waiting"),
@@ -77,7 +77,7 @@ fn output_is_bounded_cleaned_and_shown(shell: Shell) {
     assert_eq!(lines[1], "end applied");
     assert!(lines.iter().all(|line| !line.contains('\u{1b}')));
     assert!(lines.iter().map(|line| line.len()).sum::<usize>() < 70_000);
-    assert!(lines.last().unwrap().contains("not shown"));
+    assert!(lines.last().unwrap().contains("output truncated"));
 }
 
 fn whichever_command_floods_its_output_and_fails_the_reason_is_shown(shell: Shell) {
@@ -129,7 +129,7 @@ fn of_a_long_output_the_last_lines_are_shown_where_the_reason_stands(shell: Shel
         "n=0; while [ $n -lt 12000 ]; do n=$((n + 1)); echo \"line $n of many\"; done; echo the reason; exit 3",
     );
     let (failure, _) = bed.rolled_back(&[fails]);
-    assert_eq!(failure.cause, "it exited with 3");
+    assert_eq!(failure.cause, "command exited with 3");
     assert_eq!(failure.output.last().unwrap(), "the reason");
     let shown: Vec<&str> = bed
         .progress
@@ -141,7 +141,7 @@ fn of_a_long_output_the_last_lines_are_shown_where_the_reason_stands(shell: Shel
         .collect();
     assert_eq!(shown[0], "line 1 of many");
     // What is left out is left out in one place, and said.
-    let gap = shown.iter().position(|line| line.contains("left out"));
+    let gap = shown.iter().position(|line| line.contains("lines omitted"));
     let (first, last) = shown.split_at(gap.unwrap());
     assert_eq!(last.len(), 21);
     let lines = |from: usize, n: usize| (from..from + n).map(|n| format!("line {n} of many"));
@@ -164,7 +164,7 @@ fn one_long_line_is_cut_and_the_reason_after_it_is_shown(shell: Shell) {
         ),
     );
     let (failure, _) = bed.rolled_back(&[fails]);
-    assert_eq!(failure.cause, "it exited with 3");
+    assert_eq!(failure.cause, "command exited with 3");
     assert_eq!(
         failure.output,
         ["first", &"y".repeat(500), "the reason"].map(String::from)
@@ -299,7 +299,7 @@ fn a_command_that_ends_by_itself_as_one_that_was_ended_is_not_said_to_have_taken
         ("kill -15 $$", 143),
     ] {
         let mut bed = Bed::new(shell);
-        let cause = format!("it exited with {code}");
+        let cause = format!("command exited with {code}");
         let refused = bed.refused(&[service("app").command("test", command)]);
         assert_eq!(refused.cause, cause, "{command}");
         let (failure, _) = bed.rolled_back(&[service("app").command("apply", command)]);
@@ -307,7 +307,7 @@ fn a_command_that_ends_by_itself_as_one_that_was_ended_is_not_said_to_have_taken
         // Long enough that one try ends by itself also where the machine is busy.
         let checked = service("app").command("check", command).limit(4);
         let (failure, _) = bed.rolled_back(&[checked]);
-        let told = format!("it did not succeed within 4 s; {cause}");
+        let told = format!("still failing after 4 s; {cause}");
         assert_eq!(failure.cause, told, "{command}");
     }
 }

@@ -1,4 +1,4 @@
-//! What fails, and what is put back.
+//! Failed steps and rollbacks.
 
 use std::fs;
 
@@ -28,7 +28,7 @@ fn a_failing_test_changes_nothing(shell: Shell) {
     let failure = bed.refused(&[worse]);
     assert_eq!(failure.step, FailedStep::Test);
     assert_eq!(failure.service, Some(name("app")));
-    assert_eq!(failure.cause, "it exited with 3");
+    assert_eq!(failure.cause, "command exited with 3");
     assert!(failure.output[0].starts_with("a is 2 in /"), "{failure:?}");
     assert!(bed.log().is_empty());
     let after = bed.ask();
@@ -91,7 +91,7 @@ fn a_failing_apply_is_rolled_back_and_the_newer_list_stays(shell: Shell) {
     };
     assert_eq!(
         applied.mended,
-        ["broker: its accounts differed from its list"]
+        ["broker: its accounts differed from its grant list"]
     );
     let loaded = fs::read_to_string(state.join("broker.list")).unwrap();
     assert_eq!(loaded, "app\nmore");
@@ -124,7 +124,7 @@ fn a_failing_load_and_a_failing_check_are_told_apart(shell: Shell) {
         .command("load", "echo b is taken; exit 65");
     let (failure, lists) = bed.rolled_back(&[refuses]);
     assert_eq!(failure.step, FailedStep::Load);
-    assert_eq!(failure.cause, "it exited with 65");
+    assert_eq!(failure.cause, "command exited with 65");
     assert_eq!(failure.output, ["b is taken"]);
     assert!(lists.is_empty());
     let lies = two
@@ -133,7 +133,7 @@ fn a_failing_load_and_a_failing_check_are_told_apart(shell: Shell) {
         .command("load", "cat >/dev/null");
     let (failure, lists) = bed.rolled_back(&[lies]);
     assert_eq!(failure.step, FailedStep::Check);
-    assert!(failure.cause.contains("reading it back"), "{failure:?}");
+    assert!(failure.cause.contains("verification failed"), "{failure:?}");
     assert!(lists.is_empty());
     // Tried again until its time is up: what ended by itself is the reason, not what the time ended.
     let seen = bed.dir.path().join("seen");
@@ -146,7 +146,7 @@ fn a_failing_load_and_a_failing_check_are_told_apart(shell: Shell) {
     assert_eq!(failure.step, FailedStep::Check);
     assert_eq!(
         failure.cause,
-        "it did not succeed within 1 s; it exited with 7"
+        "still failing after 1 s; command exited with 7"
     );
     assert_eq!(lists, ["broker"]);
 }
@@ -201,7 +201,7 @@ fn a_roll_back_that_fails_is_uncertain_until_it_is_asked(shell: Shell) {
     let (step, _, cause) = failure(&outcome);
     assert!(matches!(outcome, Outcome::Uncertain(_)), "{outcome:?}");
     assert_eq!(step, FailedStep::Check);
-    assert!(cause.contains("the roll-back failed: app:"), "{cause}");
+    assert!(cause.contains("the rollback failed: app:"), "{cause}");
     // What either printed is told.
     let Outcome::Uncertain(told) = &outcome else {
         panic!("{outcome:?}");
@@ -213,7 +213,7 @@ fn a_roll_back_that_fails_is_uncertain_until_it_is_asked(shell: Shell) {
         !sent.is_empty() && sent.iter().all(|line| *line == "2"),
         "{told:?}"
     );
-    assert_eq!(back.first(), Some(&"[the roll-back printed:]"));
+    assert_eq!(back.first(), Some(&"[rollback output:]"));
     assert!(
         back.len() > 1 && back.iter().skip(1).all(|line| *line == "1"),
         "{told:?}"

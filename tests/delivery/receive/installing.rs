@@ -1,4 +1,4 @@
-//! Files that go elsewhere than into the release, and files that become folders.
+//! Files installed outside the release, and files that become directories.
 
 use std::fs;
 use std::path::Path;
@@ -95,7 +95,7 @@ fn installed_files_are_saved_restored_and_removed(shell: Shell) {
     let applied = bed.applied(&[app("2")]);
     assert_eq!(
         applied.mended,
-        [format!("{} was not as installed", fresh.display())]
+        [format!("installed file {} had drifted", fresh.display())]
     );
     assert_eq!(read(&fresh).as_deref(), Some("2"));
     // A failing send takes its own away again, and puts the others back.
@@ -117,7 +117,7 @@ fn installed_files_are_saved_restored_and_removed(shell: Shell) {
     // A folder is in the way.
     let (failure, _) = bed.rolled_back(&[service("app").install(&etc, "x")]);
     assert_eq!(failure.step, FailedStep::Install);
-    assert!(failure.cause.contains("is a folder"), "{failure:?}");
+    assert!(failure.cause.contains("is a directory"), "{failure:?}");
 }
 
 fn no_machine_with_many_services_and_files_is_taken_for_silent(shell: Shell) {

@@ -1,4 +1,4 @@
-//! Lists: who loads them, when, and what becomes of them when a provider leaves.
+//! Loading grant lists, and closing accounts when a provider is removed.
 
 use std::fs;
 
@@ -69,7 +69,7 @@ fn a_provider_that_goes_on_elsewhere_is_told_nothing_when_it_leaves_or_is_put_ba
     assert_eq!(applied.removed, [name("other"), name("broker")]);
     assert_eq!(
         applied.notes,
-        ["broker goes on at its host: its accounts there stay open"]
+        ["broker is still provided at the same host: its accounts stay open"]
     );
     // What does not go on elsewhere is closed all the same.
     assert_eq!(bed.log(), ["load other", "remove other", "remove broker"]);
@@ -103,7 +103,7 @@ fn a_provider_whose_own_file_changes_loads_its_list_after_it_took_that(shell: Sh
     let (failure, kept) = bed.rolled_back(&[broker("exit 4", &bed)]);
     assert_eq!(
         (failure.step, failure.cause.as_str()),
-        (FailedStep::Load, "it exited with 4")
+        (FailedStep::Load, "command exited with 4")
     );
     assert!(kept.is_empty(), "{kept:?}");
     assert_eq!(
@@ -144,8 +144,8 @@ fn what_was_said_to_be_gone_goes_whatever_its_remove_says(shell: Shell) {
             assert_eq!(
                 applied.notes,
                 [
-                    "stuck was said to be gone, and goes: its remove failed (it exited with 3)",
-                    "broker was said to be gone, and goes: closing its accounts failed (it exited with 5)"
+                    "removed forgotten service stuck, although its remove command failed (command exited with 3)",
+                    "removed forgotten service broker, although closing its accounts failed (command exited with 5)"
                 ]
             );
         }

@@ -1,4 +1,4 @@
-//! What somebody changed on the machine, or another store sent there.
+//! Repairing drift from manual edits or from another store's sends.
 
 use std::fs;
 
@@ -89,10 +89,7 @@ fn what_was_edited_by_hand_is_mended_at_a_contact(shell: Shell) {
     let applied = bed.applied(&services);
     assert_eq!(
         applied.mended,
-        [
-            "services/app/a was not as sent",
-            "services/app/b was not as sent"
-        ]
+        ["services/app/a had drifted", "services/app/b had drifted"]
     );
     assert_eq!(bed.read("services/app/a").unwrap(), "1");
     assert_eq!(bed.mode(folder.join("b")), 0o644);
@@ -121,7 +118,7 @@ fn a_release_that_lost_its_own_sums_or_all_that_is_in_it_is_mended_at_a_contact(
             .iter()
             .filter(|name| !name.ends_with("s") || **name == "sums")
         {
-            let told = format!("{name} was not as sent");
+            let told = format!("{name} had drifted");
             assert!(
                 applied.mended.contains(&told),
                 "{name}: {:?}",
@@ -138,7 +135,7 @@ fn a_release_that_lost_its_own_sums_or_all_that_is_in_it_is_mended_at_a_contact(
     bed.applied(&services);
     fs::write(bed.current().join("sums"), "").unwrap();
     let applied = bed.applied(&services);
-    assert_eq!(applied.mended, ["sums was not as sent"]);
+    assert_eq!(applied.mended, ["sums had drifted"]);
 }
 
 fn a_list_that_was_lost_is_loaded_again_at_a_contact(shell: Shell) {
@@ -150,7 +147,7 @@ fn a_list_that_was_lost_is_loaded_again_at_a_contact(shell: Shell) {
     let applied = bed.applied(&services);
     assert_eq!(
         applied.mended,
-        ["broker: its accounts differed from its list"]
+        ["broker: its accounts differed from its grant list"]
     );
     assert_eq!(bed.log(), ["load broker"]);
     let loaded = fs::read_to_string(bed.state().join("broker.list")).unwrap();
@@ -201,8 +198,8 @@ fn a_service_whose_file_was_edited_is_applied_again_by_a_send_too(shell: Shell) 
     assert_eq!(
         applied.mended,
         [
-            "app: a file of it was not as sent",
-            "installs: a file of it was not as sent"
+            "app: one of its files had drifted",
+            "installs: one of its files had drifted"
         ]
     );
     assert_eq!(bed.log(), ["apply app", "apply installs", "apply other"]);
@@ -280,7 +277,7 @@ fn a_contact_that_takes_over_looks_at_what_the_other_store_left_alone(shell: She
             assert_eq!(applied.loaded, [name("broker")]);
             assert_eq!(
                 applied.mended,
-                ["broker: its accounts differed from its list"]
+                ["broker: its accounts differed from its grant list"]
             );
         }
         other => panic!("{other:?}"),

@@ -1,4 +1,4 @@
-//! What is sent, to whom it is let in, and what a machine lacks.
+//! Full and incremental transfers, the fence, and missing tools.
 
 use std::fs;
 use std::path::Path;

@@ -151,7 +151,7 @@ fn a_failure_of_unknown_cause_shows_the_error_and_no_hint() {
             "cat >/dev/null; echo bad magic >&2; exit 2",
             "bad magic",
         ),
-        ("true", "exit 137", "it exited with 137"),
+        ("true", "exit 137", "command exited with 137"),
     ] {
         let output = push_with(&mesh(LOCAL), program, script);
         assert!(output.contains(error), "{output}");

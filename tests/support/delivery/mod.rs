@@ -1,4 +1,4 @@
-//! A machine that is a folder, and bundles to send to it.
+//! A local directory that acts as a machine, and bundles to send to it.
 
 pub mod mount;
 pub mod sshd;

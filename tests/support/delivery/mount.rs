@@ -1,5 +1,4 @@
-//! File systems of a test's own: a small one, one that nobody can write to, and one whose machine loses its power. Needs root,
-//! as CI has.
+//! Temporary file systems: small, read-only, or with simulated power loss. Needs root.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! Real servers and real logins: an sshd of the test's own, and users that are made for it. Needs root, as CI has.
+//! A temporary sshd and user accounts. Needs root.
 
 use std::fs;
 use std::net::TcpListener;

@@ -1,10 +1,8 @@
-//! The tar that a machine receives: laid out first, so that its exact size is known, then streamed.
+//! The archive of a send. It is laid out first, so that its exact size can be announced, and then streamed.
 //!
-//! Invariants: what is written has the size that was announced, to the byte; no source is held in memory; a source that
-//! is not what was composed stops the stream before its end, so that the machine cannot accept it.
-//!
-//! A file that the machine has already is a hard link to the one in its current release: one `tar` receives and
-//! carries over everything, and no process is started for a file.
+//! Source files are never held in memory. If one has changed since it was composed, the stream stops early, so the
+//! machine cannot accept it. Unchanged files are hard links into the current release, so one `tar` process builds the
+//! whole new release.
 
 use std::collections::BTreeSet;
 use std::io::{self, Read};
@@ -24,12 +22,11 @@ const BLOCK: u64 = 512;
 const END: [u8; 1024] = [0; 1024];
 const CHUNK: usize = 64 * 1024;
 
-/// Why the stream stopped.
 #[derive(Debug)]
 pub(super) enum StreamError {
-    /// A source is not what was composed; says which and how.
+    /// A source file changed after it was composed, or is unreadable.
     Source(String),
-    /// The machine no longer takes anything.
+    /// Writing to the machine failed.
     Link(io::Error),
 }
 
@@ -62,24 +59,20 @@ fn padding(size: u64) -> u64 {
     size.wrapping_neg() % BLOCK
 }
 
-/// A tar that is laid out.
+/// The layout of an archive.
 pub(super) struct Tar {
     parts: Vec<Part>,
-    /// Bytes of the whole tar.
+    /// The size of the archive, in bytes.
     pub size: u64,
-    /// Bytes of the contents in it.
+    /// The size of the file contents, in bytes.
     pub content: u64,
-    /// Files in it whose content is sent.
+    /// The number of files whose content is sent.
     pub files: u64,
 }
 
 impl Tar {
-    /// Lays out the tar of a bundle, to be unpacked in the machine's root, below the folder `into`. Files that are
-    /// equal in `base` (path, hash, mode, owner) are links to those of that release. A content that nobody here has is
-    /// left out.
-    ///
-    /// # Errors
-    /// When a path does not fit into a tar.
+    /// Lays out `bundle` under `into`, relative to the machine's root. Files that are identical in `base` become hard
+    /// links, and contents that the controller lacks are omitted. Fails if a path cannot be archived.
     pub(super) fn lay_out(
         bundle: &Bundle,
         plan: &Plan,
@@ -92,7 +85,7 @@ impl Tar {
             content: 0,
             files: 0,
         };
-        // It is closed to others while it is unpacked; with this it has the mode that it is to have in its place.
+        // The directory is created private; this entry sets its final mode.
         tar.header(EntryType::Directory, 0o755, 0, &format!("{into}/"))?;
         for (name, bytes) in [
             ("manifest.json", &plan.manifest),
@@ -189,10 +182,7 @@ impl Tar {
         Ok(())
     }
 
-    /// Writes the tar, piece by piece.
-    ///
-    /// # Errors
-    /// When a source is not what was composed, or when `out` fails.
+    /// Writes the archive in chunks.
     pub(super) fn stream(
         &self,
         out: &mut dyn FnMut(&[u8]) -> io::Result<()>,
@@ -266,7 +256,7 @@ fn source(
         }
         left = left.checked_sub(length(read)).ok_or_else(changed)?;
         hasher.update(read);
-        // The last piece is only let go once all of it is known to be right: before that the tar is not whole.
+        // Verify before the last chunk, so that a changed file never arrives complete.
         if left == 0 && hasher.clone().finish() != sha256 {
             return Err(changed());
         }

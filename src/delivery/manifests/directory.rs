@@ -1,17 +1,13 @@
-//! The folder of a site that nobody reaches: its lock, its record, and how files in it are replaced.
+//! The output directory of the `manifests` courier: locking, state and crash-safe file replacement.
 //!
-//! `.grid.json` holds the fence token, what was written by hash, and who wrote it last.
+//! `.grid.json` records the fence token, file hashes and recent senders. A send has three phases:
 //!
-//! **A send that is cut short**, by a kill, a full disk or the end of the machine, leaves either the older files or the newer ones:
+//! 1. New files are staged as `.NAME.next` and synced. A failure removes them and changes nothing else.
+//! 2. The send is recorded as pending. This is the commit point.
+//! 3. Staged files are renamed into place, obsolete files are removed, and the record is updated.
 //!
-//! 1. The new files are put aside, each whole and on disk: `.NAME.next`. Until all of them are, nothing else has changed, and
-//!    what fails here takes away what it put aside.
-//! 2. The record says what has begun. From here on the send counts.
-//! 3. Each file takes its place by one rename, what is grid's and is not wanted any more goes, and the record says so.
-//!
-//! Whoever opens the folder next ends step 3 first. Between two renames a reader without the lock sees one newer and one older
-//! file; nobody can rename two at once. Where a file that was put aside is gone (somebody else removed it), what was begun
-//! is dropped: what the folder holds is then told by its files when a push names the machine.
+//! After a crash, the next writer completes phase 3, or abandons the send if a staged file has been deleted. A reader
+//! without the lock may see a mix of old and new files during phase 3.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
@@ -24,45 +20,38 @@ use camino::{Utf8Path, Utf8PathBuf};
 use serde::{Deserialize, Serialize};
 
 use crate::compose::manifest::{FileEntry, Manifest};
-use crate::delivery::ear::failure;
-use crate::delivery::message::clean;
-use crate::delivery::receipt::{FailedStep, Failure};
+use crate::delivery::protocol::message::sanitize;
+use crate::delivery::receipt::{FailedStep, Failure, failure};
 use crate::words::{Digest, Token};
 
-/// The record's name in the folder.
 const RECORD: &str = ".grid.json";
-/// The record's format.
 const FORMAT: u32 = 1;
-/// The largest record that is read, in bytes.
-const RECORD_MOST: u64 = 1024 * 1024;
-/// The largest file that is compared with what was written, in bytes.
-const FILE_MOST: u64 = 64 * 1024 * 1024;
-/// How many lines of who wrote here are kept.
-const LOG_MOST: usize = 20;
-/// How long a send waits for another one to the same folder.
-const WAITS: Duration = Duration::from_secs(5);
+const MAX_RECORD_BYTES: u64 = 1024 * 1024;
+/// The number of bytes of a file that are hashed at most.
+const MAX_FILE_BYTES: u64 = 64 * 1024 * 1024;
+const MAX_LOG_LINES: usize = 20;
+const LOCK_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// What stands in the folder's record.
+/// The contents of `.grid.json`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Record {
     format: u32,
-    /// The send that was last taken.
+    /// The token of the last completed send.
     token: Option<Token>,
-    /// What it brought.
     manifest: Option<Manifest>,
-    /// A send that was begun and not ended: what it brings.
+    /// A send that is committed but not completed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    begun: Option<Begun>,
-    /// The files that are grid's own.
+    begun: Option<PendingSend>,
+    /// The files that grid manages.
     files: BTreeMap<String, Digest>,
-    /// Who wrote here, oldest first.
+    /// Recent senders, oldest first.
     log: Vec<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Begun {
+struct PendingSend {
     token: Token,
     manifest: Manifest,
 }
@@ -80,8 +69,8 @@ impl Record {
     }
 }
 
-/// A folder, locked.
-pub(super) struct Folder {
+/// A locked output directory.
+pub(super) struct OutputDirectory {
     path: Utf8PathBuf,
     _lock: File,
     record: Record,
@@ -91,39 +80,39 @@ pub(super) fn failed(step: FailedStep, path: &Utf8Path, error: &io::Error) -> Fa
     failure(step, format!("{path}: {error}"))
 }
 
-impl Folder {
-    /// Opens it, and ends what was begun there; one that is not there is made.
-    pub fn make(path: &Utf8Path) -> Result<Self, Failure> {
+impl OutputDirectory {
+    /// Like [`Self::open`], but creates a missing directory.
+    pub fn open_or_create(path: &Utf8Path) -> Result<Self, Failure> {
         let made = fs::DirBuilder::new()
             .recursive(true)
             .mode(0o755)
             .create(path);
         made.map_err(|e| failed(FailedStep::Start, path, &e))?;
-        Self::open(path)?.ok_or_else(|| failure(FailedStep::Start, format!("{path} is gone")))
+        Self::open(path)?.ok_or_else(|| failure(FailedStep::Start, format!("{path} was deleted")))
     }
 
-    /// Opens it, and ends what was begun there; `None`: there is none.
+    /// Locks the directory and completes a pending send; `None` if the directory is missing.
     pub fn open(path: &Utf8Path) -> Result<Option<Self>, Failure> {
-        let Some(mut folder) = Self::look(path)? else {
+        let Some(mut directory) = Self::lock(path)? else {
             return Ok(None);
         };
-        if folder.can_finish()? {
-            folder.finish()?;
-        } else if folder.record.begun.take().is_some() {
-            folder.write_record()?;
+        if directory.can_finish()? {
+            directory.finish()?;
+        } else if directory.record.begun.take().is_some() {
+            directory.write_record()?;
         }
-        folder.clear_aside(&[]);
-        Ok(Some(folder))
+        directory.remove_staged(&[]);
+        Ok(Some(directory))
     }
 
-    /// Opens it as it is; `None`: there is none.
-    pub fn look(path: &Utf8Path) -> Result<Option<Self>, Failure> {
+    /// Locks the directory without changing it; `None` if it is missing.
+    pub fn lock(path: &Utf8Path) -> Result<Option<Self>, Failure> {
         let lock = match File::open(path) {
-            Ok(folder) => folder,
+            Ok(directory) => directory,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             Err(error) => return Err(failed(FailedStep::Start, path, &error)),
         };
-        let until = Instant::now() + WAITS;
+        let until = Instant::now() + LOCK_TIMEOUT;
         loop {
             match lock.try_lock() {
                 Ok(()) => break,
@@ -131,7 +120,7 @@ impl Folder {
                     thread::sleep(Duration::from_millis(50));
                 }
                 Err(fs::TryLockError::WouldBlock) => {
-                    let cause = format!("{path}: another send is writing there");
+                    let cause = format!("{path}: locked by another send");
                     return Err(failure(FailedStep::Lock, cause));
                 }
                 Err(fs::TryLockError::Error(error)) => {
@@ -147,39 +136,37 @@ impl Folder {
         }))
     }
 
-    /// Where it is.
     pub fn path(&self) -> &Utf8Path {
         &self.path
     }
 
-    /// The token that it holds.
+    /// The fence token.
     pub fn held(&self) -> Option<Token> {
         self.record.token
     }
 
-    /// Whether a send has begun that nobody has ended.
-    pub fn has_begun(&self) -> bool {
+    /// Whether a send is pending.
+    pub fn is_pending(&self) -> bool {
         self.record.begun.is_some()
     }
 
-    /// Whether a file is there as a release says, with its mode.
+    /// Whether the file has the expected content and mode.
     pub fn has(&self, name: &str, file: &FileEntry) -> bool {
         let path = self.path.join(name);
-        let found = content_of(&path).unwrap_or(None);
+        let found = file_digest(&path).unwrap_or(None);
         found == Some(file.sha256) && mode_of(&path) == Some(mode(file))
     }
 
-    /// What grid wrote last as `name`; `None`: grid did not write it.
+    /// The recorded hash of `name`; `None` if grid does not manage it.
     pub fn wrote(&self, name: &str) -> Option<&Digest> {
         self.record.files.get(name)
     }
 
-    /// Who wrote here, for people.
-    pub fn said(&self) -> Vec<String> {
-        self.record.log.iter().map(|line| clean(line)).collect()
+    pub fn log(&self) -> Vec<String> {
+        self.record.log.iter().map(|line| sanitize(line)).collect()
     }
 
-    /// The send that it holds, and what that brought; one that has begun and can be ended counts as ended.
+    /// The current token and manifest. A pending send counts if it can be completed.
     pub fn holds(self) -> Result<(Option<Token>, Option<Manifest>), Failure> {
         let can_finish = self.can_finish()?;
         Ok(match self.record.begun {
@@ -188,22 +175,21 @@ impl Folder {
         })
     }
 
-    /// Writes these files beside those that they are to replace: name, content, mode. Where one cannot be, none is left.
-    pub fn put_aside(&mut self, news: &BTreeMap<&str, (&[u8], u32)>) -> Result<(), Failure> {
-        let names: Vec<&str> = news.keys().copied().collect();
-        self.clear_aside(&names);
-        for (name, (bytes, mode)) in news {
+    /// Stages all files or none. The map holds the content and mode for each name.
+    pub fn stage(&mut self, changed: &BTreeMap<&str, (&[u8], u32)>) -> Result<(), Failure> {
+        let names: Vec<&str> = changed.keys().copied().collect();
+        self.remove_staged(&names);
+        for (name, (bytes, mode)) in changed {
             let path = self.path.join(name);
-            if let Err(error) = put_aside(&path, bytes, *mode) {
-                self.clear_aside(&names);
+            if let Err(error) = stage(&path, bytes, *mode) {
+                self.remove_staged(&names);
                 return Err(failed(FailedStep::Install, &path, &error));
             }
         }
         Ok(())
     }
 
-    /// From here on the send counts: whatever happens, what was put aside takes its place. A failure says whether it has begun
-    /// all the same.
+    /// Commits the send. The flag in an error is true if the send was committed nevertheless.
     pub fn begin(
         &mut self,
         token: Token,
@@ -213,58 +199,62 @@ impl Folder {
         for (name, file) in named(manifest) {
             self.record.files.insert(name.to_owned(), file.sha256);
         }
-        self.record.begun = Some(Begun {
+        self.record.begun = Some(PendingSend {
             token,
             manifest: manifest.clone(),
         });
         self.record.log.push(line);
-        let surplus = self.record.log.len().saturating_sub(LOG_MOST);
+        let surplus = self.record.log.len().saturating_sub(MAX_LOG_LINES);
         self.record.log.drain(..surplus);
         self.write_record().map_err(|failure| {
-            // The record may be in its place though the disk refused to say so.
-            let has_begun = read_record(&self.path.join(RECORD))
+            // The rename may have succeeded before the sync failed.
+            let is_pending = read_record(&self.path.join(RECORD))
                 .is_ok_and(|record| record.begun.is_some_and(|begun| begun.token == token));
-            if !has_begun {
+            if !is_pending {
                 let names: Vec<&str> = named(manifest).map(|(name, _)| name).collect();
-                self.clear_aside(&names);
+                self.remove_staged(&names);
             }
-            (failure, has_begun)
+            (failure, is_pending)
         })
     }
 
-    /// Whether a send has begun, and each of its files is in its place or aside.
+    /// Whether a send is pending and all of its files are staged or in place.
     fn can_finish(&self) -> Result<bool, Failure> {
         let Some(begun) = &self.record.begun else {
             return Ok(false);
         };
         for (name, file) in named(&begun.manifest) {
             let path = self.path.join(name);
-            if !is(&aside(&path), file)? && !is(&path, file)? {
+            if !has_content(&staged_path(&path), file)? && !has_content(&path, file)? {
                 return Ok(false);
             }
         }
         Ok(true)
     }
 
-    /// Ends the send that has begun.
+    /// Completes the pending send.
     pub fn finish(&mut self) -> Result<(), Failure> {
         let Some(begun) = self.record.begun.clone() else {
             return Ok(());
         };
         for (name, file) in named(&begun.manifest) {
             let path = self.path.join(name);
-            let aside = aside(&path);
-            if is(&aside, file)? {
-                fs::rename(&aside, &path).map_err(|e| failed(FailedStep::Install, &path, &e))?;
-            } else if !is(&path, file)? {
+            let staged_path = staged_path(&path);
+            if has_content(&staged_path, file)? {
+                fs::rename(&staged_path, &path)
+                    .map_err(|e| failed(FailedStep::Install, &path, &e))?;
+            } else if !has_content(&path, file)? {
                 let cause =
-                    format!("{path} is not what was written, and what was put aside is gone");
+                    format!("{path} has unexpected content, and its staged copy is missing");
                 return Err(failure(FailedStep::Verify, cause));
             }
         }
-        let stays: Vec<&str> = named(&begun.manifest).map(|(name, _)| name).collect();
-        let goes: Vec<String> = self.record.files.keys().cloned().collect();
-        for name in goes.iter().filter(|name| !stays.contains(&name.as_str())) {
+        let wanted: Vec<&str> = named(&begun.manifest).map(|(name, _)| name).collect();
+        let managed: Vec<String> = self.record.files.keys().cloned().collect();
+        for name in managed
+            .iter()
+            .filter(|name| !wanted.contains(&name.as_str()))
+        {
             let path = self.path.join(name);
             match fs::remove_file(&path) {
                 Err(error) if error.kind() != io::ErrorKind::NotFound => {
@@ -280,12 +270,11 @@ impl Folder {
         self.write_record()
     }
 
-    /// Takes away what was put aside of these files, and of all that the record knows. One that cannot be taken away is in
-    /// nobody's way: the next send of that file takes it away, or fails there.
-    fn clear_aside(&self, names: &[&str]) {
+    /// Removes the staged copies of `names` and of all managed files. The next send retries any that remain.
+    fn remove_staged(&self, names: &[&str]) {
         let known = self.record.files.keys().map(String::as_str);
         for name in known.chain(names.iter().copied()).chain([RECORD]) {
-            let _ = fs::remove_file(aside(&self.path.join(name)));
+            let _ = fs::remove_file(staged_path(&self.path.join(name)));
         }
     }
 
@@ -293,19 +282,19 @@ impl Folder {
         let path = self.path.join(RECORD);
         let text = serde_json::to_vec_pretty(&self.record)
             .map_err(|e| failure(FailedStep::Install, format!("{path}: {e}")))?;
-        let _ = fs::remove_file(aside(&path));
-        put_aside(&path, &text, 0o600)
-            .and_then(|()| fs::rename(aside(&path), &path))
+        let _ = fs::remove_file(staged_path(&path));
+        stage(&path, &text, 0o600)
+            .and_then(|()| fs::rename(staged_path(&path), &path))
             .and_then(|()| sync(&self.path))
             .map_err(|e| failed(FailedStep::Install, &path, &e))
     }
 }
 
 fn read_record(path: &Utf8Path) -> Result<Record, Failure> {
-    let wrong = |why: String| {
+    let invalid = |why: String| {
         let mut failure = failure(FailedStep::Start, format!("{path}: {why}"));
         failure.hint = Some(
-            "the file says what grid wrote there; without it grid takes nothing in the folder for its own".to_owned(),
+            "this file lists the files that grid manages; without it, grid overwrites nothing in the directory".to_owned(),
         );
         failure
     };
@@ -315,24 +304,26 @@ fn read_record(path: &Utf8Path) -> Result<Record, Failure> {
         Err(error) => return Err(failed(FailedStep::Start, path, &error)),
     };
     let mut bytes = Vec::new();
-    file.take(RECORD_MOST.saturating_add(1))
+    file.take(MAX_RECORD_BYTES.saturating_add(1))
         .read_to_end(&mut bytes)
         .map_err(|e| failed(FailedStep::Start, path, &e))?;
-    if u64::try_from(bytes.len()).unwrap_or(u64::MAX) > RECORD_MOST {
-        return Err(wrong(format!("it is larger than {RECORD_MOST} bytes")));
+    if u64::try_from(bytes.len()).unwrap_or(u64::MAX) > MAX_RECORD_BYTES {
+        return Err(invalid(format!(
+            "file is larger than {MAX_RECORD_BYTES} bytes"
+        )));
     }
-    let record: Record = serde_json::from_slice(&bytes)
-        .map_err(|e| wrong(format!("it is no record of grid's: {e}")))?;
+    let record: Record =
+        serde_json::from_slice(&bytes).map_err(|e| invalid(format!("invalid state file: {e}")))?;
     if record.format != FORMAT {
-        return Err(wrong(format!(
-            "it has format {}, and this grid reads {FORMAT}",
+        return Err(invalid(format!(
+            "unsupported format {} (expected {FORMAT})",
             record.format
         )));
     }
     Ok(record)
 }
 
-/// The files of a release by the names that they have in the folder.
+/// The files of a release with their names in the output directory.
 pub(super) fn named(manifest: &Manifest) -> impl Iterator<Item = (&str, &FileEntry)> {
     manifest.files().filter_map(|file| {
         let name = Utf8Path::new(file.path.as_str()).file_name()?;
@@ -340,55 +331,54 @@ pub(super) fn named(manifest: &Manifest) -> impl Iterator<Item = (&str, &FileEnt
     })
 }
 
-/// The digest of a file; `None`: there is none.
-pub(super) fn content_of(path: &Utf8Path) -> io::Result<Option<Digest>> {
+/// The digest of a file; `None` if it is missing.
+pub(super) fn file_digest(path: &Utf8Path) -> io::Result<Option<Digest>> {
     let found = match fs::symlink_metadata(path) {
         Ok(found) => found,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         Err(error) => return Err(error),
     };
     if !found.is_file() {
-        return Err(io::Error::other("it is no file"));
+        return Err(io::Error::other("not a regular file"));
     }
     let mut bytes = zeroize::Zeroizing::new(Vec::new());
-    File::open(path)?.take(FILE_MOST).read_to_end(&mut bytes)?;
+    File::open(path)?
+        .take(MAX_FILE_BYTES)
+        .read_to_end(&mut bytes)?;
     Ok(Some(Digest::of(&bytes)))
 }
 
-/// Whether a file is there as it should be.
-fn is(path: &Utf8Path, wanted: &FileEntry) -> Result<bool, Failure> {
-    let found = content_of(path).map_err(|e| failed(FailedStep::Verify, path, &e))?;
+fn has_content(path: &Utf8Path, wanted: &FileEntry) -> Result<bool, Failure> {
+    let found = file_digest(path).map_err(|e| failed(FailedStep::Verify, path, &e))?;
     Ok(found == Some(wanted.sha256))
 }
 
-/// Where the new content of a file waits.
-fn aside(path: &Utf8Path) -> Utf8PathBuf {
+fn staged_path(path: &Utf8Path) -> Utf8PathBuf {
     let name = path.file_name().unwrap_or_default();
     path.with_file_name(format!(".{name}.next"))
 }
 
-/// Writes the new content of a file beside it; it is on disk when this returns, or not there.
-fn put_aside(path: &Utf8Path, bytes: &[u8], mode: u32) -> io::Result<()> {
-    let aside = aside(path);
+/// Writes and syncs the staged copy of `path`, and removes it on failure.
+fn stage(path: &Utf8Path, bytes: &[u8], mode: u32) -> io::Result<()> {
+    let staged_path = staged_path(path);
     let mut file = OpenOptions::new()
         .write(true)
         .create_new(true)
         .mode(mode)
-        .open(&aside)?;
+        .open(&staged_path)?;
     file.set_permissions(fs::Permissions::from_mode(mode))
         .and_then(|()| file.write_all(bytes))
         .and_then(|()| file.sync_all())
         .inspect_err(|_| {
-            let _ = fs::remove_file(&aside);
+            let _ = fs::remove_file(&staged_path);
         })
 }
 
-/// Puts the renames in a folder on disk.
-fn sync(folder: &Utf8Path) -> io::Result<()> {
-    File::open(folder)?.sync_all()
+/// Makes the renames in a directory durable.
+fn sync(directory: &Utf8Path) -> io::Result<()> {
+    File::open(directory)?.sync_all()
 }
 
-/// The mode that a file is to have.
 pub(super) fn mode(file: &FileEntry) -> u32 {
     u32::from(file.mode) & 0o777
 }

@@ -1,4 +1,4 @@
-//! What the receiving script reads instead of the manifest: lines of values between tabs.
+//! The plan: a tab-separated form of the manifest that the receiving script can parse.
 //!
 //! ```text
 //! plan 1
@@ -7,10 +7,9 @@
 //! I mode owner hash service install path
 //! ```
 //!
-//! Services stand in the order in which they are applied. `steps` has a letter for each command that there is
-//! (`tlvacr`); `loads`, `applies` and `others` are digests of what makes a list to be loaded, a service to be applied,
-//! a check to be made: equal ones in the last applied release mean that there is nothing to do. `mode` is what
-//! `stat -c %f` prints. A value that is not there is `-`; none can hold a tab or a newline.
+//! Services are listed in apply order. `steps` has one letter per defined command (`tlvacr`). `loads`, `applies` and
+//! `others` are digests of the inputs to the load, apply and check steps; a step is skipped if its inputs are
+//! unchanged. `mode` has the format of `stat -c %f`. A missing value is `-`. No value contains a tab or a newline.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -19,18 +18,16 @@ use crate::compose::manifest::{FileEntry, Manifest, ServiceManifest, Step};
 use crate::mesh::Owner;
 use crate::words::{Digest, ServiceName};
 
-/// Why there is no plan.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(super) enum PlanError {
     /// An owner that could forge a line.
-    #[error("{path}: {owner:?} is no owner")]
+    #[error("{path}: invalid owner {owner:?}")]
     Owner { path: String, owner: String },
 }
 
 /// The plan of a manifest, and the checksums of everything in the release.
 #[derive(Debug, Clone)]
 pub(super) struct Plan {
-    /// `plan`.
     pub plan: Vec<u8>,
     /// `sums`, in the format of `sha256sum -c`: of all files, of the manifest and of the plan.
     pub sums: Vec<u8>,
@@ -39,10 +36,7 @@ pub(super) struct Plan {
 }
 
 impl Plan {
-    /// Writes the plan of `manifest`.
-    ///
-    /// # Errors
-    /// When an owner is none.
+    /// Renders the plan of `manifest`. Fails on an invalid owner.
     pub(super) fn of(manifest: &Manifest) -> Result<Self, PlanError> {
         let mut plan = String::from("plan 1\n");
         for name in manifest.apply_order() {
@@ -91,63 +85,63 @@ fn owner_of(file: &FileEntry) -> Result<&str, PlanError> {
     }
 }
 
-/// What the receiving script compares of a service between two releases: equal marks mean that there is nothing to do.
-struct Marks {
-    /// A letter for each command that there is.
+/// The digests by which the receiving script detects changes to a service.
+struct StepDigests {
+    /// One letter per defined command.
     steps: String,
-    /// Of what makes a list to be loaded.
+    /// A change reloads the grant list.
     loads: String,
-    /// Of what makes a service to be applied.
+    /// A change applies the service.
     applies: String,
-    /// Of what makes a check to be made.
+    /// A change runs the check.
     others: String,
 }
 
-impl Marks {
+impl StepDigests {
     fn has(&self, step: char) -> bool {
         self.steps.contains(step)
     }
 }
 
-/// The services that a send leaves alone.
+/// The services for which a send skips steps.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct LeftAlone {
-    /// Each has a list that is not loaded or a check that is not run, so nobody finds out whether it still holds.
+pub struct SkippedServices {
+    /// Services whose grant list is not loaded or whose check is not run, so drift would go unnoticed.
     pub unverified: BTreeSet<ServiceName>,
-    /// Of each nothing is loaded, applied or checked.
+    /// Services that are not loaded, applied or checked.
     pub untouched: BTreeSet<ServiceName>,
 }
 
-/// The services of `manifest` that a send leaves alone where `base` is in force. `is_loaded` tells whether a provider's list is
-/// loaded anew whatever it says.
+/// The services of `manifest` that a send skips when `base` is active. `is_loaded` returns whether a provider's grant
+/// list is reloaded even if unchanged.
 #[must_use]
-pub fn left_alone(
+pub fn skipped_services(
     base: Option<&Manifest>,
     is_loaded: impl Fn(&ServiceName) -> bool,
     manifest: &Manifest,
-) -> LeftAlone {
-    let mut left = LeftAlone::default();
+) -> SkippedServices {
+    let mut skipped = SkippedServices::default();
     let before = |name| base.and_then(|base| base.services.get(name));
     for (name, service) in &manifest.services {
         let Some(before) = before(name) else {
-            continue; // all of it comes
+            continue; // a new service runs every step
         };
-        let (before, now) = (marks(name, before), marks(name, service));
+        let (before, now) = (step_digests(name, before), step_digests(name, service));
         let has_list = now.has('l');
         let applies = before.applies != now.applies;
         let loads = has_list && (before.loads != now.loads || applies || is_loaded(name));
         let checks = loads || applies || before.others != now.others;
         if (has_list && !loads) || (now.has('c') && !checks) {
-            left.unverified.insert(name.clone());
+            skipped.unverified.insert(name.clone());
         }
         if !checks {
-            left.untouched.insert(name.clone());
+            skipped.untouched.insert(name.clone());
         }
     }
-    left
+    skipped
 }
 
-fn marks(name: &ServiceName, service: &ServiceManifest) -> Marks {
+fn step_digests(name: &ServiceName, service: &ServiceManifest) -> StepDigests {
     let command = |step: Step| {
         let path = step.path(name);
         service
@@ -176,9 +170,9 @@ fn marks(name: &ServiceName, service: &ServiceManifest) -> Marks {
     if service.reloads > 0 {
         let _ = writeln!(loads, "again\t{}", service.reloads);
     }
-    let apart = format!("commands/{name}/");
+    let commands_prefix = format!("commands/{name}/");
     for file in &service.files {
-        let of = match file.path.as_str().strip_prefix(&apart) {
+        let of = match file.path.as_str().strip_prefix(&commands_prefix) {
             Some("load" | "verify") => &mut loads,
             Some("test" | "check" | "remove" | "empty") => &mut others,
             _ if list.is_some_and(|list| list.path == file.path) => &mut loads,
@@ -191,7 +185,7 @@ fn marks(name: &ServiceName, service: &ServiceManifest) -> Marks {
         );
     }
     let short = |text: &str| Digest::of(text.as_bytes()).short();
-    Marks {
+    StepDigests {
         steps,
         loads: short(&loads),
         applies: short(&applies),
@@ -200,22 +194,22 @@ fn marks(name: &ServiceName, service: &ServiceManifest) -> Marks {
 }
 
 fn service_line(plan: &mut String, name: &ServiceName, service: &ServiceManifest) {
-    let marks = marks(name, service);
+    let step_digests = step_digests(name, service);
     let limits = &service.limits;
     let _ = writeln!(
         plan,
         "S\t{name}\t{}\t{}\t{}\t{}\t{}\t{}\t{}\t{}\t{}\t{}",
-        if marks.steps.is_empty() {
+        if step_digests.steps.is_empty() {
             "-"
         } else {
-            &marks.steps
+            &step_digests.steps
         },
         service
             .grant_file(name)
             .map_or("-", |list| list.path.as_str()),
-        marks.loads,
-        marks.applies,
-        marks.others,
+        step_digests.loads,
+        step_digests.applies,
+        step_digests.others,
         limits.test.max(1),
         limits.load.max(1),
         limits.apply.max(1),
@@ -249,9 +243,8 @@ mod tests {
         }
     }
 
-    /// What a send over `before` leaves unverified of a provider and of a consumer beside it; `anew`: the list is loaded
-    /// whatever it says.
-    fn left(before: [&[&str]; 2], after: [&[&str]; 2], anew: bool) -> [String; 2] {
+    /// The services, of one provider and one consumer, that a send over `before` leaves unverified.
+    fn skipped(before: [&[&str]; 2], after: [&[&str]; 2], force_reload: bool) -> [String; 2] {
         let manifest = |[broker, web]: [&[&str]; 2]| {
             let services = vec![
                 ("broker", service(with("web:1"), broker)),
@@ -261,13 +254,13 @@ mod tests {
             let sent = sample.fleet["m0"].sent.clone();
             Manifest::clone(&sent.unwrap().manifest)
         };
-        let is_loaded = |service: &ServiceName| anew && *service == name("broker");
-        let left = left_alone(Some(&manifest(before)), is_loaded, &manifest(after));
+        let is_loaded = |service: &ServiceName| force_reload && *service == name("broker");
+        let skipped = skipped_services(Some(&manifest(before)), is_loaded, &manifest(after));
         let told = |names: &BTreeSet<ServiceName>| {
             let names: Vec<&str> = names.iter().map(ServiceName::as_str).collect();
             names.join(" ")
         };
-        [told(&left.unverified), told(&left.untouched)]
+        [told(&skipped.unverified), told(&skipped.untouched)]
     }
 
     #[test]
@@ -276,31 +269,31 @@ mod tests {
         let web: &[&str] = &["commands/web/check=c", "services/web/a=1"];
         let plain: &[&str] = &["services/web/a=1"];
         assert_eq!(
-            left([broker, web], [broker, web], false),
+            skipped([broker, web], [broker, web], false),
             ["broker web", "broker web"]
         );
-        assert_eq!(left([broker, web], [broker, web], true), ["web", "web"]);
+        assert_eq!(skipped([broker, web], [broker, web], true), ["web", "web"]);
         assert_eq!(
-            left([broker, plain], [broker, plain], false),
+            skipped([broker, plain], [broker, plain], false),
             ["broker", "broker web"]
         );
         let list: &[&str] = &["commands/broker/load=l", "services/broker/grants.txt="];
-        assert_eq!(left([list, web], [broker, web], false), ["web", "web"]);
-        // It takes its files, and its list is loaded after that.
+        assert_eq!(skipped([list, web], [broker, web], false), ["web", "web"]);
+        // An apply also reloads the grant list.
         let files: &[&str] = &[
             "commands/broker/load=l",
             "services/broker/a=1",
             "services/broker/grants.txt=web",
         ];
-        assert_eq!(left([broker, web], [files, web], false), ["web", "web"]);
+        assert_eq!(skipped([broker, web], [files, web], false), ["web", "web"]);
         let edited: &[&str] = &["commands/web/check=c", "services/web/a=2"];
         assert_eq!(
-            left([broker, web], [broker, edited], false),
+            skipped([broker, web], [broker, edited], false),
             ["broker", "broker"]
         );
         let checked: &[&str] = &["commands/web/check=d", "services/web/a=1"];
         assert_eq!(
-            left([broker, web], [broker, checked], false),
+            skipped([broker, web], [broker, checked], false),
             ["broker", "broker"]
         );
     }
@@ -319,9 +312,12 @@ mod tests {
             )
         };
         let after = manifest(vec![("broker", broker())]);
-        assert_eq!(left_alone(None, |_| false, &after), LeftAlone::default());
+        assert_eq!(
+            skipped_services(None, |_| false, &after),
+            SkippedServices::default()
+        );
         let before = manifest(vec![]);
-        let left = left_alone(Some(&before), |_| false, &after);
-        assert_eq!(left, LeftAlone::default());
+        let skipped = skipped_services(Some(&before), |_| false, &after);
+        assert_eq!(skipped, SkippedServices::default());
     }
 }

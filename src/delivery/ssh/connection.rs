@@ -1,8 +1,7 @@
-//! A session whose every wait is ours.
+//! A non-blocking libssh2 session with deadlines and keepalives.
 //!
-//! libssh2 never blocks here: it says that it would, and we wait for the socket, until the deadline at most. Before each
-//! wait the kernel is told to acknowledge at once; else the machine's sshd, which holds small packets back until
-//! the last one was acknowledged, stalls for 40 ms at a time.
+//! `TCP_QUICKACK` is set before each poll. Otherwise delayed ACKs and Nagle's algorithm on the server cause 40 ms
+//! stalls.
 
 use std::cell::Cell;
 use std::fmt;
@@ -12,34 +11,32 @@ use std::os::fd::{AsFd as _, BorrowedFd, OwnedFd};
 use std::os::unix::net::UnixStream;
 use std::time::{Duration, Instant};
 
-use super::proxy::Lead;
+use super::proxy::ProxyProcess;
 use super::route::Route;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use ssh2::{BlockDirections, ErrorCode, Session};
 
 /// `LIBSSH2_ERROR_EAGAIN`.
 const AGAIN: ErrorCode = ErrorCode::Session(-37);
-/// How libssh2 says that no ssh server greeted.
+/// libssh2's message when the peer sends no SSH banner.
 const NO_BANNER: &str = "Failed getting banner";
-/// A connection that rests is kept alive this often, so that no firewall forgets it.
-const ALIVE: Duration = Duration::from_secs(15);
-/// And taken as gone after so many questions without an answer.
-const ALIVE_COUNT: u32 = 3;
+/// The default keepalive interval, which stops firewalls from dropping an idle connection.
+const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(15);
+/// The default number of unanswered keepalives before a disconnect.
+const MAX_UNANSWERED: u32 = 3;
 
-/// Why a step of the session stopped.
 #[derive(Debug)]
-pub(super) enum Stop {
-    /// libssh2 says no.
+pub(super) enum SessionError {
+    /// libssh2 returned an error.
     Refused(ssh2::Error),
-    /// Time is up.
     TimedOut,
-    /// It was asked whether it lives, and did not answer.
-    Dead(Duration),
-    /// The socket cannot be waited for.
+    /// Keepalives went unanswered for this long.
+    KeepaliveTimeout(Duration),
+    /// Polling the socket failed.
     Socket(io::Error),
 }
 
-impl fmt::Display for Stop {
+impl fmt::Display for SessionError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Refused(error) if error.message() == NO_BANNER => {
@@ -47,67 +44,59 @@ impl fmt::Display for Stop {
             }
             Self::Refused(error) => f.write_str(error.message()),
             Self::TimedOut => f.write_str("timed out"),
-            Self::Dead(silence) => write!(
-                f,
-                "nothing was heard for {} s, although it was asked whether it lives",
-                silence.as_secs()
-            ),
+            Self::KeepaliveTimeout(silence) => {
+                write!(f, "no response to keepalives for {} s", silence.as_secs())
+            }
             Self::Socket(error) => error.fmt(f),
         }
     }
 }
 
-impl From<Stop> for io::Error {
-    fn from(stop: Stop) -> Self {
+impl From<SessionError> for io::Error {
+    fn from(stop: SessionError) -> Self {
         match stop {
-            Stop::Refused(error) => error.into(),
-            Stop::TimedOut => io::ErrorKind::TimedOut.into(),
-            stop @ Stop::Dead(_) => io::Error::other(stop.to_string()),
-            Stop::Socket(error) => error,
+            SessionError::Refused(error) => error.into(),
+            SessionError::TimedOut => io::ErrorKind::TimedOut.into(),
+            stop @ SessionError::KeepaliveTimeout(_) => io::Error::other(stop.to_string()),
+            SessionError::Socket(error) => error,
         }
     }
 }
 
 /// A session and its socket.
-pub(super) struct Wire {
+pub(super) struct Connection {
     pub session: Session,
     socket: Socket,
-    alive: Duration,
-    alive_count: u32,
-    /// Questions whether it lives that were not answered yet.
+    keepalive: Duration,
+    max_unanswered: u32,
+    /// The number of consecutive unanswered keepalives.
     unanswered: Cell<u32>,
 }
 
-/// What a session goes over.
 pub(super) enum Socket {
-    /// Straight.
     Tcp(TcpStream),
-    /// Through a child.
-    Led(UnixStream, Lead),
+    Proxied(UnixStream, ProxyProcess),
 }
 
 impl Socket {
     fn fd(&self) -> BorrowedFd<'_> {
         match self {
             Self::Tcp(socket) => socket.as_fd(),
-            Self::Led(socket, _) => socket.as_fd(),
+            Self::Proxied(socket, _) => socket.as_fd(),
         }
     }
 
-    /// What the child that leads there said.
-    fn said(&self) -> Option<String> {
+    /// The proxy's error output, if any.
+    fn stderr(&self) -> Option<String> {
         match self {
             Self::Tcp(_) => None,
-            Self::Led(_, lead) => lead.said(),
+            Self::Proxied(_, process) => process.stderr(),
         }
     }
 }
 
-impl Wire {
-    /// A session over `socket`; nothing was said yet.
-    ///
-    /// # Errors
-    /// When the system or libssh2 has no room for it.
+impl Connection {
+    /// Creates a session over `socket`, without the handshake.
     pub(super) fn new(socket: Socket, route: &Route) -> io::Result<Self> {
         let mut session = Session::new()?;
         session.set_blocking(false);
@@ -117,59 +106,53 @@ impl Wire {
                 tcp.set_nonblocking(true)?;
                 session.set_tcp_stream(tcp.try_clone()?);
             }
-            Socket::Led(led, _) => {
-                led.set_nonblocking(true)?;
-                session.set_tcp_stream(led.try_clone()?);
+            Socket::Proxied(stream, _) => {
+                stream.set_nonblocking(true)?;
+                session.set_tcp_stream(stream.try_clone()?);
             }
         }
-        // Of nothing, which turns it off for `ssh`, a firewall or a dead machine would hold us up.
-        let alive = route
-            .alive
-            .filter(|alive| !alive.is_zero())
-            .unwrap_or(ALIVE);
-        session.set_keepalive(true, u32::try_from(alive.as_secs()).unwrap_or(u32::MAX));
+        // Zero disables keepalives in `ssh`, but then a dead connection would stall the push.
+        let keepalive = route
+            .keepalive
+            .filter(|keepalive| !keepalive.is_zero())
+            .unwrap_or(KEEPALIVE_INTERVAL);
+        session.set_keepalive(true, u32::try_from(keepalive.as_secs()).unwrap_or(u32::MAX));
         Ok(Self {
             session,
             socket,
-            alive,
-            alive_count: route.alive_count.unwrap_or(ALIVE_COUNT).max(1),
+            keepalive,
+            max_unanswered: route.max_unanswered.unwrap_or(MAX_UNANSWERED).max(1),
             unanswered: Cell::new(0),
         })
     }
 
-    /// The socket once more, to end the connection while somebody else has the session; `None`: the system has no room for it.
-    pub(super) fn ends(&self) -> Option<OwnedFd> {
+    /// Duplicates the socket, so that it can be shut down while another thread owns the session.
+    pub(super) fn clone_socket(&self) -> Option<OwnedFd> {
         self.socket.fd().try_clone_to_owned().ok()
     }
 
-    /// What the child that leads there said, for the end of a message.
-    pub(super) fn lead_said(&self) -> String {
-        self.socket
-            .said()
-            .map_or_else(String::new, |said| format!("; the proxy reported: {said}"))
+    /// The proxy's error output as a message suffix.
+    pub(super) fn proxy_error_suffix(&self) -> String {
+        self.socket.stderr().map_or_else(String::new, |stderr| {
+            format!("; the proxy reported: {stderr}")
+        })
     }
 
-    /// Does `step` again until it no longer would block.
-    ///
-    /// # Errors
-    /// What it says; or that time is up.
+    /// Retries `step` while it would block, until `deadline`.
     pub(super) fn drive<T>(
         &self,
         deadline: Instant,
         mut step: impl FnMut() -> Result<T, ssh2::Error>,
-    ) -> Result<T, Stop> {
+    ) -> Result<T, SessionError> {
         loop {
             match step() {
                 Err(error) if error.code() == AGAIN => self.wait(deadline)?,
-                other => return other.map_err(Stop::Refused),
+                other => return other.map_err(SessionError::Refused),
             }
         }
     }
 
-    /// The same for what speaks of input and output.
-    ///
-    /// # Errors
-    /// What it says; or that time is up.
+    /// [`Self::drive`] for I/O operations.
     pub(super) fn drive_io<T>(
         &self,
         deadline: Instant,
@@ -183,8 +166,8 @@ impl Wire {
         }
     }
 
-    /// Waits for the socket, whichever way the session needs it.
-    fn wait(&self, deadline: Instant) -> Result<(), Stop> {
+    /// Polls the socket in the directions on which the session is blocked.
+    fn wait(&self, deadline: Instant) -> Result<(), SessionError> {
         let flags = match self.session.block_directions() {
             BlockDirections::Outbound => PollFlags::OUT,
             BlockDirections::Both => PollFlags::IN | PollFlags::OUT,
@@ -196,9 +179,9 @@ impl Wire {
         }
         let left = deadline.saturating_duration_since(Instant::now());
         if left.is_zero() {
-            return Err(Stop::TimedOut);
+            return Err(SessionError::TimedOut);
         }
-        let wait = left.min(self.alive);
+        let wait = left.min(self.keepalive);
         let timeout = Timespec {
             tv_sec: i64::try_from(wait.as_secs()).unwrap_or(1),
             tv_nsec: i64::from(wait.subsec_nanos()),
@@ -206,15 +189,15 @@ impl Wire {
         let fd = self.socket.fd();
         let mut sockets = [PollFd::new(&fd, flags)];
         match poll(&mut sockets, Some(&timeout)) {
-            Ok(0) if self.session.authenticated() && wait == self.alive => {
+            Ok(0) if self.session.authenticated() && wait == self.keepalive => {
                 let unanswered = self.unanswered.get();
-                if unanswered >= self.alive_count {
-                    return Err(Stop::Dead(
-                        self.alive.saturating_mul(unanswered.saturating_add(1)),
+                if unanswered >= self.max_unanswered {
+                    return Err(SessionError::KeepaliveTimeout(
+                        self.keepalive.saturating_mul(unanswered.saturating_add(1)),
                     ));
                 }
                 self.unanswered.set(unanswered.saturating_add(1));
-                // Whether it could be said now does not matter: it is tried again.
+                // A failure is retried after the next interval.
                 let _ = self.session.keepalive_send();
                 Ok(())
             }
@@ -223,7 +206,7 @@ impl Wire {
                 self.unanswered.set(0);
                 Ok(())
             }
-            Err(error) => Err(Stop::Socket(error.into())),
+            Err(error) => Err(SessionError::Socket(error.into())),
         }
     }
 }

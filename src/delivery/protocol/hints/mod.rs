@@ -1,10 +1,10 @@
-//! Hints for failures on a machine. Each needs an observed cause: an error code of the receiving script, an error of the operating
-//! system, or the output of a command.
+//! Hints for failures on a machine. Each needs an observed cause: an error code of the receiving script, an error of
+//! the operating system, or the output of a command.
 
 mod not_run;
 
 use super::message::ErrorCode;
-use super::receipt::FailedStep;
+use crate::delivery::receipt::FailedStep;
 use crate::kinds::rabbitmq;
 use crate::mesh::SITE_SERVICE;
 use crate::words::ServiceName;
@@ -20,7 +20,7 @@ const OS_ERRORS: [(&str, ErrorCode); 6] = [
 ];
 
 /// The hint for a failure that the receiving script reported.
-pub(super) fn hint_of(
+pub(super) fn failure_hint(
     step: FailedStep,
     service: Option<&ServiceName>,
     codes: &[ErrorCode],
@@ -29,16 +29,16 @@ pub(super) fn hint_of(
 ) -> Option<String> {
     match service {
         Some(service) if step == FailedStep::Remove => Some(format!(
-            "this `remove` came with an earlier push: give {service} its machine back with one that works, push, and take it away again; \
-             or, once {service} is gone from there, `grid forget NODE --service {service}` has it go whatever its `remove` says"
+            "this `remove` is from an earlier push: assign {service} to the machine again with a working `remove`, push, then unassign it; \
+             or remove it by hand and run `grid forget NODE --service {service}`"
         )),
-        Some(service) if step.runs_what_is_declared() => of_command(step, service, codes, output),
-        _ => of_machine(step, codes, cause).map(str::to_owned),
+        Some(service) if step.runs_what_is_declared() => command_hint(step, service, codes, output),
+        _ => machine_hint(step, codes, cause).map(str::to_owned),
     }
 }
 
 /// The hint for a failed command of a service.
-fn of_command(
+fn command_hint(
     step: FailedStep,
     service: &ServiceName,
     codes: &[ErrorCode],
@@ -56,35 +56,33 @@ fn of_command(
     if let Some(hint) = not_run::remedy(service, status, output) {
         return Some(hint);
     }
-    if let Some(hint) = output.iter().find_map(|line| of_output(line)) {
+    if let Some(hint) = output.iter().find_map(|line| output_hint(line)) {
         return Some(hint.to_owned());
     }
     if codes.contains(&ErrorCode::Timeout) {
-        // Reading a list back has the time limit of `load`.
-        return limit_of(if is_provider { FailedStep::Load } else { step }, service);
+        // Verifying a grant list has the time limit of `load`.
+        return timeout_hint(if is_provider { FailedStep::Load } else { step }, service);
     }
     // A command that a signal killed had no chance to print a reason.
     if output.is_empty() && status.is_some_and(|status| !(129..=192).contains(&status)) {
-        return told_nothing(step, service, is_read_back);
+        return silent_failure_hint(step, service, is_read_back);
     }
     None
 }
 
 /// The hint for a line that a service's command printed.
-fn of_output(line: &str) -> Option<&'static str> {
+fn output_hint(line: &str) -> Option<&'static str> {
     if line.starts_with("this machine has no user ") {
-        Some(
-            "`as` of the service's `provides`, in the declaration, names that user: make it on the machine, or name one that is there",
-        )
+        Some("create this user on the machine, or correct `as` in the service's `provides`")
     } else if sudo_needs_password(line) {
         Some(
-            "a command of the service runs `sudo`, as `as` of `provides` does where the login is not root: the login needs `NOPASSWD` in sudoers \
-             for that user, or to be root (`become = \"sudo\"` of the machine, or another `user`)",
+            "the command runs `sudo` (as `provides.as` does for a non-root login): give the login `NOPASSWD` in sudoers for that user, \
+             or run as root with `become = \"sudo\"`",
         )
     } else if line.contains(".service not found") || line.contains(".service could not be found") {
         Some(
-            "systemd has no such unit there: install it, or have `files` of the service put it at /etc/systemd/system, and `apply` run `systemctl \
-             daemon-reload` first",
+            "systemd unit not found: install it, or add it to the service's `files` under /etc/systemd/system and run `systemctl \
+             daemon-reload` first in `apply`",
         )
     } else {
         None
@@ -92,7 +90,7 @@ fn of_output(line: &str) -> Option<&'static str> {
 }
 
 /// The hint for a failure of the receiving script's own work.
-fn of_machine(step: FailedStep, codes: &[ErrorCode], cause: &str) -> Option<&'static str> {
+fn machine_hint(step: FailedStep, codes: &[ErrorCode], cause: &str) -> Option<&'static str> {
     let in_root = codes.contains(&ErrorCode::RootIo);
     let installs = step == FailedStep::Install;
     let of_os = OS_ERRORS.iter().filter(|(text, _)| cause.contains(text));
@@ -104,31 +102,28 @@ fn of_machine(step: FailedStep, codes: &[ErrorCode], cause: &str) -> Option<&'st
         .chain(is_virtual.then_some(&ErrorCode::ReadOnly));
     observed.find_map(|code| {
         Some(match code {
-            ErrorCode::MissingTools => "install these programs on the machine, where the PATH of its login has them",
+            ErrorCode::MissingTools => "install these programs on the machine, in the login's PATH",
             ErrorCode::MissingProc => "grid needs Linux's /proc on the machine: `mount -t proc proc /proc`",
             ErrorCode::Locked => "push again when that process has finished",
-            ErrorCode::BadCurrent => "move it away on the machine; `grid push` of the machine then puts in force again what was sent",
+            ErrorCode::BadCurrent => "move it away on the machine, then run `grid push NODE` to reactivate the release",
             ErrorCode::Chown => {
-                "`owner` of the service or of one of its files, in the declaration, names that user: it must be there, and only root can give \
-                 files away (`become = \"sudo\"`)"
+                "the declared `owner` must exist on the machine, and changing ownership requires root (`become = \"sudo\"`)"
             }
             ErrorCode::DiskFull if in_root => "free some space on the file system of the machine's `root`",
             ErrorCode::Obstructed if in_root && step == FailedStep::Start => {
-                "something that is no folder stands there, or above it: move it away, or name another `root` for the machine, in the declaration"
+                "part of the path is not a directory: move it away, or set another `root` for the machine"
             }
             ErrorCode::ReadOnly if in_root => {
-                "nobody can write there, not even root: mount that disk writable, or name another `root` for the machine, in the declaration"
+                "the file system is read-only: remount it writable, or set another `root` for the machine"
             }
             ErrorCode::Denied if in_root => {
-                "`root` of the machine, in the declaration, names that folder; its login must be able to write there, or be made root by \
-                 `become = \"sudo\"`"
+                "give the login write access to the machine's `root` directory, or set `become = \"sudo\"`"
             }
             ErrorCode::Obstructed if installs => {
-                "something that grid did not put there stands in the way: move it away on the machine, or give the file another path"
+                "an unmanaged file or directory is in the way: move it away on the machine, or give the file another path"
             }
             ErrorCode::Denied if installs => {
-                "a file with an absolute path is installed by the machine's login, which may not write there: `become = \"sudo\"` of the machine \
-                 makes it root"
+                "give the login write access to the install path, or set `become = \"sudo\"` for the machine"
             }
             _ => return None,
         })
@@ -136,12 +131,12 @@ fn of_machine(step: FailedStep, codes: &[ErrorCode], cause: &str) -> Option<&'st
 }
 
 /// The hint for a login that printed `output` instead of starting the script.
-pub(super) fn of_login(output: &[String]) -> Option<&'static str> {
+pub(super) fn login_hint(output: &[String]) -> Option<&'static str> {
     output.iter().find_map(|line| {
         if sudo_needs_password(line) {
             Some(
-                "the login needs `NOPASSWD` in sudoers for `become = \"sudo\"`; or say `become = \"none\"` of the machine, \
-                 whose login then has to be able to write below its `root`",
+                "the login needs `NOPASSWD` in sudoers for `become = \"sudo\"`; or set `become = \"none\"` and give it write access to \
+                 the machine's `root`",
             )
         } else if line.starts_with("This account is") && line.contains("not available") {
             Some("the login's shell is `nologin`: give it a POSIX shell, or set another `user` for the machine")
@@ -158,17 +153,21 @@ fn sudo_needs_password(line: &str) -> bool {
             || line.ends_with("authentication is required"))
 }
 
-/// What to do where the list of a provider that leaves a machine cannot be emptied there.
-pub(super) fn of_leaving(service: &ServiceName) -> String {
+/// The hint for a provider whose accounts could not be closed during its removal.
+pub(super) fn removal_hint(service: &ServiceName) -> String {
     format!(
-        "{service} leaves this machine, and what came with an earlier push was to close its accounts there before: have it run there once more; or, \
-         once it is gone from there, `grid forget NODE --service {service}` has it go all the same"
+        "{service} must close its accounts before it is removed from this machine: start it and push again; or, if it is \
+         permanently gone, run `grid forget NODE --service {service}`"
     )
 }
 
-/// That a command failed and did not say why. What loads a list and what reads it back are keys of `provides`, and only of kind `custom`:
-/// a script of grid's own ends with an exit code only after it said why.
-fn told_nothing(step: FailedStep, service: &ServiceName, is_read_back: bool) -> Option<String> {
+/// The hint for a command that failed silently. Built-in provider scripts always print a cause, so a silent load or
+/// verification belongs to a `custom` provider.
+fn silent_failure_hint(
+    step: FailedStep,
+    service: &ServiceName,
+    is_read_back: bool,
+) -> Option<String> {
     let (key, of) = match step {
         FailedStep::Test => ("test", ""),
         FailedStep::Load => ("load", "the `provides` of "),
@@ -178,12 +177,12 @@ fn told_nothing(step: FailedStep, service: &ServiceName, is_read_back: bool) -> 
         _ => return None,
     };
     Some(format!(
-        "`{key}` of {of}{} printed nothing: have it say why it fails",
+        "`{key}` of {of}{} printed nothing: make it print the cause of the failure",
         table_of(service)
     ))
 }
 
-/// The table of the declaration where the commands of a service stand.
+/// The declaration table that defines a service's commands.
 fn table_of(service: &ServiceName) -> String {
     match service.as_str() {
         SITE_SERVICE => "[signals]".to_owned(),
@@ -191,8 +190,8 @@ fn table_of(service: &ServiceName) -> String {
     }
 }
 
-/// Which limit of the declaration gives a step more time.
-fn limit_of(step: FailedStep, service: &ServiceName) -> Option<String> {
+/// The hint for a step that timed out.
+fn timeout_hint(step: FailedStep, service: &ServiceName) -> Option<String> {
     let key = match step {
         FailedStep::Test => "test",
         FailedStep::Load => "load",
@@ -201,14 +200,14 @@ fn limit_of(step: FailedStep, service: &ServiceName) -> Option<String> {
         _ => return None,
     };
     let table = table_of(service);
-    let ends = match step {
+    let suffix = match step {
         FailedStep::Apply => {
-            "; an `apply` has to end, so a daemon has to run in the background, as by `[\"sh\", \"-c\", \"… &\"]`"
+            "; `apply` must exit, so start a daemon in the background, for example with `[\"sh\", \"-c\", \"… &\"]`"
         }
         _ => "",
     };
     Some(format!(
-        "if it only takes longer: `limits = {{ {key} = \"…\" }}` of {table} gives it more time{ends}"
+        "to allow more time, set `limits = {{ {key} = \"…\" }}` in {table}{suffix}"
     ))
 }
 
@@ -225,7 +224,7 @@ mod tests {
         output: &str,
     ) -> Option<String> {
         let output: Vec<String> = output.lines().map(str::to_owned).collect();
-        hint_of(
+        failure_hint(
             step,
             Some(&ServiceName::new(service).unwrap()),
             codes,
@@ -245,7 +244,7 @@ mod tests {
         ] {
             let hint = command(step, service, codes, "").unwrap();
             let expected =
-                format!("if it only takes longer: `limits = {{ {key} = \"…\" }}` of [{table}]");
+                format!("to allow more time, set `limits = {{ {key} = \"…\" }}` in [{table}]");
             assert!(hint.starts_with(&expected), "{hint}");
         }
     }
@@ -269,7 +268,8 @@ mod tests {
                 "`check` of the `provides` of [services.db]",
             ),
         ] {
-            let expected = format!("{named} printed nothing: have it say why it fails");
+            let expected =
+                format!("{named} printed nothing: make it print the cause of the failure");
             assert_eq!(command(step, service, codes, ""), Some(expected));
             assert_eq!(command(step, service, codes, "no route to host"), None);
         }
@@ -287,26 +287,38 @@ mod tests {
                 .unwrap()
                 .contains("NOPASSWD")
         );
-        assert!(of_login(&[asked.to_owned()]).unwrap().contains("NOPASSWD"));
+        assert!(
+            login_hint(&[asked.to_owned()])
+                .unwrap()
+                .contains("NOPASSWD")
+        );
         assert_eq!(command(Load, "db", &[Exit(1)], other), None);
-        assert_eq!(of_login(&[other.to_owned()]), None);
+        assert_eq!(login_hint(&[other.to_owned()]), None);
     }
 
     #[test]
     fn an_unusable_root_gets_the_hint_of_its_observed_cause() {
         for (codes, cause, expected) in [
-            (&[RootIo][..], "mkdir: Not a directory", "is no folder"),
-            (&[RootIo], "mkdir: File exists", "is no folder"),
-            (&[RootIo], "mkdir: Read-only file system", "not even root"),
-            (&[RootIo, ReadOnly], "", "not even root"),
-            (&[RootIo], "cat: Permission denied", "must be able to write"),
+            (
+                &[RootIo][..],
+                "mkdir: Not a directory",
+                "is not a directory",
+            ),
+            (&[RootIo], "mkdir: File exists", "is not a directory"),
+            (&[RootIo], "mkdir: Read-only file system", "is read-only"),
+            (&[RootIo, ReadOnly], "", "is read-only"),
+            (
+                &[RootIo],
+                "cat: Permission denied",
+                "write access to the machine's `root`",
+            ),
             (&[RootIo], "tar: Disk quota exceeded", "free some space"),
             (&[MissingTools], "", "install these programs"),
         ] {
-            let hint = of_machine(Start, codes, cause).unwrap();
+            let hint = machine_hint(Start, codes, cause).unwrap();
             assert!(hint.contains(expected), "{cause}: {hint}");
         }
-        assert_eq!(of_machine(Unpack, &[RootIo], "tar: I/O error"), None);
-        assert_eq!(of_machine(Start, &[], "this machine lacks: tar"), None);
+        assert_eq!(machine_hint(Unpack, &[RootIo], "tar: I/O error"), None);
+        assert_eq!(machine_hint(Start, &[], "this machine lacks: tar"), None);
     }
 }

@@ -1,17 +1,15 @@
-//! The messages of the machine side, and how a line is read as one.
+//! The receiving script's messages, parsed from single lines.
 //!
-//! Threat: the machine may be hostile or broken. A word that is not known, or a value that is none of its kind, is no message. What
-//! is shown to people is cleaned first, so that no escape sequence reaches a terminal.
+//! The machine is untrusted: unknown keywords and invalid values are rejected, and text is sanitized for terminals.
 
 use super::redact::Secrets;
 use crate::words::{Digest, ServiceName};
 
-/// The longest text shown of a line, in characters.
-const LONGEST_TEXT: usize = 500;
+const MAX_TEXT_CHARS: usize = 500;
 
-/// How a conversation ends.
+/// The final status of a send or query.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Ending {
+pub(super) enum FinalStatus {
     Applied,
     Refused,
     RolledBack,
@@ -20,21 +18,21 @@ pub(super) enum Ending {
     Answered,
 }
 
-/// Which tar the machine wants.
+/// The archive that the machine requests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Want {
+pub(super) enum ArchiveKind {
     Delta,
     All,
 }
 
-/// What is in a frame.
+/// The content type of a frame.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Framed {
+pub(super) enum FrameKind {
     Manifest,
     List(ServiceName),
 }
 
-/// A fact that the machine side observed about a failure. Hints depend on these, never on the wording of its messages.
+/// An observed fact about a failure. Hints depend on these codes, never on the wording of the script's messages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum ErrorCode {
     /// A required program is not installed.
@@ -89,15 +87,14 @@ impl ErrorCode {
     }
 }
 
-/// One thing that the machine side says.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Message {
-    /// Printed before the script began: by the login shell, by sudo.
+    /// Output of the login shell or sudo before the script started.
     Noise(String),
     Hello,
-    /// What an earlier send left is settled first.
-    Settling,
-    Want(Want),
+    /// The machine is recovering from an interrupted send.
+    Recovering,
+    ArchiveKind(ArchiveKind),
     Step {
         step: String,
         service: Option<ServiceName>,
@@ -107,7 +104,7 @@ pub(super) enum Message {
         service: ServiceName,
         line: String,
     },
-    Mended(String),
+    Repaired(String),
     Note(String),
     Loaded(ServiceName),
     Applied(ServiceName),
@@ -124,29 +121,29 @@ pub(super) enum Message {
     Log(String),
     Token(Option<String>),
     Current(Option<Digest>),
-    /// Of a machine that is only looked at: a send is under way there.
+    /// A probe found a send in progress.
     Busy,
-    /// What is out of order with its `current`.
-    Odd(String),
-    /// A file that is not as it was sent.
+    /// Describes an invalid `current` link.
+    InvalidCurrent(String),
+    /// The path of a modified or missing file.
     Differs(String),
-    /// How many there are.
+    /// The total number of such files.
     Differing(u64),
     Unknown(ServiceName),
-    Frame(Framed, Vec<u8>),
-    End(Ending),
+    Frame(FrameKind, Vec<u8>),
+    End(FinalStatus),
 }
 
 impl Message {
-    /// The same without secrets in what is shown to people.
+    /// Removes secrets from displayed text.
     pub(super) fn redacted(mut self, secrets: &Secrets) -> Self {
         match &mut self {
             Self::Noise(text)
             | Self::Out { line: text, .. }
-            | Self::Mended(text)
+            | Self::Repaired(text)
             | Self::Note(text)
             | Self::Fail { cause: text, .. }
-            | Self::Odd(text)
+            | Self::InvalidCurrent(text)
             | Self::Differs(text)
             | Self::Log(text) => *text = secrets.redact(std::mem::take(text)),
             _ => {}
@@ -155,19 +152,19 @@ impl Message {
     }
 }
 
-/// What a line says of a frame that follows it: what is in it, and how many bytes.
-pub(super) fn frame(rest: &str) -> Option<(Framed, usize)> {
+/// Parses a frame header into its content type and length.
+pub(super) fn frame(rest: &str) -> Option<(FrameKind, usize)> {
     let mut words = rest.split(' ');
     let (kind, service, size) = (words.next()?, words.next()?, words.next()?);
     let framed = match (kind, service) {
-        ("manifest", "-") => Framed::Manifest,
-        ("list", service) => Framed::List(ServiceName::new(service).ok()?),
+        ("manifest", "-") => FrameKind::Manifest,
+        ("list", service) => FrameKind::List(ServiceName::new(service).ok()?),
         _ => return None,
     };
     (words.next().is_none()).then_some((framed, size.parse().ok()?))
 }
 
-/// What a line says; `None`: it is not of the protocol.
+/// Parses a line; `None` if it is invalid.
 pub(super) fn message(line: &str) -> Option<Message> {
     let (word, rest) = line.split_once(' ').unwrap_or((line, ""));
     let service = |name: &str| ServiceName::new(name).ok();
@@ -175,12 +172,12 @@ pub(super) fn message(line: &str) -> Option<Message> {
         "-" => Some(None),
         name => service(name).map(Some),
     };
-    let unless_none = |text: &str| (text != "-").then(|| clean(text));
+    let unless_none = |text: &str| (text != "-").then(|| sanitize(text));
     Some(match word {
-        "settling" => Message::Settling,
-        "want" => Message::Want(match rest {
-            "delta" => Want::Delta,
-            "all" => Want::All,
+        "settling" => Message::Recovering,
+        "want" => Message::ArchiveKind(match rest {
+            "delta" => ArchiveKind::Delta,
+            "all" => ArchiveKind::All,
             _ => return None,
         }),
         "step" => {
@@ -196,11 +193,11 @@ pub(super) fn message(line: &str) -> Option<Message> {
             let (name, line) = rest.split_once(' ')?;
             Message::Out {
                 service: service(name)?,
-                line: clean(line),
+                line: sanitize(line),
             }
         }
-        "mended" => Message::Mended(clean(rest)),
-        "note" => Message::Note(clean(rest)),
+        "mended" => Message::Repaired(sanitize(rest)),
+        "note" => Message::Note(sanitize(rest)),
         "loaded" => Message::Loaded(service(rest)?),
         "applied" => Message::Applied(service(rest)?),
         "removed" => Message::Removed(service(rest)?),
@@ -216,27 +213,27 @@ pub(super) fn message(line: &str) -> Option<Message> {
             Message::Fail {
                 step: step.to_owned(),
                 service: maybe(name)?,
-                cause: clean(cause),
+                cause: sanitize(cause),
             }
         }
         "fenced" => Message::Fenced(unless_none(rest)),
         "token" => Message::Token(unless_none(rest)),
-        "log" => Message::Log(clean(rest)),
+        "log" => Message::Log(sanitize(rest)),
         "busy" if rest.is_empty() => Message::Busy,
-        "odd" => Message::Odd(clean(rest)),
-        "differs" => Message::Differs(clean(rest)),
+        "odd" => Message::InvalidCurrent(sanitize(rest)),
+        "differs" => Message::Differs(sanitize(rest)),
         "differing" => Message::Differing(rest.parse().ok()?),
         "current" => Message::Current(match rest {
             "-" => None,
             digest => Some(digest.parse().ok()?),
         }),
         "end" => Message::End(match rest {
-            "applied" => Ending::Applied,
-            "refused" => Ending::Refused,
-            "rolled-back" => Ending::RolledBack,
-            "roll-back-failed" => Ending::RollBackFailed,
-            "fenced" => Ending::Fenced,
-            "answered" => Ending::Answered,
+            "applied" => FinalStatus::Applied,
+            "refused" => FinalStatus::Refused,
+            "rolled-back" => FinalStatus::RolledBack,
+            "roll-back-failed" => FinalStatus::RollBackFailed,
+            "fenced" => FinalStatus::Fenced,
+            "answered" => FinalStatus::Answered,
             _ => return None,
         }),
         _ => return None,
@@ -247,10 +244,10 @@ fn is_label(text: &str) -> bool {
     (1..=32).contains(&text.len()) && text.bytes().all(|b| b.is_ascii_lowercase() || b == b'-')
 }
 
-/// Fit for a terminal: no control characters, nothing that turns the direction of writing, at most 500 characters.
-pub(super) fn clean(text: &str) -> String {
+/// Truncates `text` and replaces control and bidirectional characters, so that it is safe to print.
+pub(crate) fn sanitize(text: &str) -> String {
     text.chars()
-        .take(LONGEST_TEXT)
+        .take(MAX_TEXT_CHARS)
         .map(|c| match c {
             '\t' => ' ',
             c if c.is_control() => '\u{fffd}',

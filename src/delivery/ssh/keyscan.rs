@@ -1,4 +1,4 @@
-//! Which keys a machine shows, for `grid trust`: nobody logs in.
+//! Fetches a machine's host keys for `grid trust`, without authenticating.
 
 use std::time::Instant;
 
@@ -6,28 +6,28 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use ssh2::MethodType;
 
-use super::super::courier::Target;
-use super::super::error::DeliveryError;
-use super::super::openssh::OpenSsh;
-use super::super::receipt::Failure;
-use super::super::settings::CourierSettings;
 use super::config_files::ConfigFiles;
 use super::host_key::{fingerprint, kind_of};
-use super::{config, shake_hands, wire};
+use super::{config, handshake, open_connection};
+use crate::delivery::courier::Target;
+use crate::delivery::error::DeliveryError;
+use crate::delivery::openssh::OpenSsh;
+use crate::delivery::receipt::Failure;
+use crate::delivery::settings::CourierSettings;
 
-/// What is asked for, one connection each: a machine shows one key at a time.
+/// Each key type needs its own connection, since a server presents one key per handshake.
 const KINDS: [&str; 3] = [
     "ssh-ed25519",
     "ecdsa-sha2-nistp256,ecdsa-sha2-nistp384,ecdsa-sha2-nistp521",
     "rsa-sha2-512,rsa-sha2-256",
 ];
 
-/// A key that a machine showed.
+/// A host key that a machine presented.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct SeenKey {
-    /// As a known_hosts file names the machine.
+pub struct HostKey {
+    /// The machine's name in known_hosts.
     pub name: String,
-    /// Its kind, like `ssh-ed25519`.
+    /// The key type, such as `ssh-ed25519`.
     pub kind: String,
     /// `SHA256:` and its digest.
     pub fingerprint: String,
@@ -35,7 +35,7 @@ pub struct SeenKey {
     pub key: String,
 }
 
-impl SeenKey {
+impl HostKey {
     /// The line of a known_hosts file.
     #[must_use]
     pub fn line(&self) -> String {
@@ -43,15 +43,15 @@ impl SeenKey {
     }
 }
 
-/// The keys that a machine shows, until `wanted` is among them.
+/// Fetches the machine's host keys, stopping at the one with the fingerprint `wanted`.
 ///
 /// # Errors
-/// When it is not reached, or shows none.
+/// Fails if the machine is unreachable or presents no key.
 pub fn host_keys(
     target: &Target,
     settings: &CourierSettings,
     wanted: &str,
-) -> Result<Vec<SeenKey>, Failure> {
+) -> Result<Vec<HostKey>, Failure> {
     match scan_with_libssh2(target, settings, wanted) {
         Err(error) if error.missing_feature().is_some() => scan_with_ssh(target, settings, wanted),
         result => Ok(result?),
@@ -62,7 +62,7 @@ fn scan_with_ssh(
     target: &Target,
     settings: &CourierSettings,
     wanted: &str,
-) -> Result<Vec<SeenKey>, Failure> {
+) -> Result<Vec<HostKey>, Failure> {
     let ssh = OpenSsh {
         settings: settings.clone(),
     };
@@ -82,10 +82,10 @@ fn scan_with_ssh(
     }
 }
 
-fn parse_line(line: &str) -> Option<SeenKey> {
+fn parse_line(line: &str) -> Option<HostKey> {
     let mut words = line.split_whitespace().map(str::to_owned);
     let (name, kind, key) = (words.next()?, words.next()?, words.next()?);
-    Some(SeenKey {
+    Some(HostKey {
         name,
         kind,
         fingerprint: fingerprint(&STANDARD.decode(&key).ok()?),
@@ -97,30 +97,30 @@ fn scan_with_libssh2(
     target: &Target,
     settings: &CourierSettings,
     wanted: &str,
-) -> Result<Vec<SeenKey>, DeliveryError> {
+) -> Result<Vec<HostKey>, DeliveryError> {
     let config = ConfigFiles::read(settings.home.as_deref())?;
     let route = config::route(target, &config, settings)?;
-    let mut seen: Vec<SeenKey> = Vec::new();
+    let mut seen: Vec<HostKey> = Vec::new();
     let mut refused = None;
     for kinds in KINDS {
         let deadline = Instant::now() + settings.timeout;
-        let mut wire = wire(&route, settings, deadline)?;
-        if wire
+        let mut connection = open_connection(&route, settings, deadline)?;
+        if connection
             .session
             .method_pref(MethodType::HostKey, kinds)
             .is_err()
         {
             continue;
         }
-        // A machine without a key of this kind breaks off.
-        if let Err(error) = shake_hands(&mut wire, &route, deadline) {
+        // The handshake fails if the server has no key of this type.
+        if let Err(error) = handshake(&mut connection, &route, deadline) {
             refused = Some(error);
             continue;
         }
-        let Some((key, _)) = wire.session.host_key() else {
+        let Some((key, _)) = connection.session.host_key() else {
             continue;
         };
-        let key = SeenKey {
+        let key = HostKey {
             name: route.known_as(),
             kind: kind_of(key),
             fingerprint: fingerprint(key),

@@ -1,55 +1,51 @@
-//! What the machine side says, line by line.
+//! Splits the receiving script's output into lines and frames.
 //!
-//! Threat: the machine may be hostile or broken. A line has at most 8 KiB, all lines together one MiB, all framed
-//! bytes 16 MiB; a word that is not known, a value that is none of its kind, or a frame that is too long ends the
-//! conversation. What each line says is read in `message`.
+//! The machine is untrusted: every size is limited, and invalid input ends the exchange.
 
-use super::message::{Framed, Message, clean, frame, message};
+use super::message::{FrameKind, Message, frame, message, sanitize};
 
-/// The version that this grid and its script speak.
+/// The script's greeting, with the protocol version.
 const HELLO: &str = "grid-receive 1";
-/// The longest line, in bytes.
-const LONGEST_LINE: usize = 8 * 1024;
-/// All lines of a conversation, in bytes.
-const ALL_LINES: usize = 1024 * 1024;
-/// All frames of a conversation, in bytes.
-const ALL_FRAMES: usize = 16 * 1024 * 1024;
-/// What a login shell may print before the script says hello, in bytes.
-const NOISE: usize = 64 * 1024;
-/// What came back makes no sense.
+const MAX_LINE_BYTES: usize = 8 * 1024;
+const MAX_TOTAL_LINE_BYTES: usize = 1024 * 1024;
+const MAX_TOTAL_FRAME_BYTES: usize = 16 * 1024 * 1024;
+/// The limit on a login shell's output before the greeting.
+const MAX_LOGIN_OUTPUT_BYTES: usize = 64 * 1024;
+/// Invalid or oversized output from a machine.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub(super) enum Garbage {
-    #[error("a line is longer than {LONGEST_LINE} bytes")]
+pub(super) enum ProtocolError {
+    #[error("a line is longer than {MAX_LINE_BYTES} bytes")]
     LongLine,
-    #[error("it says more than {ALL_LINES} bytes")]
-    TooMuch,
-    #[error("a frame is longer than all may be together, {ALL_FRAMES} bytes")]
+    #[error("the machine's output exceeds {MAX_TOTAL_LINE_BYTES} bytes")]
+    OutputTooLarge,
+    #[error("frames exceed the total limit of {MAX_TOTAL_FRAME_BYTES} bytes")]
     LongFrame,
-    #[error("a frame does not end where it should")]
+    #[error("a frame does not match its declared length")]
     Frame,
-    #[error("more than {NOISE} bytes came before the machine side spoke; the last line: {0}")]
+    #[error(
+        "the login printed more than {MAX_LOGIN_OUTPUT_BYTES} bytes before the remote script started; last line: {0}"
+    )]
     Noise(String),
-    #[error("not understood: {0}")]
+    #[error("invalid message from the machine: {0}")]
     Line(String),
 }
 
-/// Takes bytes, gives messages.
+/// An incremental parser.
 #[derive(Debug, Default)]
 pub(super) struct Parser {
     bytes: Vec<u8>,
-    /// How far `bytes` is read.
+    /// The offset of the first unread byte.
     at: usize,
-    /// How far `bytes` is known to hold no newline.
+    /// The offset at which the search for a newline resumes.
     searched: usize,
     begun: bool,
     noise: usize,
     lines: usize,
     frames: usize,
-    frame: Option<(Framed, usize)>,
+    frame: Option<(FrameKind, usize)>,
 }
 
 impl Parser {
-    /// Takes what was read.
     pub(super) fn push(&mut self, bytes: &[u8]) {
         if self.at > 0 && self.at == self.bytes.len() {
             self.bytes.clear();
@@ -59,11 +55,8 @@ impl Parser {
         self.bytes.extend_from_slice(bytes);
     }
 
-    /// The next message; `None`: more bytes are needed.
-    ///
-    /// # Errors
-    /// When there is no sense in it. The conversation is over then.
-    pub(super) fn next(&mut self) -> Result<Option<Message>, Garbage> {
+    /// The next message; `None` if more input is needed. Errors are not recoverable.
+    pub(super) fn next(&mut self) -> Result<Option<Message>, ProtocolError> {
         if let Some((framed, size)) = self.frame.take() {
             return self.frame(framed, size);
         }
@@ -74,23 +67,23 @@ impl Parser {
             .and_then(|rest| rest.iter().position(|&b| b == b'\n'))
         else {
             self.searched = self.bytes.len();
-            if unread.len() > LONGEST_LINE {
-                return Err(Garbage::LongLine);
+            if unread.len() > MAX_LINE_BYTES {
+                return Err(ProtocolError::LongLine);
             }
             return Ok(None);
         };
         let length = skip.saturating_add(found);
-        if length > LONGEST_LINE {
-            return Err(Garbage::LongLine);
+        if length > MAX_LINE_BYTES {
+            return Err(ProtocolError::LongLine);
         }
         self.lines = self.lines.saturating_add(length).saturating_add(1);
-        if self.lines > ALL_LINES {
-            return Err(Garbage::TooMuch);
+        if self.lines > MAX_TOTAL_LINE_BYTES {
+            return Err(ProtocolError::OutputTooLarge);
         }
         let line = String::from_utf8_lossy(unread.get(..length).unwrap_or_default()).into_owned();
         self.at = self.at.saturating_add(length).saturating_add(1);
         self.searched = self.at;
-        if self.at > ALL_LINES {
+        if self.at > MAX_TOTAL_LINE_BYTES {
             self.bytes.drain(..self.at);
             (self.at, self.searched) = (0, 0);
         }
@@ -98,38 +91,38 @@ impl Parser {
             return self.before(&line).map(Some);
         }
         if let Some(rest) = line.strip_prefix("frame ") {
-            let (framed, size) = frame(rest).ok_or_else(|| Garbage::Line(clean(&line)))?;
+            let (framed, size) = frame(rest).ok_or_else(|| ProtocolError::Line(sanitize(&line)))?;
             self.frames = self.frames.saturating_add(size);
-            if self.frames > ALL_FRAMES {
-                return Err(Garbage::LongFrame);
+            if self.frames > MAX_TOTAL_FRAME_BYTES {
+                return Err(ProtocolError::LongFrame);
             }
             return self.frame(framed, size);
         }
         message(&line)
             .map(Some)
-            .ok_or_else(|| Garbage::Line(clean(&line)))
+            .ok_or_else(|| ProtocolError::Line(sanitize(&line)))
     }
 
-    fn before(&mut self, line: &str) -> Result<Message, Garbage> {
+    fn before(&mut self, line: &str) -> Result<Message, ProtocolError> {
         if line == HELLO {
             self.begun = true;
             return Ok(Message::Hello);
         }
         self.noise = self.noise.saturating_add(line.len()).saturating_add(1);
-        if self.noise > NOISE {
-            return Err(Garbage::Noise(clean(line)));
+        if self.noise > MAX_LOGIN_OUTPUT_BYTES {
+            return Err(ProtocolError::Noise(sanitize(line)));
         }
-        Ok(Message::Noise(clean(line)))
+        Ok(Message::Noise(sanitize(line)))
     }
 
-    fn frame(&mut self, framed: Framed, size: usize) -> Result<Option<Message>, Garbage> {
+    fn frame(&mut self, framed: FrameKind, size: usize) -> Result<Option<Message>, ProtocolError> {
         let end = self.at.saturating_add(size);
         let Some(&after) = self.bytes.get(end) else {
             self.frame = Some((framed, size));
             return Ok(None);
         };
         if after != b'\n' {
-            return Err(Garbage::Frame);
+            return Err(ProtocolError::Frame);
         }
         let bytes = self.bytes.get(self.at..end).unwrap_or_default().to_vec();
         self.at = end.saturating_add(1);
@@ -142,11 +135,11 @@ impl Parser {
 mod tests {
     use proptest::prelude::*;
 
-    use super::super::message::Ending;
+    use super::super::message::FinalStatus;
     use super::*;
     use crate::words::ServiceName;
 
-    fn read(bytes: &[u8]) -> Result<Vec<Message>, Garbage> {
+    fn read(bytes: &[u8]) -> Result<Vec<Message>, ProtocolError> {
         let mut parser = Parser::default();
         parser.push(bytes);
         let mut messages = Vec::new();
@@ -156,7 +149,7 @@ mod tests {
         Ok(messages)
     }
 
-    fn after_hello(rest: &[u8]) -> Result<Vec<Message>, Garbage> {
+    fn after_hello(rest: &[u8]) -> Result<Vec<Message>, ProtocolError> {
         let mut bytes = b"grid-receive 1\n".to_vec();
         bytes.extend_from_slice(rest);
         read(&bytes).map(|mut messages| messages.split_off(1))
@@ -170,11 +163,11 @@ mod tests {
                 Message::Noise("Welcome".into()),
                 Message::Noise("end applied".into()),
                 Message::Hello,
-                Message::End(Ending::Applied)
+                Message::End(FinalStatus::Applied)
             ]
         );
-        let flood = read("x\n".repeat(NOISE).as_bytes());
-        assert_eq!(flood, Err(Garbage::Noise("x".into())));
+        let flood = read("x\n".repeat(MAX_LOGIN_OUTPUT_BYTES).as_bytes());
+        assert_eq!(flood, Err(ProtocolError::Noise("x".into())));
     }
 
     #[test]
@@ -194,17 +187,17 @@ mod tests {
         assert_eq!(
             after_hello(b"frame list web 12\nend applied\n\nend refused\n").unwrap(),
             [
-                Message::Frame(Framed::List(web), b"end applied\n".to_vec()),
-                Message::End(Ending::Refused)
+                Message::Frame(FrameKind::List(web), b"end applied\n".to_vec()),
+                Message::End(FinalStatus::Refused)
             ]
         );
         assert_eq!(
             after_hello(b"frame manifest - 1\nxx\n"),
-            Err(Garbage::Frame)
+            Err(ProtocolError::Frame)
         );
         assert_eq!(
             after_hello(b"frame manifest - 99999999\n"),
-            Err(Garbage::LongFrame)
+            Err(ProtocolError::LongFrame)
         );
     }
 
@@ -236,9 +229,12 @@ mod tests {
 
     #[test]
     fn what_is_too_long_is_refused() {
-        assert_eq!(after_hello(&[b'x'; 9000]), Err(Garbage::LongLine));
+        assert_eq!(after_hello(&[b'x'; 9000]), Err(ProtocolError::LongLine));
         let many = "note x\n".repeat(200_000);
-        assert_eq!(after_hello(many.as_bytes()), Err(Garbage::TooMuch));
+        assert_eq!(
+            after_hello(many.as_bytes()),
+            Err(ProtocolError::OutputTooLarge)
+        );
     }
 
     proptest! {
@@ -268,7 +264,7 @@ mod tests {
         }
     }
 
-    fn collect(pieces: &[&[u8]]) -> Vec<Result<Message, Garbage>> {
+    fn collect(pieces: &[&[u8]]) -> Vec<Result<Message, ProtocolError>> {
         let mut parser = Parser::default();
         let mut all = Vec::new();
         for piece in pieces {
@@ -277,8 +273,8 @@ mod tests {
                 match parser.next() {
                     Ok(Some(message)) => all.push(Ok(message)),
                     Ok(None) => break,
-                    Err(garbage) => {
-                        all.push(Err(garbage));
+                    Err(error) => {
+                        all.push(Err(error));
                         return all;
                     }
                 }

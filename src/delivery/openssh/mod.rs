@@ -1,8 +1,8 @@
-//! The courier `openssh`: the system's `ssh` as a child, for what libssh2 cannot do: hardware keys, Kerberos,
-//! certificates, `Match` blocks.
+//! The `openssh` courier, which runs the system's `ssh` for features that libssh2 lacks: hardware keys, Kerberos,
+//! certificates and `Match` blocks.
 //!
-//! `ssh` ends with 255 both where it failed itself and where the command over there did. Its own messages go to a
-//! file of their own (`-E`), which no machine can write to: only where it says something did `ssh` fail.
+//! Exit status 255 can come from `ssh` or from the remote command. `ssh` logs to a file (`-E`) that the machine cannot
+//! write to, so the failure counts as its own only if that log has a message.
 
 mod client;
 mod temp_file;
@@ -20,9 +20,9 @@ use super::error::{AuthCause, DeliveryError, absent};
 use super::link::{Courier, Link};
 use super::local::{Pipe, start};
 use super::receipt::{FailedStep, Failure};
-use super::script::{LONGEST, Launch};
+use super::script::{Launch, MAX_COMMAND_BYTES};
 use super::settings::CourierSettings;
-use super::ssh::has_passphrase;
+use super::ssh_files::has_passphrase;
 use crate::mesh::Node;
 
 /// The limit on one reported line of `ssh`, in characters.
@@ -30,8 +30,7 @@ const MAX_LINE: usize = 500;
 /// The number of final lines that are reported: the last one alone often omits the cause.
 const MAX_LINES: usize = 3;
 
-/// How `ssh` begins what it says where nobody answered, or hung up before both had greeted each other: nothing was run there. Of
-/// any other end of a connection it says the same before and after a command was started.
+/// Prefixes of `ssh` errors that prove that no command ran. Other disconnect messages are ambiguous.
 const NOT_CONNECTED: [&str; 4] = [
     "ssh: connect to host ",
     "kex_exchange_identification: ",
@@ -39,7 +38,7 @@ const NOT_CONNECTED: [&str; 4] = [
     "Connection timed out during banner exchange",
 ];
 
-/// Reaches machines by the system's `ssh`.
+/// Connects with the system's `ssh`.
 #[derive(Debug)]
 pub(super) struct OpenSsh {
     pub settings: CourierSettings,
@@ -76,7 +75,7 @@ impl OpenSsh {
         options: &[&str],
         remote_command: &str,
         deadline: Instant,
-    ) -> Result<Line, DeliveryError> {
+    ) -> Result<OpenSshLink, DeliveryError> {
         let client = self.client(node)?;
         let log = TempFile::new("")?;
         let left = deadline.saturating_duration_since(Instant::now());
@@ -87,7 +86,7 @@ impl OpenSsh {
         ];
         arguments.extend(options.iter().map(|option| format!("-o{option}").into()));
         arguments.extend(client.known_hosts_option(deadline));
-        Ok(Line {
+        Ok(OpenSshLink {
             pipe: start(client.command(&arguments).arg(remote_command))?,
             log,
             identity: self.settings.identity_of(node),
@@ -111,12 +110,12 @@ impl OpenSsh {
             "PreferredAuthentications=none",
         ];
         let mut line = self.spawn(node, &options, "true", deadline)?;
-        let status = line.ended(deadline);
+        let status = line.exit_status(deadline);
         let text = recorded.text();
         if !text.is_empty() {
             return Ok(text);
         }
-        Err(line.failed_itself().unwrap_or_else(|| {
+        Err(line.transport_failure().unwrap_or_else(|| {
             let status = status.as_deref().unwrap_or("timed out");
             Failure::from(DeliveryError::Handshake {
                 address: node.host().to_owned(),
@@ -134,10 +133,10 @@ impl Courier for OpenSsh {
         deadline: Instant,
     ) -> Result<Box<dyn Link>, DeliveryError> {
         let line = launch.line();
-        if line.len() > LONGEST {
+        if line.len() > MAX_COMMAND_BYTES {
             return Err(DeliveryError::Channel {
                 why: format!(
-                    "the command has {} bytes, and {LONGEST} is the most",
+                    "the command has {} bytes; the limit is {MAX_COMMAND_BYTES}",
                     line.len()
                 ),
             });
@@ -155,11 +154,11 @@ pub(super) fn summarize(messages: &str) -> Option<String> {
         .map(|line| line.trim_end_matches('.').chars().take(MAX_LINE).collect())
         .collect();
     lines.reverse();
-    (!lines.is_empty()).then(|| super::message::clean(&lines.join("; ")))
+    (!lines.is_empty()).then(|| super::protocol::message::sanitize(&lines.join("; ")))
 }
 
-/// A child of `ssh` with the machine side at its other end.
-struct Line {
+/// A link over an `ssh` child process.
+struct OpenSshLink {
     pipe: Pipe,
     log: TempFile,
     /// The key file that the declaration names.
@@ -169,36 +168,36 @@ struct Line {
     _client: Client,
 }
 
-impl Line {
+impl OpenSshLink {
     /// A proxy reports on standard error, not in the log. Once the remote command runs, that stream is the machine's.
     fn proxy_messages(&self) -> String {
         match self.has_output {
             true => String::new(),
-            false => String::from_utf8_lossy(self.pipe.said()).into_owned(),
+            false => String::from_utf8_lossy(self.pipe.stderr()).into_owned(),
         }
     }
 }
 
-impl Link for Line {
+impl Link for OpenSshLink {
     fn read(&mut self, buffer: &mut [u8], deadline: Instant) -> io::Result<usize> {
         let count = self.pipe.read(buffer, deadline)?;
         self.has_output |= count > 0;
         Ok(count)
     }
 
-    fn said(&self) -> &[u8] {
-        self.pipe.said()
+    fn stderr(&self) -> &[u8] {
+        self.pipe.stderr()
     }
 
     fn write(&mut self, bytes: &[u8], deadline: Instant) -> io::Result<()> {
         self.pipe.write(bytes, deadline)
     }
 
-    fn ended(&mut self, deadline: Instant) -> Option<String> {
-        self.pipe.ended(deadline)
+    fn exit_status(&mut self, deadline: Instant) -> Option<String> {
+        self.pipe.exit_status(deadline)
     }
 
-    fn failed_itself(&mut self) -> Option<Failure> {
+    fn transport_failure(&mut self) -> Option<Failure> {
         let is_own = self.pipe.code() == Some(255);
         let log = summarize(&self.log.text()).filter(|_| is_own)?;
         let step = step_of(&log);
@@ -236,22 +235,22 @@ impl Link for Line {
         })
     }
 
-    fn was_not_connected(&mut self) -> Option<String> {
-        let own = self.failed_itself()?;
-        let is_passing = own.step == FailedStep::Connect
+    fn connect_failure(&mut self) -> Option<String> {
+        let own = self.transport_failure()?;
+        let is_transient = own.step == FailedStep::Connect
             && (is_not_connected(&self.log.text()) || is_not_connected(&self.proxy_messages()));
-        is_passing.then_some(own.cause)
+        is_transient.then_some(own.cause)
     }
 }
 
-/// Whether `ssh`, by all that it said, had no connection that a command could have been sent over.
-fn is_not_connected(said: &str) -> bool {
-    let tells = |line: &str| NOT_CONNECTED.iter().any(|told| line.starts_with(told));
-    said.lines().any(tells)
+/// Whether `ssh` failed before it could have sent a command.
+fn is_not_connected(stderr: &str) -> bool {
+    let matches = |line: &str| NOT_CONNECTED.iter().any(|prefix| line.starts_with(prefix));
+    stderr.lines().any(matches)
 }
 
-fn step_of(said: &str) -> FailedStep {
-    let has = |part: &str| said.contains(part);
+fn step_of(stderr: &str) -> FailedStep {
+    let has = |part: &str| stderr.contains(part);
     if has("Host key verification failed") || has("host key") {
         FailedStep::HostKey
     } else if has("Permission denied") || has("Too many authentication failures") {
@@ -269,7 +268,7 @@ mod tests {
 
     #[test]
     fn what_ssh_says_tells_the_step() {
-        for (said, step) in [
+        for (stderr, step) in [
             ("Host key verification failed.", FailedStep::HostKey),
             (
                 "root@atlas: Permission denied (publickey).",
@@ -284,13 +283,13 @@ mod tests {
                 FailedStep::Connect,
             ),
         ] {
-            assert_eq!(step_of(said), step, "{said}");
+            assert_eq!(step_of(stderr), step, "{stderr}");
         }
     }
 
     #[test]
     fn only_a_connection_that_never_was_is_one_to_try_again() {
-        for (said, is_none) in [
+        for (stderr, is_none) in [
             ("ssh: connect to host x port 22: Connection refused", true),
             (
                 "kex_exchange_identification: read: Connection reset by peer\r\nConnection reset by 127.0.0.1 port 22",
@@ -301,7 +300,7 @@ mod tests {
             ("client_loop: send disconnect: Broken pipe", false),
             ("Timeout, server x not responding.", false),
         ] {
-            assert_eq!(is_not_connected(said), is_none, "{said}");
+            assert_eq!(is_not_connected(stderr), is_none, "{stderr}");
         }
     }
 }

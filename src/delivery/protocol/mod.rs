@@ -1,0 +1,14 @@
+//! The controller's side of the exchange with `receive.sh`, over any courier.
+
+mod hints;
+pub(super) mod message;
+mod parser;
+pub(super) mod plan;
+pub(super) mod prepared;
+pub(super) mod query;
+pub(super) mod reader;
+pub(super) mod send;
+mod tar;
+
+// The fuzz target also compiles `message.rs`, and supplies its own `super::redact`.
+use super::redact;

@@ -1,0 +1,274 @@
+//! Reads the receiving script's messages with deadlines, and turns timeouts and disconnects into failures.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::io;
+use std::time::{Duration, Instant};
+
+use super::hints::{failure_hint, login_hint, removal_hint};
+use super::message::{ErrorCode, Message, sanitize};
+use super::parser::Parser;
+use crate::compose::manifest::Manifest;
+use crate::delivery::courier::Progress;
+use crate::delivery::link::{Link, upload};
+use crate::delivery::receipt::{FailedStep, Failure, failure};
+use crate::delivery::redact::Secrets;
+use crate::delivery::script::READY;
+use crate::words::ServiceName;
+
+/// The maximum number of trailing output lines in a failure.
+pub const MAX_OUTPUT_LINES: usize = 20;
+/// The time limit for recovering from an interrupted send, regardless of the services' limits.
+const RECOVERY_TIMEOUT: Duration = Duration::from_secs(3600);
+/// Caps the duration that a step announces, in seconds. The reader waits for twice the announced time.
+const MAX_STEP_SECONDS: u64 = 3600;
+
+/// The reason that no message was read.
+pub(super) enum ReadError {
+    /// The stream ended without a result.
+    Ended,
+    TimedOut,
+    Link(io::Error),
+    Protocol(String),
+}
+
+/// Reads the messages of a send or query.
+pub(super) struct MessageReader<'a> {
+    pub link: &'a mut dyn Link,
+    /// The script, until the machine has requested it.
+    script: Option<&'a str>,
+    /// The codes of the failure that is reported next.
+    codes: BTreeSet<ErrorCode>,
+    parser: Parser,
+    buffer: Vec<u8>,
+    idle_timeout: Duration,
+    /// The overall deadline.
+    pub end: Instant,
+    /// The time allowed for the current step.
+    step: Duration,
+    /// The last output lines of each service. The key `None` holds other output, such as the login shell's.
+    output: BTreeMap<Option<ServiceName>, VecDeque<String>>,
+    begun: bool,
+    secrets: &'a Secrets,
+    pub on_progress: &'a mut dyn FnMut(Progress),
+    /// The manifest being sent; `None` for a query.
+    pub wanted: Option<&'a Manifest>,
+}
+
+impl<'a> MessageReader<'a> {
+    pub(super) fn new(
+        link: &'a mut dyn Link,
+        script: &'a str,
+        idle_timeout: Duration,
+        end: Instant,
+        secrets: &'a Secrets,
+        on_progress: &'a mut dyn FnMut(Progress),
+    ) -> Self {
+        Self {
+            link,
+            script: Some(script),
+            codes: BTreeSet::new(),
+            parser: Parser::default(),
+            buffer: vec![0; 32 * 1024],
+            idle_timeout,
+            end,
+            step: Duration::ZERO,
+            output: BTreeMap::new(),
+            begun: false,
+            secrets,
+            on_progress,
+            wanted: None,
+        }
+    }
+
+    /// Forwards progress messages and returns the next other message.
+    pub(super) fn next(&mut self) -> Result<Message, ReadError> {
+        loop {
+            let message = self.message()?;
+            if matches!(&message, Message::Noise(line) if line == READY)
+                && let Some(script) = self.script.take()
+            {
+                let deadline = self.end.min(Instant::now() + self.idle_timeout);
+                upload(self.link, script, deadline).map_err(|_| ReadError::TimedOut)?;
+                continue;
+            }
+            match message.redacted(self.secrets) {
+                Message::Code(code) => {
+                    self.codes.insert(code);
+                }
+                Message::Hello => self.begun = true,
+                Message::Noise(line) if line.is_empty() => {}
+                Message::Noise(line) => self.keep(None, line),
+                Message::Recovering => {
+                    self.end = self.end.max(Instant::now() + RECOVERY_TIMEOUT);
+                }
+                Message::Step {
+                    step,
+                    service,
+                    seconds,
+                } => {
+                    let seconds = seconds.min(MAX_STEP_SECONDS).saturating_mul(2);
+                    self.step = Duration::from_secs(seconds);
+                    self.output.remove(&service);
+                    (self.on_progress)(Progress::Step { step, service });
+                }
+                Message::Out { service, line } => {
+                    self.keep(Some(service.clone()), line.clone());
+                    (self.on_progress)(Progress::Output { service, line });
+                }
+                other => return Ok(other),
+            }
+        }
+    }
+
+    fn message(&mut self) -> Result<Message, ReadError> {
+        loop {
+            match self.parser.next() {
+                Ok(Some(message)) => return Ok(message),
+                Ok(None) => {}
+                Err(error) => {
+                    let cause = self.secrets.redact(error.to_string());
+                    return Err(ReadError::Protocol(cause));
+                }
+            }
+            let wait = self.idle_timeout.saturating_add(self.step);
+            let deadline = self.end.min(Instant::now() + wait);
+            match self.link.read(&mut self.buffer, deadline) {
+                Ok(0) => return Err(ReadError::Ended),
+                Ok(n) => self.parser.push(self.buffer.get(..n).unwrap_or_default()),
+                Err(error) if error.kind() == io::ErrorKind::TimedOut => {
+                    return Err(ReadError::TimedOut);
+                }
+                Err(error) => return Err(ReadError::Link(error)),
+            }
+        }
+    }
+
+    pub(super) fn keep(&mut self, service: Option<ServiceName>, line: String) {
+        let lines = self.output.entry(service).or_default();
+        if lines.len() >= MAX_OUTPUT_LINES {
+            lines.pop_front();
+        }
+        lines.push_back(line);
+    }
+
+    /// The failure that the machine reports.
+    pub(super) fn reported(
+        &mut self,
+        step: &str,
+        service: Option<ServiceName>,
+        cause: String,
+    ) -> Failure {
+        let output = service.as_ref().map_or_else(Vec::new, |_| {
+            self.output
+                .remove(&service)
+                .map(Vec::from)
+                .unwrap_or_default()
+        });
+        let step = step_of(step);
+        let removed = service.as_ref().filter(|service| {
+            let wanted = self.wanted;
+            step == FailedStep::Load && wanted.is_some_and(|w| !w.services.contains_key(*service))
+        });
+        let codes = Vec::from_iter(std::mem::take(&mut self.codes));
+        let hint = match removed {
+            Some(service) => Some(removal_hint(service)),
+            None => failure_hint(step, service.as_ref(), &codes, &cause, &output),
+        };
+        Failure {
+            step,
+            service,
+            hint,
+            cause,
+            output,
+        }
+    }
+
+    /// Describes a read error, with the exit status and standard error.
+    pub(super) fn read_failure(&mut self, read_error: ReadError) -> Failure {
+        let exit_status = match read_error {
+            ReadError::Ended => self
+                .link
+                .exit_status(self.end.min(Instant::now() + self.idle_timeout)),
+            _ => None,
+        };
+        let stderr = String::from_utf8_lossy(self.link.stderr()).into_owned();
+        for line in stderr
+            .lines()
+            .map(str::trim)
+            .filter(|line| !line.is_empty())
+        {
+            let line = self.secrets.redact(sanitize(line));
+            self.keep(None, line);
+        }
+        let login_output = self.output.remove(&None).map(Vec::from).unwrap_or_default();
+        let cause = match (&read_error, &exit_status) {
+            _ if self.begun => None,
+            (ReadError::Ended, Some(status)) => {
+                Some(format!("the remote script did not start: {status}"))
+            }
+            (ReadError::Protocol(cause), _) => Some(cause.clone()),
+            _ => None,
+        };
+        if let Some(cause) = cause {
+            if matches!(read_error, ReadError::Protocol(_)) {
+                let hint = "make the login shell's start-up files print only in interactive shells";
+                return Failure {
+                    output: login_output,
+                    hint: Some(hint.to_owned()),
+                    ..failure(FailedStep::Start, cause)
+                };
+            }
+            return not_started(cause, login_output);
+        }
+        let cause = match read_error {
+            ReadError::Ended => match exit_status {
+                Some(status) => format!("the remote script ended without a result: {status}"),
+                None => "the connection was closed without a result".to_owned(),
+            },
+            ReadError::TimedOut => format!(
+                "timed out: no response for {} seconds",
+                self.idle_timeout.saturating_add(self.step).as_secs()
+            ),
+            ReadError::Link(error) => format!("connection lost: {error}"),
+            ReadError::Protocol(cause) => cause,
+        };
+        Failure {
+            output: login_output,
+            ..failure(FailedStep::Receipt, cause)
+        }
+    }
+}
+
+/// The failure of a script that never started. The login's output, `login_output`, is preferred to `cause`.
+pub(in crate::delivery) fn not_started(cause: String, login_output: Vec<String>) -> Failure {
+    let hint = login_hint(&login_output).map(str::to_owned);
+    let cause = relevant_line(&login_output).map_or(cause, Clone::clone);
+    Failure {
+        output: login_output,
+        hint,
+        ..failure(FailedStep::Start, cause)
+    }
+}
+
+/// The last line of a login's output, skipping sshd's harmless warning about a missing home directory.
+fn relevant_line(lines: &[String]) -> Option<&String> {
+    let is_relevant = |line: &&String| !line.starts_with("Could not chdir to home directory");
+    lines.iter().rev().find(is_relevant).or(lines.last())
+}
+
+fn step_of(step: &str) -> FailedStep {
+    match step {
+        "start" => FailedStep::Start,
+        "lock" => FailedStep::Lock,
+        "unpack" => FailedStep::Unpack,
+        "verify" => FailedStep::Verify,
+        "test" => FailedStep::Test,
+        "switch" => FailedStep::Switch,
+        "install" => FailedStep::Install,
+        "load" => FailedStep::Load,
+        "apply" => FailedStep::Apply,
+        "check" => FailedStep::Check,
+        "remove" => FailedStep::Remove,
+        _ => FailedStep::Receipt,
+    }
+}

@@ -1,0 +1,369 @@
+//! The protocol of a send.
+//!
+//! The script leaves the current release untouched until it has received and verified every file. So a disconnect
+//! during the transfer counts as a refusal. An earlier disconnect does too, unless the machine may already have this
+//! release, which it repairs without a transfer. Any other disconnect leaves the machine *uncertain*.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::time::{Duration, Instant};
+
+use super::message::{ArchiveKind, FinalStatus, Message};
+use super::prepared::PreparedSend;
+use super::reader::{MessageReader, ReadError};
+use super::tar::{StreamError, Tar};
+use crate::delivery::courier::{Progress, SendRequest};
+use crate::delivery::link::Link;
+use crate::delivery::receipt::{Applied, FailedStep, Failure, Outcome, failure};
+use crate::words::{ServiceName, Token};
+
+/// The slowest accepted transfer, in bytes per second.
+const MIN_TRANSFER_RATE: u64 = 16 * 1024;
+/// The number of output lines shown for a failed step, and again for its rollback.
+const MAX_LINES_PER_FAILURE: usize = 9;
+
+/// The results reported so far.
+#[derive(Default)]
+struct Received {
+    applied: Applied,
+    kept: BTreeSet<ServiceName>,
+    failures: Vec<Failure>,
+    fenced: Option<Option<String>>,
+    log: Vec<String>,
+}
+
+/// Performs a send over an open link.
+pub(in crate::delivery) fn send(
+    link: &mut dyn Link,
+    request: &SendRequest,
+    prepared: &PreparedSend,
+    timeout: Duration,
+    on_progress: &mut dyn FnMut(Progress),
+) -> Outcome {
+    let end = Instant::now() + prepared.steps + timeout.saturating_mul(4);
+    let idle_timeout = timeout.saturating_add(prepared.hashing());
+    let mut reader = MessageReader::new(
+        link,
+        &prepared.script,
+        idle_timeout,
+        end,
+        &request.secrets,
+        on_progress,
+    );
+    reader.wanted = Some(&request.bundle.manifest);
+    let mut received = Received::default();
+    // Whether the machine can make changes without requesting more files.
+    let mut may_act = request
+        .base
+        .as_deref()
+        .is_none_or(|base| base.digest() == request.bundle.digest);
+    let mut wants = Vec::new();
+    loop {
+        let message = match reader.next() {
+            Ok(message) => message,
+            Err(read_error) => {
+                let is_over = matches!(read_error, ReadError::Ended);
+                let failure = reader.read_failure(read_error);
+                let never_began = is_over && failure.step == FailedStep::Start;
+                return if may_act && !never_began {
+                    Outcome::Uncertain(failure)
+                } else {
+                    Outcome::Refused(failure)
+                };
+            }
+        };
+        match message {
+            Message::ArchiveKind(want) => {
+                if wants.contains(&want) || wants.contains(&ArchiveKind::All) {
+                    return protocol_failure(
+                        &mut reader,
+                        may_act,
+                        "the machine requested the same files twice",
+                    );
+                }
+                wants.push(want);
+                let tar = match want {
+                    ArchiveKind::Delta => &prepared.delta,
+                    ArchiveKind::All => &prepared.all,
+                };
+                match transfer(&mut reader, tar, timeout) {
+                    Ok(()) => {
+                        received.applied.bytes = received.applied.bytes.saturating_add(tar.content);
+                        received.applied.files = received.applied.files.saturating_add(tar.files);
+                        may_act = true;
+                    }
+                    Err(TransferError::Source(cause)) => {
+                        return Outcome::Refused(failure(FailedStep::Source, cause));
+                    }
+                    // The script may have reported why it stopped reading.
+                    Err(TransferError::Link { error, at_the_end }) => {
+                        let response = reader.next();
+                        return stopped(&mut reader, response, &error, at_the_end);
+                    }
+                }
+            }
+            Message::Repaired(line) => received.applied.mended.push(line),
+            Message::Note(line) => received.applied.notes.push(line),
+            Message::Loaded(name) => received.applied.loaded.push(name),
+            Message::Applied(name) => received.applied.applied.push(name),
+            Message::Removed(name) => received.applied.removed.push(name),
+            Message::Kept(name) => {
+                received.kept.insert(name);
+            }
+            Message::Fail {
+                step,
+                service,
+                cause,
+            } => {
+                let failure = reader.reported(&step, service, cause);
+                received.failures.push(failure);
+            }
+            Message::Fenced(held) => received.fenced = Some(held),
+            Message::Log(line) => received.log.push(line),
+            Message::End(ending) => {
+                return final_outcome(request, ending, received).unwrap_or_else(|| {
+                    protocol_failure(&mut reader, may_act, "the machine's result is inconsistent")
+                });
+            }
+            _ => {
+                return protocol_failure(
+                    &mut reader,
+                    may_act,
+                    "unexpected message from the machine",
+                );
+            }
+        }
+    }
+}
+
+fn protocol_failure(reader: &mut MessageReader<'_>, may_act: bool, cause: &str) -> Outcome {
+    let failure = reader.read_failure(ReadError::Protocol(cause.to_owned()));
+    if may_act {
+        Outcome::Uncertain(failure)
+    } else {
+        Outcome::Refused(failure)
+    }
+}
+
+enum TransferError {
+    /// A source file changed after it was composed, or is unreadable.
+    Source(String),
+    /// A write failed. On the last write the machine may still have every file, since tar does not need the trailer.
+    Link { error: io::Error, at_the_end: bool },
+}
+
+fn transfer(
+    reader: &mut MessageReader<'_>,
+    tar: &Tar,
+    timeout: Duration,
+) -> Result<(), TransferError> {
+    let seconds = tar.size / MIN_TRANSFER_RATE;
+    let begun = Instant::now();
+    let end = begun + timeout + Duration::from_secs(seconds);
+    let mut sent = 0_u64;
+    let (link, on_progress) = (&mut *reader.link, &mut *reader.on_progress);
+    let streamed = tar.stream(&mut |bytes| {
+        sent = sent.saturating_add(u64::try_from(bytes.len()).unwrap_or(0));
+        link.write(bytes, end.min(Instant::now() + timeout))?;
+        on_progress(Progress::Sent {
+            bytes: sent,
+            of: tar.size,
+        });
+        Ok(())
+    });
+    reader.end += begun.elapsed();
+    streamed.map_err(|error| match error {
+        StreamError::Source(cause) => TransferError::Source(cause),
+        StreamError::Link(error) => TransferError::Link {
+            error,
+            at_the_end: sent >= tar.size,
+        },
+    })
+}
+
+/// The outcome after a failed write. An incomplete transfer changes nothing on the machine.
+fn stopped(
+    reader: &mut MessageReader<'_>,
+    response: Result<Message, ReadError>,
+    error: &io::Error,
+    at_the_end: bool,
+) -> Outcome {
+    match response {
+        Ok(Message::Fail {
+            step,
+            service,
+            cause,
+        }) => Outcome::Refused(reader.reported(&step, service, cause)),
+        _ if at_the_end => Outcome::Uncertain(failure(
+            FailedStep::Receipt,
+            format!("connection lost at the end of the transfer: {error}"),
+        )),
+        _ => Outcome::Refused(Failure {
+            hint: Some("the machine is unchanged; push again".to_owned()),
+            ..failure(
+                FailedStep::Unpack,
+                format!("connection lost during the transfer: {error}"),
+            )
+        }),
+    }
+}
+
+fn final_outcome(
+    request: &SendRequest,
+    ending: FinalStatus,
+    received: Received,
+) -> Option<Outcome> {
+    let mut failures = received.failures.into_iter();
+    let (first, second) = (failures.next(), failures.next());
+    let manifest = &request.bundle.manifest;
+    let provides = |name: &ServiceName| {
+        manifest
+            .services
+            .get(name)
+            .is_some_and(|service| service.grants.is_some())
+    };
+    Some(match (ending, first) {
+        (FinalStatus::Applied, None) => Outcome::Applied(received.applied),
+        (FinalStatus::Refused, Some(failure)) => Outcome::Refused(failure),
+        (FinalStatus::RolledBack, Some(failure)) => {
+            if !received.kept.iter().all(provides) {
+                return None;
+            }
+            Outcome::RolledBack {
+                failure,
+                lists: received.kept,
+            }
+        }
+        (FinalStatus::RollBackFailed, Some(failure)) => Outcome::Uncertain(match second {
+            Some(rollback) => with_rollback(failure, rollback),
+            None => failure,
+        }),
+        (FinalStatus::Fenced, None) => {
+            let held = received.fenced?;
+            let mut log = received.log;
+            let token = held.as_deref().map(str::parse::<Token>);
+            if let (Some(Err(_)), Some(text)) = (&token, &held) {
+                log.push(format!("invalid token on the machine: {text}"));
+            }
+            Outcome::Fenced {
+                held: token.and_then(Result::ok),
+                log,
+            }
+        }
+        _ => return None,
+    })
+}
+
+/// Combines a failure with the failure of its rollback.
+fn with_rollback(mut failure: Failure, rollback: Failure) -> Failure {
+    let of = rollback
+        .service
+        .map(|s| format!("{s}: "))
+        .unwrap_or_default();
+    failure.cause = format!(
+        "{}; and the rollback failed: {of}{}",
+        failure.cause, rollback.cause
+    );
+    // The hint for `remove` is about unassigning a service, so it does not apply to rolling back a new one.
+    let rollback_hint = rollback
+        .hint
+        .filter(|_| rollback.step != FailedStep::Remove);
+    failure.hint = failure.hint.or(rollback_hint);
+    if !rollback.output.is_empty() {
+        let last = |lines: &[String]| lines.len().saturating_sub(MAX_LINES_PER_FAILURE);
+        failure.output.drain(..last(&failure.output));
+        failure.output.push("[rollback output:]".to_owned());
+        let rollback = rollback.output.iter().skip(last(&rollback.output));
+        failure.output.extend(rollback.cloned());
+    }
+    failure
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+    use std::sync::Arc;
+
+    use super::*;
+    use crate::compose::bundle::{Bundle, Content};
+    use crate::compose::manifest::{FileEntry, ServiceManifest};
+    use crate::compose::sample::{Sample, bound};
+    use crate::delivery::protocol::plan::Plan;
+    use crate::delivery::redact::Secrets;
+    use crate::words::{Digest, ReleasePath};
+
+    /// A link that disconnects after a number of writes.
+    struct Takes(usize);
+
+    impl Link for Takes {
+        fn read(&mut self, _: &mut [u8], _: Instant) -> io::Result<usize> {
+            Ok(0)
+        }
+        fn stderr(&self) -> &[u8] {
+            &[]
+        }
+        fn write(&mut self, _: &[u8], _: Instant) -> io::Result<()> {
+            self.0 = self.0.checked_sub(1).ok_or(io::ErrorKind::BrokenPipe)?;
+            Ok(())
+        }
+        fn exit_status(&mut self, _: Instant) -> Option<String> {
+            None
+        }
+    }
+
+    /// One file of 100,000 bytes, which takes several writes.
+    fn tar() -> Tar {
+        let bytes = vec![b'x'; 100_000];
+        let sha256 = Digest::of(&bytes);
+        let file = FileEntry {
+            path: ReleasePath::new("services/web/a").unwrap(),
+            mode: 0o644,
+            owner: None,
+            sha256,
+            size: 100_000,
+            install: None,
+        };
+        let web = ServiceManifest {
+            files: vec![file].into(),
+            ..bound("broker:1@m0")
+        };
+        let sample = Sample::of(&[]).sent("m0", vec![("web", web)]);
+        let manifest = Arc::clone(&sample.fleet["m0"].sent.as_ref().unwrap().manifest);
+        let bundle = Bundle {
+            digest: manifest.digest(),
+            contents: BTreeMap::from([(sha256, Content::Bytes(Arc::new(bytes.into())))]),
+            manifest,
+            goes_on: BTreeSet::new(),
+            shut_out: BTreeSet::new(),
+            said_gone: BTreeSet::new(),
+            former_roots: BTreeSet::new(),
+        };
+        let plan = Plan::of(&bundle.manifest).unwrap();
+        Tar::lay_out(&bundle, &plan, None, "new").unwrap()
+    }
+
+    #[test]
+    fn a_break_is_certain_to_change_nothing_but_for_one_at_the_end_of_the_files() {
+        let tar = tar();
+        let minute = Duration::from_secs(60);
+        let mut clone_socket = Vec::new();
+        for pieces in 0.. {
+            let (mut link, secrets) = (Takes(pieces), Secrets::default());
+            let mut on_progress = |_| {};
+            let end = Instant::now() + minute;
+            let mut reader =
+                MessageReader::new(&mut link, "", minute, end, &secrets, &mut on_progress);
+            let Err(cut) = transfer(&mut reader, &tar, minute) else {
+                break;
+            };
+            let TransferError::Link { error, at_the_end } = cut else {
+                panic!("no source was changed");
+            };
+            let outcome = stopped(&mut reader, Err(ReadError::Ended), &error, at_the_end);
+            clone_socket.push(matches!(outcome, Outcome::Refused(_)));
+        }
+        let last = clone_socket.pop();
+        assert_eq!(last, Some(false));
+        assert!(clone_socket.len() > 1 && clone_socket.iter().all(|refused| *refused));
+    }
+}
