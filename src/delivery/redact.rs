@@ -261,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn base64_and_hex_are_redacted_at_any_offset() {
+    fn one_in_base64_or_in_digits_is_taken_out_wherever_it_stands_in_that() {
         use base64::{Engine as _, engine::general_purpose::STANDARD};
         for secret in [MINTED_ONE, "hunter2 and more"] {
             for around in ["", "u:", "us:", "usr:"] {

@@ -256,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn oversized_or_truncated_output_fails() {
+    fn who_says_too_much_or_too_little_is_a_failure() {
         let step = |bytes: &[u8], most| received(bytes, 512, most).unwrap_err().step;
         assert_eq!(step(b"", 10), FailedStep::Start);
         assert_eq!(step(b"sh: not here\n", 10), FailedStep::Start);

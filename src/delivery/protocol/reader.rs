@@ -239,7 +239,7 @@ impl<'a> MessageReader<'a> {
     }
 }
 
-/// The failure of a script that never started. The login's output, `login_output`, is preferred to `cause`.
+/// The failure of a script that never started. `login_output` is preferred to `cause`.
 pub(in crate::delivery) fn not_started(cause: String, login_output: Vec<String>) -> Failure {
     let hint = login_hint(&login_output).map(str::to_owned);
     let cause = relevant_line(&login_output).map_or(cause, Clone::clone);
