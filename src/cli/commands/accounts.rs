@@ -1,36 +1,30 @@
-//! `grid issue`, `grid revoke`, `grid rotate`: the operator's acts on accounts. Each is one transaction; the next
-//! push carries it to the machines.
+//! `grid issue`, `grid revoke` and `grid rotate`. Each is one store transaction, which the next push deploys.
 
-pub(super) mod naming;
-
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use clap::Args;
 
-use self::naming::{choose, is_consumer, is_provider, may_exist};
-use super::change::tell;
-use crate::cli::context::{Context, Writing};
+use super::change::commit;
+use crate::cli::context::Context;
 use crate::cli::exit::CommandError;
-use crate::cli::phrases;
+use crate::cli::phrases::{some_of, typed_issue};
 use crate::cli::view::{Changed, ConsumerIs};
-use crate::compose::uses::Uses;
 use crate::mesh::Mesh;
-use crate::provision::{Issued, ProvisionError, ProvisionId, Provisions};
-use crate::store::{Change, State, Store as _, SystemChance};
+use crate::ops::accounts::{self, select::AccountError};
+use crate::provision::{Issued, ProvisionError, ProvisionId};
 
 /// Arguments of `grid issue`.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  \
         grid issue broker/billing              an account before the first push, or a new one after a revocation\n  \
-        grid issue broker/report --outside     for a consumer that no machine of this mesh runs\n\n\
-        A first push mints what it needs by itself. The account is on disk when this command ends; the next push tells the \
-        provider. An account that no service of the mesh is declared to need stands by hand: until `grid revoke` closes it.")]
+        grid issue broker/report --outside     for a consumer outside the mesh\n\n\
+        A push mints the accounts it needs automatically. This command saves the account in the store, and the next push \
+        creates it on the provider. An account that no declared service needs stays active until `grid revoke`.")]
 pub struct IssueArguments {
     /// Accounts: PROVIDER/CONSUMER, or a pattern like 'broker/*'
     #[arg(required = true, value_name = "PROVIDER/CONSUMER")]
     accounts: Vec<String>,
-    /// The consumer is outside of this mesh, so the declaration does not know it
+    /// Issue the account for a consumer that is not in the declaration
     #[arg(long)]
     outside: bool,
 }
@@ -40,8 +34,8 @@ pub struct IssueArguments {
 #[command(after_help = "Examples:\n  \
         grid revoke broker/billing\n  \
         grid revoke '*/billing'                all accounts of one consumer\n\n\
-        The next push closes the account at the provider and does not start the consumer again, until `grid issue` gives it a new one. \
-        Data is never deleted.")]
+        The next push closes the account on the provider. The consumer is not started again until `grid issue` gives it \
+        a new account. Data is never deleted.")]
 pub struct RevokeArguments {
     /// Accounts: PROVIDER/CONSUMER, or a pattern like 'broker/*'
     #[arg(required = true, value_name = "PROVIDER/CONSUMER")]
@@ -54,13 +48,13 @@ pub struct RevokeArguments {
     override_usage = "grid rotate [OPTIONS] <PROVIDER/CONSUMER>...\n       grid rotate [OPTIONS] --all\n       grid rotate [OPTIONS] --site <NODE>\n       grid rotate [OPTIONS] --ca"
 )]
 #[command(after_help = "Examples:\n  \
-        grid rotate broker/billing             a new secret, without one refused login\n  \
+        grid rotate broker/billing             a new secret, with no failed logins\n  \
         grid rotate 'broker/*' '*/report'      all accounts on one provider, and all of one consumer\n  \
-        grid rotate broker/billing --cut       the old one is closed at once\n  \
-        grid rotate --site atlas               a site's identity: its peers admit the new one before it has it\n\n\
-        Mints a further generation. With the next push, the provider admits it beside the old one, then the consumer gets it, and then \
-        the old one goes. With --cut the old one goes first. Nobody acknowledges an account for somebody outside the mesh: its old secret \
-        goes with the next push.")]
+        grid rotate broker/billing --cut       invalidate the old secret first\n  \
+        grid rotate --site atlas               a site's identity; its peers are updated first\n\n\
+        Mints a new generation. The next push adds it on the provider, switches the consumer to it, and then removes the \
+        old one. With --cut the old one is removed first. A consumer outside the mesh cannot acknowledge the switch, so \
+        the next push always removes its old secret.")]
 pub struct RotateArguments {
     /// Accounts: PROVIDER/CONSUMER, or a pattern like 'broker/*'
     #[arg(
@@ -69,37 +63,30 @@ pub struct RotateArguments {
         value_name = "PROVIDER/CONSUMER"
     )]
     accounts: Vec<String>,
-    /// All accounts that are not revoked
+    /// Rotate all accounts that are not revoked
     #[arg(long)]
     all: bool,
-    /// Close the older generations at once, before the consumer has the new one
+    /// Close older generations before the consumer has the new one
     #[arg(long)]
     cut: bool,
-    /// The identity of a site, and not an account: a machine or @TAG
+    /// Rotate a site's identity: a machine name or @TAG
     #[arg(long, value_name = "NODE", conflicts_with_all = ["all", "cut", "ca"])]
     site: Vec<String>,
-    /// The mesh's certificate authority, and not an account
+    /// Rotate the mesh's certificate authority
     #[arg(long, conflicts_with_all = ["all", "cut"])]
     ca: bool,
 }
 
 pub(super) fn issue(context: &mut Context, arguments: &IssueArguments) -> crate::cli::Result {
     let mut writing = context.writing("issue", Duration::ZERO)?;
-    let mesh = &writing.loaded.mesh;
-    let known = existing(&writing.state.provisions);
-    let ids = choose(
-        &arguments.accounts,
-        &issuable(mesh, &writing.state.provisions),
-        |id| may_be_issued(mesh, &known, id, arguments.outside),
-    )?;
-    let era = writing.state.era;
+    let (mesh, state) = (&writing.loaded.mesh, &mut writing.state);
+    let outcomes = accounts::issue(mesh, state, &arguments.accounts, arguments.outside)
+        .map_err(|error| issue_error(mesh, error))?;
+    let changes = accounts::changes(state, outcomes.iter().map(|(id, _)| id));
     let mut changed = Vec::new();
-    for id in &ids {
-        let provisions = &mut writing.state.provisions;
-        let issued = provisions.issue(mesh, id, era, &mut SystemChance);
-        let newest = writing.state.provisions.get(&id.provider, &id.consumer);
-        let generation = newest.map_or(0, |provision| provision.newest().generation.number);
-        let (provider, consumer) = (id.provider.clone(), id.consumer.clone());
+    for (id, issued) in outcomes {
+        let generation = accounts::generation(state, &id);
+        let ProvisionId { provider, consumer } = id;
         changed.push(match issued {
             Issued::Minted => Changed::Minted {
                 by_hand: !mesh.declares(&provider, &consumer),
@@ -119,27 +106,22 @@ pub(super) fn issue(context: &mut Context, arguments: &IssueArguments) -> crate:
             },
         });
     }
-    finish(context, writing, ids, changed)
+    commit(context, writing, changes, changed)
 }
 
 pub(super) fn revoke(context: &mut Context, arguments: &RevokeArguments) -> crate::cli::Result {
     let mut writing = context.writing("revoke", Duration::ZERO)?;
-    let known = existing(&writing.state.provisions);
-    let mesh = &writing.loaded.mesh;
-    let ids = choose(&arguments.accounts, &known, |id| {
-        may_exist(mesh, &known, id)
-    })?;
+    let (mesh, state) = (&writing.loaded.mesh, &mut writing.state);
+    let outcomes = accounts::revoke(mesh, state, &arguments.accounts)
+        .map_err(|error| usage_error(mesh, error))?;
+    let changes = accounts::changes(state, outcomes.iter().map(|(id, _)| id));
     let mut changed = Vec::new();
-    for id in &ids {
-        let provision = writing.state.provisions.get(&id.provider, &id.consumer);
-        let was_revoked = provision.is_some_and(|provision| provision.is_revoked());
-        let revoked = writing.state.provisions.revoke(id);
-        revoked.map_err(|error| refused(mesh, error))?;
+    for (id, was_revoked) in outcomes {
         if was_revoked {
             changed.push(Changed::AlreadyRevoked {
                 provider: id.provider.clone(),
                 consumer: id.consumer.clone(),
-                again: phrases::typed_issue(mesh, id),
+                again: typed_issue(mesh, &id),
             });
             continue;
         }
@@ -154,7 +136,7 @@ pub(super) fn revoke(context: &mut Context, arguments: &RevokeArguments) -> crat
             consumer_is,
         });
     }
-    finish(context, writing, ids, changed)
+    commit(context, writing, changes, changed)
 }
 
 pub(super) fn rotate(context: &mut Context, arguments: &RotateArguments) -> crate::cli::Result {
@@ -165,149 +147,70 @@ pub(super) fn rotate(context: &mut Context, arguments: &RotateArguments) -> crat
         return super::identities::rotate_sites(context, &arguments.site);
     }
     let mut writing = context.writing("rotate", Duration::ZERO)?;
-    let known = existing(&writing.state.provisions);
-    let mesh = &writing.loaded.mesh;
-    let mut ids = if arguments.all {
-        known
-    } else {
-        choose(&arguments.accounts, &known, |id| {
-            may_exist(mesh, &known, id)
-        })?
+    let (mesh, state) = (&writing.loaded.mesh, &mut writing.state);
+    // clap allows an empty account list here only with --all.
+    let outcomes = accounts::rotate(mesh, state, &arguments.accounts, arguments.cut)
+        .map_err(|error| usage_error(mesh, error))?;
+    let changes = accounts::changes(state, outcomes.iter().map(|(id, _)| id));
+    let rotated = |(id, unused): (ProvisionId, bool)| Changed::Rotated {
+        generation: accounts::generation(state, &id),
+        provider: id.provider,
+        consumer: id.consumer,
+        cut: arguments.cut,
+        unused,
     };
-    if arguments.all
-        || arguments
-            .accounts
-            .iter()
-            .any(|pattern| pattern.contains('*'))
-    {
-        // A pattern means those that can be rotated; one that is named and revoked is refused below.
-        ids.retain(|id| {
-            let provision = writing.state.provisions.get(&id.provider, &id.consumer);
-            arguments.accounts.contains(&id.to_string())
-                || provision.is_some_and(|provision| !provision.is_revoked())
-        });
-    }
-    let era = writing.state.era;
-    let unused = unused(&writing.state, &ids);
-    let mut changed = Vec::new();
-    for id in &ids {
-        let provisions = &mut writing.state.provisions;
-        let rotated = provisions.rotate(id, arguments.cut, era, &mut SystemChance);
-        let generation = rotated.map_err(|error| refused(mesh, error))?;
-        changed.push(Changed::Rotated {
-            provider: id.provider.clone(),
-            consumer: id.consumer.clone(),
-            generation: generation.number,
-            cut: arguments.cut,
-            unused: unused.contains(id),
-        });
-    }
-    finish(context, writing, ids, changed)
+    let changed = outcomes.into_iter().map(rotated).collect();
+    commit(context, writing, changes, changed)
 }
 
-/// Those of these accounts that were issued by hand, and that no machine uses.
-fn unused(state: &State, ids: &BTreeSet<ProvisionId>) -> BTreeSet<ProvisionId> {
-    let uses = Uses::of(&state.fleet);
-    let is_unused = |id: &&ProvisionId| {
-        let provision = state.provisions.get(&id.provider, &id.consumer);
-        let mut used = uses.accounts(&id.provider, &id.consumer);
-        provision.is_some_and(|provision| provision.by_hand) && used.next().is_none()
-    };
-    ids.iter().filter(is_unused).cloned().collect()
-}
-
-/// What cannot be done to an account, and what to type instead.
-fn refused(mesh: &Mesh, error: ProvisionError) -> CommandError {
-    let hint = match &error {
-        ProvisionError::Absent(id) if mesh.declares(&id.provider, &id.consumer) => {
-            format!("`grid issue {id}` gives it one, or the next push does")
-        }
-        ProvisionError::Absent(id) => {
-            format!("`{}` gives it one", phrases::typed_issue(mesh, id))
-        }
-        ProvisionError::Revoked(id) => {
-            let typed = phrases::typed_issue(mesh, id);
-            format!("`{typed}` gives it a new generation")
-        }
-    };
-    CommandError::usage(error).hint(hint)
-}
-
-fn finish(
-    context: &mut Context,
-    mut writing: Writing,
-    ids: BTreeSet<ProvisionId>,
-    changed: Vec<Changed>,
-) -> crate::cli::Result {
-    let changes = ids
-        .into_iter()
-        .filter_map(|id| {
-            let provision = writing.state.provisions.get(&id.provider, &id.consumer)?;
-            Some(Change::Provision(id.clone(), provision.clone()))
-        })
-        .collect();
-    context.commit(&mut writing, changes, [])?;
-    let state = writing.store.load()?;
-    tell(
-        context,
-        &writing.folder,
-        &writing.loaded.mesh,
-        &state,
-        changed,
-    )
-}
-
-pub(super) fn existing(provisions: &Provisions) -> BTreeSet<ProvisionId> {
-    provisions.iter().map(|(id, _)| id).collect()
-}
-
-/// What a pattern of `issue` may mean: every declared consumption, and every account that there is.
-fn issuable(mesh: &Mesh, provisions: &Provisions) -> BTreeSet<ProvisionId> {
-    let declared = mesh.services.values().flat_map(|service| {
-        service.consumes.keys().map(|provider| ProvisionId {
-            provider: provider.clone(),
-            consumer: service.name.clone(),
-        })
-    });
-    declared.chain(existing(provisions)).collect()
-}
-
-/// Refuses an account that nobody could have meant: a service of the mesh is given only what it is declared to consume, or had
-/// before.
-fn may_be_issued(
-    mesh: &Mesh,
-    known: &BTreeSet<ProvisionId>,
-    id: &ProvisionId,
-    outside: bool,
-) -> Result<(), CommandError> {
-    is_provider(mesh, &BTreeSet::new(), id)?;
-    if outside && mesh.declares(&id.provider, &id.consumer) {
-        let consumer = &id.consumer;
-        return Err(CommandError::usage(format!(
-            "{consumer} is a service of this mesh, which is given its account on {} where it is assigned",
-            id.provider
-        ))
-        .hint(format!(
-            "`grid assign {consumer} NODE` puts it on a machine; for somebody outside take a name that no service has"
-        )));
-    }
-    if outside {
-        return Ok(());
-    }
-    is_consumer(mesh, &BTreeSet::new(), id).map_err(|error| {
-        error.hint(format!(
+fn issue_error(mesh: &Mesh, error: AccountError) -> CommandError {
+    CommandError::usage(&error).hint(match error {
+        AccountError::UnknownConsumer(id, _) => format!(
             "`grid issue {id} --outside` issues an account for a consumer outside the mesh"
-        ))
-    })?;
-    if mesh.declares(&id.provider, &id.consumer) || known.contains(id) {
-        return Ok(());
-    }
-    let (provider, consumer) = (&id.provider, &id.consumer);
-    Err(CommandError::usage(format!(
-        "{consumer} does not consume {provider}, so no account on it would be delivered to {consumer}"
-    ))
-    .hint(format!(
-        "add {provider} to `consumes` of {consumer}, and the next push gives it one; `grid issue {id} --outside` issues one that is handed over \
-         by hand"
-    )))
+        ),
+        AccountError::NotConsumed(id) => format!(
+            "add {} to `consumes` of {}, or run `grid issue {id} --outside` and deliver the secret yourself",
+            id.provider, id.consumer
+        ),
+        AccountError::NotOutside(id) => format!(
+            "`grid assign {} NODE` mints its account; for an outside consumer, choose an unused name",
+            id.consumer
+        ),
+        _ => return usage_error(mesh, error),
+    })
+}
+
+pub(super) fn usage_error(mesh: &Mesh, error: AccountError) -> CommandError {
+    const LIST_HINT: &str = "`grid provisions` lists the existing accounts";
+    let usage = CommandError::usage(&error);
+    let hint = match error {
+        AccountError::Syntax(name, known) => {
+            let on = known.iter().filter(|id| id.provider.as_str() == name);
+            let of = known.iter().filter(|id| id.consumer.as_str() == name);
+            let hint = |pattern, ids: Vec<_>| {
+                (!ids.is_empty()).then(|| format!("`'{pattern}'` matches {}", some_of(ids)))
+            };
+            let on = hint(format!("{name}/*"), on.collect());
+            let of = hint(format!("*/{name}"), of.collect());
+            if on.is_some() || of.is_some() {
+                return on.into_iter().chain(of).fold(usage, CommandError::hint);
+            }
+            LIST_HINT.to_owned()
+        }
+        AccountError::UnknownProvider(_, None, all) if !all.is_empty() => {
+            format!("the providers of this mesh: {}", some_of(all))
+        }
+        AccountError::UnknownProvider(..) => return usage,
+        AccountError::Provision(ProvisionError::Absent(id)) => {
+            match mesh.declares(&id.provider, &id.consumer) {
+                true => format!("`grid issue {id}` or the next push creates the account"),
+                false => format!("`{}` creates the account", typed_issue(mesh, &id)),
+            }
+        }
+        AccountError::Provision(ProvisionError::Revoked(id)) => {
+            format!("`{}` gives it a new generation", typed_issue(mesh, &id))
+        }
+        _ => LIST_HINT.to_owned(),
+    };
+    usage.hint(hint)
 }

@@ -1,41 +1,54 @@
-//! The end that all commands share that change the declaration or the store: what was changed, who is behind now,
-//! and that the next push carries it.
+//! Shared output of commands that edit the declaration or store: the changes, the machines now behind, and next steps.
 
-mod assigned;
+use std::collections::{BTreeMap, BTreeSet};
 
-use std::collections::BTreeSet;
+use camino::Utf8Path;
 
-use super::kept;
-use super::renamed::{self, sent_as};
-use crate::cli::context::Context;
+use super::{kept, renamed};
+use crate::cli::context::{Context, Writing};
 use crate::cli::exit::{CommandError, Exit};
 use crate::cli::phrases::{self, list};
 use crate::cli::ui::Line;
 use crate::cli::view::{ChangeView, Changed};
+use crate::compose::services::revoked_accounts;
 use crate::compose::{Composer, World};
 use crate::mesh::Mesh;
+use crate::ops::push::previous_name;
 use crate::provision::ProvisionId;
 use crate::push::{Reason, Survey, survey, to_be_shut_out};
-use crate::store::State;
+use crate::store::{Change, State, Store as _};
 use crate::words::{NodeName, ServiceName};
-use camino::Utf8Path;
 
-/// Tells what was changed, and who is behind now.
-pub(super) fn tell(
+/// Commits `changes` with a journal entry, then reports them.
+pub(super) fn commit(
     context: &mut Context,
-    folder: &Utf8Path,
+    mut writing: Writing,
+    changes: Vec<Change>,
+    changed: Vec<Changed>,
+) -> crate::cli::Result {
+    context.commit(&mut writing, changes, [])?;
+    let state = writing.store.load()?;
+    let mesh = &writing.loaded.mesh;
+    report(context, &writing.folder, mesh, &state, changed)
+}
+
+/// Prints the changes and the machines that are now behind.
+pub(super) fn report(
+    context: &mut Context,
+    directory: &Utf8Path,
     mesh: &Mesh,
     state: &State,
     changed: Vec<Changed>,
 ) -> crate::cli::Result {
-    let sources = context.sources(folder, mesh, &mesh.recipients);
-    let survey = survey(&Composer::new(mesh, sources), &state.world(mesh));
+    let sources = context.sources(directory, mesh, &mesh.recipients);
+    let world = state.world(mesh);
+    let survey = survey(&Composer::new(mesh, sources), &world);
     let (behind, mut held) = behind(context, mesh, &survey);
     held.extend(changed.iter().filter_map(|changed| match changed {
         Changed::Held { node, .. } => Some(node.clone()),
         _ => None,
     }));
-    let lives: BTreeSet<NodeName> = changed
+    let forgotten: BTreeSet<NodeName> = changed
         .iter()
         .filter_map(|changed| match changed {
             Changed::Forgotten {
@@ -46,25 +59,24 @@ pub(super) fn tell(
             _ => None,
         })
         .collect();
-    let kept = kept_still(mesh, &survey, &changed);
-    let shut_out = cut_on_hold(context, &state.world(mesh), &changed);
-    let revoked = assigned::revoked(&state.world(mesh), &changed);
-    let moved = assigned::moved_from_outsiders(&state.world(mesh), &changed);
-    let comes = assigned::comes(&survey, &changed, &behind);
-    let unsettled = survey.iter().filter(|(node, stands)| {
-        behind.contains(*node) && stands.reasons.contains(&Reason::Uncertain)
+    let mut hints = kept_hints(mesh, &survey, &changed);
+    hints.extend(cut_hints(context, &world, &changed));
+    hints.extend(revoked_hints(&world, &changed));
+    hints.extend(moved_provider_hints(&world, &changed));
+    let comes = deferred(&survey, &changed, &behind);
+    let uncertain = survey.iter().filter(|(node, summary)| {
+        behind.contains(*node) && summary.reasons.contains(&Reason::Uncertain)
     });
-    let unsettled: Vec<String> = unsettled.map(|(node, _)| node.to_string()).collect();
+    let uncertain: Vec<String> = uncertain.map(|(node, _)| node.to_string()).collect();
     let view = ChangeView {
         changed,
         behind,
         comes,
     };
-    let exit = match sent_as(mesh, &state.fleet) {
+    let exit = match previous_name(mesh, &state.fleet) {
         Some((old, nodes)) if !view.behind.is_empty() && !context.ui.json => {
             show(context, &view)?;
-            let said = renamed::told(mesh, old, &nodes);
-            let note = Line::note(said);
+            let note = Line::note(renamed::warning(mesh, old, &nodes));
             context.ui.note(&note);
             for hint in renamed::hints(old) {
                 context.ui.hint(&hint);
@@ -74,23 +86,23 @@ pub(super) fn tell(
         _ => finish(context, view)?,
     };
     if !context.ui.json {
-        if !unsettled.is_empty() && lives.is_empty() {
+        if !uncertain.is_empty() && forgotten.is_empty() {
             context.ui.hint(&format!(
-                "`grid status {}` says what the last push found on {}, which may have to be mended first",
-                unsettled.join(" "),
-                list(&unsettled)
+                "`grid status {}` shows the last failure on {}, which may need fixing first",
+                uncertain.join(" "),
+                list(&uncertain)
             ));
         }
-        for hint in kept.iter().chain(&shut_out).chain(&revoked).chain(&moved) {
+        for hint in &hints {
             context.ui.hint(hint);
         }
-        if !lives.is_empty() {
-            let typed: Vec<&str> = lives.iter().map(NodeName::as_str).collect();
+        if !forgotten.is_empty() {
+            let arguments: Vec<&str> = forgotten.iter().map(NodeName::as_str).collect();
             context.ui.hint(&format!(
-                "to forget is for a machine that is gone, and the next push takes {} for new. One that lives and holds what it was sent is \
-                 fenced (exit 8), until `grid push {} --take-over` replaces that",
-                list(&lives),
-                typed.join(" ")
+                "the next push treats {} as new; a machine that still has its release is fenced (exit 8) until \
+                 `grid push {} --take-over`",
+                list(&forgotten),
+                arguments.join(" ")
             ));
         }
         let only = match (held.first(), held.len()) {
@@ -106,13 +118,13 @@ pub(super) fn tell(
             .collect();
         let ends = match until.first() {
             Some(Some(day)) if until.len() == 1 => {
-                format!("until {day}, when the hold ends by itself, or until")
+                format!("until {day} or")
             }
             _ => "until".to_owned(),
         };
         if !held.is_empty() {
             context.ui.hint(&format!(
-                "nothing goes to {} {ends} `grid unhold {only}`; the hold stands in the declaration: commit it, so that others heed it",
+                "pushes skip {} {ends} `grid unhold {only}`; commit the declaration to share the hold",
                 list(&held)
             ));
         }
@@ -120,8 +132,8 @@ pub(super) fn tell(
     Ok(exit)
 }
 
-/// What is said of machines on hold that have a secret which was just cut.
-fn cut_on_hold(context: &Context, world: &World<'_>, changed: &[Changed]) -> Vec<String> {
+/// Hints for machines on hold whose secret was just rotated with `--cut`.
+fn cut_hints(context: &Context, world: &World<'_>, changed: &[Changed]) -> Vec<String> {
     let is_cut = |id: &ProvisionId| {
         changed.iter().any(|changed| {
             matches!(changed, Changed::Rotated { provider, consumer, cut: true, .. }
@@ -133,29 +145,34 @@ fn cut_on_hold(context: &Context, world: &World<'_>, changed: &[Changed]) -> Vec
         ids.retain(&is_cut);
         (node, ids)
     });
-    let told = cut.filter(|(_, ids)| !ids.is_empty());
-    told.map(|(node, ids)| {
-        let (what, ends) = (phrases::to_be_shut_out(&ids), phrases::ends_shut_out(&node));
-        format!("{node} is on hold: {what}. {ends}")
-    })
-    .collect()
+    cut.filter(|(_, ids)| !ids.is_empty())
+        .map(|(node, ids)| {
+            let (effect, fix) = (phrases::to_be_shut_out(&ids), phrases::ends_shut_out(&node));
+            format!("{node} is on hold: {effect}. {fix}")
+        })
+        .collect()
 }
 
-/// What is said of services that were taken from their machines and stay on some, since others use them.
-fn kept_still(mesh: &Mesh, survey: &Survey, changed: &[Changed]) -> Vec<String> {
-    let taken = changed.iter().filter_map(|changed| match changed {
+/// Hints for services that were just unassigned but are still in use.
+fn kept_hints(mesh: &Mesh, survey: &Survey, changed: &[Changed]) -> Vec<String> {
+    let unassigned = changed.iter().filter_map(|changed| match changed {
         Changed::Unassigned { service, .. } => Some(service),
         _ => None,
     });
-    let taken: BTreeSet<&ServiceName> = taken.collect();
+    let unassigned: BTreeSet<&ServiceName> = unassigned.collect();
     let hints = survey
         .iter()
-        .filter(|(_, stands)| stands.keeps.keys().any(|service| taken.contains(service)))
-        .map(|(node, stands)| (node, &stands.keeps));
+        .filter(|(_, summary)| {
+            summary
+                .keeps
+                .keys()
+                .any(|service| unassigned.contains(service))
+        })
+        .map(|(node, summary)| (node, &summary.keeps));
     kept::hints(mesh, hints)
 }
 
-/// The same where it is known who is behind.
+/// Prints `view` as JSON, or as text with a hint to push.
 pub(super) fn finish(context: &mut Context, view: ChangeView) -> crate::cli::Result {
     if context.ui.json {
         context.ui.json(&view, false)?;
@@ -165,7 +182,7 @@ pub(super) fn finish(context: &mut Context, view: ChangeView) -> crate::cli::Res
     if !view.behind.is_empty() {
         context.ui.hint(match view.is_no_change() {
             true => "`grid push --behind` sends to every machine that is behind",
-            false => "the next push carries it: `grid push --behind`",
+            false => "deploy the change with `grid push --behind`",
         });
     }
     Ok(Exit::Done)
@@ -178,19 +195,17 @@ fn show(context: &mut Context, view: &ChangeView) -> Result<(), CommandError> {
             true => "nothing was changed; behind as before",
             false => "behind now",
         };
-        let comes = view.comes.iter();
-        let comes = comes.map(|(node, services)| {
-            let come = if services.len() == 1 { "comes" } else { "come" };
-            format!("; {} {come} to {node} after that", list(services))
-        });
-        let comes: String = comes.collect();
-        lines.push(Line::of(format!("{since}: {}{comes}", list(&view.behind))));
+        let mut text = format!("{since}: {}", list(&view.behind));
+        for (node, services) in &view.comes {
+            text.push_str(&format!("; {} will then start on {node}", list(services)));
+        }
+        lines.push(Line::of(text));
     }
     context.ui.results(&lines)?;
     Ok(())
 }
 
-/// Every machine that is behind: those that are not on hold, and those that are.
+/// The machines that are behind, as `(not on hold, on hold)`.
 fn behind(
     context: &Context,
     mesh: &Mesh,
@@ -202,15 +217,76 @@ fn behind(
     };
     survey
         .iter()
-        .filter(|(_, stands)| stands.is_behind())
+        .filter(|(_, summary)| summary.is_behind())
         .map(|(node, _)| node.clone())
         .partition(|node| !is_on_hold(node))
 }
 
-/// A name as it was typed.
+/// Parses a name from the command line.
 pub(super) fn name<N>(
     text: &str,
     parse: impl Fn(&str) -> Result<N, crate::words::NameError>,
 ) -> Result<N, CommandError> {
-    parse(text).map_err(|wrong| CommandError::usage(format!("{text:?} is no name: {wrong}")))
+    parse(text).map_err(|error| CommandError::usage(format!("invalid name {text:?}: {error}")))
+}
+
+fn assigned(changed: &[Changed]) -> impl Iterator<Item = (&ServiceName, &BTreeSet<NodeName>)> {
+    changed.iter().filter_map(|changed| match changed {
+        Changed::Assigned { service, nodes, .. } => Some((service, nodes)),
+        _ => None,
+    })
+}
+
+/// Newly assigned services on machines that are not `behind` yet, because the service waits for a grant or for
+/// removal from its previous machine.
+fn deferred(
+    survey: &Survey,
+    changed: &[Changed],
+    behind: &BTreeSet<NodeName>,
+) -> BTreeMap<NodeName, BTreeSet<ServiceName>> {
+    let mut deferred: BTreeMap<NodeName, BTreeSet<ServiceName>> = BTreeMap::new();
+    for (service, nodes) in assigned(changed) {
+        for node in nodes.difference(behind) {
+            let summary = survey.get(node);
+            if summary.is_some_and(|summary| summary.waits.contains_key(service)) {
+                deferred
+                    .entry(node.clone())
+                    .or_default()
+                    .insert(service.clone());
+            }
+        }
+    }
+    deferred
+}
+
+/// Hints for newly assigned services that have a revoked account.
+fn revoked_hints(world: &World<'_>, changed: &[Changed]) -> Vec<String> {
+    let services = assigned(changed).filter_map(|(name, _)| world.mesh.services.get(name));
+    let accounts = services.flat_map(|service| revoked_accounts(world, service));
+    let hints = accounts.map(|id| {
+        let again = phrases::issue_again(&id);
+        format!("{} will not start: {id} was revoked. {again}", id.consumer)
+    });
+    hints.collect()
+}
+
+/// Hints for moved providers with consumers outside the mesh, which must be given the new address manually.
+fn moved_provider_hints(world: &World<'_>, changed: &[Changed]) -> Vec<String> {
+    let moved = changed.iter().filter_map(|changed| match changed {
+        Changed::Assigned {
+            service,
+            taken_from,
+            ..
+        } if !taken_from.is_empty() => Some(service),
+        _ => None,
+    });
+    let accounts = moved.flat_map(|provider| {
+        let all = world.provisions.of(provider);
+        let by_hand = all.filter(|(_, provision)| provision.by_hand && !provision.is_revoked());
+        by_hand.map(move |(consumer, _)| format!("{provider}/{consumer}"))
+    });
+    let hints = accounts.map(|id| {
+        format!("{id} is used outside the mesh: `grid provisions {id} --show-secrets` shows its new address")
+    });
+    hints.collect()
 }

@@ -1,118 +1,60 @@
-//! `grid forget`: a machine, or a service on it, is taken as gone. It stands in for the acknowledgement that will
-//! never come.
-
-mod found;
+//! `grid forget`.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use camino::Utf8Path;
 use clap::Args;
 
-use self::found::find;
-use super::change::{name, tell};
+use super::change::{name, report};
 use crate::cli::context::Context;
 use crate::cli::exit::CommandError;
-use crate::cli::phrases::list;
+use crate::cli::phrases::{list, some_of};
 use crate::cli::view::Changed;
 use crate::compose::sent::Machine;
 use crate::mesh::Mesh;
-use crate::store::{Change, Store as _, Touch, Touched};
-use crate::words::{NodeName, ServiceName};
+use crate::ops::forget::{Scope, forgettable};
+use crate::store::{State, Store as _};
+use crate::words::{NodeName, ServiceName, nearest};
 
 /// Arguments of `grid forget`.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  \
-        grid forget eridanus --yes                  a machine that burnt down\n  \
-        grid forget eridanus --service billing      what moved off it may start elsewhere\n  \
-        grid forget eridanus --left-behind          what lay at its former address or root, once you removed it\n  \
-        grid forget @attic --yes                    all that carry a tag\n\n\
-        Nothing is contacted. Accounts that only this machine used go with the next push; a service that waited for its removal there \
-        starts elsewhere. The secrets that the machine had are not changed: a service that comes back gets the same account, and one that \
-        runs elsewhere too keeps it. If it may have fallen into other hands, `grid rotate PROVIDER/CONSUMER --cut` or `grid revoke` \
-        each account that it had. If the machine is alive after all, it keeps running what it holds, and the next send to it is refused until \
+        grid forget eridanus --yes                  a permanently lost machine\n  \
+        grid forget eridanus --service billing      let a moved service start elsewhere\n  \
+        grid forget eridanus --left-behind          after deleting files at a former address or root\n  \
+        grid forget @attic --yes                    all machines with a tag\n\n\
+        No machine is contacted. The next push closes accounts that only this machine used, and starts services that \
+        were waiting to move off it.\n\n\
+        Secrets are not changed: a service that returns, or also runs elsewhere, keeps its account. If the machine may be \
+        compromised, run `grid rotate PROVIDER/CONSUMER --cut` or `grid revoke` for each of its accounts.\n\n\
+        If the machine is still alive, its services keep running and it refuses pushes until \
         `grid push NODE --take-over`.")]
 pub struct Arguments {
-    /// The machine, or @TAG for all that carry a tag
+    /// Machine name or @TAG
     node: String,
-    // Named by whoever means a service; refused with what does that.
+    // Accepted only so that the error can suggest --service.
     #[arg(hide = true)]
     more: Vec<String>,
-    /// Only this service on it
+    /// Forget only this service on the machine
     #[arg(long)]
     service: Option<String>,
-    /// Only what it was sent before at another address or below another root
+    /// Forget only the files left at a former address or root
     #[arg(long, conflicts_with = "service")]
     left_behind: bool,
 }
 
-/// What is taken as gone.
-#[derive(Debug)]
-enum Gone {
-    /// The machine, with all that is there.
-    Machine,
-    /// One service on it.
-    Service(ServiceName),
-    /// What it was sent before, elsewhere.
-    LeftBehind,
-}
-
-impl Gone {
-    fn of(arguments: &Arguments) -> Result<Self, CommandError> {
-        Ok(match &arguments.service {
-            Some(text) => Self::Service(name(text, ServiceName::new)?),
-            None if arguments.left_behind => Self::LeftBehind,
-            None => Self::Machine,
-        })
-    }
-
-    /// What forgetting writes of a machine.
-    fn change(&self, node: &NodeName, machine: &Machine) -> Change {
-        let mut machine = machine.clone();
-        match self {
-            Self::Machine => return Change::ForgetMachine(node.clone()),
-            Self::Service(service) => machine.forget(service),
-            Self::LeftBehind => machine.former.clear(),
-        }
-        Change::Machine(node.clone(), machine)
-    }
-
-    /// What the journal says of it.
-    fn touched(&self) -> Touched {
-        Touched {
-            why: match self {
-                Self::Machine => None,
-                Self::Service(service) => Some(service.to_string()),
-                Self::LeftBehind => Some("what it left behind".to_owned()),
-            },
-            ..Touched::new(Touch::Forgotten)
-        }
-    }
-
-    /// What the operator is told of it.
-    fn changed(&self, node: NodeName, machine: &Machine) -> Changed {
-        match self {
-            Self::Machine => Changed::Forgotten {
-                node,
-                service: None,
-                held: machine.declarable().cloned().collect(),
-            },
-            Self::Service(service) => Changed::Forgotten {
-                node,
-                service: Some(service.clone()),
-                held: BTreeSet::new(),
-            },
-            Self::LeftBehind => Changed::ForgottenLeftBehind { node },
-        }
-    }
-}
-
 pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
-    let gone = Gone::of(arguments)?;
-    is_one_machine(&arguments.node, &arguments.more)?;
-    // Whoever is asked may take their time, and no push has to wait for the answer: the lock is taken after it.
-    let asked = match context.yes {
+    let scope = match &arguments.service {
+        Some(text) => Scope::Service(name(text, ServiceName::new)?),
+        None if arguments.left_behind => Scope::LeftBehind,
+        None => Scope::Machine,
+    };
+    check_single_machine(&arguments.node, &arguments.more)?;
+    // Confirm before locking, so that an open prompt does not block pushes.
+    let confirmed = match context.yes {
         true => None,
-        false => Some(ask(context, &arguments.node, &gone)?),
+        false => Some(confirm(context, &arguments.node, &scope)?),
     };
     let mut writing = context.writing("forget", Duration::ZERO)?;
     let mesh = &writing.loaded.mesh;
@@ -122,31 +64,41 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         mesh,
         &writing.state,
         &arguments.node,
-        &gone,
+        &scope,
     )?;
-    if asked.is_some_and(|asked| asked != known) {
+    if confirmed.is_some_and(|confirmed| confirmed != known) {
         return Err(CommandError::failed(format!(
-            "nothing was forgotten: what is known of {} changed before you answered",
+            "nothing was forgotten: the state of {} changed before you confirmed",
             list(known.iter().map(|(node, _)| node))
         ))
-        .hint(
-            "`grid status` says how it stands now; if it is gone all the same, type this once more",
-        ));
+        .hint("check `grid status`, then run this command again"));
     }
-    let renamed = match gone {
-        Gone::Machine => renamed(mesh, &known),
-        Gone::Service(_) | Gone::LeftBehind => Vec::new(),
+    let renamed = match scope {
+        Scope::Machine => renamed(mesh, &known),
+        Scope::Service(_) | Scope::LeftBehind => Vec::new(),
     };
     let changes = known
         .iter()
-        .map(|(node, machine)| gone.change(node, machine));
-    let touched = known.iter().map(|(node, _)| (node.clone(), gone.touched()));
+        .map(|(node, machine)| scope.change(node, machine));
+    let touched = known
+        .iter()
+        .map(|(node, _)| (node.clone(), scope.touched()));
     context.commit(&mut writing, changes.collect(), touched)?;
     let state = writing.store.load()?;
-    let changed = known
-        .into_iter()
-        .map(|(node, machine)| gone.changed(node, &machine));
-    let exit = tell(
+    let changed = known.into_iter().map(|(node, machine)| match &scope {
+        Scope::Machine => Changed::Forgotten {
+            node,
+            service: None,
+            held: machine.declarable().cloned().collect(),
+        },
+        Scope::Service(service) => Changed::Forgotten {
+            node,
+            service: Some(service.clone()),
+            held: BTreeSet::new(),
+        },
+        Scope::LeftBehind => Changed::ForgottenLeftBehind { node },
+    });
+    let exit = report(
         context,
         &writing.folder,
         &writing.loaded.mesh,
@@ -159,7 +111,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     Ok(exit)
 }
 
-/// What to type for each machine that only has another name now: it is not gone.
+/// Hints for forgotten machines whose location is now declared under another name.
 fn renamed(mesh: &Mesh, known: &[(NodeName, Machine)]) -> Vec<String> {
     let undeclared = known
         .iter()
@@ -168,33 +120,33 @@ fn renamed(mesh: &Mesh, known: &[(NodeName, Machine)]) -> Vec<String> {
         .filter_map(|(node, machine)| {
             let now = machine.declared_there(mesh)?;
             Some(format!(
-                "if {now} is the machine that was {node}: `grid push {now} --take-over`, since it holds what was sent to {node}"
+                "if {node} was renamed to {now}, run `grid push {now} --take-over`"
             ))
         })
         .collect()
 }
 
-/// Asks whether it is gone, under no lock; what was known of the machines when somebody said so.
-fn ask(
+/// Prompts for confirmation without the lock. Returns the machine records that the user confirmed.
+fn confirm(
     context: &mut Context,
     node: &str,
-    gone: &Gone,
+    scope: &Scope,
 ) -> Result<Vec<(NodeName, Machine)>, CommandError> {
     let reading = context.reading()?;
     let mesh = &reading.loaded.mesh;
-    let known = find(context, &reading.folder, mesh, &reading.state, node, gone)?;
+    let known = find(context, &reading.folder, mesh, &reading.state, node, scope)?;
     let names = list(known.iter().map(|(node, _)| node));
-    let question = match gone {
-        Gone::LeftBehind => {
-            format!("Take what {names} was sent at another address or root as gone?")
+    let question = match scope {
+        Scope::LeftBehind => {
+            format!("Forget the files left at former addresses or roots of {names}?")
         }
-        Gone::Machine => format!(
-            "Take {names} as gone, with all that is there? One that lives is fenced then (exit 8); to empty it, take its services off \
-             and push first."
+        Scope::Machine => format!(
+            "Forget {names} and all services there? A live machine will be fenced (exit 8); to decommission it, \
+             unassign its services and push first."
         ),
-        Gone::Service(service) => format!("Take {service} as gone from {names}?"),
+        Scope::Service(service) => format!("Forget {service} on {names}?"),
     };
-    // One that is declared is sent to again, and its fence refuses that.
+    // A machine that is still declared would be fenced on the next push.
     let is_empty = known.iter().all(|(node, machine)| {
         machine.declarable().next().is_none() && !mesh.nodes.contains_key(node)
     });
@@ -202,21 +154,20 @@ fn ask(
         Some(true) => Ok(known),
         Some(false) => Err(CommandError::failed("nothing was forgotten")),
         None => Err(CommandError::usage(
-            "this cannot be taken back, and nobody can be asked here: say --yes",
+            "this cannot be undone; pass --yes to confirm without a terminal",
         )
-        .hint(match gone {
-            Gone::LeftBehind => "once what was left behind is removed there, by hand, --yes has nobody name it any more",
-            Gone::Service(_) => "once it is gone from there, --yes has whoever waits for its removal go on; nothing is contacted, and the \
-             machine is sent to as before",
-            Gone::Machine if is_empty => "no service of this mesh is there any more, as far as is known: --yes has nobody name it any more",
-            Gone::Machine => "to forget is for a machine that is gone: one that lives refuses the next push (exit 8). To empty that one \
-             first, `grid unassign` its services, push, and then take it out of mesh.toml",
+        .hint(match scope {
+            Scope::LeftBehind => "delete the leftover files, then pass --yes to clear the warning",
+            Scope::Service(_) => "once the service is gone, --yes unblocks services waiting for its removal",
+            Scope::Machine if is_empty => "no services are recorded there; --yes removes the machine from the store",
+            Scope::Machine => "forget only lost machines: a live one refuses the next push (exit 8). To decommission \
+                it, `grid unassign` its services, push, then remove it from mesh.toml",
         })),
     }
 }
 
-/// Refuses more than one name, with how a service on a machine is named.
-fn is_one_machine(node: &str, more: &[String]) -> Result<(), CommandError> {
+/// Rejects `NODE SERVICE`, `NODE/SERVICE` and multiple machines.
+fn check_single_machine(node: &str, more: &[String]) -> Result<(), CommandError> {
     let (node, service) = match (node.split_once('/'), more) {
         (None, []) => return Ok(()),
         (Some((node, service)), []) => (node, service),
@@ -226,8 +177,97 @@ fn is_one_machine(node: &str, more: &[String]) -> Result<(), CommandError> {
     let is_named = NodeName::new(node).is_ok() && ServiceName::new(service).is_ok();
     Err(match is_named {
         true => error.hint(format!(
-            "`grid forget {node} --service {service}` is for a service on {node}; of several machines, each in a command of its own"
+            "use `grid forget {node} --service {service}` for a service, or one command per machine"
         )),
         false => error,
+    })
+}
+
+/// Resolves a name or tag to the stored machines that `scope` applies to. Fails if there are none.
+fn find(
+    context: &Context,
+    directory: &Utf8Path,
+    mesh: &Mesh,
+    state: &State,
+    text: &str,
+    scope: &Scope,
+) -> Result<Vec<(NodeName, Machine)>, CommandError> {
+    let nodes: BTreeSet<NodeName> = if text.starts_with('@') {
+        context.choose(directory, mesh, &[text.to_owned()])?
+    } else {
+        let named = name(text, NodeName::new)
+            .map_err(|error| error.hint("pass a machine name from `grid status`, or @TAG"))?;
+        BTreeSet::from([named])
+    };
+    let fleet = forgettable(state);
+    let known: Vec<_> = nodes
+        .iter()
+        .filter_map(|node| Some((node.clone(), (*fleet.get(node)?).clone())))
+        .collect();
+    if !known.is_empty() {
+        return in_scope(known, scope);
+    }
+    let declared: Vec<&NodeName> = nodes
+        .iter()
+        .filter(|node| mesh.nodes.contains_key(*node))
+        .collect();
+    if !declared.is_empty() {
+        return Err(CommandError::usage(format!(
+            "nothing was ever sent to {}: there is nothing to forget",
+            list(declared)
+        )));
+    }
+    if let Some(service) = mesh.services.get(text) {
+        let error = CommandError::usage(format!("{text} is a service, not a machine"));
+        return Err(error.hint(match service.nodes.is_empty() {
+            true => {
+                format!("{text} is unassigned: the next push removes it from all machines")
+            }
+            false => format!(
+                "{text} is on {}: run `grid unassign {text}` and push to remove it",
+                list(&service.nodes)
+            ),
+        }));
+    }
+    let names = fleet.keys().map(|node| node.as_str());
+    let suggestion = nearest(text, names)
+        .map(|name| format!("; did you mean {name}?"))
+        .unwrap_or_default();
+    let error = CommandError::usage(format!("machine {text} not found in the store{suggestion}"));
+    Err(match (suggestion.is_empty(), fleet.is_empty()) {
+        (false, _) => error,
+        (true, true) => error.hint("nothing was sent to any machine yet"),
+        (true, false) => error.hint(format!("machines in the store: {}", some_of(fleet.keys()))),
+    })
+}
+
+/// Keeps the machines that `scope` applies to, since a tag may also select others. Fails if none remain.
+fn in_scope(
+    known: Vec<(NodeName, Machine)>,
+    scope: &Scope,
+) -> Result<Vec<(NodeName, Machine)>, CommandError> {
+    let (matching, others): (Vec<_>, Vec<_>) = known
+        .into_iter()
+        .partition(|(_, machine)| scope.applies_to(machine));
+    if !matching.is_empty() {
+        return Ok(matching);
+    }
+    let names = list(others.iter().map(|(node, _)| node));
+    let Scope::Service(service) = scope else {
+        return Err(CommandError::usage(format!(
+            "no files are recorded as left behind by {names}"
+        ))
+        .hint("`grid status` lists former locations that still have files"));
+    };
+    let held = others.iter().flat_map(|(_, machine)| machine.declarable());
+    let held: BTreeSet<&ServiceName> = held.collect();
+    let error = format!("service {service} not found on {names}");
+    let near = nearest(service.as_str(), held.iter().map(|name| name.as_str()));
+    Err(match near {
+        Some(name) => CommandError::usage(format!("{error}; did you mean {name}?")),
+        None => CommandError::usage(error).hint(match held.is_empty() {
+            true => format!("no services are recorded on {names}"),
+            false => format!("services on {names}: {}", some_of(held)),
+        }),
     })
 }

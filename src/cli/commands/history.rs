@@ -13,46 +13,45 @@ use crate::cli::view::{HistoryEntry, HistoryView, Unended};
 use crate::mesh;
 use crate::store::{BrokenLink, Entry, Holder, JournalRecord, Outcome, Store as _, Touch};
 
-/// How many entries are listed where nothing is said.
-const LISTED: u32 = 20;
+const DEFAULT_ENTRIES: u32 = 20;
 
 /// Arguments of `grid history`.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  \
         grid history             the newest entries\n  \
         grid history 413         one push, machine by machine\n\n\
-        The journal keeps who did what, from which commit, and how it ended. A push is noted before it sends anything; one that has no end \
-        and does not run any more was killed, or its controller was lost.")]
+        The journal records each command with its user, git commit and result. A push is recorded before it sends \
+        anything; if it has no result and is no longer running, it was killed or its host was lost.")]
 pub struct Arguments {
-    /// The number of a push
+    /// Push number to show in detail
     #[arg(value_parser = parse_push)]
     push: Option<u64>,
-    /// How many entries to list
-    #[arg(long, value_name = "N", default_value_t = LISTED, value_parser = clap::value_parser!(u32).range(1..), conflicts_with = "push")]
+    /// Number of entries to list
+    #[arg(long, value_name = "N", default_value_t = DEFAULT_ENTRIES, value_parser = clap::value_parser!(u32).range(1..), conflicts_with = "push")]
     last: u32,
 }
 
 fn parse_push(text: &str) -> Result<u64, String> {
     text.parse()
-        .map_err(|_| "say the number of a push, as `grid history` lists them".to_owned())
+        .map_err(|_| "expected a push number from `grid history`".to_owned())
 }
 
 pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
-    let folder = context.folder()?;
-    // Of a push there are two records, and the first is not listed once there is the second.
+    let directory = context.folder()?;
+    // A push has a start and an end record, which are listed as one entry.
     let last = usize::try_from(arguments.last).unwrap_or(usize::MAX);
     let read = match arguments.push {
         Some(_) => JournalRecord::LISTED_MOST,
         None => last.saturating_mul(2),
     };
-    let opened = context.open_reading(&folder, "history");
+    let opened = context.open_reading(&directory, "history");
     let journal = opened.and_then(|mut store| Ok((store.check_journal()?, store.journal(read)?)));
     let (broken, records) = match journal {
         Err(error) if is_missing(&error) => (None, Vec::new()),
         other => other?,
     };
     let newest = records.iter().filter_map(|record| record.entry.push).max();
-    let mut entries = listed(records, context.running(&folder).as_ref());
+    let mut entries = listed(records, context.running(&directory).as_ref());
     let mut older = 0;
     match arguments.push {
         Some(push) => entries.retain(|entry| entry.entry.push == Some(push)),
@@ -64,35 +63,37 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     if let (Some(push), true) = (arguments.push, entries.is_empty()) {
         let last = match newest {
             Some(newest) => format!("the last one is push {newest}"),
-            None => "there was none yet".to_owned(),
+            None => "there are no pushes yet".to_owned(),
         };
         let error = CommandError::usage(format!("the journal has no push {push}; {last}"));
-        return Err(error.hint("`grid history` lists the newest"));
+        return Err(error.hint("`grid history` lists recent entries"));
     }
     if context.ui.json {
         context.ui.json(&HistoryView { entries }, false)?;
         return broken.map_or(Ok(Exit::Done), |broken| Err(altered(&broken)));
     }
-    let mut lines = Vec::new();
-    let widths = Widths::of(&entries);
-    let people = People::of(&folder, &entries);
-    for entry in &entries {
-        lines.push(headline(entry, widths, &people));
-        let taken_out = entry.entry.taken_out.iter();
-        lines.extend(taken_out.map(|who| {
-            let text = format!("      taken out of who may open the store: {who}");
-            Line::of(text)
-        }));
+    let recipients = RecipientNames::of(&directory, &entries);
+    let rows = entries
+        .iter()
+        .map(|entry| row(entry, &recipients))
+        .collect();
+    let headers = ["started", "result", "push", "user", "command"];
+    let mut table = context.ui.table(&headers, rows).into_iter();
+    let mut lines = Vec::from_iter(table.next());
+    for (row, entry) in table.zip(&entries) {
+        lines.push(row);
+        let removed = entry.entry.taken_out.iter();
+        lines.extend(removed.map(|name| Line::of(format!("      recipient removed: {name}"))));
         if arguments.push.is_some() || context.ui.verbose {
-            lines.extend(details(&entry.entry, &people));
+            lines.extend(details(&entry.entry, &recipients));
         }
     }
     if lines.is_empty() {
-        context.ui.chat(&Line::of("nothing was done yet"));
+        context.ui.chat(&Line::of("no history yet"));
     }
     context.ui.results(&lines)?;
-    // Who says how many knows that there may be more.
-    if older > 0 && arguments.last == LISTED && !context.ui.quiet {
+    // A user who passed --last needs no hint.
+    if older > 0 && arguments.last == DEFAULT_ENTRIES && !context.ui.quiet {
         context
             .ui
             .hint("`grid history --last 100` lists older ones too");
@@ -100,34 +101,34 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     let lost = |entry: &HistoryEntry| entry.unended == Some(Unended::KilledOrLost);
     if arguments.push.is_some() && entries.iter().any(lost) {
         context.ui.hint(
-            "what it sent is uncertain: `grid status` says where, and `grid push --behind` asks those machines first and goes on",
+            "the outcome of its sends is uncertain: `grid status` lists the machines, and `grid push --behind` resumes",
         );
     }
     broken.map_or(Ok(Exit::Done), |broken| Err(altered(&broken)))
 }
 
-/// The journal is chained so that nobody who may open the store changes what was done unseen (DESIGN.md, section 6).
+/// Journal entries are hash-chained to reveal edits by users with store access.
 fn altered(broken: &BrokenLink) -> CommandError {
     let BrokenLink { number, why } = broken;
     let error = anyhow::anyhow!("the journal was altered: its entry {number} {why}");
     CommandError::new(Exit::Store, error).hint(
-        "what was done is also in the backups of the store, and what a machine was sent, and by whom, in the file `log` of its `root`",
+        "compare with a store backup; each machine also records its sends in the `log` file under its `root`",
     )
 }
 
-/// The records that are listed: all but those that began a push which a later one ended.
+/// The entries to list. A start record is omitted if its end record exists.
 fn listed(records: Vec<JournalRecord>, running: Option<&Holder>) -> Vec<HistoryEntry> {
     let ended: BTreeSet<u64> = records
         .iter()
         .filter(|record| record.entry.outcome != Outcome::Begun)
         .filter_map(|record| record.entry.push)
         .collect();
-    // What is no push has no number; of its two entries the second was begun when the first was, by the same.
+    // Other commands have no number, so their records are paired by start time and user.
     let began = |entry: &Entry| (entry.started, entry.who.clone());
     let done: BTreeSet<_> = records
         .iter()
         .filter(|record| record.entry.outcome != Outcome::Begun && record.entry.push.is_none())
-        // The same command wrote that too, and may have been killed since.
+        // A recipient-removal record is written first and does not mean that the command finished.
         .filter(|record| record.entry.taken_out.is_empty())
         .map(|record| began(&record.entry))
         .collect();
@@ -157,16 +158,16 @@ fn listed(records: Vec<JournalRecord>, running: Option<&Holder>) -> Vec<HistoryE
         .collect()
 }
 
-/// Whose identity is whose, as far as the declaration says, or did when somebody was taken out: who share a host push as one user of it.
-struct People(BTreeMap<String, String>);
+/// Names of current and removed recipients by public key. They distinguish people who share a login.
+struct RecipientNames(BTreeMap<String, String>);
 
-impl People {
-    fn of(folder: &Utf8Path, entries: &[HistoryEntry]) -> Self {
+impl RecipientNames {
+    fn of(directory: &Utf8Path, entries: &[HistoryEntry]) -> Self {
         let taken_out = entries.iter().flat_map(|entry| &entry.entry.taken_out);
         let taken_out = taken_out.filter_map(|who| who.rsplit_once(' '));
         let taken_out = taken_out.map(|(name, key)| (key.to_owned(), name.to_owned()));
-        // What is wrong with it is told by whatever needs it.
-        let declared = mesh::load(folder).map(|loaded| loaded.mesh.recipients);
+        // History must work with an invalid declaration.
+        let declared = mesh::load(directory).map(|loaded| loaded.mesh.recipients);
         let declared = declared.unwrap_or_default().into_iter();
         let declared = declared.map(|one| (one.key.trim().to_owned(), one.name.trim().to_owned()));
         Self(taken_out.chain(declared).collect())
@@ -177,34 +178,9 @@ impl People {
     }
 }
 
-/// How wide the columns are that differ.
-#[derive(Clone, Copy)]
-struct Widths {
-    outcome: usize,
-    push: usize,
-}
-
-impl Widths {
-    fn of(entries: &[HistoryEntry]) -> Self {
-        let widest = |text: &dyn Fn(&HistoryEntry) -> String| {
-            let widths = entries.iter().map(|entry| text(entry).chars().count());
-            widths.max().unwrap_or(0).saturating_add(2)
-        };
-        Self {
-            outcome: widest(&|entry| outcome(entry).1),
-            push: widest(&push),
-        }
-    }
-}
-
-fn push(entry: &HistoryEntry) -> String {
-    let push = entry.entry.push;
-    push.map(|push| format!("push {push}")).unwrap_or_default()
-}
-
 fn outcome(entry: &HistoryEntry) -> (Look, String) {
     match (entry.unended, entry.entry.outcome) {
-        (Some(Unended::Runs), _) => (Look::Warn, "runs".to_owned()),
+        (Some(Unended::Runs), _) => (Look::Warn, "running".to_owned()),
         (Some(Unended::KilledOrLost), _) | (None, Outcome::Begun) => {
             (Look::Bad, "killed or lost".to_owned())
         }
@@ -213,29 +189,28 @@ fn outcome(entry: &HistoryEntry) -> (Look, String) {
     }
 }
 
-fn headline(entry: &HistoryEntry, widths: Widths, people: &People) -> Line {
-    let (look, outcome) = outcome(entry);
-    let who = &entry.entry.who;
-    // Most push as themselves.
-    let name = people.name(&entry.entry);
-    let name = name.filter(|name| who.split('@').next() != Some(name));
-    let who = name.map_or_else(|| who.clone(), |name| format!("{name} as {who}"));
-    Line::new()
-        .column(Look::Plain, format!("{:.0}", entry.entry.started), 22)
-        .column(look, outcome, widths.outcome)
-        .column(Look::Strong, push(entry), widths.push)
-        .column(Look::Plain, format!("{who}  "), 0)
-        .plain(match entry.entry.taken_out.is_empty() {
-            true => format!("grid {}", entry.entry.command),
-            // What became of the command itself, its own entry says.
-            false => format!(
-                "the store was sealed anew, as `grid {}` began",
-                entry.entry.command
-            ),
-        })
+fn row(listed: &HistoryEntry, recipients: &RecipientNames) -> Vec<Line> {
+    let (style, outcome) = outcome(listed);
+    let entry = &listed.entry;
+    let login = &entry.who;
+    // Show the recipient name only if it differs from the login.
+    let name = recipients.name(entry);
+    let name = name.filter(|name| login.split('@').next() != Some(name));
+    let push = entry.push.map(|push| format!("push {push}"));
+    vec![
+        Line::of(format!("{:.0}", entry.started)),
+        Line::new().look(style, outcome),
+        Line::new().look(Look::Strong, push.unwrap_or_default()),
+        Line::of(name.map_or_else(|| login.clone(), |name| format!("{name} as {login}"))),
+        Line::of(match entry.taken_out.is_empty() {
+            true => format!("grid {}", entry.command),
+            // The command's result has its own entry.
+            false => format!("store re-encrypted before `grid {}`", entry.command),
+        }),
+    ]
 }
 
-fn details(entry: &Entry, people: &People) -> Vec<Line> {
+fn details(entry: &Entry, recipients: &RecipientNames) -> Vec<Line> {
     let mut lines = Vec::new();
     let mut line = |text: String| lines.push(Line::of(format!("      {text}")));
     if let Some(commit) = &entry.commit {
@@ -243,14 +218,14 @@ fn details(entry: &Entry, people: &People) -> Vec<Line> {
         line(format!("commit {}{changes}", commit.hash));
     }
     if let Some(identity) = &entry.identity {
-        let name = people.name(entry);
+        let name = recipients.name(entry);
         let name = name.map_or_else(String::new, |name| format!(", {name}"));
         line(format!("identity {identity}{name}"));
     }
     if let Some(job) = &entry.ci {
         line(format!("job {job}"));
     }
-    for (how, is_mended) in [
+    for (how, is_repaired) in [
         (Touch::Applied, false),
         (Touch::Verified, true),
         (Touch::Verified, false),
@@ -266,14 +241,14 @@ fn details(entry: &Entry, people: &People) -> Vec<Line> {
         let touched: Vec<_> = entry
             .machines
             .iter()
-            .filter(|(_, touched)| touched.how == how && touched.mended == is_mended)
+            .filter(|(_, touched)| touched.how == how && touched.mended == is_repaired)
             .collect();
         if touched.is_empty() {
             continue;
         }
         let word = match how {
             Touch::Applied => "sent",
-            Touch::Verified if is_mended => "mended",
+            Touch::Verified if is_repaired => "repaired",
             Touch::Verified => "verified",
             Touch::NotReached => "not reached",
             Touch::Uncomposed => "not composed",

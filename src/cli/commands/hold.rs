@@ -1,31 +1,31 @@
-//! `grid hold` and `grid unhold`: they edit the declaration.
+//! `grid hold` and `grid unhold`, which edit the declaration.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use clap::Args;
 
-use super::change::tell;
-use crate::cli::context::{Context, Writing};
+use super::change::commit;
+use crate::cli::context::Context;
 use crate::cli::exit::CommandError;
 use crate::cli::phrases;
 use crate::cli::view::Changed;
 use crate::mesh::{Hold, hold_reason, set_hold};
-use crate::store::Store as _;
 use crate::words::NodeName;
 
 /// Arguments of `grid hold`.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  \
-        grid hold eridanus \"in the rack on Monday\"\n  \
-        grid hold @eu \"moving house\" --until 2026-12-01\n\n\
-        A machine on hold is declared and shown, and not sent to. Whoever needs something of it waits, and is named with this reason.")]
+        grid hold eridanus \"disk replacement\"\n  \
+        grid hold @eu \"data centre move\" --until 2026-12-01\n\n\
+        A machine on hold stays declared, but pushes skip it. Services that need a change on it wait, and are reported \
+        with the reason for the hold.")]
 pub struct HoldArguments {
-    /// The machine, or @TAG for all that carry a tag
+    /// Machine name or @TAG
     node: String,
-    /// Why, for people: one line
+    /// One-line reason for the hold
     reason: String,
-    /// The first day on which it is sent to again
+    /// Date on which pushes resume
     #[arg(long, value_name = "DATE", value_parser = parse_day)]
     until: Option<jiff::civil::Date>,
 }
@@ -36,30 +36,30 @@ pub struct HoldArguments {
         grid unhold eridanus\n  \
         grid unhold @eu")]
 pub struct UnholdArguments {
-    /// The machine, or @TAG for all that carry a tag
+    /// Machine name or @TAG
     node: String,
 }
 
 fn parse_day(text: &str) -> Result<jiff::civil::Date, String> {
     text.parse()
-        .map_err(|_| "say a day like 2026-12-01".to_owned())
+        .map_err(|_| "expected a date like 2026-12-01".to_owned())
 }
 
 pub(super) fn hold(context: &mut Context, arguments: HoldArguments) -> crate::cli::Result {
     if let Some(until) = arguments.until.filter(|until| *until <= context.today) {
-        return Err(CommandError::usage(format!(
-            "a hold until {until} would have ended already"
-        ))
-        .hint("`--until` takes the day on which it ends, from tomorrow on; without it, `grid unhold` ends it"));
+        return Err(
+            CommandError::usage(format!("a hold until {until} would have ended already"))
+                .hint("pass a future date, or omit `--until` to hold until `grid unhold`"),
+        );
     }
-    let reason = hold_reason(&arguments.reason).map_err(|wrong| {
-        CommandError::usage(format!("{:?} is no reason: {wrong}", arguments.reason))
+    let reason = hold_reason(&arguments.reason).map_err(|error| {
+        CommandError::usage(format!("invalid reason {:?}: {error}", arguments.reason))
     })?;
     let hold = Hold {
         reason,
         until: arguments.until,
     };
-    let nodes = chosen(context, arguments.node)?;
+    let nodes = select(context, arguments.node)?;
     let mut writing = context.writing("hold", Duration::ZERO)?;
     writing.loaded = set_hold(&writing.folder, &nodes, Some(&hold))?;
     let changed = nodes
@@ -69,11 +69,11 @@ pub(super) fn hold(context: &mut Context, arguments: HoldArguments) -> crate::cl
             hold: phrases::hold(&hold),
         })
         .collect();
-    finish(context, writing, changed)
+    commit(context, writing, Vec::new(), changed)
 }
 
 pub(super) fn unhold(context: &mut Context, arguments: UnholdArguments) -> crate::cli::Result {
-    let nodes = chosen(context, arguments.node)?;
+    let nodes = select(context, arguments.node)?;
     let mut writing = context.writing("unhold", Duration::ZERO)?;
     let mesh = &writing.loaded.mesh;
     let is_held = |node: &NodeName| mesh.nodes.get(node).is_some_and(|node| node.hold.is_some());
@@ -84,27 +84,11 @@ pub(super) fn unhold(context: &mut Context, arguments: UnholdArguments) -> crate
         .map(|node| Changed::Unheld { node: node.clone() });
     let changed: Vec<Changed> = unheld.chain(not_held).collect();
     writing.loaded = set_hold(&writing.folder, &held, None)?;
-    finish(context, writing, changed)
+    commit(context, writing, Vec::new(), changed)
 }
 
-/// A misspelt name is told before a lock is taken.
-fn chosen(context: &Context, text: String) -> Result<BTreeSet<NodeName>, CommandError> {
-    let (folder, loaded) = context.load()?;
-    context.choose(&folder, &loaded.mesh, &[text])
-}
-
-fn finish(
-    context: &mut Context,
-    mut writing: Writing,
-    changed: Vec<Changed>,
-) -> crate::cli::Result {
-    context.commit(&mut writing, Vec::new(), [])?;
-    let state = writing.store.load()?;
-    tell(
-        context,
-        &writing.folder,
-        &writing.loaded.mesh,
-        &state,
-        changed,
-    )
+/// Resolves a name or tag without taking the lock.
+fn select(context: &Context, text: String) -> Result<BTreeSet<NodeName>, CommandError> {
+    let (directory, loaded) = context.load()?;
+    context.choose(&directory, &loaded.mesh, &[text])
 }

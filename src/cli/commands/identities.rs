@@ -1,16 +1,15 @@
-//! `grid rotate --site` and `--ca`: further identities of sites, a further authority of the mesh. The next push carries them
-//! to the machines, peers first.
+//! `grid rotate --site` and `grid rotate --ca`. The next push deploys the new certificates, updating peers first.
 
 use std::time::Duration;
 
-use super::change::tell;
+use super::change::commit;
 use crate::cli::context::{Context, Writing};
 use crate::cli::exit::CommandError;
 use crate::cli::phrases::list;
 use crate::cli::view::Changed;
 use crate::compose::identities::{AuthorityWaits, authority_waits, in_use};
 use crate::provision::certificate::CertificateError;
-use crate::store::{Change, Store as _, SystemChance};
+use crate::store::{Change, SystemChance};
 use crate::words::NodeName;
 
 impl From<CertificateError> for CommandError {
@@ -21,15 +20,15 @@ impl From<CertificateError> for CommandError {
 
 pub(super) fn rotate_sites(context: &mut Context, sites: &[String]) -> crate::cli::Result {
     let mut writing = context.writing("rotate", Duration::ZERO)?;
-    let chosen = context.choose(&writing.folder, &writing.loaded.mesh, sites)?;
+    let select = context.choose(&writing.folder, &writing.loaded.mesh, sites)?;
     let (mut changes, mut changed) = (Vec::new(), Vec::new());
     let authority = |writing: &Writing| {
         let newest = writing.state.identities.authorities().newest();
         newest.map(|newest| newest.number)
     };
     let before = authority(&writing);
-    for site in chosen {
-        may_be_renewed(&writing, &site)?;
+    for site in select {
+        check_renewable(&writing, &site)?;
         let mesh = &writing.loaded.mesh.name;
         let identities = &mut writing.state.identities;
         identities.renew(mesh, &site, context.today, &mut SystemChance)?;
@@ -51,11 +50,11 @@ pub(super) fn rotate_authority(context: &mut Context) -> crate::cli::Result {
     if writing.state.identities.authorities().newest().is_none() {
         return Err(
             CommandError::failed("this mesh has no certificate authority yet")
-                .hint("with a table `[signals]` in the declaration, the next push makes it"),
+                .hint("add a `[signals]` table to the declaration and push to create one"),
         );
     }
     if let Some(waits) = authority_waits(&writing.state.world(mesh)) {
-        return Err(waiting(&waits));
+        return Err(rotation_blocked(&waits));
     }
     let identities = &mut writing.state.identities;
     identities.renew_authority(&mesh.name, context.today, &mut SystemChance)?;
@@ -71,32 +70,34 @@ pub(super) fn rotate_authority(context: &mut Context) -> crate::cli::Result {
     )
 }
 
-/// Why the authority is not renewed now, and what helps.
-fn waiting(waits: &AuthorityWaits) -> CommandError {
+fn rotation_blocked(waits: &AuthorityWaits) -> CommandError {
     match waits {
-        AuthorityWaits::UnderWay => {
-            CommandError::failed("the last renewal of the certificate authority is still under way")
-                .hint("`grid push --behind` goes on with it; `grid status` says who is behind")
-        }
+        AuthorityWaits::UnderWay => CommandError::failed(
+            "the previous CA rotation is still in progress",
+        )
+        .hint(
+            "`grid push --behind` continues it; `grid status` shows the machines that are behind",
+        ),
         AuthorityWaits::Unseen(sites) => {
-            let typed: Vec<String> = sites.iter().map(|site| format!("--site {site}")).collect();
+            let arguments: Vec<String> =
+                sites.iter().map(|site| format!("--site {site}")).collect();
             CommandError::failed(format!(
-                "the certificate authority before the newest is still needed: nobody observes {}, where an identity of it may be in use",
+                "the previous CA is still needed: its certificates may be in use at unobserved sites ({})",
                 list(sites)
             ))
             .hint(format!(
-                "once what the last push wrote is applied there, `grid rotate {}` and `grid push --behind` have it given up; then type this again",
-                typed.join(" ")
+                "apply the manifests from the last push there, run `grid rotate {}` and `grid push --behind`, then retry",
+                arguments.join(" ")
             ))
         }
     }
 }
 
-/// A site has one renewal at a time: its peers admit two identities of it, and no third.
-fn may_be_renewed(writing: &Writing, site: &NodeName) -> Result<(), CommandError> {
+/// Only one rotation per site can be in progress, because peers accept at most two of its identities.
+fn check_renewable(writing: &Writing, site: &NodeName) -> Result<(), CommandError> {
     let Some(identity) = writing.state.identities.of(site) else {
-        return Err(CommandError::failed(format!("{site} has no identity that this mesh made"))
-            .hint("with a table `[signals]` in the declaration, the next push makes it, unless the machine has `pins` of its own"));
+        return Err(CommandError::failed(format!("{site} has no identity issued by this mesh"))
+            .hint("add a `[signals]` table and push to create one, unless the machine declares its own `pins`"));
     };
     let used = writing
         .state
@@ -108,27 +109,19 @@ fn may_be_renewed(writing: &Writing, site: &NodeName) -> Result<(), CommandError
         return Ok(());
     }
     Err(CommandError::failed(format!(
-        "the last renewal of {site}'s identity is still under way"
+        "the previous rotation of {site}'s identity is still in progress"
     ))
-    .hint("`grid push --behind` goes on with it; `grid status` says who is behind"))
+    .hint("`grid push --behind` continues it; `grid status` shows the machines that are behind"))
 }
 
 fn finish(
     context: &mut Context,
-    mut writing: Writing,
+    writing: Writing,
     mut changes: Vec<Change>,
     changed: Vec<Changed>,
 ) -> crate::cli::Result {
-    // With each serial that was given, so that none is given twice.
+    // Saves the serial counter, so that no serial number is reused.
     let authorities = writing.state.identities.authorities().clone();
     changes.push(Change::Authorities(authorities));
-    context.commit(&mut writing, changes, [])?;
-    let state = writing.store.load()?;
-    tell(
-        context,
-        &writing.folder,
-        &writing.loaded.mesh,
-        &state,
-        changed,
-    )
+    commit(context, writing, changes, changed)
 }

@@ -1,4 +1,4 @@
-//! What to do about services that the declaration took from all machines, and that stay on some since others use them.
+//! Hints for unassigned services that stay deployed because consumers still use them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,8 +7,7 @@ use crate::compose::services::Kept;
 use crate::mesh::Mesh;
 use crate::words::{NodeName, ServiceName};
 
-/// One hint for each such service that somebody still needs by the declaration. One that has another machine moves by itself, and
-/// where the declaration lets it go the next pushes do.
+/// One hint per service that has no machine but still has declared consumers. Later pushes resolve all other cases.
 pub(super) fn hints<'a>(
     mesh: &Mesh,
     kept: impl IntoIterator<Item = (&'a NodeName, &'a Kept)>,
@@ -18,12 +17,12 @@ pub(super) fn hints<'a>(
     for (node, kept) in kept {
         for (service, users) in kept {
             let declared = mesh.services.get(service);
-            let is_on_none = declared.is_some_and(|service| service.nodes.is_empty());
+            let is_unassigned = declared.is_some_and(|service| service.nodes.is_empty());
             let users: BTreeSet<_> = users
                 .iter()
                 .filter(|user| mesh.consumption(service, user).is_some())
                 .collect();
-            if is_on_none && !users.is_empty() {
+            if is_unassigned && !users.is_empty() {
                 let (all, nodes) = found.entry(service).or_default();
                 all.extend(users.into_iter().cloned());
                 nodes.insert(node.clone());

@@ -1,4 +1,4 @@
-//! One file a command. What is here works; what does not is not here.
+//! Subcommands and their dispatch.
 
 mod accounts;
 mod assign;
@@ -34,58 +34,58 @@ pub use completions::{Shell, completions};
 pub use man::pages as man_pages;
 pub(super) use trust::shown_on_the_machine;
 
-/// What to do.
+/// A subcommand.
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// Begin a mesh: a declaration, and an identity if you have none
+    /// Create a mesh declaration, and an identity if you have none
     Init(init::Arguments),
-    /// Show what grid does, on this machine alone
+    /// Run a local demo
     Try(trial::Arguments),
-    /// Read the declaration and say all that is wrong with it
+    /// Validate the declaration and report all errors
     Check(check::Arguments),
     /// Send to machines, then flush every machine that is behind
     Push(push::Arguments),
-    /// How each machine stands, as far as the store knows
+    /// Show the state of each machine, as recorded in the store
     Status(status::Arguments),
-    /// Put a service on machines, in the declaration
+    /// Assign a service to machines in the declaration
     Assign(assign::AssignArguments),
-    /// Take a service from its machines, in the declaration
+    /// Remove a service from its machines in the declaration
     Unassign(assign::UnassignArguments),
     /// Give consumers an account on a provider
     Issue(accounts::IssueArguments),
     /// Close accounts
     Revoke(accounts::RevokeArguments),
-    /// Renew the secrets of accounts
+    /// Rotate account secrets, site identities or the CA
     Rotate(accounts::RotateArguments),
-    /// Keep a machine from being sent to, and say why
+    /// Put a machine on hold, so that pushes skip it
     Hold(hold::HoldArguments),
     /// End a machine's hold
     Unhold(hold::UnholdArguments),
-    /// Accept exactly one host key of a machine
+    /// Trust one SSH host key for a machine
     Trust(trust::Arguments),
-    /// Take a machine, or a service on it, as gone
+    /// Remove a lost machine, or a service on it, from the store
     Forget(forget::Arguments),
-    /// List accounts and who uses them
+    /// List accounts and where they are granted and used
     Provisions(provisions::Arguments),
-    /// Show what a machine's next send would hold
+    /// Show a machine's next release
     Compose(compose::Arguments),
-    /// List what was done, by whom, and how it ended
+    /// List past commands with their users and results
     History(history::Arguments),
-    /// Take away a lock whose holder is gone
+    /// Remove a stale mesh lock
     Unlock(unlock::Arguments),
-    /// Show what a site's gateways reported of their completed ingests
+    /// Show the completed ingests reported by a site's gateways
     Evidence(evidence::Arguments),
-    /// Provider load and how it crosses sites: resources for Kubernetes
+    /// Inspect provider load signals and render their Kubernetes resources
     Signals(signals::Arguments),
     /// Run a machine's site daemon, which serves and pulls provider load
     Site(site::Arguments),
-    /// Print the completions of a shell
+    /// Print a shell completion script
     Completions(completions::Arguments),
     /// Write the man pages
     Man(man::Arguments),
 }
 
-/// The commands that print no JSON: files, a demonstration, a daemon, pages.
+/// The command's name, if it has no JSON output.
 const fn without_json(command: &Command) -> Option<&'static str> {
     Some(match command {
         Command::Init(_) => "init",
@@ -97,15 +97,14 @@ const fn without_json(command: &Command) -> Option<&'static str> {
     })
 }
 
-/// Runs a command.
 pub(super) fn run(context: &mut Context, command: Command) -> Result {
     match without_json(&command) {
         Some(name) if context.ui.json => {
             return Err(CommandError::usage(format!(
-                "`grid {name}` has no result that could be JSON: leave --json out"
+                "`grid {name}` does not support --json"
             )));
         }
-        // These go by no declaration either.
+        // These commands read no declaration either.
         Some(_) => {}
         None => context.tell_of_another_mesh(),
     }

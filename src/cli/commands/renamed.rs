@@ -1,74 +1,38 @@
-//! A mesh that was renamed after it was sent.
+//! Messages for a mesh that was renamed after it was deployed.
 
 use crate::cli::exit::{CommandError, Exit};
 use crate::cli::phrases::list;
-use crate::compose::sent::{Fleet, Machine};
+use crate::compose::sent::Fleet;
 use crate::mesh::Mesh;
+use crate::ops::push::previous_name;
 use crate::words::{MeshName, NodeName};
 
-/// Refuses to push a mesh that was sent under another name. Accounts carry the mesh's name, and loading touches only
-/// what carries it: those of the old name would stay open, and nobody would know of them.
+/// Refuses to push a renamed mesh. Providers manage only accounts that contain the mesh name, so accounts under the
+/// old name would stay open unnoticed.
 pub(super) fn refuse_renamed(mesh: &Mesh, fleet: &Fleet) -> Result<(), CommandError> {
-    let Some((old, nodes)) = sent_as(mesh, fleet) else {
+    let Some((old, nodes)) = previous_name(mesh, fleet) else {
         return Ok(());
     };
-    let error = anyhow::anyhow!(
-        "{}: {}",
-        was_called(mesh, old, &nodes),
-        would_stay_open(old)
-    );
+    let error = anyhow::anyhow!(warning(mesh, old, &nodes));
     let refused = CommandError::new(Exit::Declaration, error);
     Err(hints(old).into_iter().fold(refused, CommandError::hint))
 }
 
-/// What to type where a mesh is called otherwise than as `old`, as which it was sent.
 pub(super) fn hints(old: &MeshName) -> [String; 2] {
     [
-        format!("`name = \"{old}\"` in mesh.toml goes on as before"),
+        format!("restore `name = \"{old}\"` in mesh.toml to continue as before"),
         format!(
-            "to rename it, first take everything away as {old}: `grid unassign` each service, then `grid push --behind`, which closes \
-             the accounts; with the new name, assign them again"
+            "to rename the mesh, `grid unassign` each service and run `grid push --behind` as {old} to close the \
+             accounts, then change the name and assign the services again"
         ),
     ]
 }
 
-/// That no push goes on, for whoever only looks: nothing else that is to be said of the machines helps before that is mended.
-pub(super) fn told(mesh: &Mesh, old: &MeshName, nodes: &[&NodeName]) -> String {
+pub(super) fn warning(mesh: &Mesh, old: &MeshName, nodes: &[&NodeName]) -> String {
     format!(
-        "{}: a push refuses, since {}",
-        was_called(mesh, old, nodes),
-        would_stay_open(old)
+        "cannot push: the mesh was renamed from {old} to {} after it was sent to {}; account names include the mesh \
+         name, so the accounts of {old} would stay open on their providers",
+        mesh.name,
+        list(nodes)
     )
-}
-
-fn was_called(mesh: &Mesh, old: &MeshName, nodes: &[&NodeName]) -> String {
-    format!(
-        "this mesh was called {old} when it was last sent to {}, and is called {} now",
-        list(nodes),
-        mesh.name
-    )
-}
-
-fn would_stay_open(old: &MeshName) -> String {
-    format!("accounts carry the mesh's name, and those of {old} would stay open on their providers")
-}
-
-/// The other name that the mesh had when it was last sent, and the machines that still hold services of it.
-pub(super) fn sent_as<'a>(
-    mesh: &Mesh,
-    fleet: &'a Fleet,
-) -> Option<(&'a MeshName, Vec<&'a NodeName>)> {
-    let holding = |node: &'a NodeName, machine: &'a Machine| {
-        let sent = machine.sent.as_ref().map(|sent| &sent.manifest);
-        let attempted = machine.attempt.as_ref().map(|attempt| &attempt.manifest);
-        let mut held = sent.into_iter().chain(attempted);
-        let found = held.find(|held| held.mesh != mesh.name && !held.services.is_empty())?;
-        Some((&found.mesh, node))
-    };
-    let found: Vec<_> = fleet
-        .iter()
-        .filter_map(|(node, machine)| holding(node, machine))
-        .collect();
-    let (old, _) = *found.first()?;
-    Some((old, found.into_iter().map(|(_, node)| node).collect()))
 }

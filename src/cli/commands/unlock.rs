@@ -11,22 +11,21 @@ use crate::store::{Unlocked, unlock};
 
 /// Arguments of `grid unlock`.
 #[derive(Debug, Args)]
-#[command(
-    after_help = "Example:\n  grid unlock\n\nA holder that died leaves no lock behind on this host; this is for one on another host that shares the store's folder and is gone for \
-        good. A holder whose process runs on this host keeps its lock. The journal keeps that it was done."
-)]
+#[command(after_help = "Example:\n  grid unlock\n\n\
+    Use this when another host that shares the store directory holds the lock and is permanently gone. On this host, \
+    a dead process releases its lock automatically and a running process keeps it. Unlocking is recorded in the journal.")]
 pub struct Arguments {}
 
 pub(super) fn run(context: &mut Context, _: Arguments) -> crate::cli::Result {
-    let folder = context.folder()?;
-    let place = context.place(&folder);
-    // Nothing is taken away that the journal could not keep. What the declaration says does not matter for either, so it may be wrong.
-    let notes = context.who_notes(&place)?;
+    let directory = context.folder()?;
+    let place = context.place(&directory);
+    // Unlock only if the journal can record it. Neither step needs a valid declaration.
+    let journal_identity = context.who_notes(&place)?;
     let (unlocked, lock) = unlock(&place, &context.holder("unlock"))?;
-    if let (Some(lock), Some(identity)) = (lock, notes) {
-        let noted = context.note_under(lock, identity);
-        noted
-            .map_err(|error| error.context("the lock is free, but the journal does not say so"))?;
+    if let (Some(lock), Some(identity)) = (lock, journal_identity) {
+        context
+            .note_under(lock, identity)
+            .map_err(|error| error.context("unlocked, but failed to write the journal"))?;
     }
     let changed = match unlocked {
         Unlocked::WasFree => Changed::LockFree,

@@ -1,99 +1,73 @@
-//! The table of `grid provisions`: a line a generation, and below it what its consumer is given, where that is shown.
-
-use std::collections::BTreeSet;
+//! Text output of `grid provisions`: one row per generation, followed by its binding with `--show-secrets`.
 
 use crate::cli::phrases::list;
-use crate::cli::ui::{Line, Look};
+use crate::cli::ui::{Line, Look, Ui};
 use crate::cli::view::{GenerationView, ProvisionView, ProvisionsView};
 use crate::provision::State as Stage;
-use crate::words::NodeName;
 
-pub(super) fn table(view: &ProvisionsView) -> Vec<Line> {
-    let name = |p: &ProvisionView| format!("{}/{}", p.provider, p.consumer);
-    let where_ = |how: &str, nodes: &BTreeSet<NodeName>| match nodes.is_empty() {
-        true => format!("not {how}"),
-        false => format!("{how} on {}", list(nodes)),
-    };
-    let admitted = |generation: &GenerationView| {
-        let (certain, perhaps) = (&generation.admitted_on, &generation.perhaps_admitted_on);
-        match (certain.is_empty(), perhaps.is_empty()) {
-            (_, true) => where_("admitted", certain),
-            (true, false) => where_("perhaps admitted", perhaps),
-            (false, false) => format!(
-                "{}, perhaps on {}",
-                where_("admitted", certain),
-                list(perhaps)
-            ),
-        }
-    };
-    let cells = |provision: &ProvisionView, generation: &GenerationView| {
-        [
-            format!("generation {}", generation.number),
-            word(provision, generation).to_owned(),
-            admitted(generation),
-            match generation.kept_for.is_empty() {
-                true => where_("used", &generation.used_on),
-                false => format!(
-                    "{}, and so kept admitted: {} is on hold",
-                    where_("used", &generation.used_on),
-                    list(&generation.kept_for)
-                ),
-            },
-        ]
-    };
-    let generations = || {
-        let all = view.provisions.iter();
-        all.flat_map(|p| p.generations.iter().map(move |g| (p, g)))
-    };
-    let widest = |texts: &mut dyn Iterator<Item = String>| {
-        let width = texts.map(|text| text.chars().count()).max();
-        width.unwrap_or(0).saturating_add(2)
-    };
-    let width = widest(&mut view.provisions.iter().map(name));
-    let [number, state, admits, _] = [0, 1, 2, 3].map(|cell| {
-        widest(&mut generations().filter_map(|(p, g)| cells(p, g).into_iter().nth(cell)))
-    });
-    let mut lines = Vec::new();
+pub(super) fn table(ui: &Ui, view: &ProvisionsView) -> Vec<Line> {
+    let mut rows = Vec::new();
     for provision in &view.provisions {
-        let mut label = name(provision);
-        for generation in &provision.generations {
-            let look = match generation.state {
-                Stage::Live => Look::Plain,
-                Stage::Revoked | Stage::Cut => Look::Warn,
-            };
-            let [number_, state_, admitted_, used] = cells(provision, generation);
-            let mut line = Line::new()
-                .column(Look::Strong, &label, width)
-                .column(Look::Plain, number_, number)
-                .column(look, state_, state)
-                .column(Look::Plain, admitted_, admits)
-                .plain(used);
-            if provision.by_hand && !label.is_empty() {
-                line = line.plain(", by hand");
+        let generations = provision.generations.iter().enumerate();
+        rows.extend(generations.map(|(index, generation)| row(provision, generation, index == 0)));
+    }
+    let headers = ["account", "generation", "state", "granted on", "used on"];
+    let mut table = ui.table(&headers, rows).into_iter();
+    let mut lines = Vec::from_iter(table.next());
+    for (row, generation) in table.zip(view.provisions.iter().flat_map(|one| &one.generations)) {
+        lines.push(row);
+        for (name, value) in binding_entries(generation) {
+            if value.contains('\n') {
+                lines.push(Line::of(format!("    {name}")));
+                // Not indented, so that PEM text can be pasted into a file.
+                lines.extend(value.lines().map(|line| Line::of(line).verbatim()));
+            } else {
+                lines.push(Line::of(format!("    {name:<13} {value}")));
             }
-            lines.push(line);
-            let indent = " ".repeat(width);
-            for (name, value) in given(generation) {
-                if value.contains('\n') {
-                    // Not indented, so that PEM text can be pasted into a file.
-                    lines.push(Line::of(format!("{indent}{name}")));
-                    lines.extend(value.lines().map(|line| Line::of(line).verbatim()));
-                } else {
-                    lines.push(Line::of(format!("{indent}{name:<14}{value}")));
-                }
-            }
-            label = String::new();
         }
     }
     lines
 }
 
-/// What is shown of a generation whose secret is shown: what its consumer is given, what most need first.
-fn given(generation: &GenerationView) -> impl Iterator<Item = (&str, &str)> {
+fn row(provision: &ProvisionView, generation: &GenerationView, is_first: bool) -> Vec<Line> {
+    let (certain, possible) = (&generation.admitted_on, &generation.perhaps_admitted_on);
+    let granted = match (certain.is_empty(), possible.is_empty()) {
+        (true, true) => "-".to_owned(),
+        (false, true) => list(certain),
+        (true, false) => format!("possibly {}", list(possible)),
+        (false, false) => format!("{}, possibly {}", list(certain), list(possible)),
+    };
+    let mut used = match generation.used_on.is_empty() {
+        true => Line::of("-"),
+        false => Line::of(list(&generation.used_on)),
+    };
+    if !generation.kept_for.is_empty() {
+        let held = list(&generation.kept_for);
+        used = used.plain(format!(" (still granted: {held} on hold)"));
+    }
+    if provision.by_hand && is_first {
+        used = used.plain(" (issued manually)");
+    }
+    let style = match generation.state {
+        Stage::Live => Look::Plain,
+        Stage::Revoked | Stage::Cut => Look::Warn,
+    };
+    let account = is_first.then(|| format!("{}/{}", provision.provider, provision.consumer));
+    vec![
+        Line::new().look(Look::Strong, account.unwrap_or_default()),
+        Line::of(generation.number),
+        Line::new().look(style, state_label(provision, generation)),
+        Line::of(granted),
+        used,
+    ]
+}
+
+/// The binding entries to print, most commonly needed first. Empty unless secrets are shown.
+fn binding_entries(generation: &GenerationView) -> impl Iterator<Item = (&str, &str)> {
     const FIRST: [&str; 4] = ["host", "port", "username", "password"];
     const LAST: &str = "uri";
     let all = generation.binding.iter().flatten();
-    let all: Vec<(&str, &str)> = match &generation.secret {
+    let mut all: Vec<(&str, &str)> = match &generation.secret {
         Some(_) if generation.binding.is_some() => all
             .map(|(name, value)| (name.as_str(), value.as_str()))
             .collect(),
@@ -103,18 +77,17 @@ fn given(generation: &GenerationView) -> impl Iterator<Item = (&str, &str)> {
         ],
         None => Vec::new(),
     };
-    let place = |name: &str| match FIRST.iter().position(|first| *first == name) {
+    let rank = |name: &str| match FIRST.iter().position(|first| *first == name) {
         Some(at) => at,
         None if name == LAST => usize::MAX,
         None => FIRST.len(),
     };
-    let mut all = all;
-    all.sort_by_key(|(name, _)| place(name));
+    all.sort_by_key(|(name, _)| rank(name));
     all.into_iter()
 }
 
-/// A live one that nobody is declared to need, and that is on no list and in no binding, is closed until somebody needs it.
-fn word(provision: &ProvisionView, generation: &GenerationView) -> &'static str {
+/// A live generation that is not needed, granted or used anywhere is shown as `closed`.
+fn state_label(provision: &ProvisionView, generation: &GenerationView) -> &'static str {
     let nowhere = generation.admitted_on.is_empty()
         && generation.perhaps_admitted_on.is_empty()
         && generation.used_on.is_empty();

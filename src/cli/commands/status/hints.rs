@@ -1,77 +1,77 @@
-//! What to do about machines that are not as they should be, after the table of `grid status`.
+//! Next steps printed below the `grid status` table.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Stands, left_behind, reached_elsewhere};
+use super::{Row, left_behind, previous_location};
 use crate::cli::commands::kept;
 use crate::cli::context::Reading;
 use crate::cli::phrases;
 use crate::cli::summary::fences;
 use crate::cli::ui::clean;
-use crate::cli::view::{CurrentView, DriftView, LastPushView, MachineState, ProbeView};
+use crate::cli::view::{CurrentView, DriftView, MachineState, ProbeView};
 use crate::compose::services::revoked_accounts;
 use crate::store::Touch;
 use crate::words::NodeName;
 
-/// What has to be done on a machine before it can be sent to, as it was told now, or else by the last push.
-fn mends(stands: &Stands) -> Option<&str> {
-    let hint = match &stands.probe {
+/// The hint for a failed machine: from the probe if there was one, otherwise from the last push.
+fn failure_hint(row: &Row) -> Option<&str> {
+    let hint = match &row.probe {
         Some(ProbeView::Unreached(failure)) => failure.hint.as_ref(),
         Some(_) => None,
-        None => stands.last.as_ref().and_then(|last| last.hint.as_ref()),
+        None => row.status.last.as_ref().and_then(|last| last.hint.as_ref()),
     };
     hint.map(String::as_str)
 }
 
-/// What to do about machines that `grid push --behind` does not reach, or not before something is mended.
+/// Hints for problems that `grid push --behind` alone does not fix.
 pub(super) fn hints(
     reading: &Reading,
-    standings: &BTreeMap<NodeName, Stands>,
+    rows: &BTreeMap<NodeName, Row>,
     forgotten: &BTreeSet<NodeName>,
 ) -> Vec<String> {
     let mesh = &reading.loaded.mesh;
-    let found = standings.iter().filter_map(|(node, stands)| {
-        let fenced = stands.fenced.as_ref()?;
-        Some((node, fenced.held.as_ref(), &fenced.whose))
+    let found = rows.iter().filter_map(|(node, row)| {
+        let fenced = row.status.fenced.as_ref()?;
+        Some((node, fenced.fence.held.as_ref(), &fenced.owner))
     });
     let mut hints = fences(mesh, found, forgotten);
-    for (node, stands) in standings {
-        if !stands.older.is_empty() {
-            hints.push(phrases::ends_older(node, &stands.older));
+    for (node, row) in rows {
+        if !row.status.older.is_empty() {
+            hints.push(phrases::ends_older(node, &row.status.older));
         }
     }
-    if standings.is_empty() && mesh.nodes.is_empty() {
+    if rows.is_empty() && mesh.nodes.is_empty() {
         hints.push(phrases::NO_MACHINES.to_owned());
     }
-    let told: Vec<(&NodeName, String)> = standings
+    let failures: Vec<(&NodeName, String)> = rows
         .iter()
-        // What was to be done at another place is not to be done here.
-        .filter(|(node, stands)| {
-            let last = stands.last.as_ref();
-            let is_old = stands.probe.is_none() && last.is_some_and(|last| last.declared_otherwise);
-            !is_old || reached_elsewhere(reading, node).is_none()
+        // A hint about the machine's former location no longer applies.
+        .filter(|(node, row)| {
+            let last = row.status.last.as_ref();
+            let is_old = row.probe.is_none() && last.is_some_and(|last| last.declaration_changed);
+            !is_old || previous_location(reading, node).is_none()
         })
-        .filter_map(|(node, stands)| Some((node, clean(mends(stands)?))))
+        .filter_map(|(node, row)| Some((node, clean(failure_hint(row)?))))
         .collect();
     hints.extend(phrases::to_do_on(
-        told.iter().map(|(node, hint)| (*node, hint.as_str())),
+        failures.iter().map(|(node, hint)| (*node, hint.as_str())),
     ));
-    for (node, stands) in standings {
-        match &stands.probe {
-            // Where it is declared now nothing was sent yet, and may never be meant to.
-            Some(ProbeView::Empty) if reached_elsewhere(reading, node).is_some() => {}
+    for (node, row) in rows {
+        match &row.probe {
+            // Nothing was sent to the new location yet, and the move may be a mistake.
+            Some(ProbeView::Empty) if previous_location(reading, node).is_some() => {}
             Some(ProbeView::Empty) => hints.push(format!(
-                "`grid push {node}` sends all of it to {node} again"
+                "`grid push {node}` resends the whole release"
             )),
-            Some(ProbeView::OtherToken { .. }) if stands.fenced.is_some() => {}
+            Some(ProbeView::OtherToken { .. }) if row.status.fenced.is_some() => {}
             Some(ProbeView::OtherToken { .. }) => hints.push(format!(
-                "`grid push {node}` changes nothing there, and says who sent that and what to do"
+                "`grid push {node}` shows the sender of that release and how to proceed, without changing the machine"
             )),
             Some(ProbeView::Drifted(DriftView {
                 current: Some(CurrentView::Replaced(_)),
                 ..
             })) => hints.push(format!(
-                "move what stands there on {node} away, then `grid push {node}` puts in force again what was sent"
+                "move the obstructing path on {node} aside, then run `grid push {node}` to reactivate the release"
             )),
             Some(
                 ProbeView::Drifted(_)
@@ -81,84 +81,80 @@ pub(super) fn hints(
             )
             | None => {}
         }
-        if stands.state == MachineState::Undeclared {
-            let held: BTreeSet<_> = stands.keeps.keys().cloned().collect();
+        if row.state == MachineState::Undeclared {
+            let held: BTreeSet<_> = row.status.keeps.keys().cloned().collect();
             let machine = reading.state.fleet.get(node);
             let now = machine.and_then(|machine| machine.declared_there(mesh));
             let is_known = machine.is_some_and(|machine| machine.attempt.is_none());
             let held = Some(&held).filter(|held| is_known || !held.is_empty());
             hints.push(phrases::undeclared(node, held, now));
-        } else if let Some(place) =
-            reached_elsewhere(reading, node).filter(|_| stands.fenced.is_none())
+        } else if let Some(location) =
+            previous_location(reading, node).filter(|_| row.status.fenced.is_none())
         {
-            hints.push(phrases::elsewhere(node, &place));
+            hints.push(phrases::elsewhere(node, &location));
         }
         let left_behind = left_behind(reading, node);
         if !left_behind.is_empty() {
             hints.push(phrases::ends_left_behind(node, &left_behind));
         }
     }
-    let declared = standings
+    let declared = rows
         .iter()
-        .filter(|(_, stands)| stands.state != MachineState::Undeclared);
-    let kept = declared.map(|(node, stands)| (node, &stands.keeps));
+        .filter(|(_, row)| row.state != MachineState::Undeclared);
+    let kept = declared.map(|(node, row)| (node, &row.status.keeps));
     hints.extend(kept::hints(mesh, kept));
-    let remedies: BTreeSet<&str> = standings
+    let remedies: BTreeSet<&str> = rows
         .values()
-        .filter_map(|stands| stands.remedy.as_deref())
+        .filter_map(|row| row.status.remedy.as_deref())
         .collect();
     if !remedies.is_empty() {
         let remedies: Vec<&str> = remedies.into_iter().collect();
         hints.push(format!(
-            "{}, then `grid push --behind` sends it",
+            "{}, then run `grid push --behind`",
             remedies.join("; ")
         ));
     }
-    let unwell = standings.iter().filter(|(_, stands)| stands.is_unwell());
-    let typed: Vec<String> = unwell.clone().map(|(node, _)| node.to_string()).collect();
-    let pushes: BTreeSet<u64> = unwell
-        .flat_map(|(_, stands)| stands.unwell.pushes())
+    let unhealthy = rows.iter().filter(|(_, row)| row.status.is_unhealthy());
+    let arguments: Vec<String> = unhealthy
+        .clone()
+        .map(|(node, _)| node.to_string())
         .collect();
-    if !typed.is_empty() {
+    let pushes: BTreeSet<u64> = unhealthy
+        .flat_map(|(_, row)| row.status.failed_checks.pushes())
+        .collect();
+    if !arguments.is_empty() {
         let histories = pushes.iter().map(|push| format!("`grid history {push}`"));
         hints.push(format!(
-            "{} says what was wrong on {}; once that is mended, `grid push {}` looks again",
+            "{} shows the failure on {}; fix it, then run `grid push {}` to check again",
             phrases::list(histories),
-            phrases::list(&typed),
-            typed.join(" ")
+            phrases::list(&arguments),
+            arguments.join(" ")
         ));
     }
-    let is_put_back = |stands: &Stands| match &stands.probe {
+    let is_repairable = |row: &Row| match &row.probe {
         Some(ProbeView::Drifted(drift)) => !matches!(drift.current, Some(CurrentView::Replaced(_))),
         _ => false,
     };
-    let put_back = standings.iter().filter(|(_, stands)| is_put_back(stands));
-    let put_back: Vec<&NodeName> = put_back.map(|(node, _)| node).collect();
-    if !put_back.is_empty() {
-        let typed: Vec<String> = put_back.iter().map(ToString::to_string).collect();
-        let (typed, names) = (typed.join(" "), phrases::list(put_back));
+    let repairable = rows.iter().filter(|(_, row)| is_repairable(row));
+    let repairable: Vec<&NodeName> = repairable.map(|(node, _)| node).collect();
+    if !repairable.is_empty() {
+        let arguments: Vec<String> = repairable.iter().map(ToString::to_string).collect();
+        let (arguments, names) = (arguments.join(" "), phrases::list(repairable));
         hints.push(format!(
-            "`grid push {typed}` puts back what was sent to {names}"
+            "`grid push {arguments}` repairs the drift on {names}"
         ));
     }
-    let are = |state| {
-        let nodes = standings
-            .iter()
-            .filter(move |(_, stands)| stands.state == state);
-        nodes.map(|(node, _)| node)
-    };
-    let mut held = are(MachineState::OnHold);
+    let mut held = rows
+        .iter()
+        .filter(|(_, row)| row.state == MachineState::OnHold);
     match (held.next(), held.next()) {
-        (Some(node), None) => hints.push(format!("`grid unhold {node}` ends its hold")),
+        (Some((node, _)), None) => hints.push(format!("`grid unhold {node}` ends its hold")),
         (Some(_), Some(_)) => hints.push("`grid unhold NODE` ends a hold".to_owned()),
         _ => {}
     }
-    hints.extend(of_rolled_back(standings));
-    hints.extend(of_uncertain(standings));
-    let revoked: BTreeSet<_> = standings
-        .values()
-        .flat_map(|stands| &stands.revoked)
-        .collect();
+    hints.extend(rollback_hint(rows));
+    hints.extend(uncertain_hints(rows));
+    let revoked: BTreeSet<_> = rows.values().flat_map(|row| &row.status.revoked).collect();
     if !revoked.is_empty() {
         let world = reading.state.world(mesh);
         let accounts = revoked.into_iter();
@@ -169,34 +165,33 @@ pub(super) fn hints(
     hints
 }
 
-/// Where it is told what was printed on machines of which nobody knows since what they hold: the roll-back may have failed too.
-fn of_uncertain(standings: &BTreeMap<NodeName, Stands>) -> Vec<String> {
+/// Points to the journaled output of uncertain machines, where the rollback may have failed too.
+fn uncertain_hints(rows: &BTreeMap<NodeName, Row>) -> Vec<String> {
     let mut nodes: BTreeMap<u64, Vec<&NodeName>> = BTreeMap::new();
-    for (node, stands) in standings {
-        let last = stands.last.as_ref();
-        let is_told = |last: &&LastPushView| last.how == Touch::Uncertain && last.has_output;
-        if let Some(last) = last.filter(is_told)
-            && stands.state == MachineState::Uncertain
+    for (node, row) in rows {
+        let last = row.status.last.as_ref();
+        if let Some(last) = last.filter(|last| last.how == Touch::Uncertain && last.has_output)
+            && row.state == MachineState::Uncertain
         {
             nodes.entry(last.push).or_default().push(node);
         }
     }
-    let told = nodes.into_iter();
-    told.map(|(push, nodes)| {
-        let nodes = phrases::list(nodes);
-        format!("`grid history {push}` shows what was printed on {nodes}")
-    })
-    .collect()
+    nodes
+        .into_iter()
+        .map(|(push, nodes)| {
+            let nodes = phrases::list(nodes);
+            format!("`grid history {push}` shows the output from {nodes}")
+        })
+        .collect()
 }
 
-/// Where it is told why machines were rolled back.
-fn of_rolled_back(standings: &BTreeMap<NodeName, Stands>) -> Option<String> {
-    let is_rolled_back =
-        |(_, stands): &(&NodeName, &Stands)| stands.state == MachineState::RolledBack;
-    let rolled_back = standings.iter().filter(is_rolled_back);
+/// Points to the journal entries that explain rollbacks.
+fn rollback_hint(rows: &BTreeMap<NodeName, Row>) -> Option<String> {
+    let is_rolled_back = |(_, row): &(&NodeName, &Row)| row.state == MachineState::RolledBack;
+    let rolled_back = rows.iter().filter(is_rolled_back);
     let pushes: BTreeSet<u64> = rolled_back
         .clone()
-        .filter_map(|(_, stands)| stands.last.as_ref())
+        .filter_map(|(_, row)| row.status.last.as_ref())
         .filter(|last| last.how == Touch::RolledBack)
         .map(|last| last.push)
         .collect();
@@ -206,12 +201,13 @@ fn of_rolled_back(standings: &BTreeMap<NodeName, Stands>) -> Option<String> {
     }
     if pushes.is_empty() {
         return Some(
-            "`grid history` lists the pushes, and `grid history PUSH` shows at which step a machine was rolled back, and what was printed there".to_owned(),
+            "`grid history` lists pushes; `grid history PUSH` shows why a machine was rolled back"
+                .to_owned(),
         );
     }
     let histories = pushes.iter().map(|push| format!("`grid history {push}`"));
     Some(format!(
-        "{} shows at which step {} {} rolled back, and what was printed there",
+        "{} shows why {} {} rolled back",
         phrases::list(histories),
         phrases::list(&nodes),
         if nodes.len() == 1 { "was" } else { "were" }

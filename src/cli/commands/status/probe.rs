@@ -1,13 +1,12 @@
-//! `grid status --probe`: looks at machines, and changes nothing there.
+//! `grid status --probe`: compares each machine's files with the last release sent, without changing anything.
 //!
-//! Their files are compared with what was sent, by what a contact of a push compares them with. No command of a service
-//! is run, so that nobody looks at a check, or into a provider for its accounts.
+//! No service command runs, so health checks and provider accounts are not verified.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::Stands;
+use super::Row;
 use crate::cli::context::{Context, Reading};
 use crate::cli::phrases::{self, count};
 use crate::cli::ui::Line;
@@ -20,26 +19,20 @@ use crate::delivery::{
 use crate::push::{Whose, whose};
 use crate::words::{NodeName, Token};
 
-/// How long a machine may take to be reached, and be silent beyond what its checksums take, when it is only asked.
-const WAITS: Duration = Duration::from_secs(30);
-/// How many files are named that are not as they were sent.
-const NAMED: usize = 3;
+/// Connection and idle timeout, on top of the time allowed for checksums.
+const TIMEOUT: Duration = Duration::from_secs(30);
+const MAX_LISTED_FILES: usize = 3;
 
-/// Looks at the chosen machines that are not on hold, and changes nothing there.
-pub(super) fn probe(
-    context: &mut Context,
-    reading: &Reading,
-    is_chosen: &dyn Fn(&NodeName) -> bool,
-    standings: &mut BTreeMap<NodeName, Stands>,
-) {
+/// Probes the machines that are not on hold.
+pub(super) fn probe(context: &mut Context, reading: &Reading, rows: &mut BTreeMap<NodeName, Row>) {
     let mesh = &reading.loaded.mesh;
     let expected = |node: &NodeName| {
         let machine = reading.state.fleet.get(node)?;
         Some(Arc::clone(&machine.sent.as_ref()?.manifest))
     };
-    let questions = standings
+    let questions = rows
         .iter()
-        .filter(|(node, stands)| is_chosen(node) && stands.state != MachineState::OnHold)
+        .filter(|(_, row)| row.state != MachineState::OnHold)
         .filter_map(|(node, _)| mesh.nodes.get(node))
         .map(|node| Question {
             manner: Manner::Look(expected(&node.name)),
@@ -51,29 +44,29 @@ pub(super) fn probe(
         })
         .collect();
     let mut settings = CourierSettings::new(reading.folder.clone());
-    settings.timeout = WAITS;
+    settings.timeout = TIMEOUT;
     settings.ask_waits = Duration::ZERO;
     settings.attempts = 1;
     settings.passphrases = context.ui.asks_passphrases(&Gate::default());
     let mut couriers = Couriers::new(settings).with_ssh_fallback(&reading.loaded);
-    couriers.ask(questions, &mut |node, heard| {
-        let Heard::Answered(answer) = heard else {
+    couriers.ask(questions, &mut |node, event| {
+        let Heard::Answered(answer) = event else {
             return;
         };
         let found = match answer {
-            // Nobody is asked so.
+            // A probe never produces these answers.
             Answer::KeptBack | Answer::Holds(_) => return,
             Answer::Unknown(failure) => ProbeView::Unreached(failure.into()),
-            Answer::Seen(sight) => {
+            Answer::Seen(result) => {
                 let machine = reading.state.fleet.get(node).cloned().unwrap_or_default();
-                seen(&machine, sight, |held| {
+                classify(&machine, result, |held| {
                     let next = reading.state.push.saturating_add(1);
                     whose(&reading.state, next, node, Some(held))
                 })
             }
         };
-        if let Some(stands) = standings.get_mut(node) {
-            stands.probe = Some(found);
+        if let Some(row) = rows.get_mut(node) {
+            row.probe = Some(found);
         }
     });
     for note in couriers.fallback_notes() {
@@ -81,14 +74,14 @@ pub(super) fn probe(
     }
 }
 
-/// What was seen of a machine, against what is known of it.
-fn seen(machine: &Machine, sight: Sight, whose: impl FnOnce(&Token) -> Whose) -> ProbeView {
+/// Compares a probe result with the machine's stored record.
+fn classify(machine: &Machine, result: Sight, whose: impl FnOnce(&Token) -> Whose) -> ProbeView {
     let attempted = machine.attempt.as_ref().map(|attempt| attempt.token);
-    match sight.token {
+    match result.token {
         held if held == machine.token => {}
-        // Its send ended, or runs: a push asks for more than can be seen.
+        // The unresolved send finished or is in progress; only a push can resolve it.
         held if held.is_some() && held == attempted => return ProbeView::Known,
-        // It is declared again where it lay before.
+        // The node was moved back to a former location.
         Some(held) if machine.took(&held) => return ProbeView::Known,
         Some(held) => {
             return ProbeView::OtherToken {
@@ -98,68 +91,66 @@ fn seen(machine: &Machine, sight: Sight, whose: impl FnOnce(&Token) -> Whose) ->
         }
         None => return ProbeView::Empty,
     }
-    if sight.busy {
+    if result.busy {
         return ProbeView::Busy;
     }
     let sent = machine.sent.as_ref().map(|sent| sent.manifest.digest());
-    let current = match (sight.odd, sight.current) {
-        (Some(what), _) => Some(CurrentView::Replaced(what)),
+    let current = match (result.odd, result.current) {
+        (Some(description), _) => Some(CurrentView::Replaced(description)),
         (None, current) if current == sent || machine.attempt.is_some() => None,
         (None, Some(other)) => Some(CurrentView::Other(other)),
         (None, None) => Some(CurrentView::Gone),
     };
-    if current.is_none() && sight.differing == 0 {
+    if current.is_none() && result.differing == 0 {
         return ProbeView::Known;
     }
     ProbeView::Drifted(DriftView {
         current,
-        differing: sight.differing,
-        files: sight.differs,
+        differing: result.differing,
+        files: result.differs,
     })
 }
 
-/// What was found when a machine was asked. One that is not observed is a folder beside the declaration.
-pub(super) fn probed(probe: &ProbeView, is_observed: bool) -> String {
+/// For an unobserved node, the probe inspects its local output directory.
+pub(super) fn describe_probe(probe: &ProbeView, is_observed: bool) -> String {
     match probe {
-        ProbeView::Known if !is_observed => "its folder holds what was rendered".to_owned(),
-        ProbeView::Known => "it answers".to_owned(),
-        ProbeView::Busy => {
-            "it answers; a send is under way there, so that its files were not looked at".to_owned()
-        }
-        ProbeView::Drifted(drift) => drifted(drift),
+        ProbeView::Known if !is_observed => "output directory is intact".to_owned(),
+        ProbeView::Known => "reachable".to_owned(),
+        ProbeView::Busy => "reachable; files not checked because a send is in progress".to_owned(),
+        ProbeView::Drifted(drift) => describe_drift(drift),
         ProbeView::OtherToken { held, whose } => {
             format!("it holds {} ({held})", phrases::holds(whose, None))
         }
         ProbeView::Empty => format!("it holds {}", phrases::holds(&Whose::Nobody, None)),
         ProbeView::Unreached(failure) => format!(
-            "it cannot be asked: {}: {}",
+            "probe failed: {}: {}",
             phrases::step(failure.step),
             failure.cause
         ),
     }
 }
 
-fn drifted(drift: &DriftView) -> String {
+fn describe_drift(drift: &DriftView) -> String {
     let mut parts = Vec::new();
     match &drift.current {
         None => {}
         Some(CurrentView::Gone) => {
-            parts.push("its `current` is gone, or leads to nothing".to_owned())
+            parts.push("the `current` symlink is missing or dangling".to_owned())
         }
         Some(CurrentView::Other(digest)) => parts.push(format!(
-            "its `current` leads to another release than was sent ({})",
+            "the `current` symlink points to an unexpected release ({})",
             digest.short()
         )),
-        Some(CurrentView::Replaced(what)) => parts.push(what.clone()),
+        Some(CurrentView::Replaced(description)) => parts.push(description.clone()),
     }
-    let many = usize::try_from(drift.differing).unwrap_or(usize::MAX);
-    if many > 0 {
-        let named = drift.files.iter().take(NAMED);
-        let differ = if many == 1 { "differs" } else { "differ" };
+    let total = usize::try_from(drift.differing).unwrap_or(usize::MAX);
+    if total > 0 {
+        let named = drift.files.iter().take(MAX_LISTED_FILES);
+        let differ = if total == 1 { "differs" } else { "differ" };
         parts.push(format!(
             "{} {differ} from what was sent: {}",
-            count(many, "file"),
-            phrases::first_of(named, many)
+            count(total, "file"),
+            phrases::first_of(named, total)
         ));
     }
     parts.join("; ")
@@ -172,18 +163,18 @@ mod tests {
     use crate::words::{Digest, Era, StoreId};
 
     #[test]
-    fn what_is_seen_is_told_against_what_is_known() {
+    fn probe_results_are_compared_with_the_stored_record() {
         let sample = Sample::of(&[])
             .sent("m0", vec![("broker", with(""))])
             .sent("m1", vec![("broker", with(""))])
             .attempted("m1", vec![]);
-        let told = |machine: &Machine, sight: Sight| {
-            let view = seen(machine, sight, |_| Whose::OtherStore);
-            format!("{} | {}", view.is_well(), probed(&view, true))
+        let describe = |machine: &Machine, result: Sight| {
+            let view = classify(machine, result, |_| Whose::OtherStore);
+            format!("{} | {}", view.is_well(), describe_probe(&view, true))
         };
         let machine = &sample.fleet["m0"];
         let digest = machine.sent.as_ref().unwrap().manifest.digest();
-        let well = Sight {
+        let healthy = Sight {
             token: machine.token,
             current: Some(digest),
             ..Sight::default()
@@ -195,48 +186,48 @@ mod tests {
             push: 7,
             random: [0; 8],
         };
-        let sights = [
-            well.clone(),
+        let results = [
+            healthy.clone(),
             Sight {
                 current: None,
-                ..well.clone()
+                ..healthy.clone()
             },
             Sight {
                 current: Some(Digest::of(b"other")),
-                ..well.clone()
+                ..healthy.clone()
             },
             Sight {
                 current: None,
                 odd: Some("/g/current is not a symbolic link".to_owned()),
-                ..well.clone()
+                ..healthy.clone()
             },
             Sight {
                 differing: 1,
                 differs: vec!["/etc/x".to_owned()],
-                ..well.clone()
+                ..healthy.clone()
             },
             Sight {
                 differing: 33,
                 differs: files,
-                ..well.clone()
+                ..healthy.clone()
             },
             Sight {
                 current: None,
                 busy: true,
-                ..well.clone()
+                ..healthy.clone()
             },
             Sight {
                 token: None,
-                ..well.clone()
+                ..healthy.clone()
             },
             Sight {
                 token: Some(other),
-                ..well.clone()
+                ..healthy.clone()
             },
         ];
-        let lines: Vec<String> = sights
+        let lines: Vec<String> = results
             .into_iter()
-            .map(|sight| told(machine, sight))
+            .map(|result| describe(machine, result))
             .collect();
         insta::assert_snapshot!(lines.join("\n"), @r#"
         true | it answers
@@ -249,23 +240,23 @@ mod tests {
         false | it holds nothing, or its `token` is gone, though it was sent to
         false | it holds what another store sent (0909090909090909-1-7-0000000000000000)
         "#);
-        // Declared elsewhere meanwhile, and again where it lay: what was sent there is known.
+        // A node that moved away and back recognises its earlier release.
         let mut moved = machine.clone();
         let mut elsewhere = sample.mesh.nodes["m0"].clone();
         elsewhere.address = Some("10.0.0.9".to_owned());
         assert!(!moved.asked_at(&elsewhere, None));
         moved.token = None;
         moved.sent = None;
-        assert_eq!(told(&moved, well.clone()), "true | it answers");
-        // Of an uncertain machine both are known, and neither is a drift.
+        assert_eq!(describe(&moved, healthy.clone()), "true | reachable");
+        // An uncertain machine may have either token.
         let uncertain = &sample.fleet["m1"];
         let attempt = uncertain.attempt.as_ref().map(|attempt| attempt.token);
         for token in [uncertain.token, attempt] {
-            let sight = Sight {
+            let result = Sight {
                 token,
                 ..Sight::default()
             };
-            assert_eq!(told(uncertain, sight), "true | it answers");
+            assert_eq!(describe(uncertain, result), "true | reachable");
         }
     }
 }

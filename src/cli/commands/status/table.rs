@@ -1,4 +1,4 @@
-//! How the machines stand, for people.
+//! Text output of `grid status`.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -6,164 +6,176 @@ use std::collections::BTreeMap;
 use jiff::civil::Date;
 
 use super::hints::hints;
-use super::probe::probed;
-use super::{Around, Stands, journal, left_behind, reached_elsewhere};
-use crate::cli::commands::renamed::{self, sent_as};
+use super::probe::describe_probe;
+use super::{MeshStatus, Row, left_behind, previous_location};
+use crate::cli::commands::renamed;
 use crate::cli::context::{Context, Reading, newer_one};
 use crate::cli::exit::CommandError;
 use crate::cli::phrases::{self, count};
-use crate::cli::ui::{Line, Look};
+use crate::cli::ui::{Line, Look, clean};
 use crate::cli::view::{MachineState, ProbeView};
 use crate::compose::identities::needs_authority;
 use crate::compose::unwell::Unwell;
 use crate::mesh::Node;
+use crate::ops::push::previous_name;
+use crate::ops::status::{Fenced, LastPush};
 use crate::push::Reason;
 use crate::store::{Holder, Touch};
 use crate::words::NodeName;
 
-/// Why a machine stands as it does.
-fn why(
-    reading: &Reading,
-    node: &NodeName,
-    stands: &Stands,
-    (today, verbose): (Date, bool),
-) -> String {
+fn details(reading: &Reading, node: &NodeName, row: &Row, today: Date, verbose: bool) -> String {
     let mesh = &reading.loaded.mesh;
     let declared = mesh.nodes.get(node);
-    let mut why = Vec::new();
-    if stands.state == MachineState::OnHold
+    let mut details = Vec::new();
+    if row.state == MachineState::OnHold
         && let Some(hold) = declared.and_then(|declared| declared.hold.as_ref())
     {
-        why.push(phrases::hold(hold));
+        details.push(phrases::hold(hold));
     }
-    if !stands.keeps.is_empty() {
-        why.push(match stands.state {
+    if !row.status.keeps.is_empty() {
+        details.push(match row.state {
             MachineState::Undeclared => {
-                format!("may hold {}", phrases::some_of(stands.keeps.keys()))
+                format!("may hold {}", phrases::some_of(row.status.keeps.keys()))
             }
-            _ => phrases::keeps(&stands.keeps),
+            _ => phrases::keeps(&row.status.keeps),
         });
     }
-    if !stands.owes.is_empty() {
-        why.push(phrases::owes(&stands.owes));
+    if !row.status.owes.is_empty() {
+        details.push(phrases::owes(&row.status.owes));
     }
-    if !stands.older.is_empty() {
-        why.push(phrases::older(&stands.older));
+    if !row.status.older.is_empty() {
+        details.push(phrases::older(&row.status.older));
     }
-    if !stands.shut_out.is_empty() {
-        why.push(phrases::shut_out(&stands.shut_out));
+    if !row.status.closed.is_empty() {
+        details.push(phrases::shut_out(&row.status.closed));
     }
-    if !stands.to_be_shut_out.is_empty() {
-        why.push(phrases::to_be_shut_out(&stands.to_be_shut_out));
+    if !row.status.closing.is_empty() {
+        details.push(phrases::to_be_shut_out(&row.status.closing));
     }
-    if stands.is_unwell() {
-        why.push(unwell(&stands.unwell));
+    if row.status.is_unhealthy() {
+        details.push(describe_failed_checks(&row.status.failed_checks));
     }
-    // Why it is as it is, before what is still to be sent.
-    let last = stands.last.as_ref().filter(|last| {
-        // Whether it is reached now, the probe knows better.
-        stands.probe.is_none() || last.how != Touch::NotReached
+    // The failure comes before the pending changes.
+    let last = row.status.last.as_ref().filter(|last| {
+        // A probe has newer information on reachability.
+        row.probe.is_none() || last.how != Touch::NotReached
     });
-    why.extend(last.map(journal::left));
-    let reasons: Vec<Reason> = stands
+    details.extend(last.map(describe_last_push));
+    let reasons: Vec<Reason> = row
+        .status
         .reasons
         .iter()
-        .filter(|reason| match (reason, stands.state) {
-            // Its state says so, or more.
+        .filter(|reason| match (reason, row.state) {
+            // The state column already shows these.
             (Reason::NeverSent, MachineState::NeverSent | MachineState::RolledBack) => false,
-            (Reason::Uncertain, _) if stands.sending => false,
+            (Reason::Uncertain, _) if row.status.sending => false,
             (Reason::Uncertain, MachineState::Uncertain) => false,
             _ => true,
         })
         .cloned()
         .collect();
     if !reasons.is_empty() {
-        why.push(phrases::reasons(&reasons));
+        details.push(phrases::reasons(&reasons));
     }
-    for (service, (wait, blocked)) in &stands.waits {
-        why.push(phrases::wait_blocked(mesh, service, wait, blocked));
+    for (service, (wait, blocked)) in &row.status.waits {
+        details.push(phrases::wait_blocked(mesh, service, wait, blocked));
     }
-    for (service, providers) in &stands.outdated {
-        why.push(phrases::outdated(service, providers));
+    for (service, providers) in &row.status.outdated {
+        details.push(phrases::outdated(service, providers));
     }
-    for service in &stands.revoked {
-        why.push(format!("{service} is revoked"));
+    for service in &row.status.revoked {
+        details.push(format!("{service} is revoked"));
     }
-    if let Some(identity) = &stands.identity {
-        why.extend(phrases::expiry(identity, today, verbose));
-        why.extend(identity.renewal.as_ref().map(phrases::renewal));
+    if let Some(identity) = &row.status.identity {
+        details.extend(phrases::expiry(identity, today, verbose));
+        details.extend(identity.renewal.as_ref().map(phrases::renewal));
     }
     let is_observed = declared.is_none_or(Node::is_observed);
     if !is_observed {
-        why.push(crate::delivery::NOT_OBSERVED.to_owned());
+        details.push(crate::delivery::NOT_OBSERVED.to_owned());
     }
-    why.extend(stands.fenced.as_ref().map(journal::told));
-    let is_told = |probe: &&ProbeView| {
-        stands.fenced.is_some() && matches!(probe, ProbeView::OtherToken { .. })
+    details.extend(row.status.fenced.as_ref().map(describe_fence));
+    let is_duplicate = |probe: &&ProbeView| {
+        row.status.fenced.is_some() && matches!(probe, ProbeView::OtherToken { .. })
     };
-    let probe = stands.probe.as_ref().filter(|probe| !is_told(probe));
-    why.extend(probe.map(|probe| probed(probe, is_observed)));
-    if let Some(place) = reached_elsewhere(reading, node) {
-        why.push(format!("last reached at {place}"));
+    let probe = row.probe.as_ref().filter(|probe| !is_duplicate(probe));
+    details.extend(probe.map(|probe| describe_probe(probe, is_observed)));
+    if let Some(location) = previous_location(reading, node) {
+        details.push(format!("last reached at {location}"));
     }
     let left_behind = left_behind(reading, node);
     if !left_behind.is_empty() {
         let machine = reading.state.fleet.get(node);
         let running =
             machine.map(|machine| machine.left_running(reading.loaded.mesh.nodes.get(node)));
-        why.push(phrases::left_behind(
+        details.push(phrases::left_behind(
             &left_behind,
             &running.unwrap_or_default(),
         ));
     }
-    why.join("; ")
+    details.join("; ")
 }
 
-/// `but broker was not well when push 155 looked`.
-fn unwell(found: &Unwell) -> String {
-    let told = found.pushes().into_iter().rev().map(|push| {
-        let of_services = found.services.iter().filter(|(_, by)| **by == push);
-        let names: Vec<&str> = of_services.map(|(name, _)| name.as_str()).collect();
-        let (who, were) = match names.as_slice() {
-            _ if found.machine == Some(push) => ("it".to_owned(), "was"),
-            [one] => ((*one).to_owned(), "was"),
-            _ => (phrases::list(&names), "were"),
-        };
-        format!("{who} {were} not well when push {push} looked")
+fn describe_last_push(last: &LastPush) -> String {
+    // Editing the declaration does not make a machine reachable.
+    let since = match last.declaration_changed && last.how != Touch::NotReached {
+        true => " (the declaration has changed since)",
+        false => "",
+    };
+    format!("push {}: {}{since}", last.push, clean(&last.cause))
+}
+
+fn describe_fence(Fenced { push, owner, fence }: &Fenced) -> String {
+    let held = phrases::holds(owner, fence.held.map(|held| held.push));
+    let log = fence.log.as_ref().map_or_else(String::new, |line| {
+        format!("; its log | {}", phrases::short_digests(&clean(line)))
     });
-    format!("but {}", told.collect::<Vec<_>>().join("; "))
+    format!("refused push {push}: it holds {held}{log}")
 }
 
-/// What a machine was found to be that its store has for current.
-fn found_instead(stands: &Stands) -> Option<&'static str> {
-    if stands.sending {
+/// Example: `but broker failed verification in push 155`.
+fn describe_failed_checks(failed: &Unwell) -> String {
+    let parts = failed.pushes().into_iter().rev().map(|push| {
+        let services = failed.services.iter().filter(|(_, by)| **by == push);
+        let subject = match failed.machine == Some(push) {
+            true => "the machine".to_owned(),
+            false => phrases::list(services.map(|(name, _)| name)),
+        };
+        format!("{subject} failed verification in push {push}")
+    });
+    format!("but {}", parts.collect::<Vec<_>>().join("; "))
+}
+
+/// A more specific state from the journal or a probe, shown instead of the stored state.
+fn observed_state(row: &Row) -> Option<&'static str> {
+    if row.status.sending {
         return Some("being sent");
     }
-    if stands.state == MachineState::Uncertain && stands.fenced.is_some() {
+    if row.state == MachineState::Uncertain && row.status.fenced.is_some() {
         return Some("fenced");
     }
-    let probe = stands.probe.as_ref()?;
-    (stands.state == MachineState::Current).then(|| probe.word())?
+    let probe = row.probe.as_ref()?;
+    (row.state == MachineState::Current).then(|| probe.word())?
 }
 
-fn look(stands: &Stands) -> Look {
-    if stands.probe.as_ref().is_some_and(|probe| !probe.is_well()) {
+fn style(row: &Row) -> Look {
+    if row.probe.as_ref().is_some_and(|probe| !probe.is_well()) {
         return Look::Bad;
     }
-    match stands.state {
-        MachineState::Current if stands.is_unwell() => Look::Bad,
+    match row.state {
+        MachineState::Current if row.status.is_unhealthy() => Look::Bad,
         MachineState::Current => Look::Good,
-        MachineState::Uncertain if stands.sending => Look::Warn,
+        MachineState::Uncertain if row.status.sending => Look::Warn,
         MachineState::Uncertain | MachineState::RolledBack => Look::Bad,
         _ => Look::Warn,
     }
 }
 
-pub(super) fn table(
+pub(super) fn print(
     context: &mut Context,
     reading: &Reading,
-    standings: &BTreeMap<NodeName, Stands>,
-    around: &Around,
+    rows: &BTreeMap<NodeName, Row>,
+    overall: &MeshStatus,
 ) -> Result<(), CommandError> {
     let mesh = &reading.loaded.mesh;
     let mut heading = Line::new().look(Look::Strong, &mesh.name);
@@ -175,49 +187,41 @@ pub(super) fn table(
         (true, push) => format!("last push {push}"),
     };
     let mut lines = vec![heading.plain(format!("  {last}"))];
-    if let Some(holder) = &around.running {
-        let what = match holder.is_a_push() {
-            true => "a push runs".to_owned(),
-            false => format!("`grid {}` runs", holder.what),
+    if let Some(holder) = &overall.running {
+        let activity = match holder.is_a_push() {
+            true => "a push is running".to_owned(),
+            false => format!("`grid {}` is running", holder.what),
         };
         let line = Line::new()
-            .look(Look::Warn, format!("{what}: "))
+            .look(Look::Warn, format!("{activity}: "))
             .plain(format!(
                 "{}, process {}, since {:.0}",
                 holder.who, holder.pid, holder.since
             ));
         lines.push(line);
     }
-    let width = standings
-        .keys()
-        .map(|node| node.as_str().len())
-        .max()
-        .unwrap_or(0);
+    let mut cells = Vec::new();
     let mut counts: BTreeMap<(Reverse<Option<&str>>, MachineState), usize> = BTreeMap::new();
-    for (node, stands) in standings {
-        let found = found_instead(stands);
-        let n = counts.entry((Reverse(found), stands.state)).or_default();
+    for (node, row) in rows {
+        let found = observed_state(row);
+        let n = counts.entry((Reverse(found), row.state)).or_default();
         *n = n.saturating_add(1);
-        if context.ui.quiet && stands.state == MachineState::Current && !stands.is_to_be_mended() {
+        if context.ui.quiet && row.state == MachineState::Current && !row.needs_attention() {
             continue;
         }
-        lines.push(
-            Line::new()
-                .column(Look::Strong, node, width.saturating_add(2))
-                .column(look(stands), found.unwrap_or(stands.state.word()), 13)
-                .plain(why(
-                    reading,
-                    node,
-                    stands,
-                    (context.today, context.ui.verbose),
-                )),
-        );
+        let details = details(reading, node, row, context.today, context.ui.verbose);
+        cells.push(vec![
+            Line::new().look(Look::Strong, node),
+            Line::new().look(style(row), found.unwrap_or(row.state.word())),
+            Line::of(details),
+        ]);
     }
-    // A machine that a push found so and one that only the probe did are counted together.
+    lines.extend(context.ui.table(&["node", "state", "details"], cells));
+    // Count by label, whether it came from the journal or a probe.
     let mut words: Vec<(&str, usize)> = Vec::new();
     for ((found, state), n) in counts.iter().rev() {
         let word = found.0.unwrap_or(state.word());
-        match words.iter_mut().find(|(told, _)| *told == word) {
+        match words.iter_mut().find(|(label, _)| *label == word) {
             Some((_, sum)) => *sum = sum.saturating_add(*n),
             None => words.push((word, *n)),
         }
@@ -226,35 +230,34 @@ pub(super) fn table(
         .iter()
         .map(|(word, n)| format!("{n} {word}"))
         .collect();
-    let mut sum = count(standings.len(), "machine");
+    let mut sum = count(rows.len(), "machine");
     if !parts.is_empty() {
         sum = format!("{sum}: {}", parts.join(", "));
     }
     lines.push(Line::of(sum));
     context.ui.results(&lines)?;
-    let renamed = sent_as(mesh, &reading.state.fleet);
+    let renamed = previous_name(mesh, &reading.state.fleet);
     if let Some((old, nodes)) = &renamed {
-        let said = renamed::told(mesh, old, nodes);
-        context.ui.note(&Line::note(said));
+        let warning = renamed::warning(mesh, old, nodes);
+        context.ui.note(&Line::note(warning));
     }
     let authorities = reading.state.identities.authorities();
     if let Some(newest) = authorities.newest()
-        // First what is known without looking at every machine.
+        // Cheap test first: the next one visits every machine.
         && authorities.are_due(context.today)
         && needs_authority(&reading.state.world(mesh), context.today)
     {
-        let said = phrases::authority_expiry(newest, context.today);
-        let note = Line::note(said);
-        context.ui.note(&note);
+        let expiry = phrases::authority_expiry(newest, context.today);
+        context.ui.note(&Line::note(expiry));
     }
-    if let Some(what) = phrases::gossip(mesh) {
-        context.ui.note(&Line::note(what));
+    if let Some(warning) = phrases::gossip(mesh) {
+        context.ui.note(&Line::note(warning));
     }
     if context.ui.quiet {
         return Ok(());
     }
-    if let Some(found) = &around.superseded {
-        // What to do by this declaration is not to be done.
+    if let Some(found) = &overall.superseded {
+        // Hints based on an outdated declaration would mislead.
         context.ui.hint(newer_one(found));
         return Ok(());
     }
@@ -264,28 +267,27 @@ pub(super) fn table(
             .for_each(|hint| context.ui.hint(hint));
         return Ok(());
     }
-    for hint in hints(reading, standings, &around.forgotten) {
+    for hint in hints(reading, rows, &overall.forgotten) {
         context.ui.hint(&hint);
     }
-    if let Some(hint) = sends(standings, around.running.as_ref()) {
+    if let Some(hint) = push_hint(rows, overall.running.as_ref()) {
         context.ui.hint(hint);
-        // A clone has none, and a push of a mesh that somebody else pushed is refused.
+        // A fresh clone has no store, and machines deployed from another store would refuse its push.
         if !reading.has_store && reading.git.is_some() {
             context.ui.hint(
-                "if this mesh was pushed before, from elsewhere: put its `.grid` here first, or name it with `$GRID_STORE`",
+                "if this mesh was pushed from elsewhere, copy its `.grid` directory here first or set `$GRID_STORE`",
             );
         }
     }
     Ok(())
 }
 
-/// What sends to the machines that can be sent to.
-fn sends(standings: &BTreeMap<NodeName, Stands>, running: Option<&Holder>) -> Option<&'static str> {
-    // Who waits is sent to once whoever it waits for can be. What a fence refused, a push does not send either; nor what cannot be composed.
-    let sendable: Vec<MachineState> = standings
+fn push_hint(rows: &BTreeMap<NodeName, Row>, running: Option<&Holder>) -> Option<&'static str> {
+    // A push cannot fix fenced or uncomposable machines. Waiting machines follow their providers.
+    let sendable: Vec<MachineState> = rows
         .values()
-        .filter(|stands| stands.fenced.is_none() && stands.remedy.is_none())
-        .map(|stands| stands.state)
+        .filter(|row| row.status.fenced.is_none() && row.status.remedy.is_none())
+        .map(|row| row.state)
         .filter(|state| state.is_to_be_mended() && *state != MachineState::Waits)
         .collect();
     if sendable.is_empty() {
@@ -294,18 +296,16 @@ fn sends(standings: &BTreeMap<NodeName, Stands>, running: Option<&Holder>) -> Op
     let are_rolled_back = sendable
         .iter()
         .all(|state| *state == MachineState::RolledBack);
-    let is_waited_for = standings
-        .values()
-        .any(|stands| stands.state == MachineState::Waits);
+    let is_waited_for = rows.values().any(|row| row.state == MachineState::Waits);
     Some(match running {
-        // Another push would be refused, and what runs may be sending to them.
+        // A second push would fail on the lock, and the running one may cover these machines.
         Some(holder) if holder.is_a_push() => {
-            "a push runs: see what is left once it is done, or `grid push --behind --wait` waits for it and then sends that"
+            "a push is running: check again afterwards, or queue another with `grid push --behind --wait`"
         }
         Some(_) => {
-            "`grid push --behind --wait` sends to every machine that is behind, once what runs is done"
+            "`grid push --behind --wait` waits for the running command, then sends to every machine that is behind"
         }
-        None if are_rolled_back => "once that is mended, `grid push --behind` sends it again",
+        None if are_rolled_back => "fix the cause, then retry with `grid push --behind`",
         None if is_waited_for => {
             "`grid push --behind` sends to every machine that is behind, and then to those that wait"
         }

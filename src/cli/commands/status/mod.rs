@@ -1,0 +1,269 @@
+//! `grid status`. Read-only: takes no mesh lock, and contacts machines only with `--probe`.
+
+mod hints;
+mod probe;
+mod table;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use clap::Args;
+use jiff::civil::Date;
+
+use crate::cli::context::{Context, JOURNAL_READ, Reading, recipients, superseded_by};
+use crate::cli::exit::{CommandError, Exit};
+use crate::cli::phrases;
+use crate::cli::ui::Line;
+use crate::cli::view::{
+    AuthorityView, FencedView, LastPushView, MachineState, MachineView, ProbeView, StatusView,
+    WaitingView,
+};
+use crate::compose::Composer;
+use crate::compose::unwell::Unwell;
+use crate::ops::status::{NodeState, NodeStatus, annotate, evaluate};
+use crate::push::Superseded;
+use crate::store::Holder;
+use crate::words::NodeName;
+
+/// Arguments of `grid status`.
+#[derive(Debug, Args)]
+#[command(after_help = "Examples:\n  \
+        grid status                 all machines\n  \
+        grid status atlas @eu       selected machines\n  \
+        grid status --exit-code     for scripts: exit 6 if a machine needs attention\n  \
+        grid status --probe         also inspect each machine that is not on hold\n\n\
+        Reads the declaration and the store. It does not take the mesh lock, so it can run during a push, but it needs \
+        write access to the store directory for file locks. Only --probe contacts machines: it compares their files with \
+        the last release sent and changes nothing. To run service checks and repair drift, use `grid push NODE`.")]
+pub struct Arguments {
+    /// Machine names or @TAG. Default: all
+    #[arg(value_name = "NODE")]
+    nodes: Vec<String>,
+    /// Exit 6 if a machine is behind, waiting or failed, or a provider on hold has a pending grant or revocation
+    #[arg(long)]
+    exit_code: bool,
+    /// Connect to each machine and check its files for drift
+    #[arg(long)]
+    probe: bool,
+}
+
+struct Row {
+    state: MachineState,
+    status: NodeStatus,
+    probe: Option<ProbeView>,
+}
+
+struct MeshStatus {
+    /// The holder of the mesh lock.
+    running: Option<Holder>,
+    /// Fenced machines that were previously forgotten.
+    forgotten: BTreeSet<NodeName>,
+    superseded: Option<Superseded>,
+}
+
+impl Row {
+    fn new(status: NodeStatus) -> Self {
+        let state = match status.state {
+            NodeState::Undeclared => MachineState::Undeclared,
+            NodeState::OnHold => MachineState::OnHold,
+            NodeState::Uncertain => MachineState::Uncertain,
+            NodeState::RolledBack => MachineState::RolledBack,
+            NodeState::NeverSent => MachineState::NeverSent,
+            NodeState::Behind => MachineState::Behind,
+            NodeState::Waits => MachineState::Waits,
+            NodeState::Current => MachineState::Current,
+        };
+        Self {
+            state,
+            status,
+            probe: None,
+        }
+    }
+
+    fn needs_attention(&self) -> bool {
+        self.status.needs_attention() || self.probe.as_ref().is_some_and(|probe| !probe.is_well())
+    }
+}
+
+pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
+    let reading = context.reading()?;
+    let selected = match arguments.nodes.is_empty() {
+        true => None,
+        false => Some(select(context, &reading, &arguments.nodes)?),
+    };
+    let (loaded, state, mesh) = (&reading.loaded, &reading.state, &reading.loaded.mesh);
+    let sources = context.sources(&reading.folder, mesh, &reading.sealed_for);
+    let mut all = evaluate(&Composer::new(mesh, sources), mesh, state, context.today);
+    let running = context.running(&reading.folder);
+    let mut forgotten = BTreeSet::new();
+    if reading.has_store && all.values().any(NodeStatus::needs_push) {
+        let store = &mut context.open_reading(&reading.folder, "read")?;
+        let holder = running.as_ref();
+        forgotten = annotate(store, JOURNAL_READ, loaded, state, holder, &mut all)?;
+    }
+    let mut rows: BTreeMap<NodeName, Row> = all
+        .into_iter()
+        .filter(|(node, _)| selected.as_ref().is_none_or(|nodes| nodes.contains(node)))
+        .map(|(node, status)| (node, Row::new(status)))
+        .collect();
+    if arguments.probe {
+        probe::probe(context, &reading, &mut rows);
+    }
+    let needs_attention = rows.values().any(Row::needs_attention);
+    recipients::note(context, &reading);
+    let superseded = match needs_attention {
+        true => superseded(context, &reading)?,
+        false => None,
+    };
+    if let Some(found) = &superseded {
+        context.ui.note(&Line::note(found.to_string()));
+    }
+    if context.ui.json {
+        let mut view = view(&reading, context.today, rows);
+        view.running = running;
+        context.ui.json(&view, false)?;
+    } else {
+        let overall = MeshStatus {
+            running,
+            forgotten,
+            superseded,
+        };
+        table::print(context, &reading, &rows, &overall)?;
+    }
+    Ok(if arguments.exit_code && needs_attention {
+        Exit::Behind
+    } else {
+        Exit::Done
+    })
+}
+
+/// The later push that superseded this declaration. Machines then only appear to be behind, and a push is refused.
+fn superseded(context: &Context, reading: &Reading) -> Result<Option<Superseded>, CommandError> {
+    if !reading.has_store {
+        return Ok(None);
+    }
+    let mut store = context.open_reading(&reading.folder, "read")?;
+    let git = reading.git.as_ref();
+    superseded_by(&reading.folder, &reading.loaded, git, &mut store)
+}
+
+/// Resolves names and tags. Machines that are in the store but no longer declared can be named too.
+fn select(
+    context: &Context,
+    reading: &Reading,
+    texts: &[String],
+) -> Result<BTreeSet<NodeName>, CommandError> {
+    let mesh = &reading.loaded.mesh;
+    let is_declared = |text: &&String| mesh.nodes.contains_key(text.as_str());
+    let (mut nodes, mut rest) = (BTreeSet::new(), Vec::new());
+    for text in texts {
+        match reading.state.fleet.get_key_value(text.as_str()) {
+            Some((node, _)) if !is_declared(&text) => {
+                nodes.insert(node.clone());
+            }
+            _ => rest.push(text.clone()),
+        }
+    }
+    nodes.extend(context.choose(&reading.folder, mesh, &rest)?);
+    Ok(nodes)
+}
+
+/// The machine's last known location, if it differs from the declared one.
+fn previous_location(reading: &Reading, node: &NodeName) -> Option<String> {
+    let machine = reading.state.fleet.get(node)?;
+    let declared = reading.loaded.mesh.nodes.get(node);
+    machine.elsewhere(declared)
+}
+
+/// Former locations that still have a release.
+fn left_behind(reading: &Reading, node: &NodeName) -> Vec<String> {
+    let declared = reading.loaded.mesh.nodes.get(node);
+    let machine = reading.state.fleet.get(node);
+    machine.map_or_else(Vec::new, |machine| machine.left_behind(declared))
+}
+
+fn view(reading: &Reading, today: Date, rows: BTreeMap<NodeName, Row>) -> StatusView {
+    let authorities = reading.state.identities.authorities();
+    let authority = authorities.newest().map(|newest| AuthorityView {
+        number: newest.number,
+        expires: newest.until,
+        due: authorities.are_due(today),
+    });
+    let machines = rows
+        .into_iter()
+        .map(|(node, row)| {
+            let machine = reading.state.fleet.get(&node);
+            let sent = machine.and_then(|machine| machine.sent.as_ref());
+            let declared = reading.loaded.mesh.nodes.get(&node);
+            let moved = previous_location(reading, &node);
+            let left_behind = left_behind(reading, &node);
+            let failed = match row.status.is_unhealthy() {
+                true => row.status.failed_checks,
+                false => Unwell::no(),
+            };
+            MachineView {
+                state: row.state,
+                holds: sent.map(|sent| sent.manifest.digest()),
+                reasons: row.status.reasons,
+                waits: row
+                    .status
+                    .waits
+                    .iter()
+                    .map(|(service, (wait, blocked))| {
+                        (service.clone(), WaitingView::new(wait, blocked))
+                    })
+                    .collect(),
+                revoked: row.status.revoked,
+                keeps: row.status.keeps,
+                outdated: row.status.outdated,
+                owes: row.status.owes,
+                hold: declared
+                    .filter(|_| row.state == MachineState::OnHold)
+                    .and_then(|declared| declared.hold.as_ref())
+                    .map(phrases::hold),
+                unobserved: declared.is_some_and(|declared| !declared.is_observed()),
+                fenced: row.status.fenced.map(|fenced| FencedView {
+                    push: fenced.push,
+                    held: fenced.fence.held,
+                    whose: fenced.owner,
+                    log: fenced.fence.log,
+                }),
+                sending: row.status.sending,
+                last_push: row.status.last.map(|last| LastPushView {
+                    push: last.push,
+                    cause: last.cause,
+                    declared_otherwise: last.declaration_changed,
+                    hint: last.hint,
+                    how: last.how,
+                    has_output: last.has_output,
+                }),
+                older: row.status.older,
+                unwell: failed.pushes().last().copied(),
+                unwell_services: failed.services,
+                shut_out: row.status.closed,
+                to_be_shut_out: row.status.closing,
+                probe: row.probe,
+                identity: row.status.identity,
+                reached_at: moved,
+                left_behind,
+                node,
+            }
+        })
+        .collect();
+    let mesh = &reading.loaded.mesh;
+    StatusView {
+        mesh: reading.loaded.mesh.name.clone(),
+        push: reading.state.push,
+        running: None,
+        to_be_taken_out: reading
+            .to_be_taken_out
+            .iter()
+            .map(|one| one.key.clone())
+            .collect(),
+        signals_cross: mesh
+            .signals
+            .as_ref()
+            .map(|_| phrases::gossip(mesh).is_none()),
+        authority: authority.filter(|_| mesh.signals.is_some()),
+        machines,
+    }
+}

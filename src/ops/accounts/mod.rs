@@ -1,0 +1,119 @@
+//! Issues, revokes and rotates accounts in a loaded state. The caller commits the resulting [`changes`].
+
+pub(crate) mod inspect;
+pub(crate) mod select;
+
+use std::collections::BTreeSet;
+
+use self::select::{AccountError, check_issuable, check_plausible, select};
+use crate::compose::uses::Uses;
+use crate::mesh::Mesh;
+use crate::provision::{self, Issued, ProvisionId, Provisions};
+use crate::store::{Change, State, SystemChance};
+use crate::words::{NodeName, ServiceName};
+
+type Outcomes<T> = Result<Vec<(ProvisionId, T)>, AccountError>;
+
+pub(crate) fn existing(provisions: &Provisions) -> BTreeSet<ProvisionId> {
+    provisions.iter().map(|(id, _)| id).collect()
+}
+
+/// The number of the account's newest generation, or 0 if it has none.
+pub(crate) fn generation(state: &State, id: &ProvisionId) -> u32 {
+    let provision = state.provisions.get(&id.provider, &id.consumer);
+    provision.map_or(0, |provision| provision.newest().generation.number)
+}
+
+fn is_revoked(state: &State, id: &ProvisionId) -> bool {
+    let provision = state.provisions.get(&id.provider, &id.consumer);
+    provision.is_some_and(|provision| provision.is_revoked())
+}
+
+/// The store changes that save these accounts.
+pub(crate) fn changes<'a>(
+    state: &State,
+    ids: impl Iterator<Item = &'a ProvisionId>,
+) -> Vec<Change> {
+    let change = |id: &ProvisionId| {
+        let provision = state.provisions.get(&id.provider, &id.consumer)?;
+        Some(Change::Provision(id.clone(), provision.clone()))
+    };
+    ids.filter_map(change).collect()
+}
+
+/// Mints the accounts that `service` needs on `nodes`.
+pub(crate) fn mint_for(
+    mesh: &Mesh,
+    state: &mut State,
+    service: &ServiceName,
+    nodes: &BTreeSet<NodeName>,
+) -> Vec<ProvisionId> {
+    let wanted = provision::wanted_by(mesh, &state.provisions, nodes).into_iter();
+    let wanted: Vec<_> = wanted.filter(|id| id.consumer == *service).collect();
+    provision::mint(&mut state.provisions, &wanted, state.era, &mut SystemChance);
+    wanted
+}
+
+/// Issues accounts. Wildcards match declared consumptions as well as existing accounts.
+pub(crate) fn issue(
+    mesh: &Mesh,
+    state: &mut State,
+    patterns: &[String],
+    outside: bool,
+) -> Outcomes<Issued> {
+    let known = existing(&state.provisions);
+    let declared = mesh.services.values().flat_map(|service| {
+        service.consumes.keys().map(|provider| ProvisionId {
+            provider: provider.clone(),
+            consumer: service.name.clone(),
+        })
+    });
+    let candidates = declared.chain(known.iter().cloned()).collect();
+    let check = |id: &ProvisionId| check_issuable(mesh, &known, id, outside);
+    let ids = select(patterns, &candidates, check)?;
+    let issue = |id| {
+        let provisions = &mut state.provisions;
+        let issued = provisions.issue(mesh, &id, state.era, &mut SystemChance);
+        (id, issued)
+    };
+    Ok(ids.into_iter().map(issue).collect())
+}
+
+/// Revokes accounts. Returns for each whether it was already revoked.
+pub(crate) fn revoke(mesh: &Mesh, state: &mut State, patterns: &[String]) -> Outcomes<bool> {
+    let known = existing(&state.provisions);
+    let ids = select(patterns, &known, |id| check_plausible(mesh, &known, id))?;
+    let revoke = |id| {
+        let was_revoked = is_revoked(state, &id);
+        state.provisions.revoke(&id)?;
+        Ok((id, was_revoked))
+    };
+    ids.into_iter().map(revoke).collect()
+}
+
+/// Rotates accounts, or all of them if `patterns` is empty. Returns for each whether it was issued manually and is
+/// used by no machine.
+pub(crate) fn rotate(
+    mesh: &Mesh,
+    state: &mut State,
+    patterns: &[String],
+    cut: bool,
+) -> Outcomes<bool> {
+    let known = existing(&state.provisions);
+    let mut ids = match patterns {
+        [] => known,
+        _ => select(patterns, &known, |id| check_plausible(mesh, &known, id))?,
+    };
+    // Wildcards skip revoked accounts. Naming one explicitly fails below.
+    ids.retain(|id| !is_revoked(state, id) || patterns.contains(&id.to_string()));
+    let uses = Uses::of(&state.fleet);
+    let provisions = &mut state.provisions;
+    let rotate = |id: ProvisionId| {
+        let provision = provisions.get(&id.provider, &id.consumer);
+        let unused = provision.is_some_and(|provision| provision.by_hand)
+            && uses.accounts(&id.provider, &id.consumer).next().is_none();
+        provisions.rotate(&id, cut, state.era, &mut SystemChance)?;
+        Ok((id, unused))
+    };
+    ids.into_iter().map(rotate).collect()
+}

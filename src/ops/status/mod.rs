@@ -1,0 +1,223 @@
+//! Evaluates the status of each node from the declaration and the store, without contacting any machine.
+
+mod journal;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::civil::Date;
+
+pub(crate) use self::journal::{Fenced, LastPush, annotate};
+use crate::compose::identities::{self, Standing};
+use crate::compose::services::{Kept, Wait};
+use crate::compose::unwell::Unwell;
+use crate::compose::{Composer, World};
+use crate::mesh::Mesh;
+use crate::provision::{Need, ProvisionId};
+use crate::push::{
+    Blocker, Reason, blockers, kept_admitted, owes, shut_out, survey, to_be_shut_out,
+};
+use crate::store::State;
+use crate::words::{NodeName, ServiceName};
+
+/// A node's overall state. The first variant that applies wins.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum NodeState {
+    Undeclared,
+    OnHold,
+    Uncertain,
+    RolledBack,
+    NeverSent,
+    Behind,
+    Waits,
+    #[default]
+    Current,
+}
+
+#[derive(Default)]
+pub(crate) struct NodeStatus {
+    pub state: NodeState,
+    pub reasons: Vec<Reason>,
+    /// Waiting services, with the blockers of each provider they wait for.
+    pub waits: BTreeMap<ServiceName, (Wait, BTreeMap<ServiceName, BTreeSet<Blocker>>)>,
+    pub revoked: BTreeSet<ServiceName>,
+    /// Unassigned services that remain on the node, with the consumers that still use them.
+    pub keeps: Kept,
+    /// Consumers running on an outdated account, with the providers that have yet to acknowledge the new one.
+    pub outdated: BTreeMap<ServiceName, BTreeSet<ServiceName>>,
+    /// On hold: providers with a pending grant or revocation.
+    pub owes: BTreeSet<ServiceName>,
+    pub identity: Option<Standing>,
+    pub fenced: Option<Fenced>,
+    pub last: Option<LastPush>,
+    /// Whether a running push is sending to the node.
+    pub sending: bool,
+    /// On hold: accounts for which the node has an older secret.
+    pub older: BTreeSet<ProvisionId>,
+    /// On hold: accounts for which the node's secret is no longer accepted.
+    pub closed: BTreeSet<ProvisionId>,
+    /// On hold: accounts for which the next push invalidates the node's secret.
+    pub closing: BTreeSet<ProvisionId>,
+    pub failed_checks: Unwell,
+    /// How to fix a node that cannot be composed, as a clause.
+    pub remedy: Option<String>,
+}
+
+impl NodeStatus {
+    fn new(state: NodeState) -> Self {
+        Self {
+            state,
+            ..Self::default()
+        }
+    }
+
+    /// Whether the node has the right release but failed its last verification.
+    pub fn is_unhealthy(&self) -> bool {
+        !self.failed_checks.is_no() && matches!(self.state, NodeState::Current | NodeState::Waits)
+    }
+
+    pub fn needs_push(&self) -> bool {
+        !matches!(
+            self.state,
+            NodeState::Undeclared | NodeState::OnHold | NodeState::Current
+        )
+    }
+
+    /// Whether `grid status --exit-code` fails because of this node.
+    pub fn needs_attention(&self) -> bool {
+        self.needs_push() || !self.owes.is_empty() || self.is_unhealthy()
+    }
+}
+
+/// Evaluates all nodes together, because a consumer can be blocked by any other node.
+pub(crate) fn evaluate(
+    composer: &Composer,
+    mesh: &Mesh,
+    state: &State,
+    today: Date,
+) -> BTreeMap<NodeName, NodeStatus> {
+    let world = state.world(mesh);
+    let mut found: BTreeMap<NodeName, NodeStatus> = BTreeMap::new();
+    let renewals = renewals_due(&world, today);
+    let mut older = kept_admitted(&world, today);
+    let mut closed = shut_out(&world, today);
+    let mut closing = to_be_shut_out(&world, today);
+    for (node, mut summary) in survey(composer, &world) {
+        if renewals.contains(&node) {
+            summary.reasons.push(Reason::NeedsRenewal);
+        }
+        let declared = mesh.nodes.get(&node);
+        let on_hold = declared.is_some_and(|declared| declared.hold_in_force(today).is_some());
+        let owes = match on_hold {
+            true => owes(&world, &node, &summary),
+            false => BTreeSet::new(),
+        };
+        // "Never sent" takes precedence over other reasons, including composition errors.
+        let machine = world.machine(&node);
+        let never_sent = machine.sent.is_none() && !summary.reasons.contains(&Reason::Moved);
+        let is_behind = summary.is_behind();
+        let rolled_back = summary.is_rolled_back;
+        let (waits, revoked) = (summary.waits, summary.revoked);
+        let state = if on_hold {
+            NodeState::OnHold
+        } else if summary.reasons.contains(&Reason::Uncertain) {
+            NodeState::Uncertain
+        } else if is_behind && rolled_back {
+            NodeState::RolledBack
+        } else if is_behind && never_sent {
+            NodeState::NeverSent
+        } else if is_behind {
+            NodeState::Behind
+        } else if !waits.is_empty() {
+            NodeState::Waits
+        } else {
+            NodeState::Current
+        };
+        let status = NodeStatus {
+            reasons: summary.reasons,
+            waits: waits
+                .into_iter()
+                .map(|(service, wait)| (service, (wait, BTreeMap::new())))
+                .collect(),
+            revoked,
+            keeps: summary.keeps,
+            outdated: summary.outdated,
+            owes,
+            older: older.remove(&node).unwrap_or_default(),
+            closed: closed.remove(&node).unwrap_or_default(),
+            closing: closing.remove(&node).unwrap_or_default(),
+            failed_checks: machine.unwell.clone(),
+            remedy: summary.remedy.filter(|_| !on_hold),
+            ..NodeStatus::new(state)
+        };
+        found.insert(node, status);
+    }
+    add_blockers(&world, today, &mut found);
+    for (node, identity) in identities::standings(&world) {
+        if let Some(status) = found.get_mut(&node) {
+            status.identity = Some(identity);
+        }
+    }
+    for (node, machine) in &state.fleet {
+        if machine.is_known() && !mesh.nodes.contains_key(node) {
+            let users = |name: &ServiceName| world.uses.users(name, node).cloned().collect();
+            let status = NodeStatus {
+                keeps: machine
+                    .declarable()
+                    .map(|name| (name.clone(), users(name)))
+                    .collect(),
+                ..NodeStatus::new(NodeState::Undeclared)
+            };
+            found.insert(node.clone(), status);
+        }
+    }
+    found
+}
+
+/// The sites whose identity a push would renew today.
+fn renewals_due(world: &World<'_>, today: Date) -> BTreeSet<NodeName> {
+    let needs = identities::needs(world, today).into_iter();
+    let renewed = needs.filter(|(_, need)| *need != Need::First);
+    let renewed = renewed.map(|(site, _)| site);
+    if !identities::needs_authority(world, today) {
+        return renewed.collect();
+    }
+    // A new CA reissues every identity.
+    let sites = identities::standings(world).into_keys();
+    renewed.chain(sites).collect()
+}
+
+/// Records the blockers of each provider that a consumer waits for.
+fn add_blockers(world: &World<'_>, today: Date, found: &mut BTreeMap<NodeName, NodeStatus>) {
+    let waiting: BTreeSet<(NodeName, ServiceName)> = found
+        .iter()
+        .flat_map(|(node, status)| {
+            let services = status.waits.keys();
+            services.map(|service| (node.clone(), service.clone()))
+        })
+        .collect();
+    let rolled_back: BTreeSet<NodeName> = found
+        .iter()
+        .filter(|(_, status)| status.state == NodeState::RolledBack)
+        .map(|(node, _)| node.clone())
+        .collect();
+    for status in found.values_mut() {
+        for (service, (wait, blocked)) in &mut status.waits {
+            let Wait::Grant(providers) = wait else {
+                continue;
+            };
+            for provider in providers.iter() {
+                let waits = |node: &NodeName| waiting.contains(&(node.clone(), provider.clone()));
+                let found = blockers(world, provider, service, &waits, today)
+                    .into_iter()
+                    .map(|blocker| match blocker {
+                        Blocker::Pending(node) if rolled_back.contains(&node) => {
+                            Blocker::Failed(node)
+                        }
+                        other => other,
+                    })
+                    .collect();
+                blocked.insert(provider.clone(), found);
+            }
+        }
+    }
+}
