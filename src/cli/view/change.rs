@@ -1,5 +1,4 @@
-//! What a command that changes something has changed: `assign`, `issue`, `hold` and their like, as text and as
-//! JSON.
+//! Text and JSON results of commands that change the mesh, such as `assign`, `issue` and `hold`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -7,197 +6,197 @@ use std::fmt;
 use crate::cli::phrases::some_of;
 use crate::words::{NodeName, ServiceName};
 
-/// What a command changed, and who is behind now.
+/// The result of a command that changes the mesh.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
 pub struct ChangeView {
-    /// In order.
+    /// The changes, in order.
     pub changed: Vec<Changed>,
     /// The machines that are behind now: `grid push --behind` sends to them.
     pub behind: BTreeSet<NodeName>,
-    /// Of services that were put on machines: those that come there once their providers have heard of them, which the same push sees to.
+    /// Newly assigned services, by machine, that the next push delivers once their providers acknowledge the grants.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub comes: BTreeMap<NodeName, BTreeSet<ServiceName>>,
 }
 
-/// Who a consumer is to the mesh.
+/// A consumer's relation to the mesh.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum ConsumerIs {
-    /// A service that is declared to consume that provider, so that grid starts it with the account or not at all.
+    /// A service declared to consume the provider. It does not start without the account.
     #[default]
     Declared,
-    /// A service of the mesh that is not declared to consume it.
+    /// A service of the mesh that is not declared to consume the provider.
     Other,
-    /// Nothing of this mesh.
+    /// A client outside the mesh.
     Outside,
 }
 
-/// One thing that was changed.
+/// One change.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "kebab-case", tag = "what")]
 pub enum Changed {
-    /// A service is on these machines, and no other, in the declaration.
+    /// A service was assigned to exactly these machines in the declaration.
     Assigned {
-        /// Which.
+        /// The service.
         service: ServiceName,
-        /// Where.
+        /// The assigned machines.
         nodes: BTreeSet<NodeName>,
-        /// Where it was before and is no more.
+        /// The machines from which the service was unassigned.
         #[serde(skip_serializing_if = "BTreeSet::is_empty")]
         taken_from: BTreeSet<NodeName>,
     },
-    /// A service was on exactly these machines before: nothing was changed.
+    /// No change: the service was already assigned to exactly these machines.
     AlreadyAssigned {
-        /// Which.
+        /// The service.
         service: ServiceName,
-        /// Where.
+        /// The assigned machines.
         nodes: BTreeSet<NodeName>,
     },
-    /// A service is on no machine, in the declaration.
+    /// A service was unassigned from all machines in the declaration.
     Unassigned {
-        /// Which.
+        /// The service.
         service: ServiceName,
-        /// Where it was.
+        /// The previously assigned machines.
         nodes: BTreeSet<NodeName>,
     },
     /// An account was minted.
     Minted {
-        /// On which provider.
+        /// The provider.
         provider: ServiceName,
-        /// Whose.
+        /// The consumer.
         consumer: ServiceName,
-        /// Which generation.
+        /// The generation number.
         generation: u32,
-        /// Whether no service of the mesh is given it by grid, so that somebody hands it over; for people.
+        /// Whether an operator must hand over the credentials because grid delivers them to no service. Text only.
         #[serde(skip)]
         by_hand: bool,
     },
-    /// There was an account, and it stands by hand now.
+    /// An existing account was marked as manually issued.
     ByHand {
-        /// On which provider.
+        /// The provider.
         provider: ServiceName,
-        /// Whose.
+        /// The consumer.
         consumer: ServiceName,
-        /// Its newest generation.
+        /// The newest generation.
         generation: u32,
     },
-    /// There was an account already, which the declaration asks for: nothing was changed.
+    /// No change: the declared account already exists.
     AlreadyIssued {
-        /// On which provider.
+        /// The provider.
         provider: ServiceName,
-        /// Whose.
+        /// The consumer.
         consumer: ServiceName,
-        /// Its newest generation.
+        /// The newest generation.
         generation: u32,
     },
-    /// An account was closed, every generation of it.
+    /// Every generation of an account was revoked.
     Revoked {
-        /// On which provider.
+        /// The provider.
         provider: ServiceName,
-        /// Whose.
+        /// The consumer.
         consumer: ServiceName,
-        /// Who the consumer is to this mesh; for people, who are told how to give it an account again.
+        /// Selects the advice for reissuing the account. Text only.
         #[serde(skip)]
         consumer_is: ConsumerIs,
     },
-    /// An account was revoked before: nothing was changed.
+    /// No change: the account was already revoked.
     AlreadyRevoked {
-        /// On which provider.
+        /// The provider.
         provider: ServiceName,
-        /// Whose.
+        /// The consumer.
         consumer: ServiceName,
-        /// What to type for a new one; for people.
+        /// The command that reissues the account. Text only.
         #[serde(skip)]
         again: String,
     },
     /// A site's next identity was minted.
     RotatedSite {
-        /// Whose.
+        /// The site.
         site: NodeName,
-        /// Which, counted from 1 for each site.
+        /// The sequence number, starting at 1 for each site.
         number: u32,
     },
     /// The mesh's next certificate authority was minted.
     RotatedAuthority {
-        /// Which, counted from 1.
+        /// The sequence number, starting at 1.
         number: u32,
     },
-    /// A further generation was minted.
+    /// A new generation of an account was minted.
     Rotated {
-        /// On which provider.
+        /// The provider.
         provider: ServiceName,
-        /// Whose.
+        /// The consumer.
         consumer: ServiceName,
         /// The new generation.
         generation: u32,
-        /// Whether the older ones were closed at once.
+        /// Whether older generations were revoked immediately.
         cut: bool,
-        /// Whether it is an account issued by hand that no machine of the mesh uses, as one for somebody outside: then nobody is waited for, and the next push
-        /// closes the older ones.
+        /// Whether the account was issued manually and no machine uses it. If so, the next push closes older
+        /// generations without waiting.
         #[serde(skip_serializing_if = "std::ops::Not::not")]
         unused: bool,
     },
-    /// A machine is not sent to.
+    /// A machine was put on hold.
     Held {
-        /// Which.
+        /// The machine.
         node: NodeName,
-        /// Why, and until when.
+        /// The hold's reason and end date.
         hold: String,
     },
-    /// A machine is sent to again.
+    /// A machine's hold was released.
     Unheld {
-        /// Which.
+        /// The machine.
         node: NodeName,
     },
-    /// A machine was on hold neither before nor now.
+    /// No change: the machine was not on hold.
     NotHeld {
-        /// Which.
+        /// The machine.
         node: NodeName,
     },
-    /// Nobody held the lock of the mesh.
+    /// No change: the mesh was not locked.
     LockFree,
-    /// The lock's holder had died; its record is gone.
+    /// The stale lock record of a dead process was removed.
     LockCleared {
-        /// Who it was.
+        /// The previous holder.
         holder: String,
     },
-    /// The lock was taken from its holder.
+    /// The lock was forcibly released.
     LockTaken {
-        /// Who it was; absent: it had not said.
+        /// The previous holder, if recorded.
         #[serde(skip_serializing_if = "Option::is_none")]
         holder: Option<String>,
     },
-    /// A machine's host key is accepted.
+    /// A machine's host key is now trusted.
     Trusted {
-        /// Which machine.
+        /// The machine.
         node: NodeName,
-        /// The kind of the key.
+        /// The key type.
         kind: String,
-        /// Its fingerprint.
+        /// The fingerprint.
         fingerprint: String,
     },
-    /// A machine, or a service on it, is taken as gone.
+    /// A machine, or one of its services, was forgotten.
     Forgotten {
-        /// Which machine.
+        /// The machine.
         node: NodeName,
-        /// Which service; absent: all of it.
+        /// The service. Omitted if the whole machine was forgotten.
         #[serde(skip_serializing_if = "Option::is_none")]
         service: Option<ServiceName>,
-        /// What it was sent last, or may have been, of a machine that is taken as gone.
+        /// The services that were, or may have been, deployed on the forgotten machine.
         #[serde(skip_serializing_if = "BTreeSet::is_empty")]
         held: BTreeSet<ServiceName>,
     },
-    /// What a machine was sent before, at another address or below another root, was taken as gone.
+    /// A machine's deployments at previous addresses or roots were forgotten.
     ForgottenLeftBehind {
-        /// Which machine.
+        /// The machine.
         node: NodeName,
     },
 }
 
 impl ChangeView {
-    /// Whether all of it was so before.
+    /// Whether the command changed nothing.
     #[must_use]
     pub fn is_no_change(&self) -> bool {
-        let was_so = |changed: &Changed| match changed {
+        let unchanged = |changed: &Changed| match changed {
             Changed::AlreadyAssigned { .. }
             | Changed::AlreadyIssued { .. }
             | Changed::AlreadyRevoked { .. }
@@ -206,7 +205,7 @@ impl ChangeView {
             Changed::Unassigned { nodes, .. } => nodes.is_empty(),
             _ => false,
         };
-        self.changed.iter().all(was_so)
+        self.changed.iter().all(unchanged)
     }
 }
 
@@ -222,25 +221,26 @@ impl fmt::Display for Changed {
                 write!(f, "assigned {service} to {}", names(nodes))?;
                 match taken_from.is_empty() {
                     true => Ok(()),
-                    false => write!(f, "; taken from {}", names(taken_from)),
+                    false => write!(f, "; unassigned from {}", names(taken_from)),
                 }
             }
             Self::AlreadyAssigned { service, nodes } => {
-                write!(f, "{service} is on {} already", names(nodes))
+                write!(f, "{service} is already assigned to {}", names(nodes))
             }
             Self::Unassigned { service, nodes } if nodes.is_empty() => {
-                write!(f, "{service} was on no machine already")
+                write!(f, "{service} is already unassigned")
             }
             Self::Unassigned { service, nodes } => {
-                write!(f, "took {service} from {}", names(nodes))
+                write!(f, "unassigned {service} from {}", names(nodes))
             }
             Self::RotatedSite { site, number } => write!(
                 f,
-                "minted the identity of the site {site}, number {number}; the older one goes once nobody needs it"
+                "minted identity {number} for site {site}; the old identity is removed once it is unused"
             ),
             Self::RotatedAuthority { number } => write!(
                 f,
-                "minted certificate authority {number}; sites get identities of it once all of them know it, and then the older one goes"
+                "minted certificate authority {number}; once all sites trust it, their identities are reissued and \
+                 the old CA is removed"
             ),
             Self::Minted {
                 provider,
@@ -255,8 +255,8 @@ impl fmt::Display for Changed {
                 by_hand: true,
             } => write!(
                 f,
-                "minted {provider}/{consumer}, generation {generation}; `grid provisions {provider}/{consumer} --show-secrets` shows what is to be \
-                 handed over, which the next push has the provider admit"
+                "minted {provider}/{consumer}, generation {generation}; the next push grants access, and \
+                 `grid provisions {provider}/{consumer} --show-secrets` prints the credentials"
             ),
             Self::ByHand {
                 provider,
@@ -264,8 +264,8 @@ impl fmt::Display for Changed {
                 generation,
             } => write!(
                 f,
-                "{provider}/{consumer} has an account, generation {generation}; it is kept from now on, also while no service of the mesh consumes it, until `grid revoke \
-                 {provider}/{consumer}`"
+                "{provider}/{consumer} already exists, generation {generation}; it is now kept until \
+                 `grid revoke {provider}/{consumer}`, even if no service uses it"
             ),
             Self::AlreadyIssued {
                 provider,
@@ -273,7 +273,8 @@ impl fmt::Display for Changed {
                 generation,
             } => write!(
                 f,
-                "{provider}/{consumer} has an account already, generation {generation}; `grid rotate {provider}/{consumer}` mints another"
+                "{provider}/{consumer} already exists, generation {generation}; `grid rotate {provider}/{consumer}` \
+                 mints a new generation"
             ),
             Self::Revoked {
                 provider,
@@ -282,12 +283,12 @@ impl fmt::Display for Changed {
             } => {
                 write!(
                     f,
-                    "revoked {provider}/{consumer}, which is open still: the next push closes it"
+                    "revoked {provider}/{consumer}, but the account still works: the next push closes it"
                 )?;
                 match consumer_is {
                     ConsumerIs::Declared => write!(
                         f,
-                        " and takes {consumer} off its machine, until `grid issue {provider}/{consumer}` gives it a new one"
+                        " and removes {consumer} from its machine, until `grid issue {provider}/{consumer}` gives it a new one"
                     ),
                     ConsumerIs::Other => {
                         write!(
@@ -307,7 +308,7 @@ impl fmt::Display for Changed {
                 again,
             } => write!(
                 f,
-                "{provider}/{consumer} was revoked before; `{again}` gives {consumer} a new one"
+                "{provider}/{consumer} is already revoked; `{again}` gives {consumer} a new account"
             ),
             Self::Rotated {
                 provider,
@@ -317,8 +318,9 @@ impl fmt::Display for Changed {
                 unused: true,
             } => write!(
                 f,
-                "minted {provider}/{consumer}, generation {generation}; no machine uses it, so the next push closes the older one: hand over the \
-                 new secret before (`grid provisions {provider}/{consumer} --show-secrets`)"
+                "minted {provider}/{consumer}, generation {generation}; no machine uses this account, so the next push \
+                 closes the old generation: hand over the new secret first \
+                 (`grid provisions {provider}/{consumer} --show-secrets`)"
             ),
             Self::Rotated {
                 provider,
@@ -328,7 +330,7 @@ impl fmt::Display for Changed {
                 unused: false,
             } => write!(
                 f,
-                "minted {provider}/{consumer}, generation {generation}; the older one goes once nobody uses it"
+                "minted {provider}/{consumer}, generation {generation}; the old generation is closed once it is unused"
             ),
             Self::Rotated {
                 provider,
@@ -338,40 +340,35 @@ impl fmt::Display for Changed {
                 ..
             } => write!(
                 f,
-                "minted {provider}/{consumer}, generation {generation}; the next push closes the older ones at once"
+                "minted {provider}/{consumer}, generation {generation}; the next push closes older generations immediately"
             ),
             Self::Held { node, hold } => write!(f, "{node} is on hold: {hold}"),
             Self::Trusted {
                 node,
                 kind,
                 fingerprint,
-            } => write!(f, "{node} is trusted by its key {kind} {fingerprint}"),
-            Self::Unheld { node } => write!(f, "{node} is not on hold any more"),
-            Self::LockFree => f.write_str("nobody held the lock"),
-            Self::LockCleared { holder } => write!(f, "{holder} had died; its record is gone"),
+            } => write!(f, "trusted host key of {node}: {kind} {fingerprint}"),
+            Self::Unheld { node } => write!(f, "{node} is no longer on hold"),
+            Self::LockFree => f.write_str("the mesh was not locked"),
+            Self::LockCleared { holder } => write!(f, "removed the stale lock of {holder}"),
             Self::LockTaken {
                 holder: Some(holder),
-            } => write!(f, "the lock was taken from {holder}"),
-            Self::LockTaken { holder: None } => f.write_str("the lock was taken away"),
+            } => write!(f, "forcibly released the lock of {holder}"),
+            Self::LockTaken { holder: None } => f.write_str("forcibly released the lock"),
             Self::NotHeld { node } => write!(f, "{node} was not on hold"),
             Self::Forgotten {
                 node,
                 service: None,
                 held,
-            } if held.is_empty() => write!(f, "forgot {node}: what it held is taken as gone"),
+            } if held.is_empty() => write!(f, "forgot {node}: its deployment is no longer tracked"),
             Self::Forgotten {
                 node,
                 service: None,
                 held,
             } => write!(
                 f,
-                "forgot {node}: {} {} on if {node} lives",
-                some_of(held),
-                if held.len() == 1 {
-                    "is taken as gone with it, and runs"
-                } else {
-                    "are taken as gone with it, and run"
-                }
+                "forgot {node}: no longer tracking {}, which may still be running there",
+                some_of(held)
             ),
             Self::Forgotten {
                 node,
@@ -379,10 +376,10 @@ impl fmt::Display for Changed {
                 ..
             } => write!(
                 f,
-                "forgot {service} on {node}: it is taken as gone from there"
+                "forgot {service} on {node}: it is no longer tracked there"
             ),
             Self::ForgottenLeftBehind { node } => {
-                write!(f, "forgot what {node} left behind: it is taken as gone")
+                write!(f, "forgot the deployments that {node} left behind")
             }
         }
     }

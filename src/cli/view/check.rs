@@ -3,30 +3,30 @@
 use crate::mesh::Diagnostics;
 use crate::words::{Digest, MeshName};
 
-/// What a check found.
+/// The result of `grid check`.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "kebab-case", tag = "result")]
 pub enum CheckView {
-    /// Nothing is wrong.
+    /// The declaration is valid.
     Right(Checked),
-    /// All that is wrong.
+    /// The declaration has errors.
     Wrong(Diagnostics),
 }
 
-/// A declaration that is right.
+/// Summary of a valid declaration.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
 pub struct Checked {
-    /// Its name.
+    /// The mesh name.
     pub mesh: MeshName,
-    /// Of the bytes of all its files.
+    /// Digest of all declaration files.
     pub digest: Digest,
-    /// Its files, relative to its folder.
+    /// The declaration files, relative to the mesh directory.
     pub files: Vec<String>,
-    /// How many machines it has.
+    /// Number of machines.
     pub machines: usize,
-    /// How many services it has, assigned or not.
+    /// Number of services, including unassigned ones.
     pub services: usize,
-    /// What is worth a second look, a sentence each.
+    /// Warnings, one sentence each.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
 }

@@ -3,11 +3,11 @@
 use crate::compose::manifest::Manifest;
 use crate::words::Digest;
 
-/// A composed machine: what its next send would hold.
+/// The release that the next push would send to a machine.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
 pub struct ComposeView {
-    /// The digest that names the bundle.
+    /// The release digest.
     pub digest: Digest,
-    /// What it holds: hashes, never contents.
+    /// The release manifest. It lists file hashes, never contents.
     pub manifest: Manifest,
 }

@@ -1,4 +1,4 @@
-//! How a push ended: the last event of `push --json`.
+//! The push summary, which is the last event of `grid push --json`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,45 +13,45 @@ use crate::words::{NodeName, ServiceName};
 /// A machine on hold.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
 pub struct HeldView {
-    /// Why.
+    /// The reason for the hold.
     pub reason: String,
-    /// The first day on which it is sent to again.
+    /// The first day on which the hold no longer applies.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub until: Option<String>,
-    /// Whether the operator named it.
+    /// Whether the machine was named on the command line.
     pub named: bool,
-    /// Whether it is behind.
+    /// Whether the machine is behind.
     pub behind: bool,
-    /// Whether nobody knows what it holds.
+    /// Whether the machine's state is unknown.
     pub uncertain: bool,
-    /// The providers on it whose list is not what it should be.
+    /// Providers on the machine whose grant list is out of date.
     pub owes: BTreeSet<ServiceName>,
-    /// The accounts of which it has an older secret, which stays admitted for its sake.
+    /// Accounts whose older secret stays valid because this machine still uses it.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub older: BTreeSet<ProvisionId>,
-    /// The accounts of which it has a closed secret: its service runs on there, and is shut out.
+    /// Accounts whose secret on this machine was revoked. The service keeps running but cannot log in.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub shut_out: BTreeSet<ProvisionId>,
-    /// The services that are to run there, and run nowhere until it is sent to.
+    /// Services assigned to this machine that run nowhere until it is updated.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub nowhere: BTreeSet<ServiceName>,
 }
 
-/// How a push ended.
+/// The summary of a finished push.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
 pub struct Ended {
-    /// Its number.
+    /// The push number.
     pub push: u64,
-    /// Nothing was minted or sent: all of this is what would be, if every machine took what it is sent.
+    /// Whether this was a dry run. If so, nothing was minted or sent, and the summary assumes that every send succeeds.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub dry_run: bool,
-    /// In one word.
+    /// The overall result.
     pub verdict: Verdict,
     /// The exit code.
     pub exit: u8,
     /// Rounds after the first.
     pub rounds: usize,
-    /// How many accounts it minted.
+    /// Number of accounts minted.
     pub minted: usize,
     /// The machines that acknowledged a send.
     pub sent: BTreeSet<NodeName>,
@@ -59,36 +59,35 @@ pub struct Ended {
     pub failed: BTreeMap<NodeName, ProblemView>,
     /// Machines on hold.
     pub on_hold: BTreeMap<NodeName, HeldView>,
-    /// What waits, by machine.
+    /// Waiting services, by machine.
     pub waiting: BTreeMap<NodeName, BTreeMap<ServiceName, WaitingView>>,
-    /// What is revoked, by machine.
+    /// Services with a revoked account, by machine.
     pub revoked: BTreeMap<NodeName, BTreeSet<ServiceName>>,
-    /// Sites whose renewed identity waits for others to know it.
+    /// Sites whose renewed identity is waiting for peers to acknowledge it.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub renewals: BTreeMap<NodeName, Renewal>,
     /// Machines that are still behind and did not fail.
     pub behind: BTreeMap<NodeName, Vec<Reason>>,
-    /// Machines that were rolled back from what they should be, before this push.
+    /// Machines that rolled back the desired release before this push.
     pub rolled_back: BTreeSet<NodeName>,
-    /// Machines that are behind because the rounds ran out.
+    /// Machines that are behind because the round limit was reached.
     pub out_of_rounds: BTreeSet<NodeName>,
-    /// Machines that left the declaration, and those that are declared at another address or below another root than they were last
-    /// reached (which is said as "moved"), and where that was.
+    /// Last known locations of machines that were removed from the declaration or moved to another address or root.
     pub undeclared: BTreeMap<NodeName, String>,
-    /// What stays on machines although the declaration took it from there, and who uses it.
+    /// Services that stay on a machine after being unassigned from it, with the consumers that still use them.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub keeps: BTreeMap<NodeName, Kept>,
-    /// Where machines were sent to before, at another address or below another root: what was sent still lies there.
+    /// Previous addresses or roots of each machine that still contain a deployment.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub left_behind: BTreeMap<NodeName, Vec<String>>,
-    /// Machines that were not sent to or contacted since somebody interrupted, or too many had failed.
+    /// Machines skipped because the push was interrupted or reached its failure limit.
     pub kept_back: BTreeSet<NodeName>,
-    /// How many machines are as they should be.
+    /// Number of machines that are up to date.
     pub current: usize,
 }
 
 impl Ended {
-    /// From the report of a push, or of a dry run.
+    /// Summarizes the report of a push or dry run.
     #[must_use]
     pub fn of(report: Report, dry_run: bool) -> Self {
         let verdict = report.verdict();

@@ -1,4 +1,4 @@
-//! What gateways reported, as `evidence --json` shows it.
+//! JSON output of `grid evidence` and its subcommands.
 
 use std::path::PathBuf;
 
@@ -8,71 +8,71 @@ use crate::evidence::reporter::Waiting;
 use crate::evidence::{Condition, Document, Epoch, Record, Report, Standing};
 use crate::words::{NodeName, Replica};
 
-/// The evidence of a site: what `grid evidence --json` prints.
+/// A site's ingest evidence, as printed by `grid evidence --json`.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
 pub struct EvidenceView {
-    /// The site whose machine was asked.
+    /// The site that was queried.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub site: Option<NodeName>,
-    /// The file that was read, there or here; absent: standard input.
+    /// The local or remote file that was read. Omitted for standard input.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub file: Option<PathBuf>,
-    /// The moment that ages are counted up to: by the clock of the site's machine, if one was asked.
+    /// The reference time for ages. For a remote site, this comes from the site's clock.
     #[schemars(with = "String")]
     pub now: Timestamp,
-    /// What the reports amount to now.
+    /// The condition computed from the reports at `now`.
     pub condition: Condition,
-    /// What the status document says instead, where it was not brought up to date since.
+    /// The condition stored in the status document, if it is out of date.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub written: Option<Condition>,
-    /// Whom evidence stands against first, then who reported last.
+    /// Gateway processes: those with active rejections first, then by most recent report.
     pub processes: Vec<ProcessView>,
 }
 
-/// What one run of a gateway's process reported.
+/// The last report from one run of a gateway process.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
 pub struct ProcessView {
-    /// The run: drawn at the process's start.
+    /// A random identifier of the run, generated at process start.
     pub epoch: Epoch,
-    /// What the process calls itself; diagnostic.
+    /// The process name, for diagnostics only.
     pub replica: Replica,
-    /// The sequence of its last accepted report, in decimal.
+    /// Sequence number of the last accepted report, in decimal.
     pub sequence: String,
-    /// How many ingests it has rejected since its start, in decimal.
+    /// Number of ingests rejected since process start, in decimal.
     pub rejected: String,
-    /// Whether that report called itself clean.
+    /// Whether the report was marked clean.
     pub clean: bool,
     /// When the report was received.
     #[schemars(with = "String")]
     pub received: Timestamp,
-    /// How long ago that was, in whole seconds.
+    /// Age of the report in whole seconds.
     pub age_seconds: u64,
-    /// Whether that is at most 300 seconds.
+    /// Whether the report is at most 300 seconds old.
     pub fresh: bool,
-    /// What it says against the process.
+    /// The state of the process's evidence.
     pub standing: StandingView,
-    /// When an operator cleared its evidence; only beside `cleared`.
+    /// The time an operator cleared the evidence. Present only if `standing` is `cleared`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub cleared: Option<Timestamp>,
 }
 
-/// What an epoch's evidence says against its process.
+/// The state of a process's evidence.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, schemars::JsonSchema,
 )]
 #[serde(rename_all = "kebab-case")]
 pub enum StandingView {
-    /// It rejected ingests; does not age out.
+    /// The process rejected ingests. This state does not expire.
     Rejected,
-    /// It rejected ingests, and an operator cleared that.
+    /// The process rejected ingests, and an operator cleared the evidence.
     Cleared,
-    /// Nothing: its last report was clean.
+    /// The last report was clean.
     Clean,
 }
 
 impl StandingView {
-    /// For people.
+    /// The label in text output.
     #[must_use]
     pub const fn word(self) -> &'static str {
         match self {
@@ -84,7 +84,7 @@ impl StandingView {
 }
 
 impl EvidenceView {
-    /// What a document amounts to at `now`.
+    /// Evaluates a status document at `now`.
     #[must_use]
     pub fn new(document: &Document, now: Timestamp) -> Self {
         let ledger = document.ledger();
@@ -129,26 +129,26 @@ impl ProcessView {
     }
 }
 
-/// What `grid evidence clear --json` prints. The controller reads it too, of the grid that it runs on a site's machine.
+/// The output of `grid evidence clear --json`. The controller also parses it when it runs the command remotely.
 #[derive(Debug, Clone, serde::Serialize, serde::Deserialize, schemars::JsonSchema)]
 pub struct ClearedView {
-    /// The site on whose machine it was done.
+    /// The site whose evidence was cleared.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub site: Option<NodeName>,
-    /// The status document, there or here.
+    /// Path of the local or remote status document.
     pub file: PathBuf,
-    /// The epochs whose evidence is in force no more. None: there was none to clear.
+    /// The epochs whose evidence was cleared. Empty if there was nothing to clear.
     pub cleared: Vec<Epoch>,
 }
 
-/// What `grid evidence report --json` prints.
+/// The output of `grid evidence report --json`.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
 pub struct ReportView {
-    /// The run of the process that reports now.
+    /// The epoch of the current process.
     pub epoch: Epoch,
-    /// The reports that were acknowledged, given up or wait, of earlier runs too.
+    /// Acknowledged, abandoned and pending reports, including those of earlier epochs.
     pub reports: Vec<ReportedView>,
-    /// Why some wait, or were refused.
+    /// The reason that reports are pending or were rejected.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
 }
@@ -156,33 +156,33 @@ pub struct ReportView {
 /// A report.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
 pub struct ReportedView {
-    /// What became of it.
+    /// The delivery status.
     pub what: Reported,
-    /// The run that it is of.
+    /// The epoch of the reporting process.
     pub epoch: Epoch,
-    /// Its sequence, in decimal; absent: it was never sent.
+    /// The sequence number, in decimal. Omitted if the report was never sent.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sequence: Option<String>,
-    /// Its count, in decimal.
+    /// Number of rejected ingests, in decimal.
     pub rejected: String,
-    /// Its flag.
+    /// Whether the report is marked clean.
     pub clean: bool,
 }
 
-/// What became of a report.
+/// The delivery status of a report.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Reported {
-    /// The site has persisted it.
+    /// The site has persisted the report.
     Acknowledged,
-    /// It is kept, and sent again.
+    /// The report is saved and will be retried.
     Waits,
-    /// The site refuses it, and its process is gone.
+    /// The report was dropped: the site rejected it and its process has ended.
     GivenUp,
 }
 
 impl ReportedView {
-    /// One that was sent.
+    /// Describes a report that was sent.
     #[must_use]
     pub fn sent(report: &Report, what: Reported) -> Self {
         Self {
@@ -194,7 +194,7 @@ impl ReportedView {
         }
     }
 
-    /// One that waits.
+    /// Describes a pending report.
     #[must_use]
     pub fn waiting(waiting: &Waiting) -> Self {
         Self {

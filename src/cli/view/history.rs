@@ -2,32 +2,32 @@
 
 use crate::store::Entry;
 
-/// The newest entries of the journal. What began a push is listed only where nothing ended it.
+/// The latest journal entries. The start entry of a push is listed only if the push has no end entry.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
 pub struct HistoryView {
     /// Oldest first.
     pub entries: Vec<HistoryEntry>,
 }
 
-/// An entry, by its number in the journal.
+/// A numbered journal entry.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
 pub struct HistoryEntry {
-    /// Counted from 1.
+    /// The entry number, starting at 1.
     pub number: u64,
-    /// What became of a push that nothing ended; absent: it ended.
+    /// The state of an unfinished push. Omitted if the push finished.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unended: Option<Unended>,
-    /// What happened.
+    /// The recorded operation.
     #[serde(flatten)]
     pub entry: Entry,
 }
 
-/// What became of a push that nothing ended.
+/// The state of a push that has no end entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Unended {
-    /// It holds the lock of the mesh, so it runs.
+    /// The push is still running and holds the mesh lock.
     Runs,
-    /// Its controller was killed, or lost.
+    /// The controller was killed, or lost.
     KilledOrLost,
 }

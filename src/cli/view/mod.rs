@@ -1,5 +1,5 @@
-//! What `--json` prints. Field names are stable: a view only ever grows by optional fields. The schemas under
-//! `schemas/` are generated from these very types.
+//! Types printed by `--json`, from which `schemas/` is generated. Field names are stable, and new fields must be
+//! optional.
 
 mod change;
 mod check;
@@ -32,34 +32,37 @@ pub use status::{
 };
 pub use waiting::{BlockerView, WaitView, WaitingView};
 
-/// The schema of what grid writes: what it leaves out where it is empty is not required.
-fn written<T: schemars::JsonSchema>() -> schemars::Schema {
+/// Builds the serialization schema, in which fields that are omitted when empty are optional.
+fn output_schema<T: schemars::JsonSchema>() -> schemars::Schema {
     let settings = schemars::generate::SchemaSettings::draft2020_12().for_serialize();
     settings.into_generator().into_root_schema_for::<T>()
 }
 
-/// Every schema that is committed under `schemas/`: the file's name without `.schema.json`, and its content.
-/// The declaration's own, `mesh`, is `crate::mesh::schema`.
+/// The schemas under `schemas/`, each with its file name without `.schema.json`. The declaration's schema comes from
+/// `crate::mesh::schema`.
 #[must_use]
 pub fn schemas() -> Vec<(&'static str, schemars::Schema)> {
     vec![
-        ("change", written::<ChangeView>()),
-        ("check", written::<CheckView>()),
-        ("compose", written::<ComposeView>()),
-        ("evidence", written::<EvidenceView>()),
-        ("evidence-clear", written::<ClearedView>()),
-        ("evidence-report", written::<ReportView>()),
+        ("change", output_schema::<ChangeView>()),
+        ("check", output_schema::<CheckView>()),
+        ("compose", output_schema::<ComposeView>()),
+        ("evidence", output_schema::<EvidenceView>()),
+        ("evidence-clear", output_schema::<ClearedView>()),
+        ("evidence-report", output_schema::<ReportView>()),
         (
             "evidence-reporter",
-            written::<crate::evidence::reporter::Reporter>(),
+            output_schema::<crate::evidence::reporter::Reporter>(),
         ),
-        ("evidence-status", written::<crate::evidence::Document>()),
-        ("history", written::<HistoryView>()),
-        ("provisions", written::<ProvisionsView>()),
-        ("push", written::<PushEvent>()),
-        ("signals", written::<SignalsView>()),
-        ("signals-diff", written::<SitesDiffView>()),
-        ("site-status", written::<crate::site::SiteStatus>()),
-        ("status", written::<StatusView>()),
+        (
+            "evidence-status",
+            output_schema::<crate::evidence::Document>(),
+        ),
+        ("history", output_schema::<HistoryView>()),
+        ("provisions", output_schema::<ProvisionsView>()),
+        ("push", output_schema::<PushEvent>()),
+        ("signals", output_schema::<SignalsView>()),
+        ("signals-diff", output_schema::<SitesDiffView>()),
+        ("site-status", output_schema::<crate::site::SiteStatus>()),
+        ("status", output_schema::<StatusView>()),
     ]
 }

@@ -1,4 +1,4 @@
-//! Why a machine failed; in `push --json`.
+//! Machine failures in `grid push --json`.
 
 use std::collections::BTreeSet;
 
@@ -10,56 +10,56 @@ use crate::words::ServiceName;
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "kebab-case", tag = "how")]
 pub enum ProblemView {
-    /// It was uncertain and could not be asked.
+    /// The machine's state was uncertain and could not be refreshed.
     Unsettled(FailureView),
-    /// It cannot be composed.
+    /// The machine's release could not be composed.
     Uncomposable {
-        /// Why.
+        /// The error message.
         cause: String,
     },
-    /// No connection was made.
+    /// The connection failed.
     NotReached(FailureView),
-    /// It refused before it changed anything.
+    /// The machine refused the release before changing anything.
     Refused(FailureView),
-    /// It was named, holds what it should, and something of it could not be mended.
+    /// A named machine has the desired release, but a check or repair failed.
     Unwell(FailureView),
-    /// It put the previous release back.
+    /// The machine rolled back to the previous release.
     RolledBack(FailureView),
-    /// Nobody knows what it holds.
+    /// The machine's state is unknown.
     Uncertain(FailureView),
-    /// It does not hold the token of the send that this store knows of it.
+    /// The machine's fencing token differs from the one in the store.
     Fenced(FenceView),
 }
 
 /// Why a send failed.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
 pub struct FailureView {
-    /// At which step.
+    /// The step that failed.
     pub step: FailedStep,
-    /// Of which service.
+    /// The service.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub service: Option<ServiceName>,
     /// The cause, one line.
     pub cause: String,
     /// The last lines that the step printed.
     pub output: Vec<String>,
-    /// What to do next.
+    /// The suggested next step.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hint: Option<String>,
-    /// The providers whose newer list stayed when the rest was put back.
+    /// Providers that kept their new grant list during the rollback.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub lists: BTreeSet<ServiceName>,
 }
 
-/// What a fenced machine holds.
+/// The state found on a fenced machine.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
 pub struct FenceView {
-    /// The token; absent: none, where one was expected.
+    /// The machine's fencing token. Omitted if the token is missing.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub held: Option<String>,
-    /// Whose it is.
+    /// The origin of the token.
     pub whose: Whose,
-    /// The last lines of its own log.
+    /// The last lines of the machine's log.
     pub log: Vec<String>,
 }
 

@@ -8,52 +8,52 @@ use crate::words::{Era, NodeName, ServiceName};
 /// All accounts.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
 pub struct ProvisionsView {
-    /// In order of provider and consumer.
+    /// The accounts, sorted by provider and consumer.
     pub provisions: Vec<ProvisionView>,
 }
 
 /// One consumer's account on one provider.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
 pub struct ProvisionView {
-    /// Who gives it.
+    /// The provider.
     pub provider: ServiceName,
-    /// Who has it.
+    /// The consumer.
     pub consumer: ServiceName,
-    /// Whether it was issued by hand, so that it stands without a consumption.
+    /// Whether the account was issued manually, and is therefore kept even if no service consumes it.
     pub by_hand: bool,
-    /// Whether the declaration assigns the consumer and has it consume the provider.
+    /// Whether the consumer is assigned to a machine and declared to consume the provider.
     pub declared: bool,
-    /// Its generations, oldest first.
+    /// The generations, oldest first.
     pub generations: Vec<GenerationView>,
 }
 
 /// One generation of an account.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
 pub struct GenerationView {
-    /// Counted from 1.
+    /// The generation number, starting at 1.
     pub number: u32,
-    /// Of the store that minted it.
+    /// The era of the store that minted this generation.
     pub era: Era,
-    /// Whether it may be on a list.
+    /// Determines whether this generation may appear on a grant list.
     pub state: State,
-    /// The account's name at the provider; absent: the declaration has no such provider any more.
+    /// The user name at the provider. Omitted if the provider is no longer declared.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub username: Option<String>,
-    /// The machines that hold it, or may hold it, in a binding.
+    /// Machines that have, or may have, this generation in a binding.
     pub used_on: BTreeSet<NodeName>,
-    /// The provider's machines that have acknowledged it, and admit it for certain.
+    /// Provider machines that have acknowledged the grant.
     pub admitted_on: BTreeSet<NodeName>,
-    /// The provider's machines that may admit it: nobody knows how the last send to them ended.
+    /// Provider machines that may have the grant: the outcome of their last send is unknown.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub perhaps_admitted_on: BTreeSet<NodeName>,
-    /// Of an older generation: the machines on hold that have it, so that it stays admitted until they have the newest.
+    /// Machines on hold that still use this older generation. It stays valid until they receive the newest one.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub kept_for: BTreeSet<NodeName>,
-    /// The plain secret: of the newest generation, and only with `--show-secrets`.
+    /// The plaintext secret. Present only for the newest generation, with `--show-secrets`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub secret: Option<String>,
-    /// What its consumer is given, secrets too, by the names of the Service Binding specification: `host`, `port`, `username`,
-    /// `password`, `uri` and whatever else the provider's kind has. Where `secret` is, if the provider is declared and on a machine.
+    /// The consumer's binding, including secrets, with Service Binding keys: `host`, `port`, `username`, `password`,
+    /// `uri` and any specific to the provider kind. Present with `secret` if the provider is declared and assigned.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub binding: Option<BTreeMap<String, String>>,
 }

@@ -1,4 +1,4 @@
-//! `grid push --json`: one event a line.
+//! `grid push --json`: one event per line.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,213 +10,213 @@ use crate::provision::Need;
 use crate::push::{Event, Reason, Summons};
 use crate::words::{MeshName, NodeName, ServiceName};
 
-/// One event of a push. Those of a dry run that tell what a push would do are `would-…`.
+/// One event of a push. A dry run reports planned actions as `would-…` events.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "kebab-case", tag = "event")]
 pub enum PushEvent {
-    /// The push has its number.
+    /// The push started.
     Began {
-        /// Of which mesh.
+        /// The mesh name.
         mesh: MeshName,
-        /// Counted from 1 in a store.
+        /// The push number, starting at 1 in each store.
         push: u64,
-        /// Nothing is minted or sent.
+        /// Whether this is a dry run, which mints and sends nothing.
         dry_run: bool,
     },
-    /// An uncertain machine is asked what it holds.
+    /// The state of an uncertain machine is being queried.
     Asking {
-        /// Which.
+        /// The machine.
         node: NodeName,
     },
-    /// Of a dry run: an uncertain machine would be asked first what it holds. What is told of it besides is what
-    /// would follow if it holds nothing of its last send: the most.
+    /// Dry run: the state of an uncertain machine would be queried first. Later events assume the worst case, that its
+    /// last send had no effect.
     WouldAsk {
-        /// Which.
+        /// The machine.
         node: NodeName,
     },
-    /// An uncertain machine answered what it holds.
+    /// The state of an uncertain machine was refreshed.
     Settled {
-        /// Which.
+        /// The machine.
         node: NodeName,
     },
-    /// An account was minted, and is on disk.
+    /// An account was minted and stored.
     Minted(MintView),
-    /// Of a dry run: an account would be minted.
+    /// Dry run: an account would be minted.
     WouldMint(MintView),
-    /// The mesh's next certificate authority was minted, since the one before ends; it is on disk.
+    /// A new certificate authority was minted and stored because the current one is expiring.
     MintedAuthority {
-        /// Which, counted from 1.
+        /// The sequence number, starting at 1.
         number: u32,
     },
-    /// Of a dry run: the mesh's next certificate authority would be minted.
+    /// Dry run: the mesh's next certificate authority would be minted.
     WouldMintAuthority {
-        /// Which, counted from 1.
+        /// The sequence number, starting at 1.
         number: u32,
     },
-    /// A site's identity was minted, or its renewal goes on; it is on disk.
+    /// A site identity was minted or its renewal advanced, and the result was stored.
     MintedIdentity(IdentityView),
-    /// Of a dry run: a site's identity would be minted.
+    /// Dry run: a site's identity would be minted.
     WouldMintIdentity(IdentityView),
-    /// Of a dry run: a machine would be sent to.
+    /// Dry run: a release would be sent to a machine.
     WouldSend(SendView),
-    /// Of a dry run, after `would-send`: what the machine lacks.
+    /// Dry run: the size of the transfer. Follows `would-send`.
     WouldTransfer {
-        /// Which.
+        /// The machine.
         node: NodeName,
-        /// In which round.
+        /// The round, starting at 0.
         round: usize,
         /// Files that would be sent.
         files: u64,
         /// Bytes of their content.
         bytes: u64,
     },
-    /// Of a dry run: a named machine would be contacted, its files verified, its checks run.
+    /// Dry run: a named machine would be contacted, its files verified, its checks run.
     WouldContact {
-        /// Which.
+        /// The machine.
         node: NodeName,
     },
-    /// A machine is about to be sent to.
+    /// A send to a machine is starting.
     Sending(SendView),
-    /// A target is not sent to: it holds all that it can have for now, and the rest waits.
+    /// A machine was skipped because all its remaining changes are waiting on other machines.
     Waits {
-        /// Which.
+        /// The machine.
         node: NodeName,
-        /// In which round.
+        /// The round, starting at 0.
         round: usize,
-        /// Named or flushed.
+        /// Whether the machine was named or flushed.
         summons: Summons,
-        /// What waits on it.
+        /// The machine's waiting services.
         waits: BTreeMap<ServiceName, WaitView>,
     },
-    /// A connection is made again.
+    /// A connection is being retried.
     Retrying {
-        /// To which machine.
+        /// The machine.
         node: NodeName,
-        /// Counted from 1.
+        /// The attempt number, starting at 1.
         attempt: u32,
-        /// Why the last one failed.
+        /// The previous attempt's error.
         why: String,
     },
     /// A machine began a step.
     Step {
-        /// Which.
+        /// The machine.
         node: NodeName,
-        /// Its name.
+        /// The step name.
         step: String,
-        /// Of which service.
+        /// The service.
         #[serde(skip_serializing_if = "Option::is_none")]
         service: Option<ServiceName>,
     },
     /// A line that a service's command printed.
     Output {
-        /// On which machine.
+        /// The machine.
         node: NodeName,
-        /// Whose command.
+        /// The service.
         service: ServiceName,
         /// The line.
         line: String,
     },
-    /// A machine acknowledged.
+    /// A machine acknowledged a release.
     Sent {
-        /// Which.
+        /// The machine.
         node: NodeName,
-        /// In which round.
+        /// The round, starting at 0.
         round: usize,
-        /// How long it took, from when it was its turn.
+        /// Duration of the send, excluding time in the queue.
         milliseconds: u64,
-        /// What it did.
+        /// The changes made on the machine.
         applied: AppliedView,
     },
-    /// A named machine was verified and checked: it was current, or was sent to and something there was left as it was.
+    /// A named machine's files were verified and its checks run, because all or part of its release was unchanged.
     Contacted {
-        /// Which.
+        /// The machine.
         node: NodeName,
-        /// What it mended, if anything.
+        /// The repairs made, if any.
         applied: AppliedView,
     },
-    /// A machine holds nothing although it was sent to.
+    /// A previously deployed machine was found empty.
     Emptied {
-        /// Which.
+        /// The machine.
         node: NodeName,
     },
-    /// A machine was about to be sent to or contacted, and was not: somebody interrupted, or too many have failed.
+    /// A machine was skipped because the push was interrupted or reached its failure limit.
     KeptBack {
-        /// Which.
+        /// The machine.
         node: NodeName,
     },
     /// A machine failed in this push.
     Failed {
-        /// Which.
+        /// The machine.
         node: NodeName,
-        /// In which round.
+        /// The round, starting at 0.
         round: usize,
-        /// How.
+        /// The failure.
         problem: ProblemView,
     },
-    /// The end.
+    /// The push finished.
     Ended(Box<Ended>),
 }
 
 /// A site's identity.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
 pub struct IdentityView {
-    /// Whose.
+    /// The site.
     site: NodeName,
-    /// Which, counted from 1 for each site.
+    /// The sequence number, starting at 1 for each site.
     number: u32,
-    /// Why.
+    /// The reason for minting.
     need: Need,
 }
 
 /// An account that is minted, or would be.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
 pub struct MintView {
-    /// On which provider.
+    /// The provider.
     pub provider: ServiceName,
-    /// Whose.
+    /// The consumer.
     pub consumer: ServiceName,
-    /// Which generation.
+    /// The generation number.
     pub generation: u32,
 }
 
-/// A machine that is sent to, or would be.
+/// An actual or planned send to a machine.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
 pub struct SendView {
-    /// Which.
+    /// The machine.
     pub node: NodeName,
-    /// In which round, counted from 0.
+    /// The round, starting at 0.
     pub round: usize,
-    /// Named or flushed.
+    /// Whether the machine was named or flushed.
     pub summons: Summons,
-    /// Why it is behind.
+    /// The reasons that the machine is behind.
     pub reasons: Vec<Reason>,
-    /// What waits on it.
+    /// The machine's waiting services.
     pub waits: BTreeMap<ServiceName, WaitView>,
-    /// What is revoked on it.
+    /// The machine's services with a revoked account.
     pub revoked: BTreeSet<ServiceName>,
 }
 
-/// What a machine did with what it was sent.
+/// The changes that a send made on a machine.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
 pub struct AppliedView {
     /// Bytes of content that were sent.
     pub bytes: u64,
     /// Files that were sent.
     pub files: u64,
-    /// Providers whose list was loaded, in that order.
+    /// Providers whose grant list was loaded, in order.
     pub loaded: Vec<ServiceName>,
-    /// Services that took their files, in that order.
+    /// Services that were applied, in order.
     pub applied: Vec<ServiceName>,
-    /// What had drifted and was mended.
+    /// Drift that was repaired.
     pub mended: Vec<String>,
-    /// Services that left.
+    /// Services that were removed.
     pub removed: Vec<ServiceName>,
-    /// What deserves a word.
+    /// Notes for the operator.
     pub notes: Vec<String>,
 }
 
 impl PushEvent {
-    /// The event as it is printed; `None`: bytes that were sent so far, which are for progress bars only.
+    /// Converts an event for printing. `None` for transfer progress, which only progress bars use.
     #[must_use]
     pub fn of(event: &Event, milliseconds: u64, dry_run: bool) -> Option<Self> {
         Some(match event.clone() {
@@ -233,12 +233,12 @@ impl PushEvent {
                 consumer,
                 generation,
             } => {
-                let told = if dry_run {
+                let variant = if dry_run {
                     Self::WouldMint
                 } else {
                     Self::Minted
                 };
-                told(MintView {
+                variant(MintView {
                     provider,
                     consumer,
                     generation,
@@ -247,12 +247,12 @@ impl PushEvent {
             Event::MintedAuthority { number } if dry_run => Self::WouldMintAuthority { number },
             Event::MintedAuthority { number } => Self::MintedAuthority { number },
             Event::MintedIdentity { site, number, need } => {
-                let told = if dry_run {
+                let variant = if dry_run {
                     Self::WouldMintIdentity
                 } else {
                     Self::MintedIdentity
                 };
-                told(IdentityView { site, number, need })
+                variant(IdentityView { site, number, need })
             }
             Event::Sending {
                 node,
@@ -262,12 +262,12 @@ impl PushEvent {
                 waits,
                 revoked,
             } => {
-                let told = if dry_run {
+                let variant = if dry_run {
                     Self::WouldSend
                 } else {
                     Self::Sending
                 };
-                told(SendView {
+                variant(SendView {
                     node,
                     round,
                     summons,

@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 
 use crate::words::NodeName;
 
-/// What a site shows.
+/// The signals served by a site.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
 pub struct SignalsView {
-    /// The site that was asked.
+    /// The site that was queried.
     pub site: NodeName,
-    /// Its own signals and those that it pulled from its peers, in order of site, provider and metric.
+    /// Local signals and those polled from peers, sorted by site, provider and metric.
     pub signals: Vec<SignalView>,
-    /// How many lines were left out, by reason: they named no site or provider, had no time, no number, or made no sense.
+    /// Number of skipped lines by reason, such as invalid syntax or a missing site, provider, timestamp or value.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub left_out: BTreeMap<String, u64>,
 }
@@ -21,62 +21,62 @@ pub struct SignalsView {
 pub struct SignalView {
     /// The site that observed it.
     pub site: NodeName,
-    /// What it is about.
+    /// The provider that was measured.
     pub provider: String,
     /// The metric.
     pub metric: String,
-    /// Its further labels.
+    /// Additional labels.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub labels: BTreeMap<String, String>,
-    /// Its value.
+    /// The value.
     pub value: f64,
-    /// How old it was by the clock of the site that was asked, in milliseconds; that clock is read to the second.
+    /// Age in milliseconds by the queried site's clock, which is read with one-second resolution.
     pub age_ms: u64,
 }
 
-/// What a push would do to sites: those that it changes nothing at are left out.
+/// The effect that a push would have on sites. Unchanged sites are omitted.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
 pub struct SitesDiffView {
-    /// In order of name.
+    /// The affected sites, sorted by name.
     pub sites: Vec<SiteDiffView>,
 }
 
-/// What a push would do to a site.
+/// The effect that a push would have on one site.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
 pub struct SiteDiffView {
     /// The machine.
     pub node: NodeName,
-    /// What happens to its daemon.
+    /// The effect on the site daemon.
     pub effect: SiteEffect,
-    /// Why it restarts, or why nobody knows whether it does; for people.
+    /// Human-readable reasons for a restart or an unknown effect.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub why: Vec<String>,
-    /// What it takes up while it runs; for people.
+    /// Human-readable changes that the daemon reloads without a restart.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub live: Vec<String>,
-    /// The sites that have to acknowledge its renewed identity first: reach them, and it restarts.
+    /// Sites that must acknowledge the renewed identity before this site restarts.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub first: Vec<NodeName>,
-    /// Why it is not sent to, if it is on hold.
+    /// The reason for the hold, if the machine is on hold.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hold: Option<String>,
-    /// Whether nobody knows how the last send to it ended.
+    /// Whether the outcome of the last send is unknown.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub uncertain: bool,
 }
 
-/// What happens to a site's daemon.
+/// The effect of a push on a site daemon.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum SiteEffect {
-    /// Its supervisor starts it again.
+    /// The daemon exits and its supervisor restarts it.
     Restarts,
-    /// It goes on, and takes up what changed.
+    /// The daemon reloads the changes without a restart.
     Live,
-    /// There is none yet.
+    /// The site is deployed for the first time.
     Comes,
-    /// It is taken off the machine.
+    /// The site is removed from the machine.
     Leaves,
-    /// What it was last sent is not kept.
+    /// The last configuration sent is not in the store.
     Unknown,
 }

@@ -13,23 +13,23 @@ use crate::push::{Reason, Whose};
 use crate::store::{Holder, Touch};
 use crate::words::{Digest, MeshName, NodeName, ServiceName, Token};
 
-/// How a mesh stands, as far as its store knows.
+/// The status of a mesh according to its store.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
 pub struct StatusView {
-    /// Which.
+    /// The mesh name.
     pub mesh: MeshName,
-    /// The number of the last push; 0: there was none.
+    /// The number of the last push, or 0 before the first.
     pub push: u64,
-    /// Who holds the lock of the mesh just now: a push, or another command that writes.
+    /// The push or other writing command that currently holds the mesh lock.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub running: Option<Holder>,
-    /// The public keys of those who may open the store, and may not once somebody writes to it: the declaration names them no more.
+    /// Public keys of recipients that are no longer declared. They can decrypt the store until the next write.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub to_be_taken_out: Vec<String>,
-    /// Whether signals cross sites; absent: the mesh declares none.
+    /// Whether sites exchange signals. Omitted if the mesh declares no signals.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub signals_cross: Option<bool>,
-    /// The certificate authority that issues the identities of the sites; absent: there is none.
+    /// The certificate authority that issues site identities, if any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub authority: Option<AuthorityView>,
     /// The machines, declared or not, in order of name.
@@ -39,124 +39,122 @@ pub struct StatusView {
 /// The certificate authority of a mesh.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
 pub struct AuthorityView {
-    /// Which, counted from 1.
+    /// The sequence number, starting at 1.
     pub number: u32,
     /// The day on which it expires.
     #[schemars(with = "String")]
     pub expires: Date,
-    /// Whether that is so soon that the next push mints another one.
+    /// Whether renewal is due, so that the next push mints a new CA.
     pub due: bool,
 }
 
-/// How one machine stands.
+/// The status of one machine.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
 pub struct MachineView {
-    /// Which.
+    /// The machine.
     pub node: NodeName,
-    /// In one word, as far as the store knows; the first that fits. What was seen of it besides is in `probe`.
+    /// The first state that applies according to the store. Live results are in `probe`.
     pub state: MachineState,
-    /// The digest of what it last acknowledged.
+    /// Digest of the last acknowledged release.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub holds: Option<Digest>,
-    /// Why it is behind.
+    /// The reasons that the machine is behind.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub reasons: Vec<Reason>,
-    /// What waits on it, and for whom.
+    /// Waiting services and their blockers.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub waits: BTreeMap<ServiceName, WaitingView>,
-    /// What is revoked on it.
+    /// The machine's services with a revoked account.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub revoked: BTreeSet<ServiceName>,
-    /// The services that the declaration took from it and that stay for now, and who uses each there; of an undeclared machine, all that it
-    /// holds.
+    /// Services that stay on the machine after being unassigned from it, with the consumers that still use them. For an
+    /// undeclared machine, all its services.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub keeps: Kept,
-    /// Its consumers that go on with an account as it was, and the providers of each that have not acknowledged what it is declared to
-    /// need by now: another generation, or something else that it wants. They run, and do not wait.
+    /// Consumers that keep running with their previous account, each with the providers that have not yet acknowledged
+    /// the new generation or changed `wants`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub outdated: BTreeMap<ServiceName, BTreeSet<ServiceName>>,
-    /// Of a machine on hold: the providers on it whose list is not what it should be, so that somebody is owed a grant or
-    /// a revocation. `--exit-code` counts that.
+    /// For a machine on hold: providers with a pending grant or revocation. Counted by `--exit-code`.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub owes: BTreeSet<ServiceName>,
-    /// Why it is on hold.
+    /// The reason for the hold.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hold: Option<String>,
-    /// Whether what it holds was only written to a folder, so that nobody observes what is in force there.
+    /// Whether the release was only written to a directory, so grid cannot observe whether it was applied.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub unobserved: bool,
-    /// Of an uncertain machine that refused the last push to it: what it held then.
+    /// For an uncertain machine that refused its last push: the fencing state found then.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub fenced: Option<FencedView>,
-    /// Whether the push that runs now is sending to it, so that it is uncertain for the time being.
+    /// Whether a running push is sending to the machine, which makes it temporarily uncertain.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub sending: bool,
-    /// Of a machine that is not as it should be: what came of the last push that tried to send to it, where it was not reached,
-    /// refused that before it changed anything, had the previous release put back, or left nobody knowing what it holds.
+    /// For a machine that is not up to date: its last push, if that failed to connect, was refused, was rolled back or
+    /// had an unknown outcome.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_push: Option<LastPushView>,
-    /// The accounts of which a machine on hold has an older secret, which stays admitted for its sake.
+    /// For a machine on hold: accounts whose older secret stays valid because the machine still uses it.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub older: BTreeSet<ProvisionId>,
-    /// What `--probe` found.
+    /// The result of `--probe`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub probe: Option<ProbeView>,
-    /// How the identity of its site stands.
+    /// The status of the site identity.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub identity: Option<Standing>,
-    /// Where it was last reached, if the declaration no longer says so.
+    /// The last known location, if it differs from the declaration.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reached_at: Option<String>,
-    /// The last push that contacted it and could not verify or mend all of what it holds, where nobody has verified that since.
-    /// `--exit-code` counts that.
+    /// The last push whose check or repair failed on this machine, unless one has succeeded since. Counted by
+    /// `--exit-code`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unwell: Option<u64>,
-    /// The services of which that was so, and of each the push that found it; absent where it was of no single service.
+    /// Services whose check or repair failed, each with the push number. Omitted if no specific service failed.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub unwell_services: BTreeMap<ServiceName, u64>,
-    /// The accounts of which a machine on hold has a closed secret, so that its service is shut out.
+    /// For a machine on hold: accounts whose secret was revoked, so the service cannot log in.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub shut_out: BTreeSet<ProvisionId>,
-    /// Those of which it has one that the next push closes.
+    /// For a machine on hold: accounts whose secret the next push revokes.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub to_be_shut_out: BTreeSet<ProvisionId>,
-    /// Where it was sent to before, at another address or below another root: what was sent still lies there.
+    /// Previous addresses or roots that still contain a deployment.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub left_behind: Vec<String>,
 }
 
-/// What a machine said when it was asked just now.
+/// The result of probing a machine.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "kebab-case", tag = "answer")]
 pub enum ProbeView {
-    /// It answers, and what the store knows of lies there as it was sent; of a machine that is uncertain: its send is one
-    /// that the store knows of.
+    /// The machine's files match the store. For an uncertain machine: the store recognizes its last send.
     Known,
-    /// It answers, and a send is under way there, so that nobody looked at its files.
+    /// A send is in progress on the machine, so its files were not checked.
     Busy,
-    /// It took what the store knows of, and that does not lie there as it was sent.
+    /// The machine received the expected release, which has since been modified.
     Drifted(DriftView),
-    /// It holds what another store, or another copy of this one, sent.
+    /// The machine was deployed from another store, or another copy of this store.
     OtherToken {
         /// The token.
         held: String,
-        /// Whose it is.
+        /// The origin of the token.
         whose: Whose,
     },
-    /// It holds nothing, though something was sent to it.
+    /// The machine was deployed before but is now empty.
     Empty,
-    /// It could not be asked.
+    /// The machine could not be queried.
     Unreached(FailureView),
 }
 
 impl ProbeView {
-    /// Whether nothing is wrong with it.
+    /// Whether the probe found no problem.
     #[must_use]
     pub const fn is_well(&self) -> bool {
         matches!(self, Self::Known | Self::Busy)
     }
 
-    /// What a machine is instead that is current as far as its store knows.
+    /// The status label that replaces `current` if the probe found a problem.
     #[must_use]
     pub const fn word(&self) -> Option<&'static str> {
         match self {
@@ -169,92 +167,92 @@ impl ProbeView {
     }
 }
 
-/// What a machine held that refused a push.
+/// The fencing state of a machine that refused a push.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
 pub struct FencedView {
-    /// Which push.
+    /// The push number.
     pub push: u64,
-    /// The token of the send that it had taken; absent: none, where one was expected.
+    /// The token of the last send that the machine accepted. Omitted if the token is missing.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub held: Option<Token>,
-    /// Whose it is.
+    /// The origin of the token.
     pub whose: Whose,
-    /// The last line of its own log.
+    /// The last line of the machine's log.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub log: Option<String>,
 }
 
-/// A push that came to nothing on a machine.
+/// A push that failed on a machine.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
 pub struct LastPushView {
-    /// Which.
+    /// The push number.
     pub push: u64,
-    /// Why.
+    /// The error message.
     pub cause: String,
-    /// Whether the declaration was changed since, so that the next push may end otherwise.
+    /// Whether the declaration has changed since, so the next push may have a different result.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub declared_otherwise: bool,
-    /// What to type or to do next, as it was said then; absent also where that may be done, as the declaration was changed since.
+    /// The next step suggested at the time. Omitted if a later change to the declaration may have made it obsolete.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hint: Option<String>,
-    /// What came of it; for people, who are told where to read on.
+    /// The outcome, which selects the hint. Text only.
     #[serde(skip)]
     pub how: Touch,
-    /// Whether the journal has what the step printed that failed; for people, too.
+    /// Whether the journal has the output of the failed step. Text only.
     #[serde(skip)]
     pub has_output: bool,
 }
 
-/// What somebody changed on a machine, by hand or by another program.
+/// Changes made on a machine outside grid.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
 pub struct DriftView {
-    /// What became of the link `current`; absent: it leads to what was sent.
+    /// The state of the `current` symlink. Omitted if it points to the expected release.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub current: Option<CurrentView>,
-    /// How many files are not as they were sent, or are gone.
+    /// Number of modified or missing files.
     pub differing: u64,
-    /// The first of them, in the release or, of one that is installed, on the machine; at most 20.
+    /// The first 20 such files: paths in the release or, for installed files, on the machine.
     pub files: Vec<String>,
 }
 
-/// What became of the link `current` of a machine.
+/// An unexpected state of a machine's `current` symlink.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "kebab-case", tag = "is", content = "what")]
 pub enum CurrentView {
-    /// It is gone, or what it led to is.
+    /// The link or its target is missing.
     Gone,
-    /// It leads to another release.
+    /// The link points to another release.
     Other(Digest),
-    /// Something else stands there: a push refuses to replace that.
+    /// The link was replaced by something that a push refuses to overwrite.
     Replaced(String),
 }
 
-/// How a machine stands, in one word.
+/// The state of a machine.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, schemars::JsonSchema,
 )]
 #[serde(rename_all = "kebab-case")]
 pub enum MachineState {
-    /// It left the declaration.
+    /// The machine was removed from the declaration.
     Undeclared,
-    /// It is on hold.
+    /// The machine is on hold.
     OnHold,
-    /// A send to it is not settled.
+    /// The outcome of the last send is unknown.
     Uncertain,
-    /// It was rolled back from what it should be, and nothing has changed since.
+    /// The desired release was rolled back and has not changed since.
     RolledBack,
-    /// It was never sent to.
+    /// The machine has never been sent a release.
     NeverSent,
-    /// What it holds is not what it should be.
+    /// The deployed release differs from the desired one.
     Behind,
-    /// It holds all that it can have for now, and the rest waits.
+    /// All remaining changes are waiting on other machines.
     Waits,
-    /// It is as it should be.
+    /// The machine is up to date.
     Current,
 }
 
 impl MachineState {
-    /// For people.
+    /// The label in text output.
     #[must_use]
     pub const fn word(self) -> &'static str {
         match self {
@@ -269,7 +267,7 @@ impl MachineState {
         }
     }
 
-    /// Whether `--exit-code` counts it by this alone.
+    /// Whether this state alone makes `--exit-code` fail.
     #[must_use]
     pub const fn is_to_be_mended(self) -> bool {
         matches!(

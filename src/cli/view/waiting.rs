@@ -1,4 +1,4 @@
-//! Why a service waits, and what blocks whom it waits for; in `push --json` and `status --json`.
+//! Waiting services and their blockers in `grid push --json` and `grid status --json`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,60 +10,60 @@ use crate::words::{NodeName, ServiceName};
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "kebab-case", tag = "for")]
 pub enum WaitView {
-    /// For these providers to acknowledge a grant.
+    /// Providers must acknowledge a grant.
     Grant {
-        /// Which.
+        /// The providers.
         providers: BTreeSet<ServiceName>,
     },
-    /// For these machines to acknowledge its removal.
+    /// Machines must acknowledge the service's removal.
     Removal {
-        /// Which.
+        /// The machines.
         nodes: BTreeSet<NodeName>,
     },
 }
 
-/// Why a service waits, down to what blocks it.
+/// A service's reason for waiting, with the underlying blockers.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
 pub struct WaitingView {
-    /// For whom.
+    /// The acknowledgement that the service needs.
     pub wait: WaitView,
-    /// What blocks each provider that it waits for.
+    /// The blockers of each awaited provider.
     pub blocked: BTreeMap<ServiceName, Vec<BlockerView>>,
 }
 
-/// What keeps a provider from acknowledging a grant.
+/// The reason that a provider has not acknowledged a grant.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "kebab-case", tag = "because")]
 pub enum BlockerView {
-    /// It is on no machine.
+    /// The provider is not assigned to a machine.
     Unassigned,
-    /// Its machine is on hold.
+    /// The provider's machine is on hold.
     OnHold {
-        /// Which.
+        /// The machine.
         node: NodeName,
-        /// Why.
+        /// The reason for the hold.
         reason: String,
     },
-    /// Its machine failed.
+    /// The provider's machine failed.
     Failed {
-        /// Which.
+        /// The machine.
         node: NodeName,
     },
-    /// Nobody knows what its machine holds.
+    /// The state of the provider's machine is unknown.
     Uncertain {
-        /// Which.
+        /// The machine.
         node: NodeName,
     },
-    /// It waits itself.
+    /// The provider is itself waiting.
     Waits {
-        /// On which machine.
+        /// The machine.
         node: NodeName,
     },
-    /// It has a revoked account itself.
+    /// An account that the provider consumes was revoked.
     Revoked,
-    /// Its machine has not acknowledged yet.
+    /// The provider's machine has not acknowledged yet.
     Pending {
-        /// Which.
+        /// The machine.
         node: NodeName,
     },
 }
@@ -105,7 +105,7 @@ impl From<&Blocker> for BlockerView {
 }
 
 impl WaitingView {
-    /// From why a service waits, and what blocks each provider.
+    /// Combines a reason for waiting with each provider's blockers.
     #[must_use]
     pub fn new(wait: &Wait, blocked: &BTreeMap<ServiceName, BTreeSet<Blocker>>) -> Self {
         Self {
