@@ -1,9 +1,9 @@
 # A provider whose accounts are lines of a file: MARK USER SHA256-OF-THE-PASSWORD.
 #
-#   sh accounts.sh load  <LIST    makes the file admit exactly the list: adds, changes and revokes
-#   sh accounts.sh check <LIST    exits 0 only if it admits exactly the list; changes nothing
+#   sh accounts.sh load  <LIST    adds, updates and revokes accounts to match the grant list
+#   sh accounts.sh check <LIST    exits 0 only if the file matches the grant list; changes nothing
 #
-# The list begins with a line "# MARK". Lines of the file with another mark are somebody else's, and stay.
+# The grant list starts with the line "# MARK". Accounts with another mark have another owner and are kept.
 set -eu
 machine=$(cd -P "$GRID_RELEASE/../../../../.." && pwd)
 file=$machine/accounts
@@ -25,7 +25,7 @@ load)
 		ours -v
 		[ -z "$new" ] || printf "%s\n" "$new"
 	} >"$next"
-	mv "$next" "$file" # one rename: nobody reads half a list
+	mv "$next" "$file" # atomic, so readers never see a partial file
 	echo "$(ours | wc -l) accounts admitted"
 	;;
 check)

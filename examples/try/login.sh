@@ -1,4 +1,4 @@
-# Logs in with what the binding says, and nothing else: the host's file has to have the account, with this password.
+# Logs in using only the binding: the host's account file must contain this user and password hash.
 set -eu
 binding=$GRID_RELEASE/bindings/accounts
 machines=$(cd -P "$GRID_RELEASE/../../../../../.." && pwd)

@@ -99,7 +99,7 @@ fn a_file_and_standard_input_show_what_was_reported_and_what_it_comes_to() {
             told(seen)
                 .lines()
                 .skip(1)
-                .take(5)
+                .take(6)
                 .map(str::to_owned)
                 .collect::<Vec<_>>()
         };
@@ -148,10 +148,11 @@ fn what_is_no_document_is_told_with_what_to_do_and_steers_no_terminal() {
         let seen = piped(&bench, &["evidence", "-"], input).exits(1);
         assert!(!seen.bytes().contains(&0x1b));
         let text = seen.all();
-        let does = text.contains("upgrade grid to read it") || text.contains("! next: look at it");
+        let does = text.contains("upgrade grid to read it")
+            || text.contains("! next: check that the input");
         assert!(does, "{text}");
         assert!(
-            text.contains("standard input holds no status document"),
+            text.contains("invalid status document in standard input"),
             "{text}"
         );
     }
@@ -162,7 +163,7 @@ fn what_is_no_document_is_told_with_what_to_do_and_steers_no_terminal() {
     insta::assert_snapshot!(seen.all(), @"
     $ grid evidence --file evidence.json
     ! error: evidence.json holds no status document that can be read: it is damaged: EOF while parsing an object at line 1 column 1
-    ! next: look at it: a status document is evidence.json in a site's state folder. A damaged one is to be moved away there; then gateways report anew, and what they reported before is lost
+    ! next: check that the input: a status document is evidence.json in a site's state folder. A damaged one is to be moved away there; then gateways report anew, and what they reported before is lost
     [exit 1]
     ");
     let seen = bench
@@ -176,7 +177,7 @@ fn what_is_no_document_is_told_with_what_to_do_and_steers_no_terminal() {
         "{seen}"
     );
     let seen = bench.grid(&["evidence"]).exits(2).all();
-    assert!(seen.contains("say whose evidence"), "{seen}");
+    assert!(seen.contains("no evidence source given"), "{seen}");
 }
 
 #[test]

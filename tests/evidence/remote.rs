@@ -94,7 +94,7 @@ fn a_sites_evidence_is_shown_and_cleared_over_every_courier_while_its_daemon_run
             seen.contains("atlas  GatewayIngest  False  Rejected"),
             "{seen}"
         );
-        assert!(seen.contains(&format!("epoch {EPOCH}")), "{seen}");
+        assert!(seen.contains(&format!(" ago  {EPOCH}")), "{seen}");
         let clear = ["evidence", "clear", "atlas", "--epoch", EPOCH];
         let view = controller.json(&clear, 0);
         assert_eq!(
@@ -162,16 +162,16 @@ fn who_is_misspelt_down_or_no_site_is_told_and_the_journal_has_it() {
     let seen = controller
         .grid(&["evidence", "clear", "atlas", "--stale"], 4)
         .all();
-    assert!(seen.contains("/nowhere/grid is not there"), "{seen}");
+    assert!(seen.contains("/nowhere/grid not found"), "{seen}");
     let state = format!("state = {:?}", controller.site.folder().join("state"));
     controller.bench.edit(&state, "state = \"/nowhere\"");
     let seen = controller.grid(&["evidence", "atlas"], 4);
     let told = seen.stderr();
+    assert!(told.contains("/nowhere/evidence.json not found"), "{told}");
     assert!(
-        told.contains("there is no /nowhere/evidence.json there"),
+        told.contains("next: the site daemon creates this file"),
         "{told}"
     );
-    assert!(told.contains("next: the site daemon writes it"), "{told}");
     // To clear says the same, and what to do.
     let check = "check = [\"/nowhere/grid\", \"site\", \"check\"] #";
     controller.bench.edit(check, "check = [");
@@ -182,7 +182,7 @@ fn who_is_misspelt_down_or_no_site_is_told_and_the_journal_has_it() {
         "[mesh]\nname = \"prod\"\n[nodes.atlas]\naddress = \"127.0.0.1\"\n",
     );
     let seen = controller.grid(&["evidence", "atlas"], 2).all();
-    assert!(seen.contains("atlas is no site"), "{seen}");
+    assert!(seen.contains("atlas is not a site"), "{seen}");
 }
 
 #[test]
@@ -219,7 +219,7 @@ fn a_login_that_may_not_read_it_is_told_so_and_becomes_root_where_that_is_declar
     let login = Login::new(folder.path(), "/bin/bash");
     controller.declare("ssh", &format!("user = {:?}", login.name));
     let seen = controller.grid(&["evidence", "atlas"], 4).all();
-    assert!(seen.contains("its login may not read"), "{seen}");
+    assert!(seen.contains("evidence.json: permission denied"), "{seen}");
     assert!(seen.contains("become = \"sudo\""), "{seen}");
     // A start-up file that prints does not get into the document.
     login.file(".profile", "echo welcome\n");

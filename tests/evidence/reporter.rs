@@ -120,7 +120,7 @@ fn a_script_reports_and_the_site_holds_it() {
     let seen = gateway.reports(&["--clean"], 2).all();
     assert!(seen.contains("needs --replica"), "{seen}");
     let seen = gateway.reports(&[], 2).all();
-    assert!(seen.contains("nothing waits to be acknowledged"), "{seen}");
+    assert!(seen.contains("no pending reports"), "{seen}");
     gateway.reports(&["--add", "1"], 2);
     gateway.reports(&["--clean", "--not-clean"], 2);
     assert!(!gateway.bench.path("gw.json").exists());
@@ -140,7 +140,7 @@ fn a_script_reports_and_the_site_holds_it() {
     let seen = gateway.reports(&["--rejected", "2", "--clean"], 2).all();
     assert!(seen.contains("--new-process"), "{seen}");
     let seen = gateway.reports(&[], 0).all();
-    assert!(seen.contains("nothing waits"), "{seen}");
+    assert!(seen.contains("no pending reports"), "{seen}");
     assert_eq!(held(&site), one("4", "3", "clean"));
 
     gateway.reports(&["--new-process", "--not-clean"], 0);
@@ -223,7 +223,10 @@ fn a_report_whose_answer_was_lost_is_repeated_as_it_was_and_what_came_after_foll
         )
         .all();
     assert!(seen.contains("waits"), "{seen}");
-    assert!(seen.contains("next: it is kept in gw.json"), "{seen}");
+    assert!(
+        seen.contains("next: the report is saved in gw.json"),
+        "{seen}"
+    );
     assert_eq!(held(&site), one("1", "1", "rejected"));
     let sent = gateway.state()["current"]["sent"].clone();
     assert_eq!(sent["rejected"], "1");
@@ -255,12 +258,15 @@ fn without_a_listener_reports_are_kept_until_there_is_one() {
     let seen = gateway
         .reports(&["--replica", "gw-0", "--add", "1", "--not-clean"], 4)
         .all();
-    assert!(seen.contains("the site gossips"), "{seen}");
+    assert!(seen.contains("the site is in gossip mode"), "{seen}");
     site.kill();
     site.mode = "poll";
     site.write();
     let seen = gateway.reports(&["--clean", "--timeout", "4s"], 4).all();
-    assert!(seen.contains("nobody listens at"), "{seen}");
+    assert!(
+        seen.contains("refused: the site is in gossip mode or its daemon is not running"),
+        "{seen}"
+    );
     site.start();
     gateway.reports(&[], 0);
     assert_eq!(held(&site), one("2", "1", "clean"));
@@ -371,12 +377,12 @@ fn only_an_acknowledgement_of_this_very_report_is_one() {
         (
             "HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n",
             4,
-            "an older one: 404",
+            "too old to accept reports: 404",
         ),
         (
             "HTTP/1.1 405 Method Not Allowed\r\nContent-Length: 0\r\n\r\n",
             4,
-            "an older one: 405",
+            "too old to accept reports: 405",
         ),
         (
             "HTTP/1.1 204 No Content\r\n\r\n",
@@ -391,7 +397,7 @@ fn only_an_acknowledgement_of_this_very_report_is_one() {
         (
             "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n",
             4,
-            "does not acknowledge it: 200",
+            "did not acknowledge the report: 200",
         ),
         (
             "HTTP/1.1 507 Insufficient Storage\r\nContent-Length: 5\r\n\r\nfull\n",
@@ -401,12 +407,12 @@ fn only_an_acknowledgement_of_this_very_report_is_one() {
         (
             "HTTP/1.1 409 Conflict\r\nContent-Length: 9\r\n\r\nno\x1b[2Jno\n",
             1,
-            "refuses the report",
+            "rejected the report",
         ),
         (
             "HTTP/1.1 400 Bad Request\r\nContent-Length: 0\r\n\r\n",
             1,
-            "refuses the report",
+            "rejected the report",
         ),
         (
             "HTTP/1.1 403 Forbidden\r\nContent-Length: 0\r\n\r\n",
@@ -458,10 +464,7 @@ fn who_does_not_hold_the_sites_key_is_told_nothing() {
     let gateway = Gateway::at(at, &own);
     let more = ["--replica", "gw-0", "--clean", "--timeout", "4s"];
     let seen = gateway.reports(&more, 4).all();
-    assert!(
-        seen.contains("does not show the certificate that was given here"),
-        "{seen}"
-    );
+    assert!(seen.contains("certificate mismatch at"), "{seen}");
     assert!(!asked.load(Ordering::SeqCst));
     // And the site takes no report with another certificate than its own.
     let site = site();
@@ -477,8 +480,11 @@ fn a_state_that_is_no_state_is_refused_with_what_to_do() {
     for text in ["", "{}", "{\"format\": 2}"] {
         gateway.bench.file("gw.json", text);
         let seen = gateway.reports(&["--clean", "--replica", "gw-0"], 1).all();
-        let does = seen.contains("use that one") || seen.contains("move it away");
-        assert!(does && seen.contains("gw.json cannot be read"), "{seen}");
+        let does = seen.contains("use the grid version") || seen.contains("move the file aside");
+        assert!(
+            does && seen.contains("failed to read reporter state gw.json"),
+            "{seen}"
+        );
         assert_eq!(gateway.bench.read("gw.json"), text);
     }
     let copy = Path::new("/proc/gw.json");
@@ -505,7 +511,7 @@ fn a_copied_state_is_refused_and_another_process_goes_on() {
     gateway.bench.file("gw.json", &copy);
     let seen = gateway.reports(&["--add", "2", "--not-clean"], 1).all();
     assert!(
-        seen.contains("refuses the report") && seen.contains("409"),
+        seen.contains("rejected the report") && seen.contains("409"),
         "{seen}"
     );
     assert!(seen.contains("--new-process"), "{seen}");

@@ -134,5 +134,5 @@ fn a_site_whose_own_address_changes_is_told_too_and_a_mesh_without_sites_says_so
     ");
     let bench = Bench::new("[mesh]\nname = \"prod\"\n[nodes.atlas]\n");
     let said = bench.grid(&["signals", "diff"]).exits(0).all();
-    assert!(said.contains("there are no sites"), "{said}");
+    assert!(said.contains("no sites:"), "{said}");
 }

@@ -46,7 +46,7 @@ fn a_site_is_read_with_the_identity_that_the_store_keeps_of_it_under_both_trusts
             Provider::new("llm_d_epp_average_queue_size 3\nanything{m=\"\u{1b}[31m\"} 0.5\n");
         let bench = bench(&site, &format!("mode = \"poll\"\ntrust = \"{trust}\""), "");
         let before = bench.grid(&["signals", "get", "atlas"]).exits(1).all();
-        assert!(before.contains("atlas is no site yet"), "{before}");
+        assert!(before.contains("atlas is not a site yet"), "{before}");
         bench.grid(&["push", "--all"]).exits(0);
         site.trust = trust;
         site.identity = delivered(&bench);
@@ -68,7 +68,7 @@ fn a_site_is_read_with_the_identity_that_the_store_keeps_of_it_under_both_trusts
         assert_eq!(rows(&bench, &other), None);
 
         // A peer with something to scrape, of which the site knows nothing yet.
-        let silent = "nothing of borealis: atlas has not polled them yet";
+        let silent = "no signals from borealis: atlas has not polled them yet";
         let said = bench.grid(&["signals", "get", "atlas"]).exits(0).all();
         assert!(!said.contains("has not polled"), "{said}");
         bench.edit(
@@ -133,7 +133,7 @@ fn a_site_with_an_identity_of_its_own_is_read_with_a_certificate_that_is_named()
     bench.file("own.pem", &"x".repeat(64 * 1024 + 1));
     let refused = bench.grid(&named).exits(2).all();
     assert!(
-        refused.contains("it is larger than 65536 bytes"),
+        refused.contains("file is larger than 65536 bytes"),
         "{refused}"
     );
     bench.file("own.pem", "");
@@ -191,14 +191,14 @@ fn under_gossip_there_is_nobody_to_ask_and_it_says_so() {
     bench.grid(&["push", "--all"]).exits(0);
     let refused = bench.grid(&["signals", "get", "atlas"]).exits(1).all();
     assert!(
-        refused.contains("under gossip a site has no listener"),
+        refused.contains("a site has no listener in gossip mode"),
         "{refused}"
     );
     // What is declared and was not pushed yet changes nothing at the site.
     bench.edit("[signals]\n", "[signals]\nmode = \"poll\"\n");
     let refused = bench.grid(&["signals", "get", "atlas"]).exits(1).all();
     assert!(
-        refused.contains("under gossip a site has no listener"),
+        refused.contains("a site has no listener in gossip mode"),
         "{refused}"
     );
     bench.grid(&["signals", "get", "altas"]).exits(2);

@@ -267,7 +267,7 @@ fn a_site_whose_identity_is_made_elsewhere_has_no_secret_of_ours() {
     assert_eq!(rendered.len(), 4);
     assert!(of(&rendered, "GridNetwork", "prod")["spec"]["tls"]["siteSecretRef"].is_null());
     let told = bench.grid(&arguments).exits(0).stderr();
-    assert!(told.contains("its Secret is yours to make"), "{told}");
+    assert!(told.contains("create its Secret yourself"), "{told}");
 }
 
 #[test]
@@ -311,11 +311,11 @@ fn what_a_resource_has_no_room_for_is_wrong_in_the_declaration() {
     for part in [
         "did you mean `gridId`?",
         "only printable ASCII without spaces, not ' '",
-        "is no port: a number from 1 to 65535",
-        "a version is written as v1, v1beta2 or v1alpha1",
+        "invalid port \"0\": expected a number from 1 to 65535",
+        "invalid API version: expected a form such as v1, v1beta2 or v1alpha1",
         "did you mean `namespace`?",
-        "there is none without mutual TLS",
-        "\"2001\" is no host",
+        "`serverName` requires mutual TLS",
+        "invalid host \"2001\"",
     ] {
         assert!(wrong.contains(part), "{part} is not in {wrong}");
     }

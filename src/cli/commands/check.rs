@@ -20,50 +20,49 @@ use crate::compose::templates::parse;
 use crate::compose::trial;
 use crate::mesh::{self, Diagnostic, Diagnostics, Loaded};
 
-/// The most wrong templates, and the most wrong files of secrets, that one run shows.
-const SHOWN_MOST: usize = 100;
-const NOTHING: Diagnostics = Diagnostics {
+/// Limit on template errors, and separately on secret file errors, printed by one run.
+const MAX_DIAGNOSTICS: usize = 100;
+const NO_ERRORS: Diagnostics = Diagnostics {
     errors: Vec::new(),
     omitted: 0,
 };
 
 /// Arguments of `grid check`.
 #[derive(Debug, Args)]
-#[command(
-    after_help = "Example:\n  grid check\n\nReads mesh.toml, mesh.d/*.toml and the templates, reports all errors of a run at once, and exits with 3 if there is one. Templates are tried \
-        with secrets that are made up. It contacts no machine and opens no store."
-)]
+#[command(after_help = "Example:\n  grid check\n\n\
+    Validates mesh.toml, mesh.d/*.toml and the templates, reports all errors together, and exits with 3 if there are \
+    any. Templates are rendered with placeholder secrets. Does not contact any machine or open the store.")]
 pub struct Arguments {}
 
 pub(super) fn run(context: &mut Context, _: Arguments) -> crate::cli::Result {
-    let folder = context.folder()?;
-    let (loaded, mut wrong) = match mesh::load_to_check(&folder) {
-        Ok(loaded) => (Some(Box::new(loaded)), NOTHING),
-        Err(wrong) => (wrong.says, wrong.all),
+    let directory = context.folder()?;
+    let (loaded, mut invalid) = match mesh::load_to_check(&directory) {
+        Ok(loaded) => (Some(Box::new(loaded)), NO_ERRORS),
+        Err(invalid) => (invalid.says, invalid.all),
     };
-    let has_files = wrong.errors.is_empty();
-    let mut looked_at = Vec::new();
+    let has_files = invalid.errors.is_empty();
+    let mut results = Vec::new();
     if let Some(loaded) = &loaded {
         let mesh = &loaded.mesh;
-        let sources = context.sources(&folder, mesh, &mesh.recipients);
-        looked_at.push(secrets::look(&sources, loaded));
-        looked_at.push(templates(&sources, &folder, loaded, has_files));
+        let sources = context.sources(&directory, mesh, &mesh.recipients);
+        results.push(secrets::check(&sources, loaded));
+        results.push(templates(&sources, &directory, loaded, has_files));
     }
-    let mut further = Vec::new();
-    for (more, notes) in looked_at {
-        wrong.omitted = wrong.omitted.saturating_add(more.omitted);
-        wrong.errors.extend(more.errors);
-        further.extend(notes);
+    let mut extra_notes = Vec::new();
+    for (more, notes) in results {
+        invalid.omitted = invalid.omitted.saturating_add(more.omitted);
+        invalid.errors.extend(more.errors);
+        extra_notes.extend(notes);
     }
-    let Some(loaded) = loaded.filter(|_| wrong.errors.is_empty()) else {
+    let Some(loaded) = loaded.filter(|_| invalid.errors.is_empty()) else {
         if context.ui.json {
-            context.ui.json(&CheckView::Wrong(wrong), false)?;
+            context.ui.json(&CheckView::Wrong(invalid), false)?;
             return Ok(Exit::Declaration);
         }
-        return Err(wrong.into());
+        return Err(invalid.into());
     };
-    let mut notes = notes::of(&folder, &loaded);
-    notes.extend(further);
+    let mut notes = notes::of(&directory, &loaded);
+    notes.extend(extra_notes);
     let checked = Checked {
         mesh: loaded.mesh.name.clone(),
         digest: loaded.digest,
@@ -77,14 +76,14 @@ pub(super) fn run(context: &mut Context, _: Arguments) -> crate::cli::Result {
         return Ok(Exit::Done);
     }
     let line = Line::new().look(Look::Strong, &checked.mesh).plain(format!(
-        ": {} and {} in {}, nothing wrong",
+        ": {} and {} in {}, no errors",
         count(checked.machines, "machine"),
         count(checked.services, "service"),
         count(checked.files.len(), "file"),
     ));
     context.ui.result(&line)?;
-    for what in &checked.notes {
-        context.ui.note(&Line::note(what));
+    for note in &checked.notes {
+        context.ui.note(&Line::note(note));
     }
     if checked.machines == 0 {
         context.ui.hint(NO_MACHINES);
@@ -92,38 +91,41 @@ pub(super) fn run(context: &mut Context, _: Arguments) -> crate::cli::Result {
     Ok(Exit::Done)
 }
 
-/// Templates that cannot be read, do not parse, or ask for what is not there; and a note of each name that nothing fills in where no
-/// trial led. Of those that are not there it was told already unless the declaration `has_files`.
+/// Returns errors for unreadable or invalid templates, and notes about undefined names in branches that the test render
+/// did not reach. Unless `has_files` is set, the loader has already reported missing templates.
 fn templates(
     sources: &Arc<FsSources>,
-    folder: &Utf8Path,
+    directory: &Utf8Path,
     loaded: &Loaded,
     has_files: bool,
 ) -> (Diagnostics, Vec<String>) {
     let mesh = &loaded.mesh;
-    let of_lists = mesh
+    let grant_templates = mesh
         .services
         .values()
         .filter_map(|service| service.provides.as_ref())
         .flat_map(|provides| provides.provider.kind().sources())
         .map(|path| Utf8Path::new(path.as_str()));
-    let paths: BTreeSet<&Utf8Path> = mesh.templates().chain(of_lists).collect();
-    let shown = |path: &Utf8Path| {
-        let shown = folder.join(path);
-        shown.strip_prefix(".").unwrap_or(&shown).to_string()
+    let paths: BTreeSet<&Utf8Path> = mesh.templates().chain(grant_templates).collect();
+    let display_path = |path: &Utf8Path| {
+        let display_path = directory.join(path);
+        display_path
+            .strip_prefix(".")
+            .unwrap_or(&display_path)
+            .to_string()
     };
-    let wrong = |path: &Utf8Path| {
-        let shown = shown(path);
+    let invalid = |path: &Utf8Path| {
+        let display_path = display_path(path);
         let text = match sources.template(path) {
             Ok(text) => text,
             Err(error) => {
-                let message = format!("this template cannot be read: {}", error.why);
-                return Some(Diagnostic::of_template(shown, message));
+                let message = format!("failed to read template: {}", error.why);
+                return Some(Diagnostic::of_template(display_path, message));
             }
         };
         let unparsed = parse(&text).err()?;
         Some(Diagnostic::in_template(
-            shown,
+            display_path,
             &text,
             unparsed.line,
             unparsed.range,
@@ -132,48 +134,49 @@ fn templates(
     };
     let mut errors: BTreeMap<&Utf8Path, Diagnostic> = BTreeMap::new();
     for path in paths {
-        errors.extend(wrong(path).map(|wrong| (path, wrong)));
+        errors.extend(invalid(path).map(|invalid| (path, invalid)));
     }
-    let is_told = |path: &Utf8Path| !has_files && !folder.join(path).is_file();
-    let tried = trial::templates(mesh, &(Arc::clone(sources) as Arc<dyn Sources>));
-    let wrong = tried.wrong.into_iter();
-    let wrong = wrong.filter(|wrong| !errors.contains_key(Utf8Path::new(&wrong.template)));
-    let wrong: Vec<Diagnostic> = wrong
-        .map(|wrong| {
-            let path = Utf8Path::new(&wrong.template);
-            match (sources.included(path), wrong.line) {
+    let already_reported = |path: &Utf8Path| !has_files && !directory.join(path).is_file();
+    let report = trial::templates(mesh, &(Arc::clone(sources) as Arc<dyn Sources>));
+    let invalid = report.wrong.into_iter();
+    let invalid = invalid.filter(|invalid| !errors.contains_key(Utf8Path::new(&invalid.template)));
+    let invalid: Vec<Diagnostic> = invalid
+        .map(|invalid| {
+            let path = Utf8Path::new(&invalid.template);
+            match (sources.included(path), invalid.line) {
                 (Ok(text), Some(line)) => {
-                    let range = wrong.missing.map(|missing| missing.at);
-                    Diagnostic::in_template(shown(path), &text, line, range, wrong.why)
+                    let range = invalid.missing.map(|missing| missing.at);
+                    Diagnostic::in_template(display_path(path), &text, line, range, invalid.why)
                 }
-                _ => Diagnostic::of_template(shown(path), wrong.why),
+                _ => Diagnostic::of_template(display_path(path), invalid.why),
             }
         })
         .collect();
-    let bindings = tried.bindings.into_iter().map(|wrong| {
-        let message = format!("{}: {}", wrong.consumer, wrong.why);
-        loaded.wrong_provides(&wrong.provider, message)
+    let bindings = report.bindings.into_iter().map(|invalid| {
+        let message = format!("{}: {}", invalid.consumer, invalid.why);
+        loaded.wrong_provides(&invalid.provider, message)
     });
-    errors.retain(|path, _| !is_told(path));
+    errors.retain(|path, _| !already_reported(path));
     let errors = bindings.chain(errors.into_values());
-    let mut errors: Vec<Diagnostic> = errors.chain(wrong).collect();
-    let omitted = errors.len().saturating_sub(SHOWN_MOST);
-    errors.truncate(SHOWN_MOST);
-    let unreached = tried.unreached.into_iter().take(SHOWN_MOST);
+    let mut errors: Vec<Diagnostic> = errors.chain(invalid).collect();
+    let omitted = errors.len().saturating_sub(MAX_DIAGNOSTICS);
+    errors.truncate(MAX_DIAGNOSTICS);
+    let unreached = report.unreached.into_iter().take(MAX_DIAGNOSTICS);
     let unreached = unreached.map(|unknown| {
         let line = unknown.line.map(|line| format!(":{line}"));
         format!(
-            "{}{}: nothing led here when the template was tried, and {}",
+            "{}{}: in a branch that the test render did not reach: {}",
             unknown.template,
             line.unwrap_or_default(),
             unknown.why
         )
     });
-    let names_nobody = tried.names_nobody.iter().take(SHOWN_MOST).map(|provider| {
+    let ignores_accounts = report.names_nobody.iter().take(MAX_DIAGNOSTICS).map(|provider| {
         format!(
-            "the list of {provider} is the same whoever has an account: does its `template` go through `accounts`? If not, nobody is let in"
+            "the grant list of {provider} does not depend on its accounts, so no consumer gets access; check that its \
+             `template` loops over `accounts`"
         )
     });
-    let notes = unreached.chain(names_nobody).collect();
+    let notes = unreached.chain(ignores_accounts).collect();
     (Diagnostics { errors, omitted }, notes)
 }

@@ -1,4 +1,4 @@
-//! `grid completions`: what makes a shell ask this program what may follow.
+//! `grid completions`: prints a shell completion script.
 
 use clap::{Args, ValueEnum};
 
@@ -17,10 +17,10 @@ pub enum Shell {
 }
 
 impl Shell {
-    /// All of them.
+    /// All supported shells.
     pub const ALL: [Self; 3] = [Self::Bash, Self::Zsh, Self::Fish];
 
-    /// What the shell wants the file to be called.
+    /// The file name that the shell expects.
     #[must_use]
     pub const fn file(self) -> &'static str {
         match self {
@@ -37,15 +37,15 @@ impl Shell {
         grid completions bash > /usr/share/bash-completion/completions/grid\n  \
         grid completions zsh > /usr/share/zsh/vendor-completions/_grid\n  \
         grid completions fish > ~/.config/fish/completions/grid.fish\n\n\
-        What they offer comes from the program at each press of the key: commands and options, and from the declaration machines, @tags, services \
-        and accounts, for `history` the numbers of pushes. Nothing is locked, and no machine is contacted.")]
+        The script calls grid to complete commands, options, machines, @tags, services, accounts and push numbers. \
+        Completion takes no lock and contacts no machine.")]
 pub struct Arguments {
     /// The shell
     #[arg(value_enum)]
     shell: Shell,
 }
 
-/// The completions of a shell: a few lines of its own language that ask grid what may follow.
+/// Returns the completion script for `shell`.
 #[must_use]
 pub const fn completions(shell: Shell) -> &'static str {
     match shell {

@@ -1,6 +1,6 @@
-//! `grid compose`: what a machine's next send would hold. Nothing is minted, sent or written to the store.
+//! `grid compose`: previews a machine's next release without minting or sending anything.
 
-mod redacted;
+mod redaction;
 
 use std::fs;
 use std::io::{Seek as _, Write as _};
@@ -22,26 +22,27 @@ use crate::compose::Composer;
 use crate::compose::bundle::{Bundle, Content};
 use crate::mesh::Mesh;
 use crate::store::{State, Store};
-use redacted::Secrets;
+use redaction::Secrets;
 
-/// What stands in a file instead of its secret.
+/// Placeholder for a file that contains a secret.
 const REDACTED: &[u8] = b"[redacted]\n";
-/// What stands in a file whose content only the machine has.
-const KEPT: &[u8] = b"[as the machine holds it]\n";
+/// Placeholder for a file whose content exists only on the machine.
+const REMOTE_ONLY: &[u8] = b"[content exists only on the machine]\n";
 
 /// Arguments of `grid compose`.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  \
-        grid compose borealis                         the manifest: files by hash, grants and bindings by generation\n  \
-        grid compose borealis --out /tmp/borealis     the release as it would lie on the machine\n\n\
-        Files that hold secrets read [redacted], unless you say --show-secrets; the journal keeps that it was said.")]
+        grid compose borealis                         print the manifest: file hashes, grants and bindings\n  \
+        grid compose borealis --out /tmp/borealis     write the files of the release\n\n\
+        Files that contain secrets are written as [redacted] unless you pass --show-secrets, which is recorded in \
+        the journal.")]
 pub struct Arguments {
-    /// The machine, or @TAG for all that carry a tag
+    /// The machine, or @TAG for all machines with that tag
     node: String,
-    /// Write the release to this folder, which must be new or empty; with @TAG, to a folder in it for each machine
+    /// Write the release to this new or empty directory; with @TAG, to one subdirectory per machine
     #[arg(long, value_name = "DIR", value_hint = clap::ValueHint::DirPath)]
     out: Option<Utf8PathBuf>,
-    /// Write secrets too
+    /// Do not redact secrets
     #[arg(long, requires = "out")]
     show_secrets: bool,
 }
@@ -49,15 +50,15 @@ pub struct Arguments {
 pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
     if arguments.show_secrets {
         let mut writing = context.writing("compose --show-secrets", Duration::ZERO)?;
-        // Written down before anything is shown.
+        // Record the access in the journal before revealing any secret.
         context.commit(&mut writing, Vec::new(), [])?;
         let mesh = writing.loaded.mesh.clone();
         let sources = context.sources(&writing.folder, &mesh, &writing.sealed_for);
-        let (folder, state) = (writing.folder.clone(), writing.state.clone());
+        let (directory, state) = (writing.folder.clone(), writing.state.clone());
         return compose(
             context,
             arguments,
-            (&folder, &mesh),
+            (&directory, &mesh),
             &sources,
             &state,
             Some(&mut writing.store),
@@ -70,12 +71,12 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         None
     };
     let store = store.as_mut().map(|store| store as &mut dyn Store);
-    let (folder, mesh) = (&reading.folder, &reading.loaded.mesh);
-    let sources = context.sources(folder, mesh, &reading.sealed_for);
+    let (directory, mesh) = (&reading.folder, &reading.loaded.mesh);
+    let sources = context.sources(directory, mesh, &reading.sealed_for);
     compose(
         context,
         arguments,
-        (folder, mesh),
+        (directory, mesh),
         &sources,
         &reading.state,
         store,
@@ -85,12 +86,12 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
 fn compose(
     context: &mut Context,
     arguments: &Arguments,
-    (folder, mesh): (&Utf8Path, &Mesh),
+    (directory, mesh): (&Utf8Path, &Mesh),
     sources: &Arc<FsSources>,
     state: &State,
     mut store: Option<&mut dyn Store>,
 ) -> crate::cli::Result {
-    let nodes = context.choose(folder, mesh, std::slice::from_ref(&arguments.node))?;
+    let nodes = context.choose(directory, mesh, std::slice::from_ref(&arguments.node))?;
     let world = state.world(mesh);
     let composer = Composer::new(mesh, sources.clone());
     let secrets = match (&arguments.out, arguments.show_secrets) {
@@ -99,21 +100,23 @@ fn compose(
     };
     for node in &nodes {
         let composition = composer.compose(&world, node).map_err(|error| {
-            let mend = error.remedy();
+            let remedy = error.remedy();
             CommandError::new(Exit::Declaration, error)
-                .context(format!("{node} cannot be composed"))
-                .hint(mend)
+                .context(format!("failed to compose {node}"))
+                .hint(remedy)
         })?;
         let bundle = composition.bundle;
         for (service, wait) in &composition.outline.waits {
-            let text = format!("{}, so it is not in it", phrases::wait(mesh, service, wait));
+            let text = format!(
+                "{}, so the release omits it",
+                phrases::wait(mesh, service, wait)
+            );
             context.ui.chat(&Line::of(text));
         }
         let Some(out) = &arguments.out else {
             show(context, &bundle)?;
             continue;
         };
-        // A folder for each, where several may be meant.
         let out = match arguments.node.starts_with('@') {
             true => out.join(node.as_str()),
             false => out.clone(),
@@ -130,7 +133,7 @@ fn compose(
     Ok(Exit::Done)
 }
 
-/// Prints a manifest: as it is for programs, and for people with modes as chmod writes them.
+/// Prints a manifest. Without `--json`, file modes are shown in octal.
 fn show(context: &mut Context, bundle: &Bundle) -> Result<(), CommandError> {
     if context.ui.json {
         let view = ComposeView {
@@ -166,25 +169,25 @@ fn write(
 ) -> Result<usize, CommandError> {
     let failed = |path: &Utf8Path| {
         let path = path.to_owned();
-        move |e: std::io::Error| CommandError::failed(format!("cannot write {path}: {e}"))
+        move |e: std::io::Error| CommandError::failed(format!("failed to write {path}: {e}"))
     };
-    let make = |path: &Utf8Path| {
+    let create_dir = |path: &Utf8Path| {
         let made = fs::DirBuilder::new()
             .recursive(true)
             .mode(0o700)
             .create(path);
         made.map_err(failed(path))
     };
-    make(out)?;
+    create_dir(out)?;
     if fs::read_dir(out).map_err(failed(out))?.next().is_some() {
         return Err(CommandError::usage(format!("{out} is not empty"))
-            .hint("--out takes a folder that is empty, or not there yet"));
+            .hint("pass a new or empty directory to --out"));
     }
     let mut written = 0_usize;
     for file in bundle.manifest.files() {
         let path = out.join(file.path.as_str());
         if let Some(parent) = path.parent() {
-            make(parent)?;
+            create_dir(parent)?;
         }
         let mut to = fs::OpenOptions::new()
             .write(true)
@@ -195,16 +198,16 @@ fn write(
         let content = match bundle.contents.get(&file.sha256) {
             Some(Content::Bytes(bytes)) => Some(Zeroizing::new(bytes.to_vec())),
             Some(Content::Source(source)) => {
-                let unread = |e| CommandError::failed(format!("cannot read {source}: {e}"));
-                let mut from = fs::File::open(source).map_err(unread)?;
+                let read_error = |e| CommandError::failed(format!("failed to read {source}: {e}"));
+                let mut from = fs::File::open(source).map_err(read_error)?;
                 let is_secret = match secrets {
-                    Some(secrets) => secrets.are_in(file, &from).map_err(unread)?,
+                    Some(secrets) => secrets.must_redact(file, &from).map_err(read_error)?,
                     None => false,
                 };
                 if is_secret {
                     to.write_all(REDACTED).map_err(failed(&path))?;
                 } else {
-                    from.rewind().map_err(unread)?;
+                    from.rewind().map_err(read_error)?;
                     std::io::copy(&mut from, &mut to).map_err(failed(&path))?;
                 }
                 written = written.saturating_add(1);
@@ -217,12 +220,12 @@ fn write(
         };
         let is_secret = match (&content, secrets) {
             (Some(bytes), Some(secrets)) => secrets
-                .are_in(file, bytes.as_slice())
+                .must_redact(file, bytes.as_slice())
                 .map_err(failed(&path))?,
             _ => false,
         };
         let bytes: &[u8] = match &content {
-            None => KEPT,
+            None => REMOTE_ONLY,
             Some(_) if is_secret => REDACTED,
             Some(bytes) => bytes,
         };

@@ -1,7 +1,7 @@
-//! `grid evidence`: what gateways reported of their completed ingests (DESIGN.md, section 7, "Ingest feedback").
+//! `grid evidence`: shows gateways' reports of completed ingests.
 
 mod clear;
-mod machine;
+mod remote;
 mod report;
 
 use std::io::{self, Read as _};
@@ -11,15 +11,15 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 use jiff::Timestamp;
 
-use self::machine::Machine;
+use self::remote::RemoteSite;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandError, Exit};
-use crate::cli::ui::{Line, Look};
-use crate::cli::view::{EvidenceView, ProcessView, StandingView};
-use crate::evidence::homes::{FileHome, Home as _, HomeError};
-use crate::evidence::{DOCUMENT_MOST, Document, DocumentError, Status};
+use crate::cli::ui::{Line, Look, Ui};
+use crate::cli::view::{EvidenceStateView, EvidenceView, ProcessView};
+use crate::evidence::storage::{FileStatusStore, StatusStore as _, StorageError};
+use crate::evidence::{Document, DocumentError, MAX_DOCUMENT_BYTES, Status};
 
-/// How standard input is named.
+/// The argument that selects standard input.
 const STDIN: &str = "-";
 
 /// Arguments of `grid evidence`.
@@ -28,37 +28,37 @@ const STDIN: &str = "-";
     args_conflicts_with_subcommands = true,
     disable_help_subcommand = true,
     after_help = "Examples:\n  \
-        grid evidence atlas                                            asks the machine of the site atlas\n  \
+        grid evidence atlas                                            query the site atlas\n  \
         grid evidence --file /var/lib/grid-site/prod/evidence.json     on a site's machine\n  \
         ssh atlas cat /var/lib/grid-site/prod/evidence.json | grid evidence -\n  \
-        grid evidence --file evidence.json --exit-code                 for scripts: 6 when it is not clean\n\n\
-        Shows, of each run of a gateway's process, what it reported last, how long ago, and whether evidence of rejected ingests stands \
-        against it; and what that amounts to: the condition GatewayIngest. A process's own clean report, newer and with the \
-        same count, ends its evidence; that of a process that is gone stays until `grid evidence clear`."
+        grid evidence --file evidence.json --exit-code                 exit with 6 unless clean\n\n\
+        Shows the GatewayIngest condition and, for each run of a gateway process, its last report and any active \
+        evidence of rejected ingests. A newer clean report with the same count resolves a process's evidence. \
+        Evidence from a process that has ended stays until you run `grid evidence clear`."
 )]
 pub struct Arguments {
     #[command(subcommand)]
     command: Option<EvidenceCommand>,
-    /// The site: a machine of the mesh; `-`: standard input
+    /// The site's machine, or `-` to read standard input
     #[arg(value_name = "SITE", conflicts_with = "file")]
     site: Option<String>,
-    /// Read this status document: evidence.json in a site's state folder; `-`: standard input
+    /// Read this status document (evidence.json in a site's state directory), or `-` for standard input
     #[arg(long, value_name = "FILE", value_hint = clap::ValueHint::FilePath)]
     file: Option<PathBuf>,
-    /// Exit with 6 when the condition is not clean: ingests were rejected, or nobody reported lately
+    /// Exit with 6 if ingests were rejected or there is no recent report
     #[arg(long)]
     exit_code: bool,
 }
 
 #[derive(Debug, Subcommand)]
 enum EvidenceCommand {
-    /// End evidence that stands against a process
+    /// Clear a process's evidence of rejected ingests
     Clear(clear::Arguments),
-    /// Report to this machine's site what a gateway rejected
+    /// Report a gateway's rejected ingests to the local site
     Report(Box<report::Arguments>),
 }
 
-/// Where a status document is read from.
+/// The source of a status document.
 enum Source {
     Stdin,
     Site(String),
@@ -73,8 +73,8 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
     }
     let view = match source(arguments.site, arguments.file)? {
         Source::Site(site) => {
-            let (folder, loaded) = context.load()?;
-            let machine = Machine::find(context, &folder, &loaded, &site)?;
+            let (directory, loaded) = context.load()?;
+            let machine = RemoteSite::find(context, &directory, &loaded, &site)?;
             let view = machine.read();
             machine.note_fallback(&mut context.ui);
             view?
@@ -102,68 +102,70 @@ fn source(site: Option<String>, file: Option<PathBuf>) -> Result<Source, Command
         (None, Some(path)) => Ok(Source::File(path)),
         (Some(site), _) => Ok(Source::Site(site.to_owned())),
         (None, None) => Err(CommandError::usage(
-            "say whose evidence: `grid evidence SITE` asks a site's machine, `--file FILE` reads a status document, and `-` \
-             standard input",
+            "no evidence source given: pass a SITE, `--file FILE`, or `-` for standard input",
         )),
     }
 }
 
 fn from_stdin() -> Result<Document, CommandError> {
-    let most = u64::try_from(DOCUMENT_MOST).unwrap_or(u64::MAX);
+    let max_bytes = u64::try_from(MAX_DOCUMENT_BYTES).unwrap_or(u64::MAX);
     let mut bytes = Vec::new();
     io::stdin()
         .lock()
-        .take(most.saturating_add(1))
+        .take(max_bytes.saturating_add(1))
         .read_to_end(&mut bytes)
-        .map_err(|e| CommandError::failed(format!("cannot read standard input: {e}")))?;
+        .map_err(|e| CommandError::failed(format!("failed to read standard input: {e}")))?;
     document(&bytes, "standard input")
 }
 
-/// Reads a document that came from `place`.
-fn document(bytes: &[u8], place: &str) -> Result<Document, CommandError> {
-    Document::from_json(bytes).map_err(|source| unreadable(source, place))
+/// Parses a status document. `origin` names its source in errors.
+fn document(bytes: &[u8], origin: &str) -> Result<Document, CommandError> {
+    Document::from_json(bytes).map_err(|source| unreadable(source, origin))
 }
 
-fn unreadable(source: DocumentError, place: &str) -> CommandError {
+fn unreadable(source: DocumentError, origin: &str) -> CommandError {
     let hint = match &source {
         DocumentError::Newer { .. } => None,
         DocumentError::Damaged { .. } | DocumentError::TooLarge => Some(
-            "look at it: a status document is evidence.json in a site's state folder. A damaged one is to be moved away there; then \
-             gateways report anew, and what they reported before is lost",
+            "check that the input is evidence.json from a site's state directory; if that file is corrupt, move it \
+             aside, which discards earlier reports",
         ),
     };
-    let text = format!("{place} holds no status document that can be read");
+    let text = format!("invalid status document in {origin}");
     let error = CommandError::new(Exit::Failed, source).context(text);
     hint.into_iter().fold(error, CommandError::hint)
 }
 
 fn from_file(path: &Path) -> Result<Document, CommandError> {
-    let held = FileHome::new(path).read(Duration::ZERO);
-    let held = held.map_err(|error| match error {
-        HomeError::Document { source, .. } => unreadable(source, &path.display().to_string()),
-        error @ HomeError::NotAFile { .. } => CommandError::new(Exit::Failed, error)
-            .hint("what comes from a pipe is read by `grid evidence -`"),
+    let snapshot = FileStatusStore::new(path).read(Duration::ZERO);
+    let snapshot = snapshot.map_err(|error| match error {
+        StorageError::Document { source, .. } => unreadable(source, &path.display().to_string()),
+        error @ StorageError::NotAFile { .. } => {
+            CommandError::new(Exit::Failed, error).hint("use `grid evidence -` to read from a pipe")
+        }
         error => CommandError::new(Exit::Failed, error),
     })?;
-    held.document.ok_or_else(|| missing(path))
+    snapshot.document.ok_or_else(|| missing(path))
 }
 
-/// What is said, here or by a grid elsewhere, where no file is at `path`.
+/// The error for a missing file. Controllers of other versions match this exact text, so it must not change.
 fn no_file(path: &Path) -> String {
     format!("there is no file {}", path.display())
 }
 
-/// Whether a grid elsewhere says with these lines that there is no such file.
-fn is_missing(path: &Path, said: &[String]) -> bool {
+/// Whether the stderr of a remote grid reports that `path` is missing.
+fn is_missing(path: &Path, stderr: &[String]) -> bool {
     let no_file = no_file(path);
-    let errors = said.iter().filter_map(|line| line.strip_prefix("error: "));
+    let errors = stderr
+        .iter()
+        .filter_map(|line| line.strip_prefix("error: "));
     errors.into_iter().any(|error| error == no_file)
 }
 
 fn missing(path: &Path) -> CommandError {
     CommandError::failed(no_file(path)).hint(
-        "a site daemon in poll mode writes evidence.json into its state folder as soon as it runs; under gossip there is no \
-         listener to report to",
+        "in poll mode, the site daemon creates evidence.json in its state directory at startup; in gossip mode it \
+         accepts no reports",
     )
 }
 
@@ -171,37 +173,35 @@ fn show(context: &mut Context, view: &EvidenceView) -> Result<(), CommandError> 
     if context.ui.json {
         return context.ui.json(view, false);
     }
-    context.ui.results(&table(view))?;
+    context.ui.results(&table(&context.ui, view))?;
     if let Some(written) = &view.written {
         context.ui.note(&Line::note(format!(
-            "the document itself says {:?}, as it was when it was written: no site daemon has brought it up to date since",
+            "the stored condition {:?} is out of date: no site daemon has updated the document since it was written",
             written.reason()
         )));
     }
-    let is_gone =
-        |process: &&ProcessView| process.standing == StandingView::Rejected && !process.fresh;
-    let gone = view.processes.iter().filter(is_gone).count();
-    if gone > 0 && !context.ui.quiet {
-        let whose = match (&view.site, &view.file) {
+    let is_stale =
+        |process: &&ProcessView| process.standing == EvidenceStateView::Rejected && !process.fresh;
+    let stale = view.processes.iter().filter(is_stale).count();
+    if stale > 0 && !context.ui.quiet {
+        let target = match (&view.site, &view.file) {
             (Some(site), _) => site.to_string(),
             (None, Some(file)) => format!("--file {}", file.display()),
             (None, None) => "SITE".to_owned(),
         };
-        let are = if gone == 1 {
-            "one process"
-        } else {
-            "processes"
+        let subject = match stale {
+            1 => "one process with active evidence has",
+            _ => "processes with active evidence have",
         };
         context.ui.hint(&format!(
-            "{are} with evidence in force reported nothing for more than 300 s: once it is seen to, `grid evidence clear {whose} \
-             --stale` ends it"
+            "{subject} not reported for over 300 s: after investigating, run `grid evidence clear {target} --stale`"
         ));
     }
     Ok(())
 }
 
-/// What people see.
-fn table(view: &EvidenceView) -> Vec<Line> {
+/// The condition, followed by a table of processes.
+fn table(ui: &Ui, view: &EvidenceView) -> Vec<Line> {
     let condition = &view.condition;
     let look = match condition.status() {
         Status::True => Look::Good,
@@ -224,55 +224,38 @@ fn table(view: &EvidenceView) -> Vec<Line> {
             )),
         Line::of(condition.message()),
     ];
-    let rows: Vec<(Look, [String; 5])> = view.processes.iter().map(row).collect();
-    let width = |cell: usize| {
-        let widths = rows
-            .iter()
-            .filter_map(|(_, cells)| Some(cells.get(cell)?.chars().count()));
-        widths.max().unwrap_or(0).saturating_add(2)
-    };
-    for (look, [replica, standing, rejected, report, epoch]) in &rows {
-        lines.push(
-            Line::new()
-                .column(Look::Strong, replica, width(0))
-                .column(*look, standing, width(1))
-                .column(Look::Plain, rejected, width(2))
-                .column(Look::Plain, report, width(3))
-                .plain(epoch),
-        );
-    }
+    let headers = ["replica", "evidence", "rejected", "last report", "epoch"];
+    lines.extend(ui.table(&headers, view.processes.iter().map(row).collect()));
     lines
 }
 
-/// A process: its name, what stands against it, its count, its last report, its epoch.
-fn row(process: &ProcessView) -> (Look, [String; 5]) {
+fn row(process: &ProcessView) -> Vec<Line> {
     let look = match process.standing {
-        StandingView::Rejected => Look::Bad,
-        StandingView::Cleared => Look::Warn,
-        StandingView::Clean => Look::Good,
+        EvidenceStateView::Rejected => Look::Bad,
+        EvidenceStateView::Cleared => Look::Warn,
+        EvidenceStateView::Clean => Look::Good,
     };
     let standing = match process.cleared {
         Some(at) => format!("{} {at:.0}", process.standing.word()),
         None => process.standing.word().to_owned(),
     };
-    let said = if process.clean { "clean" } else { "not clean" };
+    let clean = if process.clean { "clean" } else { "not clean" };
     let stale = if process.fresh { "" } else { ", stale" };
     let report = format!(
-        "report {}: {said}, {} ago{stale}",
+        "#{}: {clean}, {} ago{stale}",
         process.sequence,
         ago(process.age_seconds)
     );
-    let cells = [
-        process.replica.to_string(),
-        standing,
-        format!("{} rejected", process.rejected),
-        report,
-        format!("epoch {}", process.epoch),
-    ];
-    (look, cells)
+    vec![
+        Line::new().look(Look::Strong, &process.replica),
+        Line::new().look(look, standing),
+        Line::of(&process.rejected),
+        Line::of(report),
+        Line::of(process.epoch),
+    ]
 }
 
-/// A time in its largest unit of which there are at least two.
+/// Formats an age in the largest unit that gives a value of at least 2.
 fn ago(seconds: u64) -> String {
     for (unit, name) in [(86_400, "d"), (3_600, "h"), (60, "min")] {
         if seconds >= 2 * unit {
@@ -292,7 +275,7 @@ mod tests {
         Timestamp::from_second(1_800_000_000 + second).unwrap()
     }
 
-    /// Three processes: one rejected and is silent, one was cleared, one is clean and reported last.
+    /// Three processes: one stale with rejections, one cleared, and one clean with the latest report.
     fn three() -> Document {
         let mut ledger = Ledger::new();
         for (number, sequence, rejected, clean, second) in [
@@ -309,16 +292,17 @@ mod tests {
         Document::new(ledger, None, at(390))
     }
 
-    fn seen(lines: &[Line]) -> String {
+    fn rendered(view: &EvidenceView) -> String {
+        let lines = table(&Ui::new(crate::cli::ui::Color::Never), view);
         let text: String = lines.iter().map(|line| line.styled(None)).collect();
         anstream::adapter::strip_str(&text).to_string()
     }
 
     #[test]
-    fn a_table_says_what_was_reported_how_old_it_is_and_what_the_condition_is() {
+    fn table_shows_the_condition_and_each_report() {
         let view = EvidenceView::new(&three(), at(400));
         assert_eq!(view.written, None);
-        insta::assert_snapshot!(seen(&table(&view)), @"
+        insta::assert_snapshot!(rendered(&view), @"
         GatewayIngest  False  Rejected  since 2027-01-15T08:06:30Z
         rejected evidence is in force from gw-1 (epoch 01010101010101010101010101010101, 4 rejected in all), of 3 gateway processes
         gw-1  rejected                      4 rejected                     report 2: clean, 6 min ago, stale                         epoch 01010101010101010101010101010101
@@ -328,14 +312,14 @@ mod tests {
     }
 
     #[test]
-    fn a_document_that_nobody_brought_up_to_date_is_shown_as_it_is_now() {
+    fn an_outdated_condition_is_recomputed() {
         let mut ledger = Ledger::new();
         let replica = Replica::new("gw-0").unwrap();
         let epoch = Epoch::from_bytes([1; 16]);
         ledger.report(&Report::new(epoch, 1, 0, true, replica).unwrap(), at(0));
         let view = EvidenceView::new(&Document::new(ledger, None, at(0)), at(100_000));
         assert!(view.written.is_some());
-        insta::assert_snapshot!(seen(&table(&view)), @"
+        insta::assert_snapshot!(rendered(&view), @"
         GatewayIngest  Unknown  Stale  since 2027-01-16T11:46:40Z
         no gateway process reported within 300 s; the last one was gw-0, at 2027-01-15T08:00:00Z
         gw-0  clean  0 rejected  report 1: clean, 27 h ago, stale  epoch 01010101010101010101010101010101
@@ -344,9 +328,9 @@ mod tests {
 
     #[test]
     fn an_age_is_in_its_largest_unit() {
-        let told = [0, 59, 119, 120, 7_199, 7_200, 172_799, 172_800].map(ago);
+        let formatted = [0, 59, 119, 120, 7_199, 7_200, 172_799, 172_800].map(ago);
         assert_eq!(
-            told,
+            formatted,
             [
                 "0 s", "59 s", "119 s", "2 min", "119 min", "2 h", "47 h", "2 d"
             ]

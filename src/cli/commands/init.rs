@@ -1,4 +1,4 @@
-//! `grid init`: files to start from. Nothing that is there is overwritten.
+//! `grid init`: writes starter files without overwriting existing ones.
 
 use std::fs;
 use std::io;
@@ -22,13 +22,14 @@ use crate::words::MeshName;
 #[command(after_help = "Examples:\n  \
         grid init\n  \
         grid init ops/mesh --name prod\n\n\
-        Writes mesh.toml with examples to take up, its JSON Schema for your editor, and what git leaves out. If you have no identity (the \
-        key that opens the stored secrets), it makes one in ~/.config/grid/identity.txt, for you alone: back it up. What exists is left as it is.")]
+        Writes an example mesh.toml, its JSON Schema for your editor, and a .gitignore. If you have no identity (the \
+        private key that decrypts the store), creates one in ~/.config/grid/identity.txt, readable only by you: back \
+        it up. Existing files are never overwritten.")]
 pub struct Arguments {
-    /// The folder; absent: this one
+    /// The mesh directory
     #[arg(default_value = ".", value_hint = clap::ValueHint::DirPath)]
     dir: Utf8PathBuf,
-    /// The mesh's name; absent: the folder's
+    /// The mesh name. Default: the directory name
     #[arg(long)]
     name: Option<String>,
 }
@@ -37,7 +38,7 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
     let mesh = mesh_name(&arguments)?;
     let failed = |path: &Utf8Path| {
         let path = path.to_owned();
-        move |e: io::Error| not_written(&path, &e)
+        move |e: io::Error| write_error(&path, &e)
     };
     if let Some(file) = arguments
         .dir
@@ -45,7 +46,7 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
         .find(|path| path.exists() && !path.is_dir())
     {
         return Err(CommandError::usage(format!(
-            "{file} is a file, and no mesh can be made in it: name a folder, new or not"
+            "cannot create a mesh in {file}: not a directory"
         )));
     }
     let mut lines = Vec::new();
@@ -55,70 +56,74 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
     };
     for (path, content) in starter(&mesh) {
         let path = dir.join(path);
-        if let Some(folder) = path.parent().filter(|folder| !folder.as_str().is_empty()) {
-            fs::create_dir_all(folder).map_err(failed(folder))?;
+        if let Some(directory) = path
+            .parent()
+            .filter(|directory| !directory.as_str().is_empty())
+        {
+            fs::create_dir_all(directory).map_err(failed(directory))?;
         }
         match write_new(path.as_std_path(), content.as_bytes(), 0o666) {
             Ok(()) => lines.push(Line::of(format!("wrote  {path}"))),
             Err(e) if e.kind() == io::ErrorKind::AlreadyExists => {
                 folder::is_a_file(&path)?;
-                lines.push(Line::of(format!("kept   {path}, which was there")));
+                lines.push(Line::of(format!("kept   {path} (already exists)")));
             }
             Err(e) => return Err(failed(&path)(e)),
         }
     }
     let place = context.place(&dir);
-    let (line, made) = identity(context)?;
+    let (line, new_key) = identity(context)?;
     lines.push(line);
     context.ui.results(&lines)?;
     if exported::identity().is_some_and(|path| exported::is_temporary(&path)) {
         context.ui.note(&Line::note(
-            "that identity lies among temporary files: once it is gone, nobody opens what this mesh stores",
+            "this identity is in a temporary directory: if it is deleted, the store cannot be decrypted",
         ));
         context.ui.hint(&format!(
-            "`{UNSET}`, then `grid init` once more: that takes your own identity, or makes you one"
+            "run `{UNSET}`, then `grid init` again to use or create your default identity"
         ));
         return Ok(Exit::Done);
     }
-    if let Some(key) = made.filter(|_| place.path().exists()) {
+    if let Some(key) = new_key.filter(|_| place.path().exists()) {
         let store = place.path().display();
         context.ui.note(&Line::note(format!(
-            "{store} was there before this identity, which does not open it"
+            "the new identity cannot decrypt the existing store {store}"
         )));
         context.ui.hint(&format!(
-            "to have it opened: somebody who pushes this mesh adds `{{ name = \"{}\", key = \"{key}\" }}` to `recipients` in mesh.toml, and pushes; \
-             people who share a store run grid as the user who owns it, each with $GRID_IDENTITY naming their own",
+            "to get access: ask an operator of this mesh to add `{{ name = \"{}\", key = \"{key}\" }}` to \
+             `recipients` in mesh.toml and push; operators who share a store run grid as its owner, each with their \
+             own $GRID_IDENTITY",
             who::user()
         ));
         context.ui.hint(
-            "if you had an identity for it: put its backup in the place of this one, or name it with $GRID_IDENTITY",
+            "if you have a backup of the original identity: restore it, or set $GRID_IDENTITY to its path",
         );
         context.ui.hint(&format!(
-            "if nobody has an identity for it any more: move {store} away, then `grid push --all --take-over` makes all accounts anew"
+            "if all identities are lost: move {store} aside, then run `grid push --all --take-over` to recreate all \
+             accounts"
         ));
         return Ok(Exit::Done);
     }
     context.ui.hint(&format!(
-        "write your machines into {}, then `grid check` says whether all is right",
+        "add your machines to {}, then validate it with `grid check`",
         dir.join("mesh.toml")
     ));
     context.ui.hint(
-        "`grid status --probe` says whether each can be reached, and what to do where not; `grid push --all` sends to all of them",
+        "`grid status --probe` tests the connection to each machine; `grid push --all` deploys to all of them",
     );
     Ok(Exit::Done)
 }
 
-/// Why a file was not written, and what to do about it.
-fn not_written(path: &Utf8Path, error: &io::Error) -> CommandError {
-    let told = CommandError::failed(format!("cannot write {path}: {error}"));
+fn write_error(path: &Utf8Path, error: &io::Error) -> CommandError {
+    let failure = CommandError::failed(format!("failed to write {path}: {error}"));
     match error.kind() {
         io::ErrorKind::AlreadyExists | io::ErrorKind::NotADirectory => {
-            told.hint("a folder belongs there: move away what stands in its place, then `grid init` once more")
+            failure.hint("a file is in the way of a directory: move it aside, then run `grid init` again")
         }
-        io::ErrorKind::PermissionDenied => told.hint(
-            "run grid as the user who owns that folder: people who share a mesh all do, each with $GRID_IDENTITY naming an identity of their own",
+        io::ErrorKind::PermissionDenied => failure.hint(
+            "run grid as the directory's owner; operators who share a mesh each set their own $GRID_IDENTITY",
         ),
-        _ => told,
+        _ => failure,
     }
 }
 
@@ -127,37 +132,37 @@ fn mesh_name(arguments: &Arguments) -> Result<MeshName, CommandError> {
         return name(given, MeshName::new);
     }
     let absolute = std::path::absolute(&arguments.dir).ok();
-    let folder = absolute
+    let directory = absolute
         .as_deref()
         .and_then(|path| path.file_name())
         .map(|name| name.to_string_lossy().to_lowercase())
         .unwrap_or_default();
-    let label: String = folder
+    let label: String = directory
         .chars()
         .map(|c| if c.is_ascii_alphanumeric() { c } else { '-' })
         .take(63)
         .collect();
     MeshName::new(label.trim_matches('-')).map_err(|_| {
-        CommandError::usage("the folder's name is no name for a mesh")
+        CommandError::usage("the directory name is not a valid mesh name")
             .hint("`grid init --name NAME`")
     })
 }
 
-/// Makes an identity if there is none: what was done, and the public key of a new one.
+/// Creates an identity if none exists. Returns the line to print and, for a new identity, its public key.
 fn identity(context: &Context) -> Result<(Line, Option<String>), CommandError> {
     let path = match context.identity() {
         Ok(identity) => {
             let named = exported::identity().map(|path| {
                 let path = path.display();
                 format!(
-                    ", in {path}, which $GRID_IDENTITY names: only it opens what this mesh stores"
+                    ", in {path} (from $GRID_IDENTITY): only this identity can decrypt the store"
                 )
             });
             let (public, named) = (identity.public(), named.unwrap_or_default());
             let line = format!("kept   your identity, {public}{named}");
             return Ok((Line::of(line), None));
         }
-        // Where it is looked for, which $GRID_IDENTITY may say.
+        // This path respects $GRID_IDENTITY.
         Err(error) => match error.cause.downcast_ref::<IdentityError>() {
             Some(IdentityError::Missing { path }) => path.clone(),
             _ => return Err(error),
@@ -167,7 +172,7 @@ fn identity(context: &Context) -> Result<(Line, Option<String>), CommandError> {
     identity.write_new(&path, context.started)?;
     let public = identity.public();
     let line = format!(
-        "wrote  {}, your identity, {public}: it opens what is stored from now on, so back it up",
+        "wrote  {}, your identity, {public}: it decrypts the store, so back it up",
         path.display()
     );
     Ok((Line::of(line), Some(public)))
@@ -178,9 +183,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_may_not_write_in_the_folder_of_a_mesh_is_told_how_one_is_shared() {
+    fn permission_denied_explains_how_to_share_a_mesh() {
         let denied = io::ErrorKind::PermissionDenied.into();
-        let told = not_written(Utf8Path::new(".gitignore"), &denied);
-        insta::assert_snapshot!(told.hints.join("\n"), @"run grid as the user who owns that folder: people who share a mesh all do, each with $GRID_IDENTITY naming an identity of their own");
+        let failure = write_error(Utf8Path::new(".gitignore"), &denied);
+        insta::assert_snapshot!(failure.hints.join("\n"), @"run grid as the user who owns that folder: people who share a mesh all do, each with $GRID_IDENTITY naming an identity of their own");
     }
 }

@@ -1,4 +1,4 @@
-//! `grid man`: man pages, generated from the tree of commands.
+//! `grid man`: generates man pages from the command definitions.
 
 use std::io;
 
@@ -14,18 +14,18 @@ use crate::site::families;
 /// Arguments of `grid man`.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  \
-        grid man | man -l -              read the first page\n  \
-        grid man /usr/share/man/man1     write all of them")]
+        grid man | man -l -              read grid(1)\n  \
+        grid man /usr/share/man/man1     write all pages")]
 pub struct Arguments {
-    /// The folder to write all pages to; absent: the first page is printed
+    /// Write all pages to this directory. Default: print grid(1)
     #[arg(value_hint = clap::ValueHint::DirPath)]
     dir: Option<Utf8PathBuf>,
 }
 
-/// All pages: the file's name and its content.
+/// Returns the file name and content of every man page.
 ///
 /// # Errors
-/// None that can be met: pages are written to memory.
+/// Never in practice, since pages are rendered in memory.
 pub fn pages() -> io::Result<Vec<(String, Vec<u8>)>> {
     let mut tree = crate::cli::tree();
     tree.build();
@@ -36,15 +36,15 @@ pub fn pages() -> io::Result<Vec<(String, Vec<u8>)>> {
             .clone()
             .display_name(&name)
             .bin_name(format!("grid {}", command.get_name()));
-        for below in command.get_subcommands().filter(|c| c.get_name() != "help") {
-            let below_name = format!("{name}-{}", below.get_name());
-            let typed = format!("grid {} {}", command.get_name(), below.get_name());
-            let below = below.clone().display_name(&below_name).bin_name(typed);
-            let mut written = page(&below)?;
-            if below_name == "grid-site-run" {
+        for subcommand in command.get_subcommands().filter(|c| c.get_name() != "help") {
+            let page_name = format!("{name}-{}", subcommand.get_name());
+            let typed = format!("grid {} {}", command.get_name(), subcommand.get_name());
+            let subcommand = subcommand.clone().display_name(&page_name).bin_name(typed);
+            let mut written = page(&subcommand)?;
+            if page_name == "grid-site-run" {
                 written.extend_from_slice(metrics().as_bytes());
             }
-            pages.push((format!("{below_name}.1"), written));
+            pages.push((format!("{page_name}.1"), written));
         }
         pages.push((format!("{name}.1"), page(&command)?));
     }
@@ -53,15 +53,15 @@ pub fn pages() -> io::Result<Vec<(String, Vec<u8>)>> {
 
 fn page(command: &clap::Command) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
-    let is_first = command.get_name() == "grid";
+    let is_root = command.get_name() == "grid";
     clap_mangen::Man::new(command.clone()).render(&mut bytes)?;
-    if is_first {
+    if is_root {
         bytes.extend_from_slice(exit_status().as_bytes());
     }
     Ok(bytes)
 }
 
-/// The section of exit codes, from the very table that the program ends by.
+/// The EXIT STATUS section.
 fn exit_status() -> String {
     let mut text = ".SH \"EXIT STATUS\"\n".to_owned();
     for exit in Exit::ALL {
@@ -74,10 +74,10 @@ fn exit_status() -> String {
     text
 }
 
-/// The section of what a daemon shows of itself, from the very table that it shows it by.
+/// The METRICS section, generated from the daemon's metric definitions.
 fn metrics() -> String {
-    let mut text = ".SH METRICS\nThe daemon shows its own metrics to its machine only, at http://127.0.0.1:9092/metrics: `metrics` of \
-        site.toml, `metrics_port` of `[signals]` in a declaration.\n"
+    let mut text = ".SH METRICS\nThe daemon serves its own metrics on loopback only, at http://127.0.0.1:9092/metrics. \
+        To change this, set `metrics` in site.toml or `metrics_port` in the declaration's `[signals]`.\n"
         .to_owned();
     for (family, kind) in families() {
         let labels = match family.labels {
@@ -96,7 +96,8 @@ fn metrics() -> String {
 }
 
 pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
-    let pages = pages().map_err(|e| CommandError::failed(format!("no page can be made: {e}")))?;
+    let pages =
+        pages().map_err(|e| CommandError::failed(format!("failed to render man pages: {e}")))?;
     let Some(dir) = &arguments.dir else {
         if let Some((_, page)) = pages.first() {
             context.ui.own_bytes(page)?;
@@ -105,11 +106,11 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     };
     let number = pages.len();
     std::fs::create_dir_all(dir)
-        .map_err(|e| CommandError::failed(format!("cannot make {dir}: {e}")))?;
+        .map_err(|e| CommandError::failed(format!("failed to create {dir}: {e}")))?;
     for (name, page) in pages {
         let path = dir.join(name);
         std::fs::write(&path, page)
-            .map_err(|e| CommandError::failed(format!("cannot write {path}: {e}")))?;
+            .map_err(|e| CommandError::failed(format!("failed to write {path}: {e}")))?;
     }
     let line = Line::of(format!("{} written to {dir}", count(number, "page")));
     context.ui.chat(&line);

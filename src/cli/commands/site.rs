@@ -1,4 +1,4 @@
-//! `grid site run`: the daemon (DESIGN.md, section 7).
+//! `grid site`: runs and checks the site daemon.
 
 use std::path::PathBuf;
 
@@ -7,7 +7,7 @@ use tracing::Level;
 
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandError, Exit};
-use crate::site::{self, ConfigError, Ended, RunError};
+use crate::site::{self, ConfigError, ExitReason, RunError};
 
 /// Arguments of `grid site`.
 #[derive(Debug, Args)]
@@ -24,7 +24,7 @@ pub struct Arguments {
 enum SiteCommand {
     /// Run the site daemon of this machine
     Run(RunArguments),
-    /// Say whether the site daemon of this machine runs as declared
+    /// Check that this machine's site daemon is running as declared
     Check(CheckArguments),
 }
 
@@ -32,12 +32,12 @@ enum SiteCommand {
 #[derive(Debug, Args)]
 #[command(
     after_help = "Example:\n  grid site check --config /var/lib/grid/prod/current/services/site/site.toml\n\n\
-        A push runs it as the check of the service `site`, until the daemon reports the declared mode and trust, has taken \
-        up the peers that were delivered and is not stopping and, in poll mode, shows the certificate that was delivered, \
-        which its peers admit."
+        A push runs this as the health check of the `site` service. It passes when the daemon reports the declared \
+        mode and trust, has loaded the delivered peer list and is not shutting down. In poll mode, the daemon must \
+        also present the delivered certificate, which its peers must accept."
 )]
 struct CheckArguments {
-    /// Its site.toml, which a push delivers
+    /// The site.toml delivered by a push
     #[arg(long, value_name = "FILE", value_hint = clap::ValueHint::FilePath)]
     config: PathBuf,
 }
@@ -46,25 +46,26 @@ struct CheckArguments {
 #[derive(Debug, Args)]
 #[command(
     after_help = "Example:\n  grid site run --config /var/lib/grid/prod/current/services/site/site.toml\n\n\
-        Scrapes this machine's providers. In poll mode it serves them to the other sites over mutual TLS, pulls theirs, takes \
-        the reports of this machine's gateways and writes the routing overlay. It exits with 75 when another mode is \
-        declared, and in poll mode for another trust and, under pin, for a new identity: its supervisor starts it again. What it does stands in status.json in its state folder."
+        Scrapes this machine's providers. In poll mode, also serves their signals to other sites over mutual TLS, \
+        polls those sites, accepts reports from local gateways and writes the routing overlay. Exits with 75, to be \
+        restarted by its supervisor, when the mode changes; in poll mode also when `trust` changes or, with pin \
+        trust, when its identity changes. The daemon's status is in status.json in its state directory."
 )]
 struct RunArguments {
-    /// Its site.toml, which a push delivers. One: a daemon serves one network
+    /// The site.toml delivered by a push. Pass only one: a daemon serves one network
     #[arg(long, value_name = "FILE", required = true, value_hint = clap::ValueHint::FilePath)]
     config: Vec<PathBuf>,
-    /// How it writes its log to stderr
+    /// The format of the log on standard error
     #[arg(long, value_name = "FORMAT", value_enum, default_value_t = LogFormat::Text)]
     log: LogFormat,
 }
 
-/// How a log is written.
+/// A log format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum LogFormat {
-    /// A line for people.
+    /// Human-readable lines.
     Text,
-    /// An object a line.
+    /// One JSON object per line.
     Json,
 }
 
@@ -73,7 +74,7 @@ pub(super) fn run(context: &Context, arguments: Arguments) -> crate::cli::Result
         SiteCommand::Run(arguments) => arguments,
         SiteCommand::Check(arguments) => {
             site::check(&arguments.config)
-                .map_err(|unmet| CommandError::new(Exit::Failed, unmet))?;
+                .map_err(|error| CommandError::new(Exit::Failed, error))?;
             return Ok(Exit::Done);
         }
     };
@@ -84,8 +85,8 @@ pub(super) fn run(context: &Context, arguments: Arguments) -> crate::cli::Result
     };
     log(level, arguments.log);
     match site::run(&arguments.config) {
-        Ok(Ended::Stopped) => Ok(Exit::Done),
-        Ok(Ended::Restart(_)) => Ok(Exit::Restart),
+        Ok(ExitReason::Stopped) => Ok(Exit::Done),
+        Ok(ExitReason::Restart(_)) => Ok(Exit::Restart),
         Err(error) => Err(error.into()),
     }
 }
@@ -96,7 +97,7 @@ fn log(level: Level, format: LogFormat) {
         .with_max_level(level)
         .with_ansi(false)
         .with_target(false);
-    // One that is set already, by a test, stays.
+    // Keep a subscriber that a test has already installed.
     let _ = match format {
         LogFormat::Text => log.try_init(),
         LogFormat::Json => log.json().flatten_event(true).try_init(),

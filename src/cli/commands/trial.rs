@@ -1,5 +1,4 @@
-//! `grid try`: the main job on this machine alone. Everything it runs is what the operator would type: the same
-//! code as a real push, told as it would be told.
+//! `grid try`: a local demo that runs the real `assign` and `push` commands on a throwaway mesh.
 
 use std::fs;
 use std::os::unix::fs::DirBuilderExt as _;
@@ -14,9 +13,9 @@ use crate::cli::exported::{TRIAL, UNSET};
 use crate::cli::quoted;
 use crate::cli::ui::{Line, Look};
 use crate::store::{Identity, SystemChance};
-use crate::words::Chance as _;
+use crate::words::RandomSource as _;
 
-/// The files of the mesh; the same as under `examples/try`.
+/// The files of the demo mesh.
 const FILES: [(&str, &str); 5] = [
     ("mesh.toml", include_str!("../../../examples/try/mesh.toml")),
     (
@@ -33,9 +32,9 @@ const FILES: [(&str, &str); 5] = [
         include_str!("../../../examples/try/notice.txt"),
     ),
 ];
-/// What the third machine's file is changed to.
+/// The updated content of the third machine's file.
 const NOTICE: &str = "The canteen opens at eleven.\n";
-/// The account list that the provider keeps.
+/// The provider's account file.
 const ACCOUNTS: &str = "machines/atlas/accounts";
 
 /// Arguments of `grid try`.
@@ -43,94 +42,98 @@ const ACCOUNTS: &str = "machines/atlas/accounts";
 #[command(after_help = "Examples:\n  \
         grid try\n  \
         grid try /tmp/mesh\n\n\
-        Makes a throw-away mesh of three machines, which are folders of this one: a provider of accounts, a consumer that needs one, and \
-        a third machine. It needs no sshd, no broker and no root, and leaves the mesh there to play with: removing its folder takes all of it away.")]
+        Creates a throwaway mesh whose three machines are local directories: a provider of accounts, a consumer that \
+        needs one, and an unrelated machine. Needs no sshd, broker or root access. The mesh is left in place for you \
+        to experiment with; delete its directory to remove it.")]
 pub struct Arguments {
-    /// The folder to make it in, new or empty; absent: a fresh one for temporary files
+    /// A new or empty directory for the mesh. Default: a new temporary directory
     #[arg(value_hint = clap::ValueHint::DirPath)]
     dir: Option<Utf8PathBuf>,
 }
 
 pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Result {
-    let folder = make(arguments.dir)?;
-    let identity = folder.join("identity.txt");
+    let directory = create_mesh(arguments.dir)?;
+    let identity = directory.join("identity.txt");
     Identity::generate().write_new(identity.as_std_path(), context.started)?;
-    context.enter(&folder, &identity);
-    say(
+    context.enter(&directory, &identity);
+    print_line(
         context,
-        &format!("A mesh of three machines, each a folder below {folder}/machines:"),
+        &format!("A mesh of three machines, each a directory under {directory}/machines:"),
     )?;
-    say(
+    print_line(
         context,
-        "atlas keeps accounts in a file, cygnus shows a notice, and borealis has nothing to do yet.",
+        "atlas stores accounts in a file, cygnus shows a notice, and borealis has no services yet.",
     )?;
-    type_in(context, "push --all")?;
+    begin_command(context, "push --all")?;
     let all = push::Arguments {
         all: true,
-        ..a_push(&[])
+        ..push_arguments(&[])
     };
     let pushed = push::run(context, &all)?;
     if pushed != Exit::Done {
         return Ok(pushed);
     }
-    accounts(context, &folder)?;
+    print_accounts(context, &directory)?;
 
-    say(context, "")?;
-    say(
+    print_line(context, "")?;
+    print_line(
         context,
-        "Now billing, which needs an account on atlas, is put on borealis; and the notice on cygnus is changed.",
+        "Next, assign billing, which needs an account on atlas, to borealis, and edit the notice for cygnus.",
     )?;
-    let notice = folder.join("notice.txt");
+    let notice = directory.join("notice.txt");
     fs::write(&notice, NOTICE)
-        .map_err(|e| CommandError::failed(format!("cannot write {notice}: {e}")))?;
-    type_in(context, "assign billing borealis")?;
+        .map_err(|e| CommandError::failed(format!("failed to write {notice}: {e}")))?;
+    begin_command(context, "assign billing borealis")?;
     assign::assign(context, &assign::AssignArguments::of("billing", "borealis"))?;
-    accounts(context, &folder)?;
+    print_accounts(context, &directory)?;
 
-    say(context, "")?;
-    say(
+    print_line(context, "")?;
+    print_line(
         context,
-        "One push, of the machine that billing is on. Nobody names atlas or cygnus.",
+        "Push only borealis, the machine that runs billing, without naming atlas or cygnus.",
     )?;
-    type_in(context, "push borealis")?;
-    let pushed = push::run(context, &a_push(&["borealis"]))?;
+    begin_command(context, "push borealis")?;
+    let pushed = push::run(context, &push_arguments(&["borealis"]))?;
     if pushed != Exit::Done {
         return Ok(pushed);
     }
-    accounts(context, &folder)?;
+    print_accounts(context, &directory)?;
 
-    say(context, "")?;
-    say(
+    print_line(context, "")?;
+    print_line(
         context,
-        "atlas was flushed by name and admits billing; billing was started after that, and its check logged in.",
+        "atlas was flushed to grant billing access; billing then started, and its check logged in.",
     )?;
-    say(context, "A second push has nothing to do:")?;
-    type_in(context, "push borealis")?;
-    let pushed = push::run(context, &a_push(&["borealis"]))?;
-    say(context, "")?;
-    say(context, "The mesh stays there to play with:")?;
+    print_line(context, "A second push has nothing to do:")?;
+    begin_command(context, "push borealis")?;
+    let pushed = push::run(context, &push_arguments(&["borealis"]))?;
+    print_line(context, "")?;
+    print_line(
+        context,
+        "The mesh is left in place for you to experiment with:",
+    )?;
     for command in [
         format!(
             "export GRID_MESH={} GRID_IDENTITY={}",
-            quoted(folder.as_str()),
+            quoted(directory.as_str()),
             quoted(identity.as_str())
         ),
         "grid status".to_owned(),
         "grid rotate accounts/billing && grid push --behind".to_owned(),
         "grid provisions".to_owned(),
     ] {
-        offer(context, &command)?;
+        print_command(context, &command)?;
     }
-    say(
+    print_line(
         context,
-        "These two end it. There is nothing of it elsewhere; but this shell would have grid look for it still.",
+        "To clean up, delete the directory and unset the variables:",
     )?;
-    offer(context, &format!("rm -r {}", quoted(folder.as_str())))?;
-    offer(context, UNSET)?;
+    print_command(context, &format!("rm -r {}", quoted(directory.as_str())))?;
+    print_command(context, UNSET)?;
     Ok(pushed)
 }
 
-fn a_push(nodes: &[&str]) -> push::Arguments {
+fn push_arguments(nodes: &[&str]) -> push::Arguments {
     push::Arguments {
         nodes: nodes.iter().map(|&node| node.to_owned()).collect(),
         parallel: 16,
@@ -138,13 +141,13 @@ fn a_push(nodes: &[&str]) -> push::Arguments {
     }
 }
 
-/// Makes the folder and its files.
-fn make(dir: Option<Utf8PathBuf>) -> Result<Utf8PathBuf, CommandError> {
+/// Creates the mesh directory and its files.
+fn create_mesh(dir: Option<Utf8PathBuf>) -> Result<Utf8PathBuf, CommandError> {
     let failed = |path: &Utf8Path| {
         let path = path.to_owned();
-        move |e: std::io::Error| CommandError::failed(format!("cannot write {path}: {e}"))
+        move |e: std::io::Error| CommandError::failed(format!("failed to write {path}: {e}"))
     };
-    let folder = match dir {
+    let directory = match dir {
         Some(dir) => {
             let dir = camino::absolute_utf8(&dir).map_err(failed(&dir))?;
             let made = fs::DirBuilder::new()
@@ -154,7 +157,7 @@ fn make(dir: Option<Utf8PathBuf>) -> Result<Utf8PathBuf, CommandError> {
             made.map_err(failed(&dir))?;
             if fs::read_dir(&dir).map_err(failed(&dir))?.next().is_some() {
                 return Err(CommandError::usage(format!("{dir} is not empty"))
-                    .hint("`grid try` without a folder makes a fresh one"));
+                    .hint("run `grid try` without an argument to use a new temporary directory"));
             }
             dir
         }
@@ -163,35 +166,35 @@ fn make(dir: Option<Utf8PathBuf>) -> Result<Utf8PathBuf, CommandError> {
             SystemChance.fill(&mut random);
             let random: String = random.iter().map(|byte| format!("{byte:02x}")).collect();
             let temp = Utf8PathBuf::from_path_buf(std::env::temp_dir()).map_err(|path| {
-                CommandError::failed(format!("{}: its name is not UTF-8", path.display()))
+                CommandError::failed(format!("{}: path is not valid UTF-8", path.display()))
             })?;
             let dir = temp.join(format!("{TRIAL}{random}"));
-            // Not made where somebody else has made it.
+            // Fail if the directory exists: another user may have created it.
             let made = fs::DirBuilder::new().mode(0o700).create(&dir);
             made.map_err(failed(&dir))?;
             dir
         }
     };
     for (name, content) in FILES {
-        let path = folder.join(name);
+        let path = directory.join(name);
         fs::write(&path, content).map_err(failed(&path))?;
     }
-    Ok(folder)
+    Ok(directory)
 }
 
-fn say(context: &mut Context, text: &str) -> Result<(), CommandError> {
+fn print_line(context: &mut Context, text: &str) -> Result<(), CommandError> {
     context.ui.result(&Line::of(text))
 }
 
-/// Shows a command to be pasted, which is why no line of it is broken and nothing else stands there.
-fn offer(context: &mut Context, command: &str) -> Result<(), CommandError> {
+/// Prints a command on its own line, unwrapped so that it can be pasted.
+fn print_command(context: &mut Context, command: &str) -> Result<(), CommandError> {
     context
         .ui
         .result(&Line::of(format!("  {command}")).verbatim())
 }
 
-/// Shows a command as it would be typed, and begins it.
-fn type_in(context: &mut Context, command: &str) -> Result<(), CommandError> {
+/// Prints a command after a shell prompt and makes it the context's current command.
+fn begin_command(context: &mut Context, command: &str) -> Result<(), CommandError> {
     let line = Line::new()
         .look(Look::Faint, "$ ")
         .look(Look::Strong, format!("grid {command}"));
@@ -200,16 +203,16 @@ fn type_in(context: &mut Context, command: &str) -> Result<(), CommandError> {
     Ok(())
 }
 
-/// Shows the account list that atlas keeps.
-fn accounts(context: &mut Context, folder: &Utf8Path) -> Result<(), CommandError> {
+/// Prints the account file on atlas.
+fn print_accounts(context: &mut Context, directory: &Utf8Path) -> Result<(), CommandError> {
     let line = Line::new()
         .look(Look::Faint, "$ ")
         .look(Look::Strong, format!("cat {ACCOUNTS}"));
     context.ui.results(&[Line::new(), line])?;
-    let text = fs::read_to_string(folder.join(ACCOUNTS)).unwrap_or_default();
+    let text = fs::read_to_string(directory.join(ACCOUNTS)).unwrap_or_default();
     let mut lines: Vec<Line> = text.lines().map(Line::of).collect();
     if lines.is_empty() {
-        lines.push(Line::new().look(Look::Faint, "(nobody has an account)"));
+        lines.push(Line::new().look(Look::Faint, "(no accounts)"));
     }
     context.ui.results(&lines)
 }

@@ -1,4 +1,4 @@
-//! `grid trust`: accepts exactly one host key of a machine, into the mesh's own `known_hosts`.
+//! `grid trust`: adds one verified host key to the mesh's `known_hosts`.
 
 use std::fs;
 use std::io::{self, Write as _};
@@ -16,35 +16,38 @@ use crate::delivery::{CourierSettings, SeenKey, Target, host_keys, prints_its_ke
 use crate::mesh::{CourierKind, SelectError};
 use crate::words::NodeName;
 
+pub(in crate::cli) use fingerprint_hint as shown_on_the_machine; // TEMPORARY
+
 /// Arguments of `grid trust`.
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  \
         grid trust atlas SHA256:8ca2+Wap+5kV5tTAnBkyoCtb9zAVQ2qpdBZ4L2L8fyQ\n\n\
-        Asks the machine for its keys, and writes the one with this fingerprint to `known_hosts` beside mesh.toml, which may be \
-        committed. Any other key is refused, and shown. Compare the fingerprint on the machine itself first: \
-        `ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub`, or the file that `HostKey` of its sshd_config names. A key of the same kind that stood there for the machine is replaced.")]
+        Fetches the machine's host keys and writes the one with this fingerprint to `known_hosts` next to mesh.toml, \
+        replacing the machine's previous key of that type. The file is safe to commit. If no key matches, prints the \
+        offered keys and writes nothing. Get the fingerprint on the machine itself with `ssh-keygen -lf \
+        /etc/ssh/ssh_host_ed25519_key.pub`, or use the `HostKey` file from its sshd_config.")]
 pub struct Arguments {
     /// The machine
     node: String,
-    /// The fingerprint of its key, as ssh-keygen prints it: SHA256:…
+    /// The host key fingerprint, as printed by ssh-keygen: SHA256:…
     fingerprint: String,
 }
 
 pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
     let wanted = match fingerprint(&arguments.fingerprint) {
         Ok(wanted) => wanted,
-        Err(wrong) => {
-            // Who misspelt the machine too is told so first, and not to type what is no fingerprint once more.
-            let (folder, loaded) = context.load()?;
+        Err(invalid) => {
+            // Report a misspelled machine first, and keep the invalid fingerprint out of the suggested command.
+            let (directory, loaded) = context.load()?;
             context.typed = format!("trust {} SHA256:…", arguments.node);
             let node = std::slice::from_ref(&arguments.node);
-            let chosen = context.choose(&folder, &loaded.mesh, node);
+            let chosen = context.choose(&directory, &loaded.mesh, node);
             let chosen = chosen.map_err(|error| {
-                let hint = shown_on_the_machine(nearest(&error));
+                let hint = fingerprint_hint(nearest(&error));
                 error.hint(hint)
             })?;
             let node = chosen.first().filter(|_| chosen.len() == 1);
-            return Err(wrong.hint(shown_on_the_machine(node.map(NodeName::as_str))));
+            return Err(invalid.hint(fingerprint_hint(node.map(NodeName::as_str))));
         }
     };
     let mut writing = context.writing("trust", Duration::ZERO)?;
@@ -53,14 +56,14 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     let mut nodes = chosen.iter().filter_map(|node| mesh.nodes.get(node));
     let (Some(node), None) = (nodes.next(), nodes.next()) else {
         return Err(CommandError::usage(format!(
-            "a key is one machine's, and {} are {}: name one",
+            "{} matches several machines ({}): specify one",
             arguments.node,
             phrases::list(&chosen)
         )));
     };
     if matches!(node.courier, CourierKind::Local | CourierKind::Manifests) {
         return Err(CommandError::usage(format!(
-            "{} is a folder of this machine, and has no host key",
+            "{} is a local directory and has no host key",
             node.name
         )));
     }
@@ -70,7 +73,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         node: Arc::new(node.clone()),
     };
     let settings = CourierSettings::new(writing.folder.clone());
-    let seen = host_keys(&target, &settings, wanted).map_err(|failure| {
+    let offered = host_keys(&target, &settings, wanted).map_err(|failure| {
         let text = format!("{name}: {}: {}", phrases::step(failure.step), failure.cause);
         let error = CommandError::new(Exit::Incomplete, anyhow::anyhow!("{text}"));
         match failure.hint {
@@ -78,11 +81,11 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
             None => error,
         }
     })?;
-    let Some(key) = seen.iter().find(|key| key.fingerprint == wanted) else {
-        return Err(refused(&name, &seen));
+    let Some(key) = offered.iter().find(|key| key.fingerprint == wanted) else {
+        return Err(mismatch(&name, &offered));
     };
     let path = writing.folder.join("known_hosts");
-    write(&path, key).map_err(|error| not_written(&path, &error))?;
+    write(&path, key).map_err(|error| write_error(&path, &error))?;
     let changed = Changed::Trusted {
         node: name,
         kind: key.kind.clone(),
@@ -97,8 +100,8 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     super::change::finish(context, view)
 }
 
-/// Where the fingerprint comes from, for who did not give a whole one; `node` where it is known which machine is meant.
-pub(in crate::cli) fn shown_on_the_machine(node: Option<&str>) -> String {
+/// A hint for finding the fingerprint, naming the machine if it is known.
+pub(in crate::cli) fn fingerprint_hint(node: Option<&str>) -> String {
     let prints = prints_its_key(None);
     match node {
         Some(node) => {
@@ -108,7 +111,7 @@ pub(in crate::cli) fn shown_on_the_machine(node: Option<&str>) -> String {
     }
 }
 
-/// The machine that a misspelt name was meant to be, if one is near.
+/// The closest match for a misspelled machine name, if any.
 fn nearest(error: &CommandError) -> Option<&str> {
     match error.cause.downcast_ref()? {
         SelectError::UnknownNode { nearest, .. } => nearest.as_deref(),
@@ -116,66 +119,65 @@ fn nearest(error: &CommandError) -> Option<&str> {
     }
 }
 
-/// A fingerprint as ssh-keygen prints it.
+/// Validates a fingerprint in ssh-keygen's format.
 fn fingerprint(text: &str) -> Result<&str, CommandError> {
-    let is_one = text.strip_prefix("SHA256:").is_some_and(|digest| {
+    let is_valid = text.strip_prefix("SHA256:").is_some_and(|digest| {
         digest.len() == 43
             && digest
                 .bytes()
                 .all(|b| b.is_ascii_alphanumeric() || matches!(b, b'+' | b'/'))
     });
-    if is_one {
+    if is_valid {
         Ok(text)
     } else {
         Err(CommandError::usage(format!(
-            "{text:?} is no fingerprint, which is `SHA256:` and 43 characters"
+            "invalid fingerprint {text:?}: expected `SHA256:` followed by 43 characters"
         )))
     }
 }
 
-fn refused(name: &NodeName, seen: &[SeenKey]) -> CommandError {
-    let keys = seen
+fn mismatch(name: &NodeName, offered: &[SeenKey]) -> CommandError {
+    let keys = offered
         .iter()
         .map(|key| format!("{} {}", key.kind, key.fingerprint));
     let error = CommandError::new(
         Exit::Incomplete,
         anyhow::anyhow!(
-            "{name} does not show that key, and nothing was written; it shows {}",
+            "no host key of {name} matches that fingerprint, so nothing was written; it offers {}",
             phrases::list(keys)
         ),
     );
-    let shown = seen.iter().map(|key| {
+    let hints = offered.iter().map(|key| {
         let SeenKey {
             kind, fingerprint, ..
         } = key;
         format!(
-            "if {} says {fingerprint} on {name} itself: `grid trust {name} {fingerprint}`",
+            "if {} prints {fingerprint} on {name} itself: `grid trust {name} {fingerprint}`",
             prints_its_key(Some(kind))
         )
     });
-    // One is enough, and the first is what ssh prefers.
-    shown
+    // Suggest only the first key, which is the one that ssh prefers.
+    hints
         .take(1)
         .fold(error, CommandError::hint)
         .hint("do not trust a key whose fingerprint differs from the one on the machine")
 }
 
-/// Why the key was not written, and what to do where something else stands in the place of the file.
-fn not_written(path: &Utf8Path, error: &io::Error) -> CommandError {
-    let told = CommandError::failed(format!("cannot write {path}: {error}"));
+fn write_error(path: &Utf8Path, error: &io::Error) -> CommandError {
+    let failure = CommandError::failed(format!("failed to write {path}: {error}"));
     match error.kind() {
-        io::ErrorKind::IsADirectory | io::ErrorKind::InvalidData => told.hint(format!(
-            "what stands there is no list of host keys: move {path} away, and type this once more, which writes one"
+        io::ErrorKind::IsADirectory | io::ErrorKind::InvalidData => failure.hint(format!(
+            "{path} is not a valid known_hosts file: move it aside and rerun this command"
         )),
-        io::ErrorKind::PermissionDenied => told.hint(format!(
-            "run grid as whoever may write {path}, and its folder"
+        io::ErrorKind::PermissionDenied => failure.hint(format!(
+            "run grid as a user with write access to {path} and its directory"
         )),
-        _ => told,
+        _ => failure,
     }
 }
 
-/// Replaces what stood there for this machine and this kind of key. It comes before all other keys, since the first one of a machine
-/// is asked for first: those of other kinds, whose lines may name it in other ways too, may be no longer its own.
+/// Replaces the machine's key of this type. The new line precedes all other keys, because a host's first entry decides
+/// the preferred key type, and its entries of other types, possibly under other names, may be obsolete.
 fn write(path: &Utf8Path, key: &SeenKey) -> io::Result<()> {
     let old = match fs::read_to_string(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
@@ -203,24 +205,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_whole_fingerprint_is_one() {
+    fn malformed_fingerprints_are_rejected() {
         let good = "SHA256:8ca2+Wap+5kV5tTAnBkyoCtb9zAVQ2qpdBZ4L2L8fyQ";
         assert!(fingerprint(good).is_ok());
-        for wrong in ["", "SHA256:", "MD5:8c:a2", &good[..40], &format!("{good}=")] {
-            let error = fingerprint(wrong).unwrap_err();
+        for invalid in ["", "SHA256:", "MD5:8c:a2", &good[..40], &format!("{good}=")] {
+            let error = fingerprint(invalid).unwrap_err();
             assert_eq!(error.exit, Exit::Usage);
         }
     }
 
     #[test]
-    fn whoever_gave_another_key_is_told_what_would_accept_the_one_that_is_shown() {
-        let seen = ["ssh-ed25519", "ssh-rsa"].map(|kind| SeenKey {
+    fn a_mismatch_suggests_the_offered_key() {
+        let offered = ["ssh-ed25519", "ssh-rsa"].map(|kind| SeenKey {
             name: "atlas".into(),
             kind: kind.into(),
             fingerprint: format!("SHA256:of-{kind}"),
             key: String::new(),
         });
-        let error = refused(&NodeName::new("atlas").unwrap(), &seen);
+        let error = mismatch(&NodeName::new("atlas").unwrap(), &offered);
         insta::assert_snapshot!(error.hints.join("\n"), @"
         if `ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub` (or the file that `HostKey` of its sshd_config names) says SHA256:of-ssh-ed25519 on atlas itself: `grid trust atlas SHA256:of-ssh-ed25519`
         do not trust a key whose fingerprint differs from the one on the machine
@@ -228,7 +230,7 @@ mod tests {
     }
 
     #[test]
-    fn a_folder_in_the_place_of_the_keys_is_to_be_moved_away() {
+    fn a_directory_at_the_known_hosts_path_gets_a_hint() {
         let dir = tempfile::tempdir().unwrap();
         let key = SeenKey {
             name: "atlas".into(),
@@ -237,12 +239,12 @@ mod tests {
             key: "AAAA".into(),
         };
         let error = write(Utf8Path::from_path(dir.path()).unwrap(), &key).unwrap_err();
-        let told = not_written(Utf8Path::new("known_hosts"), &error);
-        insta::assert_snapshot!(told.hints.join("\n"), @"what stands there is no list of host keys: move known_hosts away, and type this once more, which writes one");
+        let failure = write_error(Utf8Path::new("known_hosts"), &error);
+        insta::assert_snapshot!(failure.hints.join("\n"), @"what stands there is no list of host keys: move known_hosts away, and type this once more, which writes one");
     }
 
     #[test]
-    fn a_new_key_takes_the_place_of_the_old_one_of_its_kind_and_is_asked_for_first() {
+    fn a_new_key_replaces_the_same_type_and_comes_first() {
         let dir = tempfile::tempdir().unwrap();
         let path = camino::Utf8PathBuf::from_path_buf(dir.path().join("known_hosts")).unwrap();
         let key = |key: &str| SeenKey {

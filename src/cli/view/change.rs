@@ -20,7 +20,7 @@ pub struct ChangeView {
 
 /// A consumer's relation to the mesh.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum ConsumerIs {
+pub enum ConsumerRelation {
     /// A service declared to consume the provider. It does not start without the account.
     #[default]
     Declared,
@@ -96,7 +96,7 @@ pub enum Changed {
         consumer: ServiceName,
         /// Selects the advice for reissuing the account. Text only.
         #[serde(skip)]
-        consumer_is: ConsumerIs,
+        consumer_is: ConsumerRelation,
     },
     /// No change: the account was already revoked.
     AlreadyRevoked {
@@ -286,17 +286,17 @@ impl fmt::Display for Changed {
                     "revoked {provider}/{consumer}, but the account still works: the next push closes it"
                 )?;
                 match consumer_is {
-                    ConsumerIs::Declared => write!(
+                    ConsumerRelation::Declared => write!(
                         f,
                         " and removes {consumer} from its machine, until `grid issue {provider}/{consumer}` gives it a new one"
                     ),
-                    ConsumerIs::Other => {
+                    ConsumerRelation::Other => {
                         write!(
                             f,
                             "; `grid issue {provider}/{consumer}` gives {consumer} a new one"
                         )
                     }
-                    ConsumerIs::Outside => write!(
+                    ConsumerRelation::Outside => write!(
                         f,
                         "; `grid issue {provider}/{consumer} --outside` gives {consumer} a new one"
                     ),

@@ -4,8 +4,8 @@ use std::path::PathBuf;
 
 use jiff::Timestamp;
 
-use crate::evidence::reporter::Waiting;
-use crate::evidence::{Condition, Document, Epoch, Record, Report, Standing};
+use crate::evidence::reporter::PendingReport;
+use crate::evidence::{Condition, Document, Epoch, EvidenceState, Record, Report};
 use crate::words::{NodeName, Replica};
 
 /// A site's ingest evidence, as printed by `grid evidence --json`.
@@ -50,7 +50,7 @@ pub struct ProcessView {
     /// Whether the report is at most 300 seconds old.
     pub fresh: bool,
     /// The state of the process's evidence.
-    pub standing: StandingView,
+    pub standing: EvidenceStateView,
     /// The time an operator cleared the evidence. Present only if `standing` is `cleared`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
@@ -62,7 +62,8 @@ pub struct ProcessView {
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, schemars::JsonSchema,
 )]
 #[serde(rename_all = "kebab-case")]
-pub enum StandingView {
+#[schemars(rename = "StandingView")]
+pub enum EvidenceStateView {
     /// The process rejected ingests. This state does not expire.
     Rejected,
     /// The process rejected ingests, and an operator cleared the evidence.
@@ -71,7 +72,7 @@ pub enum StandingView {
     Clean,
 }
 
-impl StandingView {
+impl EvidenceStateView {
     /// The label in text output.
     #[must_use]
     pub const fn word(self) -> &'static str {
@@ -110,9 +111,9 @@ impl ProcessView {
     fn new(record: &Record, now: Timestamp) -> Self {
         let report = record.report();
         let (standing, cleared) = match record.standing() {
-            Standing::Clean => (StandingView::Clean, None),
-            Standing::Rejected => (StandingView::Rejected, None),
-            Standing::Cleared { at } => (StandingView::Cleared, Some(at)),
+            EvidenceState::Clean => (EvidenceStateView::Clean, None),
+            EvidenceState::Rejected => (EvidenceStateView::Rejected, None),
+            EvidenceState::Cleared { at } => (EvidenceStateView::Cleared, Some(at)),
         };
         Self {
             epoch: report.epoch(),
@@ -157,7 +158,7 @@ pub struct ReportView {
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
 pub struct ReportedView {
     /// The delivery status.
-    pub what: Reported,
+    pub what: ReportStatus,
     /// The epoch of the reporting process.
     pub epoch: Epoch,
     /// The sequence number, in decimal. Omitted if the report was never sent.
@@ -172,7 +173,8 @@ pub struct ReportedView {
 /// The delivery status of a report.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-pub enum Reported {
+#[schemars(rename = "Reported")]
+pub enum ReportStatus {
     /// The site has persisted the report.
     Acknowledged,
     /// The report is saved and will be retried.
@@ -184,7 +186,7 @@ pub enum Reported {
 impl ReportedView {
     /// Describes a report that was sent.
     #[must_use]
-    pub fn sent(report: &Report, what: Reported) -> Self {
+    pub fn sent(report: &Report, what: ReportStatus) -> Self {
         Self {
             what,
             epoch: report.epoch(),
@@ -196,9 +198,9 @@ impl ReportedView {
 
     /// Describes a pending report.
     #[must_use]
-    pub fn waiting(waiting: &Waiting) -> Self {
+    pub fn waiting(waiting: &PendingReport) -> Self {
         Self {
-            what: Reported::Waits,
+            what: ReportStatus::Waits,
             epoch: waiting.epoch,
             sequence: waiting.sequence.map(|sequence| sequence.to_string()),
             rejected: waiting.rejected.to_string(),

@@ -16,7 +16,7 @@ pub struct HistoryEntry {
     pub number: u64,
     /// The state of an unfinished push. Omitted if the push finished.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub unended: Option<Unended>,
+    pub unended: Option<UnfinishedPush>,
     /// The recorded operation.
     #[serde(flatten)]
     pub entry: Entry,
@@ -25,7 +25,8 @@ pub struct HistoryEntry {
 /// The state of a push that has no end entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-pub enum Unended {
+#[schemars(rename = "Unended")]
+pub enum UnfinishedPush {
     /// The push is still running and holds the mesh lock.
     Runs,
     /// The controller was killed, or lost.

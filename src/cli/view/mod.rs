@@ -4,7 +4,6 @@
 mod change;
 mod check;
 mod compose;
-mod ended;
 mod evidence;
 mod history;
 mod problem;
@@ -12,16 +11,17 @@ mod provisions;
 mod push;
 mod signals;
 mod status;
+mod summary;
 mod waiting;
 
-pub use change::{ChangeView, Changed, ConsumerIs};
+pub use change::{ChangeView, Changed, ConsumerRelation};
 pub use check::{CheckView, Checked};
 pub use compose::ComposeView;
-pub use ended::{Ended, HeldView};
 pub use evidence::{
-    ClearedView, EvidenceView, ProcessView, ReportView, Reported, ReportedView, StandingView,
+    ClearedView, EvidenceStateView, EvidenceView, ProcessView, ReportStatus, ReportView,
+    ReportedView,
 };
-pub use history::{HistoryEntry, HistoryView, Unended};
+pub use history::{HistoryEntry, HistoryView, UnfinishedPush};
 pub use problem::{FailureView, FenceView, ProblemView};
 pub use provisions::{GenerationView, ProvisionView, ProvisionsView};
 pub use push::{AppliedView, PushEvent};
@@ -30,6 +30,7 @@ pub use status::{
     AuthorityView, CurrentView, DriftView, FencedView, LastPushView, MachineState, MachineView,
     ProbeView, StatusView,
 };
+pub use summary::{HeldView, PushSummary};
 pub use waiting::{BlockerView, WaitView, WaitingView};
 
 /// Builds the serialization schema, in which fields that are omitted when empty are optional.
@@ -66,3 +67,10 @@ pub fn schemas() -> Vec<(&'static str, schemars::Schema)> {
         ("status", output_schema::<StatusView>()),
     ]
 }
+
+// Paths released in 0.1.0.
+#[doc(hidden)]
+pub use self::{
+    ConsumerRelation as ConsumerIs, EvidenceStateView as StandingView, PushSummary as Ended,
+    ReportStatus as Reported, UnfinishedPush as Unended,
+};

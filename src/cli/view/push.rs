@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::ended::Ended;
 use super::problem::ProblemView;
+use super::summary::PushSummary;
 use super::waiting::WaitView;
 use crate::delivery::{Applied, Progress};
 use crate::provision::Need;
@@ -154,7 +154,7 @@ pub enum PushEvent {
         problem: ProblemView,
     },
     /// The push finished.
-    Ended(Box<Ended>),
+    Ended(Box<PushSummary>),
 }
 
 /// A site's identity.
@@ -337,7 +337,7 @@ impl PushEvent {
                 round,
                 problem: problem.into(),
             },
-            Event::Ended(report) => Self::Ended(Box::new(Ended::of(*report, dry_run))),
+            Event::Ended(report) => Self::Ended(Box::new(PushSummary::of(*report, dry_run))),
         })
     }
 }

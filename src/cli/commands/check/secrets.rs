@@ -1,32 +1,32 @@
-//! The files of secrets, as far as they tell without a key: a push asks for what is in them, and fails where nobody can open them.
+//! Checks secret files without decrypting them, to catch problems that would otherwise fail a push.
 
 use std::collections::BTreeMap;
 
 use camino::Utf8PathBuf;
 
-use super::SHOWN_MOST;
+use super::MAX_DIAGNOSTICS;
 use crate::cli::phrases::some_of;
 use crate::cli::sources::{FsSources, Seal};
 use crate::mesh::{Diagnostics, Loaded};
 
-/// Files that are sealed for as few.
-struct Few {
+/// Files encrypted to the same number of keys, which is lower than the number of operators.
+struct FileGroup {
     paths: Vec<Utf8PathBuf>,
     operators: usize,
-    /// What seals the first of them anew.
+    /// Instructions for re-encrypting the first file.
     remedy: String,
 }
 
-/// Files that age did not seal; and a note of those that not all who push can open. The latter is no error: whose keys they are
-/// nobody can see, and who does not need the secret need not open it.
-pub(super) fn look(sources: &FsSources, loaded: &Loaded) -> (Diagnostics, Vec<String>) {
+/// Returns errors for files that are not age-encrypted, and notes for files with fewer recipients than operators. The
+/// latter is not an error: age hides the recipients, and not every operator needs every secret.
+pub(super) fn check(sources: &FsSources, loaded: &Loaded) -> (Diagnostics, Vec<String>) {
     let mut errors = Vec::new();
-    let mut few: BTreeMap<usize, Few> = BTreeMap::new();
+    let mut groups: BTreeMap<usize, FileGroup> = BTreeMap::new();
     for name in loaded.mesh.secrets.keys() {
         match sources.seal(name) {
             None => {}
             Some(Seal::Missing { why, remedy }) => {
-                let message = format!("`file` of a secret: {why}");
+                let message = format!("invalid secret `file`: {why}");
                 errors.push(loaded.wrong_secret_file(name, message, remedy));
             }
             Some(Seal::ForFewer {
@@ -35,37 +35,39 @@ pub(super) fn look(sources: &FsSources, loaded: &Loaded) -> (Diagnostics, Vec<St
                 operators,
                 remedy,
             }) => {
-                let new = || Few {
+                let new = || FileGroup {
                     paths: Vec::new(),
                     operators,
                     remedy,
                 };
-                few.entry(readers).or_insert_with(new).paths.push(path);
+                groups.entry(readers).or_insert_with(new).paths.push(path);
             }
         }
     }
-    let omitted = errors.len().saturating_sub(SHOWN_MOST);
-    errors.truncate(SHOWN_MOST);
-    let notes = few.into_iter().map(|(readers, few)| note(readers, few));
+    let omitted = errors.len().saturating_sub(MAX_DIAGNOSTICS);
+    errors.truncate(MAX_DIAGNOSTICS);
+    let notes = groups
+        .into_iter()
+        .map(|(readers, group)| note(readers, group));
     (Diagnostics { errors, omitted }, notes.collect())
 }
 
-fn note(readers: usize, few: Few) -> String {
-    let Few {
+fn note(readers: usize, group: FileGroup) -> String {
+    let FileGroup {
         paths,
         operators,
         remedy,
-    } = few;
+    } = group;
     let (are, others) = match paths.len() {
         1 => ("is", ""),
-        _ => ("are", "; the others in the same way"),
+        _ => ("are", "; repeat for the other files"),
     };
     let keys = match readers {
         1 => "one key".to_owned(),
         more => format!("{more} keys"),
     };
     format!(
-        "{} {are} sealed for {keys}, and {operators} people push this mesh: {remedy}{others}",
+        "{} {are} encrypted to {keys}, but the mesh has {operators} operators: {remedy}{others}",
         some_of(paths)
     )
 }

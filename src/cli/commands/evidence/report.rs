@@ -1,7 +1,5 @@
-//! `grid evidence report`: the reporter of a gateway that is driven by scripts. What it keeps, and in which order it is
-//! sent, is `evidence::reporter`; here is how long is tried, and in `kept` its file.
-
-mod kept;
+//! `grid evidence report`: a reporter for script-driven gateways. `evidence::reporter` decides what to send and in
+//! which order; this module adds retries and the state file.
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -9,24 +7,28 @@ use std::time::{Duration, Instant};
 use clap::{ArgGroup, Args};
 use rand::RngExt as _;
 
-use self::kept::Kept;
 use crate::cli::context::Context;
 use crate::cli::duration::parse_limit;
 use crate::cli::exit::{CommandError, Exit};
 use crate::cli::ui::{Line, Look};
-use crate::cli::view::{ReportView, Reported, ReportedView};
-use crate::evidence::reporter::{Count, Meaning, ReporterError};
+use crate::cli::view::{ReportStatus, ReportView, ReportedView};
+use crate::evidence::reporter::{
+    Count, MAX_STATE_BYTES, Reporter, ReporterError, ResponseKind, StateError,
+};
+use crate::evidence::storage::{AtomicFile, Lock, StorageError};
 use crate::evidence::{Epoch, Report};
-use crate::site::{Endpoint, Replied, SendError};
+use crate::site::{Endpoint, ReportResponse, SendError};
 use crate::store::SystemChance;
 use crate::words::{PeerHost, Replica, SIGNALS_PORT};
 
-/// How long one attempt may take: the site's own five seconds, and the way there and back.
-const ATTEMPT: Duration = Duration::from_secs(7);
-/// The first pause between two attempts; each further one is twice as long, give or take a half.
-const FIRST_PAUSE: Duration = Duration::from_millis(250);
-/// The longest pause.
-const LONGEST_PAUSE: Duration = Duration::from_secs(4);
+/// The site's own five-second timeout, plus the round trip.
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(7);
+/// The first retry delay. It doubles with each attempt, with 50% jitter.
+const INITIAL_BACKOFF: Duration = Duration::from_millis(250);
+const MAX_BACKOFF: Duration = Duration::from_secs(4);
+const STATE_MODE: u32 = 0o600;
+/// Long enough for another reporter with the same state file to finish sending.
+const LOCK_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Arguments of `grid evidence report`.
 #[derive(Debug, Args)]
@@ -36,53 +38,53 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(4);
     after_help = "Examples:\n  \
         grid evidence report --state gw.json --config site.toml --replica gw-0 --new-process --clean\n  \
         grid evidence report --state gw.json --config site.toml --add 1 --not-clean     one more ingest was rejected\n  \
-        grid evidence report --state gw.json --config site.toml --rejected 7 --clean    seven in all, and it is clean now\n  \
-        grid evidence report --state gw.json --config site.toml                         repeats what was not acknowledged\n\n\
-        The state file keeps epoch, sequence, count and what the site has not acknowledged. It is on disk before anything is \
-        sent, so that a crash or a lost answer loses no rejection: the identical report is repeated, and a later one follows \
-        it. A count that rose is evidence of a rejection, whatever is said beside it; a clean report after it, with the same \
-        count, ends that.\n\n\
-        Exits with 0 when the site has acknowledged everything, with 4 when something waits for it (no listener, as under \
-        gossip, an older site daemon, no answer, no room), and with 1 when it refused a report."
+        grid evidence report --state gw.json --config site.toml --rejected 7 --clean    seven in total, clean now\n  \
+        grid evidence report --state gw.json --config site.toml                         resend pending reports\n\n\
+        The state file holds the epoch, sequence, count and unacknowledged reports. It is written before anything is sent, \
+        so after a crash or a lost response the same report is resent, followed by any later ones. An increased count is \
+        evidence of a rejection even with --clean; a later clean report with the same \
+        count resolves it.\n\n\
+        Exits with 0 if the site acknowledged every report, 4 if reports are pending (gossip mode, an older daemon, \
+        no response or a full ledger), and 1 if the site rejected a report."
 )]
 pub(super) struct Arguments {
-    /// The file of what is kept between two reports; made at the first
+    /// The reporter's state file, created by the first report
     #[arg(long, value_name = "FILE", value_hint = clap::ValueHint::FilePath)]
     state: PathBuf,
-    /// The site's own site.toml, which says where it listens and who it is
+    /// The site's site.toml, which provides its address and identity
     #[arg(long, value_name = "FILE", value_hint = clap::ValueHint::FilePath)]
     config: Option<PathBuf>,
-    /// Instead of --config: the site's own certificate, in PEM
+    /// The site's certificate (PEM), instead of --config
     #[arg(long, value_name = "FILE", requires = "key", value_hint = clap::ValueHint::FilePath)]
     certificate: Option<PathBuf>,
-    /// Its key
+    /// The certificate's private key (PEM)
     #[arg(long, value_name = "FILE", requires = "certificate", conflicts_with = "config", value_hint = clap::ValueHint::FilePath)]
     key: Option<PathBuf>,
-    /// Where the site listens; this machine, unless it is said
+    /// The site's address. Default: 127.0.0.1
     #[arg(long, requires = "certificate", conflicts_with = "config", value_parser = |text: &str| PeerHost::new(text))]
     host: Option<PeerHost>,
-    /// At which port; 9091, unless it is said
+    /// The site's port. Default: 9091
     #[arg(long, requires = "certificate", conflicts_with = "config", value_parser = clap::value_parser!(u16).range(1..))]
     port: Option<u16>,
-    /// How many ingests the process has rejected since its start, in all
+    /// Total number of ingests rejected since the process started
     #[arg(long, value_name = "N", requires = "flag", conflicts_with = "add")]
     rejected: Option<u64>,
-    /// How many it has rejected since the last report
+    /// Number of ingests rejected since the last report
     #[arg(long, value_name = "N", requires = "flag")]
     add: Option<u64>,
-    /// The process rejects no ingest now
+    /// The process is not currently rejecting ingests
     #[arg(long)]
     clean: bool,
-    /// It does, or nobody can say that it does not
+    /// The process is rejecting ingests, or may be
     #[arg(long)]
     not_clean: bool,
-    /// What the process calls itself, a DNS label; kept from one report to the next
+    /// The process name (a DNS label), remembered for later reports
     #[arg(long, value_name = "NAME")]
     replica: Option<Replica>,
-    /// The process has started anew: draw another epoch, and count from 0
+    /// The process has restarted: start a new epoch and count from 0
     #[arg(long)]
     new_process: bool,
-    /// How long to try
+    /// Stop retrying after this time
     #[arg(long, value_name = "TIME", default_value = "15s", value_parser = parse_limit)]
     timeout: Duration,
 }
@@ -101,12 +103,12 @@ impl Arguments {
                 key: key.clone(),
             }),
             _ => Err(CommandError::usage(
-                "say either --config, or --certificate and --key",
+                "pass either --config, or --certificate and --key",
             )),
         }
     }
 
-    /// What the process says of itself, if anything.
+    /// The count and clean flag to report. `None` if this run only resends.
     fn observed(&self) -> Option<(Count, bool)> {
         let count = match self.rejected {
             Some(rejected) => Count::To(rejected),
@@ -121,141 +123,142 @@ impl From<ReporterError> for CommandError {
         let (exit, hint) = match error {
             ReporterError::Decreased { .. } => (
                 Exit::Usage,
-                "a count only rises within a process; one that has started anew says --new-process",
+                "the count cannot decrease within a process; pass --new-process after a restart",
             ),
             ReporterError::TooGreat | ReporterError::Terminal | ReporterError::Exhausted => {
-                (Exit::Usage, "--new-process begins another epoch")
+                (Exit::Usage, "pass --new-process to start a new epoch")
             }
             ReporterError::TooManyProcesses => (
                 Exit::Failed,
-                "have the site acknowledge them: without --new-process they are sent first",
+                "run without --new-process to send the pending reports first",
             ),
         };
         Self::new(exit, error).hint(hint)
     }
 }
 
-/// Why reports wait, or were refused.
-enum Stopped {
-    /// The same will be sent again.
+/// The reason that some reports were not acknowledged.
+enum StopReason {
+    /// The report will be retried.
     Waits(String),
-    /// The site will not take it.
+    /// The site rejected the report.
     Refused(String),
 }
 
 pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
     let endpoint = arguments.endpoint()?;
-    let mut kept = Kept::open(arguments)?;
-    if arguments.new_process && kept.written.is_some() {
-        kept.reporter.start(&mut SystemChance)?;
+    let mut state = StateFile::open(arguments)?;
+    if arguments.new_process && state.written.is_some() {
+        state.reporter.start(&mut SystemChance)?;
     }
     if let Some(replica) = &arguments.replica {
-        kept.reporter.rename(replica.clone());
+        state.reporter.rename(replica.clone());
     }
     if let Some((count, clean)) = arguments.observed() {
-        kept.reporter.observe(count, clean)?;
+        state.reporter.observe(count, clean)?;
     }
     let mut view = ReportView {
-        epoch: kept.reporter.epoch(),
+        epoch: state.reporter.epoch(),
         reports: Vec::new(),
         why: None,
     };
-    let stopped = send_all(&endpoint, &mut kept, arguments.timeout, &mut view)?;
+    let stopped = send_all(&endpoint, &mut state, arguments.timeout, &mut view)?;
     view.reports.extend(
-        kept.reporter
+        state
+            .reporter
             .waiting()
             .into_iter()
             .map(|waiting| ReportedView::waiting(&waiting)),
     );
-    tell(context, &mut view, stopped, arguments)
+    print_result(context, &mut view, stopped, arguments)
 }
 
-/// Sends what waits, in its order; each report is on disk before.
+/// Sends pending reports in order, saving the state before each.
 fn send_all(
     endpoint: &Endpoint,
-    kept: &mut Kept,
+    state: &mut StateFile,
     timeout: Duration,
     view: &mut ReportView,
-) -> Result<Option<Stopped>, CommandError> {
+) -> Result<Option<StopReason>, CommandError> {
     let until = Instant::now() + timeout;
-    let mut passed: Vec<Epoch> = Vec::new();
+    let mut skipped: Vec<Epoch> = Vec::new();
     let mut stopped = None;
     loop {
-        let report = kept.reporter.next(&passed);
-        kept.keep()?;
+        let report = state.reporter.next(&skipped);
+        state.save()?;
         let Some(report) = report else {
             return Ok(stopped);
         };
-        let replied = match send(endpoint, &report, until) {
-            Ok(replied) => replied,
-            Err(why) => return Ok(Some(stopped.unwrap_or(Stopped::Waits(why.to_string())))),
+        let response = match send(endpoint, &report, until) {
+            Ok(response) => response,
+            Err(why) => return Ok(Some(stopped.unwrap_or(StopReason::Waits(why.to_string())))),
         };
-        let answer = match replied.said.as_str() {
-            "" => replied.status.to_string(),
-            said => format!("{} ({said})", replied.status),
+        let answer = match response.said.as_str() {
+            "" => response.status.to_string(),
+            body => format!("{} ({body})", response.status),
         };
-        match replied.meaning {
-            Meaning::Acknowledged => {
-                kept.reporter.acknowledged(&report);
+        match response.meaning {
+            ResponseKind::Acknowledged => {
+                state.reporter.acknowledged(&report);
                 view.reports
-                    .push(ReportedView::sent(&report, Reported::Acknowledged));
+                    .push(ReportedView::sent(&report, ReportStatus::Acknowledged));
             }
-            Meaning::Refused => {
-                stopped = Some(Stopped::Refused(format!(
-                    "the site refuses the report of epoch {}: {answer}",
+            ResponseKind::Refused => {
+                stopped = Some(StopReason::Refused(format!(
+                    "the site rejected the report of epoch {}: {answer}",
                     report.epoch()
                 )));
-                if kept.reporter.refused(&report) {
+                if state.reporter.refused(&report) {
                     view.reports
-                        .push(ReportedView::sent(&report, Reported::GivenUp));
+                        .push(ReportedView::sent(&report, ReportStatus::GivenUp));
                 } else {
-                    passed.push(report.epoch());
+                    skipped.push(report.epoch());
                 }
             }
-            // Whoever has reported before may still.
-            Meaning::NoRoom => {
-                stopped.get_or_insert(Stopped::Waits(format!(
-                    "the site has no room for another process's reports: {answer}"
+            // Epochs that the site already knows can still report.
+            ResponseKind::NoRoom => {
+                stopped.get_or_insert(StopReason::Waits(format!(
+                    "the site's ledger has no room for another process: {answer}"
                 )));
-                passed.push(report.epoch());
+                skipped.push(report.epoch());
             }
-            Meaning::NotLocal => {
-                return Ok(Some(Stopped::Refused(format!(
-                    "the site takes reports from its own certificate only: {answer}"
+            ResponseKind::NotLocal => {
+                return Ok(Some(StopReason::Refused(format!(
+                    "the site accepts reports from its own certificate only: {answer}"
                 ))));
             }
-            Meaning::Unsupported => {
-                return Ok(Some(Stopped::Waits(format!(
-                    "the site's daemon takes no reports, it is an older one: {answer}"
+            ResponseKind::Unsupported => {
+                return Ok(Some(StopReason::Waits(format!(
+                    "the site daemon is too old to accept reports: {answer}"
                 ))));
             }
-            Meaning::NotEchoed => {
-                return Ok(Some(Stopped::Waits(
-                    "the answer does not echo the report, so it is not believed".to_owned(),
+            ResponseKind::NotEchoed => {
+                return Ok(Some(StopReason::Waits(
+                    "invalid acknowledgement: the response does not echo the report".to_owned(),
                 )));
             }
-            Meaning::Unknown | Meaning::Strange => {
-                return Ok(Some(Stopped::Waits(format!(
-                    "the site does not acknowledge it: {answer}"
+            ResponseKind::Unknown | ResponseKind::Strange => {
+                return Ok(Some(StopReason::Waits(format!(
+                    "the site did not acknowledge the report: {answer}"
                 ))));
             }
         }
     }
 }
 
-/// Sends the identical report until its answer is known, or the time is up. Of several attempts the last one that was not
-/// cut short tells why.
-fn send(endpoint: &Endpoint, report: &Report, until: Instant) -> Result<Replied, SendError> {
-    let mut pause = FIRST_PAUSE;
+/// Retries a report until there is a definite response or the deadline passes. If the last attempt timed out, returns
+/// the previous attempt's result, which is more informative.
+fn send(endpoint: &Endpoint, report: &Report, until: Instant) -> Result<ReportResponse, SendError> {
+    let mut backoff = INITIAL_BACKOFF;
     let mut before = None;
     loop {
-        let sent = endpoint.send(report, until.min(Instant::now() + ATTEMPT));
-        let may_pass = match &sent {
-            Ok(replied) => replied.meaning == Meaning::Unknown,
+        let sent = endpoint.send(report, until.min(Instant::now() + ATTEMPT_TIMEOUT));
+        let retryable = match &sent {
+            Ok(response) => response.meaning == ResponseKind::Unknown,
             Err(error) => error.may_pass(),
         };
-        let jittered = pause.mul_f64(rand::rng().random_range(0.5..1.5));
-        if !may_pass || Instant::now() + jittered >= until {
+        let jittered = backoff.mul_f64(rand::rng().random_range(0.5..1.5));
+        if !retryable || Instant::now() + jittered >= until {
             return match (sent, before) {
                 (Err(SendError::Late(_)), Some(before)) => before,
                 (sent, _) => sent,
@@ -263,63 +266,141 @@ fn send(endpoint: &Endpoint, report: &Report, until: Instant) -> Result<Replied,
         }
         before = Some(sent);
         std::thread::sleep(jittered);
-        pause = pause.saturating_mul(2).min(LONGEST_PAUSE);
+        backoff = backoff.saturating_mul(2).min(MAX_BACKOFF);
     }
 }
 
-fn tell(
+fn print_result(
     context: &mut Context,
     view: &mut ReportView,
-    stopped: Option<Stopped>,
+    stopped: Option<StopReason>,
     arguments: &Arguments,
 ) -> crate::cli::Result {
     view.why = stopped.as_ref().map(|stopped| match stopped {
-        Stopped::Waits(why) | Stopped::Refused(why) => why.clone(),
+        StopReason::Waits(why) | StopReason::Refused(why) => why.clone(),
     });
     if context.ui.json {
         context.ui.json(view, false)?;
     } else {
-        let lines: Vec<Line> = view.reports.iter().map(line).collect();
+        let headers = ["status", "report", "rejected", "clean", "epoch"];
+        let lines = context
+            .ui
+            .table(&headers, view.reports.iter().map(row).collect());
         if lines.is_empty() {
-            context
-                .ui
-                .chat(&Line::of("nothing waits to be acknowledged"));
+            context.ui.chat(&Line::of("no pending reports"));
         }
         context.ui.results(&lines)?;
     }
     let state = arguments.state.display();
     match stopped {
         None => Ok(Exit::Done),
-        Some(Stopped::Waits(why)) => Err(CommandError::new(
+        Some(StopReason::Waits(why)) => Err(CommandError::new(
             Exit::Incomplete,
             anyhow::anyhow!("{why}"),
         )
         .hint(format!(
-            "it is kept in {state}; the next `grid evidence report` with this state repeats it"
+            "the report is saved in {state}; the next `grid evidence report` with this state file resends it"
         ))),
-        Some(Stopped::Refused(why)) => Err(CommandError::failed(why).hint(format!(
-            "the site refused the report in {state}; --new-process reports as another process"
+        Some(StopReason::Refused(why)) => Err(CommandError::failed(why).hint(format!(
+            "the rejected report is from {state}; pass --new-process to report under a new epoch"
         ))),
     }
 }
 
-/// A report, and what became of it.
-fn line(report: &ReportedView) -> Line {
+fn row(report: &ReportedView) -> Vec<Line> {
     let (look, word) = match report.what {
-        Reported::Acknowledged => (Look::Good, "acknowledged"),
-        Reported::Waits => (Look::Warn, "waits"),
-        Reported::GivenUp => (Look::Bad, "given up"),
+        ReportStatus::Acknowledged => (Look::Good, "acknowledged"),
+        ReportStatus::Waits => (Look::Warn, "waits"),
+        ReportStatus::GivenUp => (Look::Bad, "given up"),
     };
-    let number = match &report.sequence {
-        Some(sequence) => format!("report {sequence}"),
-        None => "not sent yet".to_owned(),
+    vec![
+        Line::new().look(look, word),
+        Line::of(report.sequence.as_deref().unwrap_or("not sent yet")),
+        Line::of(&report.rejected),
+        Line::of(if report.clean { "yes" } else { "no" }),
+        Line::of(report.epoch),
+    ]
+}
+
+/// The reporter's state file, locked for exclusive use.
+struct StateFile {
+    reporter: Reporter,
+    file: AtomicFile,
+    /// The state on disk. `None` before the first report.
+    written: Option<Reporter>,
+    _lock: Lock,
+}
+
+impl StateFile {
+    /// Locks and loads the state, or initializes it for the first report.
+    fn open(arguments: &Arguments) -> Result<Self, CommandError> {
+        let file = AtomicFile::new(&arguments.state, STATE_MODE, MAX_STATE_BYTES);
+        let lock = Lock::take(&file, LOCK_TIMEOUT).map_err(|error| match error {
+            error @ StorageError::Locked { .. } => CommandError::new(Exit::Locked, error).hint(
+                "another `grid evidence report` is using this state file; try again when it finishes",
+            ),
+            error => CommandError::new(Exit::Failed, error),
+        })?;
+        let bytes = file
+            .bytes()
+            .map_err(|error| CommandError::new(Exit::Failed, error))?;
+        let written = bytes
+            .map(|bytes| Reporter::from_json(&bytes))
+            .transpose()
+            .map_err(|error| unreadable(error, arguments))?;
+        let reporter = match (&written, &arguments.replica) {
+            (Some(reporter), _) => reporter.clone(),
+            (None, _) if arguments.observed().is_none() => {
+                return Err(CommandError::usage(format!(
+                    "state file {} not found, so there are no pending reports; to create it, pass --replica and \
+                     either --clean or --not-clean",
+                    file.path().display()
+                )));
+            }
+            (None, Some(replica)) => Reporter::new(replica.clone(), &mut SystemChance),
+            (None, None) => {
+                return Err(CommandError::usage(format!(
+                    "state file {} not found: the first report needs --replica NAME",
+                    file.path().display()
+                )));
+            }
+        };
+        Ok(Self {
+            reporter,
+            file,
+            written,
+            _lock: lock,
+        })
+    }
+
+    /// Writes the state if it has changed.
+    fn save(&mut self) -> Result<(), CommandError> {
+        if self.written.as_ref() == Some(&self.reporter) {
+            return Ok(());
+        }
+        let json = self
+            .reporter
+            .to_json()
+            .map_err(|error| CommandError::new(Exit::Failed, error))?;
+        self.file.replace(&json).map_err(|error| {
+            CommandError::new(Exit::Failed, error)
+                .context("failed to save the state, so nothing more was sent")
+        })?;
+        self.written = Some(self.reporter.clone());
+        Ok(())
+    }
+}
+
+fn unreadable(error: StateError, arguments: &Arguments) -> CommandError {
+    let hint = match &error {
+        StateError::Newer(_) => "use the grid version that wrote this file",
+        StateError::Damaged(_) | StateError::TooLarge => {
+            "move the file aside and report with --replica; this starts a new epoch and discards unacknowledged \
+             reports"
+        }
     };
-    let clean = if report.clean { "clean" } else { "not clean" };
-    Line::new()
-        .column(look, word, 14)
-        .column(Look::Plain, number, 14)
-        .plain(format!(
-            "{} rejected, {clean}  epoch {}",
-            report.rejected, report.epoch
-        ))
+    let origin = arguments.state.display().to_string();
+    CommandError::new(Exit::Failed, error)
+        .context(format!("failed to read reporter state {origin}"))
+        .hint(hint)
 }

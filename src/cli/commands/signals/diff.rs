@@ -1,6 +1,5 @@
-//! `grid signals diff`: which sites a push would restart, why, what the others take up live, and who has to acknowledge a
-//! renewal first. No machine is contacted and nothing is minted: identities that a push would mint are drawn in memory, to
-//! see what follows, and thrown away.
+//! `grid signals diff`: predicts which sites a push would restart or reload, and which peers must acknowledge a renewal
+//! first. No machine is contacted. Identities that a push would mint are generated in memory and discarded.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +9,7 @@ use super::sent::{sent_peers, sent_site};
 use crate::cli::context::{Context, Reading};
 use crate::cli::exit::{CommandError, Exit};
 use crate::cli::phrases::{self, some_of};
-use crate::cli::ui::{Line, Look};
+use crate::cli::ui::{Line, Look, Ui};
 use crate::cli::view::{SiteDiffView, SiteEffect, SitesDiffView};
 use crate::compose::World;
 use crate::compose::identities::{blocking, needs, needs_authority};
@@ -20,7 +19,7 @@ use crate::compose::site::{self as composed, Wanted};
 use crate::mesh::{Mesh, Node};
 use crate::provision::Need;
 use crate::signals::site::Peers;
-use crate::site::{Given, Live, difference, peers_differ};
+use crate::site::{LiveChange, SiteDeployment, difference, peers_differ};
 use crate::store::{State, Store, SystemChance};
 use crate::words::{Digest, NodeName, PeerTrust, SignalMode};
 
@@ -30,14 +29,15 @@ use crate::words::{Digest, NodeName, PeerTrust, SignalMode};
         grid signals diff\n  \
         grid signals diff atlas @eu --json\n  \
         grid signals diff --exit-code || echo 'a push would touch sites'\n\n\
-        Compares what a push would give each site with what it was last sent. Another mode restarts a site; under poll so do another \
-        trust, and under pin an identity of its own; so do the port, the state folder and the settings. Peers, pins, scrapes and, \
-        under spiffe, a renewed certificate are taken up live.")]
+        Compares each site's next configuration with the last one sent. A site restarts when its mode, port, state \
+        directory or settings change. In poll mode it also restarts when `trust` changes or, with pin trust, when \
+        its identity changes. Peers, pins, scrape targets and, with spiffe trust, renewed certificates are reloaded \
+        without a restart.")]
 pub struct DiffArguments {
-    /// Machines, or @TAG; absent: all
+    /// Machines or @TAG. Default: all
     #[arg(value_name = "NODE")]
     nodes: Vec<String>,
-    /// Exit with 6 if a push would change something at a site
+    /// Exit with 6 if a push would change any site
     #[arg(long)]
     exit_code: bool,
 }
@@ -57,25 +57,25 @@ pub(super) fn diff(context: &mut Context, arguments: &DiffArguments) -> crate::c
         false => None,
     };
     let world = state.world(mesh);
-    let mut held = Held {
+    let mut deployed = Deployed {
         store: store.as_mut().map(|store| store as &mut dyn Store),
         peers: BTreeMap::new(),
     };
     let mut sites = Vec::new();
     for node in nodes.iter().filter_map(|name| mesh.nodes.get(name)) {
-        let seen = look(context, &reading, &world, &mut held, node, &renewals)?;
-        sites.extend(seen);
+        let change = diff_site(context, &reading, &world, &mut deployed, node, &renewals)?;
+        sites.extend(change);
     }
     let view = SitesDiffView { sites };
     if context.ui.json {
         context.ui.json(&view, false)?;
     } else if view.sites.is_empty() {
         context.ui.chat(&Line::of(match has_sites {
-            true => "a push changes nothing at these sites",
-            false => "there are no sites: the declaration has no table `[signals]`, and no machine holds one of an earlier push",
+            true => "a push would not change these sites",
+            false => "no sites: the declaration has no `[signals]` table, and no earlier push deployed a site",
         }));
     } else {
-        context.ui.results(&lines(&view))?;
+        context.ui.results(&table(&context.ui, &view))?;
     }
     Ok(match arguments.exit_code && !view.sites.is_empty() {
         true => Exit::Behind,
@@ -83,7 +83,7 @@ pub(super) fn diff(context: &mut Context, arguments: &DiffArguments) -> crate::c
     })
 }
 
-/// Gives the sites what a push would mint now; says which identities are renewed by that.
+/// Mints into `state` the identities that a push would mint, and returns the reason for each.
 fn mint_in_memory(
     context: &Context,
     mesh: &Mesh,
@@ -104,20 +104,20 @@ fn mint_in_memory(
     Ok(wanted.into_iter().collect())
 }
 
-/// What sites were last sent. Lists of sites are the same for many, so each is compared once.
-struct Held<'a> {
+/// The configurations last sent to sites. Many sites share a peer list, so comparisons are cached by digest.
+struct Deployed<'a> {
     store: Option<&'a mut dyn Store>,
-    peers: BTreeMap<Digest, Option<Vec<Live>>>,
+    peers: BTreeMap<Digest, Option<Vec<LiveChange>>>,
 }
 
-impl Held<'_> {
-    /// What a site that was sent `manifest` runs as; `None`: that is not kept.
-    fn given(
+impl Deployed<'_> {
+    /// The site configuration and certificate in `manifest`. `None` if the configuration is not in the store.
+    fn deployment(
         &mut self,
         reading: &Reading,
         node: &NodeName,
         manifest: &Manifest,
-    ) -> Result<Option<Given>, CommandError> {
+    ) -> Result<Option<SiteDeployment>, CommandError> {
         let Some(store) = &mut self.store else {
             return Ok(None);
         };
@@ -125,18 +125,18 @@ impl Held<'_> {
         let identity = reading.state.identities.of(node);
         let identity = number.and_then(|number| identity?.get(number));
         let site = sent_site(*store, manifest)?;
-        Ok(site.map(|site| Given {
+        Ok(site.map(|site| SiteDeployment {
             site,
             certificate: identity.map(|identity| identity.pin()),
         }))
     }
 
-    /// What changes in the list of sites; `None`: the list that was sent is not kept.
+    /// Changes to the peer list. `None` if the previous list is not in the store.
     fn peers(
         &mut self,
         manifest: &Manifest,
         wanted: &Peers,
-    ) -> Result<Option<Vec<Live>>, CommandError> {
+    ) -> Result<Option<Vec<LiveChange>>, CommandError> {
         let (Some(file), Some(store)) =
             (composed::file(manifest, composed::PEERS), &mut self.store)
         else {
@@ -145,28 +145,28 @@ impl Held<'_> {
         if let Some(known) = self.peers.get(&file.sha256) {
             return Ok(known.clone());
         }
-        let held = sent_peers(*store, manifest)?;
-        let differ = held.map(|held| peers_differ(&held, wanted));
+        let deployed = sent_peers(*store, manifest)?;
+        let differ = deployed.map(|deployed| peers_differ(&deployed, wanted));
         self.peers.insert(file.sha256, differ.clone());
         Ok(differ)
     }
 }
 
-/// What a push does to a site; `None`: nothing.
-fn look(
+/// The effect of a push on one site. `None` if the site is unchanged.
+fn diff_site(
     context: &Context,
     reading: &Reading,
     world: &World<'_>,
-    held: &mut Held<'_>,
+    deployed: &mut Deployed<'_>,
     node: &Node,
     renewals: &BTreeMap<NodeName, Need>,
 ) -> Result<Option<SiteDiffView>, CommandError> {
     if !node.is_observed() {
-        return Ok(None); // nobody knows which daemon runs there, and how
+        return Ok(None); // The state of its daemon is unknown.
     }
     let failed = |error: crate::compose::ComposeError| {
         CommandError::new(Exit::Declaration, error)
-            .context(format!("the site of {} cannot be composed", node.name))
+            .context(format!("failed to compose the site of {}", node.name))
     };
     let wanted = composed::wanted(world, node).map_err(failed)?;
     let machine = world.machine(&node.name);
@@ -186,8 +186,8 @@ fn look(
         (None, Some(_)) => view.effect = SiteEffect::Comes,
         (Some(_), None) => view.effect = SiteEffect::Leaves,
         (Some(sent), Some(wanted)) => {
-            compare(reading, world, held, sent, wanted, &mut view)?;
-            renewed(world, wanted, renewals, &mut view);
+            compare(reading, world, deployed, sent, wanted, &mut view)?;
+            note_pending_renewal(world, wanted, renewals, &mut view);
             let is_same = view.why.is_empty() && view.live.is_empty();
             if view.effect == SiteEffect::Live && is_same {
                 return Ok(None);
@@ -200,34 +200,34 @@ fn look(
 fn compare(
     reading: &Reading,
     world: &World<'_>,
-    held: &mut Held<'_>,
+    deployed: &mut Deployed<'_>,
     sent: &Sent,
     wanted: &Wanted,
     view: &mut SiteDiffView,
 ) -> Result<(), CommandError> {
     let manifest = &sent.manifest;
-    let Some(given) = held.given(reading, &view.node, manifest)? else {
+    let Some(deployment) = deployed.deployment(reading, &view.node, manifest)? else {
         view.effect = SiteEffect::Unknown;
-        view.why = vec!["what it was last sent is not kept".to_owned()];
+        view.why = vec!["the last configuration sent is not in the store".to_owned()];
         return Ok(());
     };
-    let next = Given {
+    let next = SiteDeployment {
         site: wanted.config.clone(),
         certificate: wanted.certificate,
     };
-    let (why, mut live) = difference(&given, &next);
+    let (why, mut live) = difference(&deployment, &next);
     let digest = |name| composed::file(manifest, name).map(|file| file.sha256);
     if digest(composed::AUTHORITIES) != Some(wanted.authorities) {
-        live.push(Live::Authorities);
+        live.push(LiveChange::Authorities);
     }
     let next_trust = wanted.config.trust;
-    let phrase = |live: &Live| phrase(live, &view.node, next_trust);
-    view.live = live.iter().map(phrase).collect();
+    let describe = |live: &LiveChange| describe(live, &view.node, next_trust);
+    view.live = live.iter().map(describe).collect();
     if digest(composed::PEERS) != Some(wanted.peers) {
         let list = composed::peers(world).map_err(|e| CommandError::new(Exit::Declaration, e))?;
-        match held.peers(manifest, &list)? {
-            Some(changes) => view.live.extend(changes.iter().map(phrase)),
-            None => view.live.push("the list of its peers".to_owned()),
+        match deployed.peers(manifest, &list)? {
+            Some(changes) => view.live.extend(changes.iter().map(describe)),
+            None => view.live.push("peer list".to_owned()),
         }
     }
     if !why.is_empty() {
@@ -237,8 +237,8 @@ fn compare(
     Ok(())
 }
 
-/// A renewal that waits for peers ends in a restart as well, once these have acknowledged it.
-fn renewed(
+/// Records the restart that follows once peers acknowledge a pending renewal.
+fn note_pending_renewal(
     world: &World<'_>,
     wanted: &Wanted,
     renewals: &BTreeMap<NodeName, Need>,
@@ -255,43 +255,39 @@ fn renewed(
     let is_due = renewals.get(&view.node) == Some(&Need::Renewal);
     view.effect = SiteEffect::Restarts;
     view.why.push(match is_due {
-        true => "its identity is renewed, which is due".to_owned(),
-        false => "its identity is renewed".to_owned(),
+        true => "identity is due for renewal".to_owned(),
+        false => "identity renewal in progress".to_owned(),
     });
     view.first = blocking.into_iter().collect();
 }
 
-/// What a site takes up. Its own entry in the list of sites is told where nothing else of that kind changes: the file that it
-/// is sent is another one then, too.
-fn phrase(live: &Live, own: &NodeName, trust: PeerTrust) -> String {
-    let others = |what: &str, its_own: &str, names: &BTreeSet<NodeName>| {
+/// Describes a reloaded change. The site's own peer list entry is mentioned only if no other entry changed in the same
+/// way, to explain why its file differs.
+fn describe(live: &LiveChange, own: &NodeName, trust: PeerTrust) -> String {
+    let others = |what: &str, own_entry: &str, names: &BTreeSet<NodeName>| {
         let names: Vec<&NodeName> = names.iter().filter(|name| *name != own).collect();
         match names.is_empty() {
-            true => format!("{its_own}, in the list of sites"),
+            true => format!("{own_entry} in the peer list"),
             false => format!("{what} {}", some_of(names)),
         }
     };
     match live {
-        Live::Certificate => "its renewed certificate".to_owned(),
-        Live::Trust(trust) => format!("trust = \"{trust}\""),
-        Live::Scrapes => "what it scrapes".to_owned(),
-        Live::Watches => "how signals are made of metrics".to_owned(),
-        Live::Authorities => "the mesh's authorities".to_owned(),
-        // The list has none under this trust.
-        Live::Pins(_) if trust == PeerTrust::Spiffe => {
-            "that its peers have no pins any more".to_owned()
-        }
-        Live::PeersCome(names) => others("new peers", "itself", names),
-        Live::PeersLeave(names) => others("peers that leave", "that it leaves", names),
-        Live::Pins(names) => others("pins of", "its own pins", names),
-        Live::Hosts(names) => others("addresses of", "its own address", names),
+        LiveChange::Certificate => "renewed certificate".to_owned(),
+        LiveChange::Trust(trust) => format!("trust = \"{trust}\""),
+        LiveChange::Scrapes => "scrape targets".to_owned(),
+        LiveChange::Watches => "signal mappings".to_owned(),
+        LiveChange::Authorities => "CA certificates".to_owned(),
+        // With SPIFFE trust, the peer list has no pins.
+        LiveChange::Pins(_) if trust == PeerTrust::Spiffe => "removal of peer pins".to_owned(),
+        LiveChange::PeersCome(names) => others("new peers", "own entry", names),
+        LiveChange::PeersLeave(names) => others("removed peers", "removal of own entry", names),
+        LiveChange::Pins(names) => others("pins of", "own pins", names),
+        LiveChange::Hosts(names) => others("addresses of", "own address", names),
     }
 }
 
-fn lines(view: &SitesDiffView) -> Vec<Line> {
-    let widest = view.sites.iter().map(|site| site.node.as_str().len()).max();
-    let width = widest.unwrap_or(0).saturating_add(2);
-    let mut lines = Vec::new();
+fn table(ui: &Ui, view: &SitesDiffView) -> Vec<Line> {
+    let mut rows = Vec::new();
     for site in &view.sites {
         let (look, effect) = match site.effect {
             SiteEffect::Restarts => (Look::Warn, "restarts"),
@@ -300,29 +296,25 @@ fn lines(view: &SitesDiffView) -> Vec<Line> {
             SiteEffect::Leaves => (Look::Warn, "leaves"),
             SiteEffect::Unknown => (Look::Warn, "unknown"),
         };
-        let mut said = site.why.clone();
+        let mut details = site.why.clone();
         if !site.live.is_empty() {
-            said.push(format!("takes up live: {}", site.live.join(", ")));
+            details.push(format!("reloads: {}", site.live.join(", ")));
         }
         if site.uncertain {
-            said.push("nobody knows how the last send to it ended".to_owned());
+            details.push("the outcome of the last send is unknown".to_owned());
         }
         if let Some(hold) = &site.hold {
-            said.push(format!("on hold: {hold}, so a push leaves it as it is"));
+            details.push(format!("on hold: {hold}, so a push skips it"));
         }
-        let begin = |text: &str, effect: &str| {
-            Line::new()
-                .column(Look::Strong, text, width)
-                .column(look, effect, 10)
-        };
-        lines.push(begin(site.node.as_str(), effect).plain(said.join("; ")));
+        rows.push(vec![
+            Line::new().look(Look::Strong, &site.node),
+            Line::new().look(look, effect),
+            Line::of(details.join("; ")),
+        ]);
         if !site.first.is_empty() {
-            let text = format!(
-                "first these have to acknowledge it: {}",
-                some_of(&site.first)
-            );
-            lines.push(begin("", "").plain(text));
+            let text = format!("must first be acknowledged by {}", some_of(&site.first));
+            rows.push(vec![Line::new(), Line::new(), Line::of(text)]);
         }
     }
-    lines
+    ui.table(&["site", "effect", "details"], rows)
 }

@@ -1,4 +1,4 @@
-//! `grid signals`: the mesh's signals for Kubernetes, and as sites show them (DESIGN.md, section 7).
+//! `grid signals`: renders Kubernetes resources and inspects sites.
 
 mod diff;
 mod get;
@@ -28,29 +28,29 @@ pub struct Arguments {
 enum SignalsCommand {
     /// Print the mesh as Kubernetes resources: GridNetwork, and a GridSite for each machine
     Render(render::RenderArguments),
-    /// Print the definitions of these resources
+    /// Print the CustomResourceDefinitions of these resources
     Crd(render::CrdArguments),
-    /// Say which sites a push would restart, and why
+    /// Show which sites a push would restart, and why
     Diff(diff::DiffArguments),
-    /// Read a site over mutual TLS: its signals, and how old they are
+    /// Query a site's signals and their ages over mutual TLS
     Get(get::GetArguments),
 }
 
-/// Under which group, version and names of fields resources are written.
+/// Overrides for the API group, version and field names of resources.
 #[derive(Debug, Args)]
-struct Generation {
-    /// Their group; absent: as `[signals.resources]` says, else grid.praxis-proxy.io
+struct ApiOverrides {
+    /// The API group. Default: from `[signals.resources]`, or grid.praxis-proxy.io
     #[arg(long, value_name = "GROUP")]
     group: Option<ObjectName>,
-    /// Their version; absent: as `[signals.resources]` says, else v1alpha1
+    /// The API version. Default: from `[signals.resources]`, or v1alpha1
     #[arg(long, value_name = "VERSION")]
     version: Option<ApiVersion>,
-    /// Which names fields have; absent: as `[signals.resources]` says, else new
+    /// The field naming scheme. Default: from `[signals.resources]`, or new
     #[arg(long, value_name = "NAMES", value_enum)]
     field_names: Option<Names>,
 }
 
-/// Which names fields have.
+/// A field naming scheme.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Names {
     /// swimKeyRef, egress
@@ -59,11 +59,11 @@ enum Names {
     New,
 }
 
-impl Generation {
-    /// What the declaration says, with what was typed over it.
-    fn over(&self, declared: Resources) -> Resources {
-        let mut how = declared;
-        let generation = &mut how.generation;
+impl ApiOverrides {
+    /// Applies the command-line overrides to the declared settings.
+    fn apply(&self, declared: Resources) -> Resources {
+        let mut settings = declared;
+        let generation = &mut settings.generation;
         if let Some(group) = &self.group {
             generation.group = group.clone();
         }
@@ -76,7 +76,7 @@ impl Generation {
                 Names::New => FieldNames::New,
             };
         }
-        how
+        settings
     }
 }
 

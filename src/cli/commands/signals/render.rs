@@ -5,13 +5,13 @@ use std::time::Duration;
 use clap::Args;
 use serde_json::Value;
 
-use super::Generation;
+use super::ApiOverrides;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandError, Exit};
 use crate::cli::ui::Line;
 use crate::compose::resources::{ResourceError, all_have_identities, resources, secrets};
+use crate::kube::{definitions::definitions, secret::Notation, yaml};
 use crate::mesh::{Mesh, Node, Resources};
-use crate::signals::manifests::{definitions::definitions, secret::Notation, yaml};
 use crate::store::State;
 use crate::words::{ObjectName, Secret};
 
@@ -21,21 +21,21 @@ use crate::words::{ObjectName, Secret};
         grid signals render | kubectl apply -f -\n  \
         grid signals render --site atlas --secrets | kubectl --context atlas apply -f -\n  \
         grid signals render --json                      the same objects as one List\n\n\
-        Each cluster gets the GridNetwork and the GridSite of every machine. With --site the network says where that site is; with \
-        --secrets come the certificates of the mesh's authorities and the site's own certificate and key, never the key of an \
-        authority. Nothing is minted: a push does that. The journal keeps that secrets were printed.")]
+        Each cluster gets the GridNetwork and a GridSite for every machine. With --site, the GridNetwork includes \
+        that site's location. --secrets adds the mesh's CA certificates and the site's certificate and key, never a \
+        CA key, and is recorded in the journal. This command mints nothing; identities are minted by `grid push`.")]
 pub struct RenderArguments {
-    /// For the cluster of this machine's site
+    /// Render for the cluster of this machine's site
     #[arg(long, value_name = "NODE")]
     site: Option<String>,
-    /// The Secrets too, of the one site; never to a terminal
+    /// Include the site's Secrets; refused if standard output is a terminal
     #[arg(long, requires = "site")]
     secrets: bool,
-    /// The namespace of the Secrets; absent: as `[signals.resources]` says, else grid-system
+    /// The namespace of the Secrets. Default: from `[signals.resources]`, or grid-system
     #[arg(long, value_name = "NAMESPACE")]
     namespace: Option<ObjectName>,
     #[command(flatten)]
-    generation: Generation,
+    generation: ApiOverrides,
 }
 
 /// Arguments of `grid signals crd`.
@@ -43,27 +43,27 @@ pub struct RenderArguments {
 #[command(after_help = "Examples:\n  \
         grid signals crd | kubectl apply -f -\n  \
         grid signals crd --group grid.praxis.fast --version v1beta1\n\n\
-        The definitions describe what `grid signals render` prints, and the status that ingest feedback needs. They work without a \
-        mesh; where there is one, its `[signals.resources]` counts.")]
+        The definitions cover the output of `grid signals render` and the status fields for ingest feedback. No mesh \
+        is required; inside a mesh, its `[signals.resources]` settings apply.")]
 pub struct CrdArguments {
     #[command(flatten)]
-    generation: Generation,
+    generation: ApiOverrides,
 }
 
 impl From<ResourceError> for CommandError {
     fn from(error: ResourceError) -> Self {
         let hint = match &error {
             ResourceError::NoIdentity(_) => {
-                "the next push mints one for every site of the mesh, whichever machine it names: `grid push --behind`"
+                "run `grid push --behind`: any push mints identities for all sites"
             }
-            ResourceError::Pins { .. } => "`grid push --behind` settles it",
+            ResourceError::Pins { .. } => "run `grid push --behind` to update the pins",
             ResourceError::Key { .. } => return Self::failed(error.to_string()),
         };
         Self::failed(error.to_string()).hint(hint)
     }
 }
 
-/// What the declaration says of resources, or what holds where it says nothing.
+/// The declared `[signals.resources]`, or the defaults.
 fn declared(mesh: &Mesh) -> Resources {
     let signals = mesh.signals.as_ref();
     signals
@@ -81,36 +81,36 @@ pub(super) fn render(context: &mut Context, arguments: &RenderArguments) -> crat
     if context.ui.result_is_on_a_terminal() {
         return Err(
             CommandError::usage("secrets are not written to a terminal").hint(
-                "pipe them to `kubectl apply -f -`, or write them to a file that only you read",
+                "pipe them to `kubectl apply -f -`, or redirect them to a file that only you can read",
             ),
         );
     }
     let mut writing = context.writing("signals render --secrets", Duration::ZERO)?;
-    let (folder, mesh) = (writing.folder.clone(), writing.loaded.mesh.clone());
-    let at = site(context, &folder, &mesh, arguments)?;
-    // Written down before anything is shown.
+    let (directory, mesh) = (writing.folder.clone(), writing.loaded.mesh.clone());
+    let at = site(context, &directory, &mesh, arguments)?;
+    // Record the access in the journal before revealing any secret.
     context.commit(&mut writing, Vec::new(), [])?;
     let state = writing.state.clone();
-    drop(writing); // a reader that is slow holds up nobody
+    drop(writing); // Release the lock, so that a slow reader does not block other commands.
     print(context, &mesh, &state, at, arguments)
 }
 
-/// The machine whose cluster is meant, if one is.
+/// The machine selected by `--site`, if any.
 fn site<'a>(
     context: &Context,
-    folder: &camino::Utf8Path,
+    directory: &camino::Utf8Path,
     mesh: &'a Mesh,
     arguments: &RenderArguments,
 ) -> Result<Option<&'a Node>, CommandError> {
     let Some(named) = &arguments.site else {
         return Ok(None);
     };
-    let chosen = context.choose(folder, mesh, std::slice::from_ref(named))?;
+    let chosen = context.choose(directory, mesh, std::slice::from_ref(named))?;
     let mut chosen = chosen.iter();
     match (chosen.next(), chosen.next()) {
         (Some(one), None) => Ok(mesh.nodes.get(one)),
         _ => Err(CommandError::usage(format!(
-            "--site {named} is several machines: a cluster is the site of one"
+            "--site {named} matches several machines: specify one"
         ))),
     }
 }
@@ -122,13 +122,13 @@ fn print(
     at: Option<&Node>,
     arguments: &RenderArguments,
 ) -> crate::cli::Result {
-    let mut how = arguments.generation.over(declared(mesh));
+    let mut settings = arguments.generation.apply(declared(mesh));
     if let Some(namespace) = &arguments.namespace {
-        how.namespace = namespace.clone();
+        settings.namespace = namespace.clone();
     }
     let world = state.world(mesh);
     all_have_identities(&world)?;
-    let objects = resources(&world, &how, at)?;
+    let objects = resources(&world, &settings, at)?;
     let notation = match context.ui.json {
         true => Notation::Json,
         false => Notation::Yaml,
@@ -137,19 +137,20 @@ fn print(
         Some(node) => {
             if node.has_own_identity() {
                 let text = format!(
-                    "{} has an identity of its own (`pins`): its key is not grid's, and its Secret is yours to make",
+                    "{} has an externally managed identity (`pins`): create its Secret yourself, because grid does \
+                     not have the key",
                     node.name
                 );
                 context.ui.note(&Line::of(text));
             }
-            secrets(&world, &how, node, notation)?
+            secrets(&world, &settings, node, notation)?
         }
         None => Vec::new(),
     };
     write(context, &secrets, &objects)
 }
 
-/// Writes what kubectl takes: YAML documents, or with `--json` one `List` of all of them.
+/// Writes input for kubectl: YAML documents or, with `--json`, a single `List`.
 fn write(context: &mut Context, secrets: &[Secret], objects: &[Value]) -> crate::cli::Result {
     if !context.ui.json {
         for secret in secrets {
@@ -177,6 +178,6 @@ pub(super) fn crd(context: &mut Context, arguments: &CrdArguments) -> crate::cli
         Err(_) if !context.names_a_mesh() => Resources::default(),
         Err(error) => return Err(error),
     };
-    let how = arguments.generation.over(declared);
-    write(context, &[], &definitions(&how.generation))
+    let settings = arguments.generation.apply(declared);
+    write(context, &[], &definitions(&settings.generation))
 }

@@ -1,4 +1,4 @@
-//! What a site was last sent, as far as the store keeps it: contents are kept by hash.
+//! Reads the files last sent to a site from the store.
 
 use crate::cli::exit::CommandError;
 use crate::compose::manifest::Manifest;
@@ -6,8 +6,7 @@ use crate::compose::site;
 use crate::signals::site::{Peers, Site};
 use crate::store::Store;
 
-/// The configuration of the site's daemon that a machine was last sent; `None`: it was sent none, or one that is not kept
-/// or that this grid does not read.
+/// The site configuration in `manifest`. `None` if there is none, it is not stored, or this version cannot parse it.
 pub(super) fn sent_site(
     store: &mut dyn Store,
     manifest: &Manifest,
@@ -19,7 +18,7 @@ pub(super) fn sent_site(
     Ok(content.and_then(|bytes| Site::read(&bytes).ok()))
 }
 
-/// The list of sites that a machine was last sent; `None`: as above.
+/// The peer list in `manifest`. `None` in the same cases as for [`sent_site`].
 pub(super) fn sent_peers(
     store: &mut dyn Store,
     manifest: &Manifest,

@@ -1,4 +1,4 @@
-//! Which files of a release are not written where anybody may read them: those that hold a secret, or are for few.
+//! Finds release files to redact: those that contain a secret or have a restricted mode.
 
 use std::io::{self, Read};
 
@@ -10,47 +10,52 @@ use crate::compose::sources::Sources;
 use crate::mesh::Mesh;
 use crate::store::State;
 
-/// So much of a file is looked at at once, in bytes: a source may be of any size.
-const PIECE: u64 = 1024 * 1024;
+/// Bytes scanned at a time, since source files can be arbitrarily large.
+const CHUNK_BYTES: u64 = 1024 * 1024;
 
-/// Every secret that a file could hold. A mode tells where there is one, unless the declaration sets another mode.
+/// All known secrets. File modes alone do not identify secret files, because the declaration can override them.
 pub(super) struct Secrets(Vec<Zeroizing<Vec<u8>>>);
 
 impl Secrets {
-    /// Those that were minted, and the operator's own.
+    /// Collects minted and operator-supplied secrets.
     pub(super) fn of(mesh: &Mesh, state: &State, sources: &dyn Sources) -> Self {
         let minted = state.provisions.iter().flat_map(|(_, provision)| {
             let generations = provision.generations();
             generations.map(|credential| credential.secret.expose().as_bytes().to_vec())
         });
-        let own = mesh
+        let supplied = mesh
             .secrets
             .keys()
             .filter_map(|name| sources.secret(name).ok())
             .map(|secret| secret.expose().trim_end().as_bytes().to_vec());
-        let secrets = minted.chain(own).filter(|secret| !secret.is_empty());
+        let secrets = minted.chain(supplied).filter(|secret| !secret.is_empty());
         Self(secrets.map(Zeroizing::new).collect())
     }
 
-    /// Whether a file with this content is not to be shown.
+    /// Whether the file must be redacted.
     ///
     /// # Errors
     /// When the content cannot be read.
-    pub(super) fn are_in(&self, file: &FileEntry, mut content: impl Read) -> io::Result<bool> {
+    pub(super) fn must_redact(&self, file: &FileEntry, mut content: impl Read) -> io::Result<bool> {
         if file.mode & 0o007 == 0 && !file.path.as_str().starts_with("commands/") {
             return Ok(true);
         }
-        // A secret may begin in one piece and end in the next.
+        // A secret may span two chunks.
         let longest = self.0.iter().map(|secret| secret.len()).max();
         let overlap = longest.unwrap_or_default().saturating_sub(1);
-        let mut seen = Zeroizing::new(Vec::new());
-        while content.by_ref().take(PIECE).read_to_end(&mut seen)? > 0 {
-            let is_in = |secret: &Zeroizing<Vec<u8>>| memmem::find(&seen, secret).is_some();
+        let mut window = Zeroizing::new(Vec::new());
+        while content
+            .by_ref()
+            .take(CHUNK_BYTES)
+            .read_to_end(&mut window)?
+            > 0
+        {
+            let is_in = |secret: &Zeroizing<Vec<u8>>| memmem::find(&window, secret).is_some();
             if self.0.iter().any(is_in) {
                 return Ok(true);
             }
-            let looked_at = seen.len().saturating_sub(overlap);
-            seen.drain(..looked_at);
+            let scanned = window.len().saturating_sub(overlap);
+            window.drain(..scanned);
         }
         Ok(false)
     }
@@ -67,13 +72,13 @@ mod tests {
             "path": "services/app/large", "mode": 0o644, "size": 0, "sha256": "0".repeat(64),
         }))
         .unwrap();
-        let piece = usize::try_from(PIECE).unwrap();
-        for before in [0, piece - 7, piece - 3, piece, 2 * piece - 1] {
+        let chunk = usize::try_from(CHUNK_BYTES).unwrap();
+        for before in [0, chunk - 7, chunk - 3, chunk, 2 * chunk - 1] {
             let mut content = vec![b'.'; before];
             content.extend(b"hunter2 and more");
-            assert!(secrets.are_in(&file, content.as_slice()).unwrap());
+            assert!(secrets.must_redact(&file, content.as_slice()).unwrap());
             content[before] = b'H';
-            assert!(!secrets.are_in(&file, content.as_slice()).unwrap());
+            assert!(!secrets.must_redact(&file, content.as_slice()).unwrap());
         }
     }
 }

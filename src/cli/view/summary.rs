@@ -39,7 +39,8 @@ pub struct HeldView {
 
 /// The summary of a finished push.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
-pub struct Ended {
+#[schemars(rename = "Ended")]
+pub struct PushSummary {
     /// The push number.
     pub push: u64,
     /// Whether this was a dry run. If so, nothing was minted or sent, and the summary assumes that every send succeeds.
@@ -86,7 +87,7 @@ pub struct Ended {
     pub current: usize,
 }
 
-impl Ended {
+impl PushSummary {
     /// Summarizes the report of a push or dry run.
     #[must_use]
     pub fn of(report: Report, dry_run: bool) -> Self {
