@@ -15,7 +15,7 @@ use std::time::Instant;
 use grid::signals::contract::Accepted;
 use grid::signals::exposition::{Limits, Reader};
 use grid::signals::{EpochMs, reading};
-use grid::words::NodeName;
+use grid::types::NodeName;
 
 const BODIES: u32 = 64;
 

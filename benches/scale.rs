@@ -21,8 +21,8 @@ use bed::{Operator, Used, conditions, middle};
 use camino::Utf8PathBuf;
 use grid::cli::sources::FsSources;
 use grid::delivery::Gate;
-use grid::push::{Named, Orders, Ports, Pretend, Verdict, push};
-use grid::store::{Holder, Identity, MeshLock, Place, SledStore, SystemChance};
+use grid::push::{DryRunDispatch, Named, Ports, PushOptions, Verdict, push};
+use grid::store::{Holder, Identity, MeshLock, SledStore, StoreDir, SystemRandom};
 use jiff::Timestamp;
 
 /// Accounts per machine.
@@ -78,9 +78,9 @@ fn of_machines(count: usize) -> Operator {
     let identity = Identity::find(None, None, Some(operator.home.as_os_str())).unwrap();
     let now = Timestamp::now();
     let holder = Holder::here("bench", "push 1", now);
-    let lock = MeshLock::take(&Place::beside(&operator.mesh), holder, Duration::ZERO).unwrap();
+    let lock = MeshLock::take(&StoreDir::beside(&operator.mesh), holder, Duration::ZERO).unwrap();
     let mut store = SledStore::open_or_create(lock, identity, &[], now).unwrap();
-    let orders = Orders {
+    let orders = PushOptions {
         named: Named::Behind,
         max_rounds: None,
         max_failures: None,
@@ -90,13 +90,13 @@ fn of_machines(count: usize) -> Operator {
     };
     let ports = Ports {
         store: &mut store,
-        couriers: &mut Pretend,
+        couriers: &mut DryRunDispatch,
         sources: Arc::new(FsSources::new(
             folder,
             mesh.secrets.clone(),
             Box::new(|| Err(grid::store::IdentityError::NoHome)),
         )),
-        chance: &mut SystemChance,
+        chance: &mut SystemRandom,
         gate: Gate::default(),
         hear: &mut |_| {},
     };

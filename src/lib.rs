@@ -1,8 +1,6 @@
-//! `grid` delivers a mesh of machines: one push leaves it consistent.
+//! `grid` deploys services to a mesh of machines and manages the accounts that they need on each other.
 //!
-//! The rooms, from the top down; a room imports only what stands below it (DESIGN.md, section 8):
-//! [`cli`], [`site`], [`push`], [`delivery`], [`store`], [`evidence`], [`compose`], [`signals`], [`provision`], [`mesh`],
-//! [`kinds`], [`words`].
+//! The modules are layers, and each imports only lower ones. docs/architecture.md lists them in order.
 #![forbid(unsafe_code)]
 
 pub mod cli;
@@ -20,4 +18,8 @@ pub mod site;
 pub mod state;
 pub mod store;
 mod template;
-pub mod words;
+pub mod types;
+
+// Paths released in 0.1.0.
+#[doc(hidden)]
+pub use types as words;

@@ -1,12 +1,12 @@
 //! Checks the parsing of metrics from providers and peers.
 
 use grid::signals::EpochMs;
-use grid::signals::contract::{Accepted, OLDEST_MS, scrape};
+use grid::signals::contract::{Accepted, MAX_AGE_MS, scrape};
 use grid::signals::exposition::{Item, Limits, Reader};
 use grid::signals::query::Query;
 use grid::signals::reading;
 use grid::signals::response::respond;
-use grid::words::{NodeName, ProviderName};
+use grid::types::{NodeName, ProviderName};
 
 const NOW: EpochMs = EpochMs::new(784_111_777_000);
 
@@ -64,7 +64,7 @@ fn serve(body: &[u8]) {
     let scrape = scrape(&site, &provider, body, NOW, Limits::CONTRACT).unwrap();
     for row in &scrape.rows {
         assert!(row.value.is_finite());
-        assert!((0..=OLDEST_MS).contains(&NOW.since(row.stamp)));
+        assert!((0..=MAX_AGE_MS).contains(&NOW.since(row.stamp)));
         assert!(row.site == site && row.provider == provider);
     }
     let response = respond(&scrape.rows, &Query::default(), NOW, Limits::CONTRACT);
@@ -95,7 +95,7 @@ fn take(body: &[u8]) {
     for row in &pulled.rows {
         let scale = accepted.scale(row.name.as_str()).unwrap();
         assert!(scale.holds(row.value));
-        assert!((0..=OLDEST_MS).contains(&NOW.since(row.stamp)));
+        assert!((0..=MAX_AGE_MS).contains(&NOW.since(row.stamp)));
         assert!(row.site == site);
     }
     let response = respond(&pulled.rows, &Query::default(), NOW, Limits::CONTRACT);

@@ -13,8 +13,8 @@ use camino::{Utf8Path, Utf8PathBuf};
 use jiff::Timestamp;
 
 use super::exit::CommandError;
-use super::ui::{Line, Look, Ui};
-use super::{GlobalArgs, exported, folder, interrupt, who};
+use super::ui::{Line, TextStyle, Ui};
+use super::{GlobalArgs, interrupt, mesh_dir, who};
 use crate::delivery::Gate;
 use crate::mesh::{self, Loaded, Mesh, Recipient};
 use crate::ops::sources::FsSources;
@@ -61,7 +61,7 @@ impl Context {
         ui.quiet = global.quiet;
         let given =
             std::env::var_os("GRID_IDENTITY").map(|text| text.to_string_lossy().into_owned());
-        let identity = IdentityLoader::new(given, ui.asks_passphrases(&Gate::default()));
+        let identity = IdentityLoader::new(given, ui.passphrase_prompt(&Gate::default()));
         Self {
             ui,
             yes: global.yes,
@@ -72,7 +72,7 @@ impl Context {
             mesh_dir: global
                 .mesh
                 .clone()
-                .filter(|named| !named.as_str().is_empty() || !exported::is_mesh_from_env(named)),
+                .filter(|named| !named.as_str().is_empty() || !mesh_dir::is_mesh_from_env(named)),
             store_dir: store_from_env(),
             identity,
             interrupted: None,
@@ -95,20 +95,20 @@ impl Context {
         let flag = match &self.interrupted {
             Some(flag) => Arc::clone(flag),
             None => {
-                let line = Line::new().look(Look::Warn, "interrupted: ").plain(
+                let line = Line::new().look(TextStyle::Warn, "interrupted: ").plain(
                     "finishing the sends in progress and starting no new ones; interrupt again to quit now, which \
                      leaves those machines uncertain until the next push",
                 );
-                let (print, under_way) = (self.ui.last_teller(), self.under_way.clone());
+                let (print, under_way) = (self.ui.final_printer(), self.under_way.clone());
                 let on_quit = move || {
                     under_way.clear_lock_record();
                     let line = Line::new()
-                        .look(Look::Bad, "quit: ")
+                        .look(TextStyle::Bad, "quit: ")
                         .plain(under_way.exit_message());
                     print(&line);
                 };
                 let flag =
-                    interrupt::note(self.ui.announcement(line), on_quit).map_err(|error| {
+                    interrupt::install(self.ui.announcement(line), on_quit).map_err(|error| {
                         CommandError::failed(format!(
                             "failed to install the signal handler: {error}"
                         ))
@@ -131,13 +131,13 @@ impl Context {
     /// # Errors
     /// Fails if no declaration is found.
     pub fn folder(&self) -> Result<Utf8PathBuf, CommandError> {
-        folder::find(self.mesh_dir.as_deref())
+        mesh_dir::find(self.mesh_dir.as_deref())
     }
 
     /// Warns if `$GRID_MESH` overrides the current directory's mesh, as it may after `grid try`.
-    pub(super) fn tell_of_another_mesh(&mut self) {
+    pub(super) fn warn_of_mesh_override(&mut self) {
         let named = self.mesh_dir.as_deref();
-        if let Some(text) = named.and_then(exported::override_warning) {
+        if let Some(text) = named.and_then(mesh_dir::override_warning) {
             self.ui.chat(&Line::note(text));
         }
     }
@@ -207,34 +207,17 @@ impl Context {
         sealed_for: &[Recipient],
     ) -> Arc<FsSources> {
         let identity = self.identity.clone();
-        let print = self.ui.teller();
+        let print = self.ui.stderr_printer();
         let mut sources = FsSources::new(
             folder.to_owned(),
             mesh.secrets.clone(),
             Box::new(move || identity.find()),
         );
-        sources.identity_hint = super::exit::for_an_identity;
+        sources.identity_hint = super::hints::store::identity_error;
         let keys = sealed_for.iter().map(|one| one.key.trim().to_owned());
         let sources = sources.sealed_for(keys.collect());
         Arc::new(sources.heard_by(Arc::new(move |secret, line| {
             print(&Line::of(format!("secret {secret} | {line}")));
         })))
     }
-}
-
-pub(super) use self::{
-    InProgress as UnderWay, store_from_env as named_store, superseded_hint as newer_one,
-}; // TEMPORARY
-pub(super) use crate::ops::store::{MAX_JOURNAL_ENTRIES as JOURNAL_READ, record_checkout}; // TEMPORARY
-
-// TEMPORARY: converts the error type.
-pub(super) fn superseded_by(
-    folder: &Utf8Path,
-    loaded: &Loaded,
-    git: Option<&crate::ops::git::GitCheckout>,
-    store: &mut crate::store::SledStore,
-) -> Result<Option<crate::push::Superseded>, CommandError> {
-    Ok(crate::ops::store::superseded_by(
-        folder, loaded, git, store,
-    )?)
 }

@@ -2,8 +2,6 @@
 
 use std::time::Duration;
 
-pub(super) use self::wait_syntax_hint as after_an_equals_sign; // TEMPORARY
-
 const MAX_DURATION: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// Parses `90s`, `10m`, `2h` or a number of seconds.

@@ -3,7 +3,6 @@
 use std::fmt;
 
 use super::hints;
-pub(super) use super::hints::store::identity_error as for_an_identity; // TEMPORARY
 use crate::mesh::{Diagnostics, EditError, SelectError};
 use crate::push::{PushError, Verdict};
 use crate::store::{IdentityError, LockError, StoreError};

@@ -14,8 +14,6 @@ use std::time::Duration;
 use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
 
-pub(super) use self::install as note; // TEMPORARY
-
 /// Time allowed for printing the final message.
 const QUIT_MESSAGE_TIMEOUT: Duration = Duration::from_millis(500);
 

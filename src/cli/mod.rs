@@ -1,18 +1,14 @@
 //! The command line: parses arguments, runs a command, prints its output and returns an exit code.
 
-mod begins;
-mod child;
 pub mod commands;
 mod complete;
 pub mod context;
 mod duration;
 pub mod exit;
-mod exported;
-mod folder;
 pub mod git;
 mod hints;
 mod interrupt;
-mod notes;
+mod mesh_dir;
 mod output;
 mod passphrase;
 pub mod sources;
@@ -26,13 +22,13 @@ use std::ffi::OsString;
 use camino::Utf8PathBuf;
 use clap::{Args, CommandFactory as _, FromArgMatches as _, Parser};
 
+use crate::ops::text::quoted;
 pub use commands::Command;
 use context::Context;
 use exit::{CommandError, Exit};
 use hints::usage;
 use output::redact;
 pub use output::ui;
-use output::{narrator, phrases, summary}; // TEMPORARY
 use ui::{Color, Ui};
 
 /// The parsed command line.
@@ -138,15 +134,6 @@ fn command_line(arguments: &[OsString]) -> String {
         .map(|word| quoted(&redact::keys(&word.to_string_lossy())))
         .collect();
     words.join(" ")
-}
-
-/// Quotes a shell argument if necessary.
-fn quoted(word: &str) -> String {
-    let is_plain = |c: char| c.is_alphanumeric() || "-_./,:=@%+".contains(c);
-    if !word.is_empty() && word.chars().all(is_plain) {
-        return word.to_owned();
-    }
-    format!("'{}'", word.replace('\'', "'\\''"))
 }
 
 /// The result of a command.

@@ -15,9 +15,10 @@ use rustix::termios::{
 };
 use zeroize::Zeroizing;
 
-use super::ui::{Bars, clean, meanwhile};
+use super::ui::clean;
+use crate::cli::output::progress::{SharedBars, with_bars_suspended};
 use crate::delivery::{AskPassphrase, Gate};
-use crate::words::Secret;
+use crate::types::Secret;
 
 /// The time to wait for the signal handler to run.
 const SIGNAL_TIMEOUT_MS: usize = 1000;
@@ -25,13 +26,13 @@ const MAX_PASSPHRASE_BYTES: usize = 1024;
 
 /// The controlling terminal.
 pub(super) struct Terminal {
-    bars: Arc<Bars>,
+    bars: Arc<SharedBars>,
     gate: Gate,
 }
 
 impl Terminal {
     /// Prompts hide `bars`, and are skipped once `gate` is closed.
-    pub(super) fn new(bars: Arc<Bars>, gate: Gate) -> Self {
+    pub(super) fn new(bars: Arc<SharedBars>, gate: Gate) -> Self {
         Self { bars, gate }
     }
 }
@@ -52,7 +53,7 @@ impl AskPassphrase for Terminal {
             "{again}Passphrase of {}: ",
             clean(&file.display().to_string())
         );
-        let read = meanwhile(&self.bars, || read(&prompt, until));
+        let read = with_bars_suspended(&self.bars, || read(&prompt, until));
         match read {
             Ok(Input::Line(secret)) => Some(secret),
             Ok(Input::Cancelled) | Err(_) => None,

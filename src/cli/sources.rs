@@ -1,6 +1,5 @@
 //! Templates, files and secrets on the controller.
 
-pub(super) use crate::ops::sources::EncryptionProblem as Seal; // TEMPORARY
 pub use crate::ops::sources::{FindIdentity, FsSources, StderrHandler};
 
 // Paths released in 0.1.0.

@@ -19,7 +19,7 @@ pub(super) struct StopAfter {
 
 impl StopAfter {
     /// Pauses if this is the event selected by `GRID_STOP_AFTER`.
-    pub(super) fn hear(&self, event: &Event) {
+    pub(super) fn on_event(&self, event: &Event) {
         let Some(name) = name(event) else { return };
         self.count.set(self.count.get().saturating_add(1));
         let wanted = std::env::var("GRID_STOP_AFTER").ok();

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use zeroize::Zeroizing;
 
 use crate::kinds::Binding;
-use crate::words::ServiceName;
+use crate::types::ServiceName;
 
 /// A variable that cannot be written.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -6,7 +6,7 @@ use std::fmt;
 use super::environment;
 use super::sources::SourceError;
 use crate::kinds;
-use crate::words::{NodeName, PathError, ServiceName};
+use crate::types::{NodeName, PathError, ServiceName};
 
 /// Why a machine cannot be composed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

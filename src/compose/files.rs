@@ -10,7 +10,7 @@ use crate::kinds;
 use crate::mesh::Owner;
 use crate::state::bundle::Content;
 use crate::state::manifest::FileEntry;
-use crate::words::{Digest, ReleasePath, ServiceName};
+use crate::types::{Digest, ReleasePath, ServiceName};
 
 /// The files of one service collected so far.
 pub(super) struct Files<'a> {
@@ -47,7 +47,7 @@ impl Files<'_> {
         mode: u16,
         owner: Option<&Owner>,
         bytes: &[u8],
-        install: Option<crate::words::AbsolutePath>,
+        install: Option<crate::types::AbsolutePath>,
     ) -> Result<(), ComposeError> {
         let size = u64::try_from(bytes.len()).unwrap_or(u64::MAX);
         let content = || Content::Bytes(Arc::new(Zeroizing::new(bytes.to_vec())));
@@ -69,7 +69,7 @@ impl Files<'_> {
         owner: Option<&Owner>,
         (sha256, size): (Digest, u64),
         content: impl FnOnce() -> Content,
-        install: Option<crate::words::AbsolutePath>,
+        install: Option<crate::types::AbsolutePath>,
     ) -> Result<(), ComposeError> {
         let path = ReleasePath::of(path).map_err(|(source, path)| ComposeError::Path {
             service: self.service.clone(),

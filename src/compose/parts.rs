@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::state::manifest::{FileEntry, ServiceManifest, Step};
-use crate::words::{ReleasePath, ServiceName};
+use crate::types::{ReleasePath, ServiceName};
 
 /// Files by path.
 pub type FilesByPath<'a> = BTreeMap<&'a ReleasePath, &'a FileEntry>;

@@ -34,7 +34,7 @@ use crate::state::manifest::{
     default_mode,
 };
 use crate::state::{FileList, Release};
-use crate::words::{AbsolutePath, Command, Digest, NodeName, ServiceName};
+use crate::types::{AbsolutePath, Command, Digest, NodeName, ServiceName};
 
 /// The size of the largest file whose content the store keeps.
 pub const MAX_STORED_BYTES: u64 = 64 * 1024;

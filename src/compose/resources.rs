@@ -16,7 +16,7 @@ use crate::kube::secret::{DataKey, Notation, SecretData, SecretInput, SecretKind
 use crate::kube::site::{Pins, SiteInput, site};
 use crate::mesh::{Node, Resources};
 use crate::provision::certificate::{self, CertificateError};
-use crate::words::{MAX_PINS, MeshName, NodeName, ObjectName, PeerTrust, Secret};
+use crate::types::{MAX_PINS, MeshName, NodeName, ObjectName, PeerTrust, Secret};
 
 /// The Secret data key of the CA certificate.
 const CA: &str = "ca.crt";

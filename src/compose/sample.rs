@@ -17,7 +17,7 @@ use crate::state::manifest::{
 };
 use crate::state::sent::{Attempt, Fleet, Machine, Sent};
 use crate::state::{FileList, Release};
-use crate::words::{
+use crate::types::{
     AbsolutePath, Digest, Era, Generation, MeshName, NodeName, RandomSource, ReleasePath,
     ServiceName, StoreId, Token,
 };
@@ -137,7 +137,7 @@ impl Sample {
             provider: provider(),
             host: None,
             port: 5672,
-            runs: crate::kinds::Runs::default(),
+            runs: crate::kinds::ExecOptions::default(),
         };
         let declared = Service {
             name: name(service),

@@ -14,10 +14,10 @@ use super::{ComposeError, World};
 use crate::kube::{secret::Notation, yaml};
 use crate::mesh::{Move, Node, SITE_SERVICE as SERVICE, Service, Signals};
 use crate::provision::{Identity, certificate};
-use crate::signals::site::{Map, Peer, Peers, Pins, Scrape, Site, Watched};
+use crate::signals::site::{Map, Peer, Peers, Pins, Scrape, Site, WatchConfig};
 use crate::state::bundle::Content;
 use crate::state::manifest::{FileEntry, Manifest, SiteManifest, default_mode};
-use crate::words::{Digest, MachinePath, PeerHost, ProviderName, ServiceName};
+use crate::types::{Digest, MachinePath, PeerHost, ProviderName, ServiceName};
 
 /// The name of the daemon's configuration file.
 pub const CONFIG: &str = "site.toml";
@@ -53,7 +53,7 @@ impl SharedFile {
 pub struct Shared {
     peers: SharedFile,
     authorities: SharedFile,
-    watches: Vec<Watched>,
+    watches: Vec<WatchConfig>,
     /// The highest serial that these files trust.
     knows: u64,
 }
@@ -64,7 +64,7 @@ impl Shared {
         let authorities = authorities(world);
         let mut knows = authorities.iter().map(|one| one.serial).max().unwrap_or(0);
         let trust = world.mesh.signals.as_ref().map(|signals| signals.trust());
-        let by_pin = trust.unwrap_or_default() == crate::words::PeerTrust::Pin;
+        let by_pin = trust.unwrap_or_default() == crate::types::PeerTrust::Pin;
         let mut peers = Vec::new();
         for node in world.mesh.nodes.values() {
             let failed = |why: String| ComposeError::Site {
@@ -268,12 +268,12 @@ fn config(world: &World<'_>, node: &Node, signals: &Signals) -> Result<Site, Com
 }
 
 /// The signal settings of every provider in the mesh.
-fn watches(world: &World<'_>) -> Vec<Watched> {
+fn watches(world: &World<'_>) -> Vec<WatchConfig> {
     let services = world.mesh.services.values();
     let watched = services.filter_map(|service| {
         let signals = service.signals.as_ref()?;
         let maps = signals.maps.iter().cloned();
-        Some(Watched {
+        Some(WatchConfig {
             provider: ProviderName::from(&service.name),
             score: signals.score,
             maps: maps
@@ -287,7 +287,7 @@ fn watches(world: &World<'_>) -> Vec<Watched> {
 /// The built-in `site` service. An unobserved site has no commands.
 pub(super) fn service(signals: &Signals, node: &Node, name: &ServiceName) -> Service {
     let here =
-        |command: &Option<crate::words::Command>| command.clone().filter(|_| node.is_observed());
+        |command: &Option<crate::types::Command>| command.clone().filter(|_| node.is_observed());
     Service {
         name: name.clone(),
         nodes: Default::default(),

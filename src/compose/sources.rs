@@ -6,7 +6,7 @@ use camino::{Utf8Path, Utf8PathBuf};
 use zeroize::Zeroizing;
 
 use crate::kinds::{KindError, TemplateError};
-use crate::words::{Digest, Secret, SecretName};
+use crate::types::{Digest, Secret, SecretName};
 
 /// A source that cannot be read.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -18,7 +18,7 @@ use crate::template::engine::engine;
 use crate::template::error::TemplateError;
 use crate::template::missing::{UndefinedName, innermost, missing};
 use crate::template::{blocks, depth, formatter, limits, redact};
-use crate::words::{SecretName, ServiceName};
+use crate::types::{SecretName, ServiceName};
 
 /// A template syntax error.
 #[derive(Debug, Clone, PartialEq, Eq)]

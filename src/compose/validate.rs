@@ -13,7 +13,7 @@ use crate::kinds::{
     self, Account, Endpoint, GrantList, KindError, Missing, Owner, Provider, TemplateError, Wants,
 };
 use crate::mesh::{FileContent, Mesh, Node, Service};
-use crate::words::{Era, Generation, Salt, Secret, SecretName, ServiceName};
+use crate::types::{Era, Generation, Salt, Secret, SecretName, ServiceName};
 
 /// The number of machines sampled per service. Machines differ only in name, address and tags.
 const MAX_MACHINES: usize = 64;
@@ -147,13 +147,7 @@ fn validate_list(
             _ => None,
         });
     let mut wrong: Vec<TemplateError> = wrong.flat_map(TemplateError::apart).collect();
-    let mut unreached = match provider {
-        Provider::Custom(custom) => {
-            let source = sources.template(custom.template.as_str().into());
-            source.map_or_else(|_| Vec::new(), |source| custom.unknown_in_list(&source))
-        }
-        _ => Vec::new(),
-    };
+    let mut unreached = kind.lint_templates(&template);
     if wrong.is_empty() {
         return Ok(ListWarnings {
             unreached,
@@ -264,9 +258,7 @@ fn bindings(mesh: &Mesh, secret: &Secret, consumer: &Service) -> ConsumerBinding
     for provider in consumer.consumes.keys() {
         let declared = mesh.services.get(provider);
         let provides = declared.and_then(|service| service.provides.as_ref());
-        if let Some(Provider::Custom(custom)) = provides.map(|provides| &provides.provider)
-            && !custom.unknown_names().is_empty()
-        {
+        if provides.is_some_and(|provides| !provides.provider.kind().validate().is_empty()) {
             is_complete = false;
             continue;
         }

@@ -10,7 +10,7 @@ use super::site::Shared;
 use crate::mesh::{Mesh, Service};
 use crate::provision::{Identities, Provisions};
 use crate::state::sent::{Fleet, Machine};
-use crate::words::NodeName;
+use crate::types::NodeName;
 
 static UNKNOWN: Machine = Machine::unknown();
 static NONE: LazyLock<Identities> = LazyLock::new(Identities::default);

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use super::receipt::{Answer, Outcome};
 use super::redact::Secrets;
-use crate::compose::Release;
-use crate::compose::bundle::Bundle;
 use crate::mesh::Node;
-use crate::words::{MeshName, NodeName, ServiceName, Token};
+use crate::state::Release;
+use crate::state::bundle::Bundle;
+use crate::types::{MeshName, NodeName, ServiceName, Token};
 
 /// A machine to connect to.
 #[derive(Debug, Clone)]

@@ -11,7 +11,7 @@ use super::receipt::{Answer, FailedStep, Failure, Outcome, failure};
 use super::settings::CourierSettings;
 use super::worker::Worker;
 use crate::mesh::Loaded;
-use crate::words::NodeName;
+use crate::types::NodeName;
 
 /// Results are batched for this multiple of the last commit's duration, within the bounds below, so that commits take a
 /// small share of a push.

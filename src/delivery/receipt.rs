@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::compose::Release;
-use crate::compose::manifest::Grants;
-use crate::words::{Digest, ServiceName, Token};
+use crate::state::Release;
+use crate::state::manifest::Grants;
+use crate::types::{Digest, ServiceName, Token};
 
 /// The step at which a send failed. The JSON labels are stable.
 #[derive(

@@ -12,7 +12,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
 use zeroize::Zeroizing;
 
-use crate::words::Secret;
+use crate::types::Secret;
 
 const REDACTED: &str = "[redacted]";
 /// Shorter secrets are not redacted, because they would match ordinary output.

@@ -8,7 +8,7 @@ use camino::Utf8PathBuf;
 
 use super::gate::Gate;
 use crate::mesh::Node;
-use crate::words::Secret;
+use crate::types::Secret;
 
 const QUERY_LOCK_TIMEOUT: Duration = Duration::from_secs(120);
 

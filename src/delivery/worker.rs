@@ -22,7 +22,7 @@ use super::script::Launch;
 use super::settings::CourierSettings;
 use super::ssh::{Fallback, HandshakeLimiter, Permit, Ssh};
 use crate::mesh::CourierKind;
-use crate::words::NodeName;
+use crate::types::NodeName;
 
 /// The initial retry delay, which doubles with each attempt.
 const INITIAL_BACKOFF: Duration = Duration::from_millis(300);

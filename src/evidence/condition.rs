@@ -246,7 +246,7 @@ fn whole_seconds(time: Timestamp) -> Timestamp {
 mod tests {
     use super::*;
     use crate::evidence::{Epoch, Report};
-    use crate::words::Replica;
+    use crate::types::Replica;
 
     fn at(second: i64) -> Timestamp {
         Timestamp::from_second(1_800_000_000 + second).unwrap()

@@ -11,7 +11,7 @@ use super::decimal::Decimal;
 use super::ledger::{CAPACITY, EvidenceState, Ledger, Record};
 use super::versioned::{self, ParseError};
 use super::{Condition, Epoch, Report};
-use crate::words::Replica;
+use crate::types::Replica;
 
 /// The document format version that this release writes.
 pub const FORMAT: u64 = 1;

@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-use crate::words::RandomSource;
+use crate::types::RandomSource;
 
 /// The ID of one run of a reporting process: 16 random bytes, written as 32 lowercase hexadecimal digits. Within an
 /// epoch, sequence numbers increase and the counter never decreases.

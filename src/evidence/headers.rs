@@ -9,7 +9,7 @@ use std::collections::btree_map::Entry;
 use super::decimal::{self, DecimalError};
 pub use super::report::{Header, MAX_VALUE_BYTES, ReportError};
 use super::{Epoch, Report};
-use crate::words::Replica;
+use crate::types::Replica;
 
 /// The values that a request has for one header name.
 #[derive(Debug, Clone, Copy)]

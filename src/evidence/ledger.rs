@@ -23,7 +23,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 
 use super::{Epoch, Report};
-use crate::words::Replica;
+use crate::types::Replica;
 
 /// Maximum number of epochs in a ledger.
 pub const CAPACITY: usize = 64;

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::Epoch;
-use crate::words::Replica;
+use crate::types::Replica;
 
 /// A version 1 ingest report.
 ///

@@ -27,7 +27,7 @@ mod state;
 use serde::{Deserialize, Serialize};
 
 use super::{Epoch, Report};
-use crate::words::{RandomSource, Replica};
+use crate::types::{RandomSource, Replica};
 
 pub use response::ResponseKind;
 use state::StoredReporter;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use proptest::prelude::*;
 
 use super::*;
-use crate::words::{Era, Generation, MeshName, Salt, Secret, ServiceName};
+use crate::types::{Era, Generation, MeshName, Salt, Secret, ServiceName};
 
 /// A provider's settings and several distinct consumer options.
 struct Sample {

@@ -20,7 +20,7 @@ use super::kind::{
 use crate::template::blocks::loop_variables;
 use crate::template::error::TemplateError;
 use crate::template::missing::{NameKind, UndefinedName};
-use crate::words::{Command, Digest, Hasher, ReleasePath, nearest};
+use crate::types::{Command, Digest, Hasher, ReleasePath, nearest};
 
 /// The kind's name in the declaration.
 const NAME: &str = "custom";
@@ -278,7 +278,7 @@ impl ProviderKind for Custom {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::words::{Era, Generation, MeshName, Salt, Secret, ServiceName};
+    use crate::types::{Era, Generation, MeshName, Salt, Secret, ServiceName};
 
     #[test]
     fn every_name_that_a_binding_sees_is_known_and_no_other_is() {

@@ -4,7 +4,7 @@
 //! script contains no secret: the grant list stays on standard input.
 
 use super::Script;
-use crate::words::{Command, shell};
+use crate::types::{Command, shell};
 
 /// A portable POSIX user name, which needs no shell quoting.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

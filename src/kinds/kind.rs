@@ -1,6 +1,6 @@
 //! The [`ProviderKind`] trait, with its inputs and outputs.
 
-use crate::words::{Command, Generation, MeshName, ReleasePath, Salt, Secret, ServiceName};
+use crate::types::{Command, Generation, MeshName, ReleasePath, Salt, Secret, ServiceName};
 
 use super::Wants;
 use crate::template::error::TemplateError;

@@ -20,7 +20,7 @@ use super::kind::{
 };
 use super::percent::encode;
 use super::tls::TlsProfile;
-use crate::words::{Command, Secret, ServiceName};
+use crate::types::{Command, Secret, ServiceName};
 
 /// The kind's name: in the declaration, and as the `type` of its bindings.
 const NAME: &str = "rabbitmq";
@@ -161,7 +161,7 @@ pub use hints::diagnose as remedy;
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::words::{Era, Generation, MeshName, Salt, ServiceName};
+    use crate::types::{Era, Generation, MeshName, Salt, ServiceName};
 
     #[test]
     fn a_binding_is_what_amqp_clients_read() {

@@ -10,7 +10,7 @@ use super::kind::{
     SettingError, Templates,
 };
 use super::{Provider, rabbitmq};
-use crate::words::{ReleasePath, ServiceName};
+use crate::types::{ReleasePath, ServiceName};
 
 /// How a kind's connections differ under TLS.
 pub(super) struct TlsProfile {

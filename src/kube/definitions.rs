@@ -10,7 +10,7 @@ mod status;
 use serde_json::{Value, json};
 
 use super::{MANAGED_BY, network, site};
-use crate::words::ApiGeneration;
+use crate::types::ApiGeneration;
 
 /// The definitions of `GridNetwork` and `GridSite`.
 #[must_use]
@@ -110,7 +110,7 @@ fn name(description: &str) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::words::FieldNames;
+    use crate::types::FieldNames;
 
     fn usual() -> [Value; 2] {
         definitions(&ApiGeneration::default())

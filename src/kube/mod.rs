@@ -13,7 +13,7 @@ pub mod yaml;
 
 use serde_json::{Value, json};
 
-use crate::words::{ApiGeneration, FieldNames};
+use crate::types::{ApiGeneration, FieldNames};
 
 fn swim_key(names: FieldNames) -> &'static str {
     match names {

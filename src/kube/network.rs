@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::secret::DataKey;
 use super::{put, resource, swim_key};
-use crate::words::{
+use crate::types::{
     ApiGeneration, GridId, MeshName, ObjectName, PeerTrust, Region, Seed, SignalMode, Zone,
 };
 
@@ -206,7 +206,7 @@ pub fn network(input: &NetworkInput, generation: &ApiGeneration) -> Value {
 #[cfg(test)]
 pub(super) mod sample {
     use super::*;
-    use crate::words::SWIM_PORT;
+    use crate::types::SWIM_PORT;
 
     pub(super) fn bare() -> NetworkInput {
         NetworkInput {
@@ -262,7 +262,7 @@ mod tests {
     use super::sample::{bare, complete};
     use super::*;
     use crate::kube::yaml;
-    use crate::words::FieldNames;
+    use crate::types::FieldNames;
 
     #[test]
     fn a_network_that_says_nothing_renders_no_signal_transport() {
@@ -336,7 +336,7 @@ mod tests {
     fn group_version_and_names_are_settings() {
         let generation = ApiGeneration {
             group: ObjectName::new("grid.praxis.fast").unwrap(),
-            version: crate::words::ApiVersion::new("v1beta1").unwrap(),
+            version: crate::types::ApiVersion::new("v1beta1").unwrap(),
             field_names: FieldNames::Old,
         };
         let network = complete(&generation);

@@ -11,7 +11,7 @@ use base64::engine::general_purpose::STANDARD;
 use zeroize::Zeroizing;
 
 use super::{MANAGED_BY, yaml};
-use crate::words::{ObjectName, Secret};
+use crate::types::{ObjectName, Secret};
 
 /// The Kubernetes Secret type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

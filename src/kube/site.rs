@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::{gateway_endpoint, put, resource};
-use crate::words::{
+use crate::types::{
     ApiGeneration, Digest, EndpointTls, GatewayEndpoint, MeshName, NodeName, Region, Zone,
 };
 
@@ -79,7 +79,7 @@ pub fn site(input: &SiteInput, mesh: &MeshName, generation: &ApiGeneration) -> V
 #[cfg(test)]
 pub(super) mod sample {
     use super::*;
-    use crate::words::{ObjectName, Seed};
+    use crate::types::{ObjectName, Seed};
 
     pub(super) fn input() -> SiteInput {
         SiteInput {
@@ -107,7 +107,7 @@ mod tests {
     use super::sample::input;
     use super::*;
     use crate::kube::yaml;
-    use crate::words::{FieldNames, Seed};
+    use crate::types::{FieldNames, Seed};
 
     fn rendered(input: &SiteInput, field_names: FieldNames) -> Value {
         let generation = ApiGeneration {

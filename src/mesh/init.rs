@@ -1,7 +1,7 @@
 //! The starter declaration that `grid init` writes.
 
 use super::parse::raw::schema::schema;
-use crate::words::MeshName;
+use crate::types::MeshName;
 
 /// The schema path, referenced by the first line of the starter.
 const SCHEMA: &str = "schemas/mesh.schema.json";

@@ -20,7 +20,7 @@ use super::parse::strings::Versions;
 use super::parse::{consumption, misplaced_keys, raw, service, signals, syntax};
 use super::validate;
 use super::validate::{sites, source_files};
-use crate::words::{Digest, MeshName, NodeName, SecretName, ServiceName};
+use crate::types::{Digest, MeshName, NodeName, SecretName, ServiceName};
 
 /// A loaded declaration.
 #[derive(Debug, Clone)]

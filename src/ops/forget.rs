@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::compose::sent::Machine;
+use crate::state::sent::Machine;
 use crate::store::{Change, State, Touch, Touched};
-use crate::words::{NodeName, ServiceName};
+use crate::types::{NodeName, ServiceName};
 
 /// The part of a machine's record to forget.
 #[derive(Debug)]

@@ -11,7 +11,7 @@ use camino::Utf8Path;
 use jiff::Timestamp;
 
 use super::child;
-use crate::push::Kinship;
+use crate::push::CommitRelation;
 use crate::store::GitCommit;
 
 /// After this time a push continues without git information.
@@ -56,13 +56,13 @@ pub fn checkout(directory: &Utf8Path) -> Option<GitCheckout> {
 
 /// The relation of commit `ours` to `theirs`, or `None` if git cannot determine it, as in a shallow clone.
 #[must_use]
-pub fn commit_relation(directory: &Utf8Path, ours: &str, theirs: &str) -> Option<Kinship> {
+pub fn commit_relation(directory: &Utf8Path, ours: &str, theirs: &str) -> Option<CommitRelation> {
     let revision = format!("{theirs}^{{commit}}");
     if query(directory, &["cat-file", "-e", &revision]).is_none() {
         let shallow = query(directory, &["rev-parse", "--is-shallow-repository"])?;
         let committed = query(directory, &["show", "-s", "--format=%ct", ours, "--"])?;
         let committed = Timestamp::from_second(committed.trim().parse().ok()?).ok()?;
-        return (shallow.trim() == "false").then_some(Kinship::Unpulled(committed));
+        return (shallow.trim() == "false").then_some(CommitRelation::Unpulled(committed));
     }
     let both = format!("{ours}...{theirs}");
     let counted = query(
@@ -71,9 +71,9 @@ pub fn commit_relation(directory: &Utf8Path, ours: &str, theirs: &str) -> Option
     )?;
     let (only_ours, only_theirs) = counted.trim().split_once('\t')?;
     Some(match (only_ours, only_theirs) {
-        (_, "0") => Kinship::Newer,
-        ("0", _) => Kinship::Older,
-        _ => Kinship::Apart,
+        (_, "0") => CommitRelation::Newer,
+        ("0", _) => CommitRelation::Older,
+        _ => CommitRelation::Apart,
     })
 }
 

@@ -8,21 +8,22 @@ mod not_executable;
 mod private_source;
 mod scripts;
 mod shell_expansion;
+mod signals;
 
 pub(crate) use private_source::private_sources;
+pub(crate) use signals::gossip_warning;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use camino::Utf8Path;
 
-use crate::compose::templates::{asks_as_a_template, reads_like_one};
+use crate::compose::templates::{looks_like_template, uses_template_variables};
 use crate::delivery::CourierSettings;
-use crate::kinds::Provider;
 use crate::mesh::{
     CourierKind, FileContent, FileDeclaration, FilePath, Loaded, Mesh, SecretSource, Service,
 };
 use crate::ops::text::{list, short_list};
-use crate::words::{Command, NodeName, ServiceName, nearest};
+use crate::types::{Command, NodeName, ServiceName, nearest};
 
 /// Limits the misspelling check, which compares each candidate with every service name.
 const MAX_SPELLING_CHECKS: usize = 16;
@@ -34,7 +35,8 @@ const SHELL_OPERATORS: [&str; 8] = ["&&", "||", "|", ";", "&", ">", ">>", "<"];
 /// Runs every lint and returns one message per finding.
 pub(crate) fn run(directory: &Utf8Path, loaded: &Loaded) -> Vec<String> {
     let mesh = &loaded.mesh;
-    let mut notes = Vec::new();
+    let mut notes = Vec::from_iter(gossip_warning(mesh).map(str::to_owned));
+    notes.extend(signals::systemd_unit_warnings(mesh));
     for (file, nodes) in missing_ssh_keys(directory, mesh) {
         // The push may run on another host that has the key.
         notes.push(format!(
@@ -215,7 +217,7 @@ fn templated_commands(service: &Service) -> Vec<String> {
         command
             .words()
             .iter()
-            .any(|argument| asks_as_a_template(argument))
+            .any(|argument| uses_template_variables(argument))
     });
     templated.map(|(key, owner, _)| {
         format!(
@@ -254,11 +256,14 @@ fn commands(service: &Service) -> Vec<DeclaredCommand<'_>> {
     let mut all: Vec<_> = own
         .map(|(key, command)| (key, service.name.to_string(), command))
         .collect();
-    let provides = service.provides.as_ref();
-    if let Some(Provider::Custom(custom)) = provides.map(|provides| &provides.provider) {
-        let owner = || format!("[services.{}.provides]", service.name);
-        all.push(("load", owner(), &custom.load));
-        all.push(("check", owner(), &custom.check));
+    if let Some(provides) = &service.provides {
+        for (key, command) in provides.provider.kind().declared_commands() {
+            all.push((
+                key,
+                format!("[services.{}.provides]", service.name),
+                command,
+            ));
+        }
     }
     all
 }
@@ -267,7 +272,7 @@ fn commands(service: &Service) -> Vec<DeclaredCommand<'_>> {
 fn not_rendered(service: &Service) -> Vec<String> {
     let name = &service.name;
     let note = |file: &FileDeclaration| match &file.content {
-        FileContent::Inline(text) if reads_like_one(text) => Some(format!(
+        FileContent::Inline(text) if looks_like_template(text) => Some(format!(
             "`content` of {} of {name} contains a template expression but is not rendered: move the text to a file \
              and use `template`",
             path_text(&file.path)

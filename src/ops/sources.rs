@@ -16,11 +16,11 @@ pub(crate) use age_header::EncryptionProblem;
 use camino::{Utf8Path, Utf8PathBuf};
 use zeroize::Zeroizing;
 
-use crate::compose::render::STORED_AT_MOST;
-use crate::compose::sources::{SourceError, SourceFile, Sources, leads_out};
+use crate::compose::render::MAX_STORED_BYTES;
+use crate::compose::sources::{SourceError, SourceFile, Sources, escapes_directory};
 use crate::mesh::SecretSource;
 use crate::store::{Identity, IdentityError};
-use crate::words::{Digest, Secret, SecretName};
+use crate::types::{Digest, Secret, SecretName};
 
 const MAX_TEMPLATE_BYTES: u64 = 4 * 1024 * 1024;
 
@@ -139,8 +139,8 @@ impl FsSources {
 
     fn read_file(&self, path: &Utf8Path) -> Result<SourceFile, SourceError> {
         let (mut file, size) = self.open(path)?;
-        if size <= STORED_AT_MOST {
-            let bytes = self.read_at_most(path, STORED_AT_MOST)?;
+        if size <= MAX_STORED_BYTES {
+            let bytes = self.read_at_most(path, MAX_STORED_BYTES)?;
             return Ok(SourceFile {
                 digest: Digest::of(&bytes),
                 size: u64::try_from(bytes.len()).unwrap_or(u64::MAX),
@@ -192,7 +192,7 @@ impl Sources for FsSources {
             why: e.to_string(),
             remedy: None,
         };
-        if leads_out(path) {
+        if escapes_directory(path) {
             return Err(refused());
         }
         // A symbolic link could also escape the directory.

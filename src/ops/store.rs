@@ -9,7 +9,7 @@ use super::git::{self, GitCheckout};
 use crate::mesh::{Loaded, Recipient};
 use crate::push::Superseded;
 use crate::store::{SledStore, State, Store as _, StoreError};
-use crate::words::{Era, StoreId};
+use crate::types::{Era, StoreId};
 
 pub(crate) use identity::IdentityLoader;
 pub(crate) use stale_checkout::{MAX_JOURNAL_ENTRIES, record_checkout, superseded_by};

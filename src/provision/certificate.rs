@@ -14,7 +14,7 @@ use rcgen::{
 };
 use zeroize::Zeroizing;
 
-use crate::words::{Digest, MeshName, NodeName, RandomSource, Secret};
+use crate::types::{Digest, MeshName, NodeName, RandomSource, Secret};
 
 /// The organisation (`O`) in every certificate's subject.
 const ORGANISATION: &str = "ai-grid";

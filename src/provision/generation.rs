@@ -6,7 +6,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use crate::mesh::Mesh;
-use crate::words::{Era, Generation, RandomSource, Salt, Secret, ServiceName};
+use crate::types::{Era, Generation, RandomSource, Salt, Secret, ServiceName};
 
 /// The ID of a provision: `PROVIDER/CONSUMER`.
 #[derive(
@@ -312,7 +312,7 @@ mod tests {
     /// A mesh that declares no accounts.
     fn mesh() -> Mesh {
         Mesh {
-            name: crate::words::MeshName::new("prod").unwrap(),
+            name: crate::types::MeshName::new("prod").unwrap(),
             grid: None,
             recipients: Vec::new(),
             secrets: BTreeMap::new(),

@@ -13,7 +13,7 @@ use jiff::civil::Date;
 use jiff::{Span, ToSpan as _};
 
 use super::certificate::{self, CertificateError, Key, Validity};
-use crate::words::{Digest, MeshName, NodeName, RandomSource};
+use crate::types::{Digest, MeshName, NodeName, RandomSource};
 
 /// Lifetime of a CA certificate.
 const AUTHORITY_DAYS: i64 = 3650;

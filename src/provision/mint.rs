@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::{Provision, ProvisionId, Provisions};
 use crate::mesh::{Mesh, Service};
-use crate::words::{Era, NodeName, RandomSource};
+use crate::types::{Era, NodeName, RandomSource};
 
 fn consumptions<'a>(service: &'a Service) -> impl Iterator<Item = ProvisionId> + 'a {
     service.consumes.keys().map(|provider| ProvisionId {

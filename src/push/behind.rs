@@ -13,7 +13,7 @@ use crate::provision::{self, ProvisionId};
 use crate::state::Release;
 use crate::state::manifest::Manifest;
 use crate::state::sent::{Machine, Sent};
-use crate::words::{NodeName, ServiceName};
+use crate::types::{NodeName, ServiceName};
 
 /// Why a machine is behind.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, schemars::JsonSchema)]
@@ -260,7 +260,7 @@ mod tests {
     use super::*;
     use crate::compose::sample::{Sample, bound, node, with};
     use crate::compose::sources::{SourceError, SourceFile, Sources};
-    use crate::words::{Secret, SecretName};
+    use crate::types::{Secret, SecretName};
 
     struct NoSources;
     fn none<T>() -> Result<T, SourceError> {

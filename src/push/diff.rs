@@ -7,7 +7,7 @@ use crate::compose::parts::{FilesByPath, Parts};
 use crate::compose::site::{AUTHORITIES, CERTIFICATE, KEY, PEERS};
 use crate::mesh::SITE_SERVICE;
 use crate::state::manifest::{Grants, Manifest, ServiceManifest, Step};
-use crate::words::{MeshName, NodeName, ReleasePath, ServiceName};
+use crate::types::{MeshName, NodeName, ReleasePath, ServiceName};
 
 /// An account added to or removed from a grant list.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, schemars::JsonSchema)]
@@ -576,7 +576,7 @@ mod tests {
     use crate::compose::sample::{bound, name, node, with};
     use crate::kinds::Endpoint;
     use crate::state::manifest::{FORMAT, FileEntry};
-    use crate::words::{Digest, MeshName};
+    use crate::types::{Digest, MeshName};
 
     fn manifest(service: &str, manifest: ServiceManifest) -> Manifest {
         Manifest {

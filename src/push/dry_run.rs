@@ -1,7 +1,9 @@
 //! `--dry-run` runs the normal push against a temporary copy of the store and simulated machines.
 
-use crate::delivery::{Answer, Applied, Dispatch, Heard, Outcome, Parcel, Question, load_of};
-use crate::words::NodeName;
+use crate::delivery::{
+    Answer, Applied, DeliveryEvent, Dispatch, Outcome, QueryRequest, SendRequest, transfer_size,
+};
+use crate::types::NodeName;
 
 /// A dispatcher that reports sends as applied without contacting any machine.
 ///
@@ -10,9 +12,9 @@ use crate::words::NodeName;
 pub struct DryRunDispatch;
 
 impl Dispatch for DryRunDispatch {
-    fn send(&mut self, requests: Vec<Parcel>, hear: &mut dyn FnMut(&NodeName, Heard)) {
+    fn send(&mut self, requests: Vec<SendRequest>, hear: &mut dyn FnMut(&NodeName, DeliveryEvent)) {
         for request in requests {
-            let outcome = match load_of(&request) {
+            let outcome = match transfer_size(&request) {
                 Ok((files, bytes)) => Outcome::Applied(Applied {
                     files,
                     bytes,
@@ -20,14 +22,18 @@ impl Dispatch for DryRunDispatch {
                 }),
                 Err(failure) => Outcome::Refused(failure),
             };
-            hear(&request.target.node.name, Heard::Settled(outcome));
+            hear(&request.target.node.name, DeliveryEvent::Settled(outcome));
         }
     }
 
-    fn ask(&mut self, questions: Vec<Question>, hear: &mut dyn FnMut(&NodeName, Heard)) {
+    fn ask(
+        &mut self,
+        questions: Vec<QueryRequest>,
+        hear: &mut dyn FnMut(&NodeName, DeliveryEvent),
+    ) {
         for question in questions {
             let node = &question.target.node.name;
-            hear(node, Heard::Answered(Answer::KeptBack));
+            hear(node, DeliveryEvent::Answered(Answer::KeptBack));
         }
     }
 }

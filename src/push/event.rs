@@ -7,7 +7,7 @@ use super::report::{Problem, Report};
 use crate::compose::rules::services::Wait;
 use crate::delivery::{Applied, Progress};
 use crate::provision::Need;
-use crate::words::{MeshName, NodeName, ServiceName};
+use crate::types::{MeshName, NodeName, ServiceName};
 
 /// Why a machine is sent to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, schemars::JsonSchema)]

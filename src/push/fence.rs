@@ -1,7 +1,7 @@
 //! Identifies the origin of an unexpected token on a machine, which determines the recovery advice.
 
 use crate::store::State;
-use crate::words::{NodeName, Token};
+use crate::types::{NodeName, Token};
 
 /// The origin of an unexpected token on a machine.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, schemars::JsonSchema)]
@@ -51,7 +51,7 @@ pub fn fence_owner(state: &State, next: u64, node: &NodeName, held: Option<&Toke
 mod tests {
     use super::*;
     use crate::compose::sample::{Sample, node};
-    use crate::words::{Era, StoreId};
+    use crate::types::{Era, StoreId};
 
     #[test]
     fn a_send_is_of_another_store_of_another_name_of_a_copy_or_from_before() {

@@ -7,7 +7,7 @@ use jiff::civil::Date;
 
 use crate::compose::World;
 use crate::provision::{Provision, ProvisionId};
-use crate::words::{Generation, NodeName};
+use crate::types::{Generation, NodeName};
 
 /// For each machine on hold, the accounts whose older secret stays valid because the machine uses it.
 #[must_use]

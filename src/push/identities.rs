@@ -11,7 +11,7 @@ use super::run::Run;
 use crate::compose::rules::identities::{in_use, needed, needs, needs_authority};
 use crate::provision::Need;
 use crate::store::Change;
-use crate::words::NodeName;
+use crate::types::NodeName;
 
 impl Run<'_> {
     /// Renews the mesh CA if due. Runs first, so that new identities are issued by a CA that outlasts them.

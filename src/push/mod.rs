@@ -39,7 +39,7 @@ use crate::delivery::{Dispatch, Gate};
 use crate::mesh::Mesh;
 use crate::provision::certificate::CertificateError;
 use crate::store::{Store, StoreError};
-use crate::words::{NodeName, RandomSource};
+use crate::types::{NodeName, RandomSource};
 use run::Run;
 
 /// The targets of a push.

@@ -7,16 +7,16 @@ use super::event::Event;
 use super::report::Problem;
 use super::run::Run;
 use crate::compose::rules::provider_handover::{closes, may_be_shared};
-use crate::delivery::{LeftAlone, Outcome, Parcel, left_alone};
+use crate::delivery::{Outcome, SendRequest, SkippedServices, skipped_services};
 use crate::state::bundle::Bundle;
 use crate::state::location::Location;
 use crate::state::manifest::Manifest;
 use crate::state::sent::{Machine, Sent};
-use crate::words::{NodeName, ServiceName, Token};
+use crate::types::{NodeName, ServiceName, Token};
 
 impl Run<'_> {
     /// Records the outcome of a send. A crash before the next commit only leaves the machine uncertain.
-    pub(super) fn record(&mut self, node: &NodeName, request: &Parcel, outcome: Outcome) {
+    pub(super) fn record(&mut self, node: &NodeName, request: &SendRequest, outcome: Outcome) {
         if matches!(outcome, Outcome::Applied(_) | Outcome::RolledBack { .. }) {
             let bundle = &request.bundle;
             self.reload_elsewhere(node, &bundle.manifest, &bundle.goes_on);
@@ -160,7 +160,7 @@ fn not_received(machine: &mut Machine, said_gone: BTreeSet<ServiceName>) {
     machine.forgotten.extend(said_gone);
 }
 
-fn acknowledge(machine: &mut Machine, request: &Parcel) {
+fn acknowledge(machine: &mut Machine, request: &SendRequest) {
     *machine = Machine {
         token: Some(request.token),
         sent: Some(Sent {
@@ -185,7 +185,7 @@ fn reset(machine: &Machine) -> Machine {
 }
 
 /// The state of a machine found without a token. Its files may still be present, so every service is forced to reapply.
-pub(super) fn emptied(machine: &Machine, request: &Parcel) -> Machine {
+pub(super) fn emptied(machine: &Machine, request: &SendRequest) -> Machine {
     let mut emptied = reset(machine);
     emptied.put_again(request.bundle.manifest.services.keys());
     emptied
@@ -193,7 +193,7 @@ pub(super) fn emptied(machine: &Machine, request: &Parcel) -> Machine {
 
 /// Records a rollback. The grant `lists` that stayed loaded count as acknowledged. After a takeover the restored
 /// release may be another store's, so the machine stays uncertain.
-fn roll_back(machine: &mut Machine, request: &Parcel, lists: &BTreeSet<ServiceName>) {
+fn roll_back(machine: &mut Machine, request: &SendRequest, lists: &BTreeSet<ServiceName>) {
     machine.token = Some(request.token);
     machine.note_put_back(&request.target.node);
     if !request.take_over {
@@ -211,15 +211,15 @@ fn roll_back(machine: &mut Machine, request: &Parcel, lists: &BTreeSet<ServiceNa
 }
 
 /// The services that sending `request` leaves untouched, given the previous state `machine`.
-fn untouched_by(request: &Parcel, machine: &Machine) -> LeftAlone {
+fn untouched_by(request: &SendRequest, machine: &Machine) -> SkippedServices {
     let manifest = &request.bundle.manifest;
     if request.take_over {
         // Another store may already have delivered any of them, so assume that nothing was applied.
-        return left_alone(Some(manifest), |_| false, manifest);
+        return skipped_services(Some(manifest), |_| false, manifest);
     }
     let base = request.base.as_deref().map(|release| &**release);
     let stayed = machine.sent.as_ref().map(|sent| &sent.lists);
     let is_loaded =
         |provider: &ServiceName| stayed.is_some_and(|lists| lists.contains_key(provider));
-    left_alone(base, is_loaded, manifest)
+    skipped_services(base, is_loaded, manifest)
 }

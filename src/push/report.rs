@@ -15,7 +15,7 @@ use crate::delivery::Failure;
 use crate::mesh::Hold;
 use crate::provision::ProvisionId;
 use crate::state::sent::AcknowledgedGrants;
-use crate::words::{NodeName, ServiceName, Token};
+use crate::types::{NodeName, ServiceName, Token};
 
 /// Why a machine failed in a push.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -15,13 +15,13 @@ use super::run::{Run, awaited_by};
 use super::{Named, PushError};
 use crate::compose::render::MAX_STORED_BYTES;
 use crate::compose::rules::provider_handover::continuing_providers;
-use crate::delivery::{Dispatch, Heard, Outcome, Parcel};
+use crate::delivery::{DeliveryEvent, Dispatch, Outcome, SendRequest};
 use crate::provision;
 use crate::state::bundle::{Bundle, Content};
 use crate::state::location::Location;
 use crate::state::sent::Attempt;
 use crate::store::{Change, StoreError};
-use crate::words::{Digest, NodeName, Token};
+use crate::types::{Digest, NodeName, Token};
 
 impl Run<'_> {
     /// Mints and stores the accounts needed by the targets and by the consumers of their services.
@@ -59,7 +59,7 @@ impl Run<'_> {
     pub(super) fn compose(
         &mut self,
         targets: &BTreeSet<NodeName>,
-    ) -> Result<Vec<Parcel>, PushError> {
+    ) -> Result<Vec<SendRequest>, PushError> {
         let evaluations = self.evaluate_all(targets);
         for (_, evaluation) in &evaluations {
             if let Ok(composed) = &evaluation.composition {
@@ -157,7 +157,7 @@ impl Run<'_> {
         node: &NodeName,
         bundle: Bundle,
         token: Token,
-    ) -> Result<Parcel, PushError> {
+    ) -> Result<SendRequest, PushError> {
         let Some(target) = self.target(node) else {
             return Err(PushError::UnknownNode(node.clone()));
         };
@@ -165,7 +165,7 @@ impl Run<'_> {
         let secrets = self.secrets([&**bundle.manifest]);
         let machine = self.state.fleet.get(node);
         let declared = Arc::clone(&target.node);
-        Ok(Parcel {
+        Ok(SendRequest {
             target,
             bundle: Arc::new(bundle),
             token,
@@ -214,7 +214,7 @@ impl Run<'_> {
     /// Sends in parallel. Acknowledgements that arrive together share one commit.
     pub(super) fn send(
         &mut self,
-        requests: Vec<Parcel>,
+        requests: Vec<SendRequest>,
         couriers: &mut dyn Dispatch,
     ) -> Result<(), PushError> {
         self.dispatch(requests, couriers, Self::record)
@@ -223,25 +223,25 @@ impl Run<'_> {
     /// Sends `requests` and passes each outcome to `record`.
     pub(super) fn dispatch(
         &mut self,
-        requests: Vec<Parcel>,
+        requests: Vec<SendRequest>,
         couriers: &mut dyn Dispatch,
-        record: fn(&mut Self, &NodeName, &Parcel, Outcome),
+        record: fn(&mut Self, &NodeName, &SendRequest, Outcome),
     ) -> Result<(), PushError> {
         if requests.is_empty() {
             return Ok(());
         }
         self.store_push_number()?;
-        let by_node: BTreeMap<NodeName, Parcel> = requests
+        let by_node: BTreeMap<NodeName, SendRequest> = requests
             .iter()
             .map(|request| (request.target.node.name.clone(), request.clone()))
             .collect();
         let mut store_error: Option<StoreError> = None;
         couriers.send(requests, &mut |node, event| match event {
-            Heard::Progress(progress) => (self.emit)(Event::Progress {
+            DeliveryEvent::Progress(progress) => (self.emit)(Event::Progress {
                 node: node.clone(),
                 progress,
             }),
-            Heard::Settled(outcome) => {
+            DeliveryEvent::Settled(outcome) => {
                 let Some(request) = by_node.get(node) else {
                     return;
                 };
@@ -249,7 +249,7 @@ impl Run<'_> {
                     record(self, node, request, outcome);
                 }
             }
-            Heard::Lull => {
+            DeliveryEvent::Lull => {
                 if store_error.is_none() {
                     store_error = self.record_all().err();
                 }
@@ -258,7 +258,7 @@ impl Run<'_> {
                     self.gate.shut();
                 }
             }
-            Heard::Answered(_) => {}
+            DeliveryEvent::Answered(_) => {}
         });
         store_error.map_or_else(|| Ok(self.record_all()?), |error| Err(error.into()))
     }

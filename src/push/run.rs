@@ -17,7 +17,7 @@ use crate::mesh::Mesh;
 use crate::state::manifest::Manifest;
 use crate::state::sent::Machine;
 use crate::store::{Change, Store, StoreError};
-use crate::words::{NodeName, RandomSource, ServiceName, Token};
+use crate::types::{NodeName, RandomSource, ServiceName, Token};
 
 /// Rounds allowed beyond two per link of the longest consumer chain. Moving a whole chain takes one round per link to
 /// start on the new machines and one to leave the old. Minting and an unrelated first round need the rest.

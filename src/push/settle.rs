@@ -9,13 +9,15 @@ use super::PushError;
 use super::event::Event;
 use super::report::Problem;
 use super::run::Run;
-use crate::delivery::{Answer, Dispatch, Heard, Holding, Manner, Question, Secrets};
+use crate::delivery::{
+    Answer, DeliveryEvent, Dispatch, QueryMode, QueryRequest, RemoteState, Secrets,
+};
 use crate::mesh::Node;
 use crate::state::health::FailedChecks;
 use crate::state::location::Location;
 use crate::state::sent::{Machine, Sent};
 use crate::store::StoreError;
-use crate::words::{Digest, NodeName};
+use crate::types::{Digest, NodeName};
 
 impl Run<'_> {
     /// Queries uncertain machines and named takeover targets, except those on hold. A failed query fails the machine.
@@ -27,13 +29,13 @@ impl Run<'_> {
             .filter(|node| !self.is_on_hold(node))
             .cloned()
             .collect();
-        let questions: Vec<Question> = asked
+        let questions: Vec<QueryRequest> = asked
             .iter()
             .filter_map(|node| self.target(node))
-            .map(|target| Question {
+            .map(|target| QueryRequest {
                 secrets: self.secrets_of(&target.node.name),
                 target,
-                manner: Manner::Settle,
+                manner: QueryMode::Settle,
             })
             .collect();
         if questions.is_empty() {
@@ -47,17 +49,17 @@ impl Run<'_> {
         }
         let mut store_error: Option<StoreError> = None;
         couriers.ask(questions, &mut |node, event| match event {
-            Heard::Progress(progress) => (self.emit)(Event::Progress {
+            DeliveryEvent::Progress(progress) => (self.emit)(Event::Progress {
                 node: node.clone(),
                 progress,
             }),
-            Heard::Answered(answer) => self.take_answer(node, answer),
-            Heard::Lull => {
+            DeliveryEvent::Answered(answer) => self.take_answer(node, answer),
+            DeliveryEvent::Lull => {
                 if let Err(error) = self.record_all() {
                     store_error.get_or_insert(error);
                 }
             }
-            Heard::Settled(_) => {}
+            DeliveryEvent::Settled(_) => {}
         });
         store_error.map_or_else(|| Ok(self.record_all()?), |error| Err(error.into()))
     }
@@ -162,7 +164,7 @@ struct Origin {
 }
 
 /// Replaces the recorded state with the machine's answer.
-fn settle(machine: &mut Machine, holding: Holding, declared: &Node, origin: Origin) {
+fn settle(machine: &mut Machine, holding: RemoteState, declared: &Node, origin: Origin) {
     let was_elsewhere = machine.asked_at(declared, holding.token.as_ref());
     if let Some(manifest) = &holding.manifest
         && (was_elsewhere || holding.token.is_none() || holding.damaged.is_some())

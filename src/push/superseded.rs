@@ -11,7 +11,7 @@ use jiff::Timestamp;
 use semver::Version;
 
 use crate::store::{Entry, GitCommit, JournalRecord};
-use crate::words::Digest;
+use crate::types::Digest;
 
 /// The declaration to push and the grid version pushing it.
 #[derive(Debug, Clone)]

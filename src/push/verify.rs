@@ -11,13 +11,13 @@ use super::outcome::{emptied, refused};
 use super::report::Problem;
 use super::run::Run;
 use super::{Named, PushError};
-use crate::delivery::{Dispatch, FailedStep, Outcome, Parcel};
+use crate::delivery::{Dispatch, FailedStep, Outcome, SendRequest};
 use crate::state::Release;
 use crate::state::bundle::Bundle;
 use crate::state::health::FailedChecks;
 use crate::state::location::Location;
 use crate::state::sent::Attempt;
-use crate::words::{NodeName, ServiceName};
+use crate::types::{NodeName, ServiceName};
 
 impl Run<'_> {
     /// Records the services that a send did not verify, unless an earlier send of this push did.
@@ -97,7 +97,7 @@ impl Run<'_> {
     }
 
     /// Marks the machine as uncertain, so that the next push queries it.
-    fn mark_uncertain(&mut self, node: &NodeName, request: &Parcel) {
+    fn mark_uncertain(&mut self, node: &NodeName, request: &SendRequest) {
         self.machine(node).attempt = Some(Attempt {
             token: request.token,
             manifest: Arc::clone(&request.bundle.manifest),
@@ -107,7 +107,7 @@ impl Run<'_> {
     }
 
     /// Records the outcome of a verification.
-    fn record_verification(&mut self, node: &NodeName, request: &Parcel, outcome: Outcome) {
+    fn record_verification(&mut self, node: &NodeName, request: &SendRequest, outcome: Outcome) {
         match outcome {
             Outcome::Applied(applied) => {
                 self.clear_failed_checks(node);

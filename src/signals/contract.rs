@@ -17,8 +17,8 @@ use super::clock::EpochMs;
 use super::counts::Counts;
 use super::exposition::{ExpositionError, Item, Kind, Label, Limits, LineError, Reader, Sample};
 use super::row::{Labels, PROVIDER, Row, SITE};
-use crate::words::NodeName;
-use crate::words::{LabelName, MetricName, ProviderName};
+use crate::types::NodeName;
+use crate::types::{LabelName, MetricName, ProviderName};
 
 /// Maximum age of a row that is served or accepted: 24 hours.
 pub const MAX_AGE_MS: i64 = 24 * 60 * 60 * 1000;

@@ -21,7 +21,7 @@ use std::borrow::Cow;
 use super::clock::EpochMs;
 use super::counts::Counts;
 use super::number;
-use crate::words::{LONGEST_NAME, is_label_byte, is_metric_byte};
+use crate::types::{MAX_METRIC_NAME_BYTES, is_label_byte, is_metric_byte};
 
 /// Parser limits. The daemon's settings can override the defaults.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -45,7 +45,7 @@ impl Limits {
         line: 16 * 1024,
         labels: 64,
         samples: 100_000,
-        name: LONGEST_NAME,
+        name: MAX_METRIC_NAME_BYTES,
     };
 }
 

@@ -9,7 +9,7 @@ use super::counts::Counts;
 use super::exposition::{Item, Limits, LineError, Reader, Sample};
 use super::reading::{RejectReason, ResponseError, age, row};
 use super::row::{Row, SITE};
-use crate::words::NodeName;
+use crate::types::NodeName;
 
 /// Limits for serving and parsing this response, which holds the rows of all sites: 64 MiB, and as many samples as fit
 /// (a row takes at least 32 bytes).

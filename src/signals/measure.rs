@@ -11,8 +11,8 @@ use serde::{Deserialize, Serialize};
 use super::clock::EpochMs;
 use super::contract::Scale;
 use super::row::Row;
-use crate::words::MetricName;
-pub use crate::words::Signal;
+use crate::types::MetricName;
+pub use crate::types::Signal;
 
 /// The age at which a signal becomes stale, equal to the time to live of a row.
 pub const STALE_MS: u64 = super::reading::TTL_MS;

@@ -27,7 +27,7 @@ pub mod site;
 #[cfg(test)]
 mod sample;
 
-pub use crate::words::{LabelName, MetricName, ProviderName};
+pub use crate::types::{LabelName, MetricName, ProviderName};
 pub use clock::{EpochMs, Moment};
 pub use counts::Counts;
 pub use row::Row;

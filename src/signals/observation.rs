@@ -11,8 +11,8 @@ use super::clock::EpochMs;
 use super::measure::{Mapping, Signals};
 use super::row::Row;
 use super::score::{Scored, Strategy};
-use crate::words::ProviderName;
-use crate::words::{NodeName, SignalMode};
+use crate::types::ProviderName;
+use crate::types::{NodeName, SignalMode};
 
 /// The signals and score of one provider at one site. Timestamps use the local clock.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, schemars::JsonSchema)]
@@ -73,7 +73,7 @@ mod tests {
     use super::*;
     use crate::signals::measure::Signal;
     use crate::signals::sample::row;
-    use crate::words::MetricName;
+    use crate::types::MetricName;
 
     fn shown(mode: SignalMode) -> Vec<String> {
         let rows = [

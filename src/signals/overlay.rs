@@ -11,8 +11,8 @@ use super::clock::EpochMs;
 use super::measure::{Load, Measured};
 use super::observation::Observation;
 use super::score::Score;
-use crate::words::ProviderName;
-use crate::words::{MeshName, NodeName, SignalMode};
+use crate::types::ProviderName;
+use crate::types::{MeshName, NodeName, SignalMode};
 
 /// The format version that this grid reads and writes.
 pub const FORMAT: u32 = 1;

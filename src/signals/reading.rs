@@ -14,11 +14,11 @@ use super::contract::{Accepted, MAX_AGE_MS, Scale};
 use super::counts::Counts;
 use super::exposition::{ExpositionError, Item, Limits, LineError, Reader, Sample};
 use super::row::{Labels, PROVIDER, Row, SITE};
-use crate::words::NodeName;
-use crate::words::{LabelName, MetricName, ProviderName};
+use crate::types::NodeName;
+use crate::types::{LabelName, MetricName, ProviderName};
 
 /// Time to live of a row after it was scraped or polled, on the monotonic clock.
-pub const TTL_MS: u64 = crate::words::READINGS_LIVE_MS;
+pub const TTL_MS: u64 = crate::types::READING_TTL_MS;
 
 /// Tolerance for timestamps later than the peer's `Date`, which has a resolution of one second.
 pub const SLACK_MS: i64 = 1_000;

@@ -62,7 +62,7 @@ mod tests {
     use super::*;
     use crate::signals::row::Labels;
     use crate::signals::sample::row;
-    use crate::words::LabelName;
+    use crate::types::LabelName;
 
     const NOW: EpochMs = EpochMs::new(784_111_777_500);
 

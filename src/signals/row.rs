@@ -8,8 +8,8 @@ use std::cmp::Ordering;
 use super::clock::EpochMs;
 use super::exposition::Limits;
 use super::number;
-use crate::words::NodeName;
-use crate::words::{LabelName, MetricName, ProviderName};
+use crate::types::NodeName;
+use crate::types::{LabelName, MetricName, ProviderName};
 
 /// The site label, set by the server.
 pub const SITE: &str = "grid_site";

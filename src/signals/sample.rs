@@ -2,8 +2,8 @@
 
 use super::clock::EpochMs;
 use super::row::{Labels, Row};
-use crate::words::NodeName;
-use crate::words::{MetricName, ProviderName};
+use crate::types::NodeName;
+use crate::types::{MetricName, ProviderName};
 
 /// A row without labels of its own.
 pub(super) fn row(site: &str, provider: &str, name: &str, value: f64, stamp: i64) -> Row {

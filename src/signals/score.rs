@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::clock::EpochMs;
 use super::contract::Scale;
 use super::measure::{Measured, STALE_MS, Signals};
-pub use crate::words::{Capacity, CapacityError, Strategy};
+pub use crate::types::{Capacity, CapacityError, Strategy};
 
 /// A score, from 0 to 1, in steps of a thousandth.
 #[derive(

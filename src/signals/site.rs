@@ -13,13 +13,13 @@ use serde::{Deserialize, Serialize};
 use super::contract::Accepted;
 use super::measure::Mapping;
 use super::observation::Watch;
-use crate::words::{
-    AbsolutePath, Digest, METRICS_PORT, MOST_PINS, MachinePath, MeshName, MetricName, NodeName,
+use crate::types::{
+    AbsolutePath, Digest, MAX_PINS, METRICS_PORT, MachinePath, MeshName, MetricName, NodeName,
     PeerHost, PeerTrust, ProviderName, ReleasePath, SIGNALS_PORT, ScrapeUrl, Signal, SignalMode,
     Strategy,
 };
 
-pub use crate::words::{MOST_MAPS as MAX_MAPS, Milliseconds, Settings, SettingsError};
+pub use crate::types::{MAX_METRIC_MAPPINGS as MAX_MAPS, Milliseconds, Settings, SettingsError};
 
 /// File name of the site's certificate chain.
 pub const CERTIFICATE: &str = "identity.pem";
@@ -369,7 +369,7 @@ impl Peers {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum PinsError {
     /// Too many.
-    #[error("a peer can have at most {MOST_PINS} pins, found {0}")]
+    #[error("a peer can have at most {MAX_PINS} pins, found {0}")]
     TooMany(usize),
     /// Not a SHA-256.
     #[error(
@@ -395,7 +395,7 @@ impl Pins {
                 kept.push(pin);
             }
         }
-        if kept.len() > MOST_PINS {
+        if kept.len() > MAX_PINS {
             return Err(PinsError::TooMany(kept.len()));
         }
         Ok(Self(kept))

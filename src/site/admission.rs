@@ -20,7 +20,7 @@ use std::time::{Duration, Instant};
 use tokio::sync::{Notify, oneshot};
 
 use super::tls::trust::Caller;
-use crate::words::NodeName;
+use crate::types::NodeName;
 
 /// The age at which a handshake counts as stalled and may be evicted.
 pub const STALL_AGE: Duration = Duration::from_millis(500);

@@ -21,7 +21,7 @@ use crate::signals::query::Query;
 use crate::signals::reading::TTL_MS;
 use crate::signals::response::respond;
 use crate::signals::{EpochMs, Moment, ProviderName, Row};
-use crate::words::{MeshName, NodeName, SignalMode};
+use crate::types::{MeshName, NodeName, SignalMode};
 
 /// A larger change in the offset between the wall clock and the monotonic clock is treated as a step, not as slewing.
 const MAX_SLEW_MS: u64 = 1_000;

@@ -9,7 +9,7 @@ use rustls::pki_types::UnixTime;
 use super::config::{ConfigError, ConfigSource};
 use super::self_check::{CertProblem, check_certificate};
 use super::state::{FORMAT, LockState, SiteStatus};
-use crate::words::{PeerTrust, SignalMode};
+use crate::types::{PeerTrust, SignalMode};
 
 /// Maximum size of `status.json`.
 const MAX_STATUS_BYTES: u64 = 64 * 1024;

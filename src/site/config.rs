@@ -16,7 +16,7 @@ use crate::signals::ProviderName;
 use crate::signals::contract::Accepted;
 use crate::signals::observation::Watch;
 use crate::signals::site::{MAX_BYTES, Peers, Pins, Site, SiteError};
-use crate::words::{Digest, PeerTrust, SignalMode};
+use crate::types::{Digest, PeerTrust, SignalMode};
 
 /// Why the configuration could not be loaded.
 #[derive(Debug, thiserror::Error)]

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::restart::{Restart, restarts};
 use crate::signals::site::{Peer, Peers, Site};
-use crate::words::{Digest, NodeName, PeerTrust, SignalMode};
+use crate::types::{Digest, NodeName, PeerTrust, SignalMode};
 
 /// The configuration and certificate delivered to a site.
 #[derive(Debug, Clone, PartialEq)]
@@ -98,7 +98,7 @@ pub fn peers(held: &Peers, wanted: &Peers) -> Vec<LiveChange> {
 mod tests {
     use super::*;
     use crate::signals::site::Pins;
-    use crate::words::{AbsolutePath, MeshName, PeerHost};
+    use crate::types::{AbsolutePath, MeshName, PeerHost};
 
     fn node(name: &str) -> NodeName {
         NodeName::new(name).unwrap()

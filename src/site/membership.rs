@@ -3,7 +3,7 @@
 use std::sync::{PoisonError, RwLock};
 
 use crate::signals::site::Peer;
-use crate::words::{NodeName, PeerHost};
+use crate::types::{NodeName, PeerHost};
 
 /// A live peer.
 #[derive(Debug, Clone, PartialEq, Eq)]

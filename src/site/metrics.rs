@@ -8,7 +8,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use super::admission::{ConnectionCounts, LimitExceeded};
 use crate::evidence::{Event, Reason};
-use crate::words::PeerTrust;
+use crate::types::PeerTrust;
 
 /// Describes a metric family.
 #[derive(Debug, Clone, Copy)]

@@ -20,7 +20,7 @@ use super::tls::credentials::Credentials;
 use super::tls::identity::Identity;
 use super::tls::trust::TrustStore;
 use crate::signals::site::Site;
-use crate::words::{Digest, PeerTrust, SignalMode};
+use crate::types::{Digest, PeerTrust, SignalMode};
 
 /// Reloads the configuration and maintains `status.json`.
 pub struct Reloader {

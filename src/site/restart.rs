@@ -7,7 +7,7 @@
 use std::fmt;
 
 use crate::signals::site::Site;
-use crate::words::{Digest, PeerTrust, SignalMode};
+use crate::types::{Digest, PeerTrust, SignalMode};
 
 /// Why the daemon restarts.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -82,7 +82,7 @@ pub fn restart(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::words::{AbsolutePath, MeshName, NodeName};
+    use crate::types::{AbsolutePath, MeshName, NodeName};
 
     fn site(mode: SignalMode, trust: PeerTrust) -> Site {
         let mut site = Site::new(
@@ -134,7 +134,7 @@ mod tests {
         let mut declared = running.clone();
         declared.scrapes.push(crate::signals::site::Scrape {
             provider: crate::signals::ProviderName::new("broker").unwrap(),
-            url: crate::words::ScrapeUrl::new("http://h/").unwrap(),
+            url: crate::types::ScrapeUrl::new("http://h/").unwrap(),
         });
         assert_eq!(why(&running, &declared), None);
         declared.port += 1;

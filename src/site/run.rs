@@ -31,8 +31,8 @@ use super::server::metrics_server::MetricsServer;
 use super::server::report_writer::{self, ReportQueue};
 use super::state::{FORMAT, SiteStatus, StateDir};
 use super::tls::credentials::Credentials;
-use crate::evidence::homes::FileHome;
-use crate::words::{MeshName, SignalMode};
+use crate::evidence::storage::FileStatusStore;
+use crate::types::{MeshName, SignalMode};
 
 /// Time allowed for the evidence writer to finish at shutdown, slightly more than its write timeout.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(6);
@@ -155,7 +155,7 @@ async fn serve(source: ConfigSource, loaded: LoadedConfig) -> Result<ExitReason,
             .map_err(io(format!("failed to listen on {address}")))?;
         let credentials = Arc::new(Credentials::new(Arc::clone(identity), trust_store));
         let (ingest, thread) =
-            report_writer::start(FileHome::new(state.evidence()), Arc::clone(&metrics))
+            report_writer::start(FileStatusStore::new(state.evidence()), Arc::clone(&metrics))
                 .map_err(io("failed to start the evidence writer"))?;
         let accepting = Arc::new(Listener {
             credentials: Arc::clone(&credentials),

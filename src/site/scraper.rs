@@ -17,7 +17,7 @@ use crate::signals::Moment;
 use crate::signals::contract::{self, Scrape as Rows};
 use crate::signals::exposition::{ExpositionError, Limits};
 use crate::signals::site::{Scrape, Settings};
-use crate::words::NodeName;
+use crate::types::NodeName;
 
 /// Maximum number of concurrent scrapes.
 const MAX_CONCURRENT: usize = 32;

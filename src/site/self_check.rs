@@ -10,7 +10,7 @@ use super::config::LoadedConfig;
 use super::tls::identity::Identity;
 use super::tls::trust::{CertRejection, TrustStore, Usage};
 use crate::signals::site::Pins;
-use crate::words::{NodeName, PeerTrust, SignalMode};
+use crate::types::{NodeName, PeerTrust, SignalMode};
 
 /// Why peers with the same configuration would reject the site's certificate.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -12,8 +12,8 @@ use std::path::{Path, PathBuf};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::words::atomic_file::StagedFile;
-use crate::words::{Digest, MeshName, NodeName, PeerTrust, SignalMode};
+use crate::types::atomic_file::StagedFile;
+use crate::types::{Digest, MeshName, NodeName, PeerTrust, SignalMode};
 
 /// The format of `status.json`.
 pub const FORMAT: u32 = 1;

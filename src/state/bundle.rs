@@ -7,7 +7,7 @@ use camino::Utf8PathBuf;
 use zeroize::Zeroizing;
 
 use super::Release;
-use crate::words::{AbsolutePath, Digest, ServiceName};
+use crate::types::{AbsolutePath, Digest, ServiceName};
 
 /// The source of a file's content.
 #[derive(Clone)]

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::words::ServiceName;
+use crate::types::ServiceName;
 
 /// A machine's failed checks, each with the number of the push that last found it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

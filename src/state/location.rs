@@ -1,7 +1,7 @@
 //! The locations that a machine was sent to, which may differ from the declared one.
 
 use crate::mesh::Node;
-use crate::words::AbsolutePath;
+use crate::types::AbsolutePath;
 
 /// A machine's address and root directory.
 #[derive(Debug, Clone, PartialEq, Eq)]

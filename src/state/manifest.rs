@@ -11,7 +11,7 @@ use super::FileList;
 pub use super::file_list::FileEntry;
 use crate::kinds::{Endpoint, Provider, Wants};
 use crate::mesh::Owner;
-use crate::words::{Digest, Generation, MeshName, NodeName, ServiceName};
+use crate::types::{Digest, Generation, MeshName, NodeName, ServiceName};
 
 /// The manifest format that this version writes.
 pub const FORMAT: u32 = 1;

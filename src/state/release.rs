@@ -5,7 +5,7 @@ use std::ops::Deref;
 
 use super::manifest::{Manifest, is_default_mode};
 use crate::mesh::{FilePath, Mesh};
-use crate::words::{AbsolutePath, Digest};
+use crate::types::{AbsolutePath, Digest};
 
 /// An immutable manifest and its digest. Dereferences to the manifest.
 #[derive(Debug, Clone)]

@@ -10,7 +10,7 @@ use super::health::FailedChecks;
 use super::location::Location;
 use super::manifest::{Grant, Grants, ServiceManifest};
 use crate::mesh::{Mesh, Node, SITE_SERVICE};
-use crate::words::{Digest, NodeName, ServiceName, Token};
+use crate::types::{Digest, NodeName, ServiceName, Token};
 
 /// The last release that a machine acknowledged.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -546,7 +546,7 @@ mod tests {
     use crate::compose::sample::{Sample, bound, name, node, told, with};
     use crate::mesh::Node;
     use crate::state::location::Location;
-    use crate::words::AbsolutePath;
+    use crate::types::AbsolutePath;
 
     fn admits(sample: &Sample) -> Option<String> {
         let machine = sample.fleet.get("m0")?;

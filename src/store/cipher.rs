@@ -13,7 +13,7 @@ use zeroize::Zeroizing;
 
 use super::{Identity, IdentityError, StoreError};
 use crate::mesh::Recipient;
-use crate::words::RandomSource;
+use crate::types::RandomSource;
 
 const VERSION: u8 = 1;
 const NONCE_BYTES: usize = 24;

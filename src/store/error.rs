@@ -4,7 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::holder::{Holder, describe_holder};
-use crate::words::Digest;
+use crate::types::Digest;
 
 const REMEDY: &str = "restore the directory from a backup, or move it aside and push with --take-over to \
  create a new store and redeploy every machine";

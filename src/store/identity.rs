@@ -18,7 +18,7 @@ use zeroize::Zeroizing;
 
 use self::protected::PassphraseSource;
 use super::files::{FILE_MODE, set_mode, write_new};
-use crate::words::Secret;
+use crate::types::Secret;
 
 /// Text that marks a value as key material rather than a path.
 const KEY_MARKERS: [&str; 4] = [

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::words::{Digest, NodeName, StoreId, Token};
+use crate::types::{Digest, NodeName, StoreId, Token};
 
 /// The record format. Only optional fields may be added to it.
 pub const FORMAT: u32 = 1;

@@ -7,7 +7,7 @@ use zeroize::Zeroizing;
 
 use super::journal::{ChainVerifier, Head};
 use super::{BrokenLink, Change, JournalRecord, State, Store, StoreError, check_contents};
-use crate::words::{Digest, Era, StoreId};
+use crate::types::{Digest, Era, StoreId};
 
 /// A fault to inject into a commit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -27,10 +27,10 @@ use std::sync::Arc;
 use zeroize::Zeroizing;
 
 use crate::compose::World;
-use crate::compose::sent::{Fleet, Machine};
 use crate::mesh::Mesh;
 use crate::provision::{Authorities, Identities, Provision, ProvisionId, Provisions, SiteIdentity};
-use crate::words::{Digest, Era, NodeName, StoreId};
+use crate::state::sent::{Fleet, Machine};
+use crate::types::{Digest, Era, NodeName, StoreId};
 
 pub use error::StoreError;
 pub use files::write_new;

@@ -4,7 +4,7 @@ use rand::rand_core::UnwrapErr;
 use rand::rngs::SysRng;
 use rand::{Rng as _, TryRng as _};
 
-use crate::words::RandomSource;
+use crate::types::RandomSource;
 
 /// The operating system's random source, used for keys, secrets and tokens.
 ///

@@ -91,7 +91,7 @@ fn differs(some: &[StoredRecipient], others: &[StoredRecipient]) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::words::Era;
+    use crate::types::Era;
 
     fn meta(recipients: &[&str], all_are_named: bool) -> Meta {
         let recipients = recipients.iter().map(|name| StoredRecipient {

@@ -19,9 +19,9 @@ mod machine;
 use self::checkout::CheckoutRecord;
 use super::StoreError;
 use super::journal::{Head, JournalRecord};
-use crate::compose::manifest::Manifest;
 use crate::provision::{Credential, Provision, ProvisionId, State};
-use crate::words::{Digest, Era, Generation, NodeName, Salt, Secret, StoreId};
+use crate::state::manifest::Manifest;
+use crate::types::{Digest, Era, Generation, NodeName, Salt, Secret, StoreId};
 
 pub(super) use identities::{AuthoritiesRecord, IdentityRecord};
 pub(super) use machine::MachineRecord;
@@ -272,8 +272,7 @@ mod hex {
         bytes: &[u8; N],
         serializer: S,
     ) -> Result<S::Ok, S::Error> {
-        let text: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
-        serializer.serialize_str(&text)
+        serializer.serialize_str(&::hex::encode(bytes))
     }
 
     pub fn deserialize<'de, D: Deserializer<'de>, const N: usize>(
@@ -285,10 +284,7 @@ mod hex {
             return Err(invalid());
         }
         let mut bytes = [0; N];
-        for (at, byte) in bytes.iter_mut().enumerate() {
-            let pair = text.get(2 * at..2 * at + 2).ok_or_else(invalid)?;
-            *byte = u8::from_str_radix(pair, 16).map_err(|_| invalid())?;
-        }
+        ::hex::decode_to_slice(text.as_bytes(), &mut bytes).map_err(|_| invalid())?;
         Ok(bytes)
     }
 }

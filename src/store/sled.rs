@@ -28,7 +28,7 @@ use crate::store::{
     BrokenLink, Change, CheckoutRecord, Contents, Holder, Identity, JournalRecord, State, Store,
     StoreError,
 };
-use crate::words::{Digest, Era, StoreId};
+use crate::types::{Digest, Era, StoreId};
 
 /// Smaller databases are not worth compacting.
 const MIN_COMPACT_BYTES: u64 = 64 * 1024 * 1024;

@@ -23,11 +23,11 @@ use super::record::{
 use super::{
     BrokenLink, Change, CheckoutRecord, Identity, IdentityError, JournalRecord, State, StoreError,
 };
-use crate::compose::Release;
-use crate::compose::manifest::Manifest;
 use crate::mesh::Recipient;
 use crate::provision::ProvisionId;
-use crate::words::{Digest, NodeName, ServiceName};
+use crate::state::Release;
+use crate::state::manifest::Manifest;
+use crate::types::{Digest, NodeName, ServiceName};
 
 /// A decrypted data key, reusable while the wrapped key in `meta` is unchanged.
 #[derive(Debug)]

@@ -18,7 +18,7 @@ use self::hyphens::hyphenated;
 use self::lookups::{LookupLog, RecordingValue, Step};
 use super::blocks::loop_variables;
 use super::formatter::{KeyLister, keys_of, list_names};
-use crate::words::nearest;
+use crate::types::nearest;
 
 /// The shortest shared prefix or suffix that makes a name a suggestion.
 const MIN_AFFIX: usize = 3;

@@ -3,7 +3,7 @@
 use crate::support::{
     Bench, a_push_that_applies, all_current, go_on, kill_a_push_of_cygnus, three_machines, told,
 };
-use grid::store::{Holder, MeshLock, Place};
+use grid::store::{Holder, MeshLock, StoreDir};
 
 #[test]
 fn try_shows_the_main_job_and_leaves_the_mesh_to_play_with() {
@@ -731,7 +731,7 @@ fn a_lock_is_taken_away_also_while_the_declaration_is_wrong_and_the_journal_keep
     let bench = all_current();
     let mut elsewhere = Holder::here("ci", Holder::PUSH, jiff::Timestamp::UNIX_EPOCH);
     elsewhere.host = "runner-7".to_owned();
-    let place = Place::beside(&bench.mesh);
+    let place = StoreDir::beside(&bench.mesh);
     let lock = MeshLock::take(&place, elsewhere, std::time::Duration::ZERO).unwrap();
     let declared = bench.read("mesh.toml");
     bench.file("mesh.toml", &format!("{declared}\nhalf writ"));

@@ -16,13 +16,14 @@ use std::sync::Arc;
 use serde::Deserialize;
 
 use declared::{Consumes, Declared, DeclaredService, NoFiles, machine, service, wants};
-use grid::compose::location::Location;
-use grid::compose::manifest::{Bound, FORMAT, Grant, Grants, Manifest, ServiceManifest};
-use grid::compose::sent::{Attempt, Fleet, Machine, Sent};
-use grid::compose::services::Wait;
-use grid::compose::{Composer, Release, World};
+use grid::compose::rules::services::Wait;
+use grid::compose::{Composer, World};
 use grid::provision::{Credential, Provision, ProvisionId, Provisions, State};
-use grid::words::{
+use grid::state::Release;
+use grid::state::location::Location;
+use grid::state::manifest::{Bound, FORMAT, Grant, Grants, Manifest, ServiceManifest};
+use grid::state::sent::{Attempt, Fleet, Machine, Sent};
+use grid::types::{
     Digest, Era, Generation, MeshName, NodeName, Salt, Secret, ServiceName, StoreId, Token,
 };
 
@@ -219,7 +220,7 @@ fn fleet(told: &Told, composed: &Composed) -> Fleet {
                 .filter(|(on, _)| on == name)
                 .map(|(_, service)| named(service))
                 .collect(),
-            unwell: grid::compose::unwell::Unwell::no(),
+            unwell: grid::state::health::FailedChecks::no(),
             former: Vec::new(),
             again: BTreeMap::new(),
             reloads: BTreeMap::new(),
@@ -257,7 +258,7 @@ fn compare(told: &Told, composed: &mut Composed) {
     let world = World::new(&mesh, &provisions, &fleet);
     let composer = Composer::new(&mesh, NoFiles::shared());
     for (name, machine) in &told.machines {
-        let standing = grid::push::standing(&composer, &world, &node(name));
+        let standing = grid::push::evaluate(&composer, &world, &node(name));
         let composition = standing.composition.as_ref().unwrap();
         let services = &composition.bundle.manifest.services;
         let names: BTreeSet<ServiceName> = services.keys().cloned().collect();

@@ -5,7 +5,7 @@ use std::process::Stdio;
 
 use crate::support::delivery::sshd::{Sshd, runs};
 use crate::support::{Bench, Seen};
-use grid::store::{Place, running};
+use grid::store::{StoreDir, running};
 
 const RIGHT: &str = "the right words, with a ü";
 
@@ -181,7 +181,7 @@ fn nobody_waits_for_a_passphrase_that_clearing_evidence_asks_for() {
         assert!(shown > 0, "{seen}");
         seen.push_str(&String::from_utf8_lossy(&part[..shown]));
     }
-    let holder = running(&Place::beside(&bench.mesh));
+    let holder = running(&StoreDir::beside(&bench.mesh));
     child.stdin.as_mut().unwrap().write_all(b"\x03").unwrap();
     child.wait().unwrap();
     assert_eq!(holder, None);

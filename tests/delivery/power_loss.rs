@@ -8,8 +8,8 @@ use std::time::Duration;
 use crate::support::delivery::mount::Disk;
 use crate::support::delivery::sshd::runs;
 use crate::support::delivery::{Bed, Shell, service};
-use grid::store::{Change, Holder, Identity, MeshLock, Place, SledStore, Store as _};
-use grid::words::Digest;
+use grid::store::{Change, Holder, Identity, MeshLock, SledStore, Store as _, StoreDir};
+use grid::types::Digest;
 use zeroize::Zeroizing;
 
 crate::under_every_shell!(
@@ -79,7 +79,7 @@ fn a_commit_of_the_controllers_store_is_whole_after_a_power_cut_however_large_it
     require!("root", "mkfs.ext4");
     let dir = tempfile::tempdir().unwrap();
     let disk = Disk::new(&dir.path().join("disk"));
-    let place = Place::at(disk.at.join("store"));
+    let place = StoreDir::at(disk.at.join("store"));
     let identity = Identity::generate();
     let now = jiff::Timestamp::now();
     let holder = || Holder::here("maria", "push", now);

@@ -18,7 +18,7 @@ use crate::support::delivery::sshd::{Sshd, free_port, runs};
 use crate::support::delivery::{Bed, bundle, failure, service};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use grid::delivery::{Answer, Dispatch, FailedStep, Heard, Outcome, Progress};
+use grid::delivery::{Answer, DeliveryEvent, Dispatch, FailedStep, Outcome, Progress};
 
 #[test]
 fn a_bundle_goes_over_ssh_and_a_contact_sends_nothing() {
@@ -246,7 +246,7 @@ fn an_agent_that_says_nothing_holds_up_no_login_with_a_key_file_and_is_not_asked
         bed.held = Some(parcel.token);
         let mut outcome = None;
         couriers.send(vec![parcel], &mut |_, heard| {
-            if let Heard::Settled(end) = heard {
+            if let DeliveryEvent::Settled(end) = heard {
                 outcome = Some(end);
             }
         });
@@ -323,14 +323,14 @@ fn a_machine_that_answers_a_moment_later_is_sent_to_by_either_courier() {
         let (mut outcome, mut retries) = (None, 0);
         bed.couriers()
             .send(vec![parcel], &mut |_, heard| match heard {
-                Heard::Progress(Progress::Retrying { .. }) => {
+                DeliveryEvent::Progress(Progress::Retrying { .. }) => {
                     retries += 1;
                     if retries == 1 {
                         let listener = TcpListener::bind(("127.0.0.1", port)).unwrap();
                         cuts(listener, sshd.port, usize::MAX);
                     }
                 }
-                Heard::Settled(end) => outcome = Some(end),
+                DeliveryEvent::Settled(end) => outcome = Some(end),
                 _ => {}
             });
         assert!(matches!(outcome, Some(Outcome::Applied(_))), "{outcome:?}");

@@ -9,9 +9,9 @@ use crate::support::schema::hold;
 use crate::support::site::client::{Caller, post, report};
 use crate::support::site::{Authority, Site, until};
 use crate::support::{Bench, Seen};
-use grid::evidence::homes::FileHome;
-use grid::evidence::{BUDGET, Epoch, Report, Writer};
-use grid::words::Replica;
+use grid::evidence::storage::FileStatusStore;
+use grid::evidence::{Epoch, OPERATION_TIMEOUT, Report, Writer};
+use grid::types::Replica;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 
@@ -21,7 +21,7 @@ fn epoch(number: u8) -> Epoch {
 
 /// A document: process 1 rejected three hours ago, process 2 rejects, process 3 is clean.
 fn document(path: &Path) {
-    let mut writer = Writer::new(FileHome::new(path));
+    let mut writer = Writer::new(FileStatusStore::new(path));
     for (number, sequence, rejected, clean, ago) in [
         (1, 4, 2, true, 11_000),
         (2, 1, 0, false, 20),
@@ -30,7 +30,7 @@ fn document(path: &Path) {
         let replica = Replica::new(&format!("gw-{number}")).unwrap();
         let report = Report::new(epoch(number), sequence, rejected, clean, replica).unwrap();
         let received = Timestamp::now() - SignedDuration::from_secs(ago);
-        let outcome = writer.take(&[report], received, &|| BUDGET);
+        let outcome = writer.take(&[report], received, &|| OPERATION_TIMEOUT);
         assert!(outcome.failure.is_none());
     }
 }

@@ -7,11 +7,11 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use crate::support::delivery::mount::Mount;
-use grid::evidence::homes::{FileHome, Home as _, HomeError};
+use grid::evidence::storage::{FileStatusStore, StatusStore as _, StorageError};
 use grid::evidence::{
-    Answer, BUDGET, Document, Epoch, Event, Failure, Outcome, Report, Verdict, Writer,
+    Answer, Document, Epoch, Event, Failure, OPERATION_TIMEOUT, Outcome, Report, Verdict, Writer,
 };
-use grid::words::Replica;
+use grid::types::Replica;
 use jiff::Timestamp;
 
 /// Where a writer that is to be killed writes.
@@ -29,13 +29,13 @@ fn report(number: u8, sequence: u64) -> Report {
     Report::new(epoch(number), sequence, 0, true, replica).unwrap()
 }
 
-fn writer(path: &Path) -> Writer<FileHome> {
-    Writer::new(FileHome::new(path))
+fn writer(path: &Path) -> Writer<FileStatusStore> {
+    Writer::new(FileStatusStore::new(path))
 }
 
-fn take(writer: &mut Writer<FileHome>, report: &Report) -> Outcome {
+fn take(writer: &mut Writer<FileStatusStore>, report: &Report) -> Outcome {
     let now = Timestamp::from_second(1_800_000_000).unwrap();
-    writer.take(std::slice::from_ref(report), now, &|| BUDGET)
+    writer.take(std::slice::from_ref(report), now, &|| OPERATION_TIMEOUT)
 }
 
 fn is_held(outcome: &Outcome) -> bool {
@@ -46,7 +46,10 @@ fn is_held(outcome: &Outcome) -> bool {
 }
 
 fn read(path: &Path) -> Option<Document> {
-    FileHome::new(path).read(Duration::ZERO).unwrap().document
+    FileStatusStore::new(path)
+        .read(Duration::ZERO)
+        .unwrap()
+        .document
 }
 
 /// The sequence that is held of epoch 1; 0: none.
@@ -147,7 +150,7 @@ fn a_full_disk_is_told_and_leaves_what_was_there() {
     let outcome = take(&mut writer, &report(1, 2));
     assert_eq!(outcome.answers, [Answer::Unknown]);
     assert_eq!(outcome.events, [Event::WriteFailure]);
-    let Some(Failure::Home(full @ HomeError::Full { .. })) = outcome.failure else {
+    let Some(Failure::Home(full @ StorageError::Full { .. })) = outcome.failure else {
         panic!("{:?}", outcome.failure);
     };
     assert!(full.to_string().contains("free some space"), "{full}");
@@ -172,7 +175,7 @@ fn a_read_only_file_system_is_told() {
     assert!(
         matches!(
             outcome.failure,
-            Some(Failure::Home(HomeError::ReadOnly { .. }))
+            Some(Failure::Home(StorageError::ReadOnly { .. }))
         ),
         "{:?}",
         outcome.failure
@@ -211,7 +214,7 @@ fn a_document_is_what_its_schema_says() {
     take(&mut writer, &report(1, 1));
     take(&mut writer, &rejected);
     let text = fs::read_to_string(&path).unwrap();
-    writer.clear(epoch(2), now, &|| BUDGET).unwrap();
+    writer.clear(epoch(2), now, &|| OPERATION_TIMEOUT).unwrap();
     let cleared = fs::read_to_string(&path).unwrap();
 
     let schema = concat!(

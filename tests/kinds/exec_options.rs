@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 use crate::support::delivery::sshd::{Login, Sshd, runs};
 use crate::support::delivery::{Bed, Service, Shell, service};
 use grid::delivery::FailedStep;
-use grid::kinds::{Runs, Script, UserName};
-use grid::words::Command;
+use grid::kinds::{ExecOptions, Script, UserName};
+use grid::types::Command;
 
 crate::under_every_shell!(
     a_list_is_loaded_and_checked_as_the_user_that_is_named,
@@ -24,7 +24,7 @@ fn user(bed: &Bed) -> Login {
 }
 
 /// A provider whose list lies in the user's home, and who says as whom it was loaded.
-fn provider(runs: &Runs, home: &Path, consumers: &[&'static str], bed: &Bed) -> Service {
+fn provider(runs: &ExecOptions, home: &Path, consumers: &[&'static str], bed: &Bed) -> Service {
     let home = home.display();
     let load = format!(
         "cat >'{home}/list' && id -un >'{home}/who' && echo \"$HOME\" >'{home}/home' && echo \"$GRID_RELEASE\" >'{home}/release'\n"
@@ -40,8 +40,8 @@ fn provider(runs: &Runs, home: &Path, consumers: &[&'static str], bed: &Bed) -> 
         .command("verify", script(check))
 }
 
-fn as_user(name: &str) -> Runs {
-    Runs {
+fn as_user(name: &str) -> ExecOptions {
+    ExecOptions {
         user: UserName::parse(name),
         via: None,
     }
@@ -135,7 +135,7 @@ fn a_list_is_loaded_and_checked_through_what_leads_there(shell: Shell) {
     let mut bed = Bed::new(shell);
     let root = container(&bed);
     let words = ["chroot", root.to_str().unwrap(), "/bin/env", "PATH=/bin"];
-    let runs = Runs {
+    let runs = ExecOptions {
         user: None,
         via: Some(Command::new(words.map(str::to_owned).to_vec()).unwrap()),
     };

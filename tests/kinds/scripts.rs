@@ -5,7 +5,7 @@ use std::io::Write as _;
 use std::process::{Command, Stdio};
 
 use grid::kinds::{NAMES, Owner, Provider};
-use grid::words::{MeshName, ServiceName};
+use grid::types::{MeshName, ServiceName};
 
 /// Settings of a kind, with what is hardest to quote.
 fn settings(name: &str) -> &'static str {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use grid::mesh::{Become, CourierKind, DiagnosticKind, Limits, Move};
-use grid::words::NodeName;
+use grid::types::NodeName;
 
 use super::folder::{Folder, MACHINES, errors, good};
 

@@ -5,14 +5,14 @@ use std::sync::Arc;
 
 use camino::Utf8PathBuf;
 use grid::cli::sources::FsSources;
-use grid::compose::identities::blocking;
-use grid::delivery::{Dispatch, Gate, Heard, Parcel, Question};
+use grid::compose::rules::identities::blocking;
+use grid::delivery::{DeliveryEvent, Dispatch, Gate, QueryRequest, SendRequest};
 use grid::mesh::Mesh;
 use grid::provision::days_left;
-use grid::push::{Event, Named, Orders, Ports, Pretend, Report, Verdict, push};
+use grid::push::{DryRunDispatch, Event, Named, Ports, PushOptions, Report, Verdict, push};
 use grid::signals::site::{Peers, Site};
-use grid::store::{Change, MemoryStore, Store as _, SystemChance};
-use grid::words::{Digest, Era, NodeName, StoreId};
+use grid::store::{Change, MemoryStore, Store as _, SystemRandom};
+use grid::types::{Digest, Era, NodeName, StoreId};
 use jiff::ToSpan as _;
 use jiff::civil::{Date, date};
 
@@ -23,7 +23,7 @@ const TODAY: Date = date(2026, 1, 1);
 struct Machines(BTreeMap<NodeName, BTreeMap<String, Vec<u8>>>);
 
 impl Dispatch for Machines {
-    fn send(&mut self, parcels: Vec<Parcel>, hear: &mut dyn FnMut(&NodeName, Heard)) {
+    fn send(&mut self, parcels: Vec<SendRequest>, hear: &mut dyn FnMut(&NodeName, DeliveryEvent)) {
         for parcel in &parcels {
             let held = self.0.entry(parcel.target.node.name.clone()).or_default();
             let before = std::mem::take(held);
@@ -31,16 +31,20 @@ impl Dispatch for Machines {
                 before.into_values().map(|b| (Digest::of(&b), b)).collect();
             for file in parcel.bundle.manifest.files() {
                 let bytes = match parcel.bundle.contents.get(&file.sha256) {
-                    Some(grid::compose::bundle::Content::Bytes(bytes)) => bytes.to_vec(),
+                    Some(grid::state::bundle::Content::Bytes(bytes)) => bytes.to_vec(),
                     _ => by_digest[&file.sha256].clone(),
                 };
                 held.insert(file.path.to_string(), bytes);
             }
         }
-        Pretend.send(parcels, hear);
+        DryRunDispatch.send(parcels, hear);
     }
-    fn ask(&mut self, questions: Vec<Question>, hear: &mut dyn FnMut(&NodeName, Heard)) {
-        Pretend.ask(questions, hear);
+    fn ask(
+        &mut self,
+        questions: Vec<QueryRequest>,
+        hear: &mut dyn FnMut(&NodeName, DeliveryEvent),
+    ) {
+        DryRunDispatch.ask(questions, hear);
     }
 }
 
@@ -81,7 +85,7 @@ impl Bed {
     /// Pushes whoever is behind; the machines that were sent to, by round.
     fn push(&mut self, today: Date) -> (Vec<BTreeSet<String>>, Report) {
         let mesh = self.mesh();
-        let orders = Orders {
+        let orders = PushOptions {
             named: Named::Behind,
             max_rounds: None,
             max_failures: None,
@@ -104,7 +108,7 @@ impl Bed {
                 mesh.secrets.clone(),
                 Box::new(|| Err(grid::store::IdentityError::NoHome)),
             )),
-            chance: &mut SystemChance,
+            chance: &mut SystemRandom,
             gate: Gate::default(),
             hear: &mut hear,
         };
@@ -250,7 +254,7 @@ fn under_spiffe_a_renewal_waits_until_all_trust_the_authority_that_issued_it() {
     let mesh = bed.mesh();
     let mut identities = bed.store.load().unwrap().identities.clone();
     identities
-        .renew_authority(&mesh.name, TODAY, &mut SystemChance)
+        .renew_authority(&mesh.name, TODAY, &mut SystemRandom)
         .unwrap();
     bed.store
         .commit(&[Change::Authorities(identities.authorities().clone())])
@@ -359,7 +363,8 @@ fn a_site_whose_identity_lies_on_the_machine_is_sent_the_rest_of_it_and_renewals
     let mesh = bed.mesh();
     let state = bed.store.load().unwrap();
     // Until it has its own, its peers admit what it was given.
-    let (pins, _) = grid::compose::identities::pins(&state.world(&mesh), &mesh.nodes["cygnus"]);
+    let (pins, _) =
+        grid::compose::rules::identities::pins(&state.world(&mesh), &mesh.nodes["cygnus"]);
     assert_eq!(pins.len(), 2);
     assert!(pins.iter().any(|pin| grids.contains(&pin.to_string())));
     bed.push(TODAY);
@@ -474,8 +479,8 @@ fn settings_and_what_metrics_mean_go_to_every_site() {
         assert_eq!(watched.maps[0].metric.as_str(), "rabbitmq_queue_messages");
         assert_eq!(
             watched.score.to_owned(),
-            grid::words::Strategy::QueueDepth {
-                capacity: grid::words::Capacity::new(100.0).unwrap()
+            grid::types::Strategy::QueueDepth {
+                capacity: grid::types::Capacity::new(100.0).unwrap()
             }
         );
     }

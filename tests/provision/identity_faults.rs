@@ -11,18 +11,19 @@ use std::sync::Arc;
 use crate::support::requirements::by_tier;
 use camino::Utf8PathBuf;
 use grid::cli::sources::FsSources;
-use grid::compose::Release;
-use grid::compose::bundle::Content;
-use grid::compose::identities::in_use;
+use grid::compose::rules::identities::in_use;
 use grid::delivery::{
-    Answer, Applied, Dispatch, FailedStep, Failure, Gate, Heard, Holding, Outcome, Parcel, Question,
+    Answer, Applied, DeliveryEvent, Dispatch, FailedStep, Failure, Gate, Outcome, QueryRequest,
+    RemoteState, SendRequest,
 };
 use grid::mesh::Mesh;
 use grid::provision::Need;
-use grid::push::{Event, Named, Orders, Ports, Report, Verdict, push};
+use grid::push::{Event, Named, Ports, PushOptions, Report, Verdict, push};
 use grid::signals::site::Peers;
-use grid::store::{Change, MemoryStore, Store as _, SystemChance};
-use grid::words::{Digest, Era, NodeName, StoreId, Token};
+use grid::state::Release;
+use grid::state::bundle::Content;
+use grid::store::{Change, MemoryStore, Store as _, SystemRandom};
+use grid::types::{Digest, Era, NodeName, StoreId, Token};
 use jiff::ToSpan as _;
 use jiff::civil::{Date, date};
 use proptest::prelude::*;
@@ -182,7 +183,7 @@ impl Machines {
         }
     }
 
-    fn arrive(&mut self, parcel: &Parcel) -> Outcome {
+    fn arrive(&mut self, parcel: &SendRequest) -> Outcome {
         let node = &parcel.target.node.name;
         let fate = self.fates.remove(&self.sends);
         self.sends += 1;
@@ -238,27 +239,31 @@ fn failure(step: FailedStep) -> Failure {
 }
 
 impl Dispatch for Machines {
-    fn send(&mut self, parcels: Vec<Parcel>, hear: &mut dyn FnMut(&NodeName, Heard)) {
+    fn send(&mut self, parcels: Vec<SendRequest>, hear: &mut dyn FnMut(&NodeName, DeliveryEvent)) {
         for parcel in parcels {
             let outcome = self.arrive(&parcel);
-            hear(&parcel.target.node.name, Heard::Settled(outcome));
+            hear(&parcel.target.node.name, DeliveryEvent::Settled(outcome));
         }
     }
 
-    fn ask(&mut self, questions: Vec<Question>, hear: &mut dyn FnMut(&NodeName, Heard)) {
+    fn ask(
+        &mut self,
+        questions: Vec<QueryRequest>,
+        hear: &mut dyn FnMut(&NodeName, DeliveryEvent),
+    ) {
         for question in questions {
             let node = &question.target.node.name;
             let answer = if self.down.contains(node) {
                 Answer::Unknown(failure(FailedStep::Connect))
             } else {
                 let machine = self.held.entry(node.clone()).or_default();
-                Answer::Holds(Holding {
+                Answer::Holds(RemoteState {
                     token: machine.token,
                     manifest: machine.release.clone(),
-                    ..Holding::default()
+                    ..RemoteState::default()
                 })
             };
-            hear(node, Heard::Answered(answer));
+            hear(node, DeliveryEvent::Answered(answer));
         }
     }
 }
@@ -310,7 +315,7 @@ impl History {
 
     fn push(&mut self) -> Report {
         let mesh = self.mesh();
-        let orders = Orders {
+        let orders = PushOptions {
             named: Named::Behind,
             max_rounds: None,
             max_failures: None,
@@ -327,7 +332,7 @@ impl History {
                 mesh.secrets.clone(),
                 Box::new(|| Err(grid::store::IdentityError::NoHome)),
             )),
-            chance: &mut SystemChance,
+            chance: &mut SystemRandom,
             gate: Gate::default(),
             hear: &mut |event| {
                 if let Event::MintedIdentity { site, number, need } = event
@@ -355,7 +360,7 @@ impl History {
         }
         let name = &mesh.name;
         identities
-            .renew(name, &node, self.today, &mut SystemChance)
+            .renew(name, &node, self.today, &mut SystemRandom)
             .unwrap();
         let changes = [
             Change::Identity(node.clone(), identities.of(&node).unwrap().clone()),
@@ -369,7 +374,7 @@ impl History {
         let mut identities = self.store.load().unwrap().identities.clone();
         if identities.authorities().all().len() == 1 {
             identities
-                .renew_authority(&mesh.name, self.today, &mut SystemChance)
+                .renew_authority(&mesh.name, self.today, &mut SystemRandom)
                 .unwrap();
             let changes = [Change::Authorities(identities.authorities().clone())];
             self.store.commit(&changes).unwrap();

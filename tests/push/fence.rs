@@ -305,7 +305,7 @@ fn lie(bench: &Bench) {
     services["evil"] = provider;
     services["user"] = consumer;
     let bytes = manifest.to_string();
-    let digest = grid::words::Digest::of(bytes.as_bytes()).to_string();
+    let digest = grid::types::Digest::of(bytes.as_bytes()).to_string();
     let release = format!("releases/{digest}");
     std::fs::create_dir(root.join(&release)).unwrap();
     for (file, text) in [

@@ -6,13 +6,14 @@ use std::path::Path;
 
 use proptest::prelude::*;
 
-use grid::signals::contract::{Accepted, OLDEST_MS, scrape};
+use grid::signals::contract::{Accepted, MAX_AGE_MS, scrape};
 use grid::signals::exposition::{Item, Limits, Reader};
 use grid::signals::query::Query;
-use grid::signals::reading::{self, AnswerError};
+use grid::signals::reading;
+use grid::signals::reading::ResponseError;
 use grid::signals::response::respond;
 use grid::signals::{EpochMs, ProviderName};
-use grid::words::NodeName;
+use grid::types::NodeName;
 
 const NOW: EpochMs = EpochMs::new(784_111_777_000);
 
@@ -111,7 +112,7 @@ fn a_poller_takes_every_seed_as_a_peers_answer() {
     };
     let mut seen = String::new();
     for (name, body) in corpus() {
-        assert_eq!(take(&body, None), Err(AnswerError::NoDate));
+        assert_eq!(take(&body, None), Err(ResponseError::NoDate));
         let pulled = take(&body, Some("Sun, 06 Nov 1994 08:49:37 GMT")).unwrap();
         if pulled.rows.is_empty() {
             continue;
@@ -171,7 +172,7 @@ proptest! {
         let scrape = scrape(&site, &provider, body.as_bytes(), NOW, Limits::CONTRACT).unwrap();
         for row in &scrape.rows {
             prop_assert!(row.value.is_finite());
-            prop_assert!((0..=OLDEST_MS).contains(&NOW.since(row.stamp)));
+            prop_assert!((0..=MAX_AGE_MS).contains(&NOW.since(row.stamp)));
             prop_assert!(row.site == site && row.provider == provider);
         }
         let accepted = Accepted::contract();
@@ -180,7 +181,7 @@ proptest! {
             reading::read(&site, body.as_bytes(), Some(&date), NOW, &accepted, Limits::CONTRACT).unwrap();
         for row in &pulled.rows {
             prop_assert!(accepted.scale(row.name.as_str()).unwrap().holds(row.value));
-            prop_assert!((0..=OLDEST_MS).contains(&NOW.since(row.stamp)));
+            prop_assert!((0..=MAX_AGE_MS).contains(&NOW.since(row.stamp)));
             prop_assert!(row.site == site);
         }
         // What was taken is what a poller of this site would be told, and takes whole.

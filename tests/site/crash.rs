@@ -8,7 +8,7 @@ use std::thread::JoinHandle;
 use crate::support::site::client::{Caller, post, report};
 use crate::support::site::{Authority, Certified, Site, until};
 use grid::evidence::{Document, Epoch, Report};
-use grid::words::Replica;
+use grid::types::Replica;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 

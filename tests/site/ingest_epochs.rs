@@ -8,8 +8,8 @@ use std::net::SocketAddr;
 use crate::evidence::ledger::model::{Model, Row, Said, Stands, Why};
 use crate::support::site::client::{Caller, post};
 use crate::support::site::{Authority, Certified, Site, until};
-use grid::evidence::homes::FileHome;
-use grid::evidence::{BUDGET, Clearing, Document, Epoch, Standing, Writer};
+use grid::evidence::storage::FileStatusStore;
+use grid::evidence::{ClearOutcome, Document, Epoch, EvidenceState, OPERATION_TIMEOUT, Writer};
 use jiff::Timestamp;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
@@ -152,22 +152,24 @@ impl Process {
     fn is_cleared(&mut self) {
         let epoch = self.said.last().unwrap().epoch;
         let expected = match self.model.clear(epoch, 0).unwrap() {
-            true => Clearing::Cleared,
-            false => Clearing::NothingInForce,
+            true => ClearOutcome::Cleared,
+            false => ClearOutcome::NothingInForce,
         };
         let epoch = Epoch::from_bytes(epoch.to_be_bytes());
-        let mut writer = Writer::new(FileHome::new(&self.evidence));
+        let mut writer = Writer::new(FileStatusStore::new(&self.evidence));
         // Many write at once, so the three attempts may be exhausted. That is unknown, and clearing again is safe.
-        let first = writer.clear(epoch, Timestamp::now(), &|| BUDGET);
+        let first = writer.clear(epoch, Timestamp::now(), &|| OPERATION_TIMEOUT);
         match first {
             Ok(cleared) => assert_eq!(cleared, expected),
             Err(_) => until("it is cleared", || {
-                let again = writer.clear(epoch, Timestamp::now(), &|| BUDGET);
-                again.ok().map(|again| assert_ne!(again, Clearing::Unknown))
+                let again = writer.clear(epoch, Timestamp::now(), &|| OPERATION_TIMEOUT);
+                again
+                    .ok()
+                    .map(|again| assert_ne!(again, ClearOutcome::Unknown))
             }),
         }
         self.saw(match expected {
-            Clearing::Cleared => "cleared",
+            ClearOutcome::Cleared => "cleared",
             _ => "nothing to clear",
         });
     }
@@ -264,9 +266,9 @@ fn eight_processes_with_random_histories_are_held_as_the_model_says() {
         };
         assert_eq!(&there, held.last());
         let standing = match record.standing() {
-            Standing::Clean => Stands::Clean,
-            Standing::Rejected => Stands::Rejected,
-            Standing::Cleared { .. } => Stands::Cleared(0),
+            EvidenceState::Clean => Stands::Clean,
+            EvidenceState::Rejected => Stands::Rejected,
+            EvidenceState::Cleared { .. } => Stands::Cleared(0),
         };
         assert_eq!(standing, held.stands(), "{there:?}");
         // Whatever was acknowledged last is held, or something newer.

@@ -7,8 +7,9 @@ use clap::Args;
 use super::change::commit;
 use crate::cli::context::Context;
 use crate::cli::exit::CommandError;
-use crate::cli::phrases::{some_of, typed_issue};
-use crate::cli::view::{Changed, ConsumerIs};
+use crate::cli::hints::mesh::issue_command;
+use crate::cli::output::phrases::short_list;
+use crate::cli::view::{Changed, ConsumerRelation};
 use crate::mesh::Mesh;
 use crate::ops::accounts::{self, select::AccountError};
 use crate::provision::{Issued, ProvisionError, ProvisionId};
@@ -121,14 +122,16 @@ pub(super) fn revoke(context: &mut Context, arguments: &RevokeArguments) -> crat
             changed.push(Changed::AlreadyRevoked {
                 provider: id.provider.clone(),
                 consumer: id.consumer.clone(),
-                again: typed_issue(mesh, &id),
+                again: issue_command(mesh, &id),
             });
             continue;
         }
         let consumer_is = match mesh.services.get(&id.consumer) {
-            None => ConsumerIs::Outside,
-            Some(service) if service.consumes.contains_key(&id.provider) => ConsumerIs::Declared,
-            Some(_) => ConsumerIs::Other,
+            None => ConsumerRelation::Outside,
+            Some(service) if service.consumes.contains_key(&id.provider) => {
+                ConsumerRelation::Declared
+            }
+            Some(_) => ConsumerRelation::Other,
         };
         changed.push(Changed::Revoked {
             provider: id.provider.clone(),
@@ -188,7 +191,7 @@ pub(super) fn usage_error(mesh: &Mesh, error: AccountError) -> CommandError {
             let on = known.iter().filter(|id| id.provider.as_str() == name);
             let of = known.iter().filter(|id| id.consumer.as_str() == name);
             let hint = |pattern, ids: Vec<_>| {
-                (!ids.is_empty()).then(|| format!("`'{pattern}'` matches {}", some_of(ids)))
+                (!ids.is_empty()).then(|| format!("`'{pattern}'` matches {}", short_list(ids)))
             };
             let on = hint(format!("{name}/*"), on.collect());
             let of = hint(format!("*/{name}"), of.collect());
@@ -198,17 +201,17 @@ pub(super) fn usage_error(mesh: &Mesh, error: AccountError) -> CommandError {
             LIST_HINT.to_owned()
         }
         AccountError::UnknownProvider(_, None, all) if !all.is_empty() => {
-            format!("the providers of this mesh: {}", some_of(all))
+            format!("the providers of this mesh: {}", short_list(all))
         }
         AccountError::UnknownProvider(..) => return usage,
         AccountError::Provision(ProvisionError::Absent(id)) => {
             match mesh.declares(&id.provider, &id.consumer) {
                 true => format!("`grid issue {id}` or the next push creates the account"),
-                false => format!("`{}` creates the account", typed_issue(mesh, &id)),
+                false => format!("`{}` creates the account", issue_command(mesh, &id)),
             }
         }
         AccountError::Provision(ProvisionError::Revoked(id)) => {
-            format!("`{}` gives it a new generation", typed_issue(mesh, &id))
+            format!("`{}` gives it a new generation", issue_command(mesh, &id))
         }
         _ => LIST_HINT.to_owned(),
     };

@@ -9,11 +9,11 @@ use clap::Args;
 use super::change::{commit, name};
 use crate::cli::context::Context;
 use crate::cli::exit::CommandError;
-use crate::cli::phrases::{list, some_of};
+use crate::cli::output::phrases::{list, short_list};
 use crate::cli::view::Changed;
 use crate::mesh::{EditError, Mesh, Selector, set_nodes};
 use crate::ops::accounts;
-use crate::words::{NodeName, ServiceName, nearest};
+use crate::types::{NodeName, ServiceName, nearest};
 
 /// Arguments of `grid assign`.
 #[derive(Debug, Args)]
@@ -161,7 +161,7 @@ fn check_declared(mesh: &Mesh, service: &ServiceName) -> Result<(), CommandError
         true => format!("`[services.{service}]` in mesh.toml declares it"),
         false => format!(
             "the services of this mesh: {}; `[services.{service}]` in mesh.toml declares another",
-            some_of(mesh.services.keys())
+            short_list(mesh.services.keys())
         ),
     });
     let name = service.clone();

@@ -7,17 +7,18 @@ use camino::Utf8Path;
 use super::{kept, renamed};
 use crate::cli::context::{Context, Writing};
 use crate::cli::exit::{CommandError, Exit};
-use crate::cli::phrases::{self, list};
+use crate::cli::output::phrases;
+use crate::cli::output::phrases::list;
 use crate::cli::ui::Line;
 use crate::cli::view::{ChangeView, Changed};
-use crate::compose::services::revoked_accounts;
+use crate::compose::rules::services::revoked_accounts;
 use crate::compose::{Composer, World};
 use crate::mesh::Mesh;
 use crate::ops::push::previous_name;
 use crate::provision::ProvisionId;
-use crate::push::{Reason, Survey, survey, to_be_shut_out};
+use crate::push::{Reason, Survey, pending_lockouts, survey};
 use crate::store::{Change, State, Store as _};
-use crate::words::{NodeName, ServiceName};
+use crate::types::{NodeName, ServiceName};
 
 /// Commits `changes` with a journal entry, then reports them.
 pub(super) fn commit(
@@ -140,14 +141,17 @@ fn cut_hints(context: &Context, world: &World<'_>, changed: &[Changed]) -> Vec<S
                 if *provider == id.provider && *consumer == id.consumer)
         })
     };
-    let on_hold = to_be_shut_out(world, context.today).into_iter();
+    let on_hold = pending_lockouts(world, context.today).into_iter();
     let cut = on_hold.map(|(node, mut ids)| {
         ids.retain(&is_cut);
         (node, ids)
     });
     cut.filter(|(_, ids)| !ids.is_empty())
         .map(|(node, ids)| {
-            let (effect, fix) = (phrases::to_be_shut_out(&ids), phrases::ends_shut_out(&node));
+            let (effect, fix) = (
+                phrases::pending_lockout(&ids),
+                crate::cli::hints::mesh::end_lockout(&node),
+            );
             format!("{node} is on hold: {effect}. {fix}")
         })
         .collect()
@@ -225,7 +229,7 @@ fn behind(
 /// Parses a name from the command line.
 pub(super) fn name<N>(
     text: &str,
-    parse: impl Fn(&str) -> Result<N, crate::words::NameError>,
+    parse: impl Fn(&str) -> Result<N, crate::types::NameError>,
 ) -> Result<N, CommandError> {
     parse(text).map_err(|error| CommandError::usage(format!("invalid name {text:?}: {error}")))
 }
@@ -264,7 +268,7 @@ fn revoked_hints(world: &World<'_>, changed: &[Changed]) -> Vec<String> {
     let services = assigned(changed).filter_map(|(name, _)| world.mesh.services.get(name));
     let accounts = services.flat_map(|service| revoked_accounts(world, service));
     let hints = accounts.map(|id| {
-        let again = phrases::issue_again(&id);
+        let again = crate::cli::hints::mesh::reissue(&id);
         format!("{} will not start: {id} was revoked. {again}", id.consumer)
     });
     hints.collect()

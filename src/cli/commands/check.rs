@@ -10,15 +10,16 @@ use clap::Args;
 
 use crate::cli::context::Context;
 use crate::cli::exit::Exit;
-use crate::cli::notes;
-use crate::cli::phrases::{NO_MACHINES, count};
+use crate::cli::hints::mesh::NO_MACHINES;
+use crate::cli::output::phrases::count;
 use crate::cli::sources::FsSources;
-use crate::cli::ui::{Line, Look};
+use crate::cli::ui::{Line, TextStyle};
 use crate::cli::view::{CheckView, Checked};
 use crate::compose::sources::Sources;
 use crate::compose::templates::parse;
-use crate::compose::trial;
+use crate::compose::validate;
 use crate::mesh::{self, Diagnostic, Diagnostics, Loaded};
+use crate::ops::lint;
 
 /// Limit on template errors, and separately on secret file errors, printed by one run.
 const MAX_DIAGNOSTICS: usize = 100;
@@ -61,7 +62,7 @@ pub(super) fn run(context: &mut Context, _: Arguments) -> crate::cli::Result {
         }
         return Err(invalid.into());
     };
-    let mut notes = notes::of(&directory, &loaded);
+    let mut notes = lint::run(&directory, &loaded);
     notes.extend(extra_notes);
     let checked = Checked {
         mesh: loaded.mesh.name.clone(),
@@ -75,12 +76,14 @@ pub(super) fn run(context: &mut Context, _: Arguments) -> crate::cli::Result {
         context.ui.json(&CheckView::Right(checked), false)?;
         return Ok(Exit::Done);
     }
-    let line = Line::new().look(Look::Strong, &checked.mesh).plain(format!(
-        ": {} and {} in {}, no errors",
-        count(checked.machines, "machine"),
-        count(checked.services, "service"),
-        count(checked.files.len(), "file"),
-    ));
+    let line = Line::new()
+        .look(TextStyle::Strong, &checked.mesh)
+        .plain(format!(
+            ": {} and {} in {}, no errors",
+            count(checked.machines, "machine"),
+            count(checked.services, "service"),
+            count(checked.files.len(), "file"),
+        ));
     context.ui.result(&line)?;
     for note in &checked.notes {
         context.ui.note(&Line::note(note));
@@ -137,7 +140,7 @@ fn templates(
         errors.extend(invalid(path).map(|invalid| (path, invalid)));
     }
     let already_reported = |path: &Utf8Path| !has_files && !directory.join(path).is_file();
-    let report = trial::templates(mesh, &(Arc::clone(sources) as Arc<dyn Sources>));
+    let report = validate::templates(mesh, &(Arc::clone(sources) as Arc<dyn Sources>));
     let invalid = report.wrong.into_iter();
     let invalid = invalid.filter(|invalid| !errors.contains_key(Utf8Path::new(&invalid.template)));
     let invalid: Vec<Diagnostic> = invalid

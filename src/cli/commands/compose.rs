@@ -14,13 +14,14 @@ use zeroize::Zeroizing;
 
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandError, Exit};
-use crate::cli::phrases::{self, count};
+use crate::cli::output::phrases;
+use crate::cli::output::phrases::count;
 use crate::cli::sources::FsSources;
 use crate::cli::ui::Line;
 use crate::cli::view::ComposeView;
 use crate::compose::Composer;
-use crate::compose::bundle::{Bundle, Content};
 use crate::mesh::Mesh;
+use crate::state::bundle::{Bundle, Content};
 use crate::store::{State, Store};
 use redaction::Secrets;
 

@@ -14,7 +14,7 @@ use jiff::Timestamp;
 use self::remote::RemoteSite;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandError, Exit};
-use crate::cli::ui::{Line, Look, Ui};
+use crate::cli::ui::{Line, TextStyle, Ui};
 use crate::cli::view::{EvidenceStateView, EvidenceView, ProcessView};
 use crate::evidence::storage::{FileStatusStore, StatusStore as _, StorageError};
 use crate::evidence::{Document, DocumentError, MAX_DOCUMENT_BYTES, Status};
@@ -204,17 +204,17 @@ fn show(context: &mut Context, view: &EvidenceView) -> Result<(), CommandError> 
 fn table(ui: &Ui, view: &EvidenceView) -> Vec<Line> {
     let condition = &view.condition;
     let look = match condition.status() {
-        Status::True => Look::Good,
-        Status::False => Look::Bad,
-        Status::Unknown => Look::Warn,
+        Status::True => TextStyle::Good,
+        Status::False => TextStyle::Bad,
+        Status::Unknown => TextStyle::Warn,
     };
     let mut heading = Line::new();
     if let Some(site) = &view.site {
-        heading = heading.look(Look::Strong, format!("{site}  "));
+        heading = heading.look(TextStyle::Strong, format!("{site}  "));
     }
     let mut lines = vec![
         heading
-            .look(Look::Strong, "GatewayIngest")
+            .look(TextStyle::Strong, "GatewayIngest")
             .plain("  ")
             .look(look, format!("{:?}", condition.status()))
             .plain(format!(
@@ -231,9 +231,9 @@ fn table(ui: &Ui, view: &EvidenceView) -> Vec<Line> {
 
 fn row(process: &ProcessView) -> Vec<Line> {
     let look = match process.standing {
-        EvidenceStateView::Rejected => Look::Bad,
-        EvidenceStateView::Cleared => Look::Warn,
-        EvidenceStateView::Clean => Look::Good,
+        EvidenceStateView::Rejected => TextStyle::Bad,
+        EvidenceStateView::Cleared => TextStyle::Warn,
+        EvidenceStateView::Clean => TextStyle::Good,
     };
     let standing = match process.cleared {
         Some(at) => format!("{} {at:.0}", process.standing.word()),
@@ -247,7 +247,7 @@ fn row(process: &ProcessView) -> Vec<Line> {
         ago(process.age_seconds)
     );
     vec![
-        Line::new().look(Look::Strong, &process.replica),
+        Line::new().look(TextStyle::Strong, &process.replica),
         Line::new().look(look, standing),
         Line::of(&process.rejected),
         Line::of(report),
@@ -269,7 +269,7 @@ fn ago(seconds: u64) -> String {
 mod tests {
     use super::*;
     use crate::evidence::{Epoch, Ledger, Report};
-    use crate::words::Replica;
+    use crate::types::Replica;
 
     fn at(second: i64) -> Timestamp {
         Timestamp::from_second(1_800_000_000 + second).unwrap()

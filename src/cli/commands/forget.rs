@@ -9,13 +9,13 @@ use clap::Args;
 use super::change::{name, report};
 use crate::cli::context::Context;
 use crate::cli::exit::CommandError;
-use crate::cli::phrases::{list, some_of};
+use crate::cli::output::phrases::{list, short_list};
 use crate::cli::view::Changed;
-use crate::compose::sent::Machine;
 use crate::mesh::Mesh;
 use crate::ops::forget::{Scope, forgettable};
+use crate::state::sent::Machine;
 use crate::store::{State, Store as _};
-use crate::words::{NodeName, ServiceName, nearest};
+use crate::types::{NodeName, ServiceName, nearest};
 
 /// Arguments of `grid forget`.
 #[derive(Debug, Args)]
@@ -237,7 +237,10 @@ fn find(
     Err(match (suggestion.is_empty(), fleet.is_empty()) {
         (false, _) => error,
         (true, true) => error.hint("nothing was sent to any machine yet"),
-        (true, false) => error.hint(format!("machines in the store: {}", some_of(fleet.keys()))),
+        (true, false) => error.hint(format!(
+            "machines in the store: {}",
+            short_list(fleet.keys())
+        )),
     })
 }
 
@@ -267,7 +270,7 @@ fn in_scope(
         Some(name) => CommandError::usage(format!("{error}; did you mean {name}?")),
         None => CommandError::usage(error).hint(match held.is_empty() {
             true => format!("no services are recorded on {names}"),
-            false => format!("services on {names}: {}", some_of(held)),
+            false => format!("services on {names}: {}", short_list(held)),
         }),
     })
 }

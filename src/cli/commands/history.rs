@@ -7,9 +7,10 @@ use clap::Args;
 
 use crate::cli::context::{Context, is_missing};
 use crate::cli::exit::{CommandError, Exit};
-use crate::cli::phrases::{self, list};
-use crate::cli::ui::{Line, Look};
-use crate::cli::view::{HistoryEntry, HistoryView, Unended};
+use crate::cli::output::phrases;
+use crate::cli::output::phrases::list;
+use crate::cli::ui::{Line, TextStyle};
+use crate::cli::view::{HistoryEntry, HistoryView, UnfinishedPush};
 use crate::mesh;
 use crate::store::{BrokenLink, Entry, Holder, JournalRecord, Outcome, Store as _, Touch};
 
@@ -41,7 +42,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     // A push has a start and an end record, which are listed as one entry.
     let last = usize::try_from(arguments.last).unwrap_or(usize::MAX);
     let read = match arguments.push {
-        Some(_) => JournalRecord::LISTED_MOST,
+        Some(_) => JournalRecord::MAX_LISTED,
         None => last.saturating_mul(2),
     };
     let opened = context.open_reading(&directory, "history");
@@ -98,7 +99,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
             .ui
             .hint("`grid history --last 100` lists older ones too");
     }
-    let lost = |entry: &HistoryEntry| entry.unended == Some(Unended::KilledOrLost);
+    let lost = |entry: &HistoryEntry| entry.unended == Some(UnfinishedPush::KilledOrLost);
     if arguments.push.is_some() && entries.iter().any(lost) {
         context.ui.hint(
             "the outcome of its sends is uncertain: `grid status` lists the machines, and `grid push --behind` resumes",
@@ -143,9 +144,9 @@ fn listed(records: Vec<JournalRecord>, running: Option<&Holder>) -> Vec<HistoryE
                 (Outcome::Begun, _) => {
                     let runs = running.is_some_and(|holder| entry.is_begun_by(holder));
                     Some(if runs {
-                        Unended::Runs
+                        UnfinishedPush::Runs
                     } else {
-                        Unended::KilledOrLost
+                        UnfinishedPush::KilledOrLost
                     })
                 }
             };
@@ -178,14 +179,14 @@ impl RecipientNames {
     }
 }
 
-fn outcome(entry: &HistoryEntry) -> (Look, String) {
+fn outcome(entry: &HistoryEntry) -> (TextStyle, String) {
     match (entry.unended, entry.entry.outcome) {
-        (Some(Unended::Runs), _) => (Look::Warn, "running".to_owned()),
-        (Some(Unended::KilledOrLost), _) | (None, Outcome::Begun) => {
-            (Look::Bad, "killed or lost".to_owned())
+        (Some(UnfinishedPush::Runs), _) => (TextStyle::Warn, "running".to_owned()),
+        (Some(UnfinishedPush::KilledOrLost), _) | (None, Outcome::Begun) => {
+            (TextStyle::Bad, "killed or lost".to_owned())
         }
-        (None, Outcome::Exit(0)) => (Look::Good, "ok".to_owned()),
-        (None, Outcome::Exit(code)) => (Look::Bad, format!("exit {code}")),
+        (None, Outcome::Exit(0)) => (TextStyle::Good, "ok".to_owned()),
+        (None, Outcome::Exit(code)) => (TextStyle::Bad, format!("exit {code}")),
     }
 }
 
@@ -200,7 +201,7 @@ fn row(listed: &HistoryEntry, recipients: &RecipientNames) -> Vec<Line> {
     vec![
         Line::of(format!("{:.0}", entry.started)),
         Line::new().look(style, outcome),
-        Line::new().look(Look::Strong, push.unwrap_or_default()),
+        Line::new().look(TextStyle::Strong, push.unwrap_or_default()),
         Line::of(name.map_or_else(|| login.clone(), |name| format!("{name} as {login}"))),
         Line::of(match entry.taken_out.is_empty() {
             true => format!("grid {}", entry.command),

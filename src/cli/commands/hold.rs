@@ -8,10 +8,10 @@ use clap::Args;
 use super::change::commit;
 use crate::cli::context::Context;
 use crate::cli::exit::CommandError;
-use crate::cli::phrases;
+use crate::cli::output::phrases;
 use crate::cli::view::Changed;
 use crate::mesh::{Hold, hold_reason, set_hold};
-use crate::words::NodeName;
+use crate::types::NodeName;
 
 /// Arguments of `grid hold`.
 #[derive(Debug, Args)]

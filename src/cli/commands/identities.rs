@@ -5,12 +5,12 @@ use std::time::Duration;
 use super::change::commit;
 use crate::cli::context::{Context, Writing};
 use crate::cli::exit::CommandError;
-use crate::cli::phrases::list;
+use crate::cli::output::phrases::list;
 use crate::cli::view::Changed;
-use crate::compose::identities::{AuthorityWaits, authority_waits, in_use};
+use crate::compose::rules::identities::{CaRenewalBlocker, ca_renewal_blocker, in_use};
 use crate::provision::certificate::CertificateError;
-use crate::store::{Change, SystemChance};
-use crate::words::NodeName;
+use crate::store::{Change, SystemRandom};
+use crate::types::NodeName;
 
 impl From<CertificateError> for CommandError {
     fn from(error: CertificateError) -> Self {
@@ -31,7 +31,7 @@ pub(super) fn rotate_sites(context: &mut Context, sites: &[String]) -> crate::cl
         check_renewable(&writing, &site)?;
         let mesh = &writing.loaded.mesh.name;
         let identities = &mut writing.state.identities;
-        identities.renew(mesh, &site, context.today, &mut SystemChance)?;
+        identities.renew(mesh, &site, context.today, &mut SystemRandom)?;
         let Some(identity) = identities.of(&site) else {
             continue;
         };
@@ -53,11 +53,11 @@ pub(super) fn rotate_authority(context: &mut Context) -> crate::cli::Result {
                 .hint("add a `[signals]` table to the declaration and push to create one"),
         );
     }
-    if let Some(waits) = authority_waits(&writing.state.world(mesh)) {
+    if let Some(waits) = ca_renewal_blocker(&writing.state.world(mesh)) {
         return Err(rotation_blocked(&waits));
     }
     let identities = &mut writing.state.identities;
-    identities.renew_authority(&mesh.name, context.today, &mut SystemChance)?;
+    identities.renew_authority(&mesh.name, context.today, &mut SystemRandom)?;
     let number = identities
         .authorities()
         .newest()
@@ -70,15 +70,15 @@ pub(super) fn rotate_authority(context: &mut Context) -> crate::cli::Result {
     )
 }
 
-fn rotation_blocked(waits: &AuthorityWaits) -> CommandError {
+fn rotation_blocked(waits: &CaRenewalBlocker) -> CommandError {
     match waits {
-        AuthorityWaits::UnderWay => CommandError::failed(
+        CaRenewalBlocker::UnderWay => CommandError::failed(
             "the previous CA rotation is still in progress",
         )
         .hint(
             "`grid push --behind` continues it; `grid status` shows the machines that are behind",
         ),
-        AuthorityWaits::Unseen(sites) => {
+        CaRenewalBlocker::Unseen(sites) => {
             let arguments: Vec<String> =
                 sites.iter().map(|site| format!("--site {site}")).collect();
             CommandError::failed(format!(

@@ -9,13 +9,13 @@ use clap::Args;
 use super::change::name;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandError, Exit};
-use crate::cli::exported::{self, UNSET};
-use crate::cli::folder;
+use crate::cli::mesh_dir;
+use crate::cli::mesh_dir::UNSET;
 use crate::cli::ui::Line;
 use crate::cli::who;
 use crate::mesh::starter;
 use crate::store::{Identity, IdentityError, write_new};
-use crate::words::MeshName;
+use crate::types::MeshName;
 
 /// Arguments of `grid init`.
 #[derive(Debug, Args)]
@@ -65,7 +65,7 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
         match write_new(path.as_std_path(), content.as_bytes(), 0o666) {
             Ok(()) => lines.push(Line::of(format!("wrote  {path}"))),
             Err(e) if e.kind() == io::ErrorKind::AlreadyExists => {
-                folder::is_a_file(&path)?;
+                mesh_dir::is_a_file(&path)?;
                 lines.push(Line::of(format!("kept   {path} (already exists)")));
             }
             Err(e) => return Err(failed(&path)(e)),
@@ -75,7 +75,7 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
     let (line, new_key) = identity(context)?;
     lines.push(line);
     context.ui.results(&lines)?;
-    if exported::identity().is_some_and(|path| exported::is_temporary(&path)) {
+    if mesh_dir::identity().is_some_and(|path| mesh_dir::is_temporary(&path)) {
         context.ui.note(&Line::note(
             "this identity is in a temporary directory: if it is deleted, the store cannot be decrypted",
         ));
@@ -152,7 +152,7 @@ fn mesh_name(arguments: &Arguments) -> Result<MeshName, CommandError> {
 fn identity(context: &Context) -> Result<(Line, Option<String>), CommandError> {
     let path = match context.identity() {
         Ok(identity) => {
-            let named = exported::identity().map(|path| {
+            let named = mesh_dir::identity().map(|path| {
                 let path = path.display();
                 format!(
                     ", in {path} (from $GRID_IDENTITY): only this identity can decrypt the store"

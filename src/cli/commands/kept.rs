@@ -2,10 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::cli::phrases;
-use crate::compose::services::Kept;
+use crate::compose::rules::services::Kept;
 use crate::mesh::Mesh;
-use crate::words::{NodeName, ServiceName};
+use crate::types::{NodeName, ServiceName};
 
 /// One hint per service that has no machine but still has declared consumers. Later pushes resolve all other cases.
 pub(super) fn hints<'a>(
@@ -31,6 +30,8 @@ pub(super) fn hints<'a>(
     }
     let found = found.iter();
     found
-        .map(|(service, (users, nodes))| phrases::ends_keeping(service, users, nodes))
+        .map(|(service, (users, nodes))| {
+            crate::cli::hints::mesh::provider_in_use(service, users, nodes)
+        })
         .collect()
 }

@@ -7,7 +7,7 @@ use clap::Args;
 
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandError, Exit};
-use crate::cli::phrases::count;
+use crate::cli::output::phrases::count;
 use crate::cli::ui::Line;
 use crate::site::families;
 

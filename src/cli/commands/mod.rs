@@ -32,7 +32,7 @@ use super::exit::CommandError;
 
 pub use completions::{Shell, completions};
 pub use man::pages as man_pages;
-pub(super) use trust::shown_on_the_machine;
+pub(super) use trust::fingerprint_hint;
 
 /// A subcommand.
 #[derive(Debug, Subcommand)]
@@ -106,7 +106,7 @@ pub(super) fn run(context: &mut Context, command: Command) -> Result {
         }
         // These commands read no declaration either.
         Some(_) => {}
-        None => context.tell_of_another_mesh(),
+        None => context.warn_of_mesh_override(),
     }
     match command {
         Command::Init(arguments) => init::run(context, arguments),

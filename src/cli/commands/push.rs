@@ -7,22 +7,21 @@ use camino::Utf8Path;
 use clap::Args;
 
 use super::renamed::refuse_renamed;
-use crate::cli::context::{
-    Context, JOURNAL_READ, newer_one, recipients, record_checkout, superseded_by,
-};
+use crate::cli::context::{Context, recipients, superseded_hint};
 use crate::cli::duration::{parse_limit, parse_wait};
 use crate::cli::exit::{CommandError, Exit};
-use crate::cli::narrator::{Heading, Narrator};
-use crate::cli::notes::private_sources;
+use crate::cli::output::narrator::{Heading, Narrator};
+use crate::cli::output::{phrases, summary};
 use crate::cli::ui::Line;
 use crate::cli::view::PushEvent;
-use crate::cli::{phrases, summary};
 use crate::delivery::{CourierSettings, Couriers, Dispatch, Gate};
 use crate::mesh::Mesh;
+use crate::ops::lint::private_sources;
 use crate::ops::push::{JournalingStore, PushLog, forgotten};
-use crate::push::{Event, Named, Orders, Ports, Pretend, Report, Superseded, push};
-use crate::store::{Holder, MemoryStore, Store, SystemChance};
-use crate::words::NodeName;
+use crate::ops::store::{MAX_JOURNAL_ENTRIES, record_checkout, superseded_by};
+use crate::push::{DryRunDispatch, Event, Named, Ports, PushOptions, Report, Superseded, push};
+use crate::store::{Holder, MemoryStore, Store, SystemRandom};
+use crate::types::NodeName;
 
 /// Arguments of `grid push`.
 #[derive(Debug, Clone, Default, Args)]
@@ -108,7 +107,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     let mut settings = CourierSettings::new(writing.folder.clone());
     settings.parallel = usize::from(arguments.parallel);
     settings.limit = arguments.timeout;
-    settings.passphrases = context.ui.asks_passphrases(&gate);
+    settings.passphrases = context.ui.passphrase_prompt(&gate);
     settings.gate = gate.clone();
     let mut couriers = Couriers::new(settings).with_ssh_fallback(&writing.loaded);
     let send_time = couriers.send_times();
@@ -149,9 +148,9 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     written?;
     // JSON callers may check only the exit code, so failures also go to stderr.
     if !context.ui.json || exit != Exit::Done {
-        let forgotten = forgotten(&mut writing.store, JOURNAL_READ, &report)?;
+        let forgotten = forgotten(&mut writing.store, MAX_JOURNAL_ENTRIES, &report)?;
         let loaded = (writing.folder.as_path(), &writing.loaded);
-        summary::tell(&mut context.ui, loaded, &report, &forgotten, false)?;
+        summary::print(&mut context.ui, loaded, &report, &forgotten, false)?;
     }
     Ok(exit)
 }
@@ -160,7 +159,7 @@ fn refuse_superseded(superseded: Option<Superseded>) -> Result<(), CommandError>
     let Some(superseded) = superseded else {
         return Ok(());
     };
-    let remedy = newer_one(&superseded);
+    let remedy = superseded_hint(&superseded);
     let hint = format!("{remedy}; to deploy this version anyway, add `--older`");
     Err(CommandError::new(Exit::Locked, superseded).hint(hint))
 }
@@ -192,7 +191,7 @@ fn dry_run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
     )?;
     let heading = heading(context, reading.git.as_ref(), true);
     let sources = context.sources(&reading.folder, mesh, &reading.sealed_for);
-    let mut couriers = Pretend;
+    let mut couriers = DryRunDispatch;
     let mut store = MemoryStore::of(reading.state.clone());
     let report = execute(
         context,
@@ -211,7 +210,7 @@ fn dry_run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
     if !context.ui.json {
         let forgotten = BTreeSet::new();
         let loaded = (reading.folder.as_path(), &reading.loaded);
-        summary::tell(&mut context.ui, loaded, &report, &forgotten, true)?;
+        summary::print(&mut context.ui, loaded, &report, &forgotten, true)?;
     }
     Ok(Exit::from(report.verdict()))
 }
@@ -246,8 +245,8 @@ fn options(
     context: &Context,
     (directory, mesh): (&Utf8Path, &Mesh),
     arguments: &Arguments,
-    git: Option<&crate::cli::git::GitPlace>,
-) -> Result<Orders, CommandError> {
+    git: Option<&crate::cli::git::GitCheckout>,
+) -> Result<PushOptions, CommandError> {
     let mut sender = format!(
         "{} grid {} {}",
         context.holder("").who,
@@ -260,7 +259,7 @@ fn options(
     if let Some(job) = crate::cli::who::ci_job() {
         sender.push_str(&format!(", {job}"));
     }
-    Ok(Orders {
+    Ok(PushOptions {
         named: named(context, directory, mesh, arguments)?,
         max_rounds: arguments.max_rounds,
         max_failures: arguments
@@ -272,7 +271,11 @@ fn options(
     })
 }
 
-fn heading(context: &Context, git: Option<&crate::cli::git::GitPlace>, dry_run: bool) -> Heading {
+fn heading(
+    context: &Context,
+    git: Option<&crate::cli::git::GitCheckout>,
+    dry_run: bool,
+) -> Heading {
     Heading {
         git: git.map(ToString::to_string),
         who: context.holder("").who,
@@ -292,7 +295,7 @@ struct PushIo<'a> {
 fn execute(
     context: &mut Context,
     mesh: &Mesh,
-    options: &Orders,
+    options: &PushOptions,
     heading: Heading,
     io: PushIo<'_>,
 ) -> Result<Report, CommandError> {
@@ -301,11 +304,11 @@ fn execute(
     let run = |print: &mut dyn FnMut(&Event)| {
         let mut on_event = |event: Event| {
             match &event {
-                Event::Sending { node, .. } => in_progress.begins(node),
+                Event::Sending { node, .. } => in_progress.send_started(node),
                 Event::Sent { node, .. }
                 | Event::Failed { node, .. }
                 | Event::Emptied { node }
-                | Event::KeptBack { node } => in_progress.ends(node),
+                | Event::KeptBack { node } => in_progress.send_finished(node),
                 _ => {}
             }
             io.log.record(&event, |problem| {
@@ -317,7 +320,7 @@ fn execute(
             store: io.store,
             couriers: io.couriers,
             sources: io.sources,
-            chance: &mut SystemChance,
+            chance: &mut SystemRandom,
             gate: io.gate,
             hear: &mut on_event,
         };
@@ -343,9 +346,9 @@ fn execute(
     #[cfg(debug_assertions)]
     let stop_after = crate::cli::stop_after::StopAfter::default();
     let report = run(&mut |event| {
-        narrator.hear(event);
+        narrator.on_event(event);
         #[cfg(debug_assertions)]
-        stop_after.hear(event);
+        stop_after.on_event(event);
     });
     let finished = narrator.finish();
     let report = report?;

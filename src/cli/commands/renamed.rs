@@ -1,11 +1,11 @@
 //! Messages for a mesh that was renamed after it was deployed.
 
 use crate::cli::exit::{CommandError, Exit};
-use crate::cli::phrases::list;
-use crate::compose::sent::Fleet;
+use crate::cli::output::phrases::list;
 use crate::mesh::Mesh;
 use crate::ops::push::previous_name;
-use crate::words::{MeshName, NodeName};
+use crate::state::sent::Fleet;
+use crate::types::{MeshName, NodeName};
 
 /// Refuses to push a renamed mesh. Providers manage only accounts that contain the mesh name, so accounts under the
 /// old name would stay open unnoticed.

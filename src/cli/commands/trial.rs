@@ -9,11 +9,11 @@ use clap::Args;
 use super::{assign, push};
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandError, Exit};
-use crate::cli::exported::{TRIAL, UNSET};
-use crate::cli::quoted;
-use crate::cli::ui::{Line, Look};
-use crate::store::{Identity, SystemChance};
-use crate::words::RandomSource as _;
+use crate::cli::mesh_dir::{TRIAL, UNSET};
+use crate::cli::ui::{Line, TextStyle};
+use crate::ops::text::quoted;
+use crate::store::{Identity, SystemRandom};
+use crate::types::RandomSource as _;
 
 /// The files of the demo mesh.
 const FILES: [(&str, &str); 5] = [
@@ -163,8 +163,8 @@ fn create_mesh(dir: Option<Utf8PathBuf>) -> Result<Utf8PathBuf, CommandError> {
         }
         None => {
             let mut random = [0; 6];
-            SystemChance.fill(&mut random);
-            let random: String = random.iter().map(|byte| format!("{byte:02x}")).collect();
+            SystemRandom.fill(&mut random);
+            let random = hex::encode(random);
             let temp = Utf8PathBuf::from_path_buf(std::env::temp_dir()).map_err(|path| {
                 CommandError::failed(format!("{}: path is not valid UTF-8", path.display()))
             })?;
@@ -196,8 +196,8 @@ fn print_command(context: &mut Context, command: &str) -> Result<(), CommandErro
 /// Prints a command after a shell prompt and makes it the context's current command.
 fn begin_command(context: &mut Context, command: &str) -> Result<(), CommandError> {
     let line = Line::new()
-        .look(Look::Faint, "$ ")
-        .look(Look::Strong, format!("grid {command}"));
+        .look(TextStyle::Faint, "$ ")
+        .look(TextStyle::Strong, format!("grid {command}"));
     context.ui.results(&[Line::new(), line])?;
     context.begin(command);
     Ok(())
@@ -206,13 +206,13 @@ fn begin_command(context: &mut Context, command: &str) -> Result<(), CommandErro
 /// Prints the account file on atlas.
 fn print_accounts(context: &mut Context, directory: &Utf8Path) -> Result<(), CommandError> {
     let line = Line::new()
-        .look(Look::Faint, "$ ")
-        .look(Look::Strong, format!("cat {ACCOUNTS}"));
+        .look(TextStyle::Faint, "$ ")
+        .look(TextStyle::Strong, format!("cat {ACCOUNTS}"));
     context.ui.results(&[Line::new(), line])?;
     let text = fs::read_to_string(directory.join(ACCOUNTS)).unwrap_or_default();
     let mut lines: Vec<Line> = text.lines().map(Line::of).collect();
     if lines.is_empty() {
-        lines.push(Line::new().look(Look::Faint, "(no accounts)"));
+        lines.push(Line::new().look(TextStyle::Faint, "(no accounts)"));
     }
     context.ui.results(&lines)
 }

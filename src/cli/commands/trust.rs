@@ -10,13 +10,12 @@ use clap::Args;
 
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandError, Exit};
-use crate::cli::phrases;
+use crate::cli::output::phrases;
 use crate::cli::view::{ChangeView, Changed};
-use crate::delivery::{CourierSettings, SeenKey, Target, host_keys, prints_its_key};
+use crate::delivery::{CourierSettings, HostKey, Target, fingerprint_command, host_keys};
 use crate::mesh::{CourierKind, SelectError};
-use crate::words::NodeName;
-
-pub(in crate::cli) use fingerprint_hint as shown_on_the_machine; // TEMPORARY
+use crate::types::NodeName;
+use crate::types::atomic_file::StagedFile;
 
 /// Arguments of `grid trust`.
 #[derive(Debug, Args)]
@@ -102,7 +101,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
 
 /// A hint for finding the fingerprint, naming the machine if it is known.
 pub(in crate::cli) fn fingerprint_hint(node: Option<&str>) -> String {
-    let prints = prints_its_key(None);
+    let prints = fingerprint_command(None);
     match node {
         Some(node) => {
             format!("{prints} prints the fingerprint on {node}: `grid trust {node} SHA256:…`")
@@ -136,7 +135,7 @@ fn fingerprint(text: &str) -> Result<&str, CommandError> {
     }
 }
 
-fn mismatch(name: &NodeName, offered: &[SeenKey]) -> CommandError {
+fn mismatch(name: &NodeName, offered: &[HostKey]) -> CommandError {
     let keys = offered
         .iter()
         .map(|key| format!("{} {}", key.kind, key.fingerprint));
@@ -148,12 +147,12 @@ fn mismatch(name: &NodeName, offered: &[SeenKey]) -> CommandError {
         ),
     );
     let hints = offered.iter().map(|key| {
-        let SeenKey {
+        let HostKey {
             kind, fingerprint, ..
         } = key;
         format!(
             "if {} prints {fingerprint} on {name} itself: `grid trust {name} {fingerprint}`",
-            prints_its_key(Some(kind))
+            fingerprint_command(Some(kind))
         )
     });
     // Suggest only the first key, which is the one that ssh prefers.
@@ -178,7 +177,7 @@ fn write_error(path: &Utf8Path, error: &io::Error) -> CommandError {
 
 /// Replaces the machine's key of this type. The new line precedes all other keys, because a host's first entry decides
 /// the preferred key type, and its entries of other types, possibly under other names, may be obsolete.
-fn write(path: &Utf8Path, key: &SeenKey) -> io::Result<()> {
+fn write(path: &Utf8Path, key: &HostKey) -> io::Result<()> {
     let old = match fs::read_to_string(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
         read => read?,
@@ -194,10 +193,10 @@ fn write(path: &Utf8Path, key: &SeenKey) -> io::Result<()> {
     let mut text = lines.join("\n");
     text.push('\n');
     let new = path.with_file_name(".known_hosts.new");
-    let mut file = fs::File::create(&new)?;
+    let (staged, mut file) = StagedFile::create(new.as_ref(), 0o666)?;
     file.write_all(text.as_bytes())?;
     file.sync_all()?;
-    fs::rename(&new, path)
+    staged.rename(path.as_ref())
 }
 
 #[cfg(test)]
@@ -216,7 +215,7 @@ mod tests {
 
     #[test]
     fn a_mismatch_suggests_the_offered_key() {
-        let offered = ["ssh-ed25519", "ssh-rsa"].map(|kind| SeenKey {
+        let offered = ["ssh-ed25519", "ssh-rsa"].map(|kind| HostKey {
             name: "atlas".into(),
             kind: kind.into(),
             fingerprint: format!("SHA256:of-{kind}"),
@@ -232,7 +231,7 @@ mod tests {
     #[test]
     fn a_directory_at_the_known_hosts_path_gets_a_hint() {
         let dir = tempfile::tempdir().unwrap();
-        let key = SeenKey {
+        let key = HostKey {
             name: "atlas".into(),
             kind: "ssh-ed25519".into(),
             fingerprint: String::new(),
@@ -247,7 +246,7 @@ mod tests {
     fn a_new_key_replaces_the_same_type_and_comes_first() {
         let dir = tempfile::tempdir().unwrap();
         let path = camino::Utf8PathBuf::from_path_buf(dir.path().join("known_hosts")).unwrap();
-        let key = |key: &str| SeenKey {
+        let key = |key: &str| HostKey {
             name: "[atlas]:2222".into(),
             kind: "ssh-ed25519".into(),
             fingerprint: String::new(),

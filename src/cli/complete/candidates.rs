@@ -7,10 +7,10 @@ use std::sync::Arc;
 use camino::Utf8PathBuf;
 use clap_complete::{ArgValueCompleter, CompletionCandidate};
 
-use crate::cli::folder;
-use crate::cli::phrases::count;
+use crate::cli::mesh_dir;
+use crate::cli::output::phrases::count;
 use crate::mesh::{self, Names};
-use crate::store::{Place, newest_push};
+use crate::store::{StoreDir, newest_push};
 
 const MAX_PUSHES: u64 = 20;
 
@@ -62,13 +62,13 @@ impl ValueKind {
     }
 
     fn candidates(self, locations: &Locations, prefix: &str) -> Vec<CompletionCandidate> {
-        let Ok(directory) = folder::find(locations.mesh.as_deref()) else {
+        let Ok(directory) = mesh_dir::find(locations.mesh.as_deref()) else {
             return Vec::new();
         };
         if self == Self::Push {
             let place = match &locations.store {
-                Some(store) => Place::at(store.clone()),
-                None => Place::beside(directory.as_std_path()),
+                Some(store) => StoreDir::at(store.clone()),
+                None => StoreDir::beside(directory.as_std_path()),
             };
             return pushes(newest_push(&place).unwrap_or(0), prefix);
         }

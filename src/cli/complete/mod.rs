@@ -91,7 +91,7 @@ fn find_candidates(words: &[String]) -> Vec<CompletionCandidate> {
     };
     let from = candidates::Locations {
         mesh: named_mesh(words),
-        store: super::context::named_store(),
+        store: super::context::store_from_env(),
     };
     let mut tree = candidates::attach(super::tree(), from);
     let arguments = words.iter().map(OsString::from).collect();

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use crate::cli::phrases;
+use crate::cli::output::phrases;
 use crate::store::{LockRecord, MeshLock};
-use crate::words::NodeName;
+use crate::types::NodeName;
 
 /// The machines being sent to, and the record of the most recently acquired lock.
 #[derive(Debug, Clone, Default)]
@@ -16,12 +16,12 @@ pub(in crate::cli) struct InProgress {
 
 impl InProgress {
     /// Records the start of a send.
-    pub fn begins(&self, node: &NodeName) {
+    pub fn send_started(&self, node: &NodeName) {
         self.all().insert(node.clone());
     }
 
     /// Records the end of a send, successful or not.
-    pub fn ends(&self, node: &NodeName) {
+    pub fn send_finished(&self, node: &NodeName) {
         self.all().remove(node);
     }
 

@@ -1,7 +1,7 @@
 //! Notes about differences between the store's recipients and the declared ones.
 
 use super::{Context, Reading};
-use crate::cli::phrases::list;
+use crate::cli::output::phrases::list;
 use crate::cli::ui::Line;
 use crate::mesh::{Mesh, Recipient};
 use crate::store::State;

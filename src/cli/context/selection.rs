@@ -7,10 +7,10 @@ use camino::Utf8Path;
 use super::Context;
 use crate::cli::duration;
 use crate::cli::exit::CommandError;
-use crate::cli::phrases::{self, some_of};
+use crate::cli::output::phrases::short_list;
 use crate::mesh::{Mesh, SelectError, Selector, select};
 use crate::store::Store as _;
-use crate::words::NodeName;
+use crate::types::NodeName;
 
 /// The commands that accept several machine arguments.
 const MULTI_NODE_COMMANDS: [&str; 4] = ["push", "status", "assign", "diff"];
@@ -62,7 +62,7 @@ impl Context {
                     Some(if tags.is_empty() {
                         format!("no tags are declared; add `tags = [\"{tag}\"]` to a machine")
                     } else {
-                        format!("declared tags: {}", some_of(tags))
+                        format!("declared tags: {}", short_list(tags))
                     })
                 }
             };
@@ -77,7 +77,7 @@ impl Context {
                     .to_owned(),
             );
         }
-        if let Some(wait) = duration::after_an_equals_sign(self.typed.split(' ')) {
+        if let Some(wait) = duration::wait_syntax_hint(self.typed.split(' ')) {
             return Some(wait);
         }
         if !mesh.nodes.is_empty() && name.contains(',') {
@@ -89,7 +89,7 @@ impl Context {
         if let Some(service) = mesh.services.get(name) {
             if service.nodes.is_empty() {
                 let first = mesh.nodes.keys().next();
-                return Some(first.map_or(phrases::NO_MACHINES.to_owned(), |node| {
+                return Some(first.map_or(crate::cli::hints::mesh::NO_MACHINES.to_owned(), |node| {
                     format!("{name} is an unassigned service: assign it, for example with `grid assign {name} {node}`")
                 }));
             }
@@ -101,15 +101,15 @@ impl Context {
             let nodes = nodes.collect::<Vec<String>>().join(" ");
             return Some(format!(
                 "{name} is a service on {}: run {}",
-                some_of(&service.nodes),
+                short_list(&service.nodes),
                 self.corrected_command(name, &nodes)
             ));
         }
         if mesh.nodes.is_empty() {
-            return Some(phrases::NO_MACHINES.to_owned());
+            return Some(crate::cli::hints::mesh::NO_MACHINES.to_owned());
         }
         (!has_suggestion).then(|| {
-            let declared = format!("declared machines: {}", some_of(mesh.nodes.keys()));
+            let declared = format!("declared machines: {}", short_list(mesh.nodes.keys()));
             match NodeName::new(name) {
                 Ok(name) => {
                     format!("{declared}; to declare a new one, add `[nodes.{name}]` to mesh.toml")
@@ -147,7 +147,7 @@ impl Context {
         });
         let names: Vec<String> = names.collect();
         if names.is_empty() {
-            return format!("declared machines: {}", some_of(mesh.nodes.keys()));
+            return format!("declared machines: {}", short_list(mesh.nodes.keys()));
         }
         match self.command_is(argument, &MULTI_NODE_COMMANDS) {
             true => format!(

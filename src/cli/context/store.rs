@@ -16,7 +16,7 @@ use crate::store::{
     Change, Entry, Holder, Identity, LockError, MeshLock, Outcome, SledStore, Store as _, StoreDir,
     StoreError, Touched,
 };
-use crate::words::NodeName;
+use crate::types::NodeName;
 
 impl Context {
     /// Reads the declaration and the state without the mesh lock.

@@ -4,22 +4,22 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::cli::output::phrases;
 use crate::mesh::Mesh;
-use crate::push::Whose;
-use crate::words::{NodeName, Token};
+use crate::push::FenceOwner;
+use crate::types::{NodeName, Token};
 
 /// Returns one hint per group of machines fenced for the same reason.
 ///
 /// `found` gives each machine, the token found on it and the token's owner.
 pub(crate) fn fences<'a>(
     mesh: &Mesh,
-    found: impl Iterator<Item = (&'a NodeName, Option<&'a Token>, &'a Whose)>,
+    found: impl Iterator<Item = (&'a NodeName, Option<&'a Token>, &'a FenceOwner)>,
     forgotten: &BTreeSet<NodeName>,
 ) -> Vec<String> {
-    let mut groups: BTreeMap<(&Whose, Option<String>, bool), Vec<&NodeName>> = BTreeMap::new();
+    let mut groups: BTreeMap<(&FenceOwner, Option<String>, bool), Vec<&NodeName>> = BTreeMap::new();
     for (node, held, owner) in found {
         let by = held.and_then(|token| match owner {
-            Whose::OtherStore => Some(format!("push {} of store {}", token.push, token.store)),
-            Whose::LaterPush => Some(format!("push {}", token.push)),
+            FenceOwner::OtherStore => Some(format!("push {} of store {}", token.push, token.store)),
+            FenceOwner::LaterPush => Some(format!("push {}", token.push)),
             _ => None,
         });
         let key = (owner, by, forgotten.contains(node));
@@ -43,7 +43,7 @@ fn has_another_root(mesh: &Mesh, old: &NodeName, nodes: &[&NodeName]) -> bool {
 
 fn fence(
     mesh: &Mesh,
-    owner: &Whose,
+    owner: &FenceOwner,
     by: Option<&str>,
     forgotten: bool,
     nodes: &[&NodeName],
@@ -53,30 +53,30 @@ fn fence(
     let take_over = format!("`grid push {} --take-over`", arguments.join(" "));
     let has = if nodes.len() == 1 { "has" } else { "have" };
     match owner {
-        Whose::Nobody => format!(
+        FenceOwner::Nobody => format!(
             "{names} {has} no release, despite an earlier push: run {take_over} to resend everything"
         ),
-        Whose::OtherStore => format!(
+        FenceOwner::OtherStore => format!(
             "{names} {has} a release from {}: push from that store (set $GRID_STORE; a fresh clone has no store), or \
              run {take_over} to replace the release and fence that store. If this mesh's `.grid` was lost, restore \
              its backup or run `grid push --all --take-over`",
             by.unwrap_or("another store")
         ),
-        Whose::OtherMachine(old) if has_another_root(mesh, old, nodes) => format!(
+        FenceOwner::OtherMachine(old) if has_another_root(mesh, old, nodes) => format!(
             "the `root` of {names} contains a release of {old}: give {names} a `root` of its own"
         ),
-        Whose::OtherMachine(old) if mesh.nodes.contains_key(old) => format!(
+        FenceOwner::OtherMachine(old) if mesh.nodes.contains_key(old) => format!(
             "{names} and {old} share a machine and root: remove one from mesh.toml, or give each a `root` of its own"
         ),
-        Whose::OtherMachine(old) => format!(
+        FenceOwner::OtherMachine(old) => format!(
             "{names} was previously named {old}: run `grid forget {old}`, then {take_over}; or rename it back to {old}"
         ),
-        Whose::LaterPush => format!(
+        FenceOwner::LaterPush => format!(
             "{names} {has} a release from {}, which this copy of the store has no record of: push from the newest \
              copy. Or run {take_over}, which fences the other copy and may restore accounts cut or revoked since",
             by.unwrap_or("a later push")
         ),
-        Whose::EarlierPush => format!(
+        FenceOwner::EarlierPush => format!(
             "{names} {has} an earlier push than this store expects{was_forgotten}: check that this is the newest and \
              only copy of the store in use, then run {take_over}",
             was_forgotten = if forgotten {

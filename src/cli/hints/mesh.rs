@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::cli::output::phrases::{list, some_of};
+use crate::cli::output::phrases::{list, short_list};
 use crate::mesh::Mesh;
 use crate::provision::ProvisionId;
-use crate::words::{NodeName, ServiceName};
+use crate::types::{NodeName, ServiceName};
 
 pub(crate) const NO_MACHINES: &str = "this mesh has no machine yet: add [nodes.NAME] to mesh.toml";
 
@@ -45,7 +45,7 @@ pub(crate) fn group_by_hint<'a>(
         .map(|(hint, nodes)| match nodes.as_slice() {
             // Fill in the name, so that the command can be copied.
             [node] => format!("{node}: {}", hint.replace(" NODE", &format!(" {node}"))),
-            _ => format!("{}: {hint}", some_of(nodes)),
+            _ => format!("{}: {hint}", short_list(nodes)),
         })
         .collect()
 }
@@ -88,8 +88,8 @@ pub(crate) fn provider_in_use(
     format!(
         "{service} stays on {} while {} {uses} it: to move it, run `grid assign {service} NODE`; to remove it, run \
          {unassign} or delete {service} from `consumes`",
-        some_of(nodes),
-        some_of(users)
+        short_list(nodes),
+        short_list(users)
     )
 }
 
@@ -116,7 +116,7 @@ pub(crate) fn undeclared(
         (None, Some(services)) => format!(
             "{node} may still run {}: to remove its services and close their accounts, declare {node} again with no \
              services and push; once it is gone, run `grid forget {node}`",
-            some_of(services)
+            short_list(services)
         ),
     }
 }

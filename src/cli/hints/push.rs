@@ -4,12 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::fences::fences;
 use crate::cli::output::phrases;
-use crate::compose::services::Wait;
+use crate::compose::rules::services::Wait;
 use crate::delivery::FailedStep;
-use crate::kinds::Provider;
 use crate::mesh::Mesh;
-use crate::push::{Blocker, Problem, Report, Verdict, Whose};
-use crate::words::{NodeName, ServiceName};
+use crate::push::{Blocker, FenceOwner, Problem, Report, Verdict};
+use crate::types::{NodeName, ServiceName};
 
 /// All hints for a push. Machines that are behind are retried with `grid push --behind`, never by name.
 pub(crate) fn after_push(
@@ -149,7 +148,7 @@ pub(crate) fn service_hints(report: &Report) -> Vec<String> {
 /// Hints for undeclared and moved machines.
 fn undeclared_hints(mesh: &Mesh, report: &Report) -> Vec<String> {
     let is_renamed = |node: &NodeName| {
-        let fenced = |problem: &Problem| matches!(problem, Problem::Fenced { whose: Whose::OtherMachine(old), .. } if old == node);
+        let fenced = |problem: &Problem| matches!(problem, Problem::Fenced { whose: FenceOwner::OtherMachine(old), .. } if old == node);
         report.failed.values().any(fenced)
     };
     // Fenced machines already have a hint.
@@ -306,12 +305,12 @@ pub(crate) fn describe_fix(mesh: &Mesh, report: &Report, nodes: BTreeSet<&NodeNa
 }
 
 /// Whether the provider's `load` command comes from the declaration.
-fn is_custom(mesh: &Mesh, service: &ServiceName) -> bool {
+fn has_declared_load(mesh: &Mesh, service: &ServiceName) -> bool {
     let provides = mesh
         .services
         .get(service)
         .and_then(|service| service.provides.as_ref());
-    provides.is_some_and(|provides| matches!(provides.provider, Provider::Custom(_)))
+    provides.is_some_and(|provides| !provides.provider.kind().declared_commands().is_empty())
 }
 
 /// Names the declared command that failed, unless the failure has its own hint.
@@ -323,7 +322,7 @@ fn failed_command(mesh: &Mesh, problem: &Problem) -> Option<String> {
         FailedStep::Apply => "apply",
         FailedStep::Check => "check",
         // Built-in kinds generate their own load command.
-        FailedStep::Load if is_custom(mesh, service) => "load",
+        FailedStep::Load if has_declared_load(mesh, service) => "load",
         _ => return None,
     };
     let reads = match key {
@@ -338,7 +337,7 @@ mod tests {
     use super::resume_hints;
     use crate::delivery::{FailedStep, Failure};
     use crate::push::{Problem, Report};
-    use crate::words::NodeName;
+    use crate::types::NodeName;
 
     #[test]
     fn an_interrupted_push_names_unreachable_current_machines() {

@@ -3,7 +3,7 @@
 use std::io;
 use std::path::Path;
 
-use crate::cli::exported;
+use crate::cli::mesh_dir;
 use crate::store::{IdentityError, LockError, StoreError, default_path};
 
 pub(crate) fn store_error(error: &StoreError) -> Option<String> {
@@ -12,7 +12,7 @@ pub(crate) fn store_error(error: &StoreError) -> Option<String> {
         StoreError::SealedForOthers { .. } => Some(format!(
             "{} $GRID_IDENTITY to use a listed identity, or ask a listed operator to add your key to `recipients` in \
              mesh.toml and push",
-            set_or_change(exported::identity().is_some())
+            set_or_change(mesh_dir::identity().is_some())
         )),
         _ => None,
     }
@@ -46,7 +46,7 @@ pub(crate) fn restore_identity(identity: &Path, store: &Path) -> String {
     format!(
         "restore the identity that opens {}, or {} $GRID_IDENTITY; new operators start with `grid init`",
         store.display(),
-        set_or_change(exported::identity().as_deref() == Some(identity))
+        set_or_change(mesh_dir::identity().as_deref() == Some(identity))
     )
 }
 
@@ -64,7 +64,7 @@ pub(crate) fn identity_error(error: &IdentityError) -> Option<String> {
         )
     };
     Some(match error {
-        IdentityError::Missing { path } if exported::identity().as_ref() == Some(path) => {
+        IdentityError::Missing { path } if mesh_dir::identity().as_ref() == Some(path) => {
             "run `unset GRID_IDENTITY` to use your default identity, or `grid init` to create that file".to_owned()
         }
         IdentityError::Missing { .. } => {

@@ -4,9 +4,9 @@ use std::ffi::OsString;
 
 use clap::error::{ContextKind, ContextValue, Error, ErrorKind};
 
-use crate::cli::commands::shown_on_the_machine;
+use crate::cli::commands::fingerprint_hint;
 use crate::cli::duration;
-use crate::words::NodeName;
+use crate::types::NodeName;
 
 /// The start of clap's footer.
 const CLAP_FOOTER: &str = "\nFor more information, try ";
@@ -113,7 +113,7 @@ fn missing_argument_hint(command: &str, words: &[&str]) -> Option<String> {
         "grid trust" => {
             let typed = words.iter().skip_while(|word| **word != "trust").skip(1);
             let node = typed.copied().find(|word| NodeName::new(word).is_ok());
-            Some(shown_on_the_machine(node))
+            Some(fingerprint_hint(node))
         }
         "grid issue" | "grid revoke" | "grid rotate" => Some(
             "an account is PROVIDER/CONSUMER, like broker/billing; `grid provisions` lists them"

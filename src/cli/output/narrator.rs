@@ -9,8 +9,8 @@ use super::ui::{Line, TextStyle, Ui};
 use crate::cli::exit::CommandError;
 use crate::delivery::{Applied, Progress};
 use crate::mesh::{Mesh, Service};
-use crate::push::{Event, Problem, Reason, Summons};
-use crate::words::{NodeName, ServiceName};
+use crate::push::{Event, Problem, Reason, SendReason};
+use crate::types::{NodeName, ServiceName};
 
 /// Output lines remembered per step, to suppress repeats.
 const MAX_SEEN_LINES: usize = 200;
@@ -45,7 +45,7 @@ pub(crate) struct Narrator<'a> {
 
 /// A send in progress.
 struct ActiveSend {
-    summons: Summons,
+    summons: SendReason,
     why: String,
     first: bool,
     /// Command output seen during the current step.
@@ -94,7 +94,7 @@ impl<'a> Narrator<'a> {
     }
 
     /// Prints one event.
-    pub fn hear(&mut self, event: &Event) {
+    pub fn on_event(&mut self, event: &Event) {
         match event {
             Event::Began { mesh, push } => {
                 let mut line = Line::new().look(TextStyle::Strong, mesh);
@@ -201,7 +201,7 @@ impl<'a> Narrator<'a> {
                 self.details(&applied.notes);
             }
             Event::Contacted { node, applied } => {
-                let line = self.columns.line("contact", node, Some(Summons::Named));
+                let line = self.columns.line("contact", node, Some(SendReason::Named));
                 if self.heading.dry_run {
                     self.print_unless_quiet(&line.plain("would be verified and checked"));
                 } else if applied.has_mended() {
@@ -256,7 +256,7 @@ impl<'a> Narrator<'a> {
         let active = self.active.remove(node);
         let summons = active.as_ref().map(|active| active.summons);
         let mut line = match (summons, contact) {
-            (None, true) => self.columns.line("contact", node, Some(Summons::Named)),
+            (None, true) => self.columns.line("contact", node, Some(SendReason::Named)),
             _ => self.columns.line(&format!("round {round}"), node, summons),
         };
         let mut first = false;
@@ -454,12 +454,14 @@ impl Columns {
         Line::new().column(TextStyle::Plain, label, LABEL_WIDTH)
     }
 
-    fn line(&self, label: &str, node: &NodeName, summons: Option<Summons>) -> Line {
+    fn line(&self, label: &str, node: &NodeName, summons: Option<SendReason>) -> Line {
         let width = self.node.saturating_add(2);
         let line = Self::margin(label).column(TextStyle::Strong, node, width);
         match summons {
-            Some(Summons::Named) => line.column(TextStyle::Plain, "named", SEND_REASON_WIDTH),
-            Some(Summons::Flushed) => line.column(TextStyle::Plain, "flushed", SEND_REASON_WIDTH),
+            Some(SendReason::Named) => line.column(TextStyle::Plain, "named", SEND_REASON_WIDTH),
+            Some(SendReason::Flushed) => {
+                line.column(TextStyle::Plain, "flushed", SEND_REASON_WIDTH)
+            }
             None => line,
         }
     }

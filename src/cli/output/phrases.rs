@@ -7,35 +7,17 @@ mod sites;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::ui::strip_errno;
-use crate::compose::services::Kept;
-use crate::compose::services::Wait;
+use crate::compose::rules::services::Kept;
+use crate::compose::rules::services::Wait;
 use crate::mesh::{Hold, Mesh};
 use crate::provision::ProvisionId;
 use crate::push::{Blocker, Reason};
-use crate::words::ServiceName;
+use crate::types::ServiceName;
 
+pub(crate) use crate::ops::text::{list, short_list};
 pub(crate) use failures::{aftermath, failure_of, found_release, problem, step};
 pub(crate) use repeats::folded;
-pub(crate) use sites::{
-    authority, authority_expiry, expiry, gossip, identity, renewal, systemd_unit_warnings,
-};
-
-pub(crate) use self::found_release as holds; // TEMPORARY
-pub(crate) use self::locked_out as shut_out; // TEMPORARY
-pub(crate) use self::old_secrets as older; // TEMPORARY
-pub(crate) use self::outdated_grants as owes; // TEMPORARY
-pub(crate) use self::pending_lockout as to_be_shut_out; // TEMPORARY
-pub(crate) use self::systemd_unit_warnings as not_by_our_unit; // TEMPORARY
-pub(crate) use crate::cli::hints::mesh::NO_MACHINES; // TEMPORARY
-pub(crate) use crate::cli::hints::mesh::clear_left_behind as ends_left_behind; // TEMPORARY
-pub(crate) use crate::cli::hints::mesh::end_lockout as ends_shut_out; // TEMPORARY
-pub(crate) use crate::cli::hints::mesh::group_by_hint as to_do_on; // TEMPORARY
-pub(crate) use crate::cli::hints::mesh::issue_command as typed_issue; // TEMPORARY
-pub(crate) use crate::cli::hints::mesh::moved as elsewhere; // TEMPORARY
-pub(crate) use crate::cli::hints::mesh::provider_in_use as ends_keeping; // TEMPORARY
-pub(crate) use crate::cli::hints::mesh::reissue as issue_again; // TEMPORARY
-pub(crate) use crate::cli::hints::mesh::retire_old_secrets as ends_older; // TEMPORARY
-pub(crate) use crate::cli::hints::mesh::undeclared; // TEMPORARY
+pub(crate) use sites::{authority, authority_expiry, expiry, identity, renewal};
 
 /// `2 machines`.
 pub(crate) fn count(n: usize, noun: &str) -> String {
@@ -73,22 +55,6 @@ pub(crate) fn short_digests(line: &str) -> String {
         _ => word,
     });
     words.collect::<Vec<_>>().join(" ")
-}
-
-/// `a, b, c`.
-pub(crate) fn list<T: std::fmt::Display>(items: impl IntoIterator<Item = T>) -> String {
-    let items: Vec<String> = items.into_iter().map(|item| item.to_string()).collect();
-    items.join(", ")
-}
-
-const MAX_LISTED: usize = 12;
-
-/// Like [`list`], but truncates a long list: `a, b and 3 more`.
-pub(crate) fn some_of<T: std::fmt::Display>(items: impl IntoIterator<Item = T>) -> String {
-    let mut items: Vec<T> = items.into_iter().collect();
-    let all = items.len();
-    items.truncate(MAX_LISTED);
-    first_of(items, all)
 }
 
 /// Lists `first`, then counts the remainder out of `all` items.
@@ -256,7 +222,7 @@ pub(crate) fn not_running(services: &BTreeSet<ServiceName>) -> String {
 pub(crate) fn left_behind(locations: &[String], running: &BTreeSet<ServiceName>) -> String {
     let running = match running.is_empty() {
         true => String::new(),
-        false => format!("; {} may still run there", some_of(running)),
+        false => format!("; {} may still run there", short_list(running)),
     };
     format!(
         "old files, including any secrets, remain at {}{running}",
@@ -269,7 +235,7 @@ pub(crate) fn keeps(kept: &Kept) -> String {
     list(kept.iter().map(|(service, users)| match users.len() {
         0 => format!("keeps {service} until its move completes"),
         1 => format!("keeps {service}, which {} uses", list(users)),
-        _ => format!("keeps {service}, which {} use", some_of(users)),
+        _ => format!("keeps {service}, which {} use", short_list(users)),
     }))
 }
 
@@ -281,6 +247,6 @@ pub(crate) fn outdated(service: &ServiceName, providers: &BTreeSet<ServiceName>)
     };
     format!(
         "{service} keeps its previous {account} until {} {grants} the new {one}",
-        some_of(providers)
+        short_list(providers)
     )
 }

@@ -8,7 +8,7 @@ use indicatif::{MultiProgress, ProgressBar, ProgressStyle};
 
 use super::line::clean;
 use crate::delivery::Progress;
-use crate::words::NodeName;
+use crate::types::NodeName;
 
 /// Sends that finish sooner get no bar.
 const SHOW_AFTER: Duration = Duration::from_millis(250);

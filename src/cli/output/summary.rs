@@ -4,20 +4,18 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use camino::Utf8Path;
 
-pub(crate) use crate::cli::hints::fences::fences; // TEMPORARY
 use crate::cli::hints::{
     self,
     push::{after_push, describe_fix, failed_nodes, service_hints},
 };
 
-pub(crate) use self::print as tell; // TEMPORARY
 use super::phrases::{self, count};
 use super::ui::{Line, TextStyle, Ui};
 use crate::cli::exit::{CommandError, Exit};
-use crate::cli::notes;
 use crate::mesh::{Loaded, Mesh};
+use crate::ops::lint;
 use crate::push::{Blocker, Problem, Report, Verdict, Waiting};
-use crate::words::{NodeName, ServiceName};
+use crate::types::{NodeName, ServiceName};
 
 /// Width of the status word before each machine name.
 const LABEL_WIDTH: usize = 12;
@@ -38,7 +36,7 @@ pub(crate) fn print(
         ..
     } = loaded;
     // Notes come first, so that they cannot scroll a failure away.
-    let gossip = phrases::gossip(mesh).map(str::to_owned);
+    let gossip = crate::ops::lint::gossip_warning(mesh).map(str::to_owned);
     for note in gossip
         .into_iter()
         .chain(lint_notes(directory, mesh, report))
@@ -99,7 +97,7 @@ fn lint_notes(directory: &Utf8Path, mesh: &Mesh, report: &Report) -> Vec<String>
     let failures = failures.filter(|failure| failure.step.runs_what_is_declared());
     let services: BTreeSet<&ServiceName> = failures.filter_map(|f| f.service.as_ref()).collect();
     let services = services.into_iter().filter_map(|it| mesh.services.get(it));
-    notes::folded(directory, services)
+    lint::summarize(directory, services)
 }
 
 fn has_output(problem: &Problem) -> bool {
@@ -267,7 +265,7 @@ fn node_lines(mesh: &Mesh, report: &Report) -> Vec<Line> {
     for (node, address) in &report.undeclared {
         let held = report.still_held.get(node);
         let holds = match held.filter(|held| !held.is_empty()) {
-            Some(held) => format!("; may still run {}", phrases::some_of(held)),
+            Some(held) => format!("; may still run {}", phrases::short_list(held)),
             None => String::new(),
         };
         let (label, text) = match address.as_str() {

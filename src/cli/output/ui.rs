@@ -274,12 +274,12 @@ impl Ui {
 
     /// Returns a callback that prints `line` to stderr from any thread.
     pub(crate) fn announcement(&self, line: Line) -> impl FnOnce() + Send + 'static {
-        let print = self.teller();
+        let print = self.stderr_printer();
         move || print(&line)
     }
 
     /// Returns a callback that prints lines to stderr from any thread.
-    pub(crate) fn teller(&self) -> impl Fn(&Line) + Send + Sync + 'static {
+    pub(crate) fn stderr_printer(&self) -> impl Fn(&Line) + Send + Sync + 'static {
         let (bars, choice) = (Arc::clone(&self.bars), self.choice);
         move |line| {
             let mut err = AutoStream::new(io::stderr(), choice);
@@ -289,8 +289,8 @@ impl Ui {
     }
 
     /// Returns a callback that hides the progress bars permanently and prints a final line to stderr.
-    pub(crate) fn last_teller(&self) -> impl FnOnce(&Line) + Send + 'static {
-        let (bars, print) = (Arc::clone(&self.bars), self.teller());
+    pub(crate) fn final_printer(&self) -> impl FnOnce(&Line) + Send + 'static {
+        let (bars, print) = (Arc::clone(&self.bars), self.stderr_printer());
         move |line| {
             if let Some(bars) = lock(&bars).take() {
                 // Fails only if the terminal has closed.
@@ -302,7 +302,7 @@ impl Ui {
     }
 
     /// A passphrase prompt that works until `gate` closes, or `None` without a terminal.
-    pub(crate) fn asks_passphrases(&self, gate: &Gate) -> Option<Arc<dyn AskPassphrase>> {
+    pub(crate) fn passphrase_prompt(&self, gate: &Gate) -> Option<Arc<dyn AskPassphrase>> {
         let terminal = Terminal::new(Arc::clone(&self.bars), gate.clone());
         self.interactive
             .then(|| Arc::new(terminal) as Arc<dyn AskPassphrase>)
@@ -349,9 +349,6 @@ fn write_err(err: &mut AutoStream<io::Stderr>, bars: &SharedBars, bytes: &[u8]) 
     // There is nowhere to report a failure of stderr.
     let _ = with_bars_suspended(bars, || err.write_all(bytes).and_then(|()| err.flush()));
 }
-
-pub(crate) use self::strip_errno as without_number; // TEMPORARY
-pub(crate) use super::progress::{SharedBars as Bars, with_bars_suspended as meanwhile}; // TEMPORARY
 
 // Paths released in 0.1.0.
 #[doc(hidden)]

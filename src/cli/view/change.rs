@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use crate::cli::phrases::some_of;
-use crate::words::{NodeName, ServiceName};
+use crate::cli::output::phrases::short_list;
+use crate::types::{NodeName, ServiceName};
 
 /// The result of a command that changes the mesh.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
@@ -211,7 +211,7 @@ impl ChangeView {
 
 impl fmt::Display for Changed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let names = |nodes: &BTreeSet<NodeName>| crate::cli::phrases::list(nodes);
+        let names = |nodes: &BTreeSet<NodeName>| crate::cli::output::phrases::list(nodes);
         match self {
             Self::Assigned {
                 service,
@@ -368,7 +368,7 @@ impl fmt::Display for Changed {
             } => write!(
                 f,
                 "forgot {node}: no longer tracking {}, which may still be running there",
-                some_of(held)
+                short_list(held)
             ),
             Self::Forgotten {
                 node,

@@ -1,7 +1,7 @@
 //! `grid check --json`.
 
 use crate::mesh::Diagnostics;
-use crate::words::{Digest, MeshName};
+use crate::types::{Digest, MeshName};
 
 /// The result of `grid check`.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]

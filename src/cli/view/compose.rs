@@ -1,7 +1,7 @@
 //! `grid compose --json`.
 
-use crate::compose::manifest::Manifest;
-use crate::words::Digest;
+use crate::state::manifest::Manifest;
+use crate::types::Digest;
 
 /// The release that the next push would send to a machine.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]

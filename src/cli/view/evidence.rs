@@ -6,7 +6,7 @@ use jiff::Timestamp;
 
 use crate::evidence::reporter::PendingReport;
 use crate::evidence::{Condition, Document, Epoch, EvidenceState, Record, Report};
-use crate::words::{NodeName, Replica};
+use crate::types::{NodeName, Replica};
 
 /// A site's ingest evidence, as printed by `grid evidence --json`.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]

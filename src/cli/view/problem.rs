@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use crate::delivery::{FailedStep, Failure};
-use crate::push::{Problem, Whose};
-use crate::words::ServiceName;
+use crate::push::{FenceOwner, Problem};
+use crate::types::ServiceName;
 
 /// Why a machine failed in a push.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
@@ -58,7 +58,7 @@ pub struct FenceView {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub held: Option<String>,
     /// The origin of the token.
-    pub whose: Whose,
+    pub whose: FenceOwner,
     /// The last lines of the machine's log.
     pub log: Vec<String>,
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::provision::State;
-use crate::words::{Era, NodeName, ServiceName};
+use crate::types::{Era, NodeName, ServiceName};
 
 /// All accounts.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]

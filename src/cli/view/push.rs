@@ -7,8 +7,8 @@ use super::summary::PushSummary;
 use super::waiting::WaitView;
 use crate::delivery::{Applied, Progress};
 use crate::provision::Need;
-use crate::push::{Event, Reason, Summons};
-use crate::words::{MeshName, NodeName, ServiceName};
+use crate::push::{Event, Reason, SendReason};
+use crate::types::{MeshName, NodeName, ServiceName};
 
 /// One event of a push. A dry run reports planned actions as `would-…` events.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
@@ -84,7 +84,7 @@ pub enum PushEvent {
         /// The round, starting at 0.
         round: usize,
         /// Whether the machine was named or flushed.
-        summons: Summons,
+        summons: SendReason,
         /// The machine's waiting services.
         waits: BTreeMap<ServiceName, WaitView>,
     },
@@ -187,7 +187,7 @@ pub struct SendView {
     /// The round, starting at 0.
     pub round: usize,
     /// Whether the machine was named or flushed.
-    pub summons: Summons,
+    pub summons: SendReason,
     /// The reasons that the machine is behind.
     pub reasons: Vec<Reason>,
     /// The machine's waiting services.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::words::NodeName;
+use crate::types::NodeName;
 
 /// The signals served by a site.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]

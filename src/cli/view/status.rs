@@ -6,12 +6,12 @@ use jiff::civil::Date;
 
 use super::problem::FailureView;
 use super::waiting::WaitingView;
-use crate::compose::identities::Standing;
-use crate::compose::services::Kept;
+use crate::compose::rules::identities::IdentityStatus;
+use crate::compose::rules::services::Kept;
 use crate::provision::ProvisionId;
-use crate::push::{Reason, Whose};
+use crate::push::{FenceOwner, Reason};
 use crate::store::{Holder, Touch};
-use crate::words::{Digest, MeshName, NodeName, ServiceName, Token};
+use crate::types::{Digest, MeshName, NodeName, ServiceName, Token};
 
 /// The status of a mesh according to its store.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
@@ -102,7 +102,7 @@ pub struct MachineView {
     pub probe: Option<ProbeView>,
     /// The status of the site identity.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub identity: Option<Standing>,
+    pub identity: Option<IdentityStatus>,
     /// The last known location, if it differs from the declaration.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reached_at: Option<String>,
@@ -139,7 +139,7 @@ pub enum ProbeView {
         /// The token.
         held: String,
         /// The origin of the token.
-        whose: Whose,
+        whose: FenceOwner,
     },
     /// The machine was deployed before but is now empty.
     Empty,
@@ -176,7 +176,7 @@ pub struct FencedView {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub held: Option<Token>,
     /// The origin of the token.
-    pub whose: Whose,
+    pub whose: FenceOwner,
     /// The last line of the machine's log.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub log: Option<String>,

@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::problem::ProblemView;
 use super::waiting::WaitingView;
-use crate::compose::identities::Renewal;
-use crate::compose::services::Kept;
+use crate::compose::rules::identities::Renewal;
+use crate::compose::rules::services::Kept;
 use crate::provision::ProvisionId;
 use crate::push::{Reason, Report, Verdict};
-use crate::words::{NodeName, ServiceName};
+use crate::types::{NodeName, ServiceName};
 
 /// A machine on hold.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
@@ -97,7 +97,7 @@ impl PushSummary {
             .iter()
             .map(|(node, services)| {
                 let services = services.iter().map(|(service, waiting)| {
-                    let blocked = crate::cli::summary::blocked(&report, waiting);
+                    let blocked = crate::cli::output::summary::blocked(&report, waiting);
                     (service.clone(), WaitingView::new(&waiting.wait, &blocked))
                 });
                 (node.clone(), services.collect())

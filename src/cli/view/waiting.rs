@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::compose::services::Wait;
+use crate::compose::rules::services::Wait;
 use crate::push::Blocker;
-use crate::words::{NodeName, ServiceName};
+use crate::types::{NodeName, ServiceName};
 
 /// Why a service waits.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]

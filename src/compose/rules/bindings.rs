@@ -16,7 +16,7 @@ use crate::mesh::{Consumption, Service};
 use crate::provision::Provision;
 use crate::state::manifest::{Bound, Grant};
 use crate::state::sent::AcknowledgedGrants;
-use crate::words::{NodeName, ServiceName};
+use crate::types::{NodeName, ServiceName};
 
 /// Binds `consumer` on `node` to `provider`, or returns `None` if it must wait. `here` holds the services placed on
 /// `node` so far. The caller applies rule 5 first, so the newest generation is live.

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use crate::compose::World;
 use crate::state::Release;
 use crate::state::manifest::Manifest;
-use crate::words::{Digest, NodeName, ServiceName};
+use crate::types::{Digest, NodeName, ServiceName};
 
 /// The services with a closed account in `release` and in every release that `node` may have.
 #[must_use]

@@ -8,7 +8,7 @@ use crate::kinds::Wants;
 use crate::mesh::Mesh;
 use crate::provision::State;
 use crate::state::manifest::{Grant, Grants};
-use crate::words::ServiceName;
+use crate::types::ServiceName;
 
 /// The grant list of `provider`.
 #[must_use]

@@ -15,7 +15,7 @@ use crate::mesh::{Mesh, Node};
 use crate::provision::{Authority, Identity, Need, SiteIdentity, forced_renewal_date};
 use crate::state::manifest::SiteManifest;
 use crate::state::sent::Machine;
-use crate::words::{Digest, MAX_PINS, NodeName, PeerTrust};
+use crate::types::{Digest, MAX_PINS, NodeName, PeerTrust};
 
 /// The site sections of the acknowledged and the attempted manifest.
 fn possible(machine: &Machine) -> impl Iterator<Item = Option<&SiteManifest>> {

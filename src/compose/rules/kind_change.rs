@@ -7,7 +7,7 @@ pub use crate::compose::error::KindChange;
 use crate::compose::{ComposeError, World};
 use crate::kinds::{Provider, Wants};
 use crate::state::manifest::{Bound, Grants};
-use crate::words::{NodeName, ServiceName};
+use crate::types::{NodeName, ServiceName};
 
 /// Fails if `grants`, or a grant list that may be loaded on `node`, has accounts of another kind.
 pub(crate) fn refuse_list(

@@ -6,7 +6,7 @@ use crate::compose::World;
 use crate::mesh::Service;
 use crate::provision::{Provision, ProvisionId};
 use crate::state::manifest::{Bound, Grants};
-use crate::words::{NodeName, ServiceName};
+use crate::types::{NodeName, ServiceName};
 
 /// A service selected for a bundle, before rendering.
 #[derive(Debug, Clone, PartialEq, Eq)]

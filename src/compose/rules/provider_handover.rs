@@ -19,7 +19,7 @@ use crate::kinds::Endpoint;
 use crate::mesh::{Mesh, Service};
 use crate::state::manifest::{Manifest, ServiceManifest};
 use crate::state::sent::Machine;
-use crate::words::{NodeName, ServiceName};
+use crate::types::{NodeName, ServiceName};
 
 /// The server that stores a provider's accounts.
 #[derive(Debug, Clone)]

@@ -15,7 +15,7 @@ use super::grants;
 pub use super::outline::{Kept, Outline, Placed, Wait, has_revoked_account, revoked_accounts};
 use crate::compose::World;
 use crate::mesh::{Move, Service};
-use crate::words::{NodeName, ServiceName};
+use crate::types::{NodeName, ServiceName};
 
 /// Rule 4: the machines that must acknowledge the removal of `service` before it first starts on `node`.
 fn removals_to_await(world: &World<'_>, service: &Service, node: &NodeName) -> BTreeSet<NodeName> {

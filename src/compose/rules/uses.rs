@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::kinds::Wants;
 use crate::state::manifest::Bound;
 use crate::state::sent::Fleet;
-use crate::words::{Generation, NodeName, ServiceName};
+use crate::types::{Generation, NodeName, ServiceName};
 
 /// The consumers bound to a provider on one machine, and whether each waits for it.
 type Binders<'a> = BTreeMap<(&'a NodeName, &'a ServiceName), bool>;

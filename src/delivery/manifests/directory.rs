@@ -19,10 +19,10 @@ use std::time::{Duration, Instant};
 use camino::{Utf8Path, Utf8PathBuf};
 use serde::{Deserialize, Serialize};
 
-use crate::compose::manifest::{FileEntry, Manifest};
 use crate::delivery::protocol::message::sanitize;
 use crate::delivery::receipt::{FailedStep, Failure, failure};
-use crate::words::{Digest, Token};
+use crate::state::manifest::{FileEntry, Manifest};
+use crate::types::{Digest, Token, atomic_file};
 
 const RECORD: &str = ".grid.json";
 const FORMAT: u32 = 1;
@@ -282,10 +282,7 @@ impl OutputDirectory {
         let path = self.path.join(RECORD);
         let text = serde_json::to_vec_pretty(&self.record)
             .map_err(|e| failure(FailedStep::Install, format!("{path}: {e}")))?;
-        let _ = fs::remove_file(staged_path(&path));
-        stage(&path, &text, 0o600)
-            .and_then(|()| fs::rename(staged_path(&path), &path))
-            .and_then(|()| sync(&self.path))
+        atomic_file::replace(path.as_ref(), staged_path(&path).as_ref(), &text, 0o600)
             .map_err(|e| failed(FailedStep::Install, &path, &e))
     }
 }

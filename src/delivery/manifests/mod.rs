@@ -25,10 +25,10 @@ use super::protocol::message::sanitize;
 use super::receipt::{
     Answer, Applied, FailedStep, Failure, Outcome, ProbeResult, RemoteState, failure,
 };
-use crate::compose::Release;
-use crate::compose::bundle::Content;
-use crate::compose::manifest::Manifest;
-use crate::words::Digest;
+use crate::state::Release;
+use crate::state::bundle::Content;
+use crate::state::manifest::Manifest;
+use crate::types::Digest;
 use directory::{OutputDirectory, failed, file_digest, mode, named};
 
 /// Writes a site's resources to its directory.

@@ -3,7 +3,7 @@
 //! The machine is untrusted: unknown keywords and invalid values are rejected, and text is sanitized for terminals.
 
 use super::redact::Secrets;
-use crate::words::{Digest, ServiceName};
+use crate::types::{Digest, ServiceName};
 
 const MAX_TEXT_CHARS: usize = 500;
 

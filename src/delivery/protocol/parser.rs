@@ -137,7 +137,7 @@ mod tests {
 
     use super::super::message::FinalStatus;
     use super::*;
-    use crate::words::ServiceName;
+    use crate::types::ServiceName;
 
     fn read(bytes: &[u8]) -> Result<Vec<Message>, ProtocolError> {
         let mut parser = Parser::default();

@@ -14,9 +14,9 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-use crate::compose::manifest::{FileEntry, Manifest, ServiceManifest, Step};
 use crate::mesh::Owner;
-use crate::words::{Digest, ServiceName};
+use crate::state::manifest::{FileEntry, Manifest, ServiceManifest, Step};
+use crate::types::{Digest, ServiceName};
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(super) enum PlanError {
@@ -222,7 +222,7 @@ fn service_line(plan: &mut String, name: &ServiceName, service: &ServiceManifest
 mod tests {
     use super::*;
     use crate::compose::sample::{Sample, bound, name, with};
-    use crate::words::ReleasePath;
+    use crate::types::ReleasePath;
 
     /// A service of these files, each PATH=CONTENT.
     fn service(of: ServiceManifest, files: &[&str]) -> ServiceManifest {

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use super::plan::Plan;
 use super::tar::Tar;
-use crate::compose::manifest::Manifest;
 use crate::delivery::courier::{QueryMode, QueryRequest, SendRequest};
 use crate::delivery::receipt::{FailedStep, Failure, failure};
 use crate::delivery::script::{Launch, quote, receive_script};
-use crate::words::{AbsolutePath, Digest};
+use crate::state::manifest::Manifest;
+use crate::types::{AbsolutePath, Digest};
 
 /// The slowest accepted hashing speed on a machine, in bytes per second.
 const MIN_HASH_RATE: u64 = 8 * 1024 * 1024;
@@ -71,7 +71,7 @@ impl PreparedSend {
             ],
         };
         let limits = |manifest: &Manifest| {
-            let of = |s: &crate::compose::manifest::ServiceManifest| {
+            let of = |s: &crate::state::manifest::ServiceManifest| {
                 let l = &s.limits;
                 [l.test, l.load, l.load, l.apply, l.check, l.remove]
                     .into_iter()

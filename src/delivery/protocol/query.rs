@@ -5,13 +5,13 @@ use std::time::{Duration, Instant};
 
 use super::message::{FinalStatus, FrameKind, Message};
 use super::reader::{MessageReader, ReadError};
-use crate::compose::Release;
-use crate::compose::manifest::{Grants, Manifest};
 use crate::delivery::courier::{Progress, QueryMode, QueryRequest};
 use crate::delivery::link::Link;
 use crate::delivery::receipt::{Answer, FailedStep, Failure, ProbeResult, RemoteState, failure};
 use crate::delivery::script::receive_script;
-use crate::words::{Digest, ServiceName};
+use crate::state::Release;
+use crate::state::manifest::{Grants, Manifest};
+use crate::types::{Digest, ServiceName};
 
 /// Performs a query over an open link.
 pub(in crate::delivery) fn ask(

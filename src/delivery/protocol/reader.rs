@@ -7,13 +7,13 @@ use std::time::{Duration, Instant};
 use super::hints::{failure_hint, login_hint, removal_hint};
 use super::message::{ErrorCode, Message, sanitize};
 use super::parser::Parser;
-use crate::compose::manifest::Manifest;
 use crate::delivery::courier::Progress;
 use crate::delivery::link::{Link, upload};
 use crate::delivery::receipt::{FailedStep, Failure, failure};
 use crate::delivery::redact::Secrets;
 use crate::delivery::script::READY;
-use crate::words::ServiceName;
+use crate::state::manifest::Manifest;
+use crate::types::ServiceName;
 
 /// The maximum number of trailing output lines in a failure.
 pub const MAX_OUTPUT_LINES: usize = 20;
@@ -170,9 +170,12 @@ impl<'a> MessageReader<'a> {
             step == FailedStep::Load && wanted.is_some_and(|w| !w.services.contains_key(*service))
         });
         let codes = Vec::from_iter(std::mem::take(&mut self.codes));
+        let provider = service
+            .as_ref()
+            .and_then(|service| self.wanted?.services.get(service)?.provides.as_ref());
         let hint = match removed {
             Some(service) => Some(removal_hint(service)),
-            None => failure_hint(step, service.as_ref(), &codes, &cause, &output),
+            None => failure_hint(provider, step, service.as_ref(), &codes, &cause, &output),
         };
         Failure {
             step,

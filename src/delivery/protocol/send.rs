@@ -15,7 +15,7 @@ use super::tar::{StreamError, Tar};
 use crate::delivery::courier::{Progress, SendRequest};
 use crate::delivery::link::Link;
 use crate::delivery::receipt::{Applied, FailedStep, Failure, Outcome, failure};
-use crate::words::{ServiceName, Token};
+use crate::types::{ServiceName, Token};
 
 /// The slowest accepted transfer, in bytes per second.
 const MIN_TRANSFER_RATE: u64 = 16 * 1024;
@@ -285,12 +285,12 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
-    use crate::compose::bundle::{Bundle, Content};
-    use crate::compose::manifest::{FileEntry, ServiceManifest};
     use crate::compose::sample::{Sample, bound};
     use crate::delivery::protocol::plan::Plan;
     use crate::delivery::redact::Secrets;
-    use crate::words::{Digest, ReleasePath};
+    use crate::state::bundle::{Bundle, Content};
+    use crate::state::manifest::{FileEntry, ServiceManifest};
+    use crate::types::{Digest, ReleasePath};
 
     /// A link that disconnects after a number of writes.
     struct Takes(usize);

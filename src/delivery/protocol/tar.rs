@@ -13,10 +13,10 @@ use tar::{Builder, EntryType, Header};
 use zeroize::Zeroizing;
 
 use super::plan::Plan;
-use crate::compose::Release;
-use crate::compose::bundle::{Bundle, Content};
-use crate::compose::manifest::FileEntry;
-use crate::words::{AbsolutePath, Digest, Hasher, ServiceName};
+use crate::state::Release;
+use crate::state::bundle::{Bundle, Content};
+use crate::state::manifest::FileEntry;
+use crate::types::{AbsolutePath, Digest, Hasher, ServiceName};
 
 const BLOCK: u64 = 512;
 const END: [u8; 1024] = [0; 1024];

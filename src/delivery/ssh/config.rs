@@ -178,7 +178,7 @@ mod tests {
     use super::super::setting::Proxy;
     use super::*;
     use crate::mesh::CourierKind;
-    use crate::words::{AbsolutePath, MeshName, NodeName};
+    use crate::types::{AbsolutePath, MeshName, NodeName};
 
     fn target(address: Option<&str>) -> Target {
         Target {

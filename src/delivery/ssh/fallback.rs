@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use crate::words::NodeName;
+use crate::types::NodeName;
 
 /// A note names up to this many machines, and counts more.
 const MAX_NAMED: usize = 3;

@@ -14,7 +14,7 @@ use super::patterns::names_match;
 use super::route::Route;
 use crate::delivery::error::DeliveryError;
 use crate::delivery::ssh_files::read_limited;
-use crate::words::Digest;
+use crate::types::Digest;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Marker {

@@ -7,7 +7,7 @@ use super::config_files::{ConfigFiles, MatchBlock};
 use super::patterns::names_match;
 use crate::delivery::settings::CourierSettings;
 use crate::mesh::{CourierKind, Node};
-use crate::words::NodeName;
+use crate::types::NodeName;
 
 /// One line for each `Match` block that may apply to some of these machines.
 #[must_use]

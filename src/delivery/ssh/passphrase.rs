@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use crate::delivery::settings::AskPassphrase;
-use crate::words::Secret;
+use crate::types::Secret;
 
 const MAX_ATTEMPTS: u32 = 3;
 /// The time for all attempts. By default sshd disconnects after two minutes (`LoginGraceTime`).

@@ -6,7 +6,7 @@ use super::{MAX_EARLIER_RUNS, Reporter, Run};
 use crate::evidence::decimal::Decimal;
 use crate::evidence::versioned::{self, ParseError};
 use crate::evidence::{Epoch, Report, ReportError};
-use crate::words::Replica;
+use crate::types::Replica;
 
 /// The state format version that this release writes.
 pub const FORMAT: u64 = 1;

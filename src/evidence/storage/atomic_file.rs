@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use super::StorageError;
-use crate::words::atomic_file::{StagedFile, sync_parent, write_synced};
+use crate::types::atomic_file::{StagedFile, sync_parent, write_synced};
 
 const LOCK_MODE: u32 = 0o600;
 

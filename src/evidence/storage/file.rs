@@ -11,7 +11,7 @@ use super::atomic_file::{AtomicFile, Lock, io_error};
 use super::{PublishError, Snapshot, StatusStore, StorageError, Version};
 use crate::evidence::Document;
 use crate::evidence::document::{DocumentError, MAX_DOCUMENT_BYTES};
-use crate::words::Digest;
+use crate::types::Digest;
 
 const MODE: u32 = 0o640;
 
@@ -85,7 +85,7 @@ mod tests {
 
     use super::*;
     use crate::evidence::{Epoch, Ledger, Report};
-    use crate::words::Replica;
+    use crate::types::Replica;
 
     const NONE: Duration = Duration::ZERO;
 

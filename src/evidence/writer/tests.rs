@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use super::*;
 use crate::evidence::storage::{Fault, MemoryStatusStore};
 use crate::evidence::{ConflictReason, Reason};
-use crate::words::Replica;
+use crate::types::Replica;
 
 const ACCEPTED: Answer = Answer::Known(Verdict::Accepted { changed: true });
 const STILL: Answer = Answer::Known(Verdict::Accepted { changed: false });

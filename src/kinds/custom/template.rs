@@ -16,7 +16,7 @@ use crate::template::missing::missing;
 use crate::template::redact::{failing_expression, type_mismatch};
 use crate::template::undeclared::{self, Unknown};
 use crate::template::{depth, limits};
-use crate::words::Secret;
+use crate::types::Secret;
 
 /// All values in these templates are iterable, so their keys need no special listing.
 const ITERATED: KeyLister = |_| None;

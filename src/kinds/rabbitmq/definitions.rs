@@ -15,7 +15,7 @@ use serde::Serialize;
 use super::super::kind::{Account, KindError, Owner};
 use super::names::Permission;
 use super::wants::RabbitmqWants;
-use crate::words::{Hasher, Salt, Secret};
+use crate::types::{Hasher, Salt, Secret};
 
 /// RabbitMQ's name for the hash format.
 const ALGORITHM: &str = "rabbit_password_hashing_sha256";
@@ -173,7 +173,7 @@ fn lines<T: Serialize>(items: impl Iterator<Item = T>) -> Result<String, KindErr
 mod tests {
     use super::*;
     use crate::kinds::Wants;
-    use crate::words::{Era, Generation, MeshName, ServiceName};
+    use crate::types::{Era, Generation, MeshName, ServiceName};
 
     struct Desk {
         mesh: MeshName,

@@ -1,6 +1,6 @@
 //! Hints for the errors that `admit.sh` and `rabbitmqctl` print.
 
-use crate::words::ServiceName;
+use crate::types::ServiceName;
 
 /// `admit.sh`: a user or vhost belongs to another owner.
 const FOREIGN: &str = " exists but is not tagged ";

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::names::{DEFAULT, Permission, Vhost, WantError};
-use crate::words::ServiceName;
+use crate::types::ServiceName;
 
 /// A consumer's options for a RabbitMQ provider.
 #[derive(

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::{column, name, root, status, text};
 use crate::kube::network::RefreshInterval;
 use crate::kube::swim_key;
-use crate::words::ApiGeneration;
+use crate::types::ApiGeneration;
 
 pub(super) fn columns() -> Value {
     let ingest = |field: &str| format!(".status.conditions[?(@.type==\"GatewayIngest\")].{field}");

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::{column, name, root, text};
 use crate::kube::gateway_endpoint;
-use crate::words::ApiGeneration;
+use crate::types::ApiGeneration;
 
 pub(super) fn columns() -> Value {
     json!([

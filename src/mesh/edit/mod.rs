@@ -17,8 +17,8 @@ use super::load::{Loaded, load, load_with};
 use super::model::Hold;
 use super::model::select::{Selector, select};
 use super::parse::source::Texts;
-use crate::words::atomic_file::{StagedFile, write_synced};
-use crate::words::{NodeName, ServiceName, nearest};
+use crate::types::atomic_file::{StagedFile, write_synced};
+use crate::types::{NodeName, ServiceName, nearest};
 
 /// Assigns a service to exactly these machines, writing `node = "x"` for one, `nodes = […]` for several and neither key
 /// for none. Returns the updated declaration.

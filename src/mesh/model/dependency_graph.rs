@@ -1,6 +1,6 @@
 //! The service dependency graph: cycle detection and the longest chain.
 
-use crate::words::ServiceName;
+use crate::types::ServiceName;
 
 /// Maximum number of cycles reported.
 const MAX_CYCLES: usize = 20;

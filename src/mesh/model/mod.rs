@@ -12,8 +12,8 @@ use semver::VersionReq;
 use serde::Deserialize;
 
 use self::dependency_graph::Graph;
-use crate::kinds::{Endpoint, Provider, Runs, Wants};
-use crate::words::{
+use crate::kinds::{Endpoint, ExecOptions, Provider, Wants};
+use crate::types::{
     AbsolutePath, ApiGeneration, Command, Digest, GatewayEndpoint, GridId, MeshName, MetricName,
     NodeName, ObjectName, PeerTrust, Region, ReleasePath, ScrapeUrl, SecretName, Seed, ServiceName,
     Settings, Signal, SignalMode, Strategy, Tag, Zone,
@@ -217,7 +217,7 @@ pub struct Provides {
     /// The port that consumers connect to.
     pub port: u16,
     /// Options for running the commands that load and check the grant list.
-    pub runs: Runs,
+    pub runs: ExecOptions,
 }
 
 impl Service {
@@ -556,7 +556,7 @@ impl Default for Resources {
 pub struct ServiceSignals {
     /// The scoring strategy in gossip mode.
     pub score: Strategy,
-    /// The metrics to derive signals from, in order of preference; at most [`crate::words::MOST_MAPS`].
+    /// The metrics to derive signals from, in order of preference; at most [`crate::types::MAX_METRIC_MAPPINGS`].
     pub maps: Vec<(Signal, MetricName)>,
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::Mesh;
-use crate::words::{NodeName, Tag, nearest};
+use crate::types::{NodeName, Tag, nearest};
 
 /// One machine, or all machines with a tag.
 #[derive(Debug, Clone, PartialEq, Eq)]

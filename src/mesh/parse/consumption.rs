@@ -11,7 +11,7 @@ use super::reader::{read, read_table_with};
 use super::service::{Draft, Drafts};
 use crate::mesh::diagnostics::span::{At, Problem, Span};
 use crate::mesh::model::{Consumption, Provides};
-use crate::words::ServiceName;
+use crate::types::ServiceName;
 
 /// One entry of `consumes`.
 struct Entry {

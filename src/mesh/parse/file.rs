@@ -7,7 +7,7 @@ use super::raw;
 use super::reader::read;
 use crate::mesh::diagnostics::span::{At, Problem, Span};
 use crate::mesh::model::{FileContent, FileDeclaration, FilePath};
-use crate::words::{AbsolutePath, PathError, ReleasePath};
+use crate::types::{AbsolutePath, PathError, ReleasePath};
 
 /// The spans of a file's destination and content source.
 #[derive(Debug, Clone, Copy)]

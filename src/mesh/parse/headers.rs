@@ -10,7 +10,7 @@ use super::input::{Input, Table};
 use super::raw;
 use super::raw::schema::keys_of;
 use crate::mesh::diagnostics::span::{Problem, Span};
-use crate::words::nearest;
+use crate::types::nearest;
 
 /// A section whose entries are declared as `[section.NAME]`.
 pub(crate) struct Section {

@@ -4,7 +4,7 @@ use toml::Spanned;
 use toml::de::{DeString, DeTable, DeValue};
 
 use crate::mesh::diagnostics::span::{Problem, Span};
-use crate::words::NameError;
+use crate::types::NameError;
 
 /// A value in a file.
 #[derive(Clone, Copy)]

@@ -12,8 +12,8 @@ use super::reader::read;
 use super::strings::{LocalPath, Pin};
 use crate::mesh::diagnostics::span::{At, Problem, Span};
 use crate::mesh::model::{Become, CourierKind, Hold, Location, Node, SiteFiles};
-use crate::words::{
-    AbsolutePath, Digest, EndpointTls, GatewayEndpoint, MOST_PINS, MeshName, NodeName, PathError,
+use crate::types::{
+    AbsolutePath, Digest, EndpointTls, GatewayEndpoint, MAX_PINS, MeshName, NodeName, PathError,
     Tag,
 };
 
@@ -238,7 +238,7 @@ fn pins(raw: Option<At<Vec<At<Pin>>>>) -> BTreeSet<Digest> {
 
 /// The pins with their spans. Reports a problem unless there are one or two.
 fn pins_with_spans(raw: &At<Vec<At<Pin>>>, problems: &mut Vec<Problem>) -> Vec<(Digest, Span)> {
-    if !(1..=MOST_PINS).contains(&raw.value.len()) {
+    if !(1..=MAX_PINS).contains(&raw.value.len()) {
         problems.push(Problem::new(
             raw.span,
             "a site must have one pin, or two during certificate renewal",

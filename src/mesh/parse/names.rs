@@ -11,7 +11,7 @@ use toml::de::{DeTable, DeValue};
 use super::source::Sources;
 use super::strings::MachinesRef;
 use super::syntax;
-use crate::words::{NodeName, ServiceName, Tag};
+use crate::types::{NodeName, ServiceName, Tag};
 
 /// The names in a declaration.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -6,7 +6,7 @@ use serde::de::{Expected, Unexpected};
 
 use crate::mesh::diagnostics::span::{Problem, Span};
 use crate::mesh::diagnostics::without_secret_keys;
-use crate::words::nearest;
+use crate::types::nearest;
 
 /// Maximum number of characters of a value quoted in a message.
 const MAX_QUOTED_CHARS: usize = 60;

@@ -14,10 +14,11 @@ use super::read_error::{listed, missing_key, nearest_of_many, quoted};
 use super::reader::{read, read_table_with};
 use super::strings::{Limit, Machines as Named, MachinesRef};
 use super::{provider_tls, raw, service_signals};
-use crate::kinds::{self, Provider, Runs};
+use crate::kinds;
+use crate::kinds::{ExecOptions, Provider};
 use crate::mesh::diagnostics::span::{At, Problem, Span};
 use crate::mesh::model::{Limits, Move, Provides, Service};
-use crate::words::{NodeName, ReleasePath, ServiceName, Tag, nearest};
+use crate::types::{NodeName, ReleasePath, ServiceName, Tag, nearest};
 
 /// All services being parsed.
 pub(crate) type Drafts<'a> = BTreeMap<ServiceName, Draft<'a>>;
@@ -247,7 +248,7 @@ fn provides(
         provider,
         host: common.host.map(|host| host.0),
         port,
-        runs: Runs {
+        runs: ExecOptions {
             user: common.user.map(|user| user.0),
             via: common.via,
         },

@@ -5,7 +5,7 @@ use super::raw;
 use super::strings::Metric;
 use crate::mesh::diagnostics::span::{At, Problem, Span};
 use crate::mesh::model::ServiceSignals;
-use crate::words::{MOST_MAPS, Signal, Strategy};
+use crate::types::{MAX_METRIC_MAPPINGS, Signal, Strategy};
 
 /// Validates a service's `signals`. `table` is the table of the service.
 pub(crate) fn read(
@@ -22,11 +22,11 @@ pub(crate) fn read(
         ));
     }
     let maps: Vec<_> = raw.map.into_iter().flat_map(mapped).collect();
-    if maps.len() > MOST_MAPS {
+    if maps.len() > MAX_METRIC_MAPPINGS {
         problems.push(Problem::new(
             key,
             format!("too many mapped metrics for one provider: {}", maps.len()),
-            format!("map at most {MOST_MAPS}"),
+            format!("map at most {MAX_METRIC_MAPPINGS}"),
         ));
     }
     ServiceSignals {

@@ -17,7 +17,7 @@ use crate::mesh::model::{
     FileContent, FileDeclaration, FileMode, FilePath, Location, MAX_SEEDS, Resources, SITE_SERVICE,
     Signals,
 };
-use crate::words::{
+use crate::types::{
     AbsolutePath, ApiGeneration, Command, METRICS_PORT, MeshName, PeerTrust, SIGNALS_PORT, Seed,
 };
 

@@ -11,7 +11,7 @@ use camino::{Utf8Path, Utf8PathBuf};
 
 use crate::mesh::diagnostics::span::{Problem, Span};
 use crate::mesh::diagnostics::{Diagnostic, DiagnosticKind, Diagnostics, Position};
-use crate::words::Digest;
+use crate::types::Digest;
 
 /// The file that every declaration has.
 pub(crate) const MAIN: &str = "mesh.toml";

@@ -10,7 +10,7 @@ use std::time::Duration;
 use super::read_error::quoted;
 use crate::kinds::UserName;
 use crate::mesh::model::{FileMode, Owner};
-use crate::words::{
+use crate::types::{
     Digest, GATEWAY_PORT, MetricName, NodeName, PeerTrust, ScrapeUrl, Seed, SeedError, SignalMode,
     Tag,
 };

@@ -16,7 +16,7 @@ use super::parse::machine::Machines;
 use super::parse::service::{Draft, Drafts};
 use super::parse::source::Sources;
 use crate::kinds::SettingError;
-use crate::words::{NodeName, ServiceName, nearest};
+use crate::types::{NodeName, ServiceName, nearest};
 
 /// Runs the machine and service checks.
 pub(super) fn all(
@@ -225,7 +225,7 @@ fn several_machines_without_host(draft: &Draft<'_>, problems: &mut Vec<Problem>)
 }
 
 /// Reports likely misspellings of `{release}`, the only placeholder in commands. Other text in braces is passed
-/// through. [`crate::words::Command`] cannot enforce this, because it must also accept commands that are already
+/// through. [`crate::types::Command`] cannot enforce this, because it must also accept commands that are already
 /// deployed.
 fn misspelt_release(draft: &Draft<'_>, problems: &mut Vec<Problem>) {
     let service = &draft.service;
@@ -252,7 +252,7 @@ fn misspelt_release(draft: &Draft<'_>, problems: &mut Vec<Problem>) {
         let span = table.and_then(|table| table.get(key));
         let span = span.map_or(fallback, |command| command.key);
         let words = command
-            .map(crate::words::Command::words)
+            .map(crate::types::Command::words)
             .unwrap_or_default();
         let braced = words
             .iter()

@@ -7,7 +7,7 @@ use crate::mesh::model::{CourierKind, FilePath};
 use crate::mesh::parse::machine::Machines;
 use crate::mesh::parse::service::{Draft, Drafts};
 use crate::mesh::parse::source::Sources;
-use crate::words::{NodeName, ServiceName};
+use crate::types::{NodeName, ServiceName};
 
 /// The ancestor directories of a path, outermost first.
 fn ancestors(path: &str) -> impl Iterator<Item = &str> {

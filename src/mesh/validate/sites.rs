@@ -7,7 +7,7 @@ use crate::mesh::diagnostics::span::{Problem, Span};
 use crate::mesh::model::{Node, Signals};
 use crate::mesh::parse::machine::Machines;
 use crate::mesh::parse::source::Sources;
-use crate::words::{NodeName, PeerHost, SignalMode, is_special};
+use crate::types::{NodeName, PeerHost, SignalMode, is_special};
 
 /// Each pin must be unique in the mesh, because a certificate identifies one site.
 pub(crate) fn pins(machines: &Machines, sources: &Sources, problems: &mut Vec<Problem>) {

@@ -8,7 +8,7 @@ use crate::mesh::diagnostics::span::{Problem, Span};
 use crate::mesh::model::FileContent;
 use crate::mesh::parse::read_error::quoted;
 use crate::mesh::parse::service::Drafts;
-use crate::words::nearest;
+use crate::types::nearest;
 
 /// Maximum number of directory entries searched for a similar file name.
 const MAX_CANDIDATES: usize = 1000;

@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::compose::grants::wanted;
-use crate::compose::manifest::Grant;
-use crate::compose::sent::{Admitted, Fleet};
+use crate::compose::rules::grants::wanted;
 use crate::kinds;
 use crate::mesh::Mesh;
 use crate::provision::{Credential, ProvisionId};
-use crate::words::{Generation, NodeName, ServiceName};
+use crate::state::manifest::Grant;
+use crate::state::sent::{AcknowledgedGrants, Fleet};
+use crate::types::{Generation, NodeName, ServiceName};
 
 fn account<'a>(
     mesh: &'a Mesh,
@@ -95,7 +95,9 @@ impl<'a> AccountIndex<'a> {
                     insert(&mut used, (provider, service, bound.generation), node);
                 }
                 let account = |grant: &'a Grant| (service, &grant.consumer, grant.generation);
-                let certain = machine.admits(service).unwrap_or(Admitted::Nothing);
+                let certain = machine
+                    .admits(service)
+                    .unwrap_or(AcknowledgedGrants::Nothing);
                 for grant in certain.iter() {
                     insert(&mut granted, account(grant), node);
                 }

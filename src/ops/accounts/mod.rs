@@ -6,11 +6,11 @@ pub(crate) mod select;
 use std::collections::BTreeSet;
 
 use self::select::{AccountError, check_issuable, check_plausible, select};
-use crate::compose::uses::Uses;
+use crate::compose::rules::uses::Uses;
 use crate::mesh::Mesh;
 use crate::provision::{self, Issued, ProvisionId, Provisions};
-use crate::store::{Change, State, SystemChance};
-use crate::words::{NodeName, ServiceName};
+use crate::store::{Change, State, SystemRandom};
+use crate::types::{NodeName, ServiceName};
 
 type Outcomes<T> = Result<Vec<(ProvisionId, T)>, AccountError>;
 
@@ -50,7 +50,7 @@ pub(crate) fn mint_for(
 ) -> Vec<ProvisionId> {
     let wanted = provision::wanted_by(mesh, &state.provisions, nodes).into_iter();
     let wanted: Vec<_> = wanted.filter(|id| id.consumer == *service).collect();
-    provision::mint(&mut state.provisions, &wanted, state.era, &mut SystemChance);
+    provision::mint(&mut state.provisions, &wanted, state.era, &mut SystemRandom);
     wanted
 }
 
@@ -73,7 +73,7 @@ pub(crate) fn issue(
     let ids = select(patterns, &candidates, check)?;
     let issue = |id| {
         let provisions = &mut state.provisions;
-        let issued = provisions.issue(mesh, &id, state.era, &mut SystemChance);
+        let issued = provisions.issue(mesh, &id, state.era, &mut SystemRandom);
         (id, issued)
     };
     Ok(ids.into_iter().map(issue).collect())
@@ -112,7 +112,7 @@ pub(crate) fn rotate(
         let provision = provisions.get(&id.provider, &id.consumer);
         let unused = provision.is_some_and(|provision| provision.by_hand)
             && uses.accounts(&id.provider, &id.consumer).next().is_none();
-        provisions.rotate(&id, cut, state.era, &mut SystemChance)?;
+        provisions.rotate(&id, cut, state.era, &mut SystemRandom)?;
         Ok((id, unused))
     };
     ids.into_iter().map(rotate).collect()

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::mesh::Mesh;
 use crate::provision::{ProvisionError, ProvisionId};
-use crate::words::{NameError, ServiceName, nearest};
+use crate::types::{NameError, ServiceName, nearest};
 
 type Accounts = BTreeSet<ProvisionId>;
 

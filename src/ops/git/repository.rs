@@ -240,11 +240,5 @@ fn blob_id(path: &Utf8Path, algorithm: &'static digest::Algorithm) -> Option<Str
     let mut hash = digest::Context::new(algorithm);
     hash.update(format!("blob {}\0", content.len()).as_bytes());
     hash.update(&content);
-    Some(
-        hash.finish()
-            .as_ref()
-            .iter()
-            .map(|byte| format!("{byte:02x}"))
-            .collect(),
-    )
+    Some(hex::encode(hash.finish()))
 }

@@ -2,7 +2,7 @@
 
 use super::commands;
 use crate::mesh::{FileMode, FilePath, Service};
-use crate::words::interpreter_of;
+use crate::types::interpreter_of;
 
 pub(super) fn run(service: &Service) -> Vec<String> {
     let mut notes = Vec::new();

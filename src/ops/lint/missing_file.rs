@@ -6,7 +6,7 @@ use camino::Utf8Path;
 
 use super::{commands, path_text, program};
 use crate::mesh::{FilePath, Service};
-use crate::words::{ReleasePath, below_bindings, nearest};
+use crate::types::{ReleasePath, below_bindings, nearest};
 
 /// Programs whose first argument is the script that they run.
 const INTERPRETERS: [&str; 12] = [

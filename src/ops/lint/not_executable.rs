@@ -2,7 +2,7 @@
 
 use super::commands;
 use crate::mesh::{FileDeclaration, FileMode, FilePath, Service};
-use crate::words::interpreter_of;
+use crate::types::interpreter_of;
 
 /// The default mode of a file without secrets.
 const DEFAULT_MODE: u16 = 0o644;

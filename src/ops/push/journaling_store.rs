@@ -8,7 +8,7 @@ use zeroize::Zeroizing;
 use crate::store::{
     BrokenLink, Change, Contents, Entry, JournalRecord, Outcome, State, Store, StoreError,
 };
-use crate::words::Digest;
+use crate::types::Digest;
 
 pub(crate) struct JournalingStore<'a> {
     store: &'a mut dyn Store,

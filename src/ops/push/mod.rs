@@ -5,12 +5,12 @@ mod journaling_store;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(crate) use self::journaling_store::JournalingStore;
-use crate::compose::sent::{Fleet, Machine};
 use crate::delivery::Failure;
 use crate::mesh::Mesh;
 use crate::push::{Event, Problem, Report};
+use crate::state::sent::{Fleet, Machine};
 use crate::store::{Change, Entry, Fence, JournalRecord, Store, StoreError, Touch, Touched};
-use crate::words::{MeshName, NodeName};
+use crate::types::{MeshName, NodeName};
 
 /// Collects each machine's outcome for the journal.
 #[derive(Debug, Default)]

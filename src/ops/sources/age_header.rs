@@ -7,7 +7,7 @@ use camino::{Utf8Path, Utf8PathBuf};
 
 use super::FsSources;
 use crate::mesh::SecretSource;
-use crate::words::SecretName;
+use crate::types::SecretName;
 
 /// Enough for several hundred recipients.
 const MAX_HEADER_BYTES: u64 = 64 * 1024;
@@ -18,7 +18,7 @@ pub(crate) enum EncryptionProblem {
     /// The file is not encrypted with age.
     Missing { why: String, remedy: String },
     /// The file has fewer recipients than the mesh has operators.
-    ForFewer {
+    TooFewRecipients {
         path: Utf8PathBuf,
         readers: usize,
         operators: usize,
@@ -28,7 +28,7 @@ pub(crate) enum EncryptionProblem {
 
 impl FsSources {
     /// Checks the header of a secret's file. Returns `None` if it is fine or cannot be read.
-    pub(crate) fn seal(&self, name: &SecretName) -> Option<EncryptionProblem> {
+    pub(crate) fn check_encryption(&self, name: &SecretName) -> Option<EncryptionProblem> {
         let Some(SecretSource::AgeFile(path)) = self.secrets.get(name) else {
             return None;
         };
@@ -39,7 +39,7 @@ impl FsSources {
             return Some(EncryptionProblem::Missing { why, remedy });
         }
         let (readers, operators) = (readers(&bytes)?, self.keys(own).len());
-        (readers < operators).then(|| EncryptionProblem::ForFewer {
+        (readers < operators).then(|| EncryptionProblem::TooFewRecipients {
             path: path.clone(),
             readers,
             operators,

@@ -12,7 +12,7 @@ use crate::compose::sources::SourceError;
 use crate::mesh::SecretSource;
 use crate::ops::child;
 use crate::store::{IdentityError, open_age_file};
-use crate::words::{Secret, SecretName};
+use crate::types::{Secret, SecretName};
 
 const MAX_OUTPUT_BYTES: u64 = 64 * 1024;
 const MAX_AGE_FILE_BYTES: u64 = 2 * 1024 * 1024;
@@ -242,7 +242,7 @@ mod tests {
     fn a_command_prints_a_secret_without_its_last_newline_and_sees_no_identity() {
         let command = |words: &[&str]| {
             let words = words.iter().map(|&word| word.to_owned()).collect();
-            SecretSource::Command(crate::words::Command::new(words).unwrap())
+            SecretSource::Command(crate::types::Command::new(words).unwrap())
         };
         let dir = tempfile::tempdir().unwrap();
         let sources = sources(

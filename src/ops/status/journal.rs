@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{NodeState, NodeStatus};
 use crate::mesh::Loaded;
 use crate::ops::push::forgotten_in;
-use crate::push::{Whose, whose};
+use crate::push::{FenceOwner, fence_owner};
 use crate::store::{Fence, Holder, JournalRecord, State, Store, StoreError, Touch, Touched};
-use crate::words::NodeName;
+use crate::types::NodeName;
 
 /// Entries read in the first pass. Every push retries nodes that are behind, so recent entries usually suffice.
 const RECENT_ENTRIES: usize = 16;
@@ -15,7 +15,7 @@ const RECENT_ENTRIES: usize = 16;
 /// A push that the node's fence rejected.
 pub(crate) struct Fenced {
     pub push: u64,
-    pub owner: Whose,
+    pub owner: FenceOwner,
     pub fence: Fence,
 }
 
@@ -160,7 +160,7 @@ fn fenced(
     }
     (touched.how == Touch::Fenced).then(|| Fenced {
         push,
-        owner: whose(state, push, node, fence.held.as_ref()),
+        owner: fence_owner(state, push, node, fence.held.as_ref()),
         fence: fence.clone(),
     })
 }
@@ -200,7 +200,7 @@ mod tests {
             status.sending = false;
             status.fenced = Some(Fenced {
                 push: 1,
-                owner: Whose::OtherStore,
+                owner: FenceOwner::OtherStore,
                 fence: Fence {
                     held: None,
                     log: None,

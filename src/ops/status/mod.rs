@@ -7,17 +7,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::civil::Date;
 
 pub(crate) use self::journal::{Fenced, LastPush, annotate};
-use crate::compose::identities::{self, Standing};
-use crate::compose::services::{Kept, Wait};
-use crate::compose::unwell::Unwell;
+use crate::compose::rules::identities;
+use crate::compose::rules::identities::IdentityStatus;
+use crate::compose::rules::services::{Kept, Wait};
 use crate::compose::{Composer, World};
 use crate::mesh::Mesh;
 use crate::provision::{Need, ProvisionId};
 use crate::push::{
-    Blocker, Reason, blockers, kept_admitted, owes, shut_out, survey, to_be_shut_out,
+    Blocker, Reason, blockers, locked_out, owes, pending_lockouts, still_granted, survey,
 };
+use crate::state::health::FailedChecks;
 use crate::store::State;
-use crate::words::{NodeName, ServiceName};
+use crate::types::{NodeName, ServiceName};
 
 /// A node's overall state. The first variant that applies wins.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -46,7 +47,7 @@ pub(crate) struct NodeStatus {
     pub outdated: BTreeMap<ServiceName, BTreeSet<ServiceName>>,
     /// On hold: providers with a pending grant or revocation.
     pub owes: BTreeSet<ServiceName>,
-    pub identity: Option<Standing>,
+    pub identity: Option<IdentityStatus>,
     pub fenced: Option<Fenced>,
     pub last: Option<LastPush>,
     /// Whether a running push is sending to the node.
@@ -57,7 +58,7 @@ pub(crate) struct NodeStatus {
     pub closed: BTreeSet<ProvisionId>,
     /// On hold: accounts for which the next push invalidates the node's secret.
     pub closing: BTreeSet<ProvisionId>,
-    pub failed_checks: Unwell,
+    pub failed_checks: FailedChecks,
     /// How to fix a node that cannot be composed, as a clause.
     pub remedy: Option<String>,
 }
@@ -98,9 +99,9 @@ pub(crate) fn evaluate(
     let world = state.world(mesh);
     let mut found: BTreeMap<NodeName, NodeStatus> = BTreeMap::new();
     let renewals = renewals_due(&world, today);
-    let mut older = kept_admitted(&world, today);
-    let mut closed = shut_out(&world, today);
-    let mut closing = to_be_shut_out(&world, today);
+    let mut older = still_granted(&world, today);
+    let mut closed = locked_out(&world, today);
+    let mut closing = pending_lockouts(&world, today);
     for (node, mut summary) in survey(composer, &world) {
         if renewals.contains(&node) {
             summary.reasons.push(Reason::NeedsRenewal);
@@ -152,7 +153,7 @@ pub(crate) fn evaluate(
         found.insert(node, status);
     }
     add_blockers(&world, today, &mut found);
-    for (node, identity) in identities::standings(&world) {
+    for (node, identity) in identities::statuses(&world) {
         if let Some(status) = found.get_mut(&node) {
             status.identity = Some(identity);
         }
@@ -182,7 +183,7 @@ fn renewals_due(world: &World<'_>, today: Date) -> BTreeSet<NodeName> {
         return renewed.collect();
     }
     // A new CA reissues every identity.
-    let sites = identities::standings(world).into_keys();
+    let sites = identities::statuses(world).into_keys();
     renewed.chain(sites).collect()
 }
 

@@ -10,7 +10,7 @@ use zeroize::Zeroizing;
 
 use crate::delivery::AskPassphrase;
 use crate::store::{Identity, IdentityError};
-use crate::words::Secret;
+use crate::types::Secret;
 
 const PASSPHRASE_FILE: &str = "GRID_IDENTITY_PASSPHRASE_FILE";
 const MAX_PASSPHRASE_BYTES: u16 = 4096;

@@ -8,7 +8,9 @@ use jiff::Timestamp;
 use super::Writing;
 use crate::mesh::{FileContent, Loaded, SecretSource, this_version};
 use crate::ops::git::{self, GitCheckout, GitRepository};
-use crate::push::{Kinship, Origin, Superseded, compare_checkout, superseded, superseded_copy};
+use crate::push::{
+    CommitRelation, Origin, Superseded, compare_checkout, superseded, superseded_copy,
+};
 use crate::store::{SledStore, Store as _, StoreError};
 
 /// The number of journal entries searched for earlier pushes.
@@ -65,7 +67,10 @@ pub(crate) fn superseded_by(
     let relation = |theirs: &str| {
         let ours = &ours.commit.as_ref()?.hash;
         let ancestry = git::commit_relation(directory, ours, theirs);
-        if matches!(ancestry, Some(Kinship::Newer | Kinship::Older)) {
+        if matches!(
+            ancestry,
+            Some(CommitRelation::Newer | CommitRelation::Older)
+        ) {
             return ancestry;
         }
         let compared = GitRepository::containing(directory).and_then(|repository| {

@@ -1,5 +1,5 @@
 use super::*;
-use crate::words::{HostError, UrlError};
+use crate::types::{HostError, UrlError};
 
 fn site() -> Site {
     Site::new(

@@ -12,7 +12,7 @@ use super::connect::{PEERS, connect_any};
 use super::http::{FetchError, HttpResponse, get};
 use crate::signals::reading::ResponseError;
 use crate::site::tls::credentials::Credentials;
-use crate::words::{NodeName, PeerHost, is_special};
+use crate::types::{NodeName, PeerHost, is_special};
 
 /// Why a poll failed.
 #[derive(Debug, thiserror::Error)]

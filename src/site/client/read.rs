@@ -15,7 +15,7 @@ use crate::site::SIGNALS_PATH;
 use crate::site::tls::credentials::Credentials;
 use crate::site::tls::identity::{Identity, IdentityError, authorities};
 use crate::site::tls::trust::TrustStore;
-use crate::words::{NodeName, PeerHost, PeerTrust};
+use crate::types::{NodeName, PeerHost, PeerTrust};
 
 /// Timeout for the whole request, including DNS resolution.
 const TIMEOUT: Duration = Duration::from_secs(10);

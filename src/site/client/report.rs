@@ -20,13 +20,13 @@ use tokio_rustls::TlsConnector;
 
 use super::dial::{PollError, connect};
 use super::http::{exchange, request_builder};
-use crate::evidence::reporter::Meaning;
+use crate::evidence::reporter::ResponseKind;
 use crate::evidence::{Report, headers};
 use crate::site::INGEST_PATH;
 use crate::site::config::{ConfigError, ConfigSource, invalid_identity, read_limited};
 use crate::site::tls::credentials::signature_methods;
 use crate::site::tls::identity::Identity;
-use crate::words::{Digest, PeerHost, SignalMode};
+use crate::types::{Digest, PeerHost, SignalMode};
 
 /// Maximum size of a response body. Error responses are a single line.
 const MAX_BODY_BYTES: usize = 4 * 1024;
@@ -55,7 +55,7 @@ pub enum Endpoint {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReportResponse {
     /// The outcome for the report.
-    pub meaning: Meaning,
+    pub meaning: ResponseKind,
     /// The HTTP status.
     pub status: u16,
     /// The first line of the body, which may be empty.
@@ -202,7 +202,7 @@ async fn post_report(
     let lines = head.headers.iter();
     let lines = lines.map(|(name, value)| (name.as_str(), value.as_bytes()));
     Ok(ReportResponse {
-        meaning: Meaning::of(report, status, lines),
+        meaning: ResponseKind::of(report, status, lines),
         status,
         said: first_line(&body),
     })

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use crate::site::membership::Member;
-use crate::words::NodeName;
+use crate::types::NodeName;
 
 /// A peer's state, in order of priority.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -212,7 +212,7 @@ impl PollScheduler {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::words::PeerHost;
+    use crate::types::PeerHost;
 
     const INTERVAL: Duration = Duration::from_secs(30);
 

@@ -16,7 +16,7 @@ use tokio::sync::watch;
 
 use super::report_writer::ReportQueue;
 use crate::evidence::headers::{self, Header};
-use crate::evidence::{Answer, Event, Refusal, Report};
+use crate::evidence::{Answer, Event, Report, ReportError};
 use crate::signals::query::Query;
 use crate::signals::response;
 use crate::site::cache::{Page, PageOptions, SignalCache};
@@ -190,7 +190,7 @@ impl Handler {
         let report = match read {
             Err(_) => return unavailable("timed out reading the request\n", true),
             Ok(Err(error)) => return error.reply(),
-            Ok(Ok(false)) => Err(Refusal::Body),
+            Ok(Ok(false)) => Err(ReportError::Body),
             Ok(Ok(true)) => {
                 let lines = head.headers.iter();
                 headers::parse(lines.map(|(name, value)| (name.as_str(), value.as_bytes())))
@@ -204,7 +204,7 @@ impl Handler {
                     status.unwrap_or(StatusCode::BAD_REQUEST),
                     &format!("{refusal}\n"),
                 );
-                if refusal == Refusal::Body {
+                if refusal == ReportError::Body {
                     close(&mut reply);
                 }
                 return reply;

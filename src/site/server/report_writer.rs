@@ -11,8 +11,8 @@ use std::time::{Duration, Instant};
 use jiff::Timestamp;
 use tokio::sync::oneshot;
 
-use crate::evidence::homes::Home;
-use crate::evidence::{Answer, BUDGET, Event, Report, Writer};
+use crate::evidence::storage::StatusStore;
+use crate::evidence::{Answer, Event, OPERATION_TIMEOUT, Report, Writer};
 use crate::site::metrics::Metrics;
 
 /// Maximum queue length and batch size, equal to the default connection limit.
@@ -53,7 +53,7 @@ impl ReportQueue {
 
 /// Starts the thread, which exits once every [`ReportQueue`] is dropped and the queue is drained.
 pub fn start(
-    store: impl Home + Send + 'static,
+    store: impl StatusStore + Send + 'static,
     metrics: Arc<Metrics>,
 ) -> std::io::Result<(ReportQueue, JoinHandle<()>)> {
     let (sender, receiver) = mpsc::sync_channel(MAX_BATCH);
@@ -63,7 +63,11 @@ pub fn start(
     Ok((ReportQueue(sender), thread))
 }
 
-fn work<H: Home>(writer: &mut Writer<H>, receiver: &Receiver<QueuedReport>, metrics: &Metrics) {
+fn work<H: StatusStore>(
+    writer: &mut Writer<H>,
+    receiver: &Receiver<QueuedReport>,
+    metrics: &Metrics,
+) {
     refresh(writer, metrics);
     let mut next = Instant::now() + REFRESH_INTERVAL;
     loop {
@@ -84,7 +88,11 @@ fn work<H: Home>(writer: &mut Writer<H>, receiver: &Receiver<QueuedReport>, metr
     }
 }
 
-fn publish<H: Home>(writer: &mut Writer<H>, mut batch: Vec<QueuedReport>, metrics: &Metrics) {
+fn publish<H: StatusStore>(
+    writer: &mut Writer<H>,
+    mut batch: Vec<QueuedReport>,
+    metrics: &Metrics,
+) {
     let now = Instant::now();
     batch.retain(|queued| queued.until > now);
     let Some(latest) = batch.iter().map(|queued| queued.until).max() else {
@@ -104,8 +112,8 @@ fn publish<H: Home>(writer: &mut Writer<H>, mut batch: Vec<QueuedReport>, metric
     }
 }
 
-fn refresh<H: Home>(writer: &mut Writer<H>, metrics: &Metrics) {
-    let until = Instant::now() + BUDGET;
+fn refresh<H: StatusStore>(writer: &mut Writer<H>, metrics: &Metrics) {
+    let until = Instant::now() + OPERATION_TIMEOUT;
     let left = || until.saturating_duration_since(Instant::now());
     let mut events = Vec::new();
     if let Err(failure) = writer.refresh(Timestamp::now(), &left, &mut events) {

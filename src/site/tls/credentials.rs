@@ -19,7 +19,7 @@ use rustls::{
 
 use super::identity::Identity;
 use super::trust::{CertRejection, TrustStore};
-use crate::words::NodeName;
+use crate::types::NodeName;
 
 /// Implements a verifier's handshake signature methods using its `algorithms` field.
 macro_rules! signature_methods {

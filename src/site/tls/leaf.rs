@@ -4,7 +4,7 @@ use rustls::pki_types::UnixTime;
 use x509_parser::extensions::GeneralName;
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 
-use crate::words::{Digest, NodeName};
+use crate::types::{Digest, NodeName};
 
 /// The prefix of every site's SPIFFE ID.
 const SITE_ID: &str = "spiffe://grid.internal/site/";

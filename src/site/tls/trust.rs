@@ -16,7 +16,7 @@ use rustls::pki_types::{CertificateDer, TrustAnchor, UnixTime};
 
 use super::leaf::{Leaf, LeafError, Spiffe};
 use crate::signals::site::{Peer, Pins};
-use crate::words::{Digest, NodeName, PeerTrust};
+use crate::types::{Digest, NodeName, PeerTrust};
 
 /// An authenticated client.
 #[derive(Debug, Clone, PartialEq, Eq)]

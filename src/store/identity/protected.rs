@@ -5,7 +5,7 @@ use std::path::Path;
 
 use zeroize::Zeroizing;
 
-use crate::words::Secret;
+use crate::types::Secret;
 
 /// The largest accepted scrypt work factor, which needs 1 GiB of memory. `age -p` uses 18.
 const MAX_WORK_FACTOR: u8 = 20;

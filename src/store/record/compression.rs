@@ -5,12 +5,12 @@
 
 use std::borrow::Cow;
 
-use crate::compose::manifest::Manifest;
+use crate::state::manifest::Manifest;
 
 /// JSON never starts with this byte.
 const MARKER: u8 = 1;
 /// The limit on the uncompressed size.
-const MAX_RECORD_BYTES: usize = Manifest::LONGEST;
+const MAX_RECORD_BYTES: usize = Manifest::MAX_BYTES;
 
 pub(in crate::store) fn pack(json: &[u8]) -> Vec<u8> {
     let mut packed = vec![MARKER];

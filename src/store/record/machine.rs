@@ -7,13 +7,13 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::FORMAT;
-use crate::compose::Release;
-use crate::compose::former::Former;
-use crate::compose::location::Location;
-use crate::compose::manifest::Grants;
-use crate::compose::sent::{Attempt, Machine, Sent};
-use crate::compose::unwell::Unwell;
-use crate::words::{AbsolutePath, Digest, ServiceName, Token};
+use crate::state::Release;
+use crate::state::health::FailedChecks;
+use crate::state::location::Location;
+use crate::state::manifest::Grants;
+use crate::state::sent::FormerLocation;
+use crate::state::sent::{Attempt, Machine, Sent};
+use crate::types::{AbsolutePath, Digest, ServiceName, Token};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::store) struct MachineRecord {
@@ -206,7 +206,7 @@ impl MachineRecord {
         let manifest = &mut manifest;
         let mut former = Vec::with_capacity(self.former.len());
         for record in self.former {
-            former.push(Former {
+            former.push(FormerLocation {
                 at: record.at.into_location(),
                 token: record.token,
                 sent: converted(record.sent, |sent| sent.into_sent(manifest))?,
@@ -220,7 +220,7 @@ impl MachineRecord {
             attempt: converted(self.attempt, |a| a.into_attempt(manifest))?,
             rolled_back: self.rolled_back,
             forgotten: self.forgotten,
-            unwell: Unwell {
+            unwell: FailedChecks {
                 machine: self.unwell,
                 services: self.unwell_services,
             },

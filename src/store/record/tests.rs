@@ -6,14 +6,14 @@ use std::sync::Arc;
 use proptest::prelude::*;
 
 use super::*;
-use crate::compose::Release;
-use crate::compose::former::Former;
-use crate::compose::location::Location;
-use crate::compose::manifest::Manifest;
-use crate::compose::sent::{Attempt, Machine, Sent};
-use crate::compose::unwell::Unwell;
+use crate::state::Release;
+use crate::state::health::FailedChecks;
+use crate::state::location::Location;
+use crate::state::manifest::Manifest;
+use crate::state::sent::FormerLocation;
+use crate::state::sent::{Attempt, Machine, Sent};
 use crate::store::journal::{ChainVerifier, Entry, Head};
-use crate::words::{AbsolutePath, RandomSource, ServiceName, Token};
+use crate::types::{AbsolutePath, RandomSource, ServiceName, Token};
 
 /// Bytes from proptest's own seed.
 struct Seeded(u64);
@@ -111,7 +111,7 @@ fn machine() -> impl Strategy<Value = Machine> {
         proptest::option::of(sent.clone()),
         proptest::option::of(attempt.clone()),
     );
-    let former = former.prop_map(|(at, token, sent, attempt)| Former {
+    let former = former.prop_map(|(at, token, sent, attempt)| FormerLocation {
         at,
         token,
         sent,
@@ -155,7 +155,7 @@ fn machine() -> impl Strategy<Value = Machine> {
                     attempt,
                     rolled_back: rolled_back.map(|bytes: [u8; 32]| Digest::of(&bytes)),
                     forgotten,
-                    unwell: Unwell {
+                    unwell: FailedChecks {
                         machine: unwell.0,
                         services: unwell.1,
                     },

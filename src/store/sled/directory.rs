@@ -13,6 +13,7 @@ use std::path::{Path, PathBuf};
 
 use crate::store::StoreError;
 use crate::store::files::{FILE_MODE, set_mode};
+use crate::types::atomic_file;
 
 const DIRECTORY_MODE: u32 = 0o700;
 
@@ -169,27 +170,7 @@ fn set_modes_of(directory: &Path, is_ours: &dyn Fn(&OsStr) -> bool) -> io::Resul
 
 /// Replaces a file atomically and durably, with mode 0600.
 pub(super) fn write_file(path: &Path, bytes: &[u8]) -> io::Result<()> {
-    use std::io::Write as _;
-    use std::os::unix::fs::OpenOptionsExt as _;
-
-    let next = path.with_extension("next");
-    let mut file = fs::OpenOptions::new()
-        .write(true)
-        .create(true)
-        .truncate(true)
-        .mode(FILE_MODE)
-        .open(&next)?;
-    set_mode(&next, FILE_MODE)?;
-    file.write_all(bytes)?;
-    file.sync_all()?;
-    fs::rename(&next, path)?;
-    sync_parent(path)
-}
-
-/// Syncs the parent directory, which makes a rename durable.
-pub(super) fn sync_parent(path: &Path) -> io::Result<()> {
-    path.parent()
-        .map_or(Ok(()), |directory| fs::File::open(directory)?.sync_all())
+    atomic_file::replace(path, &path.with_extension("next"), bytes, FILE_MODE)
 }
 
 /// The total size of the files under `directory`, in bytes.

@@ -221,7 +221,7 @@ impl Transaction {
 fn clean_up_replacement(dir: &StoreDir) -> io::Result<()> {
     if !dir.database().exists() {
         fs::rename(dir.previous(), dir.database())?;
-        directory::sync_parent(&dir.database())?;
+        crate::types::atomic_file::sync_parent(&dir.database())?;
     }
     for left in [dir.previous(), dir.next()] {
         if left.exists() {
@@ -286,12 +286,12 @@ impl<'a> Replacement<'a> {
         let replace = || {
             directory::set_modes(&dir.next())?;
             // The new directory entries must be durable before the old database is removed.
-            directory::sync_parent(&dir.next().join("db"))?;
+            crate::types::atomic_file::sync_parent(&dir.next().join("db"))?;
             if dir.database().exists() {
                 fs::rename(dir.database(), dir.previous())?;
             }
             fs::rename(dir.next(), dir.database())?;
-            directory::sync_parent(&dir.database())?;
+            crate::types::atomic_file::sync_parent(&dir.database())?;
             clean_up_replacement(dir)
         };
         replace().map_err(StoreError::io(

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::Vault;
-use crate::compose::sent::Machine;
+use crate::state::sent::Machine;
 use crate::store::backend::WriteBatch;
 use crate::store::journal::Entry;
 use crate::store::random::SystemRandom;
@@ -12,7 +12,7 @@ use crate::store::record::{
     self, AuthoritiesRecord, HeadRecord, IdentityRecord, MachineRecord, ProvisionRecord, name,
 };
 use crate::store::{Change, StoreError, check_contents};
-use crate::words::{Digest, NodeName};
+use crate::types::{Digest, NodeName};
 
 /// Accumulates the rows of one commit. Later changes see the effects of earlier ones.
 pub(super) struct Plan<'v, 'r> {

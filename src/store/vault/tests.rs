@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use super::*;
-use crate::compose::sent::Machine;
 use crate::provision::Provision;
+use crate::state::sent::Machine;
 use crate::store::SystemRandom;
 use crate::store::backend::RowVisitor;
-use crate::words::{Era, StoreId};
+use crate::types::{Era, StoreId};
 
 impl Rows for BTreeMap<String, Vec<u8>> {
     fn get(&self, name: &str) -> Result<Option<Vec<u8>>, StoreError> {

@@ -76,7 +76,7 @@ fn a_failing_apply_is_rolled_back_and_the_newer_list_stays(shell: Shell) {
     fs::write(state.join("broker.list"), "app").unwrap();
     let mut same = bed.parcel(crate::support::delivery::bundle(&[service("x")]));
     let manifest = bed.base.clone().unwrap();
-    same.bundle = std::sync::Arc::new(grid::compose::bundle::Bundle {
+    same.bundle = std::sync::Arc::new(grid::state::bundle::Bundle {
         digest: manifest.digest(),
         manifest,
         contents: std::collections::BTreeMap::new(),

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use grid::delivery::{FailedStep, Outcome};
-use grid::words::AbsolutePath;
+use grid::types::AbsolutePath;
 
 use crate::support::delivery::{Bed, Service, Shell, bundle, service};
 use crate::under_every_shell;

@@ -147,7 +147,7 @@ fn a_source_that_changes_while_it_is_sent_is_named() {
         crate::support::delivery::bundle(&[service("app").file("a", "what was composed")]);
     let from = camino::Utf8PathBuf::from_path_buf(from).unwrap();
     for content in bundle.contents.values_mut() {
-        *content = grid::compose::bundle::Content::Source(from.clone());
+        *content = grid::state::bundle::Content::Source(from.clone());
     }
     fs::write(&from, "what is there now").unwrap();
     let parcel = bed.parcel(bundle.clone());

@@ -3,9 +3,10 @@
 mod compared;
 
 use grid::evidence::{
-    Clearing, Condition, Contradiction, Document, Epoch, Ledger, Report, Standing, Status, Verdict,
+    ClearOutcome, Condition, ConflictReason, Document, Epoch, EvidenceState, Ledger, Report,
+    Status, Verdict,
 };
-use grid::words::Replica;
+use grid::types::Replica;
 use jiff::Timestamp;
 use proptest::prelude::*;
 
@@ -57,11 +58,11 @@ fn stamp(at: i128) -> Timestamp {
     Timestamp::from_nanosecond(at).unwrap()
 }
 
-fn of(stands: Stands) -> Standing {
+fn of(stands: Stands) -> EvidenceState {
     match stands {
-        Stands::Clean => Standing::Clean,
-        Stands::Rejected => Standing::Rejected,
-        Stands::Cleared(at) => Standing::Cleared { at: stamp(at) },
+        Stands::Clean => EvidenceState::Clean,
+        Stands::Rejected => EvidenceState::Rejected,
+        Stands::Cleared(at) => EvidenceState::Cleared { at: stamp(at) },
     }
 }
 
@@ -106,7 +107,7 @@ impl Interleaving {
                 let cleared = self
                     .ledger
                     .clear(Epoch::from_bytes([7; 16]), stamp(self.now));
-                prop_assert_eq!(cleared, Clearing::Unknown);
+                prop_assert_eq!(cleared, ClearOutcome::Unknown);
                 self.saw("clear: nobody");
             }
             Step::ClearStale => self.clear_stale()?,
@@ -186,15 +187,15 @@ impl Interleaving {
             Step::Clear { .. } => {
                 let epoch = Epoch::from_bytes(last.epoch.to_be_bytes());
                 let expected = match self.model.clear(last.epoch, self.now) {
-                    None => Clearing::Unknown,
-                    Some(true) => Clearing::Cleared,
-                    Some(false) => Clearing::NothingInForce,
+                    None => ClearOutcome::Unknown,
+                    Some(true) => ClearOutcome::Cleared,
+                    Some(false) => ClearOutcome::NothingInForce,
                 };
                 prop_assert_eq!(self.ledger.clear(epoch, stamp(self.now)), expected);
                 self.saw(match expected {
-                    Clearing::Unknown => "clear: nobody",
-                    Clearing::Cleared => "clear: in force",
-                    Clearing::NothingInForce => "clear: nothing in force",
+                    ClearOutcome::Unknown => "clear: nobody",
+                    ClearOutcome::Cleared => "clear: in force",
+                    ClearOutcome::NothingInForce => "clear: nothing in force",
                 });
                 Ok(())
             }
@@ -294,13 +295,13 @@ impl Interleaving {
             Row::NoRoom => Verdict::Overflow,
             Row::Identical => Verdict::Identical,
             Row::Changed => Verdict::Conflict {
-                why: Contradiction::Changed,
+                why: ConflictReason::Changed,
             },
             Row::LowerSequence => Verdict::Conflict {
-                why: Contradiction::Replayed,
+                why: ConflictReason::Replayed,
             },
             Row::LowerCounter => Verdict::Conflict {
-                why: Contradiction::Decreased,
+                why: ConflictReason::Decreased,
             },
         };
         let verdict = self.ledger.report(&report, stamp(self.now));

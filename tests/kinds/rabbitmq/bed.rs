@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::process::{Command, Output, Stdio};
 
 use grid::kinds::{Account, Endpoint, Owner, Script, Wants};
-use grid::words::{Era, Generation, MeshName, Salt, Secret, ServiceName};
+use grid::types::{Era, Generation, MeshName, Salt, Secret, ServiceName};
 
 use super::broker::Broker;
 use super::client::{Held, amqp};

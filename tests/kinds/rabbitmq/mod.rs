@@ -17,7 +17,7 @@ use std::process::Command;
 use std::time::Instant;
 
 use grid::kinds::{Provider, Script};
-use grid::words::{MeshName, ServiceName};
+use grid::types::{MeshName, ServiceName};
 
 use crate::support::requirements::exhaustive;
 use bed::{Bed, Entry, Way, said};

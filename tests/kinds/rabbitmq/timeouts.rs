@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use grid::kinds::{Owner, Provider, Script};
-use grid::words::{MeshName, ServiceName};
+use grid::types::{MeshName, ServiceName};
 
 const SHELLS: [&[&str]; 3] = [&["dash"], &["bash", "--posix"], &["busybox", "sh"]];
 

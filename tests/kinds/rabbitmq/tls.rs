@@ -4,7 +4,7 @@ use std::fs;
 
 use camino::Utf8Path;
 use grid::kinds::{Account, Owner};
-use grid::words::{Era, Generation, Salt, Secret, ServiceName};
+use grid::types::{Era, Generation, Salt, Secret, ServiceName};
 
 const WITH_CA: &str = "kind = 'rabbitmq', tls = true, ca = 'ca.pem'";
 

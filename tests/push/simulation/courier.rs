@@ -3,13 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use grid::compose::bundle::Content;
-use grid::compose::manifest::{Grants, Manifest, ServiceManifest};
 use grid::delivery::{
-    Answer, Applied, Dispatch, FailedStep, Failure, Heard, Holding, Outcome, Parcel, Question,
+    Answer, Applied, DeliveryEvent, Dispatch, FailedStep, Failure, Outcome, QueryRequest,
+    RemoteState, SendRequest,
 };
 use grid::mesh::{Move, Node};
-use grid::words::{NodeName, ServiceName};
+use grid::state::bundle::Content;
+use grid::state::manifest::{Grants, Manifest, ServiceManifest};
+use grid::types::{NodeName, ServiceName};
 
 mod parcels;
 
@@ -68,7 +69,11 @@ pub fn failure(step: FailedStep, cause: &str) -> Failure {
 }
 
 impl Dispatch for Courier<'_> {
-    fn send(&mut self, mut parcels: Vec<Parcel>, hear: &mut dyn FnMut(&NodeName, Heard)) {
+    fn send(
+        &mut self,
+        mut parcels: Vec<SendRequest>,
+        hear: &mut dyn FnMut(&NodeName, DeliveryEvent),
+    ) {
         self.check_number();
         for parcel in &parcels {
             self.check_parcel(parcel);
@@ -98,18 +103,22 @@ impl Dispatch for Courier<'_> {
             if heard_late {
                 late.push((node, outcome));
             } else {
-                hear(&node, Heard::Settled(outcome));
+                hear(&node, DeliveryEvent::Settled(outcome));
                 if self.order & 2 == 0 {
-                    hear(&node, Heard::Lull);
+                    hear(&node, DeliveryEvent::Lull);
                 }
             }
         }
         for (node, outcome) in late.into_iter().rev() {
-            hear(&node, Heard::Settled(outcome));
+            hear(&node, DeliveryEvent::Settled(outcome));
         }
     }
 
-    fn ask(&mut self, questions: Vec<Question>, hear: &mut dyn FnMut(&NodeName, Heard)) {
+    fn ask(
+        &mut self,
+        questions: Vec<QueryRequest>,
+        hear: &mut dyn FnMut(&NodeName, DeliveryEvent),
+    ) {
         self.check_number();
         for question in questions {
             let node = question.target.node.name.clone();
@@ -130,7 +139,7 @@ impl Dispatch for Courier<'_> {
                 self.floor.coverage.saw("asked where nothing is");
                 self.floor.outcomes.remove(&node);
                 self.floor.unwell.remove(&node);
-                Answer::Holds(Holding::default())
+                Answer::Holds(RemoteState::default())
             } else if unanswered {
                 self.disturbed = true;
                 self.floor.coverage.saw("ask unanswered");
@@ -160,11 +169,11 @@ impl Dispatch for Courier<'_> {
                     self.floor.forget_unwell(&node, |name| !holds(name));
                 }
                 let machine = self.floor.machine(&node);
-                let holding = Holding {
+                let holding = RemoteState {
                     token: machine.token,
                     manifest: machine.release.clone(),
                     lists: machine.lists.clone(),
-                    ..Holding::default()
+                    ..RemoteState::default()
                 };
                 let is_intruded =
                     |fault: &Fault| fault.at == nth && fault.kind == FaultKind::Intruded;
@@ -175,7 +184,7 @@ impl Dispatch for Courier<'_> {
                 }
                 Answer::Holds(holding)
             };
-            hear(&node, Heard::Answered(answer));
+            hear(&node, DeliveryEvent::Answered(answer));
         }
     }
 }
@@ -193,14 +202,14 @@ impl Courier<'_> {
     }
 
     /// Whether the store takes the machine for one that holds what the parcel brings.
-    fn is_contact(&self, parcel: &Parcel) -> bool {
+    fn is_contact(&self, parcel: &SendRequest) -> bool {
         let store = self.floor.store.borrow();
         let known = store.peek().fleet.get(&parcel.target.node.name);
         known.and_then(|machine| machine.token) == Some(parcel.token)
     }
 
     /// Notes whether it is known how a send ended; of a contact only that it is not.
-    fn note(&mut self, parcel: &Parcel, outcome: &Outcome) {
+    fn note(&mut self, parcel: &SendRequest, outcome: &Outcome) {
         let node = parcel.target.node.name.clone();
         let is_contact = self.is_contact(parcel);
         // A machine that is taken over, and goes back, holds nobody knows what.
@@ -236,7 +245,7 @@ impl Courier<'_> {
         fault
     }
 
-    fn arrive(&mut self, parcel: &Parcel, nth: usize) -> Outcome {
+    fn arrive(&mut self, parcel: &SendRequest, nth: usize) -> Outcome {
         let node = parcel.target.node.name.clone();
         let fault = self.fault(&node, nth);
         if is_refusing(&parcel.target.node) {
@@ -308,7 +317,7 @@ impl Courier<'_> {
     }
 
     /// A named machine that is current: verified, checked, and mended where it drifted.
-    fn contact(&mut self, node: &NodeName, parcel: &Parcel, fault: Option<Fault>) -> Outcome {
+    fn contact(&mut self, node: &NodeName, parcel: &SendRequest, fault: Option<Fault>) -> Outcome {
         self.floor.coverage.saw("contact");
         let is_left = self.taken_blindly.contains(node)
             || self.left.get(node).is_none_or(|left| !left.is_empty());
@@ -416,7 +425,7 @@ impl Courier<'_> {
         mended
     }
 
-    fn apply(&mut self, node: &NodeName, parcel: &Parcel, fault: Option<Fault>) -> Outcome {
+    fn apply(&mut self, node: &NodeName, parcel: &SendRequest, fault: Option<Fault>) -> Outcome {
         let manifest = Arc::clone(&parcel.bundle.manifest);
         self.check_contents(node, parcel);
         self.floor.excuse_who_lets_go(node, &manifest);
@@ -602,7 +611,7 @@ impl Courier<'_> {
         }
     }
 
-    fn take(&mut self, node: &NodeName, manifest: &Arc<grid::compose::Release>) {
+    fn take(&mut self, node: &NodeName, manifest: &Arc<grid::state::Release>) {
         let left = {
             let machine = self.floor.machine(node);
             let left = machine.release.as_ref().is_some_and(|old| {
@@ -644,7 +653,7 @@ impl Courier<'_> {
         &mut self,
         node: &NodeName,
         back: &Unfinished,
-    ) -> BTreeSet<grid::words::ServiceName> {
+    ) -> BTreeSet<grid::types::ServiceName> {
         let machine = self.floor.machine(node);
         let newer = machine.newer_lists(back);
         let steps = machine.steps_back(back);

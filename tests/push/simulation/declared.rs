@@ -10,7 +10,7 @@ use grid::mesh::{
     Consumption, CourierKind, FileContent, FileDeclaration, FilePath, Hold, Limits, Mesh, Move,
     Node, Provides, Service,
 };
-use grid::words::{
+use grid::types::{
     AbsolutePath, Command, MeshName, NodeName, ReleasePath, Secret, SecretName, ServiceName,
 };
 
@@ -217,7 +217,7 @@ impl Declared {
             provider: provider(),
             host: (s.machines.len() > 1).then(|| format!("all-of-s{index}")),
             port: 1,
-            runs: grid::kinds::Runs::default(),
+            runs: grid::kinds::ExecOptions::default(),
         };
         let consumes = s
             .consumes

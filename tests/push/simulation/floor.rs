@@ -4,11 +4,11 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use grid::compose::manifest::{Bound, Grant, Manifest, ServiceManifest};
 use grid::mesh::{Mesh, Move};
 use grid::provision::State;
+use grid::state::manifest::{Bound, Grant, Manifest, ServiceManifest};
 use grid::store::MemoryStore;
-use grid::words::{Digest, Era, NodeName, ServiceName, StoreId, Token};
+use grid::types::{Digest, Era, NodeName, ServiceName, StoreId, Token};
 
 use super::coverage::Coverage;
 use super::machine::{Machine, Step};
@@ -447,7 +447,7 @@ pub fn short(step: &Step) -> String {
     }
 }
 
-pub fn lines(list: &grid::compose::manifest::Grants) -> String {
+pub fn lines(list: &grid::state::manifest::Grants) -> String {
     let all: Vec<String> = list
         .iter()
         .map(|g| format!("{}:{}", g.consumer, g.generation))

@@ -5,13 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::Rc;
 
-use grid::compose::manifest::Bound;
 use grid::provision::{Provision, ProvisionId};
-use grid::push::{self, Event, Named, Orders, Ports, Pretend, PushError, Report, Verdict};
+use grid::push;
+use grid::push::{DryRunDispatch, Event, Named, Ports, PushError, PushOptions, Report, Verdict};
+use grid::state::manifest::Bound;
 use grid::store::{
     BrokenLink, Change, Fault, JournalRecord, MemoryStore, State, Store, StoreError,
 };
-use grid::words::{Chance, Digest, Era, Generation, NodeName, ServiceName, StoreId};
+use grid::types::{Digest, Era, Generation, NodeName, RandomSource, ServiceName, StoreId};
 use zeroize::Zeroizing;
 
 use super::courier::{Courier, Killed};
@@ -24,7 +25,7 @@ use super::{invariants, reports, waiting};
 /// Chance from a seed: SplitMix64.
 pub struct Seeded(pub u64);
 
-impl Chance for Seeded {
+impl RandomSource for Seeded {
     fn fill(&mut self, bytes: &mut [u8]) {
         for chunk in bytes.chunks_mut(8) {
             self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
@@ -278,7 +279,11 @@ impl History {
     fn change(
         &mut self,
         id: &ProvisionId,
-        change: impl FnOnce(&mut grid::provision::Provisions, &ProvisionId, &mut dyn Chance) -> bool,
+        change: impl FnOnce(
+            &mut grid::provision::Provisions,
+            &ProvisionId,
+            &mut dyn RandomSource,
+        ) -> bool,
     ) {
         let mut store = self.store.borrow_mut();
         let mut provisions = store.peek().provisions.clone();
@@ -394,7 +399,7 @@ impl History {
         }
     }
 
-    pub fn orders(&self, plan: &PushPlan) -> Orders {
+    pub fn orders(&self, plan: &PushPlan) -> PushOptions {
         let named = match plan.whom {
             Whom::One(m) => Named::Nodes([machine(m % self.declared.machines)].into()),
             Whom::All => {
@@ -408,7 +413,7 @@ impl History {
             }
             Whom::Behind => Named::Behind,
         };
-        Orders {
+        PushOptions {
             named,
             max_rounds: self.max_rounds,
             max_failures: None,
@@ -548,7 +553,7 @@ impl History {
     fn pretend(
         &mut self,
         mesh: &grid::mesh::Mesh,
-        orders: &Orders,
+        orders: &PushOptions,
         plan: &PushPlan,
     ) -> Option<Sendings> {
         let mut copy = self.store.borrow().clone();
@@ -567,7 +572,7 @@ impl History {
         let mut chance = Seeded(2);
         let ports = Ports {
             store: &mut copy,
-            couriers: &mut Pretend,
+            couriers: &mut DryRunDispatch,
             sources: NoFiles::shared(),
             gate: grid::delivery::Gate::default(),
             chance: &mut chance,

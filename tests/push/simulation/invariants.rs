@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use grid::compose::location::Location;
-use grid::compose::sent::{Fleet, Machine as Known};
 use grid::compose::{Composer, World};
 use grid::mesh::Mesh;
 use grid::provision::Provisions;
 use grid::push::Reason;
-use grid::words::{NodeName, ServiceName};
+use grid::state::location::Location;
+use grid::state::sent::{Fleet, Machine as Known};
+use grid::types::{NodeName, ServiceName};
 
 use super::declared::{NoFiles, REFUSING};
 use super::floor::lines;
@@ -235,7 +235,7 @@ pub fn uncertain_is_behind(history: &mut History) {
         }
         let world = World::new(mesh, &stored.provisions, &stored.fleet);
         let composer = Composer::new(mesh, NoFiles::shared());
-        let standing = grid::push::standing(&composer, &world, node);
+        let standing = grid::push::evaluate(&composer, &world, node);
         if !standing.reasons.contains(&Reason::Uncertain) {
             wrong = Some(format!("{node} is uncertain and not behind for it"));
         }

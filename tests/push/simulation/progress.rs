@@ -79,7 +79,7 @@ fn current(machines: usize, services: &[(&[usize], &[usize])]) -> History {
 /// The version of a service that runs on a machine is the declared one.
 fn is_up_to_date(history: &History, s: usize, m: usize) -> bool {
     let text = format!("s{s} {}", history.declared.services[s].version);
-    let digest = grid::words::Digest::of(text.as_bytes());
+    let digest = grid::types::Digest::of(text.as_bytes());
     history.floor.machines[&machine(m)]
         .running
         .get(&service(s))

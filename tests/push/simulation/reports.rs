@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use grid::compose::manifest::{Bound, Grant, Grants};
 use grid::compose::{Composer, World};
 use grid::mesh::Mesh;
 use grid::push::{Report, Verdict};
+use grid::state::manifest::{Bound, Grant, Grants};
 use grid::store::State as Stored;
-use grid::words::{NodeName, ServiceName};
+use grid::types::{NodeName, ServiceName};
 
 use super::declared::NoFiles;
 use super::eye::Eye;
@@ -111,7 +111,7 @@ fn done(
         if known.is_some_and(|m| !m.forgotten.is_empty()) {
             wrong.push(format!("what is gone from {node} is not made good"));
         }
-        let standing = grid::push::standing(&composer, &world, node);
+        let standing = grid::push::evaluate(&composer, &world, node);
         if standing.is_behind() {
             wrong.push(format!("{node} is behind: {:?}", standing.reasons));
         }

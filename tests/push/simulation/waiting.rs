@@ -1,12 +1,12 @@
 //! Checks, independently of the production rules, that a service waits exactly when it must.
 
 use grid::compose::World;
-use grid::compose::former::Former;
-use grid::compose::manifest::Grant;
-use grid::compose::services::{Placed, Wait, outline};
+use grid::compose::rules::services::{Placed, Wait, outline};
 use grid::mesh::Move;
 use grid::provision::State;
-use grid::words::{Digest, NodeName, ServiceName};
+use grid::state::manifest::Grant;
+use grid::state::sent::FormerLocation;
+use grid::types::{Digest, NodeName, ServiceName};
 
 use super::declared::index_of;
 use super::eye::Eye;
@@ -53,7 +53,7 @@ pub fn nothing_waits_without_a_cause(history: &mut History) {
                     let service = &mesh.services[consumer];
                     let held = |old: &NodeName| {
                         stored.fleet.get(old).is_some_and(|m| {
-                            let lies = |former: &Former| {
+                            let lies = |former: &FormerLocation| {
                                 let attempt = former.attempt.iter().map(|a| &a.manifest);
                                 let sent = former.sent.iter().map(|sent| &sent.manifest);
                                 let mut all = sent.chain(attempt);

@@ -6,7 +6,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use crate::support::requirements::by_tier;
-use grid::store::{Change, Holder, Identity, MeshLock, Place, SledStore, Store};
+use grid::store::{Change, Holder, Identity, MeshLock, SledStore, Store, StoreDir};
 
 use super::fixture::{Home, NOW, content, entry, holder, machine, node, push};
 
@@ -35,7 +35,7 @@ fn the_child_of_the_other_tests() {
     let Some(folder) = std::env::var_os(FOLDER).map(PathBuf::from) else {
         return;
     };
-    let place = Place::beside(&folder);
+    let place = StoreDir::beside(&folder);
     let identity = Identity::read(&folder.join("identity.txt")).unwrap();
     let who = Holder::here("otto", "push 7", NOW);
     let lock = MeshLock::take(&place, who, Duration::from_secs(5)).unwrap();

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use grid::provision::{Credential, Provision, State};
 use grid::store::{Change, Store};
-use grid::words::{Digest, Era, Generation, Salt, Secret};
+use grid::types::{Digest, Era, Generation, Salt, Secret};
 use zeroize::Zeroizing;
 
 use super::fixture::{Home, account, entry, node};

@@ -4,14 +4,15 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use grid::compose::Release;
-use grid::compose::location::Location;
-use grid::compose::sent::{Attempt, Machine, Sent};
 use grid::provision::{Provision, ProvisionId};
+use grid::state::Release;
+use grid::state::location::Location;
+use grid::state::sent::{Attempt, Machine, Sent};
 use grid::store::{
-    Change, Entry, Holder, Identity, MeshLock, Outcome, Place, SledStore, Store as _, SystemChance,
+    Change, Entry, Holder, Identity, MeshLock, Outcome, SledStore, Store as _, StoreDir,
+    SystemRandom,
 };
-use grid::words::{Digest, Era, NodeName, ServiceName, StoreId, Token};
+use grid::types::{Digest, Era, NodeName, ServiceName, StoreId, Token};
 use jiff::Timestamp;
 use tempfile::TempDir;
 use zeroize::Zeroizing;
@@ -31,8 +32,8 @@ impl Home {
         }
     }
 
-    pub fn place(&self) -> Place {
-        Place::beside(self.dir.path())
+    pub fn place(&self) -> StoreDir {
+        StoreDir::beside(self.dir.path())
     }
 
     pub fn path(&self) -> &Path {
@@ -77,7 +78,7 @@ pub fn push(n: u64) -> Vec<Change> {
         Change::Push(n),
         Change::Provision(
             account(n),
-            Provision::draw(false, Era(1), &mut SystemChance),
+            Provision::draw(false, Era(1), &mut SystemRandom),
         ),
         Change::Machine(node(n), machine(n, digest)),
         Change::Content(digest, Arc::new(Zeroizing::new(bytes))),
@@ -102,7 +103,7 @@ pub fn account(n: u64) -> ProvisionId {
 }
 
 pub fn token(n: u64) -> Token {
-    Token::draw(StoreId([1; 8]), Era(1), n, &mut SystemChance)
+    Token::draw(StoreId([1; 8]), Era(1), n, &mut SystemRandom)
 }
 
 pub fn machine(n: u64, content: Digest) -> Machine {

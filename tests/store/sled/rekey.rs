@@ -199,7 +199,7 @@ fn the_key_that_she_kept_opens_nothing_of_what_is_there_and_a_copy_that_she_made
     for key in wrapped_keys(&now) {
         assert!(!old.contains(&key), "{key}");
     }
-    let at = grid::store::Place::at(copied);
+    let at = grid::store::StoreDir::at(copied);
     let mut hers = SledStore::open_reading(at, eve, holder("status"));
     assert_eq!(hers.load().unwrap().push, 21);
 }

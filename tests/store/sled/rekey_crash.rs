@@ -7,7 +7,9 @@ use std::process::Command;
 
 use crate::support::requirements::by_tier;
 use grid::mesh::Recipient;
-use grid::store::{Change, Holder, Identity, MeshLock, Place, SledStore, State, Store, StoreError};
+use grid::store::{
+    Change, Holder, Identity, MeshLock, SledStore, State, Store, StoreDir, StoreError,
+};
 
 use super::fixture::{Home, NOW, entry, holder, push};
 use super::rekey::{copy, recipient};
@@ -30,7 +32,7 @@ const SIGKILL: i32 = 9;
 
 fn writing(folder: &Path, identity: Identity) -> SledStore {
     let who = Holder::here("maria", "push", NOW);
-    let lock = MeshLock::take(&Place::beside(folder), who, std::time::Duration::ZERO).unwrap();
+    let lock = MeshLock::take(&StoreDir::beside(folder), who, std::time::Duration::ZERO).unwrap();
     let mut store = SledStore::open_locked(lock, identity, &[]);
     store.load().unwrap();
     store
@@ -62,7 +64,7 @@ fn kill_at(folder: &Path, call: &str, nth: usize) -> bool {
 }
 
 fn read(folder: &Path, identity: &Identity) -> Result<State, StoreError> {
-    let place = Place::beside(folder);
+    let place = StoreDir::beside(folder);
     SledStore::open_reading(place, identity.clone(), holder("status")).load()
 }
 

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use grid::provision::{Provision, ProvisionId};
-use grid::store::{Change, Identity, Store, SystemChance};
-use grid::words::{Digest, Era, ServiceName};
+use grid::store::{Change, Identity, Store, SystemRandom};
+use grid::types::{Digest, Era, ServiceName};
 use zeroize::Zeroizing;
 
 use super::fixture::{Home, content, entry, machine, node};
@@ -82,7 +82,7 @@ fn ten_thousand_machines_and_fifty_thousand_provisions() {
                     consumer: ServiceName::new(&format!("consumer-{n}")).unwrap(),
                 };
                 let provision =
-                    Change::Provision(id, Provision::draw(false, Era(1), &mut SystemChance));
+                    Change::Provision(id, Provision::draw(false, Era(1), &mut SystemRandom));
                 let mut machine = machine(n, content(n).0);
                 machine.attempt = None;
                 let machine = (n % 5 == 0).then(|| Change::Machine(node(n), machine));

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use grid::store::{Change, MemoryStore, Store, StoreError};
-use grid::words::{Digest, Era, StoreId};
+use grid::types::{Digest, Era, StoreId};
 
 use super::fixture::{Home, content, entry, machine, node, push};
 

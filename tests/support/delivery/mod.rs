@@ -11,18 +11,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use camino::Utf8PathBuf;
-use grid::compose::Release;
-use grid::compose::bundle::{Bundle, Content};
-use grid::compose::manifest::{
-    FORMAT, FileEntry, Grant, Grants, Manifest, ServiceManifest, StepSeconds,
-};
 use grid::delivery::{
-    Answer, Applied, CourierSettings, Couriers, Dispatch, FailedStep, Failure, Heard, Holding,
-    Manner, Outcome, Parcel, Progress, Question, Secrets, Target,
+    Answer, Applied, CourierSettings, Couriers, DeliveryEvent, Dispatch, FailedStep, Failure,
+    Outcome, Progress, QueryMode, QueryRequest, RemoteState, Secrets, SendRequest, Target,
 };
 use grid::kinds::{CustomWants, Wants};
 use grid::mesh::{CourierKind, Node};
-use grid::words::{
+use grid::state::Release;
+use grid::state::bundle::{Bundle, Content};
+use grid::state::manifest::{
+    FORMAT, FileEntry, Grant, Grants, Manifest, ServiceManifest, StepSeconds,
+};
+use grid::types::{
     AbsolutePath, Digest, Era, Generation, MeshName, NodeName, ReleasePath, ServiceName, StoreId,
     Token,
 };
@@ -183,7 +183,7 @@ pub fn bundle(services: &[Service]) -> Bundle {
             .binds
             .iter()
             .map(|provider| {
-                let bound = grid::compose::manifest::Bound {
+                let bound = grid::state::manifest::Bound {
                     generation: Generation {
                         number: 1,
                         era: Era(1),
@@ -427,9 +427,9 @@ impl Bed {
         }
     }
 
-    pub fn parcel(&mut self, bundle: Bundle) -> Parcel {
+    pub fn parcel(&mut self, bundle: Bundle) -> SendRequest {
         self.pushes += 1;
-        Parcel {
+        SendRequest {
             awaited: false,
             secrets: Secrets::default(),
             target: self.target(),
@@ -442,16 +442,16 @@ impl Bed {
         }
     }
 
-    pub fn deliver(&mut self, parcel: Parcel) -> Outcome {
+    pub fn deliver(&mut self, parcel: SendRequest) -> Outcome {
         let mut outcome = None;
         let mut couriers = self.couriers();
         self.progress.clear();
         let progress = &mut self.progress;
         couriers.send(vec![parcel], &mut |_, heard| match heard {
-            Heard::Progress(step) => progress.push(step),
-            Heard::Lull => {}
-            Heard::Settled(end) => assert!(outcome.replace(end).is_none()),
-            Heard::Answered(_) => panic!("an answer to a send"),
+            DeliveryEvent::Progress(step) => progress.push(step),
+            DeliveryEvent::Lull => {}
+            DeliveryEvent::Settled(end) => assert!(outcome.replace(end).is_none()),
+            DeliveryEvent::Answered(_) => panic!("an answer to a send"),
         });
         outcome.unwrap()
     }
@@ -496,22 +496,22 @@ impl Bed {
     }
 
     pub fn answer(&mut self) -> Answer {
-        let question = Question {
+        let question = QueryRequest {
             target: self.target(),
-            manner: Manner::Settle,
+            manner: QueryMode::Settle,
             secrets: Secrets::default(),
         };
         let mut answer = None;
         let mut couriers = self.couriers();
         couriers.ask(vec![question], &mut |_, heard| match heard {
-            Heard::Progress(_) | Heard::Lull => {}
-            Heard::Answered(end) => assert!(answer.replace(end).is_none()),
-            Heard::Settled(_) => panic!("an outcome of a question"),
+            DeliveryEvent::Progress(_) | DeliveryEvent::Lull => {}
+            DeliveryEvent::Answered(end) => assert!(answer.replace(end).is_none()),
+            DeliveryEvent::Settled(_) => panic!("an outcome of a question"),
         });
         answer.unwrap()
     }
 
-    pub fn ask(&mut self) -> Holding {
+    pub fn ask(&mut self) -> RemoteState {
         match self.answer() {
             Answer::Holds(holding) => holding,
             other => panic!("{other:?}"),

@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 use camino::Utf8PathBuf;
 
 use super::MAX_DIAGNOSTICS;
-use crate::cli::phrases::some_of;
-use crate::cli::sources::{FsSources, Seal};
+use crate::cli::output::phrases::short_list;
+use crate::cli::sources::FsSources;
 use crate::mesh::{Diagnostics, Loaded};
+use crate::ops::sources::EncryptionProblem;
 
 /// Files encrypted to the same number of keys, which is lower than the number of operators.
 struct FileGroup {
@@ -23,13 +24,13 @@ pub(super) fn check(sources: &FsSources, loaded: &Loaded) -> (Diagnostics, Vec<S
     let mut errors = Vec::new();
     let mut groups: BTreeMap<usize, FileGroup> = BTreeMap::new();
     for name in loaded.mesh.secrets.keys() {
-        match sources.seal(name) {
+        match sources.check_encryption(name) {
             None => {}
-            Some(Seal::Missing { why, remedy }) => {
+            Some(EncryptionProblem::Missing { why, remedy }) => {
                 let message = format!("invalid secret `file`: {why}");
                 errors.push(loaded.wrong_secret_file(name, message, remedy));
             }
-            Some(Seal::ForFewer {
+            Some(EncryptionProblem::TooFewRecipients {
                 path,
                 readers,
                 operators,
@@ -68,6 +69,6 @@ fn note(readers: usize, group: FileGroup) -> String {
     };
     format!(
         "{} {are} encrypted to {keys}, but the mesh has {operators} operators: {remedy}{others}",
-        some_of(paths)
+        short_list(paths)
     )
 }

@@ -5,9 +5,9 @@ use std::io::{self, Read};
 use memchr::memmem;
 use zeroize::Zeroizing;
 
-use crate::compose::manifest::FileEntry;
 use crate::compose::sources::Sources;
 use crate::mesh::Mesh;
+use crate::state::manifest::FileEntry;
 use crate::store::State;
 
 /// Bytes scanned at a time, since source files can be arbitrarily large.

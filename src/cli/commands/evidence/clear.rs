@@ -11,7 +11,7 @@ use super::remote::{ClearError, RemoteSite, Selection};
 use super::{missing, unreadable};
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandError, Exit};
-use crate::cli::phrases::list;
+use crate::cli::output::phrases::list;
 use crate::cli::ui::Line;
 use crate::cli::view::ClearedView;
 use crate::evidence::storage::{FileStatusStore, StatusStore as _, StorageError};
@@ -131,7 +131,7 @@ fn in_file(path: &Path, selection: Selection) -> Result<Vec<Epoch>, CommandError
 
 fn unknown(epoch: Epoch, known: &[Epoch]) -> CommandError {
     let texts: Vec<String> = known.iter().map(ToString::to_string).collect();
-    let nearest = crate::words::nearest(&epoch.to_string(), texts.iter().map(String::as_str));
+    let nearest = crate::types::nearest(&epoch.to_string(), texts.iter().map(String::as_str));
     let suggestion = nearest.map(|name| format!("; did you mean {name}?"));
     CommandError::usage(format!(
         "no process with epoch {epoch} has reported{}",

@@ -11,16 +11,16 @@ use jiff::Timestamp;
 use super::{document, is_missing};
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandError, Exit};
-use crate::cli::phrases;
-use crate::cli::ui::{Line, Ui, without_number};
+use crate::cli::output::phrases;
+use crate::cli::ui::{Line, Ui, strip_errno};
 use crate::cli::view::{ClearedView, EvidenceView};
 use crate::delivery::{
-    CourierSettings, Couriers, FailedStep, Failure, Gate, Ran, RemoteCommand, Target,
+    CommandOutput, CourierSettings, Couriers, FailedStep, Failure, Gate, RemoteCommand, Target,
 };
 use crate::evidence::{Epoch, MAX_DOCUMENT_BYTES};
 use crate::mesh::{Loaded, Node, Signals};
 use crate::site::evidence_in;
-use crate::words::NodeName;
+use crate::types::NodeName;
 
 /// Timeout for connecting, and again for the remote command.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -94,7 +94,7 @@ impl RemoteSite {
         let mut settings = CourierSettings::new(directory.to_owned());
         settings.timeout = TIMEOUT;
         settings.attempts = ATTEMPTS;
-        settings.passphrases = context.ui.asks_passphrases(&Gate::default());
+        settings.passphrases = context.ui.passphrase_prompt(&Gate::default());
         let state = std::path::Path::new(signals.state.as_str());
         Ok(Self {
             target: Target {
@@ -123,7 +123,7 @@ impl RemoteSite {
         &self.target.node
     }
 
-    fn run(&self, args: Vec<String>, max_bytes: usize) -> Result<Ran, Failure> {
+    fn run(&self, args: Vec<String>, max_bytes: usize) -> Result<CommandOutput, Failure> {
         self.couriers.command(
             &self.target,
             &RemoteCommand {
@@ -253,7 +253,7 @@ impl RemoteSite {
     }
 
     fn connection_error(&self, failure: Failure) -> CommandError {
-        let cause = without_number(&failure.cause);
+        let cause = strip_errno(&failure.cause);
         let why = match failure.step {
             FailedStep::Receipt => cause,
             step => format!("{}: {cause}", phrases::step(step)),
@@ -280,10 +280,10 @@ impl RemoteSite {
     fn missing(&self) -> CommandError {
         let error = self.failed(format!("{} not found", self.file.display()));
         match self.signals.mode.unwrap_or_default() {
-            crate::words::SignalMode::Gossip => error.hint(
+            crate::types::SignalMode::Gossip => error.hint(
                 "sites accept no reports in gossip mode: set `mode = \"poll\"` in `[signals]`",
             ),
-            crate::words::SignalMode::Poll => error.hint(
+            crate::types::SignalMode::Poll => error.hint(
                 "the site daemon creates this file at startup: check `systemctl status grid-site` on the machine, and \
                  `state` in `[signals]`",
             ),

@@ -10,7 +10,7 @@ use rand::RngExt as _;
 use crate::cli::context::Context;
 use crate::cli::duration::parse_limit;
 use crate::cli::exit::{CommandError, Exit};
-use crate::cli::ui::{Line, Look};
+use crate::cli::ui::{Line, TextStyle};
 use crate::cli::view::{ReportStatus, ReportView, ReportedView};
 use crate::evidence::reporter::{
     Count, MAX_STATE_BYTES, Reporter, ReporterError, ResponseKind, StateError,
@@ -18,8 +18,8 @@ use crate::evidence::reporter::{
 use crate::evidence::storage::{AtomicFile, Lock, StorageError};
 use crate::evidence::{Epoch, Report};
 use crate::site::{Endpoint, ReportResponse, SendError};
-use crate::store::SystemChance;
-use crate::words::{PeerHost, Replica, SIGNALS_PORT};
+use crate::store::SystemRandom;
+use crate::types::{PeerHost, Replica, SIGNALS_PORT};
 
 /// The site's own five-second timeout, plus the round trip.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(7);
@@ -149,7 +149,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     let endpoint = arguments.endpoint()?;
     let mut state = StateFile::open(arguments)?;
     if arguments.new_process && state.written.is_some() {
-        state.reporter.start(&mut SystemChance)?;
+        state.reporter.start(&mut SystemRandom)?;
     }
     if let Some(replica) = &arguments.replica {
         state.reporter.rename(replica.clone());
@@ -309,9 +309,9 @@ fn print_result(
 
 fn row(report: &ReportedView) -> Vec<Line> {
     let (look, word) = match report.what {
-        ReportStatus::Acknowledged => (Look::Good, "acknowledged"),
-        ReportStatus::Waits => (Look::Warn, "waits"),
-        ReportStatus::GivenUp => (Look::Bad, "given up"),
+        ReportStatus::Acknowledged => (TextStyle::Good, "acknowledged"),
+        ReportStatus::Waits => (TextStyle::Warn, "waits"),
+        ReportStatus::GivenUp => (TextStyle::Bad, "given up"),
     };
     vec![
         Line::new().look(look, word),
@@ -357,7 +357,7 @@ impl StateFile {
                     file.path().display()
                 )));
             }
-            (None, Some(replica)) => Reporter::new(replica.clone(), &mut SystemChance),
+            (None, Some(replica)) => Reporter::new(replica.clone(), &mut SystemRandom),
             (None, None) => {
                 return Err(CommandError::usage(format!(
                     "state file {} not found: the first report needs --replica NAME",

@@ -12,7 +12,6 @@ use self::table::table;
 use super::accounts::usage_error;
 use crate::cli::context::Context;
 use crate::cli::exit::Exit;
-use crate::cli::phrases;
 use crate::cli::ui::Line;
 use crate::cli::view::{GenerationView, ProvisionView, ProvisionsView};
 use crate::mesh::Mesh;
@@ -20,9 +19,9 @@ use crate::ops::accounts::existing;
 use crate::ops::accounts::inspect::{AccountIndex, Machines, binding, username};
 use crate::ops::accounts::select::{AccountError, check_plausible, select};
 use crate::provision::{ProvisionId, State as Stage};
-use crate::push::kept_admitted;
+use crate::push::still_granted;
 use crate::store::State;
-use crate::words::{NodeName, ServiceName};
+use crate::types::{NodeName, ServiceName};
 
 /// Arguments of `grid provisions`.
 #[derive(Debug, Args)]
@@ -91,7 +90,9 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     }
     if !context.ui.quiet {
         for (node, ids) in kept {
-            context.ui.hint(&phrases::ends_older(&node, &ids));
+            context
+                .ui
+                .hint(&crate::cli::hints::mesh::retire_old_secrets(&node, &ids));
         }
         let pending = view.provisions.iter().filter(|one| is_grant_pending(one));
         let providers: BTreeSet<&ServiceName> = pending.map(|one| &one.provider).collect();
@@ -136,7 +137,7 @@ fn is_grant_pending(provision: &ProvisionView) -> bool {
 }
 
 fn view(mesh: &Mesh, state: &State, show_secrets: bool, today: Date) -> ProvisionsView {
-    let kept = kept_admitted(&state.world(mesh), today);
+    let kept = still_granted(&state.world(mesh), today);
     let index = AccountIndex::of(&state.fleet);
     let provisions = state
         .provisions
@@ -189,7 +190,7 @@ mod tests {
     use super::*;
     use crate::cli::ui::{Color, Ui};
     use crate::compose::sample::{Sample, wants, with};
-    use crate::words::{Era, StoreId};
+    use crate::types::{Era, StoreId};
 
     #[test]
     fn an_account_by_hand_is_shown_as_it_is_granted_while_its_consumer_is_on_no_machine() {

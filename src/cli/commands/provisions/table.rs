@@ -1,7 +1,7 @@
 //! Text output of `grid provisions`: one row per generation, followed by its binding with `--show-secrets`.
 
-use crate::cli::phrases::list;
-use crate::cli::ui::{Line, Look, Ui};
+use crate::cli::output::phrases::list;
+use crate::cli::ui::{Line, TextStyle, Ui};
 use crate::cli::view::{GenerationView, ProvisionView, ProvisionsView};
 use crate::provision::State as Stage;
 
@@ -49,12 +49,12 @@ fn row(provision: &ProvisionView, generation: &GenerationView, is_first: bool) -
         used = used.plain(" (issued manually)");
     }
     let style = match generation.state {
-        Stage::Live => Look::Plain,
-        Stage::Revoked | Stage::Cut => Look::Warn,
+        Stage::Live => TextStyle::Plain,
+        Stage::Revoked | Stage::Cut => TextStyle::Warn,
     };
     let account = is_first.then(|| format!("{}/{}", provision.provider, provision.consumer));
     vec![
-        Line::new().look(Look::Strong, account.unwrap_or_default()),
+        Line::new().look(TextStyle::Strong, account.unwrap_or_default()),
         Line::of(generation.number),
         Line::new().look(style, state_label(provision, generation)),
         Line::of(granted),

@@ -8,20 +8,22 @@ use clap::Args;
 use super::sent::{sent_peers, sent_site};
 use crate::cli::context::{Context, Reading};
 use crate::cli::exit::{CommandError, Exit};
-use crate::cli::phrases::{self, some_of};
-use crate::cli::ui::{Line, Look, Ui};
+use crate::cli::output::phrases;
+use crate::cli::output::phrases::short_list;
+use crate::cli::ui::{Line, TextStyle, Ui};
 use crate::cli::view::{SiteDiffView, SiteEffect, SitesDiffView};
 use crate::compose::World;
-use crate::compose::identities::{blocking, needs, needs_authority};
-use crate::compose::manifest::Manifest;
-use crate::compose::sent::Sent;
-use crate::compose::site::{self as composed, Wanted};
+use crate::compose::rules::identities::{blocking, needs, needs_authority};
+use crate::compose::site as composed;
+use crate::compose::site::DesiredSite;
 use crate::mesh::{Mesh, Node};
 use crate::provision::Need;
 use crate::signals::site::Peers;
 use crate::site::{LiveChange, SiteDeployment, difference, peers_differ};
-use crate::store::{State, Store, SystemChance};
-use crate::words::{Digest, NodeName, PeerTrust, SignalMode};
+use crate::state::manifest::Manifest;
+use crate::state::sent::Sent;
+use crate::store::{State, Store, SystemRandom};
+use crate::types::{Digest, NodeName, PeerTrust, SignalMode};
 
 /// Arguments of `grid signals diff`.
 #[derive(Debug, Args)]
@@ -94,12 +96,12 @@ fn mint_in_memory(
     }
     if needs_authority(&state.world(mesh), context.today) {
         let identities = &mut state.identities;
-        identities.renew_due_authority(&mesh.name, context.today, &mut SystemChance)?;
+        identities.renew_due_authority(&mesh.name, context.today, &mut SystemRandom)?;
     }
     let wanted = needs(&state.world(mesh), context.today);
     for (site, need) in &wanted {
         let identities = &mut state.identities;
-        identities.mint(&mesh.name, site, *need, context.today, &mut SystemChance)?;
+        identities.mint(&mesh.name, site, *need, context.today, &mut SystemRandom)?;
     }
     Ok(wanted.into_iter().collect())
 }
@@ -202,7 +204,7 @@ fn compare(
     world: &World<'_>,
     deployed: &mut Deployed<'_>,
     sent: &Sent,
-    wanted: &Wanted,
+    wanted: &DesiredSite,
     view: &mut SiteDiffView,
 ) -> Result<(), CommandError> {
     let manifest = &sent.manifest;
@@ -240,7 +242,7 @@ fn compare(
 /// Records the restart that follows once peers acknowledge a pending renewal.
 fn note_pending_renewal(
     world: &World<'_>,
-    wanted: &Wanted,
+    wanted: &DesiredSite,
     renewals: &BTreeMap<NodeName, Need>,
     view: &mut SiteDiffView,
 ) {
@@ -268,7 +270,7 @@ fn describe(live: &LiveChange, own: &NodeName, trust: PeerTrust) -> String {
         let names: Vec<&NodeName> = names.iter().filter(|name| *name != own).collect();
         match names.is_empty() {
             true => format!("{own_entry} in the peer list"),
-            false => format!("{what} {}", some_of(names)),
+            false => format!("{what} {}", short_list(names)),
         }
     };
     match live {
@@ -290,11 +292,11 @@ fn table(ui: &Ui, view: &SitesDiffView) -> Vec<Line> {
     let mut rows = Vec::new();
     for site in &view.sites {
         let (look, effect) = match site.effect {
-            SiteEffect::Restarts => (Look::Warn, "restarts"),
-            SiteEffect::Live => (Look::Good, "live"),
-            SiteEffect::Comes => (Look::Good, "comes"),
-            SiteEffect::Leaves => (Look::Warn, "leaves"),
-            SiteEffect::Unknown => (Look::Warn, "unknown"),
+            SiteEffect::Restarts => (TextStyle::Warn, "restarts"),
+            SiteEffect::Live => (TextStyle::Good, "live"),
+            SiteEffect::Comes => (TextStyle::Good, "comes"),
+            SiteEffect::Leaves => (TextStyle::Warn, "leaves"),
+            SiteEffect::Unknown => (TextStyle::Warn, "unknown"),
         };
         let mut details = site.why.clone();
         if !site.live.is_empty() {
@@ -307,12 +309,12 @@ fn table(ui: &Ui, view: &SitesDiffView) -> Vec<Line> {
             details.push(format!("on hold: {hold}, so a push skips it"));
         }
         rows.push(vec![
-            Line::new().look(Look::Strong, &site.node),
+            Line::new().look(TextStyle::Strong, &site.node),
             Line::new().look(look, effect),
             Line::of(details.join("; ")),
         ]);
         if !site.first.is_empty() {
-            let text = format!("must first be acknowledged by {}", some_of(&site.first));
+            let text = format!("must first be acknowledged by {}", short_list(&site.first));
             rows.push(vec![Line::new(), Line::new(), Line::of(text)]);
         }
     }

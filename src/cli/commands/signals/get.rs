@@ -13,10 +13,10 @@ use zeroize::Zeroizing;
 use super::sent::sent_site;
 use crate::cli::context::{Context, Reading};
 use crate::cli::exit::{CommandError, Exit};
-use crate::cli::phrases::{count, list};
+use crate::cli::output::phrases::{count, list};
 use crate::cli::ui::{Line, Ui};
 use crate::cli::view::{SignalView, SignalsView};
-use crate::compose::identities::{in_use, pins};
+use crate::compose::rules::identities::{in_use, pins};
 use crate::compose::site::authorities_pem;
 use crate::mesh::{Mesh, Node, Signals};
 use crate::provision::certificate;
@@ -25,7 +25,7 @@ use crate::signals::local::LocalSignals;
 use crate::signals::reading::ResponseError;
 use crate::signals::site::Pins;
 use crate::site::{PollError, ReadError, ReadRequest, read};
-use crate::words::{NodeName, PeerHost, PeerTrust, SignalMode};
+use crate::types::{NodeName, PeerHost, PeerTrust, SignalMode};
 
 /// Size limit for a certificate or key file.
 const MAX_PEM_BYTES: u64 = 64 * 1024;

@@ -9,7 +9,7 @@ use clap::{Args, Subcommand, ValueEnum};
 
 use crate::cli::context::Context;
 use crate::mesh::Resources;
-use crate::words::{ApiVersion, FieldNames, ObjectName};
+use crate::types::{ApiVersion, FieldNames, ObjectName};
 
 /// Arguments of `grid signals`.
 #[derive(Debug, Args)]

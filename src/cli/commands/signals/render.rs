@@ -13,7 +13,7 @@ use crate::compose::resources::{ResourceError, all_have_identities, resources, s
 use crate::kube::{definitions::definitions, secret::Notation, yaml};
 use crate::mesh::{Mesh, Node, Resources};
 use crate::store::State;
-use crate::words::{ObjectName, Secret};
+use crate::types::{ObjectName, Secret};
 
 /// Arguments of `grid signals render`.
 #[derive(Debug, Args)]

@@ -1,9 +1,9 @@
 //! Reads the files last sent to a site from the store.
 
 use crate::cli::exit::CommandError;
-use crate::compose::manifest::Manifest;
 use crate::compose::site;
 use crate::signals::site::{Peers, Site};
+use crate::state::manifest::Manifest;
 use crate::store::Store;
 
 /// The site configuration in `manifest`. `None` if there is none, it is not stored, or this version cannot parse it.

@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{Row, left_behind, previous_location};
 use crate::cli::commands::kept;
 use crate::cli::context::Reading;
-use crate::cli::phrases;
-use crate::cli::summary::fences;
+use crate::cli::hints::fences::fences;
+use crate::cli::output::phrases;
 use crate::cli::ui::clean;
 use crate::cli::view::{CurrentView, DriftView, MachineState, ProbeView};
-use crate::compose::services::revoked_accounts;
+use crate::compose::rules::services::revoked_accounts;
 use crate::store::Touch;
-use crate::words::NodeName;
+use crate::types::NodeName;
 
 /// The hint for a failed machine: from the probe if there was one, otherwise from the last push.
 fn failure_hint(row: &Row) -> Option<&str> {
@@ -37,11 +37,14 @@ pub(super) fn hints(
     let mut hints = fences(mesh, found, forgotten);
     for (node, row) in rows {
         if !row.status.older.is_empty() {
-            hints.push(phrases::ends_older(node, &row.status.older));
+            hints.push(crate::cli::hints::mesh::retire_old_secrets(
+                node,
+                &row.status.older,
+            ));
         }
     }
     if rows.is_empty() && mesh.nodes.is_empty() {
-        hints.push(phrases::NO_MACHINES.to_owned());
+        hints.push(crate::cli::hints::mesh::NO_MACHINES.to_owned());
     }
     let failures: Vec<(&NodeName, String)> = rows
         .iter()
@@ -53,7 +56,7 @@ pub(super) fn hints(
         })
         .filter_map(|(node, row)| Some((node, clean(failure_hint(row)?))))
         .collect();
-    hints.extend(phrases::to_do_on(
+    hints.extend(crate::cli::hints::mesh::group_by_hint(
         failures.iter().map(|(node, hint)| (*node, hint.as_str())),
     ));
     for (node, row) in rows {
@@ -87,15 +90,18 @@ pub(super) fn hints(
             let now = machine.and_then(|machine| machine.declared_there(mesh));
             let is_known = machine.is_some_and(|machine| machine.attempt.is_none());
             let held = Some(&held).filter(|held| is_known || !held.is_empty());
-            hints.push(phrases::undeclared(node, held, now));
+            hints.push(crate::cli::hints::mesh::undeclared(node, held, now));
         } else if let Some(location) =
             previous_location(reading, node).filter(|_| row.status.fenced.is_none())
         {
-            hints.push(phrases::elsewhere(node, &location));
+            hints.push(crate::cli::hints::mesh::moved(node, &location));
         }
         let left_behind = left_behind(reading, node);
         if !left_behind.is_empty() {
-            hints.push(phrases::ends_left_behind(node, &left_behind));
+            hints.push(crate::cli::hints::mesh::clear_left_behind(
+                node,
+                &left_behind,
+            ));
         }
     }
     let declared = rows
@@ -160,7 +166,7 @@ pub(super) fn hints(
         let accounts = revoked.into_iter();
         let services = accounts.filter_map(|consumer| mesh.services.get(consumer));
         let accounts = services.flat_map(|service| revoked_accounts(&world, service));
-        hints.extend(accounts.map(|id| phrases::issue_again(&id)));
+        hints.extend(accounts.map(|id| crate::cli::hints::mesh::reissue(&id)));
     }
     hints
 }

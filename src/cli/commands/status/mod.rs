@@ -9,20 +9,21 @@ use std::collections::{BTreeMap, BTreeSet};
 use clap::Args;
 use jiff::civil::Date;
 
-use crate::cli::context::{Context, JOURNAL_READ, Reading, recipients, superseded_by};
+use crate::cli::context::{Context, Reading, recipients};
 use crate::cli::exit::{CommandError, Exit};
-use crate::cli::phrases;
+use crate::cli::output::phrases;
 use crate::cli::ui::Line;
 use crate::cli::view::{
     AuthorityView, FencedView, LastPushView, MachineState, MachineView, ProbeView, StatusView,
     WaitingView,
 };
 use crate::compose::Composer;
-use crate::compose::unwell::Unwell;
 use crate::ops::status::{NodeState, NodeStatus, annotate, evaluate};
+use crate::ops::store::{MAX_JOURNAL_ENTRIES, superseded_by};
 use crate::push::Superseded;
+use crate::state::health::FailedChecks;
 use crate::store::Holder;
-use crate::words::NodeName;
+use crate::types::NodeName;
 
 /// Arguments of `grid status`.
 #[derive(Debug, Args)]
@@ -98,7 +99,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     if reading.has_store && all.values().any(NodeStatus::needs_push) {
         let store = &mut context.open_reading(&reading.folder, "read")?;
         let holder = running.as_ref();
-        forgotten = annotate(store, JOURNAL_READ, loaded, state, holder, &mut all)?;
+        forgotten = annotate(store, MAX_JOURNAL_ENTRIES, loaded, state, holder, &mut all)?;
     }
     let mut rows: BTreeMap<NodeName, Row> = all
         .into_iter()
@@ -143,7 +144,12 @@ fn superseded(context: &Context, reading: &Reading) -> Result<Option<Superseded>
     }
     let mut store = context.open_reading(&reading.folder, "read")?;
     let git = reading.git.as_ref();
-    superseded_by(&reading.folder, &reading.loaded, git, &mut store)
+    Ok(superseded_by(
+        &reading.folder,
+        &reading.loaded,
+        git,
+        &mut store,
+    )?)
 }
 
 /// Resolves names and tags. Machines that are in the store but no longer declared can be named too.
@@ -198,7 +204,7 @@ fn view(reading: &Reading, today: Date, rows: BTreeMap<NodeName, Row>) -> Status
             let left_behind = left_behind(reading, &node);
             let failed = match row.status.is_unhealthy() {
                 true => row.status.failed_checks,
-                false => Unwell::no(),
+                false => FailedChecks::no(),
             };
             MachineView {
                 state: row.state,
@@ -262,7 +268,7 @@ fn view(reading: &Reading, today: Date, rows: BTreeMap<NodeName, Row>) -> Status
         signals_cross: mesh
             .signals
             .as_ref()
-            .map(|_| phrases::gossip(mesh).is_none()),
+            .map(|_| crate::ops::lint::gossip_warning(mesh).is_none()),
         authority: authority.filter(|_| mesh.signals.is_some()),
         machines,
     }

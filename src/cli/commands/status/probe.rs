@@ -8,16 +8,17 @@ use std::time::Duration;
 
 use super::Row;
 use crate::cli::context::{Context, Reading};
-use crate::cli::phrases::{self, count};
+use crate::cli::output::phrases;
+use crate::cli::output::phrases::count;
 use crate::cli::ui::Line;
 use crate::cli::view::{CurrentView, DriftView, MachineState, ProbeView};
-use crate::compose::sent::Machine;
 use crate::delivery::{
-    Answer, CourierSettings, Couriers, Dispatch as _, Gate, Heard, Manner, Question, Secrets,
-    Sight, Target,
+    Answer, CourierSettings, Couriers, DeliveryEvent, Dispatch as _, Gate, ProbeResult, QueryMode,
+    QueryRequest, Secrets, Target,
 };
-use crate::push::{Whose, whose};
-use crate::words::{NodeName, Token};
+use crate::push::{FenceOwner, fence_owner};
+use crate::state::sent::Machine;
+use crate::types::{NodeName, Token};
 
 /// Connection and idle timeout, on top of the time allowed for checksums.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -34,8 +35,8 @@ pub(super) fn probe(context: &mut Context, reading: &Reading, rows: &mut BTreeMa
         .iter()
         .filter(|(_, row)| row.state != MachineState::OnHold)
         .filter_map(|(node, _)| mesh.nodes.get(node))
-        .map(|node| Question {
-            manner: Manner::Look(expected(&node.name)),
+        .map(|node| QueryRequest {
+            manner: QueryMode::Look(expected(&node.name)),
             target: Target {
                 mesh: mesh.name.clone(),
                 node: Arc::new(node.clone()),
@@ -47,10 +48,10 @@ pub(super) fn probe(context: &mut Context, reading: &Reading, rows: &mut BTreeMa
     settings.timeout = TIMEOUT;
     settings.ask_waits = Duration::ZERO;
     settings.attempts = 1;
-    settings.passphrases = context.ui.asks_passphrases(&Gate::default());
+    settings.passphrases = context.ui.passphrase_prompt(&Gate::default());
     let mut couriers = Couriers::new(settings).with_ssh_fallback(&reading.loaded);
     couriers.ask(questions, &mut |node, event| {
-        let Heard::Answered(answer) = event else {
+        let DeliveryEvent::Answered(answer) = event else {
             return;
         };
         let found = match answer {
@@ -61,7 +62,7 @@ pub(super) fn probe(context: &mut Context, reading: &Reading, rows: &mut BTreeMa
                 let machine = reading.state.fleet.get(node).cloned().unwrap_or_default();
                 classify(&machine, result, |held| {
                     let next = reading.state.push.saturating_add(1);
-                    whose(&reading.state, next, node, Some(held))
+                    fence_owner(&reading.state, next, node, Some(held))
                 })
             }
         };
@@ -75,7 +76,11 @@ pub(super) fn probe(context: &mut Context, reading: &Reading, rows: &mut BTreeMa
 }
 
 /// Compares a probe result with the machine's stored record.
-fn classify(machine: &Machine, result: Sight, whose: impl FnOnce(&Token) -> Whose) -> ProbeView {
+fn classify(
+    machine: &Machine,
+    result: ProbeResult,
+    owner_of: impl FnOnce(&Token) -> FenceOwner,
+) -> ProbeView {
     let attempted = machine.attempt.as_ref().map(|attempt| attempt.token);
     match result.token {
         held if held == machine.token => {}
@@ -85,7 +90,7 @@ fn classify(machine: &Machine, result: Sight, whose: impl FnOnce(&Token) -> Whos
         Some(held) if machine.took(&held) => return ProbeView::Known,
         Some(held) => {
             return ProbeView::OtherToken {
-                whose: whose(&held),
+                whose: owner_of(&held),
                 held: held.into(),
             };
         }
@@ -119,9 +124,12 @@ pub(super) fn describe_probe(probe: &ProbeView, is_observed: bool) -> String {
         ProbeView::Busy => "reachable; files not checked because a send is in progress".to_owned(),
         ProbeView::Drifted(drift) => describe_drift(drift),
         ProbeView::OtherToken { held, whose } => {
-            format!("it holds {} ({held})", phrases::holds(whose, None))
+            format!("it holds {} ({held})", phrases::found_release(whose, None))
         }
-        ProbeView::Empty => format!("it holds {}", phrases::holds(&Whose::Nobody, None)),
+        ProbeView::Empty => format!(
+            "it holds {}",
+            phrases::found_release(&FenceOwner::Nobody, None)
+        ),
         ProbeView::Unreached(failure) => format!(
             "probe failed: {}: {}",
             phrases::step(failure.step),
@@ -160,7 +168,7 @@ fn describe_drift(drift: &DriftView) -> String {
 mod tests {
     use super::*;
     use crate::compose::sample::{Sample, with};
-    use crate::words::{Digest, Era, StoreId};
+    use crate::types::{Digest, Era, StoreId};
 
     #[test]
     fn probe_results_are_compared_with_the_stored_record() {
@@ -168,16 +176,16 @@ mod tests {
             .sent("m0", vec![("broker", with(""))])
             .sent("m1", vec![("broker", with(""))])
             .attempted("m1", vec![]);
-        let describe = |machine: &Machine, result: Sight| {
-            let view = classify(machine, result, |_| Whose::OtherStore);
+        let describe = |machine: &Machine, result: ProbeResult| {
+            let view = classify(machine, result, |_| FenceOwner::OtherStore);
             format!("{} | {}", view.is_well(), describe_probe(&view, true))
         };
         let machine = &sample.fleet["m0"];
         let digest = machine.sent.as_ref().unwrap().manifest.digest();
-        let healthy = Sight {
+        let healthy = ProbeResult {
             token: machine.token,
             current: Some(digest),
-            ..Sight::default()
+            ..ProbeResult::default()
         };
         let files: Vec<String> = ["a", "b", "c", "d"].map(str::to_owned).into();
         let other = Token {
@@ -188,39 +196,39 @@ mod tests {
         };
         let results = [
             healthy.clone(),
-            Sight {
+            ProbeResult {
                 current: None,
                 ..healthy.clone()
             },
-            Sight {
+            ProbeResult {
                 current: Some(Digest::of(b"other")),
                 ..healthy.clone()
             },
-            Sight {
+            ProbeResult {
                 current: None,
                 odd: Some("/g/current is not a symbolic link".to_owned()),
                 ..healthy.clone()
             },
-            Sight {
+            ProbeResult {
                 differing: 1,
                 differs: vec!["/etc/x".to_owned()],
                 ..healthy.clone()
             },
-            Sight {
+            ProbeResult {
                 differing: 33,
                 differs: files,
                 ..healthy.clone()
             },
-            Sight {
+            ProbeResult {
                 current: None,
                 busy: true,
                 ..healthy.clone()
             },
-            Sight {
+            ProbeResult {
                 token: None,
                 ..healthy.clone()
             },
-            Sight {
+            ProbeResult {
                 token: Some(other),
                 ..healthy.clone()
             },
@@ -252,9 +260,9 @@ mod tests {
         let uncertain = &sample.fleet["m1"];
         let attempt = uncertain.attempt.as_ref().map(|attempt| attempt.token);
         for token in [uncertain.token, attempt] {
-            let result = Sight {
+            let result = ProbeResult {
                 token,
-                ..Sight::default()
+                ..ProbeResult::default()
             };
             assert_eq!(describe(uncertain, result), "true | reachable");
         }

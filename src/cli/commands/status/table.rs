@@ -9,19 +9,20 @@ use super::hints::hints;
 use super::probe::describe_probe;
 use super::{MeshStatus, Row, left_behind, previous_location};
 use crate::cli::commands::renamed;
-use crate::cli::context::{Context, Reading, newer_one};
+use crate::cli::context::{Context, Reading, superseded_hint};
 use crate::cli::exit::CommandError;
-use crate::cli::phrases::{self, count};
-use crate::cli::ui::{Line, Look, clean};
+use crate::cli::output::phrases;
+use crate::cli::output::phrases::count;
+use crate::cli::ui::{Line, TextStyle, clean};
 use crate::cli::view::{MachineState, ProbeView};
-use crate::compose::identities::needs_authority;
-use crate::compose::unwell::Unwell;
+use crate::compose::rules::identities::needs_authority;
 use crate::mesh::Node;
 use crate::ops::push::previous_name;
 use crate::ops::status::{Fenced, LastPush};
 use crate::push::Reason;
+use crate::state::health::FailedChecks;
 use crate::store::{Holder, Touch};
-use crate::words::NodeName;
+use crate::types::NodeName;
 
 fn details(reading: &Reading, node: &NodeName, row: &Row, today: Date, verbose: bool) -> String {
     let mesh = &reading.loaded.mesh;
@@ -35,22 +36,22 @@ fn details(reading: &Reading, node: &NodeName, row: &Row, today: Date, verbose: 
     if !row.status.keeps.is_empty() {
         details.push(match row.state {
             MachineState::Undeclared => {
-                format!("may hold {}", phrases::some_of(row.status.keeps.keys()))
+                format!("may hold {}", phrases::short_list(row.status.keeps.keys()))
             }
             _ => phrases::keeps(&row.status.keeps),
         });
     }
     if !row.status.owes.is_empty() {
-        details.push(phrases::owes(&row.status.owes));
+        details.push(phrases::outdated_grants(&row.status.owes));
     }
     if !row.status.older.is_empty() {
-        details.push(phrases::older(&row.status.older));
+        details.push(phrases::old_secrets(&row.status.older));
     }
     if !row.status.closed.is_empty() {
-        details.push(phrases::shut_out(&row.status.closed));
+        details.push(phrases::locked_out(&row.status.closed));
     }
     if !row.status.closing.is_empty() {
-        details.push(phrases::to_be_shut_out(&row.status.closing));
+        details.push(phrases::pending_lockout(&row.status.closing));
     }
     if row.status.is_unhealthy() {
         details.push(describe_failed_checks(&row.status.failed_checks));
@@ -126,7 +127,7 @@ fn describe_last_push(last: &LastPush) -> String {
 }
 
 fn describe_fence(Fenced { push, owner, fence }: &Fenced) -> String {
-    let held = phrases::holds(owner, fence.held.map(|held| held.push));
+    let held = phrases::found_release(owner, fence.held.map(|held| held.push));
     let log = fence.log.as_ref().map_or_else(String::new, |line| {
         format!("; its log | {}", phrases::short_digests(&clean(line)))
     });
@@ -134,7 +135,7 @@ fn describe_fence(Fenced { push, owner, fence }: &Fenced) -> String {
 }
 
 /// Example: `but broker failed verification in push 155`.
-fn describe_failed_checks(failed: &Unwell) -> String {
+fn describe_failed_checks(failed: &FailedChecks) -> String {
     let parts = failed.pushes().into_iter().rev().map(|push| {
         let services = failed.services.iter().filter(|(_, by)| **by == push);
         let subject = match failed.machine == Some(push) {
@@ -158,16 +159,16 @@ fn observed_state(row: &Row) -> Option<&'static str> {
     (row.state == MachineState::Current).then(|| probe.word())?
 }
 
-fn style(row: &Row) -> Look {
+fn style(row: &Row) -> TextStyle {
     if row.probe.as_ref().is_some_and(|probe| !probe.is_well()) {
-        return Look::Bad;
+        return TextStyle::Bad;
     }
     match row.state {
-        MachineState::Current if row.status.is_unhealthy() => Look::Bad,
-        MachineState::Current => Look::Good,
-        MachineState::Uncertain if row.status.sending => Look::Warn,
-        MachineState::Uncertain | MachineState::RolledBack => Look::Bad,
-        _ => Look::Warn,
+        MachineState::Current if row.status.is_unhealthy() => TextStyle::Bad,
+        MachineState::Current => TextStyle::Good,
+        MachineState::Uncertain if row.status.sending => TextStyle::Warn,
+        MachineState::Uncertain | MachineState::RolledBack => TextStyle::Bad,
+        _ => TextStyle::Warn,
     }
 }
 
@@ -178,7 +179,7 @@ pub(super) fn print(
     overall: &MeshStatus,
 ) -> Result<(), CommandError> {
     let mesh = &reading.loaded.mesh;
-    let mut heading = Line::new().look(Look::Strong, &mesh.name);
+    let mut heading = Line::new().look(TextStyle::Strong, &mesh.name);
     if let Some(git) = &reading.git {
         heading = heading.plain(format!("  {git}"));
     }
@@ -193,7 +194,7 @@ pub(super) fn print(
             false => format!("`grid {}` is running", holder.what),
         };
         let line = Line::new()
-            .look(Look::Warn, format!("{activity}: "))
+            .look(TextStyle::Warn, format!("{activity}: "))
             .plain(format!(
                 "{}, process {}, since {:.0}",
                 holder.who, holder.pid, holder.since
@@ -211,7 +212,7 @@ pub(super) fn print(
         }
         let details = details(reading, node, row, context.today, context.ui.verbose);
         cells.push(vec![
-            Line::new().look(Look::Strong, node),
+            Line::new().look(TextStyle::Strong, node),
             Line::new().look(style(row), found.unwrap_or(row.state.word())),
             Line::of(details),
         ]);
@@ -250,7 +251,7 @@ pub(super) fn print(
         let expiry = phrases::authority_expiry(newest, context.today);
         context.ui.note(&Line::note(expiry));
     }
-    if let Some(warning) = phrases::gossip(mesh) {
+    if let Some(warning) = crate::ops::lint::gossip_warning(mesh) {
         context.ui.note(&Line::note(warning));
     }
     if context.ui.quiet {
@@ -258,7 +259,7 @@ pub(super) fn print(
     }
     if let Some(found) = &overall.superseded {
         // Hints based on an outdated declaration would mislead.
-        context.ui.hint(newer_one(found));
+        context.ui.hint(superseded_hint(found));
         return Ok(());
     }
     if let Some((old, _)) = &renamed {

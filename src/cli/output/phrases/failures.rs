@@ -3,7 +3,7 @@
 use super::list;
 use crate::cli::ui::strip_errno;
 use crate::delivery::{FailedStep, Failure};
-use crate::push::{Problem, Whose};
+use crate::push::{FenceOwner, Problem};
 
 /// The name of a step, for use within a sentence.
 pub(crate) fn step(step: FailedStep) -> &'static str {
@@ -62,16 +62,16 @@ pub(crate) fn problem(problem: &Problem) -> String {
 }
 
 /// Describes the release found on a fenced machine, as a noun phrase.
-pub(crate) fn found_release(whose: &Whose, push: Option<u64>) -> String {
+pub(crate) fn found_release(whose: &FenceOwner, push: Option<u64>) -> String {
     let push = push.map(|push| format!(" ({push})")).unwrap_or_default();
     match whose {
-        Whose::Nobody => "no release or no `token` file, despite an earlier push".to_owned(),
-        Whose::OtherStore => "a release from another store".to_owned(),
-        Whose::OtherMachine(name) => format!("a release that this store sent to {name}"),
-        Whose::LaterPush => {
+        FenceOwner::Nobody => "no release or no `token` file, despite an earlier push".to_owned(),
+        FenceOwner::OtherStore => "a release from another store".to_owned(),
+        FenceOwner::OtherMachine(name) => format!("a release that this store sent to {name}"),
+        FenceOwner::LaterPush => {
             format!("a release from a later push{push} by another copy of this store")
         }
-        Whose::EarlierPush => {
+        FenceOwner::EarlierPush => {
             format!("a release from an earlier push{push} by this store or a copy of it")
         }
     }

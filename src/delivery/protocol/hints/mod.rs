@@ -5,9 +5,9 @@ mod not_run;
 
 use super::message::ErrorCode;
 use crate::delivery::receipt::FailedStep;
-use crate::kinds::rabbitmq;
+use crate::kinds::Provider;
 use crate::mesh::SITE_SERVICE;
-use crate::words::ServiceName;
+use crate::types::ServiceName;
 
 /// Errors of the operating system as tools print them. A shell script has no other access to `errno`.
 const OS_ERRORS: [(&str, ErrorCode); 6] = [
@@ -21,6 +21,7 @@ const OS_ERRORS: [(&str, ErrorCode); 6] = [
 
 /// The hint for a failure that the receiving script reported.
 pub(super) fn failure_hint(
+    provider: Option<&Provider>,
     step: FailedStep,
     service: Option<&ServiceName>,
     codes: &[ErrorCode],
@@ -32,13 +33,16 @@ pub(super) fn failure_hint(
             "this `remove` is from an earlier push: assign {service} to the machine again with a working `remove`, push, then unassign it; \
              or remove it by hand and run `grid forget NODE --service {service}`"
         )),
-        Some(service) if step.runs_what_is_declared() => command_hint(step, service, codes, output),
+        Some(service) if step.runs_what_is_declared() => {
+            command_hint(provider, step, service, codes, output)
+        }
         _ => machine_hint(step, codes, cause).map(str::to_owned),
     }
 }
 
 /// The hint for a failed command of a service.
 fn command_hint(
+    provider: Option<&Provider>,
     step: FailedStep,
     service: &ServiceName,
     codes: &[ErrorCode],
@@ -50,7 +54,9 @@ fn command_hint(
         ErrorCode::Exit(status) => Some(*status),
         _ => None,
     });
-    if is_provider && let Some(hint) = rabbitmq::remedy(service, output) {
+    if is_provider
+        && let Some(hint) = provider.and_then(|provider| provider.kind().diagnose(service, output))
+    {
         return Some(hint);
     }
     if let Some(hint) = not_run::remedy(service, status, output) {
@@ -225,6 +231,7 @@ mod tests {
     ) -> Option<String> {
         let output: Vec<String> = output.lines().map(str::to_owned).collect();
         failure_hint(
+            Some(&Provider::Rabbitmq(Default::default())),
             step,
             Some(&ServiceName::new(service).unwrap()),
             codes,

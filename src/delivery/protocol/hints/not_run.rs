@@ -2,7 +2,7 @@
 
 use super::table_of;
 use crate::mesh::SITE_SERVICE;
-use crate::words::{ServiceName, below_bindings, interpreter_of};
+use crate::types::{ServiceName, below_bindings, interpreter_of};
 
 /// Suffixes of error messages about a missing command or file.
 const NOT_FOUND: [&str; 3] = [

@@ -17,7 +17,7 @@ use super::strings::{
 };
 use crate::mesh::diagnostics::span::At;
 use crate::mesh::model::{CourierKind, Move};
-use crate::words::{Command, MeshName, NodeName, Region, SecretName, ServiceName, Tag, Zone};
+use crate::types::{Command, MeshName, NodeName, Region, SecretName, ServiceName, Tag, Zone};
 
 pub(crate) use signals::{
     Gateway, GatewayTls, Resources, Score, ScoreBy, ServiceSignals, SignalMap, Signals, SiteFiles,

@@ -6,7 +6,7 @@ use serde_json::{Map, Value, json};
 
 use super::{ConsumptionCommon, Declaration, ProvidesCommon, ProvidesTls};
 use crate::kinds;
-use crate::words::ServiceName;
+use crate::types::ServiceName;
 
 /// The JSON Schema (2020-12) of `mesh.toml` and `mesh.d/*.toml`. The output is deterministic.
 #[must_use]

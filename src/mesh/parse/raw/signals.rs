@@ -6,7 +6,7 @@ use serde::Deserialize;
 use super::{Limits, Port};
 use crate::mesh::diagnostics::span::At;
 use crate::mesh::parse::strings::{Address, LocalPath, Metric, OwnerAndGroup, Transport, Trust};
-use crate::words::{
+use crate::types::{
     AbsolutePath, ApiVersion, Capacity, Command, FieldNames, GridId, ObjectName, Region, Seed,
     Settings, Zone,
 };

@@ -1,6 +1,6 @@
 //! Compares the ledger's records and condition with the model.
 
-use grid::evidence::{Epoch, MESSAGE_MOST, Reason, Record, Status};
+use grid::evidence::{Epoch, MAX_MESSAGE_BYTES, Reason, Record, Status};
 use proptest::prelude::*;
 
 use super::{Interleaving, of, stamp};
@@ -45,7 +45,7 @@ impl Interleaving {
         let why = self.model.condition(now);
         let finding = self.ledger.condition(stamp(now));
         prop_assert_eq!((finding.reason(), finding.status()), words(why));
-        prop_assert!(!finding.message().is_empty() && finding.message().len() <= MESSAGE_MOST);
+        prop_assert!(!finding.message().is_empty() && finding.message().len() <= MAX_MESSAGE_BYTES);
         let processes = self.model.processes.values();
         let fresh: Vec<_> = processes.clone().filter(|p| p.is_fresh(now)).collect();
         let nobody_is_fresh = fresh.is_empty();

@@ -1,9 +1,12 @@
 //! Locates the declaration's directory.
 
+use std::path::{Path, PathBuf};
+
 use camino::{Utf8Path, Utf8PathBuf};
+use zeroize::Zeroizing;
 
 use super::exit::{CommandError, Exit};
-use super::exported;
+use crate::store::Identity;
 
 /// Returns the given directory, or else the current one or its nearest parent with a `mesh.toml`.
 ///
@@ -22,7 +25,7 @@ pub(super) fn find(named: Option<&Utf8Path>) -> Result<Utf8PathBuf, CommandError
 
 /// Requires a directory. One from `$GRID_MESH` must also contain a declaration.
 fn require_directory(directory: &Utf8Path) -> Result<&Utf8Path, CommandError> {
-    let is_exported = exported::is_mesh_from_env(directory);
+    let is_exported = is_mesh_from_env(directory);
     let source = if is_exported {
         "$GRID_MESH="
     } else {
@@ -41,7 +44,7 @@ fn require_directory(directory: &Utf8Path) -> Result<&Utf8Path, CommandError> {
     Err(if is_exported {
         error.hint(format!(
             "run `{}` to use the current directory, or set $GRID_MESH to a directory that contains mesh.toml",
-            exported::unset(directory)
+            unset(directory)
         ))
     } else {
         error.hint("pass a directory that contains mesh.toml to `--mesh`, or create one with `grid init DIR`")
@@ -93,4 +96,65 @@ pub(super) fn is_a_file(path: &Utf8Path) -> Result<(), CommandError> {
     let error = anyhow::anyhow!("{path} is {problem}");
     Err(CommandError::new(Exit::Declaration, error)
         .hint("move it aside, then restore the file or create one with `grid init`"))
+}
+
+/// The name prefix of the default `grid try` directory.
+pub(super) const TRIAL: &str = "grid-try-";
+/// The shell command that leaves a trial mesh.
+pub(super) const UNSET: &str = "unset GRID_MESH GRID_IDENTITY";
+
+/// Whether `folder` is the value of `$GRID_MESH`.
+pub(super) fn is_mesh_from_env(folder: &Utf8Path) -> bool {
+    std::env::var_os("GRID_MESH").is_some_and(|named| named == folder.as_str())
+}
+
+/// The path in `$GRID_IDENTITY`, or `None` if the value is the key itself.
+pub(super) fn identity() -> Option<PathBuf> {
+    let named = Zeroizing::new(std::env::var("GRID_IDENTITY").ok()?);
+    Identity::file_named(&named).map(Path::to_owned)
+}
+
+/// The shell command that deselects the mesh in `folder`. Keeps an identity stored elsewhere, which may be intended.
+pub(super) fn unset(folder: &Utf8Path) -> &'static str {
+    match identity() {
+        Some(path) if path.starts_with(folder) => UNSET,
+        _ => "unset GRID_MESH",
+    }
+}
+
+/// Whether a file is in the temporary directory or a `grid try` directory.
+pub(super) fn is_temporary(path: &Path) -> bool {
+    let is_trial = |part: &std::ffi::OsStr| part.to_string_lossy().starts_with(TRIAL);
+    path.starts_with(std::env::temp_dir()) || path.iter().any(is_trial)
+}
+
+/// The warning for when `$GRID_MESH` overrides a different mesh in the current directory.
+pub(super) fn override_warning(named: &Utf8Path) -> Option<String> {
+    if !is_mesh_from_env(named) {
+        return None;
+    }
+    let (here, there) = (find(None).ok()?, find(Some(named)).ok()?);
+    (there.canonicalize().ok()? != here.canonicalize().ok()?).then(|| {
+        format!(
+            "using {named} from $GRID_MESH; run `{}` to use the mesh in the current directory",
+            unset(named)
+        )
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_identity_of_a_try_is_temporary_wherever_the_try_was_made() {
+        let home = Path::new("/home/maria");
+        assert!(is_temporary(
+            &home.join("grid-try-5e1d20c4a7f3/identity.txt")
+        ));
+        assert!(is_temporary(
+            &std::env::temp_dir().join("mesh/identity.txt")
+        ));
+        assert!(!is_temporary(&home.join(".config/grid/identity.txt")));
+    }
 }

@@ -1,1 +1,0 @@
-// TEMPORARY: moved to `ops::push::JournalingStore`. Delete this file and `mod begins;`.

@@ -1,1 +1,0 @@
-// TEMPORARY: moved to ops; delete with `mod child`.

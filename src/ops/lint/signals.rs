@@ -1,0 +1,43 @@
+//! Lints for `[signals]`.
+
+use crate::mesh::Mesh;
+use crate::types::SignalMode;
+
+/// Warns if the mesh uses gossip mode, which is not implemented.
+pub(crate) fn gossip_warning(mesh: &Mesh) -> Option<&'static str> {
+    let mode = mesh.signals.as_ref()?.mode.unwrap_or_default();
+    (mode == SignalMode::Gossip).then_some(
+        "gossip is not implemented, so sites exchange no signals; set `mode = \"poll\"` in `[signals]`",
+    )
+}
+
+/// The only writable directory under packaging/grid-site.service (its `StateDirectory`).
+const UNIT_STATE: &str = "/var/lib/grid-site/";
+/// The lowest port that the unit can bind, since it has no capabilities.
+const UNIT_PORT: u16 = 1024;
+
+/// Warns about settings that the sandbox of packaging/grid-site.service does not allow.
+pub(crate) fn systemd_unit_warnings(mesh: &Mesh) -> Vec<String> {
+    let Some(signals) = &mesh.signals else {
+        return Vec::new();
+    };
+    let mut notes = Vec::new();
+    let ports = [
+        ("port", signals.port),
+        ("metrics_port", signals.metrics_port),
+    ];
+    for (key, port) in ports.into_iter().filter(|(_, port)| *port < UNIT_PORT) {
+        notes.push(format!(
+            "`{key}` is {port}, but packaging/grid-site.service cannot bind ports below {UNIT_PORT}: set \
+             `AmbientCapabilities=CAP_NET_BIND_SERVICE` and add it to `CapabilityBoundingSet`"
+        ));
+    }
+    let state = signals.state.as_str();
+    if !state.starts_with(UNIT_STATE) {
+        notes.push(format!(
+            "`state` is {state}, but packaging/grid-site.service can write only under {UNIT_STATE}: create the \
+             directory and set `ReadWritePaths={state}`"
+        ));
+    }
+    notes
+}
