@@ -182,3 +182,30 @@ fn a_squash_merge_passes_in_a_clone_that_never_had_the_branch() {
         clones.push("job", 0, deployed);
     }
 }
+
+#[test]
+fn a_push_from_an_export_does_not_hide_the_deployed_commit() {
+    require!("git");
+    let clones = Clones::new();
+    clones.commit("origin", "page1", "page2");
+    clones.push("origin", 0, "web1 db1 page2");
+    std::fs::remove_dir_all(clones.bench.path("origin/.git")).unwrap();
+    clones.push("origin", 0, "web1 db1 page2");
+    clones.push("clone", 7, "web1 db1 page2");
+}
+
+#[test]
+fn a_clone_that_lacks_a_submodule_update_is_refused() {
+    require!("git");
+    let clones = Clones::new();
+    clones.git("origin", "clone ../clone ops/sub");
+    clones.git("origin", "add ops/sub");
+    clones.commit("origin", "\"page\"", "\"sub/ops/page\"");
+    clones.git("clone", "pull");
+    clones.bench.copy("origin/ops/sub", "clone/ops/sub");
+    clones.commit("origin/ops/sub", "page1", "page2");
+    clones.git("origin", "commit -am update");
+    clones.push("origin", 0, "web1 db1 page2");
+    clones.commit("clone", "db1", "db2");
+    clones.push("clone", 7, "web1 db1 page2");
+}

@@ -226,7 +226,9 @@ impl Context {
 pub(in crate::cli) fn superseded_hint(found: &Superseded) -> &'static str {
     match found {
         Superseded::Commit { .. } => "check out the newer commit and push again",
-        Superseded::Unpulled { .. } => "run `git pull` and push again",
+        Superseded::Unpulled { .. } => {
+            "run `git pull` (with `--unshallow` in a shallow clone) and push again"
+        }
         Superseded::Declaration { .. } => {
             "push the newer declaration (`grid history` shows who pushed it and from where)"
         }

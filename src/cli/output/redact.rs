@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use serde_json::Value;
 
-const AGE_MARKER: &str = "AGE-SECRET-KEY-";
+const AGE_MARKER: &str = "SECRET-KEY-";
 const PEM_MARKER: &str = "PRIVATE KEY-----";
 /// A shorter word after a marker is prose about keys, not a key.
 const MIN_KEY_LENGTH: usize = 16;
@@ -45,6 +45,10 @@ pub(crate) fn keys_in_json(value: &mut Value) {
 fn age_keys(text: &str) -> impl Iterator<Item = Range<usize>> {
     text.match_indices(AGE_MARKER).filter_map(|(at, marker)| {
         let start = at + marker.len();
+        // The separator `1` identifies a key whose first characters were lost in a paste.
+        if !text.get(..at)?.ends_with("AGE-") && !text.get(start..)?.starts_with('1') {
+            return None;
+        }
         let key = text
             .get(start..)?
             .bytes()

@@ -51,7 +51,8 @@ impl GitRepository {
             .collect();
         let inside = resolved
             .iter()
-            .filter_map(|path| path.strip_prefix(&self.top).ok());
+            .filter_map(|path| path.strip_prefix(&self.top).ok())
+            .map(|path| self.tracked_path(path));
         let declaration = ["mesh.toml", "mesh.d"].map(|name| format!("{}{name}", self.prefix));
         let paths = declaration
             .iter()
@@ -65,6 +66,14 @@ impl GitRepository {
         record.files = self.files(commit, &paths)?;
         record.replaced = self.earlier_blobs(commit, &paths).unwrap_or_default();
         Some(record)
+    }
+
+    /// The submodule that contains `path`, because a commit records only the submodule's own commit; otherwise `path`.
+    fn tracked_path<'a>(&self, path: &'a Utf8Path) -> &'a Utf8Path {
+        let is_submodule = |directory: &&Utf8Path| {
+            *directory != "" && self.top.join(directory).join(".git").exists()
+        };
+        path.ancestors().filter(is_submodule).last().unwrap_or(path)
     }
 
     fn earlier_blobs(

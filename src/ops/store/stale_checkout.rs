@@ -51,13 +51,22 @@ pub(crate) fn superseded_by(
     let Some(last) = entries.find(|entry| entry.push.is_some()) else {
         return Ok(None);
     };
-    let saved = match &last.commit {
+    // A push from a copy outside git must not hide the commit that was deployed before it.
+    let end = journal
+        .iter()
+        .rposition(|record| record.entry.push.is_some() && record.entry.commit.is_some());
+    let through_commit = end.and_then(|end| journal.get(..=end)).unwrap_or_default();
+    let saved = match through_commit
+        .last()
+        .and_then(|record| record.entry.commit.as_ref())
+    {
         Some(commit) => store
             .checkout()?
             .filter(|saved| saved.commit == commit.hash),
         None => None,
     };
     if git.is_none()
+        && last.commit.is_some()
         && saved
             .as_ref()
             .is_some_and(|saved| git::has_replaced_content(directory, saved))
@@ -74,11 +83,19 @@ pub(crate) fn superseded_by(
             return ancestry;
         }
         let compared = GitRepository::containing(directory).and_then(|repository| {
-            let record = saved.or_else(|| repository.record(theirs, &inputs(loaded)));
+            let record = saved
+                .clone()
+                .or_else(|| repository.record(theirs, &inputs(loaded)));
             compare_checkout(&repository, ours, theirs, record.as_ref())
         });
         compared.or(ancestry)
     };
+    if last.commit.is_none()
+        && let found @ Some(Superseded::Commit { .. } | Superseded::Unpulled { .. }) =
+            superseded(through_commit, &ours, relation)
+    {
+        return Ok(found);
+    }
     Ok(superseded(&journal, &ours, relation))
 }
 

@@ -117,8 +117,8 @@ fn lacks_changes(
     Some(false)
 }
 
-/// Whether `candidate` includes the change from `before` to `after`. Unless `exact`, up to half of the changed lines
-/// may have been edited again, as happens in review before a squash merge. A removed line may never remain.
+/// Whether `candidate` includes the change from `before` to `after`. Unless `exact`, an added line may have been edited
+/// again, as happens in review before a squash merge. A removed line may never remain.
 fn includes_change(
     candidate: &FileVersion,
     before: &FileVersion,
@@ -131,33 +131,54 @@ fn includes_change(
     if candidate.blob == before.blob {
         return false;
     }
-    let count = |file: &FileVersion, line: &u32| file.lines.get(line).copied().unwrap_or(0);
-    let lines: BTreeSet<&u32> = before.lines.keys().chain(after.lines.keys()).collect();
-    let changed = lines.into_iter().map(|line| {
-        (
-            count(before, line),
-            count(after, line),
-            count(candidate, line),
-        )
-    });
+    let count = |file: &FileVersion, line: u64| file.lines.get(&line).copied().unwrap_or(0);
+    let lines: BTreeSet<u64> = before
+        .lines
+        .keys()
+        .chain(after.lines.keys())
+        .copied()
+        .collect();
     // Unrelated edits also change the counts of repeated lines, so those decide only when no other line does.
-    let (distinct, repeated): (Vec<_>, Vec<_>) = changed
-        .filter(|(old, new, _)| old != new)
-        .partition(|(old, new, _)| *old == 0 || *new == 0);
+    let (distinct, repeated): (Vec<_>, Vec<_>) = lines
+        .into_iter()
+        .filter(|&line| count(before, line) != count(after, line))
+        .partition(|&line| count(before, line) == 0 || count(after, line) == 0);
     let decisive = if distinct.is_empty() {
         repeated
     } else {
         distinct
     };
-    let keeps_removed = decisive
+    // Fingerprints cannot show a change of order, of indentation or in a binary file, so nothing proves it was merged.
+    if decisive.is_empty() {
+        return false;
+    }
+    let (added, removed): (Vec<_>, Vec<_>) = decisive
+        .into_iter()
+        .partition(|&line| count(after, line) > count(before, line));
+    if removed
         .iter()
-        .any(|(old, new, ours)| new < old && ours >= old);
-    let missing = decisive
-        .iter()
-        .filter(|(old, new, ours)| new > old && ours <= old)
-        .count();
-    let tolerated = if exact { 0 } else { decisive.len() / 2 };
-    !keeps_removed && missing <= tolerated
+        .any(|&line| count(candidate, line) >= count(before, line))
+    {
+        return false;
+    }
+    let missing = added
+        .into_iter()
+        .filter(|&line| count(candidate, line) <= count(before, line));
+    let mut own_keys: Vec<_> = candidate
+        .lines
+        .keys()
+        .filter(|&&line| {
+            !exact && count(candidate, line) > count(before, line).max(count(after, line))
+        })
+        .map(|&line| FileVersion::key_of(line))
+        .collect();
+    // An edit keeps the line's key. A line without a key counts as edited only if both sides replace a removed line.
+    let mut replaced = removed.iter();
+    missing.map(FileVersion::key_of).all(|key| {
+        let edit = own_keys.iter().position(|own| *own == key);
+        edit.map(|at| own_keys.swap_remove(at)).is_some()
+            && (key.is_some() || replaced.next().is_some())
+    })
 }
 
 #[cfg(test)]
@@ -178,6 +199,11 @@ mod tests {
             ("x x y", "x y y", "x x y z", false),
             ("a b", "b a", "a b", false),
             ("", "a", "", false),
+            ("a b", "b a", "a b c", false),
+            ("v=1", "v=2 new=1", "v=2", false),
+            ("v=1", "v=2 new=1", "v=2 other=1", false),
+            ("v=1", "v=1 t=5", "v=1 t=6", true),
+            ("[a] p=1", "[a] p=1 [b] p=2", "[a] p=1 [c] p=3", false),
         ] {
             let found = includes_change(&file(candidate), &file(before), &file(after), false);
             assert_eq!(found, included, "{before} -> {after} in {candidate}");

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::FORMAT;
+use crate::types::Digest;
 
 /// The files that a declaration reads, by path from the top of the repository.
 pub(crate) type FileVersions = BTreeMap<String, FileVersion>;
@@ -46,17 +47,29 @@ pub(crate) struct FileVersion {
     /// Git's id of the content.
     pub blob: String,
     /// How often each non-blank line occurs, by fingerprint. Empty for a binary or large file.
-    pub lines: BTreeMap<u32, u32>,
+    pub lines: BTreeMap<u64, u32>,
+}
+
+/// A 32-bit hash.
+fn hash(text: &str) -> u64 {
+    let digest = Digest::of(text.as_bytes());
+    u32::from_be_bytes(digest.as_bytes().first_chunk().copied().unwrap_or_default()).into()
 }
 
 impl FileVersion {
+    /// The part of a fingerprint that identifies the key of a `key = value` or `key: value` line.
+    pub fn key_of(fingerprint: u64) -> Option<u64> {
+        Some(fingerprint >> 32).filter(|key| *key != 0)
+    }
+
     pub fn new(blob: &str, content: &[u8]) -> Self {
         let text = std::str::from_utf8(content).unwrap_or_default();
         let mut lines = BTreeMap::new();
         for line in text.lines().map(str::trim).filter(|line| !line.is_empty()) {
-            let digest = ring::digest::digest(&ring::digest::SHA256, line.as_bytes());
-            let fingerprint = digest.as_ref().first_chunk().copied().unwrap_or_default();
-            *lines.entry(u32::from_be_bytes(fingerprint)).or_default() += 1;
+            let key = line
+                .split_once(['=', ':'])
+                .map_or(0, |(key, _)| hash(key.trim_end()));
+            *lines.entry(key << 32 | hash(line)).or_default() += 1;
         }
         Self {
             blob: blob.to_owned(),
