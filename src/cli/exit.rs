@@ -4,7 +4,7 @@ use std::fmt;
 
 use super::hints;
 use crate::mesh::{Diagnostics, EditError, SelectError};
-use crate::push::{PushError, Verdict};
+use crate::push::{Problem, PushError, Report, Verdict};
 use crate::store::{IdentityError, LockError, StoreError};
 
 /// The process exit code. The numbers are stable.
@@ -36,6 +36,15 @@ pub enum Exit {
 }
 
 impl Exit {
+    /// The exit status of a push. A template over its limits is a fault of the declaration, which no retry can fix.
+    pub(crate) fn of_push(report: &Report) -> Self {
+        let over_limit = |problem: &Problem| matches!(problem, Problem::Uncomposable(error) if error.is_template_limit());
+        match report.verdict() {
+            Verdict::Incomplete if report.failed.values().any(over_limit) => Self::Declaration,
+            verdict => verdict.into(),
+        }
+    }
+
     /// All exit codes, in ascending order.
     pub const ALL: [Self; 11] = [
         Self::Done,

@@ -109,6 +109,17 @@ impl ComposeError {
         format!("fix {place}")
     }
 
+    pub(crate) fn is_template_limit(&self) -> bool {
+        match self {
+            Self::Template { source, .. }
+            | Self::Kind {
+                source: kinds::KindError::Template(source),
+                ..
+            } => source.is_limit(),
+            _ => false,
+        }
+    }
+
     /// Adds the context that `service` is being removed.
     pub(super) fn during_removal(self, service: &ServiceName) -> Self {
         match self {

@@ -158,7 +158,7 @@ depth() {
 series() { at "$1" curl -sf --max-time 5 http://127.0.0.1:9092/metrics | grep '^grid_peer_poll_total{'; }
 polls() { series "$1" | sed -n "s/.*{peer=\"$2\",outcome=\"success\"} //p"; }
 # The counters know each failure since the daemon's start, the journal the first of each row of them since the boot.
-failed_polls() { series "$1" | grep -v 'outcome="success"' | awk '{ n += $2 } END { print n + 0 }'; }
+failed_polls() { series "$1" | awk '!/outcome="success"/ { n += $2 } END { print n + 0 }'; }
 noted_failures() { journal "$1" | grep -c 'failed to poll peer' || :; }
 polled() { # NAME PEER COUNT
   [ "$(polls "$1" "$2")" -ge "$3" ] 2>/dev/null

@@ -139,7 +139,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         context.ui.chat(&Line::note(note));
     }
     let exit = match &pushed {
-        Ok(report) => Exit::from(report.verdict()),
+        Ok(report) => Exit::of_push(report),
         Err(error) => error.exit,
     };
     let entry = context.entry(&writing, exit);
@@ -212,7 +212,7 @@ fn dry_run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
         let loaded = (reading.folder.as_path(), &reading.loaded);
         summary::print(&mut context.ui, loaded, &report, &forgotten, true)?;
     }
-    Ok(Exit::from(report.verdict()))
+    Ok(Exit::of_push(&report))
 }
 
 fn named(

@@ -77,7 +77,7 @@ pub(crate) fn print(
         }
         return Ok(());
     }
-    let exit = Exit::from(report.verdict());
+    let exit = Exit::of_push(report);
     if exit != Exit::Done {
         let meaning = match report.verdict() {
             Verdict::Fenced => "a machine does not have the release that this store last sent",

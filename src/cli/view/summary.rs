@@ -92,6 +92,7 @@ impl PushSummary {
     #[must_use]
     pub fn of(report: Report, dry_run: bool) -> Self {
         let verdict = report.verdict();
+        let exit = crate::cli::exit::Exit::of_push(&report).code();
         let waiting = report
             .waiting
             .iter()
@@ -107,7 +108,7 @@ impl PushSummary {
             push: report.push,
             dry_run,
             verdict,
-            exit: crate::cli::exit::Exit::from(verdict).code(),
+            exit,
             rounds: report.rounds,
             minted: report.minted,
             sent: report.sent,

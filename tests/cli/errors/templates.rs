@@ -655,6 +655,17 @@ mod limits {
     }
 
     #[test]
+    fn a_push_exits_3_and_still_sends_the_other_machines() {
+        let bench = with_billing();
+        bench.edit("source = \"notice.txt\"", "template = \"notice.txt\"");
+        bench.file("notice.txt", LOOPS);
+        let output = bench.grid(&["push", "--all"]).exits(3).all();
+        assert!(output.contains("template limit exceeded"), "{output}");
+        assert!(bench.path("machines/borealis/grid/current").exists());
+        assert!(!bench.path("machines/cygnus/grid/current").exists());
+    }
+
+    #[test]
     fn work_is_limited() {
         assert_refused_everywhere(LOOPS, "rendering takes more than 40");
     }

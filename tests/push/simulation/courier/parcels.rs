@@ -16,7 +16,7 @@ impl Courier<'_> {
     }
 
     /// What must hold of a send before it goes out.
-    pub(super) fn check_parcel(&mut self, parcel: &Parcel) {
+    pub(super) fn check_parcel(&mut self, parcel: &SendRequest) {
         let node = &parcel.target.node.name;
         let manifest = &parcel.bundle.manifest;
         if let Some(hold) = &parcel.target.node.hold {
@@ -48,7 +48,7 @@ impl Courier<'_> {
     }
 
     /// An attempt is on disk before a send goes out.
-    pub(super) fn check_attempt(&mut self, parcel: &Parcel) {
+    pub(super) fn check_attempt(&mut self, parcel: &SendRequest) {
         let node = &parcel.target.node.name;
         let store = self.floor.store.borrow();
         let known = store.peek().fleet.get(node);
@@ -82,7 +82,7 @@ impl Courier<'_> {
     }
 
     /// Rule 4 as it looks from outside: what stops first never runs in two places.
-    pub(super) fn check_moves(&mut self, parcel: &Parcel) {
+    pub(super) fn check_moves(&mut self, parcel: &SendRequest) {
         let node = &parcel.target.node.name;
         let mut found = None;
         for name in parcel.bundle.manifest.services.keys() {
@@ -140,7 +140,7 @@ impl Courier<'_> {
 
     /// The providers that leave with a parcel, and whose accounts are at a host where another machine is to have them still, or somebody uses
     /// them.
-    pub(super) fn going_on(&self, node: &NodeName, parcel: &Parcel) -> BTreeSet<ServiceName> {
+    pub(super) fn going_on(&self, node: &NodeName, parcel: &SendRequest) -> BTreeSet<ServiceName> {
         let floor = &self.floor;
         let Some(machine) = floor.machines.get(node) else {
             return BTreeSet::new();
@@ -183,7 +183,7 @@ impl Courier<'_> {
 
     /// Whoever leaves closes none of these accounts. Nobody can know of those that somebody began to use since all of the round was composed;
     /// such a provider loads its list again.
-    pub(super) fn check_going_on(&mut self, node: &NodeName, parcel: &Parcel) {
+    pub(super) fn check_going_on(&mut self, node: &NodeName, parcel: &SendRequest) {
         let mut going_on = self.going_on(node, parcel);
         let before = self.went_on.get(node);
         going_on.retain(|name| before.is_some_and(|before| before.contains(name)));
@@ -198,7 +198,7 @@ impl Courier<'_> {
     }
 
     /// Every file of a bundle comes with it, or is on the machine.
-    pub(super) fn check_contents(&mut self, node: &NodeName, parcel: &Parcel) {
+    pub(super) fn check_contents(&mut self, node: &NodeName, parcel: &SendRequest) {
         let held = &self.floor.machines[node].contents;
         let missing = parcel.bundle.manifest.files().find(|file| {
             match parcel.bundle.contents.get(&file.sha256) {
