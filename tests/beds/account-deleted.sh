@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# bed: somebody deletes an account at the broker: the consumer's push names the broker's machine, and naming that one mends it
+# bed: an account is deleted on the broker: the failure names the broker's machine, and pushing that machine repairs the account
 # needs: root sshd python3 rabbitmq amqp-client
 # all: rabbitmq-4
 . "$(dirname "$0")/bed.sh"
@@ -17,7 +17,7 @@ grid 4 push borealis
 says "\`grid push atlas\` verifies and repairs them"
 seen "$account was deleted by hand: exit 4, and atlas is named"
 grid 0 push atlas
-says "broker: its accounts differed from its list"
+says "broker: its accounts differed from its grant list"
 amqp login "$(binding borealis billing broker)" >/dev/null || fail "billing cannot log in"
 grid 0 push borealis
 seen "one push of atlas, and billing logs in with the account that it had"

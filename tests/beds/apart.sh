@@ -43,7 +43,7 @@ settle_in() {
   ip -n "$(namespace "$1")" address add "$at/24" dev eth0
   ip -n "$(namespace "$1")" link set eth0 up
 }
-mend() {
+start_sshd() {
   on "$1" /usr/sbin/sshd -f "$B/sshd/$1.conf" -E "$B/sshd/$1.log"
   within 10 listening "$1"
 }

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# bed: a PostgreSQL that lets only the user of its own name administer it (peer): as makes the load that user
+# bed: with PostgreSQL peer authentication, `as` runs the load as the postgres user
 # needs: root sshd python3 amqp-client postgresql
 . "$(dirname "$0")/bed.sh"
 begin

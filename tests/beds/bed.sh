@@ -5,7 +5,7 @@
 #   $B                          the bed's folder; removed at its end, kept with KEEP=1
 #   $MESH                       its declaration
 #   machines NAME…              an sshd that is all of them, at 127.0.0.2 and on; `address NAME` prints one
-#   cut_off NAME / mend NAME    the machine refuses connections / takes them again
+#   cut_off NAME / start_sshd NAME    the machine refuses connections / takes them again
 #   grid EXIT ARGS…             runs grid, which must exit with EXIT; its output is in $OUT
 #   says TEXT / silent TEXT     the last output has, or has not, TEXT
 #   seen TEXT                   says what the bed saw
@@ -89,7 +89,7 @@ MaxStartups 100
 SetEnv HOME=$B/root
 EOF
     printf '[%s]:%s %s\n' "$at" "$SSH_PORT" "$(cut -d' ' -f1,2 "$B/sshd/host.pub")" >>"$HOME/.ssh/known_hosts"
-    mend "$name"
+    start_sshd "$name"
   done
 }
 # The n-th machine is 127.0.0.(n+1).
@@ -106,7 +106,7 @@ cut_off() {
 }
 not_listening() { ! (exec 3<>"/dev/tcp/$(address "$1")/$SSH_PORT") 2>/dev/null; }
 listening() { (exec 3<>"/dev/tcp/$(address "$1")/$SSH_PORT") 2>/dev/null; }
-mend() {
+start_sshd() {
   /usr/sbin/sshd -f "$B/sshd/$1.conf" -E "$B/sshd/$1.log"
   within 5 listening "$1"
 }

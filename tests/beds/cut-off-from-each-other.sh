@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# bed: two machines lose each other, the controller keeps both: the consumer's check fails and it is put back; one push heals it
+# bed: a partition between two machines fails the consumer's check and rolls it back; one push recovers
 # needs: root sshd python3 ip amqp-client
 . "$(dirname "$0")/bed.sh"
 # shellcheck source=tests/beds/apart.sh

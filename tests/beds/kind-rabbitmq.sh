@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# bed: a real RabbitMQ admits exactly the list, in both ways of loading it, and cuts nobody else
+# bed: a real RabbitMQ matches the grant list through both load paths, and other connections stay open
 # needs: root sshd python3 rabbitmq amqp-client
 # slow
 # all: rabbitmq-4

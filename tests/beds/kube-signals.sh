@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# bed: a real API server takes the definitions and the resources of a mesh, under each group, version and generation of field names
+# bed: a real API server accepts the CRDs and resources for each group, version and field layout
 # needs: conda:kubernetes python3 openssl
 # slow
 . "$(dirname "$0")/bed.sh"

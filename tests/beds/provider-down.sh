@@ -20,7 +20,7 @@ holds castor services/other
 lacks borealis services/billing
 [ "$(applied billing)" = 0 ] || fail "billing started"
 seen "exit 4; billing waits; castor was flushed all the same"
-mend atlas
+start_sshd atlas
 grid 0 push --behind
 amqp login "$(binding borealis billing broker)" >/dev/null || fail "billing cannot log in"
 seen "atlas is back: one push, and billing logs in"

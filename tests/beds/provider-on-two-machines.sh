@@ -39,7 +39,7 @@ users east | grep -qx bed.reports.1 || fail "the machine that is up was not told
 amqp login "$(binding borealis billing broker)" >/dev/null || fail "billing was disturbed"
 [ "$(applied billing)" = "$before" ] || fail "billing was applied again"
 seen "castor down: reports waits, billing goes on"
-mend castor
+start_sshd castor
 grid 0 push --behind
 amqp login "$(binding borealis reports broker)" >/dev/null || fail "reports cannot log in"
 seen "castor back: reports logs in"

@@ -14,7 +14,7 @@ for n in 1 2; do
   amqp login "$(binding borealis billing broker)" >/dev/null || fail "after rotation $n the account in use is refused"
 done
 seen "rotated twice, pushed twice (exit 4): the running consumer still logs in"
-mend borealis
+start_sshd borealis
 grid 0 push --behind
 [ "$(cat "$(binding borealis billing broker)/username")" = bed.billing.3 ] || fail "it has not the newest"
 amqp login "$(binding borealis billing broker)" >/dev/null || fail "the newest is refused"

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# bed: sites are told another mode and another trust: exit 75 where it has to be, and the shipped unit brings them up as declared
+# bed: a change of mode or trust makes the daemons exit 75 where required, and the packaged unit restarts them
 # needs: root sshd python3 ip systemctl cgroup2 curl openssl
 . "$(dirname "$0")/bed.sh"
 # shellcheck source=tests/beds/apart.sh

@@ -101,7 +101,7 @@ boot() {
   within 30 is active at "$name" systemctl is-active basic.target
 }
 at() { nsenter -t "${INIT[$1]}" --all --wd=/ "${@:2}"; }
-mend() {
+start_sshd() {
   # Its process ends with the machine's; what it would write down is a number of the machine's own.
   at "$1" /usr/sbin/sshd -o PidFile=none -f "$B/sshd/$1.conf" -E "$B/sshd/$1.log"
   within 10 listening "$1"

@@ -87,8 +87,8 @@ refused() { # TEXT CONFIG…: a daemon with these is refused
   says "$1"
 }
 two=/var/lib/grid/two/current/services/site/site.toml
-refused "2 configurations are named: one daemon serves one network" --config "$SITE/site.toml" --config "$two"
-refused "it names 2 networks: one daemon serves one network" --config "$two"
+refused "2 configurations were given: one daemon serves one network" --config "$SITE/site.toml" --config "$two"
+refused "2 networks are configured: one daemon serves one network" --config "$two"
 second_unit caelum two
 ! at caelum systemctl start grid-site-two 2>/dev/null || fail "a daemon of two networks starts"
 expect failed at caelum systemctl show --property=ActiveState --value grid-site-two

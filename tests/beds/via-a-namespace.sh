@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# bed: a broker that only its own network can reach, as in a container: via leads to it; without, the load fails and says so
+# bed: `via` reaches a broker in another network namespace; without it the load fails
 # needs: root sshd python3 ip rabbitmq amqp-client
 . "$(dirname "$0")/bed.sh"
 # shellcheck source=tests/beds/apart.sh

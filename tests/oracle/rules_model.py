@@ -6,7 +6,7 @@ its states. It differs from the model as it was first written in three clauses:
   a service that rule 5 takes away does not stay on its old machine for `start-first`: it will not start on the new one.
 What follows is the model's own description; its counts are those of the first version.
 
-A small executable model of DESIGN.md sections 3 and 4: the rules, the push loop, random histories and faults.
+A small executable model of docs/architecture.md: the rules, the push loop, random histories and faults.
 
     rules_model.py [SEEDS] [FIRST]      runs SEEDS random histories (default 2000) from seed FIRST on
     rules_model.py --trace SEED         prints one history
