@@ -34,13 +34,13 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: "A mesh of sites, and how provider load crosses them."
+        description: "A mesh of sites that exchange provider load signals."
         properties:
           spec:
-            description: "What the network should be."
+            description: "The desired state of the network."
             properties:
               gridId:
-                description: "The network's own id."
+                description: "The network's ID."
                 maxLength: 253
                 type: string
               metricsRefreshInterval:
@@ -49,7 +49,7 @@ spec:
                 pattern: "^([1-9][0-9]*s|[1-9][0-9]{3,}ms)$"
                 type: string
               peerTrust:
-                description: "By what sites know each other. Absent: pin."
+                description: "How sites authenticate each other. Default: pin."
                 properties:
                   mode:
                     description: "pin: by the fingerprints of a GridSite; spiffe: by chain and SPIFFE identity."
@@ -61,11 +61,11 @@ spec:
                 - mode
                 type: object
               region:
-                description: "Where the site is."
+                description: "The site's region."
                 maxLength: 253
                 type: string
               seeds:
-                description: "Where SWIM begins: host:port, [v6]:port, or a DNS name."
+                description: "SWIM seed addresses: host:port, [v6]:port, or a DNS name."
                 items:
                   maxLength: 260
                   minLength: 1
@@ -73,10 +73,10 @@ spec:
                 maxItems: 1024
                 type: array
               signalTransport:
-                description: "How provider load crosses sites. SWIM membership runs in both modes. Absent: gossip."
+                description: "How sites exchange provider load. SWIM membership runs in both modes. Default: gossip."
                 properties:
                   mode:
-                    description: "gossip: samples ride the SWIM and CRDT overlay; poll: each site serves its signals and pulls its peers'. Read once, at start."
+                    description: "gossip: samples spread over the SWIM and CRDT overlay; poll: each site serves its signals and polls its peers. Read once at startup."
                     enum:
                     - gossip
                     - poll
@@ -105,13 +105,13 @@ spec:
                     type: string
                 type: object
               tls:
-                description: "Where the network's secrets lie."
+                description: "References to the network's Secrets."
                 properties:
                   caSecretRef:
-                    description: "The certificate of the network's authority."
+                    description: "The network's CA certificate."
                     properties:
                       key:
-                        description: "The key in it; absent: what its kind of Secret has."
+                        description: "The key within the Secret. Default: the standard key for the Secret's type."
                         maxLength: 253
                         minLength: 1
                         pattern: "^[-._a-zA-Z0-9]+$"
@@ -136,7 +136,7 @@ spec:
                     description: "The site's own certificate and key."
                     properties:
                       key:
-                        description: "The key in it; absent: what its kind of Secret has."
+                        description: "The key within the Secret. Default: the standard key for the Secret's type."
                         maxLength: 253
                         minLength: 1
                         pattern: "^[-._a-zA-Z0-9]+$"
@@ -158,10 +158,10 @@ spec:
                     - namespace
                     type: object
                   swimKeySecretRef:
-                    description: "The key, of 32 bytes, that seals SWIM's frames."
+                    description: "The 32-byte key that encrypts SWIM messages."
                     properties:
                       key:
-                        description: "The key in it; absent: what its kind of Secret has."
+                        description: "The key within the Secret. Default: the standard key for the Secret's type."
                         maxLength: 253
                         minLength: 1
                         pattern: "^[-._a-zA-Z0-9]+$"
@@ -184,13 +184,13 @@ spec:
                     type: object
                 type: object
               zone:
-                description: "Where in the region it is."
+                description: "The site's zone within the region."
                 maxLength: 253
                 type: string
             type: object
             x-kubernetes-preserve-unknown-fields: true
           status:
-            description: "What was observed."
+            description: "The observed state of the network."
             properties:
               conditions:
                 description: "GatewayIngest: False/Rejected while any gateway process has rejected ingests, Unknown/NoReports or Stale while none reports, else True/Clean."
@@ -202,29 +202,29 @@ spec:
                       format: date-time
                       type: string
                     message:
-                      description: "Why, for people."
+                      description: "A human-readable explanation."
                       maxLength: 32768
                       type: string
                     observedGeneration:
-                      description: "The generation of the spec that it is about."
+                      description: "The spec generation that this condition reflects."
                       format: int64
                       minimum: 0
                       type: integer
                     reason:
-                      description: "Why, for programs."
+                      description: "A machine-readable reason."
                       maxLength: 1024
                       minLength: 1
                       pattern: "^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$"
                       type: string
                     status:
-                      description: "Whether it holds."
+                      description: "The status of the condition."
                       enum:
                       - "True"
                       - "False"
                       - Unknown
                       type: string
                     type:
-                      description: "Which aspect."
+                      description: "The condition type."
                       maxLength: 316
                       pattern: "^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$"
                       type: string
@@ -241,26 +241,26 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               gatewayIngest:
-                description: "The evidence of which GatewayIngest was made: per gateway process what it reported last."
+                description: "The evidence for the GatewayIngest condition: the latest report of each gateway process."
                 properties:
                   epochs:
-                    description: "What is held of each epoch."
+                    description: "One entry per epoch."
                     items:
-                      description: "What is held of one run of a gateway's process."
+                      description: "The latest report from one run of a gateway process."
                       properties:
                         clean:
-                          description: "Whether that report called itself clean."
+                          description: "Whether the report was marked clean."
                           type: boolean
                         epoch:
-                          description: "The run: drawn at the process's start."
+                          description: "A random ID generated when the process starts."
                           pattern: "^[0-9a-f]{32}$"
                           type: string
                         rejected:
-                          description: "How many ingests it has rejected since its start."
+                          description: "The number of ingests rejected since the process started."
                           pattern: "^(0|[1-9][0-9]{0,19})$"
                           type: string
                         sequence:
-                          description: "The sequence of its last accepted report."
+                          description: "The sequence number of the last accepted report."
                           pattern: "^(0|[1-9][0-9]{0,19})$"
                           type: string
                       required:
@@ -276,14 +276,14 @@ spec:
                     - epoch
                     x-kubernetes-list-type: map
                   format:
-                    description: "The document's format."
+                    description: "The format version."
                     format: int64
                     minimum: 1
                     type: integer
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
               observedGeneration:
-                description: "The generation of the spec that the status is about."
+                description: "The spec generation that this status reflects."
                 format: int64
                 minimum: 0
                 type: integer

@@ -28,21 +28,21 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: "A site of the mesh, as its peers know it."
+        description: "A site in the mesh."
         properties:
           spec:
-            description: "What the site is to its peers."
+            description: "The desired state of the site."
             properties:
               gatewayEndpoint:
-                description: "Where the site's gateway is reached."
+                description: "The endpoint of the site's gateway."
                 properties:
                   address:
-                    description: "Its host and port."
+                    description: "The gateway's host and port."
                     maxLength: 262
                     pattern: "^(\\[[0-9a-fA-F:.]+\\]|[^:/\\s]+):[0-9]{1,5}$"
                     type: string
                   tls:
-                    description: "How it is spoken to."
+                    description: "TLS settings for connections to the gateway."
                     properties:
                       mode:
                         description: "Mutual TLS, or none."
@@ -51,7 +51,7 @@ spec:
                         - Plaintext
                         type: string
                       serverName:
-                        description: "The name in the server's certificate; no address."
+                        description: "The DNS name in the server's certificate. Must not be an IP address."
                         maxLength: 253
                         minLength: 1
                         type: string
@@ -60,20 +60,20 @@ spec:
                 - address
                 type: object
               gridNetworkRef:
-                description: "The GridNetwork that the site is of."
+                description: "The GridNetwork that the site belongs to."
                 maxLength: 253
                 minLength: 1
                 pattern: "^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$"
                 type: string
               region:
-                description: "Where the site is."
+                description: "The site's region."
                 maxLength: 253
                 type: string
               trust:
-                description: "By what peers know the site."
+                description: "How peers authenticate the site."
                 properties:
                   canonicalFingerprints:
-                    description: "SHA-256 of the DER of the site's leaf certificate: the present one's, and while a renewal is under way the next one's."
+                    description: "SHA-256 of the site's DER-encoded leaf certificate. During a renewal, lists both the current and the next certificate."
                     items:
                       pattern: "^[0-9a-f]{64}$"
                       type: string
@@ -82,7 +82,7 @@ spec:
                     type: array
                 type: object
               zone:
-                description: "Where in the region it is."
+                description: "The site's zone within the region."
                 maxLength: 253
                 type: string
             required:
@@ -90,7 +90,7 @@ spec:
             type: object
             x-kubernetes-preserve-unknown-fields: true
           status:
-            description: "What was observed."
+            description: "The observed state of the site."
             type: object
             x-kubernetes-preserve-unknown-fields: true
         required:

@@ -273,19 +273,19 @@ mod tests {
             .iter()
             .map(|exit| format!("{} {}", exit.code(), exit.meaning()))
             .collect();
-        insta::assert_snapshot!(table.join("\n"), @r#"
-        0 done; after a push nothing is behind or waiting
-        1 grid failed
-        2 usage: an unknown flag, machine or service; a selector that matches nothing
-        3 the declaration is wrong, or asks for another version of grid; site run: more than one network
-        4 some machine could not be sent to, applied or checked, or waits for one
-        5 rounds ran out
-        6 status --exit-code: something is behind, waits, failed, is owed by a provider on hold, or (--probe) is not as it was sent; evidence --exit-code: it is not clean; signals diff --exit-code: a push would change a site
-        7 another process holds the lock of the mesh, or of a reporter's state; a later push superseded this declaration
-        8 the store is damaged, sealed for somebody else, or not the one that a machine knows
-        75 site run: restart me, another mode, trust or identity is declared
+        insta::assert_snapshot!(table.join("\n"), @"
+        0 success; after a push, nothing is behind or waiting
+        1 general error
+        2 usage error: an unknown flag, machine or service, or a selector that matches nothing
+        3 the declaration is invalid or requires another version of grid; site run: more than one network
+        4 a machine failed or is waiting for another
+        5 round limit reached
+        6 status --exit-code: a machine is behind, waiting or failed, a provider on hold has an outdated grant list, or --probe found drift; evidence --exit-code: evidence is not clean; signals diff --exit-code: a push would change a site
+        7 another process has locked the mesh or a reporter's state, or a later push superseded this declaration
+        8 the store is corrupt, is encrypted for other recipients, or does not match a machine
+        75 site run: restart required because the mode, trust or identity changed
         130 interrupted
-        "#);
+        ");
     }
 
     #[test]

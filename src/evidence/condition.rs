@@ -291,12 +291,12 @@ mod tests {
         story.push(said(&ledger, 701));
         insta::assert_snapshot!(story.join("\n"), @"
         Unknown/NoReports: no gateway process has reported yet
-        True/Clean: no rejected evidence is in force; 2 of 2 gateway processes reported within 300 s
-        True/Clean: no rejected evidence is in force; 1 of 2 gateway processes reported within 300 s
+        True/Clean: no active rejections; 2 of 2 gateway processes reported within 300 s
+        True/Clean: no active rejections; 1 of 2 gateway processes reported within 300 s
         Unknown/Stale: no gateway process reported within 300 s; the last one was gw-2, at 2027-01-15T08:00:10Z
-        False/Rejected: rejected evidence is in force from gw-1 (epoch 01010101010101010101010101010101, 4 rejected in all), of 2 gateway processes
-        False/Rejected: rejected evidence is in force from gw-1 (epoch 01010101010101010101010101010101, 4 rejected in all), of 2 gateway processes
-        True/Clean: no rejected evidence is in force; 1 of 2 gateway processes reported within 300 s
+        False/Rejected: active rejections from gw-1 (epoch 01010101010101010101010101010101, 4 rejected in total), of 2 gateway processes
+        False/Rejected: active rejections from gw-1 (epoch 01010101010101010101010101010101, 4 rejected in total), of 2 gateway processes
+        True/Clean: no active rejections; 1 of 2 gateway processes reported within 300 s
         Unknown/Stale: no gateway process reported within 300 s; the last one was gw-1, at 2027-01-15T08:06:40Z
         ");
     }

@@ -312,10 +312,10 @@ fn a_want_that_is_wrong_as_a_whole_is_told_where_its_table_stands() {
         std::collections::BTreeMap<String, std::collections::BTreeMap<String, RabbitmqWants>>,
     >(wants);
     insta::assert_snapshot!(read.unwrap_err(), @r#"
-TOML parse error at line 3, column 10
-  |
-3 | broker = { vhost = "/", read = "a" }
-  |          ^^^^^^^^^^^^^^^^^^^^^^^^^^^
-the vhost "/" belongs to the broker: say existing = true beside it, or name another one
-"#);
+    TOML parse error at line 3, column 10
+      |
+    3 | broker = { vhost = "/", read = "a" }
+      |          ^^^^^^^^^^^^^^^^^^^^^^^^^^^
+    the default vhost "/" requires existing = true
+    "#);
 }

@@ -402,41 +402,41 @@ KEYS_TOKEN=hunter2
         .map(|text| toml::from_str::<Custom>(text).unwrap_err().to_string())
         .collect();
         insta::assert_snapshot!(errors.join("\n"), @r#"
-TOML parse error at line 1, column 7
-  |
-1 | uri = "{{ host }"
-  |       ^^^^^^^^^^^
-unexpected `}`, expected end of variable block
+        TOML parse error at line 1, column 7
+          |
+        1 | uri = "{{ host }"
+          |       ^^^^^^^^^^^
+        unexpected `}`, expected end of variable block
 
-TOML parse error at line 1, column 13
-  |
-1 | extension = "../x"
-  |             ^^^^^^
-an extension is 1 to 16 lowercase letters and digits
+        TOML parse error at line 1, column 13
+          |
+        1 | extension = "../x"
+          |             ^^^^^^
+        an extension must be 1 to 16 lowercase letters and digits
 
-TOML parse error at line 1, column 9
-  |
-1 | env = { api = "x" }
-  |         ^^^
-a variable is 1 to 63 uppercase letters, digits and underscores, no digit first
+        TOML parse error at line 1, column 9
+          |
+        1 | env = { api = "x" }
+          |         ^^^
+        a variable name must be 1 to 63 uppercase letters, digits and underscores, with no leading digit
 
-TOML parse error at line 1, column 13
-  |
-1 | entries = { password = "x" }
-  |             ^^^^^^^^
-a binding's entry is 1 to 253 lowercase letters, digits, dots and hyphens, no dot first, and not one of type, provider, host, port, username, password, uri
+        TOML parse error at line 1, column 13
+          |
+        1 | entries = { password = "x" }
+          |             ^^^^^^^^
+        a binding entry name must be 1 to 253 lowercase letters, digits, dots and hyphens, with no leading dot; type, provider, host, port, username, password and uri are reserved
 
-TOML parse error at line 1, column 12
-  |
-1 | template = "/etc/x"
-  |            ^^^^^^^^
-a path in a release is relative
+        TOML parse error at line 1, column 12
+          |
+        1 | template = "/etc/x"
+          |            ^^^^^^^^
+        a path in a release must be relative
 
-TOML parse error at line 1, column 8
-  |
-1 | load = []
-  |        ^^
-a command names at least a program
-"#);
+        TOML parse error at line 1, column 8
+          |
+        1 | load = []
+          |        ^^
+        a command must start with a program name
+        "#);
     }
 }

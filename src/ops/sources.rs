@@ -295,8 +295,8 @@ mod tests {
                 .starts_with("absent: ")
         );
         std::fs::create_dir(dir.path().join("folder")).unwrap();
-        insta::assert_snapshot!(sources.file("folder".into()).unwrap_err(), @"folder: it is not a regular file");
+        insta::assert_snapshot!(sources.file("folder".into()).unwrap_err(), @"folder: not a regular file");
         std::fs::write(dir.path().join("bytes"), [0xff]).unwrap();
-        insta::assert_snapshot!(sources.template("bytes".into()).unwrap_err(), @"bytes: a template is UTF-8 text, and this is not");
+        insta::assert_snapshot!(sources.template("bytes".into()).unwrap_err(), @"bytes: template is not valid UTF-8");
     }
 }

@@ -413,7 +413,7 @@ mod tests {
         }
         let text = Identity::read(&path).unwrap_err().to_string();
         let path = path.display().to_string();
-        insta::assert_snapshot!(text.replace(&path, "FILE"), @"FILE is open to others (mode 0604), and it opens every secret of the mesh");
+        insta::assert_snapshot!(text.replace(&path, "FILE"), @"permissions 0604 for identity file FILE are too open");
     }
 
     #[test]
@@ -442,7 +442,7 @@ mod tests {
             Err(IdentityError::NoHome)
         ));
         let invalid = Identity::find(Some("AGE-SECRET-KEY-1HUNTER2"), None, None).unwrap_err();
-        insta::assert_snapshot!(invalid, @"$GRID_IDENTITY holds no age secret key (a line AGE-SECRET-KEY-1…)");
+        insta::assert_snapshot!(invalid, @"$GRID_IDENTITY is not a valid age identity (expected a line AGE-SECRET-KEY-1…)");
     }
 
     #[test]

@@ -335,12 +335,12 @@ mod tests {
             settings.source_handshakes = 300;
         };
         insta::assert_snapshot!(errors(change).join("\n"), @"
-        poll_interval_ms = 120000, and what is read lives 120000 ms: signals would be missing in between, so it is less than that
-        scrape_interval_ms = 600000, and what is read lives 120000 ms: signals would be missing in between, so it is less than that
-        poll_attempt_ms = 5000 is more than poll_total_ms = 4999, within which it ends
-        scrape_timeout_ms = 600001 is more than scrape_interval_ms = 600000, within which it ends
-        site_connections = 249 is more than peers have in all: connections = 256, 8 of them kept for local callers
-        source_handshakes = 300 is more than peers have in all: connections = 256, 8 of them kept for local callers
+        poll_interval_ms = 120000 must be less than 120000, or readings would expire before they are refreshed
+        scrape_interval_ms = 600000 must be less than 120000, or readings would expire before they are refreshed
+        poll_attempt_ms = 5000 must not exceed poll_total_ms = 4999
+        scrape_timeout_ms = 600001 must not exceed scrape_interval_ms = 600000
+        site_connections = 249 exceeds the connections available to peers: connections = 256, with 8 reserved for local clients
+        source_handshakes = 300 exceeds the connections available to peers: connections = 256, with 8 reserved for local clients
         ");
         let mut settings = Settings::default();
         change(&mut settings);
@@ -362,7 +362,7 @@ mod tests {
         insta::assert_snapshot!(errors(change).join("\n"), @"
         poll_parallel = 0 is not between 1 and 256
         handshake_ms = 1 is not between 100 and 86400000
-        local_connections = 256 leaves nothing of connections = 256 for peers
+        local_connections = 256 must be less than connections = 256, or peers cannot connect
         ");
         let mut settings = Settings::default();
         change(&mut settings);

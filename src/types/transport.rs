@@ -152,7 +152,7 @@ mod tests {
     #[test]
     fn swim_is_refused_with_the_reason() {
         let error = "swim".parse::<SignalMode>().unwrap_err();
-        insta::assert_snapshot!(error, @r#""swim" is no mode: SWIM membership runs in both modes, and `mode` says only how load crosses sites: gossip or poll"#);
+        insta::assert_snapshot!(error, @r#"invalid mode "swim": expected gossip or poll (SWIM membership runs in both modes)"#);
         assert!("Poll".parse::<SignalMode>().is_err());
         assert!("".parse::<PeerTrust>().is_err());
     }

@@ -28,14 +28,14 @@ fn a_consumer_whose_account_was_removed_at_its_provider_has_that_one_named_and_n
     insta::assert_snapshot!(seen.all(), @"
     $ grid push borealis
     try  push 3  maria@lap3
-    contact  borealis  named    failed at check of billing: it did not succeed within 1 s; it exited with 1
+    contact  borealis  named    failed at check of billing: still failing after 1 s; command exited with 1
              billing | atlas refused try.billing.1
-             it holds what it held; mending it stopped there
+             repair stopped; the release is unchanged
     incomplete: 0 machines sent, 1 failed, 2 already current
-    failed      borealis  failed at check of billing: it did not succeed within 1 s; it exited with 1
-    ! exit 4: some machine could not be sent to, applied or checked, or waits for one
+    failed      borealis  failed at check of billing: still failing after 1 s; command exited with 1
+    ! exit 4: a machine failed or is waiting for another
     ! next: this push did not verify the accounts of billing: `grid push atlas` verifies and repairs them
-    ! next: mend `check` of billing, or what it found on borealis, then `grid push borealis` finishes this
+    ! next: fix `check` of billing or the error it reported on borealis, then run `grid push borealis`
     [exit 4]
     ");
     });
@@ -43,9 +43,9 @@ fn a_consumer_whose_account_was_removed_at_its_provider_has_that_one_named_and_n
     insta::assert_snapshot!(seen.all(), @"
     $ grid push atlas
     try  push 4  maria@lap3
-    contact  atlas     named    mended, loaded accounts
-             accounts: its accounts differed from its list
-    done: 0 machines sent, 0 failed, 2 already current, 1 mended
+    contact  atlas     named    repaired, loaded accounts
+             accounts: its accounts differed from its grant list
+    done: 0 machines sent, 0 failed, 2 already current, 1 repaired
     ");
     bench.grid(&["push", "borealis"]).exits(0);
     // The same where a send fails, which is rolled back.
@@ -74,9 +74,10 @@ fn an_account_that_a_provider_on_hold_has_yet_to_admit_waits_for_the_hold_to_end
     let seen = bench.grid(&["provisions"]).exits(0);
     insta::assert_snapshot!(seen.all(), @"
     $ grid provisions
-    accounts/billing  generation 1  live  admitted on atlas  used on borealis
-                      generation 2  live  not admitted       not used
-    ! next: `grid unhold atlas`, then `grid push --behind` has the newest generation admitted, and used
+    ACCOUNT           GENERATION  STATE  GRANTED ON  USED ON
+    accounts/billing  1           live   atlas       borealis
+                      2           live   -           -
+    ! next: `grid unhold atlas`, then `grid push --behind` deploys the newest generation
     ");
 }
 
@@ -88,33 +89,35 @@ fn an_old_secret_that_a_machine_on_hold_keeps_open_is_told_by_all_who_know_of_it
         .exits(0);
     bench.grid(&["rotate", "accounts/billing"]).exits(0);
     let seen = bench.grid(&["push", "--behind"]).exits(0);
-    insta::assert_snapshot!(seen.all(), @r#"
+    insta::assert_snapshot!(seen.all(), @"
     $ grid push --behind
     try  push 2  maria@lap3
     round 0  atlas     flushed  grants of accounts: +billing (generation 2)  sent [TIME] s, loaded accounts
     done: 1 machine sent, 0 failed, 1 already current, 1 on hold: borealis (in the rack on Monday)
-    on hold     borealis  it has the old secret of accounts/billing, which stays admitted until it has the new one
-    ! next: the old secret of accounts/billing goes once borealis has the new: `grid unhold borealis`, then `grid push --behind`; or `grid rotate accounts/billing --cut` and `grid push --behind` close the old at once, and shut out what is on borealis
-    "#);
+    on hold     borealis  uses the old secret of accounts/billing, which stays valid until this machine is updated
+    ! next: to retire the old secret of accounts/billing, run `grid unhold borealis`, then `grid push --behind`; to do so during the hold and lock borealis out, run `grid rotate accounts/billing --cut`, then `grid push --behind`
+    ");
     assert_eq!(admitted(&bench), ["try.billing.1", "try.billing.2"]);
     let seen = bench.grid(&["status"]).exits(0);
-    insta::assert_snapshot!(seen.all(), @r#"
+    insta::assert_snapshot!(seen.all(), @"
     $ grid status
     try  last push 2
+    NODE      STATE    DETAILS
     atlas     current
-    borealis  on hold      in the rack on Monday; it has the old secret of accounts/billing, which stays admitted until it has the new one; billing gets generation 2 of accounts
+    borealis  on hold  in the rack on Monday; uses the old secret of accounts/billing, which stays valid until this machine is updated; billing gets generation 2 of accounts
     cygnus    current
     3 machines: 2 current, 1 on hold
-    ! next: the old secret of accounts/billing goes once borealis has the new: `grid unhold borealis`, then `grid push --behind`; or `grid rotate accounts/billing --cut` and `grid push --behind` close the old at once, and shut out what is on borealis
+    ! next: to retire the old secret of accounts/billing, run `grid unhold borealis`, then `grid push --behind`; to do so during the hold and lock borealis out, run `grid rotate accounts/billing --cut`, then `grid push --behind`
     ! next: `grid unhold borealis` ends its hold
-    "#);
+    ");
     let seen = bench.grid(&["provisions"]).exits(0);
-    insta::assert_snapshot!(seen.all(), @r#"
+    insta::assert_snapshot!(seen.all(), @"
     $ grid provisions
-    accounts/billing  generation 1  live  admitted on atlas  used on borealis, and so kept admitted: borealis is on hold
-                      generation 2  live  admitted on atlas  not used
-    ! next: the old secret of accounts/billing goes once borealis has the new: `grid unhold borealis`, then `grid push --behind`; or `grid rotate accounts/billing --cut` and `grid push --behind` close the old at once, and shut out what is on borealis
-    "#);
+    ACCOUNT           GENERATION  STATE  GRANTED ON  USED ON
+    accounts/billing  1           live   atlas       borealis (still granted: borealis on hold)
+                      2           live   atlas       -
+    ! next: to retire the old secret of accounts/billing, run `grid unhold borealis`, then `grid push --behind`; to do so during the hold and lock borealis out, run `grid rotate accounts/billing --cut`, then `grid push --behind`
+    ");
     for (schema, arguments) in [
         ("status", &["status", "--json"][..]),
         ("provisions", &["provisions", "--json"]),
@@ -170,20 +173,21 @@ fn a_provider_of_another_kind_says_how_its_consumers_get_there() {
     insta::assert_snapshot!(crate::support::told(&seen), @r#"
     $ grid status
     try  last push 1
-    atlas     behind       cannot be composed: accounts was a custom provider when billing got its account there, and is declared as a rabbitmq one now: no account goes over from one kind to another
-    borealis  behind       cannot be composed: accounts was a custom provider when billing got its account there, and is declared as a rabbitmq one now: no account goes over from one kind to another
+    NODE      STATE    DETAILS
+    atlas     behind   cannot be composed: accounts changed kind from custom to rabbitmq but still has the account of billing: accounts cannot migrate between kinds
+    borealis  behind   cannot be composed: accounts changed kind from custom to rabbitmq but still has the account of billing: accounts cannot migrate between kinds
     cygnus    current
     3 machines: 1 current, 2 behind
-    ! next: give accounts its `kind = "custom"` back, and declare the rabbitmq one as a service with a name of its own (once billing consumes that and was sent, accounts can go), then `grid push --behind` sends it
+    ! next: restore `kind = "custom"` for accounts, declare the rabbitmq provider under a new name, and remove accounts after a push has switched billing to the new one, then run `grid push --behind`
     $ grid push --behind
     try  push 2  maria@lap3
-    round 0  atlas     cannot be composed: accounts was a custom provider when billing got its account there, and is declared as a rabbitmq one now: no account goes over from one kind to another
-    round 0  borealis  cannot be composed: accounts was a custom provider when billing got its account there, and is declared as a rabbitmq one now: no account goes over from one kind to another
+    round 0  atlas     cannot be composed: accounts changed kind from custom to rabbitmq but still has the account of billing: accounts cannot migrate between kinds
+    round 0  borealis  cannot be composed: accounts changed kind from custom to rabbitmq but still has the account of billing: accounts cannot migrate between kinds
     incomplete: 0 machines sent, 2 failed, 1 already current
-    failed      atlas     cannot be composed: accounts was a custom provider when billing got its account there, and is declared as a rabbitmq one now: no account goes over from one kind to another
-    failed      borealis  cannot be composed: accounts was a custom provider when billing got its account there, and is declared as a rabbitmq one now: no account goes over from one kind to another
-    ! exit 4: some machine could not be sent to, applied or checked, or waits for one
-    ! next: give accounts its `kind = "custom"` back, and declare the rabbitmq one as a service with a name of its own (once billing consumes that and was sent, accounts can go), then `grid push --behind` finishes this
+    failed      atlas     cannot be composed: accounts changed kind from custom to rabbitmq but still has the account of billing: accounts cannot migrate between kinds
+    failed      borealis  cannot be composed: accounts changed kind from custom to rabbitmq but still has the account of billing: accounts cannot migrate between kinds
+    ! exit 4: a machine failed or is waiting for another
+    ! next: restore `kind = "custom"` for accounts, declare the rabbitmq provider under a new name, and remove accounts after a push has switched billing to the new one, then run `grid push --behind`
     [exit 4]
     "#);
     // And so it is done: a provider with another name, beside the first.
@@ -231,19 +235,20 @@ fn an_account_of_a_former_kind_that_nobody_uses_is_closed_before_the_kind_goes()
     insta::assert_snapshot!(crate::support::told(&seen), @r#"
     $ grid push --behind
     try  push 3  maria@lap3
-    round 0  atlas     cannot be composed: accounts was a custom provider when billing got its account there, and is declared as a rabbitmq one now: nothing would close that account any more
+    round 0  atlas     cannot be composed: accounts changed kind from custom to rabbitmq but still has the account of billing: that account would never be closed
     incomplete: 0 machines sent, 1 failed, 2 already current
-    failed      atlas  cannot be composed: accounts was a custom provider when billing got its account there, and is declared as a rabbitmq one now: nothing would close that account any more
-    ! exit 4: some machine could not be sent to, applied or checked, or waits for one
-    ! next: give accounts its `kind = "custom"` back until a push has closed the account of billing there, or, if the custom one is gone for good, take it as gone with `grid forget atlas --service accounts`, then `grid push --behind` finishes this
+    failed      atlas  cannot be composed: accounts changed kind from custom to rabbitmq but still has the account of billing: that account would never be closed
+    ! exit 4: a machine failed or is waiting for another
+    ! next: restore `kind = "custom"` for accounts until a push has closed the account of billing, or, if the custom provider no longer exists, run `grid forget atlas --service accounts`, then run `grid push --behind`
     [exit 4]
     $ grid status
     try  last push 3
-    atlas     behind       cannot be composed: accounts was a custom provider when billing got its account there, and is declared as a rabbitmq one now: nothing would close that account any more
+    NODE      STATE    DETAILS
+    atlas     behind   cannot be composed: accounts changed kind from custom to rabbitmq but still has the account of billing: that account would never be closed
     borealis  current
     cygnus    current
     3 machines: 2 current, 1 behind
-    ! next: give accounts its `kind = "custom"` back until a push has closed the account of billing there, or, if the custom one is gone for good, take it as gone with `grid forget atlas --service accounts`, then `grid push --behind` sends it
+    ! next: restore `kind = "custom"` for accounts until a push has closed the account of billing, or, if the custom provider no longer exists, run `grid forget atlas --service accounts`, then run `grid push --behind`
     "#);
     // As it says: with its kind, a push closes it.
     let other = bench.read("mesh.toml");
@@ -288,16 +293,17 @@ fn what_a_contact_found_wrong_is_told_by_the_status_until_a_push_finds_it_well()
     std::fs::remove_file(bench.path("machines/borealis/broken")).unwrap();
     bench.grid(&["push", "borealis"]).exits(0);
     bench.grid(&["status", "--exit-code"]).exits(0);
-    insta::assert_snapshot!(status.all(), @r#"
+    insta::assert_snapshot!(status.all(), @"
     $ grid status --exit-code
     try  last push 3
+    NODE      STATE    DETAILS
     atlas     current
-    borealis  current      but billing was not well when push 3 looked
+    borealis  current  but billing failed verification in push 3
     cygnus    current
     3 machines: 3 current
-    ! next: `grid history 3` says what was wrong on borealis; once that is mended, `grid push borealis` looks again
+    ! next: `grid history 3` shows the failure on borealis; fix it, then run `grid push borealis` to check again
     [exit 6]
-    "#);
+    ");
 }
 
 #[test]
@@ -343,37 +349,39 @@ fn a_machine_on_hold_whose_account_was_closed_is_said_to_be_shut_out() {
     let status = bench.grid(&["status", "--exit-code"]).exits(0);
     insta::assert_snapshot!(crate::support::told(&[rotated, before, cut, revoked, status]), @"
     $ grid rotate accounts/billing --cut
-    minted accounts/billing, generation 2; the next push closes the older ones at once
+    minted accounts/billing, generation 2; the next push closes older generations immediately
     behind now: atlas
-    ! next: the next push carries it: `grid push --behind`
-    ! next: borealis is on hold: the next push closes the secret that it has, and shuts billing there out of accounts. `grid unhold borealis` ends its hold, and has the next push give it the new secret
+    ! next: deploy the change with `grid push --behind`
+    ! next: borealis is on hold: the next push invalidates the deployed secret and locks billing out of accounts. `grid unhold borealis` lets the next push deliver the new secret
     $ grid status borealis
     try  last push 1
-    borealis  on hold      in the rack; the next push closes the secret that it has, and shuts billing there out of accounts; billing waits for accounts on atlas: atlas has not admitted it yet
+    NODE      STATE    DETAILS
+    borealis  on hold  in the rack; the next push invalidates the deployed secret and locks billing out of accounts; billing waits for accounts on atlas: atlas has not granted the account yet
     1 machine: 1 on hold
     ! next: `grid unhold borealis` ends its hold
     $ grid push --behind
     try  push 2  maria@lap3
     round 0  atlas     flushed  grants of accounts: +billing (generation 2) -billing (generation 1)  sent [TIME] s, loaded accounts
     done: 1 machine sent, 0 failed, 1 already current, 1 on hold: borealis (in the rack)
-    on hold     borealis  billing there is shut out of accounts: the secret that it has was closed
-    ! next: `grid unhold borealis` ends its hold, `grid push --behind` then sends what it lacks; if borealis is gone for good, take it out of mesh.toml, and `grid forget borealis`
+    on hold     borealis  billing is locked out of accounts: the deployed secret is no longer valid
+    ! next: run `grid unhold borealis`, then `grid push --behind`; if borealis is permanently gone, remove it from mesh.toml and run `grid forget borealis`
     $ grid push --behind
     try  push 3  maria@lap3
     round 0  atlas     flushed  grants of accounts: -billing (generation 2)  sent [TIME] s, loaded accounts
     done: 1 machine sent, 0 failed, 1 already current, 1 on hold: borealis (in the rack)
-    revoked     borealis  billing revoked; what runs there runs on while it is on hold
-    on hold     borealis  billing there is shut out of accounts: the secret that it has was closed
-    ! next: `grid unhold borealis` ends its hold, `grid push --behind` then sends what it lacks; if borealis is gone for good, take it out of mesh.toml, and `grid forget borealis`
-    ! next: `grid issue accounts/billing` gives billing an account again
+    revoked     borealis  billing revoked, but not stopped while the machine is on hold
+    on hold     borealis  billing is locked out of accounts: the deployed secret is no longer valid
+    ! next: run `grid unhold borealis`, then `grid push --behind`; if borealis is permanently gone, remove it from mesh.toml and run `grid forget borealis`
+    ! next: run `grid issue accounts/billing` to give billing a new account
     $ grid status --exit-code
     try  last push 3
+    NODE      STATE    DETAILS
     atlas     current
-    borealis  on hold      in the rack; billing there is shut out of accounts: the secret that it has was closed; billing leaves; billing is revoked
+    borealis  on hold  in the rack; billing is locked out of accounts: the deployed secret is no longer valid; billing removed; billing is revoked
     cygnus    current
     3 machines: 2 current, 1 on hold
     ! next: `grid unhold borealis` ends its hold
-    ! next: `grid issue accounts/billing` gives billing an account again
+    ! next: run `grid issue accounts/billing` to give billing a new account
     ");
 }
 
@@ -394,10 +402,11 @@ fn an_account_that_nobody_needs_any_more_is_shown_as_closed_and_its_secret_leave
     bench.grid(&["status", "--exit-code"]).exits(0);
     insta::assert_snapshot!(crate::support::told(&[provisions, no_consumer]), @"
     $ grid provisions
-    accounts/billing  generation 1  closed  not admitted  not used
+    ACCOUNT           GENERATION  STATE   GRANTED ON  USED ON
+    accounts/billing  1           closed  -           -
     $ grid revoke accounts/notice
-    ! error: notice does not consume accounts, and has no account on it
-    ! next: `grid provisions` lists the accounts that there are
+    ! error: notice does not consume accounts and has no account on it
+    ! next: `grid provisions` lists the existing accounts
     [exit 2]
     ");
 }
@@ -436,44 +445,46 @@ fn an_account_outside_of_the_mesh_is_shown_with_all_that_it_is_used_with_and_eve
     insta::with_settings!({filters => secrets}, {
         insta::assert_snapshot!(told(&seen), @r#"
         $ grid issue broker/ext accounts/ext --outside
-        minted accounts/ext, generation 1; `grid provisions accounts/ext --show-secrets` shows what is to be handed over, which the next push has the provider admit
-        minted broker/ext, generation 1; `grid provisions broker/ext --show-secrets` shows what is to be handed over, which the next push has the provider admit
+        minted accounts/ext, generation 1; the next push grants access, and `grid provisions accounts/ext --show-secrets` prints the credentials
+        minted broker/ext, generation 1; the next push grants access, and `grid provisions broker/ext --show-secrets` prints the credentials
         behind now: atlas, borealis, cygnus
-        ! next: the next push carries it: `grid push --behind`
+        ! next: deploy the change with `grid push --behind`
         $ grid provisions */ext --show-secrets
-        accounts/ext  generation 1  live  not admitted  not used, by hand
-                      host          atlas
-                      port          7000
-                      username      try.ext.1
-                      password      [SECRET]
-                      provider      custom
-                      type          custom
-        broker/ext    generation 1  live  not admitted  not used, by hand
-                      host          10.0.0.3
-                      port          5672
-                      username      try.ext.1
-                      password      [SECRET]
-                      provider      rabbitmq
-                      type          rabbitmq
-                      virtual-host  ext
-                      uri           amqp://try.ext.1:[SECRET]@10.0.0.3:5672/ext
+        ACCOUNT       GENERATION  STATE  GRANTED ON  USED ON
+        accounts/ext  1           live   -           - (issued manually)
+            host          atlas
+            port          7000
+            username      try.ext.1
+            password      [SECRET]
+            provider      custom
+            type          custom
+        broker/ext    1           live   -           - (issued manually)
+            host          10.0.0.3
+            port          5672
+            username      try.ext.1
+            password      [SECRET]
+            provider      rabbitmq
+            type          rabbitmq
+            virtual-host  ext
+            uri           amqp://try.ext.1:[SECRET]@10.0.0.3:5672/ext
         $ grid provisions broker/* accounts/ext
-        accounts/ext  generation 1  live  not admitted  not used, by hand
-        broker/ext    generation 1  live  not admitted  not used, by hand
+        ACCOUNT       GENERATION  STATE  GRANTED ON  USED ON
+        accounts/ext  1           live   -           - (issued manually)
+        broker/ext    1           live   -           - (issued manually)
         $ grid provisions pg/*
         ! error: "pg/*" matches no account
-        ! next: `grid provisions` lists the accounts that there are
+        ! next: `grid provisions` lists the existing accounts
         [exit 2]
         $ grid provisions broker/billing
-        ! error: billing does not consume broker, and has no account on it
-        ! next: `grid provisions` lists the accounts that there are
+        ! error: billing does not consume broker and has no account on it
+        ! next: `grid provisions` lists the existing accounts
         [exit 2]
         $ grid revoke broker/ext
-        revoked broker/ext, which is open still: the next push closes it; `grid issue broker/ext --outside` gives ext a new one
+        revoked broker/ext, but the account still works: the next push closes it; `grid issue broker/ext --outside` gives ext a new one
         behind now: atlas, borealis, cygnus
-        ! next: the next push carries it: `grid push --behind`
+        ! next: deploy the change with `grid push --behind`
         $ grid revoke broker/ext
-        broker/ext was revoked before; `grid issue broker/ext --outside` gives ext a new one
+        broker/ext is already revoked; `grid issue broker/ext --outside` gives ext a new account
         nothing was changed; behind as before: atlas, borealis, cygnus
         ! next: `grid push --behind` sends to every machine that is behind
         $ grid rotate broker/ext
@@ -485,9 +496,9 @@ fn an_account_outside_of_the_mesh_is_shown_with_all_that_it_is_used_with_and_eve
         ! next: `grid issue broker/ext --outside` gives it a new generation
         [exit 2]
         $ grid issue broker/ext --outside
-        minted broker/ext, generation 2; `grid provisions broker/ext --show-secrets` shows what is to be handed over, which the next push has the provider admit
+        minted broker/ext, generation 2; the next push grants access, and `grid provisions broker/ext --show-secrets` prints the credentials
         behind now: atlas, borealis, cygnus
-        ! next: the next push carries it: `grid push --behind`
+        ! next: deploy the change with `grid push --behind`
         $ grid unhold cygnus
         cygnus was not on hold
         nothing was changed; behind as before: atlas, borealis, cygnus
@@ -509,23 +520,23 @@ fn a_step_that_was_not_done_in_time_has_its_limit_named_and_nobody_elses_account
     insta::assert_snapshot!(told(&[apply, test]), @r#"
     $ grid push borealis
     try  push 2  maria@lap3
-    round 0  borealis  named    command of billing changed: apply; settings of billing changed: time limits  failed at apply of billing: it was not done within 1 s
-             put back: the previous release is in force again
+    round 0  borealis  named    command of billing changed: apply; settings of billing changed: time limits  failed at apply of billing: timed out after 1 s
+             rolled back to the previous release
     incomplete: 0 machines sent, 1 failed, 2 already current
-    failed      borealis  failed at apply of billing: it was not done within 1 s
-    ! exit 4: some machine could not be sent to, applied or checked, or waits for one
-    ! next: borealis: if it only takes longer: `limits = { apply = "…" }` of [services.billing] gives it more time; an `apply` has to end, so a daemon has to run in the background, as by `["sh", "-c", "… &"]`
-    ! next: mend what failed on borealis, then `grid push --behind` finishes this
+    failed      borealis  failed at apply of billing: timed out after 1 s
+    ! exit 4: a machine failed or is waiting for another
+    ! next: borealis: to allow more time, set `limits = { apply = "…" }` in [services.billing]; `apply` must exit, so start a daemon in the background, for example with `["sh", "-c", "… &"]`
+    ! next: fix the error on borealis, then run `grid push --behind`
     [exit 4]
     $ grid push borealis
     try  push 3  maria@lap3
-    round 0  borealis  named    command of billing changed: test; settings of billing changed: time limits  failed at test of billing: it was not done within 1 s
-             nothing was changed there
+    round 0  borealis  named    command of billing changed: test; settings of billing changed: time limits  failed at test of billing: timed out after 1 s
+             the machine is unchanged
     incomplete: 0 machines sent, 1 failed, 2 already current
-    failed      borealis  failed at test of billing: it was not done within 1 s
-    ! exit 4: some machine could not be sent to, applied or checked, or waits for one
-    ! next: borealis: if it only takes longer: `limits = { test = "…" }` of [services.billing] gives it more time
-    ! next: mend what failed on borealis, then `grid push --behind` finishes this
+    failed      borealis  failed at test of billing: timed out after 1 s
+    ! exit 4: a machine failed or is waiting for another
+    ! next: borealis: to allow more time, set `limits = { test = "…" }` in [services.billing]
+    ! next: fix the error on borealis, then run `grid push --behind`
     [exit 4]
     "#);
 }
@@ -554,10 +565,12 @@ fn a_consumer_that_goes_on_with_an_account_as_it_was_is_said_to() {
     insta::assert_snapshot!(told(&[status, after]), @"
     $ grid status borealis
     try  last push 2
-    borealis  current      billing keeps its former account until accounts admits the new one
+    NODE      STATE    DETAILS
+    borealis  current  billing keeps its previous account until accounts grants the new one
     1 machine: 1 current
     $ grid status borealis
     try  last push 3
+    NODE      STATE    DETAILS
     borealis  current
     1 machine: 1 current
     ");

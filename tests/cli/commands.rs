@@ -72,19 +72,19 @@ fn a_new_mesh_begins_with_files_that_are_never_overwritten() {
     wrote  mesh.toml
     wrote  .gitignore
     wrote  schemas/mesh.schema.json
-    wrote  [DIR]/config/grid/identity.txt, your identity, [KEY]: it opens what is stored from now on, so back it up
-    ! next: write your machines into mesh.toml, then `grid check` says whether all is right
-    ! next: `grid status --probe` says whether each can be reached, and what to do where not; `grid push --all` sends to all of them
+    wrote  [DIR]/config/grid/identity.txt, your identity, [KEY]: it decrypts the store, so back it up
+    ! next: add your machines to mesh.toml, then validate it with `grid check`
+    ! next: `grid status --probe` tests the connection to each machine; `grid push --all` deploys to all of them
     $ grid init --name prod
-    kept   mesh.toml, which was there
-    kept   .gitignore, which was there
-    kept   schemas/mesh.schema.json, which was there
+    kept   mesh.toml (already exists)
+    kept   .gitignore (already exists)
+    kept   schemas/mesh.schema.json (already exists)
     kept   your identity, [KEY]
-    ! next: write your machines into mesh.toml, then `grid check` says whether all is right
-    ! next: `grid status --probe` says whether each can be reached, and what to do where not; `grid push --all` sends to all of them
+    ! next: add your machines to mesh.toml, then validate it with `grid check`
+    ! next: `grid status --probe` tests the connection to each machine; `grid push --all` deploys to all of them
     $ grid check
-    mine: 0 machines and 0 services in 1 file, nothing wrong
-    ! next: this mesh has no machine yet: write [nodes.NAME] into mesh.toml
+    mine: 0 machines and 0 services in 1 file, no errors
+    ! next: this mesh has no machine yet: add [nodes.NAME] to mesh.toml
     ");
 }
 
@@ -102,20 +102,20 @@ fn all_errors_of_a_declaration_are_shown_at_once() {
     assert_eq!(view["result"], "wrong");
     insta::assert_snapshot!(check.all(), @r#"
     $ grid check
-    ! error: mesh.toml:5:1: there is no key `adress` here
+    ! error: mesh.toml:5:1: unknown key `adress`
     !   5 | adress = "10.0.0.1"
     !     | ^^^^^^
     !     = did you mean `address`?
     ! 
-    ! mesh.toml:8:8: there is no machine atals
+    ! mesh.toml:8:8: unknown machine atals
     !   8 | node = "atals"
     !     |        ^^^^^^^
-    !     = did you mean "atlas"? If atals is gone, take it out of `node` of billing
+    !     = did you mean "atlas"? If atals was removed, also remove it from `node` of billing
     ! 
-    ! mesh.toml:9:13: there is no service broker
+    ! mesh.toml:9:13: unknown service broker
     !   9 | consumes = ["broker"]
     !     |             ^^^^^^^^
-    !     = declare it as `[services.broker]`, or take it out of billing's `consumes`
+    !     = declare `[services.broker]`, or remove it from billing's `consumes`
     [exit 3]
     "#);
 }
@@ -125,10 +125,10 @@ fn a_declaration_for_another_version_of_grid_is_exit_3() {
     let bench = Bench::new("[mesh]\nname = \"prod\"\ngrid = \">=99\"\n");
     insta::assert_snapshot!(bench.grid(&["status"]).exits(3).all(), @r#"
     $ grid status
-    ! error: mesh.toml:3:8: this declaration asks for grid >=99, and this is grid 0.1.0
+    ! error: mesh.toml:3:8: the declaration requires grid >=99, but this is grid 0.1.0
     !   3 | grid = ">=99"
     !     |        ^^^^^^
-    !     = install a version that it asks for, or change `grid` if this one may push it
+    !     = install a matching version, or change `grid` in `[mesh]` to allow this one
     [exit 3]
     "#);
 }
@@ -160,14 +160,14 @@ fn what_nobody_could_have_meant_is_exit_2_with_a_suggestion() {
     }
     insta::assert_snapshot!(all, @r#"
     $ grid push
-    ! error: say what to push: `grid push NODE…` sends to the machines that it names (or @TAG) and to whatever else is behind, `grid push --behind` only to those that are behind, `grid push --all` names all that are not on hold
+    ! error: no machines specified: use `grid push NODE…` (names or @TAG), `grid push --behind` or `grid push --all`
     [exit 2]
     $ grid push borealsi
-    ! error: there is no machine borealsi in this mesh; did you mean borealis?
+    ! error: unknown machine borealsi; did you mean borealis?
     [exit 2]
     $ grid push @eu
-    ! error: no machine carries the tag @eu
-    ! next: `tags = ["eu"]` gives a machine that tag
+    ! error: no machine has the tag @eu
+    ! next: no tags are declared; add `tags = ["eu"]` to a machine
     [exit 2]
     $ grid push borealis --behind
     ! error: the argument '[NODE]...' cannot be used with '--behind'
@@ -175,7 +175,7 @@ fn what_nobody_could_have_meant_is_exit_2_with_a_suggestion() {
     ! Usage: grid push [OPTIONS] <NODE>...
     !        grid push [OPTIONS] --behind
     !        grid push [OPTIONS] --all
-    ! next: `grid push --help` says what it takes
+    ! next: see `grid push --help`
     [exit 2]
     $ grid pusk
     ! error: unrecognized subcommand 'pusk'
@@ -183,49 +183,49 @@ fn what_nobody_could_have_meant_is_exit_2_with_a_suggestion() {
     !   tip: a similar subcommand exists: 'push'
     ! 
     ! Usage: grid [OPTIONS] <COMMAND>
-    ! next: `grid --help` says what it takes
+    ! next: see `grid --help`
     [exit 2]
     $ grid status atals
-    ! error: there is no machine atals in this mesh; did you mean atlas?
+    ! error: unknown machine atals; did you mean atlas?
     [exit 2]
     $ grid assign biling borealis
-    ! error: there is no service biling in this mesh; did you mean billing?
+    ! error: unknown service biling; did you mean billing?
     [exit 2]
     $ grid assign billing boralis
-    ! error: there is no machine boralis in this mesh; did you mean borealis?
+    ! error: unknown machine boralis; did you mean borealis?
     [exit 2]
     $ grid issue acounts/billing
-    ! error: there is no provider acounts in this mesh; did you mean accounts?
+    ! error: unknown provider acounts; did you mean accounts?
     [exit 2]
     $ grid issue accounts/bill
-    ! error: there is no service bill in this mesh
+    ! error: unknown service bill
     ! next: `grid issue accounts/bill --outside` issues an account for a consumer outside the mesh
     [exit 2]
     $ grid issue billing
-    ! error: "billing" names no account: it is PROVIDER/CONSUMER, or a pattern like 'broker/*'
-    ! next: `'*/billing'` names all accounts of billing: accounts/billing
+    ! error: invalid account "billing": expected PROVIDER/CONSUMER or a pattern like 'broker/*'
+    ! next: `'*/billing'` matches accounts/billing
     [exit 2]
     $ grid revoke accounts/billing
     ! error: accounts/billing has no account yet
-    ! next: `grid issue accounts/billing` gives it one, or the next push does
+    ! next: `grid issue accounts/billing` or the next push creates the account
     [exit 2]
     $ grid rotate '*/x*'
     ! error: "'*/x*'" matches no account
-    ! next: `grid provisions` lists the accounts that there are
+    ! next: `grid provisions` lists the existing accounts
     [exit 2]
     $ grid hold atlas x --until 2001-01-01
     ! error: a hold until 2001-01-01 would have ended already
-    ! next: `--until` takes the day on which it ends, from tomorrow on; without it, `grid unhold` ends it
+    ! next: pass a future date, or omit `--until` to hold until `grid unhold`
     [exit 2]
     $ grid forget atlas --yes
     ! error: nothing was ever sent to atlas: there is nothing to forget
     [exit 2]
     $ grid compose atlsa
-    ! error: there is no machine atlsa in this mesh; did you mean atlas?
+    ! error: unknown machine atlsa; did you mean atlas?
     [exit 2]
     $ grid history 7
-    ! error: the journal has no push 7; there was none yet
-    ! next: `grid history` lists the newest
+    ! error: the journal has no push 7; there are no pushes yet
+    ! next: `grid history` lists recent entries
     [exit 2]
     "#);
 }
@@ -251,28 +251,28 @@ fn whoever_names_a_provider_for_an_account_is_told_the_pattern_that_names_all_on
     bench.grid(&["rotate", "accounts/*"]).exits(0);
     insta::assert_snapshot!(all, @r#"
     $ grid rotate accounts
-    ! error: "accounts" names no account: it is PROVIDER/CONSUMER, or a pattern like 'broker/*'
-    ! next: `'accounts/*'` names all accounts on accounts: accounts/billing, accounts/report
+    ! error: invalid account "accounts": expected PROVIDER/CONSUMER or a pattern like 'broker/*'
+    ! next: `'accounts/*'` matches accounts/billing, accounts/report
     [exit 2]
     $ grid revoke accounts
-    ! error: "accounts" names no account: it is PROVIDER/CONSUMER, or a pattern like 'broker/*'
-    ! next: `'accounts/*'` names all accounts on accounts: accounts/billing, accounts/report
+    ! error: invalid account "accounts": expected PROVIDER/CONSUMER or a pattern like 'broker/*'
+    ! next: `'accounts/*'` matches accounts/billing, accounts/report
     [exit 2]
     $ grid issue accounts
-    ! error: "accounts" names no account: it is PROVIDER/CONSUMER, or a pattern like 'broker/*'
-    ! next: `'accounts/*'` names all accounts on accounts: accounts/billing, accounts/report
+    ! error: invalid account "accounts": expected PROVIDER/CONSUMER or a pattern like 'broker/*'
+    ! next: `'accounts/*'` matches accounts/billing, accounts/report
     [exit 2]
     $ grid provisions accounts
-    ! error: "accounts" names no account: it is PROVIDER/CONSUMER, or a pattern like 'broker/*'
-    ! next: `'accounts/*'` names all accounts on accounts: accounts/billing, accounts/report
+    ! error: invalid account "accounts": expected PROVIDER/CONSUMER or a pattern like 'broker/*'
+    ! next: `'accounts/*'` matches accounts/billing, accounts/report
     [exit 2]
     $ grid rotate report --cut
-    ! error: "report" names no account: it is PROVIDER/CONSUMER, or a pattern like 'broker/*'
-    ! next: `'*/report'` names all accounts of report: accounts/report
+    ! error: invalid account "report": expected PROVIDER/CONSUMER or a pattern like 'broker/*'
+    ! next: `'*/report'` matches accounts/report
     [exit 2]
     $ grid rotate notice
-    ! error: "notice" names no account: it is PROVIDER/CONSUMER, or a pattern like 'broker/*'
-    ! next: `grid provisions` lists the accounts that there are
+    ! error: invalid account "notice": expected PROVIDER/CONSUMER or a pattern like 'broker/*'
+    ! next: `grid provisions` lists the existing accounts
     [exit 2]
     "#);
 }
@@ -307,64 +307,64 @@ fn whoever_means_another_command_is_told_which() {
     }
     insta::assert_snapshot!(all, @r#"
     $ grid push accounts/billing
-    ! error: there is no machine accounts/billing in this mesh
-    ! next: a machine's name has no "/": PROVIDER/CONSUMER names an account, and `grid provisions` lists those
+    ! error: unknown machine accounts/billing
+    ! next: machine names cannot contain "/"; to list PROVIDER/CONSUMER accounts, run `grid provisions`
     [exit 2]
     $ grid unassign notice cygnus
-    ! error: `grid unassign` takes a service from all of its machines, and from no fewer
-    ! next: `grid assign notice atlas` leaves it there, and takes it from all others
+    ! error: `grid unassign` takes no machine names: it removes a service from all machines
+    ! next: `grid assign notice atlas` keeps it only on those machines
     [exit 2]
     $ grid unassign notice atlas cygnus
-    ! error: `grid unassign` takes a service from all of its machines, and from no fewer
-    ! next: `grid unassign notice` takes it from wherever it is
+    ! error: `grid unassign` takes no machine names: it removes a service from all machines
+    ! next: run `grid unassign notice`
     [exit 2]
     $ grid unassign notice borealis
     ! error: notice is not on borealis
-    ! next: it is on atlas, cygnus: `grid unassign notice` takes it from there
+    ! next: notice is on atlas, cygnus: `grid unassign notice` removes it
     [exit 2]
     $ grid unassign notice billing
     ! error: `grid unassign` takes one service
     ! next: `grid unassign notice`, `grid unassign billing`, one after the other
     [exit 2]
     $ grid unassign nope
-    ! error: there is no service nope in this mesh
+    ! error: unknown service nope
     ! next: the services of this mesh: accounts, billing, notice; `[services.nope]` in mesh.toml declares another
     [exit 2]
     $ grid assign nope atlas
-    ! error: there is no service nope in this mesh
+    ! error: unknown service nope
     ! next: the services of this mesh: accounts, billing, notice; `[services.nope]` in mesh.toml declares another
     [exit 2]
     $ grid issue accounts/notice
-    ! error: notice does not consume accounts, so no account on it would be delivered to notice
-    ! next: add accounts to `consumes` of notice, and the next push gives it one; `grid issue accounts/notice --outside` issues one that is handed over by hand
+    ! error: notice does not consume accounts and has no account on it
+    ! next: add accounts to `consumes` of notice, or run `grid issue accounts/notice --outside` and deliver the secret yourself
     [exit 2]
     $ grid issue nope/billing
-    ! error: there is no provider nope in this mesh
+    ! error: unknown provider nope
     ! next: the providers of this mesh: accounts
     [exit 2]
     $ grid rotate nope/billing
-    ! error: there is no provider nope in this mesh
+    ! error: unknown provider nope
     ! next: the providers of this mesh: accounts
     [exit 2]
     $ grid forget h9
-    ! error: the store knows no machine h9
-    ! next: the store knows atlas, borealis, cygnus
+    ! error: machine h9 not found in the store
+    ! next: machines in the store: atlas, borealis, cygnus
     [exit 2]
     $ grid forget notice
-    ! error: notice is a service, and no machine
-    ! next: notice is on atlas, cygnus: `grid unassign notice` takes it from there, with the next push
+    ! error: notice is a service, not a machine
+    ! next: notice is on atlas, cygnus: run `grid unassign notice` and push to remove it
     [exit 2]
     $ grid forget billing
-    ! error: billing is a service, and no machine
-    ! next: billing is on no machine: the next push takes it from wherever it still is
+    ! error: billing is a service, not a machine
+    ! next: billing is unassigned: the next push removes it from all machines
     [exit 2]
     $ grid forget cygnus/notice
     ! error: `grid forget` takes one machine, or one @TAG
-    ! next: `grid forget cygnus --service notice` is for a service on cygnus; of several machines, each in a command of its own
+    ! next: use `grid forget cygnus --service notice` for a service, or one command per machine
     [exit 2]
     $ grid forget cygnus notice
     ! error: `grid forget` takes one machine, or one @TAG
-    ! next: `grid forget cygnus --service notice` is for a service on cygnus; of several machines, each in a command of its own
+    ! next: use `grid forget cygnus --service notice` for a service, or one command per machine
     [exit 2]
     "#);
     let by_hand = ["issue", "accounts/notice", "--outside"];
@@ -390,21 +390,21 @@ fn an_assignment_says_from_where_the_service_is_taken() {
     ];
     insta::assert_snapshot!(told(&seen), @"
     $ grid assign notice atlas borealis
-    assigned notice to atlas, borealis; taken from cygnus
+    assigned notice to atlas, borealis; unassigned from cygnus
     behind now: atlas, borealis, cygnus
-    ! next: the next push carries it: `grid push --behind`
+    ! next: deploy the change with `grid push --behind`
     $ grid assign notice atlas borealis
-    notice is on atlas, borealis already
+    notice is already assigned to atlas, borealis
     nothing was changed; behind as before: atlas, borealis, cygnus
     ! next: `grid push --behind` sends to every machine that is behind
     $ grid assign notice borealis
-    assigned notice to borealis; taken from atlas
+    assigned notice to borealis; unassigned from atlas
     behind now: atlas, borealis, cygnus
-    ! next: the next push carries it: `grid push --behind`
+    ! next: deploy the change with `grid push --behind`
     $ grid assign notice borealis cygnus
     assigned notice to borealis, cygnus
     behind now: atlas, borealis, cygnus
-    ! next: the next push carries it: `grid push --behind`
+    ! next: deploy the change with `grid push --behind`
     ");
     let json = bench
         .grid(&["assign", "notice", "borealis", "--json"])
@@ -452,17 +452,18 @@ fn accounts_are_issued_rotated_and_revoked_and_the_next_push_carries_it() {
     $ grid issue accounts/billing
     minted accounts/billing, generation 1
     $ grid issue accounts/report --outside
-    minted accounts/report, generation 1; `grid provisions accounts/report --show-secrets` shows what is to be handed over, which the next push has the provider admit
+    minted accounts/report, generation 1; the next push grants access, and `grid provisions accounts/report --show-secrets` prints the credentials
     behind now: atlas
-    ! next: the next push carries it: `grid push --behind`
+    ! next: deploy the change with `grid push --behind`
     $ grid provisions
-    accounts/billing  generation 1  live  admitted on atlas  used on borealis
-    accounts/report   generation 1  live  admitted on atlas  not used, by hand
+    ACCOUNT           GENERATION  STATE  GRANTED ON  USED ON
+    accounts/billing  1           live   atlas       borealis
+    accounts/report   1           live   atlas       - (issued manually)
     $ grid rotate accounts/*
-    minted accounts/billing, generation 2; the older one goes once nobody uses it
-    minted accounts/report, generation 2; no machine uses it, so the next push closes the older one: hand over the new secret before (`grid provisions accounts/report --show-secrets`)
+    minted accounts/billing, generation 2; the old generation is closed once it is unused
+    minted accounts/report, generation 2; no machine uses this account, so the next push closes the old generation: hand over the new secret first (`grid provisions accounts/report --show-secrets`)
     behind now: atlas
-    ! next: the next push carries it: `grid push --behind`
+    ! next: deploy the change with `grid push --behind`
     $ grid push --behind
     try  push 3  maria@lap3
     round 0  atlas     flushed  grants of accounts: +billing (generation 2) +report (generation 2) -report (generation 1)  sent [TIME] s, loaded accounts
@@ -470,36 +471,37 @@ fn accounts_are_issued_rotated_and_revoked_and_the_next_push_carries_it() {
     round 2  atlas     flushed  grants of accounts: -billing (generation 1)  sent [TIME] s, loaded accounts
     done: 2 machines sent, 0 failed, 1 already current
     $ grid rotate accounts/billing --cut
-    minted accounts/billing, generation 3; the next push closes the older ones at once
+    minted accounts/billing, generation 3; the next push closes older generations immediately
     behind now: atlas
-    ! next: the next push carries it: `grid push --behind`
+    ! next: deploy the change with `grid push --behind`
     $ grid push --behind
     try  push 4  maria@lap3
     round 0  atlas     flushed  grants of accounts: +billing (generation 3) -billing (generation 2)  sent [TIME] s, loaded accounts
     round 1  borealis  flushed  billing gets generation 3 of accounts  sent [TIME] s, check ok
     done: 2 machines sent, 0 failed, 1 already current
     $ grid revoke */billing
-    revoked accounts/billing, which is open still: the next push closes it and takes billing off its machine, until `grid issue accounts/billing` gives it a new one
+    revoked accounts/billing, but the account still works: the next push closes it and removes billing from its machine, until `grid issue accounts/billing` gives it a new one
     behind now: atlas, borealis
-    ! next: the next push carries it: `grid push --behind`
+    ! next: deploy the change with `grid push --behind`
     $ grid provisions
-    accounts/billing  generation 3  revoked  admitted on atlas  used on borealis
-    accounts/report   generation 2  live     admitted on atlas  not used, by hand
+    ACCOUNT           GENERATION  STATE    GRANTED ON  USED ON
+    accounts/billing  3           revoked  atlas       borealis
+    accounts/report   2           live     atlas       - (issued manually)
     $ grid push --behind
     try  push 5  maria@lap3
     round 0  atlas     flushed  grants of accounts: -billing (generation 3)  sent [TIME] s, loaded accounts
-    round 0  borealis  flushed  billing leaves; billing is revoked           sent [TIME] s, removed billing
+    round 0  borealis  flushed  billing removed; billing is revoked          sent [TIME] s, removed billing
     done: 2 machines sent, 0 failed, 1 already current
     revoked     borealis  billing revoked, so not started
-    ! next: `grid issue accounts/billing` gives billing an account again
+    ! next: run `grid issue accounts/billing` to give billing a new account
     $ grid issue accounts/billing
     minted accounts/billing, generation 4
     behind now: atlas
-    ! next: the next push carries it: `grid push --behind`
+    ! next: deploy the change with `grid push --behind`
     $ grid push --behind
     try  push 6  maria@lap3
     round 0  atlas     flushed  grants of accounts: +billing (generation 4)  sent [TIME] s, loaded accounts
-    round 1  borealis  flushed  billing comes, 8 files                sent [TIME] s, check ok
+    round 1  borealis  flushed  billing added, 8 files                sent [TIME] s, check ok
     done: 2 machines sent, 0 failed, 1 already current
     ");
 }
@@ -519,16 +521,17 @@ fn an_account_that_the_declaration_asks_for_is_not_kept_by_hand() {
     let outside = ["issue", "accounts/report", "--outside"];
     bench.grid(&outside).exits(0);
     let by_hand = bench.grid(&outside).exits(0);
-    insta::assert_snapshot!(told(&[already, provisions, by_hand]), @r#"
+    insta::assert_snapshot!(told(&[already, provisions, by_hand]), @"
     $ grid issue accounts/billing
-    accounts/billing has an account already, generation 2; `grid rotate accounts/billing` mints another
+    accounts/billing already exists, generation 2; `grid rotate accounts/billing` mints a new generation
     $ grid provisions
-    accounts/billing  generation 2  live  admitted on atlas  used on borealis
+    ACCOUNT           GENERATION  STATE  GRANTED ON  USED ON
+    accounts/billing  2           live   atlas       borealis
     $ grid issue accounts/report --outside
-    accounts/report has an account, generation 1; it is kept from now on, also while no service of the mesh consumes it, until `grid revoke accounts/report`
+    accounts/report already exists, generation 1; it is now kept until `grid revoke accounts/report`, even if no service uses it
     behind now: atlas
-    ! next: the next push carries it: `grid push --behind`
-    "#);
+    ! next: deploy the change with `grid push --behind`
+    ");
 }
 
 #[test]
@@ -557,53 +560,56 @@ fn a_service_leaves_and_a_machine_is_forgotten() {
     }
     insta::assert_snapshot!(all, @"
     $ grid unassign billing
-    took billing from borealis
+    unassigned billing from borealis
     behind now: borealis
-    ! next: the next push carries it: `grid push --behind`
+    ! next: deploy the change with `grid push --behind`
     $ grid push --behind
     try  push 2  maria@lap3
-    round 0  borealis  flushed  billing leaves                        sent [TIME] s, removed billing
+    round 0  borealis  flushed  billing removed                       sent [TIME] s, removed billing
     round 1  atlas     flushed  grants of accounts: -billing          sent [TIME] s, loaded accounts
     done: 2 machines sent, 0 failed, 1 already current
     $ grid status
     try  last push 2
+    NODE      STATE       DETAILS
     atlas     current
     borealis  current
-    cygnus    undeclared   may hold notice; last reached at cygnus:[DIR]/mesh/machines/cygnus/grid
+    cygnus    undeclared  may hold notice; last reached at cygnus:[DIR]/mesh/machines/cygnus/grid
     3 machines: 2 current, 1 undeclared
-    ! next: cygnus may hold notice: if it lives, declare cygnus again, give notice another `node` or none, and push: that closes the accounts there and takes all of it away; once cygnus is gone, `grid forget cygnus` has it named no more
+    ! next: cygnus may still run notice: to remove its services and close their accounts, declare cygnus again with no services and push; once it is gone, run `grid forget cygnus`
     $ grid push --behind
     try  push 3  maria@lap3
     done: 0 machines sent, 0 failed, 2 already current, 1 undeclared
-    undeclared  cygnus  it left the declaration, was last reached at cygnus:[DIR]/mesh/machines/cygnus/grid, and may hold notice
-    ! next: cygnus may hold notice: if it lives, declare cygnus again, give notice another `node` or none, and push: that closes the accounts there and takes all of it away; once cygnus is gone, `grid forget cygnus` has it named no more
+    undeclared  cygnus  no longer in mesh.toml, last reached at cygnus:[DIR]/mesh/machines/cygnus/grid; may still run notice
+    ! next: cygnus may still run notice: to remove its services and close their accounts, declare cygnus again with no services and push; once it is gone, run `grid forget cygnus`
     $ grid forget cygnus
-    ! error: this cannot be taken back, and nobody can be asked here: say --yes
-    ! next: to forget is for a machine that is gone: one that lives refuses the next push (exit 8). To empty that one first, `grid unassign` its services, push, and then take it out of mesh.toml
+    ! error: this cannot be undone; pass --yes to confirm without a terminal
+    ! next: forget only lost machines: a live one refuses the next push (exit 8). To decommission it, `grid unassign` its services, push, then remove it from mesh.toml
     [exit 2]
     $ grid forget cygnus --service notize --yes
-    ! error: cygnus holds no service notize; did you mean notice?
+    ! error: service notize not found on cygnus; did you mean notice?
     [exit 2]
     $ grid forget cygnus --service notice --yes
-    forgot notice on cygnus: it is taken as gone from there
+    forgot notice on cygnus: it is no longer tracked there
     $ grid forget cygnus
-    ! error: this cannot be taken back, and nobody can be asked here: say --yes
-    ! next: no service of this mesh is there any more, as far as is known: --yes has nobody name it any more
+    ! error: this cannot be undone; pass --yes to confirm without a terminal
+    ! next: no services are recorded there; --yes removes the machine from the store
     [exit 2]
     $ grid forget cygnus --yes
-    forgot cygnus: what it held is taken as gone
+    forgot cygnus: its deployment is no longer tracked
     $ grid status
     try  last push 3
+    NODE      STATE    DETAILS
     atlas     current
     borealis  current
     2 machines: 2 current
     $ grid history
-    [WHEN]  ok  push 1  maria@lap3  grid push --all
-    [WHEN]  ok          maria@lap3  grid unassign billing
-    [WHEN]  ok  push 2  maria@lap3  grid push --behind
-    [WHEN]  ok  push 3  maria@lap3  grid push --behind
-    [WHEN]  ok          maria@lap3  grid forget cygnus --service notice --yes
-    [WHEN]  ok          maria@lap3  grid forget cygnus --yes
+    STARTED               RESULT  PUSH    USER      COMMAND
+    [WHEN]  ok      push 1  maria@lap3  grid push --all
+    [WHEN]  ok              maria@lap3  grid unassign billing
+    [WHEN]  ok      push 2  maria@lap3  grid push --behind
+    [WHEN]  ok      push 3  maria@lap3  grid push --behind
+    [WHEN]  ok              maria@lap3  grid forget cygnus --service notice --yes
+    [WHEN]  ok              maria@lap3  grid forget cygnus --yes
     ");
 }
 
@@ -705,24 +711,26 @@ fn a_held_lock_is_exit_7_and_names_its_holder() {
     let seen = [refused, unlock, status, history, free].map(|seen| seen.all());
     insta::assert_snapshot!(seen.concat(), @"
     $ grid assign billing borealis
-    ! error: maria@lap3 (push, process [PID], since [WHEN]) holds the lock of this mesh
-    ! next: try again once that is done. If that process is gone for good, `grid unlock` takes the lock away
+    ! error: maria@lap3 (push, process [PID], since [WHEN]) holds the mesh lock
+    ! next: retry when that process finishes; if it no longer exists, run `grid unlock`
     [exit 7]
     $ grid unlock
     ! error: maria@lap3 (push, process [PID], since [WHEN]) holds the lock, and its process is running on this host
-    ! next: wait for it, or end it: `kill [PID]`, which finishes the sends under way
+    ! next: wait for that process, or run `kill [PID]` to stop it after the sends in progress
     [exit 7]
     $ grid status atlas cygnus
     try  last push 2
-    a push runs: maria@lap3, process [PID], since [WHEN]
+    a push is running: maria@lap3, process [PID], since [WHEN]
+    NODE    STATE       DETAILS
     atlas   current
-    cygnus  being sent   command of notice changed: apply
+    cygnus  being sent  command of notice changed: apply
     2 machines: 1 current, 1 being sent
-    ! next: a push runs: see what is left once it is done, or `grid push --behind --wait` waits for it and then sends that
+    ! next: a push is running: check again afterwards, or queue another with `grid push --behind --wait`
     $ grid history --last 1
-    [WHEN]  runs  push 2  maria@lap3  grid push cygnus
+    STARTED               RESULT   PUSH    USER      COMMAND
+    [WHEN]  running  push 2  maria@lap3  grid push cygnus
     $ grid unlock
-    nobody held the lock
+    the mesh was not locked
     ");
 }
 
@@ -778,10 +786,11 @@ fn a_push_that_has_only_just_taken_the_lock_is_not_said_to_send_what_a_killed_on
     insta::assert_snapshot!(status.exits(0).all(), @"
     $ grid status cygnus
     try  last push 2
-    a push runs: maria@lap3, process [PID], since [WHEN]
-    cygnus  uncertain    command of notice changed: apply
+    a push is running: maria@lap3, process [PID], since [WHEN]
+    NODE    STATE      DETAILS
+    cygnus  uncertain  command of notice changed: apply
     1 machine: 1 uncertain
-    ! next: a push runs: see what is left once it is done, or `grid push --behind --wait` waits for it and then sends that
+    ! next: a push is running: check again afterwards, or queue another with `grid push --behind --wait`
     ");
 }
 
@@ -801,13 +810,16 @@ fn a_push_that_is_killed_stands_in_the_journal_as_killed_or_lost() {
     assert_eq!(fates, [None, Some("killed-or-lost"), None]);
     insta::assert_snapshot!(all, @"
     $ grid history
+    STARTED               RESULT          PUSH    USER      COMMAND
     [WHEN]  ok              push 1  maria@lap3  grid push --all
     [WHEN]  killed or lost  push 2  maria@lap3  grid push cygnus
     $ grid history 2
+    STARTED               RESULT          PUSH    USER      COMMAND
     [WHEN]  killed or lost  push 2  maria@lap3  grid push cygnus
           identity [KEY]
-    ! next: what it sent is uncertain: `grid status` says where, and `grid push --behind` asks those machines first and goes on
+    ! next: the outcome of its sends is uncertain: `grid status` lists the machines, and `grid push --behind` resumes
     $ grid history --last 2
+    STARTED               RESULT          PUSH    USER      COMMAND
     [WHEN]  killed or lost  push 2  maria@lap3  grid push cygnus
     [WHEN]  ok              push 3  maria@lap3  grid push --behind
     ");
@@ -828,7 +840,7 @@ fn a_store_that_is_damaged_or_sealed_for_somebody_else_is_exit_8() {
     assert!(damaged.stderr().contains("damaged"), "{}", damaged.all());
     insta::assert_snapshot!(sealed.all(), @"
     $ grid status
-    ! error: the store at ./.grid is sealed for somebody else (maria@lap3 [KEY]), and your identity is [KEY]
+    ! error: the store at ./.grid is encrypted for other recipients (maria@lap3 [KEY]); your identity is [KEY]
     ! next: change or unset $GRID_IDENTITY to use a listed identity, or ask a listed operator to add your key to `recipients` in mesh.toml and push
     [exit 8]
     ");
@@ -853,12 +865,12 @@ fn init_makes_the_identity_where_it_is_looked_for() {
 fn a_missing_identity_is_named_with_what_makes_one() {
     let bench = Bench::bare();
     bench.file("mesh.toml", "[mesh]\nname = \"prod\"\n");
-    insta::assert_snapshot!(bench.grid(&["push", "--all"]).exits(1).all(), @r#"
+    insta::assert_snapshot!(bench.grid(&["push", "--all"]).exits(1).all(), @"
     $ grid push --all
-    ! error: there is no identity at [DIR]/config/grid/identity.txt
-    ! next: `grid init` makes one, or name yours with $GRID_IDENTITY
+    ! error: identity file not found: [DIR]/config/grid/identity.txt
+    ! next: run `grid init` to create an identity, or set $GRID_IDENTITY
     [exit 1]
-    "#);
+    ");
 }
 
 #[test]
@@ -883,8 +895,9 @@ fn what_was_never_sent_is_called_so_whatever_else_it_lacks() {
     insta::assert_snapshot!(seen.all(), @"
     $ grid status
     try  never pushed
+    NODE      STATE       DETAILS
     atlas     never sent
-    borealis  never sent   to be minted: accounts/billing; billing waits for accounts on atlas: atlas has not admitted it yet
+    borealis  never sent  to be minted: accounts/billing; billing waits for accounts on atlas: atlas has not granted the account yet
     cygnus    never sent
     3 machines: 3 never sent
     ! next: `grid push --behind` sends to every machine that is behind
@@ -899,8 +912,8 @@ fn a_machine_that_is_declared_is_not_said_to_be_named_no_more_once_it_is_forgott
     let seen = bench.grid(&["forget", "cygnus"]).exits(2);
     insta::assert_snapshot!(seen.all(), @"
     $ grid forget cygnus
-    ! error: this cannot be taken back, and nobody can be asked here: say --yes
-    ! next: to forget is for a machine that is gone: one that lives refuses the next push (exit 8). To empty that one first, `grid unassign` its services, push, and then take it out of mesh.toml
+    ! error: this cannot be undone; pass --yes to confirm without a terminal
+    ! next: forget only lost machines: a live one refuses the next push (exit 8). To decommission it, `grid unassign` its services, push, then remove it from mesh.toml
     [exit 2]
     ");
 }

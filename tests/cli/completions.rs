@@ -1,4 +1,4 @@
-//! Names are completed from the declaration, in bash, zsh and fish as people run them (DESIGN.md, section 9).
+//! Completion of declared names in real bash, zsh and fish.
 
 use std::os::unix::fs::PermissionsExt;
 use std::process::Command;

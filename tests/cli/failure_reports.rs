@@ -53,14 +53,14 @@ fn what_is_odd_about_a_service_whose_command_failed_is_said_with_the_push() {
     insta::assert_snapshot!(told(&[bench.grid(&["push", "cygnus"]).exits(4)]), @r#"
     $ grid push cygnus
     try  push 2  maria@lap3
-    round 0  cygnus    named    1 file of notice changed; command of notice changed: apply  failed at apply of notice: it exited with 2
+    round 0  cygnus    named    1 file of notice changed; command of notice changed: apply  failed at apply of notice: command exited with 2
              notice | [DIR]/mesh/machines/cygnus/grid/current/services/notice/look.sh: 1: Syntax error: word unexpected (expecting "in")
-             put back: the previous release is in force again
+             rolled back to the previous release
     incomplete: 0 machines sent, 1 failed, 2 already current
-    failed      cygnus  failed at apply of notice: it exited with 2
-    ! note: look.sh has the line ends of Windows (CRLF), at which a shell fails: `sed -i 's/\r$//' look.sh` takes them away (and 1 more; `grid check` lists all)
-    ! exit 4: some machine could not be sent to, applied or checked, or waits for one
-    ! next: mend `apply` of notice, or what it found on cygnus, then `grid push --behind` finishes this
+    failed      cygnus  failed at apply of notice: command exited with 2
+    ! note: look.sh contains {release}, which is only substituted in declared commands: use `$GRID_RELEASE` in scripts (and 1 more; `grid check` lists all)
+    ! exit 4: a machine failed or is waiting for another
+    ! next: fix `apply` of notice or the error it reported on cygnus, then run `grid push --behind`
     [exit 4]
     "#);
     // Nothing is said where nothing failed.
@@ -88,9 +88,10 @@ fn where_the_roll_back_failed_too_the_status_says_where_to_read_what_was_printed
     insta::assert_snapshot!(status, @"
     $ grid status cygnus
     try  last push 3
-    cygnus  uncertain    push 3: uncertain after apply of notice: it exited with 1; and the roll-back failed: notice: it exited with 1; 1 file of notice changed
+    NODE    STATE      DETAILS
+    cygnus  uncertain  push 3: uncertain after apply of notice: command exited with 1; and the rollback failed: notice: command exited with 1; 1 file of notice changed
     1 machine: 1 uncertain
-    ! next: `grid history 3` shows what was printed on cygnus
+    ! next: `grid history 3` shows the output from cygnus
     ! next: `grid push --behind` sends to every machine that is behind
     ");
     std::fs::remove_file(&broken).unwrap();
@@ -111,7 +112,8 @@ fn what_an_older_push_found_is_not_told_of_a_machine_that_a_killed_one_left_unce
     insta::assert_snapshot!(status, @"
     $ grid status cygnus
     try  last push 3
-    cygnus  uncertain    commands of notice changed: apply, check; settings of notice changed: time limits
+    NODE    STATE      DETAILS
+    cygnus  uncertain  commands of notice changed: apply, check; settings of notice changed: time limits
     1 machine: 1 uncertain
     ! next: `grid push --behind` sends to every machine that is behind
     ");
@@ -186,8 +188,8 @@ fn who_waits_to_be_removed_from_a_machine_on_hold_is_told_how_that_ends() {
     try  push 2  maria@lap3
     incomplete: 0 machines sent, 0 failed, 1 already current, 1 waits, 1 on hold: borealis (down)
     waits       cygnus  billing waits until it is removed from borealis
-    ! exit 4: some machine could not be sent to, applied or checked, or waits for one
-    ! next: billing waits for borealis, which is on hold: `grid unhold borealis`, then `grid push --behind`; or, if billing is gone from there, `grid forget borealis --service billing`
+    ! exit 4: a machine failed or is waiting for another
+    ! next: billing waits for borealis, which is on hold: run `grid unhold borealis`, then `grid push --behind`; if billing is already gone from borealis, run `grid forget borealis --service billing`
     [exit 4]
     ");
     let forget = ["forget", "borealis", "--service", "billing", "--yes"];

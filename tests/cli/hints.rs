@@ -113,10 +113,10 @@ fn a_json_push_prints_its_failure_summary_on_stderr() {
     let seen = bench.grid(&["push", "--behind", "--json"]).exits(4);
     insta::assert_snapshot!(seen.stderr(), @"
     incomplete: 0 machines sent, 1 failed, 2 already current
-    failed      cygnus  failed at apply of notice: it exited with 3
-    next: `grid history 3` shows what was printed where it failed
-    exit 4: some machine could not be sent to, applied or checked, or waits for one
-    next: mend `apply` of notice, or what it found on cygnus, then `grid push --behind` finishes this
+    failed      cygnus  failed at apply of notice: command exited with 3
+    next: run `grid history 3` to see the output of the failed step
+    exit 4: a machine failed or is waiting for another
+    next: fix `apply` of notice or the error it reported on cygnus, then run `grid push --behind`
     ");
     assert!(seen.stdout().lines().all(|line| line.starts_with('{')));
 }
@@ -129,8 +129,8 @@ fn assign_warns_of_a_revoked_account() {
     let seen = bench.grid(&["assign", "billing", "cygnus"]).exits(0);
     insta::assert_snapshot!(seen.all(), @"
     $ grid assign billing cygnus
-    assigned billing to cygnus; taken from borealis
-    ! next: billing does not start: accounts/billing was revoked. `grid issue accounts/billing` gives billing an account again
+    assigned billing to cygnus; unassigned from borealis
+    ! next: billing will not start: accounts/billing was revoked. run `grid issue accounts/billing` to give billing a new account
     ");
 }
 
@@ -144,10 +144,10 @@ fn moving_a_provider_names_its_outside_accounts() {
     let seen = bench.grid(&["assign", "accounts", "cygnus"]).exits(0);
     insta::assert_snapshot!(seen.all(), @"
     $ grid assign accounts cygnus
-    assigned accounts to cygnus; taken from atlas
+    assigned accounts to cygnus; unassigned from atlas
     behind now: cygnus
-    ! next: the next push carries it: `grid push --behind`
-    ! next: accounts/report is used outside of the mesh: `grid provisions accounts/report --show-secrets` shows where it is reached now
+    ! next: deploy the change with `grid push --behind`
+    ! next: accounts/report is used outside the mesh: `grid provisions accounts/report --show-secrets` shows its new address
     ");
 }
 
@@ -167,8 +167,8 @@ fn a_non_executable_script_and_a_missing_remove_are_reported() {
     insta::assert_snapshot!(told(&[left]), @"
     $ grid push --behind
     try  push 4  maria@lap3
-    round 0  cygnus    flushed  notice leaves                         sent [TIME] s, removed notice
-             notice has no remove: what its apply started may still run
+    round 0  cygnus    flushed  notice removed                        sent [TIME] s, removed notice
+             notice has no remove command: its processes may still be running
     done: 1 machine sent, 0 failed, 2 already current
     ");
 }
@@ -193,8 +193,8 @@ fn a_non_empty_directory_is_refused_as_a_store_and_a_new_store_is_reported() {
         .exits(8);
     insta::assert_snapshot!(told(&[refused]), @"
     $ grid push --behind
-    ! error: [DIR]/mesh is a folder with other things in it, and no store
-    ! next: $GRID_STORE names the store's own folder, which may be new: [DIR]/mesh/.grid, say
+    ! error: [DIR]/mesh is not a store and is not empty
+    ! next: set $GRID_STORE to an existing store or a new directory, such as [DIR]/mesh/.grid
     [exit 2]
     ");
     let note = "note: created a new store at ";
@@ -235,16 +235,16 @@ fn a_missing_unit_on_first_push_gets_the_unit_hint_and_no_removal_hint() {
     insta::assert_snapshot!(seen.all(), @"
     $ grid push cygnus
     try  push 2  maria@lap3
-    round 0  cygnus    named    report comes, 2 files                 uncertain after apply of report: it exited with 5; and the roll-back failed: report: it exited with 1
+    round 0  cygnus    named    report added, 2 files                 uncertain after apply of report: command exited with 5; and the rollback failed: report: command exited with 1
              report | Unit report.service not found.
-             report | [the roll-back printed:]
+             report | [rollback output:]
              report | Unit file report.service does not exist.
-             nobody knows what it holds; the next push asks it first
+             state unknown; the next push queries the machine first
     incomplete: 0 machines sent, 1 failed, 2 already current
-    failed      cygnus  uncertain after apply of report: it exited with 5; and the roll-back failed: report: it exited with 1
-    ! exit 4: some machine could not be sent to, applied or checked, or waits for one
-    ! next: cygnus: systemd has no such unit there: install it, or have `files` of the service put it at /etc/systemd/system, and `apply` run `systemctl daemon-reload` first
-    ! next: mend what failed on cygnus, then `grid push --behind` finishes this
+    failed      cygnus  uncertain after apply of report: command exited with 5; and the rollback failed: report: command exited with 1
+    ! exit 4: a machine failed or is waiting for another
+    ! next: cygnus: systemd unit not found: install it, or add it to the service's `files` under /etc/systemd/system and run `systemctl daemon-reload` first in `apply`
+    ! next: fix the error on cygnus, then run `grid push --behind`
     [exit 4]
     ");
 }

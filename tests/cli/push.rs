@@ -14,17 +14,17 @@ fn a_good_push_flushes_the_provider_by_name_and_a_second_one_transfers_nothing()
     $ grid assign billing borealis
     assigned billing to borealis
     minted accounts/billing, generation 1
-    behind now: atlas; billing comes to borealis after that
-    ! next: the next push carries it: `grid push --behind`
+    behind now: atlas; billing will then start on borealis
+    ! next: deploy the change with `grid push --behind`
     $ grid push borealis
     try  push 2  maria@lap3
     round 0  borealis  named    billing waits for accounts on atlas
     round 1  atlas     flushed  grants of accounts: +billing          sent [TIME] s, loaded accounts
-    round 2  borealis  named    billing comes, 8 files                sent [TIME] s, check ok
+    round 2  borealis  named    billing added, 8 files                sent [TIME] s, check ok
     done: 2 machines sent, 0 failed, 1 already current
     $ grid push borealis
     try  push 3  maria@lap3
-    contact  borealis  named    verified, nothing to mend
+    contact  borealis  named    verified, nothing to repair
     done: 0 machines sent, 0 failed, 3 already current
     ");
 }
@@ -43,21 +43,22 @@ fn a_consumer_whose_provider_is_on_hold_waits_and_the_hint_is_what_blocks_it() {
     insta::assert_snapshot!(held.all() + &pushed.all() + &status.all(), @"
     $ grid hold atlas in the rack on Monday
     atlas is on hold: in the rack on Monday
-    ! next: nothing goes to atlas until `grid unhold atlas`; the hold stands in the declaration: commit it, so that others heed it
+    ! next: pushes skip atlas until `grid unhold atlas`; commit the declaration to share the hold
     $ grid push borealis
     try  push 2  maria@lap3
     round 0  borealis  named    billing waits for accounts on atlas
-    contact  borealis  named    verified, nothing to mend
+    contact  borealis  named    verified, nothing to repair
     incomplete: 0 machines sent, 0 failed, 1 already current, 1 waits, 1 on hold: atlas (in the rack on Monday)
     waits       borealis  billing waits for accounts on atlas: atlas is on hold (in the rack on Monday)
-    on hold     atlas     its list of accounts is not what it should be
-    ! exit 4: some machine could not be sent to, applied or checked, or waits for one
-    ! next: `grid unhold atlas` ends its hold, `grid push --behind` then sends what it lacks; if atlas is gone for good, take it out of mesh.toml, and `grid forget atlas`
+    on hold     atlas     grant list of accounts is out of date
+    ! exit 4: a machine failed or is waiting for another
+    ! next: run `grid unhold atlas`, then `grid push --behind`; if atlas is permanently gone, remove it from mesh.toml and run `grid forget atlas`
     [exit 4]
     $ grid status --exit-code
     try  last push 2
-    atlas     on hold      in the rack on Monday; its list of accounts is not what it should be; grants of accounts: +billing
-    borealis  waits        billing waits for accounts on atlas: atlas is on hold (in the rack on Monday)
+    NODE      STATE    DETAILS
+    atlas     on hold  in the rack on Monday; grant list of accounts is out of date; grants of accounts: +billing
+    borealis  waits    billing waits for accounts on atlas: atlas is on hold (in the rack on Monday)
     cygnus    current
     3 machines: 1 current, 1 waits, 1 on hold
     ! next: `grid unhold atlas` ends its hold
@@ -84,15 +85,15 @@ fn a_named_machine_on_hold_is_exit_4_and_a_tag_names_those_that_are_not() {
     round 0  atlas     named    never sent                            sent [TIME] s, loaded accounts
     round 1  borealis  flushed  never sent                            sent [TIME] s
     incomplete: 2 machines sent, 0 failed, 0 already current, 1 on hold: cygnus (disk)
-    on hold     cygnus  it was named, and not sent to; notice runs nowhere until it is sent to
-    ! exit 4: some machine could not be sent to, applied or checked, or waits for one
-    ! next: `grid unhold cygnus` ends its hold, `grid push --behind` then sends what it lacks; if cygnus is gone for good, take it out of mesh.toml, and `grid forget cygnus`
+    on hold     cygnus  named, but skipped; notice will not run anywhere until this machine is updated
+    ! exit 4: a machine failed or is waiting for another
+    ! next: run `grid unhold cygnus`, then `grid push --behind`; if cygnus is permanently gone, remove it from mesh.toml and run `grid forget cygnus`
     [exit 4]
     $ grid push @eu
     try  push 2  maria@lap3
-    contact  atlas     named    verified, nothing to mend
+    contact  atlas     named    verified, nothing to repair
     done: 0 machines sent, 0 failed, 2 already current, 1 on hold: cygnus (disk)
-    on hold     cygnus  notice runs nowhere until it is sent to
+    on hold     cygnus  notice will not run anywhere until this machine is updated
     ");
 }
 
@@ -112,24 +113,25 @@ fn a_failed_push_says_what_failed_what_was_put_back_and_what_was_not_started() {
     $ grid push borealis
     try  push 2  maria@lap3
     round 0  borealis  named    billing waits for accounts on atlas
-    round 1  atlas     flushed  grants of accounts: +billing; 1 file of accounts changed  failed at load of accounts: it exited with 1
+    round 1  atlas     flushed  grants of accounts: +billing; 1 file of accounts changed  failed at load of accounts: command exited with 1
              accounts | disk full
-             put back: the previous release is in force again
-    contact  borealis  named    verified, nothing to mend
+             rolled back to the previous release
+    contact  borealis  named    verified, nothing to repair
     incomplete: 0 machines sent, 1 failed, 1 already current, 1 waits
-    failed      atlas     failed at load of accounts: it exited with 1
+    failed      atlas     failed at load of accounts: command exited with 1
     waits       borealis  billing waits for accounts on atlas: atlas failed
-    ! exit 4: some machine could not be sent to, applied or checked, or waits for one
-    ! next: mend `load` of accounts, which reads the list from standard input, or what it found on atlas, then `grid push --behind` finishes this
+    ! exit 4: a machine failed or is waiting for another
+    ! next: fix `load` of accounts (it receives the grant list on stdin) or the error it reported on atlas, then run `grid push --behind`
     [exit 4]
     $ grid status
     try  last push 2
-    atlas     rolled back  push 2: failed at load of accounts: it exited with 1; grants of accounts: +billing; 1 file of accounts changed
+    NODE      STATE        DETAILS
+    atlas     rolled back  push 2: failed at load of accounts: command exited with 1; grants of accounts: +billing; 1 file of accounts changed
     borealis  waits        billing waits for accounts on atlas: atlas failed
     cygnus    current
     3 machines: 1 current, 1 waits, 1 rolled back
-    ! next: `grid history 2` shows at which step atlas was rolled back, and what was printed there
-    ! next: once that is mended, `grid push --behind` sends it again
+    ! next: `grid history 2` shows why atlas was rolled back
+    ! next: fix the cause, then retry with `grid push --behind`
     ");
     bench.file("accounts.sh", &script);
     bench.grid(&["push", "--behind"]).exits(0);
@@ -168,13 +170,13 @@ fn an_apply_that_fails_is_rolled_back_and_its_output_is_shown_under_the_services
     insta::assert_snapshot!(failed.all(), @"
     $ grid push cygnus
     try  push 2  maria@lap3
-    round 0  cygnus    named    1 file of notice changed; command of notice changed: apply  failed at apply of notice: it exited with 3
+    round 0  cygnus    named    1 file of notice changed; command of notice changed: apply  failed at apply of notice: command exited with 3
              notice | no such printer
-             put back: the previous release is in force again
+             rolled back to the previous release
     incomplete: 0 machines sent, 1 failed, 2 already current
-    failed      cygnus  failed at apply of notice: it exited with 3
-    ! exit 4: some machine could not be sent to, applied or checked, or waits for one
-    ! next: mend `apply` of notice, or what it found on cygnus, then `grid push --behind` finishes this
+    failed      cygnus  failed at apply of notice: command exited with 3
+    ! exit 4: a machine failed or is waiting for another
+    ! next: fix `apply` of notice or the error it reported on cygnus, then run `grid push --behind`
     [exit 4]
     ");
 }
@@ -188,21 +190,21 @@ fn a_machine_that_holds_what_another_store_sent_is_fenced_until_it_is_taken_over
     insta::assert_snapshot!(fenced.all(), @"
     $ grid push cygnus
     try  push 1  maria@lap3
-    round 0  cygnus    named    never sent                            fenced: it holds what another store sent
-             its log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
-             nothing was changed there
-    round 1  atlas     flushed  never sent                            fenced: it holds what another store sent
-             its log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
-             nothing was changed there
-    round 1  borealis  flushed  never sent                            fenced: it holds what another store sent
-             its log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
-             nothing was changed there
+    round 0  cygnus    named    never sent                            fenced: the machine has a release from another store
+             machine log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
+             the machine is unchanged
+    round 1  atlas     flushed  never sent                            fenced: the machine has a release from another store
+             machine log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
+             the machine is unchanged
+    round 1  borealis  flushed  never sent                            fenced: the machine has a release from another store
+             machine log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
+             the machine is unchanged
     fenced: 0 machines sent, 3 failed, 0 already current
-    failed      atlas     fenced: it holds what another store sent
-    failed      borealis  fenced: it holds what another store sent
-    failed      cygnus    fenced: it holds what another store sent
-    ! exit 8: a machine does not hold what this store sent to it last
-    ! next: atlas, borealis, cygnus hold what push 1 of store [STORE] sent: find out who that was (their logs are above) and push from that store, which `$GRID_STORE` names where it lies elsewhere (a fresh clone has none); or `grid push atlas borealis cygnus --take-over` replaces it, and the other store is then fenced in its turn. If that was this mesh's own `.grid`, which is lost: put its backup back in its place, or `grid push --all --take-over`
+    failed      atlas     fenced: the machine has a release from another store
+    failed      borealis  fenced: the machine has a release from another store
+    failed      cygnus    fenced: the machine has a release from another store
+    ! exit 8: a machine does not have the release that this store last sent
+    ! next: atlas, borealis, cygnus have a release from push 1 of store [STORE]: push from that store (set $GRID_STORE; a fresh clone has no store), or run `grid push atlas borealis cygnus --take-over` to replace the release and fence that store. If this mesh's `.grid` was lost, restore its backup or run `grid push --all --take-over`
     [exit 8]
     ");
     bench.grid(&["push", "--all", "--take-over"]).exits(0);
@@ -218,21 +220,21 @@ fn rounds_that_run_out_are_exit_5_and_the_next_push_goes_on() {
         .grid(&["push", "borealis", "--max-rounds", "1"])
         .exits(5);
     let second = bench.grid(&["push", "--behind"]).exits(0);
-    insta::assert_snapshot!(first.all() + &second.all(), @r#"
+    insta::assert_snapshot!(first.all() + &second.all(), @"
     $ grid push borealis --max-rounds 1
     try  push 2  maria@lap3
     round 0  borealis  named    billing waits for accounts on atlas
     round 1  atlas     flushed  grants of accounts: +billing          sent [TIME] s, loaded accounts
     out of rounds: 1 machine sent, 0 failed, 1 already current, 1 behind
-    behind      borealis  billing comes, 8 files
-    ! exit 5: rounds ran out
-    ! next: `grid push --behind` goes on from here; --max-rounds sets how many rounds a push may take
+    behind      borealis  billing added, 8 files
+    ! exit 5: round limit reached
+    ! next: run `grid push --behind` to continue; --max-rounds raises the limit
     [exit 5]
     $ grid push --behind
     try  push 3  maria@lap3
-    round 0  borealis  flushed  billing comes, 8 files                sent [TIME] s, check ok
+    round 0  borealis  flushed  billing added, 8 files                sent [TIME] s, check ok
     done: 1 machine sent, 0 failed, 2 already current
-    "#);
+    ");
 }
 
 #[test]
@@ -245,22 +247,22 @@ fn a_dry_run_says_what_would_be_minted_and_sent_and_does_neither() {
     let status = bench.grid(&["status", "--json"]).exits(0);
     let after = bench.grid(&["push", "--behind", "--dry-run"]).exits(0);
     assert_eq!(bench.grid(&["status", "--json"]).raw(), status.raw());
-    insta::assert_snapshot!(before.all() + &after.all(), @r#"
+    insta::assert_snapshot!(before.all() + &after.all(), @"
     $ grid push --all --dry-run
     try  dry run of push 1  maria@lap3
     to mint  accounts/billing, generation 1
     round 0  atlas     named    never sent                            would be sent 5 files, 1.4 KiB
     round 0  borealis  named    billing waits for accounts on atlas
     round 0  cygnus    named    never sent                            would be sent 1 file, 27 bytes
-    round 1  borealis  named    never sent                            would be sent 8 files, 677 bytes
+    round 1  borealis  named    never sent                            would be sent 8 files, 660 bytes
     dry run: 3 machines to send, 0 failed, 0 already current
-    ! nothing was minted, sent or written, and no machine was asked
+    ! nothing was minted, sent or written, and no machine was contacted
     $ grid push --behind --dry-run
     try  dry run of push 2  maria@lap3
     round 0  cygnus    flushed  1 file of notice changed              would be sent 1 file, 8 bytes
     dry run: 1 machine to send, 0 failed, 2 already current
-    ! nothing was minted, sent or written, and no machine was asked
-    "#);
+    ! nothing was minted, sent or written, and no machine was contacted
+    ");
 }
 
 #[test]
@@ -292,7 +294,7 @@ fn quiet_still_names_who_was_sent_to_and_who_is_not_current() {
     round 0  atlas     named    never sent                            sent [TIME] s, loaded accounts
     round 0  borealis  named    never sent                            sent [TIME] s
     done: 2 machines sent, 0 failed, 0 already current, 1 on hold: cygnus (disk)
-    on hold     cygnus  notice runs nowhere until it is sent to
+    on hold     cygnus  notice will not run anywhere until this machine is updated
     ");
 }
 
@@ -400,27 +402,28 @@ fn a_named_machine_that_is_sent_to_for_another_reason_has_its_list_looked_at() {
     $ grid push cygnus
     try  push 2  maria@lap3
     round 1  atlas     flushed  settings of accounts changed: time limits  sent [TIME] s
-    contact  cygnus    named    verified, nothing to mend
+    contact  cygnus    named    verified, nothing to repair
     done: 1 machine sent, 0 failed, 2 already current
     $ grid push atlas --dry-run
     try  dry run of push 3  maria@lap3
-    round 0  atlas     named    settings of accounts changed: time limits  would be sent, no file that it lacks
+    round 0  atlas     named    settings of accounts changed: time limits  would be sent, no new files
     contact  atlas     named    would be verified and checked
     dry run: 1 machine to send, 0 failed, 2 already current
-    ! nothing was minted, sent or written, and no machine was asked
+    ! nothing was minted, sent or written, and no machine was contacted
     $ grid push atlas
     try  push 3  maria@lap3
     round 0  atlas     named    settings of accounts changed: time limits  sent [TIME] s
-    contact  atlas     named    mended, loaded accounts
-             accounts: its accounts differed from its list
+    contact  atlas     named    repaired, loaded accounts
+             accounts: its accounts differed from its grant list
     done: 1 machine sent, 0 failed, 2 already current
     $ grid history 3
-    [WHEN]  ok  push 3  maria@lap3  grid push atlas
+    STARTED               RESULT  PUSH    USER      COMMAND
+    [WHEN]  ok      push 3  maria@lap3  grid push atlas
           identity [KEY]
           sent: atlas
     $ grid push atlas
     try  push 4  maria@lap3
-    contact  atlas     named    verified, nothing to mend
+    contact  atlas     named    verified, nothing to repair
     done: 0 machines sent, 0 failed, 3 already current
     ");
 }
@@ -433,10 +436,10 @@ fn of_several_named_machines_the_providers_are_contacted_first() {
     insta::assert_snapshot!(pushed.all(), @"
     $ grid push borealis atlas
     try  push 2  maria@lap3
-    contact  atlas     named    mended, loaded accounts
-             accounts: its accounts differed from its list
-    contact  borealis  named    verified, nothing to mend
-    done: 0 machines sent, 0 failed, 2 already current, 1 mended
+    contact  atlas     named    repaired, loaded accounts
+             accounts: its accounts differed from its grant list
+    contact  borealis  named    verified, nothing to repair
+    done: 0 machines sent, 0 failed, 2 already current, 1 repaired
     ");
 }
 
@@ -460,18 +463,19 @@ fn a_contact_that_fails_says_that_mending_was_tried() {
     insta::assert_snapshot!(told(&[unwell, history]), @"
     $ grid push cygnus
     try  push 3  maria@lap3
-    contact  cygnus    named    failed at check of notice: it did not succeed within 1 s; it exited with 1
-             it holds what it held; mending it stopped there
+    contact  cygnus    named    failed at check of notice: still failing after 1 s; command exited with 1
+             repair stopped; the release is unchanged
     incomplete: 0 machines sent, 1 failed, 2 already current
-    failed      cygnus  failed at check of notice: it did not succeed within 1 s; it exited with 1
-    ! exit 4: some machine could not be sent to, applied or checked, or waits for one
-    ! next: cygnus: `check` of [services.notice] printed nothing: have it say why it fails
-    ! next: mend what failed on cygnus, then `grid push cygnus` finishes this
+    failed      cygnus  failed at check of notice: still failing after 1 s; command exited with 1
+    ! exit 4: a machine failed or is waiting for another
+    ! next: cygnus: `check` of [services.notice] printed nothing: make it print the cause of the failure
+    ! next: fix the error on cygnus, then run `grid push cygnus`
     [exit 4]
     $ grid history 3
+    STARTED               RESULT  PUSH    USER      COMMAND
     [WHEN]  exit 4  push 3  maria@lap3  grid push cygnus
           identity [KEY]
-          verified: cygnus (failed at check of notice: it did not succeed within 1 s; it exited with 1)
+          verified: cygnus (failed at check of notice: still failing after 1 s; command exited with 1)
     ");
 }
 
@@ -487,18 +491,20 @@ fn a_machine_on_hold_that_owes_somebody_is_no_good_end_of_a_status_either() {
     let json = bench.grid(&["status", "atlas", "--json"]).exits(0);
     let view: serde_json::Value = serde_json::from_slice(json.raw()).unwrap();
     assert_eq!(view["machines"][0]["owes"], serde_json::json!(["accounts"]));
-    insta::assert_snapshot!(told(&[status, other]), @r#"
+    insta::assert_snapshot!(told(&[status, other]), @"
     $ grid status --exit-code
     try  last push 2
-    atlas     on hold      in the rack; its list of accounts is not what it should be; grants of accounts: +billing (generation 2)
-    borealis  current      billing keeps its former account until accounts admits the new one
+    NODE      STATE    DETAILS
+    atlas     on hold  in the rack; grant list of accounts is out of date; grants of accounts: +billing (generation 2)
+    borealis  current  billing keeps its previous account until accounts grants the new one
     cygnus    current
     3 machines: 2 current, 1 on hold
     ! next: `grid unhold atlas` ends its hold
     [exit 6]
     $ grid status cygnus --exit-code
     try  last push 2
+    NODE    STATE    DETAILS
     cygnus  current
     1 machine: 1 current
-    "#);
+    ");
 }

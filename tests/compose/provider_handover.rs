@@ -37,10 +37,10 @@ fn a_provider_that_moves_below_its_host_closes_no_account() {
     insta::assert_snapshot!(pushed.all(), @"
     $ grid push --behind
     try  push 2  maria@lap3
-    round 0  cygnus    flushed  accounts comes, 5 files               sent [TIME] s, loaded accounts
-    round 1  borealis  flushed  billing gets other settings of accounts  sent [TIME] s
-    round 2  atlas     flushed  accounts leaves                       sent [TIME] s, removed accounts
-             accounts goes on at its host: its accounts there stay open
+    round 0  cygnus    flushed  accounts added, 5 files               sent [TIME] s, loaded accounts
+    round 1  borealis  flushed  binding of billing to accounts changed  sent [TIME] s
+    round 2  atlas     flushed  accounts removed                      sent [TIME] s, removed accounts
+             accounts is still provided at the same host: its accounts stay open
     done: 3 machines sent, 0 failed, 0 already current
     ");
     bench.grid(&["status", "--exit-code"]).exits(0);
@@ -274,10 +274,10 @@ fn of_machines_that_share_their_accounts_one_leaves_and_nobody_is_shut_out() {
     insta::assert_snapshot!(pushed.all(), @"
     $ grid push --behind
     try  push 3  maria@lap3
-    round 0  borealis  flushed  billing gets other settings of accounts  sent [TIME] s, check ok
-    round 0  cygnus    flushed  settings of accounts changed: host       sent [TIME] s
-    round 1  atlas     flushed  accounts leaves                       sent [TIME] s, removed accounts
-    round 2  cygnus    flushed  accounts left another machine, so its list is loaded again  sent [TIME] s, loaded accounts
+    round 0  borealis  flushed  binding of billing to accounts changed  sent [TIME] s, check ok
+    round 0  cygnus    flushed  settings of accounts changed: host      sent [TIME] s
+    round 1  atlas     flushed  accounts removed                      sent [TIME] s, removed accounts
+    round 2  cygnus    flushed  accounts left another machine, so its grant list needs reloading  sent [TIME] s, loaded accounts
     done: 3 machines sent, 0 failed, 0 already current
     ");
     assert_eq!(admitted(&bench), 1);

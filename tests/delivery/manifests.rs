@@ -179,12 +179,12 @@ fn the_authority_is_renewed_again_once_a_site_that_nobody_observes_has_another_i
     let unseen = bench.grid(&["rotate", "--ca"]).exits(1);
     insta::assert_snapshot!(crate::support::told(&[early, unseen]), @"
     $ grid rotate --ca
-    ! error: the last renewal of the certificate authority is still under way
-    ! next: `grid push --behind` goes on with it; `grid status` says who is behind
+    ! error: the previous CA rotation is still in progress
+    ! next: `grid push --behind` continues it; `grid status` shows the machines that are behind
     [exit 1]
     $ grid rotate --ca
-    ! error: the certificate authority before the newest is still needed: nobody observes eridanus, where an identity of it may be in use
-    ! next: once what the last push wrote is applied there, `grid rotate --site eridanus` and `grid push --behind` have it given up; then type this again
+    ! error: the previous CA is still needed: its certificates may be in use at unobserved sites (eridanus)
+    ! next: apply the manifests from the last push there, run `grid rotate --site eridanus` and `grid push --behind`, then retry
     [exit 1]
     ");
     // What was written may not be applied there yet, so its peers admit both.

@@ -86,11 +86,12 @@ fn a_file_and_standard_input_show_what_was_reported_and_what_it_comes_to() {
     insta::assert_snapshot!(told(&shown), @"
     $ grid evidence --file evidence.json
     GatewayIngest False Rejected
-    rejected evidence is in force from gw-2 (epoch [EPOCH 2], 0 rejected in all), gw-1 (epoch [EPOCH 1], 2 rejected in all), of 3 gateway processes
-    gw-2 rejected 0 rejected report 1: not clean, [N] s ago epoch [EPOCH 2]
-    gw-1 rejected 2 rejected report 4: clean, 3 h ago, stale epoch [EPOCH 1]
-    gw-3 clean 0 rejected report 9: clean, [N] s ago epoch [EPOCH 3]
-    ! next: one process with evidence in force reported nothing for more than 300 s: once it is seen to, `grid evidence clear --file evidence.json --stale` ends it
+    active rejections from gw-2 (epoch [EPOCH 2], 0 rejected in total), gw-1 (epoch [EPOCH 1], 2 rejected in total), of 3 gateway processes
+    REPLICA EVIDENCE REJECTED LAST REPORT EPOCH
+    gw-2 rejected 0 #1: not clean, [N] s ago [EPOCH 2]
+    gw-1 rejected 2 #4: clean, 3 h ago, stale [EPOCH 1]
+    gw-3 clean 0 #9: clean, [N] s ago [EPOCH 3]
+    ! next: one process with active evidence has not reported for over 300 s: after investigating, run `grid evidence clear --file evidence.json --stale`
     ");
     let bytes = std::fs::read(&path).unwrap();
     for from in [&["evidence", "-"][..], &["evidence", "--file", "-"]] {
@@ -162,8 +163,8 @@ fn what_is_no_document_is_told_with_what_to_do_and_steers_no_terminal() {
         .exits(1);
     insta::assert_snapshot!(seen.all(), @"
     $ grid evidence --file evidence.json
-    ! error: evidence.json holds no status document that can be read: it is damaged: EOF while parsing an object at line 1 column 1
-    ! next: check that the input: a status document is evidence.json in a site's state folder. A damaged one is to be moved away there; then gateways report anew, and what they reported before is lost
+    ! error: invalid status document in evidence.json: corrupt data: EOF while parsing an object at line 1 column 1
+    ! next: check that the input is evidence.json from a site's state directory; if that file is corrupt, move it aside, which discards earlier reports
     [exit 1]
     ");
     let seen = bench

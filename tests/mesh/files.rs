@@ -25,42 +25,42 @@ password = "hunter2"
 text = "hunter2"
 "#;
     insta::assert_snapshot!(errors(text), @r#"
-    mesh.toml:4:10: a secret comes from exactly one of `file`, `command` and `env`
+    mesh.toml:4:10: a secret needs exactly one of `file`, `command` and `env`
       4 | [secrets.none]
         |          ^^^^
         = write one of `file = "secrets/NAME.age"`, `command = ["pass", "show", "NAME"]` and `env = "NAME"`
 
-    mesh.toml:5:10: a secret comes from exactly one of `file`, `command` and `env`
+    mesh.toml:5:10: a secret needs exactly one of `file`, `command` and `env`
       5 | [secrets.two]
         |          ^^^
         = write one of `file = "secrets/NAME.age"`, `command = ["pass", "show", "NAME"]` and `env = "NAME"`
 
-    mesh.toml:9:7: `env`: a variable's name has only letters, digits and underscores
+    mesh.toml:9:7: `env`: a variable name must consist of letters, digits and underscores, and not start with a digit
       9 | env = …
         |       ^
 
-    mesh.toml:11:11: `command` has to be a list in brackets, not a text
+    mesh.toml:11:11: `command` must be a list, not a string
       11 | command = …
          |           ^
-         = write each word in quotes of its own, like ["a", "b"]
+         = quote each element separately, like ["a", "b"]
 
-    mesh.toml:13:11: `command`: a command names at least a program
+    mesh.toml:13:11: `command`: a command must start with a program name
       13 | command = …
          |           ^
 
-    mesh.toml:14:10: a name has only lowercase letters, digits and hyphens, not 'N'
+    mesh.toml:14:10: a name may contain only lowercase letters, digits and hyphens, not 'N'
       14 | [secrets.Named]
          |          ^^^^^
 
-    mesh.toml:17:1: there is no key `password` here
+    mesh.toml:17:1: unknown key `password`
       17 | password = …
          | ^^^^^^^^
-         = known here: `file`, `command` and `env`
+         = valid keys: `file`, `command` and `env`
 
-    mesh.toml:19:8: a secret is a table
+    mesh.toml:19:8: a secret must be a table
       19 | text = …
          |        ^
-         = write where it comes from, like `text = { file = "secrets/text.age" }`; `command` and `env` may stand there instead
+         = give the secret's source with `file`, `command` or `env`, like `text = { file = "secrets/text.age" }`
     "#);
 }
 
@@ -77,15 +77,15 @@ file = "hunter2"
     let printed = errors(text);
     assert!(!printed.contains("hunter2"), "{printed}");
     insta::assert_snapshot!(printed, @r#"
-    mesh.toml:5:8: `file` of a secret: there is no file "secrets/a.age"
+    mesh.toml:5:8: invalid secret `file`: file "secrets/a.age" not found
       5 | file = …
         |        ^
-        = it is named relative to the folder of mesh.toml; `age -r age1… -o NAME.age PLAIN` makes one of a file PLAIN, with one `-r` for everybody who pushes this mesh
+        = the path is relative to the directory of mesh.toml; create the file with `age -r age1… -o NAME.age PLAINTEXT`, passing one `-r` for each operator
 
-    mesh.toml:7:8: `file` of a secret: it names no file that is there
+    mesh.toml:7:8: invalid secret `file`: file not found or unreadable
       7 | file = …
         |        ^
-        = it is named relative to the folder of mesh.toml; `age -r age1… -o NAME.age PLAIN` makes one of a file PLAIN, with one `-r` for everybody who pushes this mesh
+        = the path is relative to the directory of mesh.toml; create the file with `age -r age1… -o NAME.age PLAINTEXT`, passing one `-r` for each operator
     "#);
 }
 
@@ -147,86 +147,86 @@ content = ""
 "#;
     let folder = Folder::with(&format!("{MACHINES}{text}"));
     insta::assert_snapshot!(folder.errors(), @r#"
-    mesh.toml:10:8: a file's content is exactly one of `template`, `source` and `content`
+    mesh.toml:10:8: a file needs exactly one of `template`, `source` and `content`
       10 | path = "none"
          |        ^^^^^^
          = write one of `template = "…"`, `source = "…"` and `content = "…"`
 
-    mesh.toml:12:8: a file's content is exactly one of `template`, `source` and `content`
+    mesh.toml:12:8: a file needs exactly one of `template`, `source` and `content`
       12 | path = "two"
          |        ^^^^^
          = write one of `template = "…"`, `source = "…"` and `content = "…"`
 
-    mesh.toml:15:1: a file has a `path`
+    mesh.toml:15:1: missing key `path`
       15 | [[services.a.files]]
          | ^^^^^^^^^^^^^^^^^^^^
-         = add `path = "…"`: relative, in the service's folder of the release; absolute, installed there
+         = add `path = "…"`, either absolute or relative to the service's directory in the release
 
-    mesh.toml:18:8: `path`: a path has no empty, '.' or '..' part; an absolute one, like "/etc/x.conf", installs the file there
+    mesh.toml:18:8: `path`: a path cannot contain an empty, '.' or '..' component; to install outside the release, use an absolute path like "/etc/x.conf"
       18 | path = "../up"
          |        ^^^^^^^
 
-    mesh.toml:21:8: `path`: a path has no empty, '.' or '..' part
+    mesh.toml:21:8: `path`: a path cannot contain an empty, '.' or '..' component
       21 | path = "/etc//x"
          |        ^^^^^^^^^
 
-    mesh.toml:26:8: `mode` has to be octal digits in quotes, like "0640", not 640
+    mesh.toml:26:8: `mode` must be octal digits in quotes, like "0640", not 640
       26 | mode = 640
          |        ^^^
 
-    mesh.toml:30:8: `mode`: a mode is octal digits, like "0640"
+    mesh.toml:30:8: `mode`: expected an octal mode like "0640"
       30 | mode = "0999"
          |        ^^^^^^
 
-    mesh.toml:31:1: there is no key `ower` here
+    mesh.toml:31:1: unknown key `ower`
       31 | ower = "a"
          | ^^^^
          = did you mean `owner`?
 
-    mesh.toml:34:10: there is no file "files/gone"
+    mesh.toml:34:10: file "files/gone" not found
       34 | source = "files/gone"
          |          ^^^^^^^^^^^^
-         = make that file: its path is relative to the folder of mesh.toml
+         = create the file; its path is relative to the directory of mesh.toml
 
-    mesh.toml:37:12: "templates" is a folder; files are named one by one
+    mesh.toml:37:12: "templates" is a directory; declare each file separately
       37 | template = "templates"
          |            ^^^^^^^^^^^
-         = sources are named relative to the folder of mesh.toml
+         = source paths are relative to the directory of mesh.toml
 
-    mesh.toml:40:10: a source lies below the declaration's folder, and has no empty, `.` or `..` part
+    mesh.toml:40:10: a source path must not have empty, `.` or `..` components
       40 | source = "../above"
          |          ^^^^^^^^^^
-         = put the file below the declaration's folder, and write its path like "files/x.conf"
+         = keep the file inside the declaration's directory and use a path like "files/x.conf"
 
-    mesh.toml:43:10: a source is a path relative to the declaration
+    mesh.toml:43:10: a source path must be relative to the declaration
       43 | source = "/etc/passwd"
          |          ^^^^^^^^^^^^^
-         = put the file below the declaration's folder: a push from another checkout has to compose the same
+         = move the file into the declaration's directory, so that every checkout composes the same release
 
-    mesh.toml:45:9: `files` is a list of tables
+    mesh.toml:45:9: `files` must be a list of tables
       45 | files = { path = "x" }
          |         ^^^^^^^^^^^^^^
-         = write each as `[[services.b.files]]`, and below it `path = "…"` and `source = "…"`
+         = declare each file as `[[services.b.files]]` with `path = "…"` and `source = "…"`
 
-    mesh.toml:47:10: a file is a table
+    mesh.toml:47:10: a file must be a table
       47 | files = ["x"]
          |          ^^^
-         = write each as `[[services.c.files]]`, and below it `path = "…"` and `source = "…"`
+         = declare each file as `[[services.c.files]]` with `path = "…"` and `source = "…"`
 
-    mesh.toml:49:8: `path`: nothing fills in `~`: write the whole path, like "/home/maria/x.txt"
+    mesh.toml:49:8: `path`: `~` is not expanded; use the full path, like "/home/maria/x.txt"
       49 | path = "~/notice.txt"
          |        ^^^^^^^^^^^^^^
 
-    mesh.toml:53:12: there is no file "templates/biling.toml.j2"
+    mesh.toml:53:12: file "templates/biling.toml.j2" not found
       53 | template = "templates/biling.toml.j2"
          |            ^^^^^^^^^^^^^^^^^^^^^^^^^^
-         = did you mean "templates/billing.toml.j2"? If not, make that file
+         = did you mean "templates/billing.toml.j2"?
 
-    mesh.toml:55:8: `path`: a folder is no file: write its name, too, like "/etc/x.conf"
+    mesh.toml:55:8: `path`: must end with a file name, like "/etc/x.conf"
       55 | path = "/etc/"
          |        ^^^^^^^
 
-    mesh.toml:58:8: `path`: leave `{release}` out: a relative path lies in that folder already
+    mesh.toml:58:8: `path`: omit `{release}`; relative paths already start in that directory
       58 | path = "{release}/a"
          |        ^^^^^^^^^^^^^
     "#);
@@ -267,25 +267,25 @@ path = "/etc/other.conf"
 content = ""
 "#;
     insta::assert_snapshot!(errors_in(text), @r#"
-    mesh.toml:14:8: a has two files x
+    mesh.toml:14:8: a declares the file x twice
       14 | path = "x"
          |        ^^^
-         = the other one is at mesh.toml:11
+         = also declared at mesh.toml:11
 
-    mesh.toml:17:8: x cannot be a file and the folder of x/y
+    mesh.toml:17:8: x cannot be both a file and a parent directory of x/y
       17 | path = "x/y"
          |        ^^^^^
-         = the file is at mesh.toml:11
+         = the file is declared at mesh.toml:11
 
     mesh.toml:28:8: b and a both install /etc/app on atlas
       28 | path = "/etc/app"
          |        ^^^^^^^^^^
-         = a's is at mesh.toml:20
+         = a declares its file at mesh.toml:20
 
-    mesh.toml:31:8: on atlas /etc/other.conf cannot be a file of a and the folder of /etc/other.conf/below of b
+    mesh.toml:31:8: on atlas, a installs /etc/other.conf as a file, but b needs it as a parent directory of /etc/other.conf/below
       31 | path = "/etc/other.conf/below"
          |        ^^^^^^^^^^^^^^^^^^^^^^^
-         = a's is at mesh.toml:23
+         = a declares its file at mesh.toml:23
     "#);
     is_right(
         "[services.a]\nnode = \"atlas\"\nfiles = [{ path = \"/etc/x\", content = \"\" }]\n\
@@ -312,34 +312,34 @@ files = [
 ]
 "#;
     insta::assert_snapshot!(errors_in(text), @r#"
-    mesh.toml:11:19: grid itself writes grants.json here: the provider's grant list
+    mesh.toml:11:19: grants.json is reserved for the provider's grant list
       11 | files = [{ path = "grants.json", content = "" }, { path = "bindings/x", content = "" }]
          |                   ^^^^^^^^^^^^^
-         = give the file another path
+         = choose a different path
 
-    mesh.toml:17:12: grid itself writes bindings here: the bindings of what the service consumes
+    mesh.toml:17:12: bindings is reserved for the service's bindings
       17 |   { path = "bindings/x", content = "" },
          |            ^^^^^^^^^^^^
-         = give the file another path
+         = choose a different path
 
-    mesh.toml:18:12: grid itself writes b.env here: the environment file of what the service consumes
+    mesh.toml:18:12: b.env is reserved for the service's environment file
       18 |   { path = "b.env", content = "" },
          |            ^^^^^^^
-         = give the file another path
+         = choose a different path
 
-    mesh.toml:19:12: /var/lib cannot be a file and the folder of /var/lib/grid/prod/current/x
+    mesh.toml:19:12: /var/lib cannot be both a file and a parent directory of /var/lib/grid/prod/current/x
       19 |   { path = "/var/lib/grid/prod/current/x", content = "" },
          |            ^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^
-         = the file is at mesh.toml:20
+         = the file is declared at mesh.toml:20
 
-    mesh.toml:19:12: /var/lib/grid/prod/current/x is where the machine's releases lie: its root is /var/lib/grid/prod
+    mesh.toml:19:12: /var/lib/grid/prod/current/x overlaps the machine's root directory /var/lib/grid/prod
       19 |   { path = "/var/lib/grid/prod/current/x", content = "" },
          |            ^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^
-         = a relative path goes into the release; install outside the root what has to stand elsewhere
+         = use a relative path to put the file in the release, or an absolute path outside the root
 
-    mesh.toml:20:12: /var/lib is where the machine's releases lie: its root is /var/lib/grid/prod
+    mesh.toml:20:12: /var/lib overlaps the machine's root directory /var/lib/grid/prod
       20 |   { path = "/var/lib", content = "" },
          |            ^^^^^^^^^^
-         = a relative path goes into the release; install outside the root what has to stand elsewhere
+         = use a relative path to put the file in the release, or an absolute path outside the root
     "#);
 }

@@ -37,37 +37,37 @@ port = "22"
 h = "10.0.0.8"
 "#;
     insta::assert_snapshot!(errors(text), @r#"
-    mesh.toml:5:8: `user`: a login does not begin with a dash
+    mesh.toml:5:8: `user`: a user name must not start with a dash
       5 | user = "-oProxyCommand=x"
         |        ^^^^^^^^^^^^^^^^^^
 
-    mesh.toml:6:8: the root of a machine that is reached by ssh is an absolute path
+    mesh.toml:6:8: `root` must be an absolute path for a machine reached over SSH
       6 | root = "relative"
         |        ^^^^^^^^^^
-        = only with `courier = "local"` may it be relative to the declaration
+        = a relative `root` requires `courier = "local"`
 
-    mesh.toml:8:1: there is no key `adress` here
+    mesh.toml:8:1: unknown key `adress`
       8 | adress = "10.0.0.1"
         | ^^^^^^
         = did you mean `address`?
 
-    mesh.toml:10:11: `address`: the port stands in `port`, not in the address
+    mesh.toml:10:11: `address`: set the port with `port`, not in the address
       10 | address = "10.0.0.1:22"
          |           ^^^^^^^^^^^^^
 
-    mesh.toml:11:8: `port` has to be a port, from 1 to 65535, not 0
+    mesh.toml:11:8: `port` must be a port from 1 to 65535, not 0
       11 | port = 0
          |        ^
 
-    mesh.toml:12:15: an element of `tags` has to be a text in quotes, not 5
+    mesh.toml:12:15: an element of `tags` must be a string, not 5
       12 | tags = ["eu", 5, "EU"]
          |               ^
 
-    mesh.toml:12:18: an element of `tags`: a name has only lowercase letters, digits and hyphens, not 'E'
+    mesh.toml:12:18: an element of `tags`: a name may contain only lowercase letters, digits and hyphens, not 'E'
       12 | tags = ["eu", 5, "EU"]
          |                  ^^^^
 
-    mesh.toml:14:11: `address`: an IPv6 address stands without brackets
+    mesh.toml:14:11: `address`: write the IPv6 address without brackets
       14 | address = "[fd00::1]"
          |           ^^^^^^^^^^^
 
@@ -79,43 +79,43 @@ h = "10.0.0.8"
     mesh.toml:16:10: `become` cannot be "doas"
       16 | become = "doas"
          |          ^^^^^^
-         = it can be "sudo" or "none"
+         = expected "sudo" or "none"
 
-    mesh.toml:18:11: `address`: the login stands in `user`, not in the address
+    mesh.toml:18:11: `address`: set the user name with `user`, not in the address
       18 | address = "root@d"
          |           ^^^^^^^^
 
-    mesh.toml:19:8: `root`: a path has no empty, '.' or '..' part
+    mesh.toml:19:8: `root`: a path cannot contain an empty, '.' or '..' component
       19 | root = "/var/../etc"
          |        ^^^^^^^^^^^^^
 
-    mesh.toml:20:1: a hold has a reason
+    mesh.toml:20:1: missing key `reason` in `hold`
       20 | hold = { until = 2026-12-01 }
          | ^^^^
          = write `{ reason = "…", until = 2026-12-01 }`
 
-    mesh.toml:22:27: there is no key `untill` here
+    mesh.toml:22:27: unknown key `untill`
       22 | hold = { reason = "rack", untill = 2026-12-01 }
          |                           ^^^^^^
          = did you mean `until`?
 
-    mesh.toml:24:35: `until`: a day is written like 2026-12-01
+    mesh.toml:24:35: `until`: expected a date like 2026-12-01
       24 | hold = { reason = "rack", until = 2026-12-01T10:00:00Z }
          |                                   ^^^^^^^^^^^^^^^^^^^^
 
-    mesh.toml:26:8: `hold` has to be a reason in quotes, or `{ reason = "…", until = 2026-12-01 }`, not true
+    mesh.toml:26:8: `hold` must be a reason in quotes, or `{ reason = "…", until = 2026-12-01 }`, not true
       26 | hold = true
          |        ^^^^
 
-    mesh.toml:27:8: `port` has to be a port, from 1 to 65535, not a text
+    mesh.toml:27:8: `port` must be a port from 1 to 65535, not a string
       27 | port = "22"
          |        ^^^^
-         = write it without quotes
+         = remove the quotes
 
-    mesh.toml:29:5: a machine is a table
+    mesh.toml:29:5: a machine must be a table
       29 | h = "10.0.0.8"
          |     ^^^^^^^^^^
-         = write `[nodes.h]`, and its keys below
+         = write `[nodes.h]` with its keys below
     "#);
 }
 
@@ -138,16 +138,16 @@ root = "here"
 courier = "local"
 root = "here"
 "#;
-    insta::assert_snapshot!(errors(text), @r"
+    insta::assert_snapshot!(errors(text), @"
     mesh.toml:6:8: b and a have the same address and the same root, /var/lib/grid/prod
       6 | [nodes.b]
         |        ^
-        = give one of them another `root`, or take it away; a is at mesh.toml:4
+        = change the `root` of one machine, or remove one; a is declared at mesh.toml:4
 
-    mesh.toml:14:8: e and d are the same folder of the controller, here
+    mesh.toml:14:8: e and d use the same directory on the controller, here
       14 | [nodes.e]
          |        ^
-         = give one of them another `root`, or take it away; d is at mesh.toml:11
+         = change the `root` of one machine, or remove one; d is declared at mesh.toml:11
     ");
 }
 
@@ -177,15 +177,15 @@ courier = "local"
 root = "here"
 "#;
     insta::assert_snapshot!(errors(text), @"
-    mesh.toml:7:8: the root of b, /r/a/releases/b, lies in the root of a, /r/a, at the same address: what is sent to a may delete it
+    mesh.toml:7:8: the root of b (/r/a/releases/b) is inside the root of a (/r/a) at the same address, so a push to a could delete it
       7 | [nodes.b]
         |        ^
-        = give one of them a `root` that is not in the other's; a is at mesh.toml:4
+        = choose `root` directories that do not overlap; a is declared at mesh.toml:4
 
-    mesh.toml:17:8: the root of e, here/e/e, lies in the root of f, here, of the controller: what is sent to f may delete it
+    mesh.toml:17:8: the root of e (here/e/e) is inside the root of f (here) on the controller, so a push to f could delete it
       17 | [nodes.e]
          |        ^
-         = give one of them a `root` that is not in the other's; f is at mesh.toml:20
+         = choose `root` directories that do not overlap; f is declared at mesh.toml:20
     ");
 }
 
@@ -206,10 +206,10 @@ root = "here/b/c"
 [signals]
 "#;
     insta::assert_snapshot!(errors(text), @"
-    mesh.toml:10:8: the root of c, here/b/c, lies in the root of a, here, of the controller: what is sent to a may delete it
+    mesh.toml:10:8: the root of c (here/b/c) is inside the root of a (here) on the controller, so a push to a could delete it
       10 | [nodes.c]
          |        ^
-         = give one of them a `root` that is not in the other's; a is at mesh.toml:4
+         = choose `root` directories that do not overlap; a is declared at mesh.toml:4
     ");
 }
 
@@ -229,27 +229,27 @@ node = "a, b"
 root = "/"
 "#;
     insta::assert_snapshot!(errors(text), @r#"
-    mesh.toml:5:11: `address`: a name or an address stands here, without scheme and port
+    mesh.toml:5:11: `address`: expected a host name or IP address, without a scheme or port
       5 | address = "ssh://a"
         |           ^^^^^^^^^
 
-    mesh.toml:7:9: `nodes` has to be a list in brackets, not a text
+    mesh.toml:7:9: `nodes` must be a list, not a string
       7 | nodes = "a"
         |         ^^^
         = write `node = "atlas"`, or `nodes = ["atlas", "@eu"]`
 
-    mesh.toml:8:40: `host`: a name or an address stands here, without scheme and port
+    mesh.toml:8:40: `host`: expected a host name or IP address, without a scheme or port
       8 | provides = { kind = "rabbitmq", host = "http://foo:1" }
         |                                        ^^^^^^^^^^^^^^
 
-    mesh.toml:10:8: `node`: several machines are a list: `nodes = ["a", "b"]`
+    mesh.toml:10:8: `node`: use a list for several machines: `nodes = ["a", "b"]`
       10 | node = "a, b"
          |        ^^^^^^
 
-    mesh.toml:12:8: `root` cannot be `/`, the whole machine
+    mesh.toml:12:8: `root` cannot be `/`
       12 | root = "/"
          |        ^^^
-         = name a folder of its own below `/`, like "/opt/grid": what is in it, grid may delete
+         = use a dedicated directory like "/opt/grid"; grid may delete anything in it
     "#);
 }
 
@@ -268,17 +268,17 @@ move = 1
     mesh.toml:5:10: `become` cannot be true
       5 | become = true
         |          ^^^^
-        = it can be "sudo" or "none"
+        = expected "sudo" or "none"
 
     mesh.toml:6:11: `courier` cannot be a list
       6 | courier = ["ssh"]
         |           ^^^^^^^
-        = it can be "ssh", "openssh", "local" or "manifests"
+        = expected "ssh", "openssh", "local" or "manifests"
 
     mesh.toml:8:8: `move` cannot be 1
       8 | move = 1
         |        ^
-        = it can be "stop-first" or "start-first"
+        = expected "stop-first" or "start-first"
     "#);
 }
 
@@ -299,35 +299,35 @@ node = "atlas"
 PORT = "80"
 "#;
     insta::assert_snapshot!(errors(text), @r#"
-    mesh.toml:4:14: there is no key `example` here, and a machine's name has no dots
+    mesh.toml:4:14: unknown key `example`: a machine name cannot contain dots
       4 | [nodes.atlas.example.com]
         |              ^^^^^^^
-        = write `[nodes.atlas]`, and below it `address = "atlas.example.com"`
+        = write `[nodes.atlas]` with `address = "atlas.example.com"`
 
-    mesh.toml:5:17: there is no key `lan` here, and a machine's name has no dots
+    mesh.toml:5:17: unknown key `lan`: a machine name cannot contain dots
       5 | [nodes.borealis.lan]
         |                 ^^^
-        = write `[nodes.borealis]`, and below it `address = "borealis.lan"`
+        = write `[nodes.borealis]` with `address = "borealis.lan"`
 
-    mesh.toml:7:15: there is no key `labels` here
+    mesh.toml:7:15: unknown key `labels`
       7 | [nodes.cygnus.labels]
         |               ^^^^^^
-        = known here: `address`, `port`, `user`, `identity`, `root`, `become`, `courier`, `folder`, `tags`, `hold`, `pins`, `region`, `zone`, `gateway` and `site`
+        = valid keys: `address`, `port`, `user`, `identity`, `root`, `become`, `courier`, `folder`, `tags`, `hold`, `pins`, `region`, `zone`, `gateway` and `site`
 
-    mesh.toml:9:14: there is no key `gatewya` here
+    mesh.toml:9:14: unknown key `gatewya`
       9 | [nodes.draco.gatewya]
         |              ^^^^^^^
         = did you mean `gateway`?
 
-    mesh.toml:10:19: there is no key `v2` here, and a service's name has no dots
+    mesh.toml:10:19: unknown key `v2`: a service name cannot contain dots
       10 | [services.billing.v2]
          |                   ^^
          = write `[services.billing-v2]`
 
-    mesh.toml:12:15: there is no key `environment` here
+    mesh.toml:12:15: unknown key `environment`
       12 | [services.web.environment]
          |               ^^^^^^^^^^^
-         = variables stand in a file of `files`, which the program or its unit reads; those of accounts are in `{release}/NAME.env`, if the provider gives any
+         = deliver an environment file with `files`; any variables from providers are in `{release}/NAME.env`
     "#);
 }
 

@@ -36,121 +36,121 @@ owner = "a"
 owner = "a"
 "#;
     insta::assert_snapshot!(errors_in(text), @r#"
-    mesh.toml:9:1: there is no key `path` here
+    mesh.toml:9:1: unknown key `path`
       9 | path = "a"
         | ^^^^
-        = `path` belongs to `[[services.notice.files]]`: write it right below that header
+        = move `path` directly below `[[services.notice.files]]`
 
-    mesh.toml:10:1: there is no key `mode` here
+    mesh.toml:10:1: unknown key `mode`
       10 | mode = "0644"
          | ^^^^
-         = `mode` belongs to `[[services.notice.files]]`: write it right below that header
+         = move `mode` directly below `[[services.notice.files]]`
 
-    mesh.toml:14:1: there is no key `check` here
+    mesh.toml:14:1: unknown key `check`
       14 | check = ["true"]
          | ^^^^^
-         = `check` belongs to `[services.notice]`: write it right below that header
+         = move `check` directly below `[services.notice]`
 
-    mesh.toml:15:1: there is no key `port` here
+    mesh.toml:15:1: unknown key `port`
       15 | port = 1
          | ^^^^
-         = `port` belongs to `[services.notice.provides]`: write it right below that header
+         = move `port` directly below `[services.notice.provides]`
 
-    mesh.toml:17:1: there is no key `port` here
+    mesh.toml:17:1: unknown key `port`
       17 | port = 7000
          | ^^^^
-         = `port` belongs to `[services.keys.provides]`: write it right below that header
+         = move `port` directly below `[services.keys.provides]`
 
-    mesh.toml:18:1: there is no key `kind` here
+    mesh.toml:18:1: unknown key `kind`
       18 | kind = "custom"
          | ^^^^
-         = `kind` belongs to `[services.keys.provides]`: write it right below that header
+         = move `kind` directly below `[services.keys.provides]`
 
-    mesh.toml:19:1: there is no key `vhost` here
+    mesh.toml:19:1: unknown key `vhost`
       19 | vhost = "a"
          | ^^^^^
-         = `vhost` belongs to a provider that it consumes: `consumes = { PROVIDER = { vhost = … } }`
+         = move `vhost` into an entry of `consumes`: `consumes = { PROVIDER = { vhost = … } }`
 
-    mesh.toml:20:1: there is no key `address` here
+    mesh.toml:20:1: unknown key `address`
       20 | address = "10.0.0.1"
          | ^^^^^^^
-         = `address` belongs to `[nodes.NAME]`, or for all machines to `[defaults]`: write it right below that header
+         = move `address` directly below `[nodes.NAME]` or `[defaults]`
 
-    mesh.toml:22:33: there is no key `node` here
+    mesh.toml:22:33: unknown key `node`
       22 | provides = { kind = "rabbitmq", node = "atlas" }
          |                                 ^^^^
-         = `node` belongs to `[services.inline]`: write it right below that header
+         = move `node` directly below `[services.inline]`
 
-    mesh.toml:23:1: there is no key `port` here
+    mesh.toml:23:1: unknown key `port`
       23 | port = 7000
          | ^^^^
-         = `port` belongs into the braces of `provides`
+         = move `port` inside the braces of `provides`
 
-    mesh.toml:24:38: there is no key `apply` here
+    mesh.toml:24:38: unknown key `apply`
       24 | files = [{ path = "a", content = "", apply = ["a"] }]
          |                                      ^^^^^
-         = `apply` belongs to `[services.inline]`: write it right below that header
+         = move `apply` directly below `[services.inline]`
 
-    mesh.toml:25:1: there is no key `mode` here
+    mesh.toml:25:1: unknown key `mode`
       25 | mode = "0644"
          | ^^^^
-         = `mode` belongs into the braces of `files`
+         = move `mode` inside the braces of `files`
 
-    mesh.toml:30:1: there is no key `consumes` here
+    mesh.toml:30:1: unknown key `consumes`
       30 | consumes = ["a"]
          | ^^^^^^^^
-         = `consumes` belongs to `[services.broker]`: write it right below that header
+         = move `consumes` directly below `[services.broker]`
 
-    mesh.toml:31:1: there is no key `check` here
+    mesh.toml:31:1: unknown key `check`
       31 | check = ["true"]
          | ^^^^^
-         = `check` belongs to `[services.broker]`: write it right below that header
+         = move `check` directly below `[services.broker]`
 
-    mesh.toml:32:1: there is no key `template` here
+    mesh.toml:32:1: unknown key `template`
       32 | template = "a.j2"
          | ^^^^^^^^
-         = a provider of kind "custom" has this key
+         = this key belongs to provider kind "custom"
 
-    mesh.toml:34:1: there is no key `owner` here
+    mesh.toml:34:1: unknown key `owner`
       34 | owner = "a"
          | ^^^^^
-         = `owner` belongs to `[services.billing]`: write it right below that header
+         = move `owner` directly below `[services.billing]`
 
-    mesh.toml:36:1: there is no key `owner` here
+    mesh.toml:36:1: unknown key `owner`
       36 | owner = "a"
          | ^^^^^
-         = `owner` belongs to `[services.billing]`: write it right below that header
+         = move `owner` directly below `[services.billing]`
     "#);
     insta::assert_snapshot!(errors("user = \"maria\"\nnode = \"atlas\"\nsecret = 1\n[mesh]\nname = \"prod\"\nport = 1\n[nodes.a]\ncheck = [\"true\"]\nfoo = 1\n"), @r#"
-    mesh.toml:1:1: there is no `user` in a declaration
+    mesh.toml:1:1: unknown top-level key `user`
       1 | user = "maria"
         | ^^^^
-        = `user` belongs to `[nodes.NAME]`, or for all machines to `[defaults]`: write it right below that header
+        = move `user` directly below `[nodes.NAME]` or `[defaults]`
 
-    mesh.toml:2:1: there is no `node` in a declaration
+    mesh.toml:2:1: unknown top-level key `node`
       2 | node = "atlas"
         | ^^^^
-        = `node` belongs to `[services.NAME]`: write it right below that header
+        = move `node` directly below `[services.NAME]`
 
-    mesh.toml:3:1: there is no `secret` in a declaration
-      3 | secret = 1
+    mesh.toml:3:1: unknown top-level key `secret`
+      3 | secret = …
         | ^^^^^^
         = did you mean `secrets`?
 
-    mesh.toml:6:1: there is no key `port` here
+    mesh.toml:6:1: unknown key `port`
       6 | port = 1
         | ^^^^
-        = `port` belongs to `[nodes.NAME]`, or for all machines to `[defaults]`: write it right below that header
+        = move `port` directly below `[nodes.NAME]` or `[defaults]`
 
-    mesh.toml:8:1: there is no key `check` here
+    mesh.toml:8:1: unknown key `check`
       8 | check = ["true"]
         | ^^^^^
-        = `check` belongs to `[services.NAME]`: write it right below that header
+        = move `check` directly below `[services.NAME]`
 
-    mesh.toml:9:1: there is no key `foo` here
+    mesh.toml:9:1: unknown key `foo`
       9 | foo = 1
         | ^^^
-        = known here: `address`, `port`, `user`, `identity`, `root`, `become`, `courier`, `folder`, `tags`, `hold`, `pins`, `region`, `zone`, `gateway` and `site`
+        = valid keys: `address`, `port`, `user`, `identity`, `root`, `become`, `courier`, `folder`, `tags`, `hold`, `pins`, `region`, `zone`, `gateway` and `site`
     "#);
 }
 
@@ -173,80 +173,80 @@ files = [{ name = "a", text = "", group = "a" }, { path = "b", src = "b" }]
 provides = { kind = "rabbitmq", user = "a" }
 "#;
     insta::assert_snapshot!(errors_in(text), @r#"
-    mesh.toml:9:1: there is no key `name` here
+    mesh.toml:9:1: unknown key `name`
       9 | name = "cetus"
         | ^^^^
-        = the name of a machine stands in its header, `[nodes.NAME]`
+        = the machine name goes in the header: `[nodes.NAME]`
 
-    mesh.toml:10:1: there is no key `hostname` here
+    mesh.toml:10:1: unknown key `hostname`
       10 | hostname = "127.0.0.4"
          | ^^^^^^^^
-         = where a machine is reached is `address`
+         = use `address` for the host name or IP address
 
-    mesh.toml:11:1: there is no key `ssh_key` here
+    mesh.toml:11:1: unknown key `ssh_key`
       11 | ssh_key = "~/.ssh/id"
          | ^^^^^^^
-         = the file of a private key is `identity`; without it the keys of your ssh are tried
+         = use `identity` for a private key file; by default your usual SSH keys are tried
 
-    mesh.toml:12:1: there is no key `password` here
-      12 | password = "hunter2"
+    mesh.toml:12:1: unknown key `password`
+      12 | password = …
          | ^^^^^^^^
-         = there is no password: machines are reached with keys, those of your ssh or the one that `identity` names
+         = password authentication is not supported; use your usual SSH keys or set `identity`
 
-    mesh.toml:13:1: there is no key `username` here
+    mesh.toml:13:1: unknown key `username`
       13 | username = "maria"
          | ^^^^^^^^
-         = as whom a machine is reached is `user`
+         = use `user` for the SSH user
 
-    mesh.toml:15:1: there is no key `name` here
+    mesh.toml:15:1: unknown key `name`
       15 | name = "notice"
          | ^^^^
-         = the name of a service stands in its header, `[services.NAME]`
+         = the service name goes in the header: `[services.NAME]`
 
-    mesh.toml:16:1: there is no key `timeout` here
+    mesh.toml:16:1: unknown key `timeout`
       16 | timeout = "5s"
          | ^^^^^^^
-         = how long each step may take is `limits`, like `limits = { check = "2m" }`
+         = use `limits` for timeouts, like `limits = { check = "2m" }`
 
-    mesh.toml:17:1: there is no key `env` here
+    mesh.toml:17:1: unknown key `env`
       17 | env = { A = "1" }
          | ^^^
-         = variables stand in a file of `files`, which the program or its unit reads; those of accounts are in `{release}/NAME.env`, if the provider gives any
+         = deliver an environment file with `files`; any variables from providers are in `{release}/NAME.env`
 
-    mesh.toml:18:1: there is no key `depends_on` here
+    mesh.toml:18:1: unknown key `depends_on`
       18 | depends_on = ["broker"]
          | ^^^^^^^^^^
-         = a service waits for those on which it has an account, by `consumes = ["broker"]`
+         = use `consumes = ["broker"]` to depend on a provider
 
-    mesh.toml:19:1: there is no key `user` here
+    mesh.toml:19:1: unknown key `user`
       19 | user = "maria"
          | ^^^^
-         = whose its files are is `owner`, like `owner = "user:group"`
+         = use `owner = "user:group"` to set file ownership
 
-    mesh.toml:20:12: there is no key `name` here
+    mesh.toml:20:12: unknown key `name`
       20 | files = [{ name = "a", text = "", group = "a" }, { path = "b", src = "b" }]
          |            ^^^^
-         = where a file goes is `path`
+         = use `path` for the destination
 
-    mesh.toml:20:24: there is no key `text` here
+    mesh.toml:20:24: unknown key `text`
       20 | files = [{ name = "a", text = "", group = "a" }, { path = "b", src = "b" }]
          |                        ^^^^
-         = what stands in a file is `content`, or lies beside mesh.toml as its `source`
+         = use `content` for inline text, or `source` to copy a file
 
-    mesh.toml:20:35: there is no key `group` here
+    mesh.toml:20:35: unknown key `group`
       20 | files = [{ name = "a", text = "", group = "a" }, { path = "b", src = "b" }]
          |                                   ^^^^^
-         = whose a file is, is `owner`, like `owner = "user:group"`
+         = use `owner = "user:group"` to set file ownership
 
-    mesh.toml:20:64: there is no key `src` here
+    mesh.toml:20:64: unknown key `src`
       20 | files = [{ name = "a", text = "", group = "a" }, { path = "b", src = "b" }]
          |                                                                ^^^
-         = the file beside mesh.toml is `source`, or `template` where it is to be filled in
+         = use `source` to copy a file, or `template` to render one
 
-    mesh.toml:21:33: there is no key `user` here
+    mesh.toml:21:33: unknown key `user`
       21 | provides = { kind = "rabbitmq", user = "a" }
          |                                 ^^^^
-         = as whom its list is loaded on its machine is `as`
+         = use `as` for the user that loads the grant list
     "#);
 }
 
@@ -268,43 +268,43 @@ api = "hunter2"
 env = "hunter2"
 "#;
     insta::assert_snapshot!(errors(text), @r#"
-    mesh.toml:5:8: a machine is a table
+    mesh.toml:5:8: a machine must be a table
       5 | name = "cetus"
         |        ^^^^^^^
-        = write `[nodes.NAME]` with a name of yours, and its keys below
+        = put the keys below a `[nodes.NAME]` header
 
-    mesh.toml:6:11: a machine is a table
+    mesh.toml:6:11: a machine must be a table
       6 | address = "127.0.0.4"
         |           ^^^^^^^^^^^
-        = write `[nodes.NAME]` with a name of yours, and its keys below
+        = put the keys below a `[nodes.NAME]` header
 
-    mesh.toml:7:5: a machine is a table
+    mesh.toml:7:5: a machine must be a table
       7 | a = "127.0.0.4"
         |     ^^^^^^^^^^^
-        = write `[nodes.a]`, and its keys below
+        = write `[nodes.a]` with its keys below
 
-    mesh.toml:8:1: a machine is a table
+    mesh.toml:8:1: a machine must be a table
       8 | [[nodes.cygnus]]
         | ^^^^^^^^^^^^^^^^
-        = write `[nodes.cygnus]`, in single brackets
+        = write `[nodes.cygnus]`, with single brackets
 
-    mesh.toml:11:10: a service is a table
+    mesh.toml:11:10: a service must be a table
       11 | notice = "cetus"
          |          ^^^^^^^
-         = write `[services.notice]`, and its keys below
+         = write `[services.notice]` with its keys below
 
-    mesh.toml:13:7: a secret is a table
+    mesh.toml:13:7: a secret must be a table
       13 | api = …
          |       ^
-         = write where it comes from, like `api = { file = "secrets/api.age" }`; `command` and `env` may stand there instead
+         = give the secret's source with `file`, `command` or `env`, like `api = { file = "secrets/api.age" }`
 
-    mesh.toml:14:7: a secret is a table
+    mesh.toml:14:7: a secret must be a table
       14 | env = …
          |       ^
-         = write `[secrets.NAME]` with a name of yours, and its keys below
+         = put the keys below a `[secrets.NAME]` header
     "#);
     insta::assert_snapshot!(errors(&format!("{MACHINES}[[nodes]]\nname = \"cetus\"\n")), @"
-    mesh.toml:7:3: `nodes` is a table
+    mesh.toml:7:3: `nodes` must be a table
       7 | [[nodes]]
         |   ^^^^^
         = write a machine as `[nodes.NAME]`

@@ -39,32 +39,32 @@ provides = { kind = "rabbitmq", as = 5, via = [] }
 provides = { kind = "rabbitmq", as = "$(id)", vai = ["x"] }
 "#;
     insta::assert_snapshot!(errors_in(wrong), @r#"
-    mesh.toml:9:38: `as`: a user's name is at most 32 letters, digits, dots, dashes and underscores
+    mesh.toml:9:38: `as`: a user name must be 1 to 32 letters, digits, dots, dashes or underscores
       9 | provides = { kind = "rabbitmq", as = "a b" }
         |                                      ^^^^^
 
-    mesh.toml:11:38: `as`: a user's name is at most 32 letters, digits, dots, dashes and underscores
+    mesh.toml:11:38: `as`: a user name must be 1 to 32 letters, digits, dots, dashes or underscores
       11 | provides = { kind = "rabbitmq", as = "a:b", via = "podman exec" }
          |                                      ^^^^^
 
-    mesh.toml:11:51: `via` has to be a list in brackets, not a text
+    mesh.toml:11:51: `via` must be a list, not a string
       11 | provides = { kind = "rabbitmq", as = "a:b", via = "podman exec" }
          |                                                   ^^^^^^^^^^^^^
-         = write each word in quotes of its own, like ["a", "b"]
+         = quote each element separately, like ["a", "b"]
 
-    mesh.toml:13:38: `as` has to be the name of a user, in quotes, not 5
+    mesh.toml:13:38: `as` must be a user name, in quotes, not 5
       13 | provides = { kind = "rabbitmq", as = 5, via = [] }
          |                                      ^
 
-    mesh.toml:13:47: `via`: a command names at least a program
+    mesh.toml:13:47: `via`: a command must start with a program name
       13 | provides = { kind = "rabbitmq", as = 5, via = [] }
          |                                               ^^
 
-    mesh.toml:15:38: `as`: a user's name is at most 32 letters, digits, dots, dashes and underscores
+    mesh.toml:15:38: `as`: a user name must be 1 to 32 letters, digits, dots, dashes or underscores
       15 | provides = { kind = "rabbitmq", as = "$(id)", vai = ["x"] }
          |                                      ^^^^^^^
 
-    mesh.toml:15:47: there is no key `vai` here
+    mesh.toml:15:47: unknown key `vai`
       15 | provides = { kind = "rabbitmq", as = "$(id)", vai = ["x"] }
          |                                               ^^^
          = did you mean `via`?
@@ -93,68 +93,68 @@ provides = { kind = "custom", template = "no/such.j2", load = ["a"], check = ["b
 consumes = ["a", "g"]
 "#;
     insta::assert_snapshot!(errors_in(text), @r#"
-    mesh.toml:9:21: there is no kind of provider "rabitmq"
+    mesh.toml:9:21: unknown provider kind "rabitmq"
       9 | provides = { kind = "rabitmq", port = 5672 }
         |                     ^^^^^^^^^
         = did you mean "rabbitmq"?
 
-    mesh.toml:11:1: a provider has a `kind`
+    mesh.toml:11:1: missing key `kind`
       11 | provides = { port = 5672 }
          | ^^^^^^^^
-         = add `kind`: "rabbitmq" and "custom"
+         = add `kind`: "rabbitmq" or "custom"
 
-    mesh.toml:13:12: `provides` is a table
+    mesh.toml:13:12: `provides` must be a table
       13 | provides = "rabbitmq"
          |            ^^^^^^^^^^
          = write `provides = { kind = "…" }`
 
-    mesh.toml:15:33: there is no key `prot` here
+    mesh.toml:15:33: unknown key `prot`
       15 | provides = { kind = "rabbitmq", prot = 5672, host = "a b", port = 70000, via = "atlas" }
          |                                 ^^^^
          = did you mean `port`?
 
-    mesh.toml:15:53: `host`: a host name has only letters, digits, dots, hyphens and underscores
+    mesh.toml:15:53: `host`: a host name may contain only letters, digits, dots, hyphens and underscores
       15 | provides = { kind = "rabbitmq", prot = 5672, host = "a b", port = 70000, via = "atlas" }
          |                                                     ^^^^^
 
-    mesh.toml:15:67: `port` has to be a port, from 1 to 65535, not 70000
+    mesh.toml:15:67: `port` must be a port from 1 to 65535, not 70000
       15 | provides = { kind = "rabbitmq", prot = 5672, host = "a b", port = 70000, via = "atlas" }
          |                                                                   ^^^^^
 
-    mesh.toml:15:80: `via` has to be a list in brackets, not a text
+    mesh.toml:15:80: `via` must be a list, not a string
       15 | provides = { kind = "rabbitmq", prot = 5672, host = "a b", port = 70000, via = "atlas" }
          |                                                                                ^^^^^^^
-         = write each word in quotes of its own, like ["a", "b"]
+         = quote each element separately, like ["a", "b"]
 
-    mesh.toml:17:1: the key `check` is missing
+    mesh.toml:17:1: missing key `check`
       17 | provides = { kind = "custom" }
          | ^^^^^^^^
-         = add `check = ["sh", "{release}/x.sh", "check"]`: a command that reads the list from standard input
+         = add `check = ["sh", "{release}/x.sh", "check"]`: a command that reads the grant list from standard input
 
-    mesh.toml:17:1: the key `load` is missing
+    mesh.toml:17:1: missing key `load`
       17 | provides = { kind = "custom" }
          | ^^^^^^^^
-         = add `load = ["sh", "{release}/x.sh", "load"]`: a command that reads the list from standard input
+         = add `load = ["sh", "{release}/x.sh", "load"]`: a command that reads the grant list from standard input
 
-    mesh.toml:17:1: the key `template` is missing
+    mesh.toml:17:1: missing key `template`
       17 | provides = { kind = "custom" }
          | ^^^^^^^^
-         = add `template = "x.j2"`: a file beside mesh.toml, which makes the list
+         = add `template = "x.j2"`: the grant list template, relative to mesh.toml
 
-    mesh.toml:20:1: f is on 2 machines, and does not say at which host consumers reach it
+    mesh.toml:20:1: provider f runs on 2 machines but has no `host` for consumers to connect to
       20 | provides = { kind = "rabbitmq" }
          | ^^^^^^^^
-         = add `host = "…"`: a name or an address that leads to all of them
+         = add `host = "…"` with a name or address that covers all of them, such as a load balancer
 
-    mesh.toml:22:1: a provider of kind "custom" has no usual port
+    mesh.toml:22:1: provider kind "custom" has no default port
       22 | provides = { kind = "custom", template = "no/such.j2", load = ["a"], check = ["b"] }
          | ^^^^^^^^
          = add `port = …`
 
-    mesh.toml:22:42: there is no file "no/such.j2"
+    mesh.toml:22:42: file "no/such.j2" not found
       22 | provides = { kind = "custom", template = "no/such.j2", load = ["a"], check = ["b"] }
          |                                          ^^^^^^^^^^^^
-         = make that file: its path is relative to the folder of mesh.toml
+         = create the file; its path is relative to the directory of mesh.toml
     "#);
     is_right(
         "[services.f]\nnodes = [\"@eu\"]\nprovides = { kind = \"rabbitmq\", host = \"mq.example.org\" }\n",

@@ -21,32 +21,32 @@ consumes = "broker"
 node = 3
 "#;
     insta::assert_snapshot!(errors_in(text), @r#"
-    mesh.toml:9:8: there is no machine atals
+    mesh.toml:9:8: unknown machine atals
       9 | node = "atals"
         |        ^^^^^^^
-        = did you mean "atlas"? If atals is gone, take it out of `node` of broker
+        = did you mean "atlas"? If atals was removed, also remove it from `node` of broker
 
-    mesh.toml:13:9: a service has either `node` or `nodes`
+    mesh.toml:13:9: `node` and `nodes` cannot both be set
       13 | nodes = ["@ue", "@eu", "zeus", "@all"]
          |         ^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^
-         = write all its machines into `nodes`
+         = list all machines in `nodes`
 
-    mesh.toml:13:10: no machine carries the tag @ue
+    mesh.toml:13:10: no machine has the tag @ue
       13 | nodes = ["@ue", "@eu", "zeus", "@all"]
          |          ^^^^^
          = did you mean "@eu"?
 
-    mesh.toml:13:24: there is no machine zeus
+    mesh.toml:13:24: unknown machine zeus
       13 | nodes = ["@ue", "@eu", "zeus", "@all"]
          |                        ^^^^^^
-         = declare it as `[nodes.zeus]`, or take it out of `nodes` of a
+         = declare `[nodes.zeus]`, or remove it from `nodes` of a
 
-    mesh.toml:13:32: no machine carries the tag @all
+    mesh.toml:13:32: no machine has the tag @all
       13 | nodes = ["@ue", "@eu", "zeus", "@all"]
          |                                ^^^^^^
-         = give a machine `tags = ["all"]`, or take it out of `nodes` of a
+         = add `tags = ["all"]` to a machine, or remove the tag from `nodes` of a
 
-    mesh.toml:14:13: there is no service brokr
+    mesh.toml:14:13: unknown service brokr
       14 | consumes = ["brokr", "a", "plain", "broker", "broker"]
          |             ^^^^^^^
          = did you mean "broker"?
@@ -54,48 +54,48 @@ node = 3
     mesh.toml:14:22: a consumes itself
       14 | consumes = ["brokr", "a", "plain", "broker", "broker"]
          |                      ^^^
-         = a service has its own accounts without grid; take it out of `consumes`
+         = remove the service from its own `consumes`
 
-    mesh.toml:14:27: plain provides nothing
+    mesh.toml:14:27: plain is not a provider
       14 | consumes = ["brokr", "a", "plain", "broker", "broker"]
          |                           ^^^^^^^
-         = add `provides = { kind = "…" }` to it, or take it out of a's `consumes`
+         = add `provides = { kind = "…" }` to plain, or remove it from a's `consumes`
 
     mesh.toml:14:46: broker is consumed twice
       14 | consumes = ["brokr", "a", "plain", "broker", "broker"]
          |                                              ^^^^^^^^
-         = name each provider once
+         = list each provider once
 
-    mesh.toml:17:25: there is no key `vhots` here
+    mesh.toml:17:25: unknown key `vhots`
       17 | consumes = { broker = { vhots = "x", wait = "no" }, nobody = {}, plain = true, Broker = {} }
          |                         ^^^^^
          = did you mean `vhost`?
 
-    mesh.toml:17:45: `wait` has to be `true` or `false`, not a text
+    mesh.toml:17:45: `wait` must be `true` or `false`, not a string
       17 | consumes = { broker = { vhots = "x", wait = "no" }, nobody = {}, plain = true, Broker = {} }
          |                                             ^^^^
          = write `wait = true` or `wait = false`, without quotes
 
-    mesh.toml:17:53: there is no service nobody
+    mesh.toml:17:53: unknown service nobody
       17 | consumes = { broker = { vhots = "x", wait = "no" }, nobody = {}, plain = true, Broker = {} }
          |                                                     ^^^^^^
-         = declare it as `[services.nobody]`, or take it out of b's `consumes`
+         = declare `[services.nobody]`, or remove it from b's `consumes`
 
-    mesh.toml:17:74: a consumption is a table
+    mesh.toml:17:74: an entry of `consumes` must be a table
       17 | consumes = { broker = { vhots = "x", wait = "no" }, nobody = {}, plain = true, Broker = {} }
          |                                                                          ^^^^
          = write `plain = {}`, or the list `consumes = ["plain"]`
 
-    mesh.toml:17:80: a name has only lowercase letters, digits and hyphens, not 'B'
+    mesh.toml:17:80: a name may contain only lowercase letters, digits and hyphens, not 'B'
       17 | consumes = { broker = { vhots = "x", wait = "no" }, nobody = {}, plain = true, Broker = {} }
          |                                                                                ^^^^^^
 
-    mesh.toml:19:12: `consumes` is a list of services, or a table
+    mesh.toml:19:12: `consumes` must be a list of services or a table
       19 | consumes = "broker"
          |            ^^^^^^^^
          = write `consumes = ["broker"]`, or `consumes = { broker = { … } }`
 
-    mesh.toml:21:8: `node` has to be a machine's name, or "@tag", not 3
+    mesh.toml:21:8: `node` must be a machine name or "@tag", not 3
       21 | node = 3
          |        ^
     "#);
@@ -111,35 +111,35 @@ node = ["m"]
 provides = { kind = "rabbitmq", template = "a.j2", load = ["true"], hots = "m", colour = "red" }
 "#;
     insta::assert_snapshot!(errors(text), @r#"
-    mesh.toml:1:1: the table `[mesh]` is missing
+    mesh.toml:1:1: missing table `[mesh]`
       1 | 
         | ^
-        = add `[mesh]` and below it `name = "…"`
+        = add `[mesh]` with `name = "…"`
 
-    mesh.toml:5:8: `node` has to be a machine's name, or "@tag", not a list
+    mesh.toml:5:8: `node` must be a machine name or "@tag", not a list
       5 | node = ["m"]
         |        ^^^^^
-        = several machines are named by `nodes = ["atlas", "@eu"]`
+        = for several machines, use `nodes = ["atlas", "@eu"]`
 
-    mesh.toml:6:33: there is no key `template` here
+    mesh.toml:6:33: unknown key `template`
       6 | provides = { kind = "rabbitmq", template = "a.j2", load = ["true"], hots = "m", colour = "red" }
         |                                 ^^^^^^^^
-        = a provider of kind "custom" has this key
+        = this key belongs to provider kind "custom"
 
-    mesh.toml:6:52: there is no key `load` here
+    mesh.toml:6:52: unknown key `load`
       6 | provides = { kind = "rabbitmq", template = "a.j2", load = ["true"], hots = "m", colour = "red" }
         |                                                    ^^^^
-        = a provider of kind "custom" has this key
+        = this key belongs to provider kind "custom"
 
-    mesh.toml:6:69: there is no key `hots` here
+    mesh.toml:6:69: unknown key `hots`
       6 | provides = { kind = "rabbitmq", template = "a.j2", load = ["true"], hots = "m", colour = "red" }
         |                                                                     ^^^^
         = did you mean `host`?
 
-    mesh.toml:6:81: there is no key `colour` here
+    mesh.toml:6:81: unknown key `colour`
       6 | provides = { kind = "rabbitmq", template = "a.j2", load = ["true"], hots = "m", colour = "red" }
         |                                                                                 ^^^^^^
-        = known here: `rabbitmqctl`, `as`, `ca`, `host`, `kind`, `port`, `tls` and `via`
+        = valid keys: `rabbitmqctl`, `as`, `ca`, `host`, `kind`, `port`, `tls` and `via`
     "#);
 }
 
@@ -157,20 +157,20 @@ limits = { apply = "2h", lod = "1s", check = 30 }
 provide = {}
 "#;
     insta::assert_snapshot!(errors_in(text), @r#"
-    mesh.toml:9:9: `apply` has to be a list in brackets, not a text
+    mesh.toml:9:9: `apply` must be a list, not a string
       9 | apply = "systemctl restart a"
         |         ^^^^^^^^^^^^^^^^^^^^^
-        = write each word in quotes of its own, like ["a", "b"]
+        = quote each element separately, like ["a", "b"]
 
-    mesh.toml:10:9: `check`: a command names at least a program
+    mesh.toml:10:9: `check`: a command must start with a program name
       10 | check = []
          |         ^^
 
-    mesh.toml:11:14: an element of `test` has to be a text in quotes, not 5
+    mesh.toml:11:14: an element of `test` must be a string, not 5
       11 | test = ["a", 5]
          |              ^
 
-    mesh.toml:12:10: `remove`: a command names at least a program
+    mesh.toml:12:10: `remove`: a command must start with a program name
       12 | remove = [""]
          |          ^^^^
 
@@ -179,24 +179,24 @@ provide = {}
          |        ^^^^^^^^^^^
          = did you mean "stop-first"?
 
-    mesh.toml:14:9: `owner`: an owner is `user` or `user:group`, of letters, digits, `.`, `_` and `-`
+    mesh.toml:14:9: `owner`: expected `user` or `user:group`, using only letters, digits, `.`, `_` and `-`
       14 | owner = "a:b:c"
          |         ^^^^^^^
 
-    mesh.toml:15:20: `apply`: a time is whole seconds or minutes, like "30s" or "2m"
+    mesh.toml:15:20: `apply`: expected whole seconds or minutes, like "30s" or "2m"
       15 | limits = { apply = "2h", lod = "1s", check = 30 }
          |                    ^^^^
 
-    mesh.toml:15:26: there is no key `lod` here
+    mesh.toml:15:26: unknown key `lod`
       15 | limits = { apply = "2h", lod = "1s", check = 30 }
          |                          ^^^
          = did you mean `load`?
 
-    mesh.toml:15:46: `check` has to be a time in quotes, like "30s" or "2m", not 30
+    mesh.toml:15:46: `check` must be a duration in quotes, like "30s" or "2m", not 30
       15 | limits = { apply = "2h", lod = "1s", check = 30 }
          |                                              ^^
 
-    mesh.toml:16:1: there is no key `provide` here
+    mesh.toml:16:1: unknown key `provide`
       16 | provide = {}
          | ^^^^^^^
          = did you mean `provides`?
@@ -222,10 +222,10 @@ node = "borealis"
 provides = { kind = "rabbitmq" }
 "#;
     insta::assert_snapshot!(errors_in(text), @r#"
-    mesh.toml:11:13: these services would wait for each other: a -> c -> b -> a
+    mesh.toml:11:13: dependency cycle between services: a -> c -> b -> a
       11 | consumes = ["c"]
          |             ^^^
-         = let one of them start without waiting, if it retries by itself: `consumes = { c = { wait = false } }`
+         = if a retries its connection, let it start without waiting: `consumes = { c = { wait = false } }`
     "#);
     is_right(&text.replace("[\"a\"]", "{ a = { wait = false } }"));
 }
@@ -257,20 +257,20 @@ fn names_that_nothing_fills_in_are_told_with_what_was_meant() {
                 uri = \"db://{{ usrname }}:{{ password }}@{{ authority }}/{{ wants.any }}\"\n\
                 entries = { \"a.b\" = \"{{ hostname }}\" }\nenv = { A = \"{{ nothing_like_it }}\" }\n";
     insta::assert_snapshot!(Folder::with(text).errors(), @r#"
-    mesh.toml:12:1: `uri` of db says {{ usrname }}, which nothing fills in
+    mesh.toml:12:1: unknown variable {{ usrname }} in `uri` of db
       12 | uri = "db://{{ usrname }}:{{ password }}@{{ authority }}/{{ wants.any }}"
          | ^^^
          = did you mean `username`?
 
-    mesh.toml:13:13: `entries.a.b` of db says {{ hostname }}, which nothing fills in
+    mesh.toml:13:13: unknown variable {{ hostname }} in `entries.a.b` of db
       13 | entries = { "a.b" = "{{ hostname }}" }
          |             ^^^^^
-         = there are authority, consumer, generation, host, mesh, password, port, provider, username, wants
+         = available variables: authority, consumer, generation, host, mesh, password, port, provider, username, wants
 
-    mesh.toml:14:9: `env.A` of db says {{ nothing_like_it }}, which nothing fills in
+    mesh.toml:14:9: unknown variable {{ nothing_like_it }} in `env.A` of db
       14 | env = { A = "{{ nothing_like_it }}" }
          |         ^
-         = there are authority, consumer, generation, host, mesh, password, port, provider, username, wants
+         = available variables: authority, consumer, generation, host, mesh, password, port, provider, username, wants
     "#);
     Folder::with(
         &text
@@ -300,12 +300,12 @@ load = ["{relase}/load"]
 check = ["true"]
 "#;
     insta::assert_snapshot!(Folder::with(&format!("{MACHINES}{text}")).errors(), @r#"
-    mesh.toml:11:1: `check` of a says {relase}, which nothing fills in
+    mesh.toml:11:1: unknown placeholder {relase} in `check` of a
       11 | check = [
          | ^^^^^
          = did you mean `{release}`?
 
-    mesh.toml:19:1: `load` of a says {relase}, which nothing fills in
+    mesh.toml:19:1: unknown placeholder {relase} in `load` of a
       19 | load = ["{relase}/load"]
          | ^^^^
          = did you mean `{release}`?

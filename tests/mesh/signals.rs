@@ -69,62 +69,62 @@ fn what_no_site_can_be_is_told_with_its_place_all_at_once() {
     mesh.toml:9:11: the other sites cannot reach b at "fe80::1%eth0"
       9 | address = "fe80::1%eth0"
         |           ^^^^^^^^^^^^^^
-        = a zone is the name of an interface on one machine only: write an address that holds on all of them
+        = an IPv6 zone ID is only valid on one machine; use an address without one
 
-    mesh.toml:10:9: b and a have the same pin, and a certificate is one site's
+    mesh.toml:10:9: b and a have the same pin, but sites cannot share a certificate
       10 | pins = ["AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB"]
          |         ^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^
-         = write the SHA-256 of b's own certificate; a has it at mesh.toml:7
+         = use the SHA-256 of b's own certificate; a declares this pin at mesh.toml:7
 
     mesh.toml:12:11: the other sites cannot reach c at "127.1"
       12 | address = "127.1"
          |           ^^^^^^^
-         = write an IP address whole, four numbers up to 255 or an IPv6 address, or a DNS name, whose last part is no number
+         = use a full IPv4 address, an IPv6 address, or a DNS name whose last label is not a number
 
     mesh.toml:14:11: the other sites cannot reach d at "10.0.0.256"
       14 | address = "10.0.0.256"
          |           ^^^^^^^^^^^^
-         = write an IP address whole, four numbers up to 255 or an IPv6 address, or a DNS name, whose last part is no number
+         = use a full IPv4 address, an IPv6 address, or a DNS name whose last label is not a number
 
-    mesh.toml:16:11: ::ffff:127.0.0.1 is loopback, link-local, unspecified, of no one machine or of a cloud's metadata: no site polls e there
+    mesh.toml:16:11: ::ffff:127.0.0.1 is a loopback, link-local, unspecified, multicast, broadcast or cloud metadata address, so sites will not poll e
       16 | address = "::ffff:127.0.0.1"
          |           ^^^^^^^^^^^^^^^^^^
-         = write the address at which the other sites reach it; for a trial, `special_addresses = true` in `[signals.settings]` admits this one
+         = use an address that the other sites can reach; for testing, set `special_addresses = true` in `[signals.settings]`
 
-    mesh.toml:18:11: 0.0.0.0 is loopback, link-local, unspecified, of no one machine or of a cloud's metadata: no site polls f there
+    mesh.toml:18:11: 0.0.0.0 is a loopback, link-local, unspecified, multicast, broadcast or cloud metadata address, so sites will not poll f
       18 | address = "0.0.0.0"
          |           ^^^^^^^^^
-         = write the address at which the other sites reach it; for a trial, `special_addresses = true` in `[signals.settings]` admits this one
+         = use an address that the other sites can reach; for testing, set `special_addresses = true` in `[signals.settings]`
 
-    mesh.toml:20:11: 169.254.169.254 is loopback, link-local, unspecified, of no one machine or of a cloud's metadata: no site polls g there
+    mesh.toml:20:11: 169.254.169.254 is a loopback, link-local, unspecified, multicast, broadcast or cloud metadata address, so sites will not poll g
       20 | address = "169.254.169.254"
          |           ^^^^^^^^^^^^^^^^^
-         = write the address at which the other sites reach it; for a trial, `special_addresses = true` in `[signals.settings]` admits this one
+         = use an address that the other sites can reach; for testing, set `special_addresses = true` in `[signals.settings]`
 
-    mesh.toml:22:11: ff02::1 is loopback, link-local, unspecified, of no one machine or of a cloud's metadata: no site polls h there
+    mesh.toml:22:11: ff02::1 is a loopback, link-local, unspecified, multicast, broadcast or cloud metadata address, so sites will not poll h
       22 | address = "ff02::1"
          |           ^^^^^^^^^
-         = write the address at which the other sites reach it; for a trial, `special_addresses = true` in `[signals.settings]` admits this one
+         = use an address that the other sites can reach; for testing, set `special_addresses = true` in `[signals.settings]`
 
-    mesh.toml:24:11: i and a are sites at one address, ::ffff:10.0.0.1, and all sites of a mesh listen at one port
+    mesh.toml:24:11: sites i and a have the same address, ::ffff:10.0.0.1, and would listen on the same port
       24 | address = "::ffff:10.0.0.1"
          |           ^^^^^^^^^^^^^^^^^
-         = give each the address of a machine of its own; a is at mesh.toml:6
+         = give each site its own address; a is declared at mesh.toml:6
 
-    mesh.toml:28:11: k and j are sites at one address, atlas.example.org, and all sites of a mesh listen at one port
+    mesh.toml:28:11: sites k and j have the same address, atlas.example.org, and would listen on the same port
       28 | address = "atlas.example.org"
          |           ^^^^^^^^^^^^^^^^^^^
-         = give each the address of a machine of its own; j is at mesh.toml:26
+         = give each site its own address; j is declared at mesh.toml:26
 
-    mesh.toml:31:77: this pin stands here twice
+    mesh.toml:31:77: duplicate pin
       31 | …dcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcd", "CDCDCDCDCDCDCDCDCDCDCDCDCDCDCDCDCDCDCDCDCDCDCDCDCDCDCDCDCDCDCDCD"]
          |                                          ^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^
-         = write it once: the second one is that of a certificate that is to come
+         = remove the duplicate; a second pin is only needed while renewing the certificate
 
     mesh.toml:32:8: the other sites cannot reach 10 at "10"
       32 | [nodes.10]
          |        ^^
-         = write an IP address whole, four numbers up to 255 or an IPv6 address, or a DNS name, whose last part is no number
+         = use a full IPv4 address, an IPv6 address, or a DNS name whose last label is not a number
     "#);
 }
 
@@ -150,11 +150,11 @@ fn special_addresses_are_said_to_be_meant_or_are_nobodys_peers() {
 #[test]
 fn sites_that_listen_where_their_metrics_are_shown_anyway_are_refused() {
     let text = format!("{SITES}port = 9092\n[nodes.a]\naddress = \"10.0.0.1\"\n");
-    insta::assert_snapshot!(errors(&text), @r"
-    mesh.toml:5:8: the sites listen at port 9092, so that they cannot show their own metrics there
+    insta::assert_snapshot!(errors(&text), @"
+    mesh.toml:5:8: `port` and `metrics_port` are both 9092
       5 | port = 9092
         |        ^^^^
-        = write another `port` or `metrics_port`; left out, they are 9091 and 9092
+        = change one of them; the defaults are 9091 and 9092
     ");
 }
 
@@ -166,33 +166,33 @@ fn all_settings_that_contradict_each_other_or_the_contract_are_told_at_once() {
          scrape_timeout_ms = 700000\nsite_connections = 300\n[nodes.a]\naddress = \"10.0.0.1\"\n"
     );
     insta::assert_snapshot!(errors(&text), @r#"
-    mesh.toml:5:9: `state` is the same on every machine: nothing in braces is filled in
+    mesh.toml:5:9: `state` does not support placeholders in braces
       5 | state = "/var/{node}"
         |         ^^^^^^^^^^^^^
-        = leave it out, for `/var/lib/grid-site/<mesh>`, or write the path whole
+        = use a literal path, or omit `state` to use `/var/lib/grid-site/<mesh>`
 
-    mesh.toml:7:16: the sites listen at port 9092, so that they cannot show their own metrics there
+    mesh.toml:7:16: `port` and `metrics_port` are both 9092
       7 | metrics_port = 9092
         |                ^^^^
-        = write another `port` or `metrics_port`; left out, they are 9091 and 9092
+        = change one of them; the defaults are 9091 and 9092
 
-    mesh.toml:9:20: poll_interval_ms = 300000, and what is read lives 120000 ms: signals would be missing in between, so it is less than that
+    mesh.toml:9:20: poll_interval_ms = 300000 must be less than 120000, or readings would expire before they are refreshed
       9 | poll_interval_ms = 300000
         |                    ^^^^^^
 
-    mesh.toml:10:22: scrape_interval_ms = 600000, and what is read lives 120000 ms: signals would be missing in between, so it is less than that
+    mesh.toml:10:22: scrape_interval_ms = 600000 must be less than 120000, or readings would expire before they are refreshed
       10 | scrape_interval_ms = 600000
          |                      ^^^^^^
 
-    mesh.toml:11:17: poll_attempt_ms = 5000 is more than poll_total_ms = 4000, within which it ends
+    mesh.toml:11:17: poll_attempt_ms = 5000 must not exceed poll_total_ms = 4000
       11 | poll_total_ms = 4000
          |                 ^^^^
 
-    mesh.toml:12:21: scrape_timeout_ms = 700000 is more than scrape_interval_ms = 600000, within which it ends
+    mesh.toml:12:21: scrape_timeout_ms = 700000 must not exceed scrape_interval_ms = 600000
       12 | scrape_timeout_ms = 700000
          |                     ^^^^^^
 
-    mesh.toml:13:20: site_connections = 300 is more than peers have in all: connections = 256, 8 of them kept for local callers
+    mesh.toml:13:20: site_connections = 300 exceeds the connections available to peers: connections = 256, with 8 reserved for local clients
       13 | site_connections = 300
          |                    ^^^
     "#);
@@ -208,7 +208,7 @@ fn all_settings_that_contradict_each_other_or_the_contract_are_told_at_once() {
       7 | poll_attempts = 0
         |                 ^
 
-    mesh.toml:8:15: local_connections = 8 leaves nothing of connections = 8 for peers
+    mesh.toml:8:15: local_connections = 8 must be less than connections = 8, or peers cannot connect
       8 | connections = 8
         |               ^
     ");

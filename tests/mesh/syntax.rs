@@ -22,17 +22,17 @@ path = "a"
     mesh.toml:10:13: provides is declared twice
       10 | [services.a.provides]
          |             ^^^^^^^^
-         = the other one is at mesh.toml:9
+         = also declared at mesh.toml:9
 
     mesh.toml:15:1: provides is declared twice
       15 | provides = { kind = "rabbitmq" }
          | ^^^^^^^^
-         = the other one is at mesh.toml:12
+         = also declared at mesh.toml:12
 
     mesh.toml:18:14: files is declared twice
       18 | [[services.c.files]]
          |              ^^^^^
-         = the other one is at mesh.toml:17
+         = also declared at mesh.toml:17
     "#);
 }
 

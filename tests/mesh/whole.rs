@@ -10,22 +10,9 @@ use super::folder::{Folder, MACHINES, errors, good};
 #[test]
 fn a_syntax_error_causes_no_type_error() {
     insta::assert_snapshot!(errors("[mesh]\nname = \"prod\"\n[nodes.atlas]\naddress == \"10.0.0.1\"\nuser == \"x\"\ntags =\n[services.a]\nnode == \"atlas\"\n"), @r#"
-    mesh.toml:4:10: this is not TOML: extra `=`, expected nothing
+    mesh.toml:4:10: invalid TOML: extra `=`, expected nothing
       4 | address == "10.0.0.1"
         |          ^
-
-    mesh.toml:5:7: this is not TOML: extra `=`, expected nothing
-      5 | user == "x"
-        |       ^
-
-    mesh.toml:6:7: this is not TOML: string values must be quoted, expected literal string
-      6 | tags =
-        |       ^
-        = a value stands after `=`, like `tags = "…"`
-
-    mesh.toml:8:7: this is not TOML: extra `=`, expected nothing
-      8 | node == "atlas"
-        |       ^
     "#);
 }
 
@@ -69,9 +56,9 @@ fn a_declaration_says_what_is_written_in_it() {
 #[test]
 fn a_folder_without_a_declaration_names_the_command_that_makes_one() {
     let folder = Folder::new(&[]);
-    insta::assert_snapshot!(folder.errors(), @r"
-    mesh.toml: there is no declaration here
-      = `grid init` writes one to start from; `--mesh DIR` names another folder
+    insta::assert_snapshot!(folder.errors(), @"
+    mesh.toml: declaration not found
+      = run `grid init` to create one, or pass `--mesh DIR` to use another directory
     ");
     let wrong = folder.load().unwrap_err();
     assert_eq!(wrong.errors[0].kind, DiagnosticKind::Missing);
@@ -80,18 +67,9 @@ fn a_folder_without_a_declaration_names_the_command_that_makes_one() {
 #[test]
 fn what_is_not_toml_is_shown_with_what_was_expected() {
     insta::assert_snapshot!(errors("[mesh]\nname = \"prod\n[nodes.atlas]\nport 22\nuser = \"a\" \"b\"\n"), @r#"
-    mesh.toml:2:13: this is not TOML: invalid basic string, expected `"`
+    mesh.toml:2:13: invalid TOML: invalid basic string, expected `"`
       2 | name = "prod
         |             ^
-        = a text ends with `"`, in the same line
-
-    mesh.toml:4:6: this is not TOML: key with no value, expected `=`
-      4 | port 22
-        |      ^
-
-    mesh.toml:5:12: this is not TOML: unexpected key or value, expected newline, `#`
-      5 | user = "a" "b"
-        |            ^
     "#);
 }
 
@@ -118,32 +96,27 @@ owner = "b"
     mesh.toml:9:11: x is declared twice
       9 | [services.x]
         |           ^
-        = the other one is at mesh.toml:5
+        = also declared at mesh.toml:5
 
     mesh.toml:13:11: x is declared twice
       13 | [services.x]
          |           ^
-         = the other one is at mesh.toml:5
+         = also declared at mesh.toml:5
 
     mesh.toml:16:1: owner is declared twice
       16 | owner = "b"
          | ^^^^^
-         = the other one is at mesh.toml:15
+         = also declared at mesh.toml:15
     "#);
 }
 
 #[test]
 fn after_a_syntax_error_nothing_is_said_to_dangle() {
     let text = "[mesh]\nname = \"prod\"\n[nodes.atlas\n[services.a]\nnode = \"atlas\"\nfoo = 1\n";
-    insta::assert_snapshot!(errors(text), @r"
-    mesh.toml:3:13: this is not TOML: unclosed table, expected `]`
+    insta::assert_snapshot!(errors(text), @"
+    mesh.toml:3:13: invalid TOML: unclosed table, expected `]`
       3 | [nodes.atlas
         |             ^
-
-    mesh.toml:6:1: there is no key `foo` here
-      6 | foo = 1
-        | ^^^
-        = known here: `node`, `nodes`, `provides`, `consumes`, `owner`, `files`, `test`, `apply`, `check`, `remove`, `metrics`, `signals`, `move` and `limits`
     ");
 }
 
@@ -161,11 +134,11 @@ path = "a"
 content = "a"
 "#;
     insta::assert_snapshot!(errors(text), @"
-    mesh.toml:5:8: `port` has to be a port, from 1 to 65535, not 0
+    mesh.toml:5:8: `port` must be a port from 1 to 65535, not 0
       5 | port = 0
         |        ^
 
-    mesh.toml:6:17: this is not TOML: unclosed table, expected `]`
+    mesh.toml:6:17: invalid TOML: unclosed table, expected `]`
       6 | [services.report
         |                 ^
     ");
@@ -176,10 +149,10 @@ fn what_is_not_utf8_is_shown_by_line() {
     let folder = Folder::new(&[]);
     folder.write("mesh.toml", b"[mesh]\nname = \"pr\xffd\"\n");
     insta::assert_snapshot!(folder.errors(), @r#"
-    mesh.toml:2:11: this is not UTF-8
+    mesh.toml:2:11: invalid UTF-8
       2 | name = "pr�d"
         |           ^
-        = TOML is text in UTF-8; save the file as that
+        = save the file as UTF-8
     "#);
 }
 
@@ -188,10 +161,10 @@ fn what_is_too_large_is_not_read() {
     let folder = Folder::new(&[("mesh.toml", "[mesh]\nname = \"prod\"\n")]);
     folder.write("mesh.d/big.toml", &vec![b'#'; 8 * 1024 * 1024 + 1]);
     std::fs::create_dir(folder.path().join("mesh.d/folder.toml")).unwrap();
-    insta::assert_snapshot!(folder.errors(), @r"
-    mesh.d/big.toml: is too large: a file of a declaration has at most 8 MiB
+    insta::assert_snapshot!(folder.errors(), @"
+    mesh.d/big.toml: file is too large (maximum 8 MiB)
 
-    mesh.d/folder.toml: is not a file
+    mesh.d/folder.toml: not a regular file
     ");
 }
 
@@ -211,36 +184,36 @@ fn a_name_declared_twice_names_both_places() {
         ("mesh.d/.hidden.toml", "not read"),
         ("mesh.d/README", "not read"),
     ]);
-    insta::assert_snapshot!(folder.errors(), @r"
+    insta::assert_snapshot!(folder.errors(), @"
     mesh.toml:5:1: port is declared twice
       5 | port = 23
         | ^^^^
-        = the other one is at mesh.toml:4
+        = also declared at mesh.toml:4
 
     mesh.toml:6:8: atlas is declared twice
       6 | [nodes.atlas]
         |        ^^^^^
-        = the other one is at mesh.toml:3
+        = also declared at mesh.toml:3
 
     mesh.d/b.toml:1:7: atlas is declared twice
       1 | nodes.atlas.port = 1
         |       ^^^^^
-        = the other one is at mesh.toml:6
+        = also declared at mesh.toml:6
 
     mesh.d/b.toml:2:2: mesh is declared twice
       2 | [mesh]
         |  ^^^^
-        = the other one is at mesh.toml:1
+        = also declared at mesh.toml:1
 
     mesh.d/c.toml:1:2: defaults is declared twice
       1 | [defaults]
         |  ^^^^^^^^
-        = the other one is at mesh.d/b.toml:4
+        = also declared at mesh.d/b.toml:4
 
     mesh.d/c.toml:3:1: x is declared twice
       3 | x = {}
         | ^
-        = the other one is at mesh.d/b.toml:3
+        = also declared at mesh.d/b.toml:3
     ");
 }
 
@@ -253,10 +226,10 @@ fn another_version_of_grid_is_asked_for() {
         .errors()
         .replace(env!("CARGO_PKG_VERSION"), "VERSION");
     insta::assert_snapshot!(printed, @r#"
-    mesh.toml:3:8: this declaration asks for grid >=99, and this is grid VERSION
+    mesh.toml:3:8: the declaration requires grid >=99, but this is grid VERSION
       3 | grid = ">=99"
         |        ^^^^^^
-        = install a version that it asks for, or change `grid` if this one may push it
+        = install a matching version, or change `grid` in `[mesh]` to allow this one
     "#);
 }
 
@@ -264,29 +237,28 @@ fn another_version_of_grid_is_asked_for() {
 fn duplicates_after_a_syntax_error_are_not_reported() {
     let file = "[[services.report.files]]\npath = \"a\"\ncontent = \"\"\n";
     insta::assert_snapshot!(errors(&format!("{MACHINES}[services.my report]\nnode = \"atlas\"\n{file}{file}")), @"
-    mesh.toml:7:13: this is not TOML: unclosed table, expected `]`
+    mesh.toml:7:13: invalid TOML: unclosed table, expected `]`
       7 | [services.my report]
         |             ^
-        = a name has no spaces: `[services.my-report]`
     ");
 }
 
 #[test]
 fn the_mesh_itself_is_read_with_care() {
     insta::assert_snapshot!(errors("[nodes.atlas]\n"), @r#"
-    mesh.toml:1:1: the table `[mesh]` is missing
+    mesh.toml:1:1: missing table `[mesh]`
       1 | [nodes.atlas]
         | ^
-        = add `[mesh]` and below it `name = "…"`
+        = add `[mesh]` with `name = "…"`
     "#);
-    insta::assert_snapshot!(errors("mesh = 3\n"), @r"
-    mesh.toml:1:8: `mesh` is a table
+    insta::assert_snapshot!(errors("mesh = 3\n"), @"
+    mesh.toml:1:8: `mesh` must be a table
       1 | mesh = 3
         |        ^
-        = write its keys in `{ … }`, or below a `[header]` of its own
+        = write its keys in `{ … }` or below a `[header]`
     ");
     insta::assert_snapshot!(errors("[mesh]\n"), @r#"
-    mesh.toml:1:2: the mesh has no name
+    mesh.toml:1:2: missing key `name`
       1 | [mesh]
         |  ^^^^
         = add `name = "…"` below `[mesh]`
@@ -301,42 +273,42 @@ recipients = [{ name = "maria" }, { name = "jo", key = "age1" }, "age1x", { name
 [sercets.x]
 "#;
     insta::assert_snapshot!(errors(text), @r#"
-    mesh.toml:3:8: `name`: a name has only lowercase letters, digits and hyphens, not 'P'
+    mesh.toml:3:8: `name`: a name may contain only lowercase letters, digits and hyphens, not 'P'
       3 | name = "Prod"
         |        ^^^^^^
 
-    mesh.toml:4:1: there is no key `gird` here
+    mesh.toml:4:1: unknown key `gird`
       4 | gird = ">=0.1"
         | ^^^^
         = did you mean `grid`?
 
-    mesh.toml:5:8: `grid`: unexpected character 'n' while parsing major version number; versions are written like ">=0.1" or ">=0.1, <0.3"
+    mesh.toml:5:8: `grid`: unexpected character 'n' while parsing major version number; expected a version requirement like ">=0.1" or ">=0.1, <0.3"
       5 | grid = "newest"
         |        ^^^^^^^^
 
-    mesh.toml:6:9: `store`: this version of grid has only the embedded store: leave the key out, or write "sled"
+    mesh.toml:6:9: `store`: this version of grid supports only the embedded store; omit the key or use "sled"
       6 | store = "etcd://10.0.0.1:2379/prod"
         |         ^^^^^^^^^^^^^^^^^^^^^^^^^^^
 
-    mesh.toml:7:15: a recipient has a `name` and a `key`
+    mesh.toml:7:15: a recipient requires `name` and `key`
       7 | recipients = [{ name = "maria" }, { name = "jo", key = "age1" }, "age1x", { name = "b", key = "AGE-SECRET-KEY-**" }]
         |               ^^^^^^^^^^^^^^^^^^
         = write `{ name = "maria", key = "age1…" }`
 
-    mesh.toml:7:56: `key`: this is no age public key, `age1…`: `grid init` prints your own, and `age-keygen -y` that of any identity
+    mesh.toml:7:56: `key`: invalid age public key (`age1…`); `grid init` prints yours, and `age-keygen -y` prints that of any identity
       7 | recipients = [{ name = "maria" }, { name = "jo", key = "age1" }, "age1x", { name = "b", key = "AGE-SECRET-KEY-**" }]
         |                                                        ^^^^^^
 
-    mesh.toml:7:66: an element of `recipients` has to be a table, not a text
+    mesh.toml:7:66: an element of `recipients` must be a table, not a string
       7 | recipients = [{ name = "maria" }, { name = "jo", key = "age1" }, "age1x", { name = "b", key = "AGE-SECRET-KEY-**" }]
         |                                                                  ^^^^^^^
         = write `recipients = [{ name = "maria", key = "age1…" }]`
 
-    mesh.toml:7:95: `key`: this is a secret key; what belongs here is its public key, `age1…`
+    mesh.toml:7:95: `key`: this is a secret key; use its public key (`age1…`) instead
       7 | recipients = [{ name = "maria" }, { name = "jo", key = "age1" }, "age1x", { name = "b", key = "AGE-SECRET-KEY-**" }]
         |                                                                                               ^^^^^^^^^^^^^^^^^^^
 
-    mesh.toml:8:2: there is no `sercets` in a declaration
+    mesh.toml:8:2: unknown top-level key `sercets`
       8 | [sercets.x]
         |  ^^^^^^^
         = did you mean `secrets`?
@@ -355,20 +327,20 @@ files = ["a.conf"]
 files = "a.conf"
 "#;
     insta::assert_snapshot!(errors(text), @r#"
-    mesh.toml:4:14: `recipients` has to be a list in brackets, not a text
+    mesh.toml:4:14: `recipients` must be a list, not a string
       4 | recipients = "age1x"
         |              ^^^^^^^
         = write `recipients = [{ name = "maria", key = "age1…" }]`
 
-    mesh.toml:6:10: a file is a table
+    mesh.toml:6:10: a file must be a table
       6 | files = ["a.conf"]
         |          ^^^^^^^^
-        = write each as `[[services.a.files]]`, and below it `path = "…"` and `source = "…"`
+        = declare each file as `[[services.a.files]]` with `path = "…"` and `source = "…"`
 
-    mesh.toml:8:9: `files` is a list of tables
+    mesh.toml:8:9: `files` must be a list of tables
       8 | files = "a.conf"
         |         ^^^^^^^^
-        = write each as `[[services.b.files]]`, and below it `path = "…"` and `source = "…"`
+        = declare each file as `[[services.b.files]]` with `path = "…"` and `source = "…"`
     "#);
 }
 
@@ -386,31 +358,31 @@ fn all_errors_of_all_files_come_at_once_in_order() {
         ),
     ]);
     insta::assert_snapshot!(folder.errors(), @r#"
-    mesh.toml:3:1: there is no key `nmae` here
+    mesh.toml:3:1: unknown key `nmae`
       3 | nmae = 1
         | ^^^^
         = did you mean `name`?
 
-    mesh.toml:5:8: there is no machine z
+    mesh.toml:5:8: unknown machine z
       5 | node = "z"
         |        ^^^
-        = declare it as `[nodes.z]`, or take it out of `node` of a
+        = declare `[nodes.z]`, or remove it from `node` of a
 
-    mesh.toml:6:13: b provides nothing
+    mesh.toml:6:13: b is not a provider
       6 | consumes = ["b"]
         |             ^^^
-        = add `provides = { kind = "…" }` to it, or take it out of a's `consumes`
+        = add `provides = { kind = "…" }` to b, or remove it from a's `consumes`
 
-    mesh.d/10.toml:2:8: `port` has to be a port, from 1 to 65535, not -1
+    mesh.d/10.toml:2:8: `port` must be a port from 1 to 65535, not -1
       2 | port = -1
         |        ^^
 
-    mesh.d/10.toml:6:10: there is no file "s"
+    mesh.d/10.toml:6:10: file "s" not found
       6 | source = "s"
         |          ^^^
-        = make that file: its path is relative to the folder of mesh.toml
+        = create the file; its path is relative to the directory of mesh.toml
 
-    mesh.d/20.toml:2:9: `apply` has to be a list in brackets, not 1
+    mesh.d/20.toml:2:9: `apply` must be a list, not 1
       2 | apply = 1
         |         ^
     "#);
@@ -434,7 +406,7 @@ fn a_diagnostic_can_be_read_by_a_program() {
           "help": "did you mean `name`?",
           "kind": "declaration",
           "line": 3,
-          "message": "there is no key `nmae` here",
+          "message": "unknown key `nmae`",
           "width": 4
         }
       ]

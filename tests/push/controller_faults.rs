@@ -325,10 +325,10 @@ fn a_store_that_somebody_keeps_in_mid_push_is_named_and_the_next_push_converges(
     $ grid push cygnus
     try  push 2  maria@lap3
     round 0  cygnus    named    command of notice changed: apply      sent [TIME] s, applied notice
-    ! error: the store at ./.grid is in use by another process and was not free within 10 s: try again
+    ! error: timed out after 10 s waiting for the store at ./.grid, which is in use by another process: try again
     [exit 1]
     $ grid status
-    ! error: the store at ./.grid is in use by another process and was not free within 10 s: try again
+    ! error: timed out after 10 s waiting for the store at ./.grid, which is in use by another process: try again
     [exit 1]
     ");
 }

@@ -115,31 +115,33 @@ content = "installed"
 fn files_that_were_edited_or_removed_by_hand_are_told_and_a_push_puts_them_back() {
     require!("root", "sshd");
     let field = Field::new();
-    insta::assert_snapshot!(field.probe(0), @r#"
+    insta::assert_snapshot!(field.probe(0), @"
     $ grid status --probe --exit-code
     prod  last push 1
-    atlas  current      it answers
+    NODE   STATE    DETAILS
+    atlas  current  reachable
     1 machine: 1 current
-    "#);
+    ");
     fs::write(field.sent("notice.txt"), "there").unwrap();
     fs::remove_file(field.sent("more.txt")).unwrap();
     fs::set_permissions(field.installed(), fs::Permissions::from_mode(0o600)).unwrap();
-    insta::assert_snapshot!(field.probe(6), @r#"
+    insta::assert_snapshot!(field.probe(6), @"
     $ grid status --probe --exit-code
     prod  last push 1
-    atlas  drifted      3 files differ from what was sent: services/notice/more.txt, services/notice/notice.txt, [MACHINE]/etc/notice
+    NODE   STATE    DETAILS
+    atlas  drifted  3 files differ from what was sent: services/notice/more.txt, services/notice/notice.txt, [MACHINE]/etc/notice
     1 machine: 1 drifted
-    ! next: `grid push atlas` puts back what was sent to atlas
+    ! next: `grid push atlas` repairs the drift on atlas
     [exit 6]
-    "#);
+    ");
     insta::assert_snapshot!(field.push(0), @"
     $ grid push atlas
     prod  push 2  maria@lap3
-    contact  atlas  named    mended
-             services/notice/more.txt was not as sent
-             services/notice/notice.txt was not as sent
-             [MACHINE]/etc/notice was not as installed
-    done: 0 machines sent, 0 failed, 0 already current, 1 mended
+    contact  atlas  named    repaired
+             services/notice/more.txt had drifted
+             services/notice/notice.txt had drifted
+             installed file [MACHINE]/etc/notice had drifted
+    done: 0 machines sent, 0 failed, 0 already current, 1 repaired
     ");
     assert_eq!(
         fs::read_to_string(field.sent("notice.txt")).unwrap(),
@@ -147,26 +149,28 @@ fn files_that_were_edited_or_removed_by_hand_are_told_and_a_push_puts_them_back(
     );
     field.probe(0);
     fs::remove_file(field.installed()).unwrap();
-    insta::assert_snapshot!(field.probe(6), @r#"
+    insta::assert_snapshot!(field.probe(6), @"
     $ grid status --probe --exit-code
     prod  last push 2
-    atlas  drifted      1 file differs from what was sent: [MACHINE]/etc/notice
+    NODE   STATE    DETAILS
+    atlas  drifted  1 file differs from what was sent: [MACHINE]/etc/notice
     1 machine: 1 drifted
-    ! next: `grid push atlas` puts back what was sent to atlas
+    ! next: `grid push atlas` repairs the drift on atlas
     [exit 6]
-    "#);
+    ");
     field.push(0);
     field.probe(0);
     // What says what was sent is watched too.
     fs::write(field.root().join("current/manifest.json"), "{}").unwrap();
-    insta::assert_snapshot!(field.probe(6), @r#"
+    insta::assert_snapshot!(field.probe(6), @"
     $ grid status --probe --exit-code
     prod  last push 3
-    atlas  drifted      1 file differs from what was sent: manifest.json
+    NODE   STATE    DETAILS
+    atlas  drifted  1 file differs from what was sent: manifest.json
     1 machine: 1 drifted
-    ! next: `grid push atlas` puts back what was sent to atlas
+    ! next: `grid push atlas` repairs the drift on atlas
     [exit 6]
-    "#);
+    ");
     field.push(0);
     field.probe(0);
 }
@@ -178,20 +182,21 @@ fn a_current_that_is_gone_or_leads_elsewhere_is_told_and_a_push_puts_it_back() {
     let current = field.root().join("current");
     let first = fs::read_link(&current).unwrap();
     fs::remove_file(&current).unwrap();
-    insta::assert_snapshot!(field.probe(6), @r#"
+    insta::assert_snapshot!(field.probe(6), @"
     $ grid status --probe --exit-code
     prod  last push 1
-    atlas  drifted      its `current` is gone, or leads to nothing
+    NODE   STATE    DETAILS
+    atlas  drifted  the `current` symlink is missing or dangling
     1 machine: 1 drifted
-    ! next: `grid push atlas` puts back what was sent to atlas
+    ! next: `grid push atlas` repairs the drift on atlas
     [exit 6]
-    "#);
+    ");
     insta::assert_snapshot!(field.push(0), @"
     $ grid push atlas
     prod  push 2  maria@lap3
-    contact  atlas  named    mended
-             current did not lead to what was sent
-    done: 0 machines sent, 0 failed, 0 already current, 1 mended
+    contact  atlas  named    repaired
+             current did not point to the sent release
+    done: 0 machines sent, 0 failed, 0 already current, 1 repaired
     ");
     let history = field.bench.grid(&["history", "2"]).exits(0).all();
     assert!(history.contains("mended: atlas"), "{history}");
@@ -202,27 +207,29 @@ fn a_current_that_is_gone_or_leads_elsewhere_is_told_and_a_push_puts_it_back() {
     let second = fs::read_link(&current).unwrap();
     fs::remove_file(&current).unwrap();
     symlink(&first, &current).unwrap();
-    insta::assert_snapshot!(field.probe(6), @r#"
+    insta::assert_snapshot!(field.probe(6), @"
     $ grid status --probe --exit-code
     prod  last push 3
-    atlas  drifted      its `current` leads to another release than was sent ([SHORT])
+    NODE   STATE    DETAILS
+    atlas  drifted  the `current` symlink points to an unexpected release ([SHORT])
     1 machine: 1 drifted
-    ! next: `grid push atlas` puts back what was sent to atlas
+    ! next: `grid push atlas` repairs the drift on atlas
     [exit 6]
-    "#);
+    ");
     field.push(0);
     assert_eq!(fs::read_link(&current).unwrap(), second);
     field.probe(0);
     // The release itself is gone: all of it is sent again.
     fs::remove_dir_all(field.root().join(&second)).unwrap();
-    insta::assert_snapshot!(field.probe(6), @r#"
+    insta::assert_snapshot!(field.probe(6), @"
     $ grid status --probe --exit-code
     prod  last push 4
-    atlas  drifted      its `current` is gone, or leads to nothing
+    NODE   STATE    DETAILS
+    atlas  drifted  the `current` symlink is missing or dangling
     1 machine: 1 drifted
-    ! next: `grid push atlas` puts back what was sent to atlas
+    ! next: `grid push atlas` repairs the drift on atlas
     [exit 6]
-    "#);
+    ");
     field.push(0);
     assert_eq!(
         fs::read_to_string(field.sent("more.txt")).unwrap(),
@@ -239,28 +246,29 @@ fn what_stands_in_the_place_of_current_is_told_and_no_push_takes_it_away() {
     fs::remove_file(&current).unwrap();
     fs::create_dir(&current).unwrap();
     fs::write(current.join("mine"), "").unwrap();
-    insta::assert_snapshot!(field.probe(6), @r#"
+    insta::assert_snapshot!(field.probe(6), @"
     $ grid status --probe --exit-code
     prod  last push 1
-    atlas  drifted      [MACHINE]/root/current is not a symbolic link
+    NODE   STATE    DETAILS
+    atlas  drifted  [MACHINE]/root/current is not a symbolic link
     1 machine: 1 drifted
-    ! next: move what stands there on atlas away, then `grid push atlas` puts in force again what was sent
+    ! next: move the obstructing path on atlas aside, then run `grid push atlas` to reactivate the release
     [exit 6]
-    "#);
+    ");
     let json = field.bench.grid(&["status", "--probe", "--json"]).exits(0);
     hold("status", &[serde_json::from_slice(json.raw()).unwrap()]);
-    insta::assert_snapshot!(field.push(4), @r#"
+    insta::assert_snapshot!(field.push(4), @"
     $ grid push atlas
     prod  push 2  maria@lap3
     contact  atlas  named    failed at switching: [MACHINE]/root/current is not a symbolic link
-             it holds what it held; mending it stopped there
+             repair stopped; the release is unchanged
     incomplete: 0 machines sent, 1 failed, 0 already current
     failed      atlas  failed at switching: [MACHINE]/root/current is not a symbolic link
-    ! exit 4: some machine could not be sent to, applied or checked, or waits for one
-    ! next: atlas: move it away on the machine; `grid push` of the machine then puts in force again what was sent
-    ! next: mend what failed on atlas, then `grid push atlas` finishes this
+    ! exit 4: a machine failed or is waiting for another
+    ! next: atlas: move it away on the machine, then run `grid push atlas` to reactivate the release
+    ! next: fix the error on atlas, then run `grid push atlas`
     [exit 4]
-    "#);
+    ");
     fs::rename(&current, field.root().join("mine")).unwrap();
     field.push(0);
     field.probe(0);
@@ -289,18 +297,18 @@ fn a_file_that_becomes_a_folder_of_files_and_one_again_is_delivered() {
     field.push(0);
     fs::write(at.join("deep/theirs"), "").unwrap();
     field.bench.edit(&format!("{path}/deep/part"), &path);
-    insta::assert_snapshot!(field.push(4), @r#"
+    insta::assert_snapshot!(field.push(4), @"
     $ grid push atlas
     prod  push 5  maria@lap3
-    round 0  atlas  named    2 files of notice changed             failed at installing of notice: [MACHINE]/etc/notice is a folder
-             put back: the previous release is in force again
+    round 0  atlas  named    2 files of notice changed             failed at installing of notice: [MACHINE]/etc/notice is a directory
+             rolled back to the previous release
     incomplete: 0 machines sent, 1 failed, 0 already current
-    failed      atlas  failed at installing of notice: [MACHINE]/etc/notice is a folder
-    ! exit 4: some machine could not be sent to, applied or checked, or waits for one
-    ! next: atlas: something that grid did not put there stands in the way: move it away on the machine, or give the file another path
-    ! next: mend what failed on atlas, then `grid push --behind` finishes this
+    failed      atlas  failed at installing of notice: [MACHINE]/etc/notice is a directory
+    ! exit 4: a machine failed or is waiting for another
+    ! next: atlas: an unmanaged file or directory is in the way: move it away on the machine, or give the file another path
+    ! next: fix the error on atlas, then run `grid push --behind`
     [exit 4]
-    "#);
+    ");
     assert!(at.join("deep/theirs").exists());
     assert_eq!(
         fs::read_to_string(at.join("deep/part")).unwrap(),
@@ -317,9 +325,10 @@ fn a_probe_tells_before_the_first_push_that_the_login_could_not_write_there() {
     insta::assert_snapshot!(field.look(6), @r#"
     $ grid status --probe --exit-code
     prod  never pushed
-    atlas  never sent   it cannot be asked: starting the machine side: [MACHINE]/root cannot be used: [MACHINE] cannot be written by nobody
+    NODE   STATE       DETAILS
+    atlas  never sent  probe failed: starting the remote script: [MACHINE]/root cannot be used: [MACHINE] cannot be written by nobody
     1 machine: 1 never sent
-    ! next: atlas: `root` of the machine, in the declaration, names that folder; its login must be able to write there, or be made root by `become = "sudo"`
+    ! next: atlas: give the login write access to the machine's `root` directory, or set `become = "sudo"`
     ! next: `grid push --behind` sends to every machine that is behind
     [exit 6]
     "#);
@@ -352,18 +361,20 @@ fn a_login_that_may_not_read_what_was_sent_is_told_so_and_not_that_it_drifted() 
     insta::assert_snapshot!(field.probe(6), @r#"
     $ grid status --probe --exit-code
     prod  last push 1
-    atlas  not reached  it cannot be asked: starting the machine side: [MACHINE]/root cannot be used: cat: [MACHINE]/root/releases/[DIGEST]/sums: Permission denied
+    NODE   STATE        DETAILS
+    atlas  not reached  probe failed: starting the remote script: [MACHINE]/root cannot be used: cat: [MACHINE]/root/releases/[DIGEST]/sums: Permission denied
     1 machine: 1 not reached
-    ! next: atlas: `root` of the machine, in the declaration, names that folder; its login must be able to write there, or be made root by `become = "sudo"`
+    ! next: atlas: give the login write access to the machine's `root` directory, or set `become = "sudo"`
     [exit 6]
     "#);
     fs::set_permissions(field.root(), fs::Permissions::from_mode(0o700)).unwrap();
     insta::assert_snapshot!(field.probe(6), @r#"
     $ grid status --probe --exit-code
     prod  last push 1
-    atlas  not reached  it cannot be asked: starting the machine side: [MACHINE]/root cannot be used: [MACHINE]/root cannot be written by nobody
+    NODE   STATE        DETAILS
+    atlas  not reached  probe failed: starting the remote script: [MACHINE]/root cannot be used: [MACHINE]/root cannot be written by nobody
     1 machine: 1 not reached
-    ! next: atlas: `root` of the machine, in the declaration, names that folder; its login must be able to write there, or be made root by `become = "sudo"`
+    ! next: atlas: give the login write access to the machine's `root` directory, or set `become = "sudo"`
     [exit 6]
     "#);
     field.sshd.authorize("");

@@ -27,11 +27,12 @@ fn a_status_after_a_push_that_a_fence_refused_says_who_was_there_and_what_to_do(
     insta::assert_snapshot!(seen.all(), @"
     $ grid status --exit-code
     try  last push 1
-    atlas     fenced       never sent; it refused push 1: it holds what another store sent; its log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
-    borealis  fenced       never sent; it refused push 1: it holds what another store sent; its log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
-    cygnus    fenced       never sent; it refused push 1: it holds what another store sent; its log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
+    NODE      STATE   DETAILS
+    atlas     fenced  never sent; refused push 1: it holds a release from another store; its log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
+    borealis  fenced  never sent; refused push 1: it holds a release from another store; its log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
+    cygnus    fenced  never sent; refused push 1: it holds a release from another store; its log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
     3 machines: 3 fenced
-    ! next: atlas, borealis, cygnus hold what push 1 of store [STORE] sent: find out who that was (their logs are above) and push from that store, which `$GRID_STORE` names where it lies elsewhere (a fresh clone has none); or `grid push atlas borealis cygnus --take-over` replaces it, and the other store is then fenced in its turn. If that was this mesh's own `.grid`, which is lost: put its backup back in its place, or `grid push --all --take-over`
+    ! next: atlas, borealis, cygnus have a release from push 1 of store [STORE]: push from that store (set $GRID_STORE; a fresh clone has no store), or run `grid push atlas borealis cygnus --take-over` to replace the release and fence that store. If this mesh's `.grid` was lost, restore its backup or run `grid push --all --take-over`
     [exit 6]
     ");
     let json = bench.grid(&["status", "--json"]).exits(0);
@@ -41,9 +42,10 @@ fn a_status_after_a_push_that_a_fence_refused_says_who_was_there_and_what_to_do(
     insta::assert_snapshot!(probed.all(), @"
     $ grid status cygnus --probe
     try  last push 1
-    cygnus  fenced       never sent; it refused push 1: it holds what another store sent; its log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
+    NODE    STATE   DETAILS
+    cygnus  fenced  never sent; refused push 1: it holds a release from another store; its log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
     1 machine: 1 fenced
-    ! next: cygnus holds what push 1 of store [STORE] sent: find out who that was (its log is above) and push from that store, which `$GRID_STORE` names where it lies elsewhere (a fresh clone has none); or `grid push cygnus --take-over` replaces it, and the other store is then fenced in its turn. If that was this mesh's own `.grid`, which is lost: put its backup back in its place, or `grid push --all --take-over`
+    ! next: cygnus has a release from push 1 of store [STORE]: push from that store (set $GRID_STORE; a fresh clone has no store), or run `grid push cygnus --take-over` to replace the release and fence that store. If this mesh's `.grid` was lost, restore its backup or run `grid push --all --take-over`
     ");
     // Once it was taken over, nothing of it is said any more.
     bench.grid(&["push", "--all", "--take-over"]).exits(0);
@@ -63,31 +65,31 @@ fn of_a_long_log_the_last_lines_are_shown_and_where_the_rest_is() {
     insta::assert_snapshot!(seen.all(), @"
     $ grid push cygnus
     try  push 1  maria@lap3
-    round 0  cygnus    named    never sent                            fenced: it holds what another store sent
-             its log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
-             its log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
-             its log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
-             what was before that stands in [DIR]/mesh/machines/cygnus/grid/log on cygnus
-             nothing was changed there
-    round 1  atlas     flushed  never sent                            fenced: it holds what another store sent
-             its log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
-             its log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
-             its log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
-             what was before that stands in [DIR]/mesh/machines/atlas/grid/log on atlas
-             nothing was changed there
-    round 1  borealis  flushed  never sent                            fenced: it holds what another store sent
-             its log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
-             its log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
-             its log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
-             what was before that stands in [DIR]/mesh/machines/borealis/grid/log on borealis
-             nothing was changed there
+    round 0  cygnus    named    never sent                            fenced: the machine has a release from another store
+             machine log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
+             machine log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
+             machine log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
+             earlier entries are in [DIR]/mesh/machines/cygnus/grid/log on cygnus
+             the machine is unchanged
+    round 1  atlas     flushed  never sent                            fenced: the machine has a release from another store
+             machine log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
+             machine log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
+             machine log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
+             earlier entries are in [DIR]/mesh/machines/atlas/grid/log on atlas
+             the machine is unchanged
+    round 1  borealis  flushed  never sent                            fenced: the machine has a release from another store
+             machine log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
+             machine log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
+             machine log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
+             earlier entries are in [DIR]/mesh/machines/borealis/grid/log on borealis
+             the machine is unchanged
     fenced: 0 machines sent, 3 failed, 0 already current
-    failed      atlas     fenced: it holds what another store sent
-    failed      borealis  fenced: it holds what another store sent
-    failed      cygnus    fenced: it holds what another store sent
-    ! exit 8: a machine does not hold what this store sent to it last
-    ! next: atlas, borealis hold what push 1 of store [STORE] sent: find out who that was (their logs are above) and push from that store, which `$GRID_STORE` names where it lies elsewhere (a fresh clone has none); or `grid push atlas borealis --take-over` replaces it, and the other store is then fenced in its turn. If that was this mesh's own `.grid`, which is lost: put its backup back in its place, or `grid push --all --take-over`
-    ! next: cygnus holds what push 5 of store [STORE] sent: find out who that was (its log is above) and push from that store, which `$GRID_STORE` names where it lies elsewhere (a fresh clone has none); or `grid push cygnus --take-over` replaces it, and the other store is then fenced in its turn. If that was this mesh's own `.grid`, which is lost: put its backup back in its place, or `grid push --all --take-over`
+    failed      atlas     fenced: the machine has a release from another store
+    failed      borealis  fenced: the machine has a release from another store
+    failed      cygnus    fenced: the machine has a release from another store
+    ! exit 8: a machine does not have the release that this store last sent
+    ! next: atlas, borealis have a release from push 1 of store [STORE]: push from that store (set $GRID_STORE; a fresh clone has no store), or run `grid push atlas borealis --take-over` to replace the release and fence that store. If this mesh's `.grid` was lost, restore its backup or run `grid push --all --take-over`
+    ! next: cygnus has a release from push 5 of store [STORE]: push from that store (set $GRID_STORE; a fresh clone has no store), or run `grid push cygnus --take-over` to replace the release and fence that store. If this mesh's `.grid` was lost, restore its backup or run `grid push --all --take-over`
     [exit 8]
     ");
     let json = bench.grid(&["push", "cygnus", "--json"]).exits(8);
@@ -112,15 +114,15 @@ fn of_two_copies_of_a_store_that_both_rotate_the_second_is_fenced_and_closes_no_
     insta::assert_snapshot!(seen.all(), @"
     $ grid push --behind
     try  push 2  maria@lap3
-    round 0  atlas     flushed  grants of accounts: +billing (generation 2)  fenced: it holds what a later push (2) of another copy of this store sent
-             its log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
-             its log | [WHEN] maria@lap3 grid 0.1.0 push --behind: [SHORT] applied
-             its log | [WHEN] maria@lap3 grid 0.1.0 push --behind: [SHORT] applied
-             nothing was changed there
+    round 0  atlas     flushed  grants of accounts: +billing (generation 2)  fenced: the machine has a release from a later push (2) by another copy of this store
+             machine log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
+             machine log | [WHEN] maria@lap3 grid 0.1.0 push --behind: [SHORT] applied
+             machine log | [WHEN] maria@lap3 grid 0.1.0 push --behind: [SHORT] applied
+             the machine is unchanged
     fenced: 0 machines sent, 1 failed, 2 already current
-    failed      atlas  fenced: it holds what a later push (2) of another copy of this store sent
-    ! exit 8: a machine does not hold what this store sent to it last
-    ! next: atlas holds what push 2 of this store sent, which this copy of the store does not know: it is an older one, or two are in use. Put the newest copy back in its place and push from that; or `grid push atlas --take-over` replaces it, also with accounts that were cut or revoked since, and the other copy is then fenced in its turn
+    failed      atlas  fenced: the machine has a release from a later push (2) by another copy of this store
+    ! exit 8: a machine does not have the release that this store last sent
+    ! next: atlas has a release from push 2, which this copy of the store has no record of: push from the newest copy. Or run `grid push atlas --take-over`, which fences the other copy and may restore accounts cut or revoked since
     [exit 8]
     ");
     assert_eq!(bench.read("machines/atlas/accounts"), admitted);
@@ -234,15 +236,16 @@ fn two_names_of_one_machine_are_told_apart_from_what_one_of_them_left_there() {
     bench.grid(&["push", "borealis", "--take-over"]).exits(0);
     let status = bench.grid(&["status"]).exits(0);
     insta::assert_snapshot!([first.stderr(), second.stderr(), status.all()].join("\n"), @"
-    exit 8: a machine does not hold what this store sent to it last
-    next: the `root` of borealis holds what atlas was sent: give borealis a `root` of its own
+    exit 8: a machine does not have the release that this store last sent
+    next: the `root` of borealis contains a release of atlas: give borealis a `root` of its own
 
-    exit 8: a machine does not hold what this store sent to it last
-    next: the `root` of borealis holds what atlas was sent: give borealis a `root` of its own
-    next: remove what lies at atlas:[DIR]/mesh/machines/atlas/grid, then `grid forget atlas --left-behind` has nobody name it any more
+    exit 8: a machine does not have the release that this store last sent
+    next: the `root` of borealis contains a release of atlas: give borealis a `root` of its own
+    next: delete atlas:[DIR]/mesh/machines/atlas/grid, then run `grid forget atlas --left-behind` to clear this warning
 
     $ grid status
     try  last push 3
+    NODE      STATE    DETAILS
     atlas     current
     borealis  current
     cygnus    current

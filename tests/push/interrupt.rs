@@ -96,17 +96,17 @@ fn the_first_ctrl_c_finishes_the_sends_under_way_and_names_who_is_behind() {
         let output = end_after(child, "interrupted", || let_go(&bench));
         let seen = bench.seen(output, &arguments).exits(130);
         insta::allow_duplicates! {
-            insta::assert_snapshot!(seen.all(), @r#"
-        $ grid push --all --parallel 1
-        try  push 1  maria@lap3
-        round 0  atlas     named    never sent                            sent [TIME] s, applied slow
-        interrupted: 1 machine sent, 0 failed, 0 already current, 1 behind
-        behind      borealis  never sent; kept back, since this was interrupted
-        ! interrupted: no further machine is sent to, and the sends under way are finished; once more to quit at once, which leaves those uncertain until the next push asks them
-        ! exit 130: interrupted
-        ! next: `grid push --behind` goes on from here
-        [exit 130]
-        "#); }
+            insta::assert_snapshot!(seen.all(), @"
+            $ grid push --all --parallel 1
+            try  push 1  maria@lap3
+            round 0  atlas     named    never sent                            sent [TIME] s, applied slow
+            interrupted: 1 machine sent, 0 failed, 0 already current, 1 behind
+            behind      borealis  never sent; skipped because the push was interrupted
+            ! interrupted: finishing the sends in progress and starting no new ones; interrupt again to quit now, which leaves those machines uncertain until the next push
+            ! exit 130: interrupted
+            ! next: run `grid push --behind` to continue
+            [exit 130]
+            "); }
         assert!(Path::new(&bench.path("machines/atlas/current")).exists());
         assert!(!bench.path("machines/borealis").exists());
         bench.grid(&["push", "--behind"]).exits(0);
@@ -130,7 +130,7 @@ fn a_second_ctrl_c_quits_at_once_and_the_next_push_converges() {
     });
     assert_eq!(output.status.signal(), Some(2), "{output:?}");
     let said = String::from_utf8(output.stderr).unwrap();
-    insta::assert_snapshot!(said.lines().last().unwrap(), @"quit: nobody knows what atlas, borealis hold, whose sends were under way: the next push asks them first; `grid push --behind` goes on from here");
+    insta::assert_snapshot!(said.lines().last().unwrap(), @"quit: sending was interrupted, so the state of atlas, borealis is unknown until the next push; run `grid push --behind` to resume");
     let status = bench.grid(&["status", "--exit-code"]).exits(6);
     assert!(status.stdout().contains("uncertain"), "{}", status.all());
     // The machine went on without its controller.
@@ -325,20 +325,20 @@ fn after_so_many_failures_nobody_is_sent_to_but_a_provider_that_somebody_waits_f
     $ grid push --all --parallel 1 --max-failures 2
     try  push 1  maria@lap3
     minted   accounts/billing, generation 1
-    round 0  atlas      named    never sent; billing waits for accounts on omega  failed at test of fails-on-atlas: it exited with 1
-             nothing was changed there
-    round 0  borealis   named    never sent                                       failed at test of fails-on-borealis: it exited with 1
-             nothing was changed there
+    round 0  atlas      named    never sent; billing waits for accounts on omega  failed at test of fails-on-atlas: command exited with 1
+             the machine is unchanged
+    round 0  borealis   named    never sent                                       failed at test of fails-on-borealis: command exited with 1
+             the machine is unchanged
     round 0  omega      named    never sent                                       sent [TIME] s, loaded accounts
     incomplete: 1 machine sent, 2 failed, 0 already current, 2 behind
-    failed      atlas      failed at test of fails-on-atlas: it exited with 1
-    failed      borealis   failed at test of fails-on-borealis: it exited with 1
-    behind      cygnus     never sent; kept back, since too many machines failed (--max-failures)
-    behind      delphinus  never sent; kept back, since too many machines failed (--max-failures)
-    ! exit 4: some machine could not be sent to, applied or checked, or waits for one
-    ! next: atlas: `test` of [services.fails-on-atlas] printed nothing: have it say why it fails
-    ! next: borealis: `test` of [services.fails-on-borealis] printed nothing: have it say why it fails
-    ! next: mend what failed on atlas, borealis, then `grid push --behind` finishes this
+    failed      atlas      failed at test of fails-on-atlas: command exited with 1
+    failed      borealis   failed at test of fails-on-borealis: command exited with 1
+    behind      cygnus     never sent; skipped because --max-failures was reached
+    behind      delphinus  never sent; skipped because --max-failures was reached
+    ! exit 4: a machine failed or is waiting for another
+    ! next: atlas: `test` of [services.fails-on-atlas] printed nothing: make it print the cause of the failure
+    ! next: borealis: `test` of [services.fails-on-borealis] printed nothing: make it print the cause of the failure
+    ! next: fix the error on atlas, borealis, then run `grid push --behind`
     [exit 4]
     ");
     assert!(!bench.path("machines/delphinus").exists());
@@ -365,13 +365,13 @@ fn a_machine_that_is_sent_to_after_all_is_not_said_to_be_kept_back() {
     insta::assert_snapshot!(pushed.stdout(), @"
     try  push 1  maria@lap3
     minted   accounts/billing, generation 1
-    round 0  aquila    named    never sent                            failed at test of fails: it exited with 1
-             nothing was changed there
+    round 0  aquila    named    never sent                            failed at test of fails: command exited with 1
+             the machine is unchanged
     round 1  atlas     named    never sent                            sent [TIME] s, loaded accounts
     incomplete: 1 machine sent, 1 failed, 0 already current, 2 behind
-    failed      aquila    failed at test of fails: it exited with 1
-    behind      borealis  never sent; kept back, since too many machines failed (--max-failures)
-    behind      cygnus    never sent; kept back, since too many machines failed (--max-failures)
+    failed      aquila    failed at test of fails: command exited with 1
+    behind      borealis  never sent; skipped because --max-failures was reached
+    behind      cygnus    never sent; skipped because --max-failures was reached
     ");
 }
 
@@ -398,14 +398,15 @@ fn a_probe_tells_who_answers_who_does_not_and_who_holds_what_another_sent() {
     insta::assert_snapshot!(seen.all().replace(&other, "[TOKEN]"), @r#"
     $ grid status --probe --exit-code
     try  last push 1
-    atlas     current      it answers
-    borealis  emptied      it holds nothing, or its `token` is gone, though it was sent to
-    cygnus    fenced       it holds what an earlier push of this store, or of a copy of it, sent ([TOKEN])
-    dorado    never sent   it cannot be asked: connecting: 127.0.0.1:1: connection refused
+    NODE      STATE       DETAILS
+    atlas     current     reachable
+    borealis  emptied     it holds no release or no `token` file, despite an earlier push
+    cygnus    fenced      it holds a release from an earlier push by this store or a copy of it ([TOKEN])
+    dorado    never sent  probe failed: connecting: 127.0.0.1:1: connection refused
     4 machines: 1 current, 1 never sent, 1 emptied, 1 fenced
     ! next: dorado: `grid hold dorado "why"` skips the machine until `grid unhold dorado`
-    ! next: `grid push borealis` sends all of it to borealis again
-    ! next: `grid push cygnus` changes nothing there, and says who sent that and what to do
+    ! next: `grid push borealis` resends the whole release
+    ! next: `grid push cygnus` shows the sender of that release and how to proceed, without changing the machine
     ! next: `grid push --behind` sends to every machine that is behind
     [exit 6]
     "#);

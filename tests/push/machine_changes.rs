@@ -57,29 +57,31 @@ fn a_provider_that_is_taken_away_while_it_is_used_is_said_to_stay_and_how_it_goe
     );
     insta::assert_snapshot!(told(&[unassigned, pushed, status, taken, emptied]), @"
     $ grid unassign accounts
-    took accounts from atlas
-    ! next: accounts stays on atlas while billing uses it there: `grid assign accounts NODE` gives accounts another machine; or `grid unassign billing` too, or take accounts out of `consumes`, and accounts goes after that
+    unassigned accounts from atlas
+    ! next: accounts stays on atlas while billing uses it: to move it, run `grid assign accounts NODE`; to remove it, run `grid unassign billing` or delete accounts from `consumes`
     $ grid push --behind
     try  push 3  maria@lap3
     incomplete: 0 machines sent, 0 failed, 2 already current, 1 waits
-    waits       borealis  billing waits for accounts, which is on no machine
+    waits       borealis  billing waits for accounts, which is unassigned
     stays       atlas     keeps accounts, which billing uses
-    ! exit 4: some machine could not be sent to, applied or checked, or waits for one
-    ! next: `grid assign accounts NODE` puts accounts on a machine, `grid push --behind` then goes on
+    ! exit 4: a machine failed or is waiting for another
+    ! next: run `grid assign accounts NODE`, then `grid push --behind`
     [exit 4]
     $ grid status
     try  last push 3
-    atlas     current      keeps accounts, which billing uses
-    borealis  waits        billing waits for accounts, which is on no machine
+    NODE      STATE    DETAILS
+    atlas     current  keeps accounts, which billing uses
+    borealis  waits    billing waits for accounts, which is unassigned
     cygnus    current
     3 machines: 2 current, 1 waits
-    ! next: accounts stays on atlas while billing uses it there: `grid assign accounts NODE` gives accounts another machine; or `grid unassign billing` too, or take accounts out of `consumes`, and accounts goes after that
+    ! next: accounts stays on atlas while billing uses it: to move it, run `grid assign accounts NODE`; to remove it, run `grid unassign billing` or delete accounts from `consumes`
     $ grid unassign billing
-    took billing from borealis
+    unassigned billing from borealis
     behind now: borealis
-    ! next: the next push carries it: `grid push --behind`
+    ! next: deploy the change with `grid push --behind`
     $ grid status
     try  last push 4
+    NODE      STATE    DETAILS
     atlas     current
     borealis  current
     cygnus    current
@@ -142,9 +144,10 @@ fn a_machine_below_another_root_is_uncertain_and_is_sent_all_of_it_there() {
     insta::assert_snapshot!(status.all(), @"
     $ grid status --exit-code cygnus
     try  last push 2
-    cygnus  uncertain    last reached at cygnus:[DIR]/mesh/machines/cygnus/grid
+    NODE    STATE      DETAILS
+    cygnus  uncertain  last reached at cygnus:[DIR]/mesh/machines/cygnus/grid
     1 machine: 1 uncertain
-    ! next: cygnus is declared elsewhere than it was last reached: if that is right, the next push asks there, and goes on; if it is wrong, put its `address` or `root` right; if the machine at cygnus:[DIR]/mesh/machines/cygnus/grid is gone, `grid forget cygnus` takes it as gone
+    ! next: the `address` or `root` of cygnus changed: push to use the new location, or correct mesh.toml; if the machine at cygnus:[DIR]/mesh/machines/cygnus/grid is gone, run `grid forget cygnus`
     ! next: `grid push --behind` sends to every machine that is behind
     [exit 6]
     ");
@@ -164,21 +167,22 @@ fn a_machine_below_another_root_is_uncertain_and_is_sent_all_of_it_there() {
     insta::assert_snapshot!(told(&[pushed, status, forgotten, again]), @"
     $ grid push --behind
     try  push 3  maria@lap3
-    settled  cygnus    it was asked where it is declared now: it holds nothing there
-    round 0  cygnus    flushed  nothing was delivered yet where it is declared now  sent [TIME] s
+    settled  cygnus    no release found at the machine's new location
+    round 0  cygnus    flushed  not yet deployed at its new location  sent [TIME] s
     done: 1 machine sent, 0 failed, 2 already current
-    moved       cygnus  what it was sent before still lies at cygnus:[DIR]/mesh/machines/cygnus/grid, and any secrets in it
-    ! next: remove what lies at cygnus:[DIR]/mesh/machines/cygnus/grid, then `grid forget cygnus --left-behind` has nobody name it any more
+    moved       cygnus  old files, including any secrets, remain at cygnus:[DIR]/mesh/machines/cygnus/grid
+    ! next: delete cygnus:[DIR]/mesh/machines/cygnus/grid, then run `grid forget cygnus --left-behind` to clear this warning
     $ grid status --exit-code cygnus
     try  last push 3
-    cygnus  current      what it was sent before still lies at cygnus:[DIR]/mesh/machines/cygnus/grid, and any secrets in it
+    NODE    STATE    DETAILS
+    cygnus  current  old files, including any secrets, remain at cygnus:[DIR]/mesh/machines/cygnus/grid
     1 machine: 1 current
-    ! next: remove what lies at cygnus:[DIR]/mesh/machines/cygnus/grid, then `grid forget cygnus --left-behind` has nobody name it any more
+    ! next: delete cygnus:[DIR]/mesh/machines/cygnus/grid, then run `grid forget cygnus --left-behind` to clear this warning
     $ grid forget cygnus --left-behind --yes
-    forgot what cygnus left behind: it is taken as gone
+    forgot the deployments that cygnus left behind
     $ grid forget cygnus --left-behind --yes
-    ! error: cygnus left nothing behind that grid knows of
-    ! next: `grid status` names what a machine left behind, and where
+    ! error: no files are recorded as left behind by cygnus
+    ! next: `grid status` lists former locations that still have files
     [exit 2]
     ");
     bench.grid(&["push", "cygnus"]).exits(0);
@@ -241,39 +245,42 @@ fn a_root_that_was_mistyped_and_put_right_needs_nothing_to_be_taken_over() {
     insta::assert_snapshot!(told(&[refused, status, back, probed, pushed]), @"
     $ grid push --behind
     try  push 3  maria@lap3
-    settled  borealis  it was asked where it is declared now: it holds nothing there
-    round 0  borealis  flushed  nothing was delivered yet where it is declared now  failed at starting the machine side: /proc/grid cannot be used: mkdir: cannot create directory ‘/proc/grid’: No such file or directory
-             nothing was changed there
+    settled  borealis  no release found at the machine's new location
+    round 0  borealis  flushed  not yet deployed at its new location  failed at starting the remote script: /proc/grid cannot be used: mkdir: cannot create directory ‘/proc/grid’: No such file or directory
+             the machine is unchanged
     incomplete: 0 machines sent, 1 failed, 2 already current, 1 moved
-    failed      borealis  failed at starting the machine side: /proc/grid cannot be used: mkdir: cannot create directory ‘/proc/grid’: No such file or directory
-    moved       borealis  it may still hold what it was sent at borealis:[DIR]/mesh/machines/borealis/grid, where it was last reached
-    ! exit 4: some machine could not be sent to, applied or checked, or waits for one
-    ! next: borealis: nobody can write there, not even root: mount that disk writable, or name another `root` for the machine, in the declaration
-    ! next: borealis is declared elsewhere than it was last reached: if that is right, the next push asks there, and goes on; if it is wrong, put its `address` or `root` right; if the machine at borealis:[DIR]/mesh/machines/borealis/grid is gone, `grid forget borealis` takes it as gone
-    ! next: mend what failed on borealis, then `grid push --behind` finishes this
+    failed      borealis  failed at starting the remote script: /proc/grid cannot be used: mkdir: cannot create directory ‘/proc/grid’: No such file or directory
+    moved       borealis  a release may remain at its previous location, borealis:[DIR]/mesh/machines/borealis/grid
+    ! exit 4: a machine failed or is waiting for another
+    ! next: borealis: the file system is read-only: remount it writable, or set another `root` for the machine
+    ! next: the `address` or `root` of borealis changed: push to use the new location, or correct mesh.toml; if the machine at borealis:[DIR]/mesh/machines/borealis/grid is gone, run `grid forget borealis`
+    ! next: fix the error on borealis, then run `grid push --behind`
     [exit 4]
     $ grid status --exit-code borealis
     try  last push 3
-    borealis  uncertain    push 3: failed at starting the machine side: /proc/grid cannot be used: mkdir: cannot create directory ‘/proc/grid’: No such file or directory; nothing was delivered yet where it is declared now; last reached at borealis:[DIR]/mesh/machines/borealis/grid
+    NODE      STATE      DETAILS
+    borealis  uncertain  push 3: failed at starting the remote script: /proc/grid cannot be used: mkdir: cannot create directory ‘/proc/grid’: No such file or directory; not yet deployed at its new location; last reached at borealis:[DIR]/mesh/machines/borealis/grid
     1 machine: 1 uncertain
-    ! next: borealis: nobody can write there, not even root: mount that disk writable, or name another `root` for the machine, in the declaration
-    ! next: borealis is declared elsewhere than it was last reached: if that is right, the next push asks there, and goes on; if it is wrong, put its `address` or `root` right; if the machine at borealis:[DIR]/mesh/machines/borealis/grid is gone, `grid forget borealis` takes it as gone
+    ! next: borealis: the file system is read-only: remount it writable, or set another `root` for the machine
+    ! next: the `address` or `root` of borealis changed: push to use the new location, or correct mesh.toml; if the machine at borealis:[DIR]/mesh/machines/borealis/grid is gone, run `grid forget borealis`
     ! next: `grid push --behind` sends to every machine that is behind
     [exit 6]
     $ grid status --exit-code borealis
     try  last push 4
-    borealis  uncertain    push 4: failed at starting the machine side: /proc/grid cannot be used: mkdir: cannot create directory ‘/proc/grid’: No such file or directory (the declaration was changed since)
+    NODE      STATE      DETAILS
+    borealis  uncertain  push 4: failed at starting the remote script: /proc/grid cannot be used: mkdir: cannot create directory ‘/proc/grid’: No such file or directory (the declaration has changed since)
     1 machine: 1 uncertain
     ! next: `grid push --behind` sends to every machine that is behind
     [exit 6]
     $ grid status --probe borealis
     try  last push 4
-    borealis  uncertain    push 4: failed at starting the machine side: /proc/grid cannot be used: mkdir: cannot create directory ‘/proc/grid’: No such file or directory (the declaration was changed since); it answers
+    NODE      STATE      DETAILS
+    borealis  uncertain  push 4: failed at starting the remote script: /proc/grid cannot be used: mkdir: cannot create directory ‘/proc/grid’: No such file or directory (the declaration has changed since); reachable
     1 machine: 1 uncertain
     ! next: `grid push --behind` sends to every machine that is behind
     $ grid push --behind
     try  push 5  maria@lap3
-    settled  borealis  it was uncertain, and has told what it holds
+    settled  borealis  state refreshed from the machine
     round 0  borealis  flushed  billing gets generation 2 of accounts  sent [TIME] s, check ok
     round 1  atlas     flushed  grants of accounts: -billing (generation 1)  sent [TIME] s, loaded accounts
     done: 2 machines sent, 0 failed, 1 already current

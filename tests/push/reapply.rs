@@ -57,7 +57,7 @@ fn a_service_that_was_said_to_be_gone_and_is_still_declared_is_applied_again() {
     insta::assert_snapshot!(told(&[sent]), @"
     $ grid push --behind
     try  push 2  maria@lap3
-    round 0  atlas  flushed  web comes, 3 files                    sent [TIME] s, applied web
+    round 0  atlas  flushed  web added, 3 files                    sent [TIME] s, applied web
     done: 1 machine sent, 0 failed, 0 already current
     ");
 }
@@ -123,17 +123,17 @@ fn a_root_that_is_changed_and_changed_back_has_all_of_it_applied_each_time() {
     insta::assert_snapshot!(told(&[dry, back]), @"
     $ grid push atlas --dry-run
     try  dry run of push 3  maria@lap3
-    to ask   atlas  nobody knows what it holds: a push asks it first, and then may have less to do than follows
-    round 0  atlas  named    nobody knows what it holds            would be sent 6 files, 140 bytes
+    to query atlas  state unknown; a real push queries the machine first and may do less than shown
+    round 0  atlas  named    state unknown                         would be sent 6 files, 140 bytes
     dry run: 1 machine to send, 0 failed, 0 already current
-    ! nothing was minted, sent or written, and no machine was asked
+    ! nothing was minted, sent or written, and no machine was contacted
     $ grid push atlas
     try  push 3  maria@lap3
-    settled  atlas  it was asked where it is declared now, and has told what it holds
-    round 0  atlas  named    api is put in force again; web is put in force again  sent [TIME] s, applied api, web
+    settled  atlas  state refreshed from the machine's new location
+    round 0  atlas  named    api needs reapplying; web needs reapplying  sent [TIME] s, applied api, web
     done: 1 machine sent, 0 failed, 0 already current
-    moved       atlas  what it was sent before still lies at atlas:[DIR]/mesh/n, and any secrets in it
-    ! next: remove what lies at atlas:[DIR]/mesh/n, then `grid forget atlas --left-behind` has nobody name it any more
+    moved       atlas  old files, including any secrets, remain at atlas:[DIR]/mesh/n
+    ! next: delete atlas:[DIR]/mesh/n, then run `grid forget atlas --left-behind` to clear this warning
     ");
 }
 

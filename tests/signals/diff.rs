@@ -37,6 +37,7 @@ fn another_mode_restarts_every_site_and_what_changes_nothing_is_not_named() {
         "[signals]\nmode = \"poll\"\nregion = \"eu\"\n",
     );
     insta::assert_snapshot!(told(&bench), @r#"
+    SITE      EFFECT    DETAILS
     atlas     restarts  mode = "poll" is declared
     borealis  restarts  mode = "poll" is declared
     cygnus    restarts  mode = "poll" is declared
@@ -56,9 +57,10 @@ fn another_trust_is_taken_up_live_under_gossip_and_restarts_under_poll() {
     let bench = pushed("");
     bench.edit("[signals]\n", "[signals]\ntrust = \"spiffe\"\n");
     insta::assert_snapshot!(told(&bench), @r#"
-    atlas     live      takes up live: trust = "spiffe", that its peers have no pins any more
-    borealis  live      takes up live: trust = "spiffe", that its peers have no pins any more
-    cygnus    live      takes up live: trust = "spiffe", that its peers have no pins any more
+    SITE      EFFECT  DETAILS
+    atlas     live    reloads: trust = "spiffe", removal of peer pins
+    borealis  live    reloads: trust = "spiffe", removal of peer pins
+    cygnus    live    reloads: trust = "spiffe", removal of peer pins
     "#);
     let bench = pushed("mode = \"poll\"");
     bench.edit(
@@ -66,9 +68,10 @@ fn another_trust_is_taken_up_live_under_gossip_and_restarts_under_poll() {
         "[signals]\ntrust = \"spiffe\"\nport = 9191\n",
     );
     insta::assert_snapshot!(told(&bench), @r#"
-    atlas     restarts  trust = "spiffe" is declared; port changed; takes up live: that its peers have no pins any more
-    borealis  restarts  trust = "spiffe" is declared; port changed; takes up live: that its peers have no pins any more
-    cygnus    restarts  trust = "spiffe" is declared; port changed; takes up live: that its peers have no pins any more
+    SITE      EFFECT    DETAILS
+    atlas     restarts  trust = "spiffe" is declared; port changed; reloads: removal of peer pins
+    borealis  restarts  trust = "spiffe" is declared; port changed; reloads: removal of peer pins
+    cygnus    restarts  trust = "spiffe" is declared; port changed; reloads: removal of peer pins
     "#);
 }
 
@@ -80,19 +83,21 @@ fn a_renewal_restarts_its_site_once_the_named_peers_know_it_and_changes_pins_liv
         .exits(0);
     bench.grid(&["rotate", "--site", "atlas"]).exits(0);
     insta::assert_snapshot!(told(&bench), @"
-    atlas     restarts  its identity is renewed; takes up live: its own pins, in the list of sites
-                        first these have to acknowledge it: borealis, cygnus
-    borealis  live      takes up live: pins of atlas
-    cygnus    live      takes up live: pins of atlas; on hold: in the rack on Monday, so a push leaves it as it is
+    SITE      EFFECT    DETAILS
+    atlas     restarts  identity renewal in progress; reloads: own pins in the peer list
+                        must first be acknowledged by borealis, cygnus
+    borealis  live      reloads: pins of atlas
+    cygnus    live      reloads: pins of atlas; on hold: in the rack on Monday, so a push skips it
     ");
     bench.grid(&["unhold", "cygnus"]).exits(0);
     bench.grid(&["push", "--behind"]).exits(0);
     assert_eq!(told(&bench), "");
     let bench = pushed("mode = \"poll\"\ntrust = \"spiffe\"");
     bench.grid(&["rotate", "--site", "atlas"]).exits(0);
-    insta::assert_snapshot!(told(&bench), @r#"
-    atlas  live      takes up live: its renewed certificate
-    "#);
+    insta::assert_snapshot!(told(&bench), @"
+    SITE   EFFECT  DETAILS
+    atlas  live    reloads: renewed certificate
+    ");
 }
 
 #[test]
@@ -103,11 +108,12 @@ fn sites_that_come_and_leave_and_what_is_scraped_are_told_apart() {
         "[services.pool]\nmetrics = \"http://127.0.0.1:9/metrics\"\n",
     );
     bench.edit("[nodes.cygnus]", "[nodes.delphi]");
-    insta::assert_snapshot!(told(&bench), @r#"
-    atlas     live      takes up live: what it scrapes, new peers delphi, peers that leave cygnus
-    borealis  live      takes up live: new peers delphi, peers that leave cygnus
+    insta::assert_snapshot!(told(&bench), @"
+    SITE      EFFECT  DETAILS
+    atlas     live    reloads: scrape targets, new peers delphi, removed peers cygnus
+    borealis  live    reloads: new peers delphi, removed peers cygnus
     delphi    comes
-    "#);
+    ");
     let pin = "ab".repeat(32);
     bench.edit(
         "[nodes.borealis]\n",
@@ -128,9 +134,10 @@ fn a_site_whose_own_address_changes_is_told_too_and_a_mesh_without_sites_says_so
         "[nodes.borealis]\naddress = \"10.0.0.2\"\n",
     );
     insta::assert_snapshot!(told(&bench), @"
-    atlas     live      takes up live: addresses of borealis
-    borealis  live      takes up live: its own address, in the list of sites
-    cygnus    live      takes up live: addresses of borealis
+    SITE      EFFECT  DETAILS
+    atlas     live    reloads: addresses of borealis
+    borealis  live    reloads: own address in the peer list
+    cygnus    live    reloads: addresses of borealis
     ");
     let bench = Bench::new("[mesh]\nname = \"prod\"\n[nodes.atlas]\n");
     let said = bench.grid(&["signals", "diff"]).exits(0).all();

@@ -216,12 +216,12 @@ fn a_site_whose_identity_was_minted_and_not_delivered_is_told_apart_from_one_wit
     let after = bench.grid(&get).exits(1);
     insta::assert_snapshot!(crate::support::told(&[before, after]), @"
     $ grid signals get atlas
-    ! error: atlas is no site yet: no push has given it an identity
-    ! next: `grid push atlas` does
+    ! error: atlas is not a site yet: it has no identity
+    ! next: run `grid push atlas`
     [exit 1]
     $ grid signals get atlas
-    ! error: atlas is no site yet: an identity was minted for it, and no push has delivered that
-    ! next: `grid push atlas` sends it
+    ! error: atlas is not a site yet: its identity was minted but not delivered
+    ! next: run `grid push atlas`
     [exit 1]
     ");
 }

@@ -217,8 +217,8 @@ fn rendering_mints_nothing_and_names_the_sites_that_their_peers_would_refuse() {
     let bench = bench(POLL);
     let refused = bench.grid(&["signals", "render"]).exits(1);
     insta::assert_snapshot!(refused.stderr(), @r#"
-    error: no identity was minted yet for atlas, borealis: under trust "pin" its peers would refuse it
-    next: the next push mints one for every site of the mesh, whichever machine it names: `grid push --behind`
+    error: no identity has been minted for atlas, borealis: under trust "pin" peers reject a site without one
+    next: run `grid push --behind`: any push mints identities for all sites
     "#);
     assert!(!bench.path(".grid").exists());
     // Where the authority vouches for sites, and where grid configures none, nothing is missing.

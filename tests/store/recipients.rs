@@ -119,29 +119,31 @@ fn somebody_who_was_taken_out_of_the_recipients_opens_nothing_after_the_next_pus
     insta::assert_snapshot!(told(&[status, planned, pushed, hers, history]), @"
     $ grid status
     try  last push 2
+    NODE      STATE    DETAILS
     atlas     current
     borealis  current
     cygnus    current
     3 machines: 3 current
-    ! note: carol opens the store although `recipients` in mesh.toml does not name that key: the next push seals it anew without it
+    ! note: carol can still decrypt the store without being in `recipients` in mesh.toml: the next push revokes that access
     $ grid push --behind --dry-run
     try  dry run of push 3  maria@lap3
     dry run: 0 machines to send, 0 failed, 3 already current
-    ! note: carol opens the store although `recipients` in mesh.toml does not name that key: the next push seals it anew without it
-    ! nothing was minted, sent or written, and no machine was asked
+    ! note: carol can still decrypt the store without being in `recipients` in mesh.toml: the next push revokes that access
+    ! nothing was minted, sent or written, and no machine was contacted
     $ grid push --behind
     try  push 3  maria@lap3
     done: 0 machines sent, 0 failed, 3 already current
-    ! note: carol opens the store no more: all of it was sealed anew, under another key. What it held until now carol may know, and a copy of its folder from before still opens for that key: `grid rotate --all` and a push renew the accounts
+    ! note: carol can no longer decrypt the store, which was re-encrypted with a new key, but may know its secrets and can still decrypt older copies: run `grid rotate --all` and push to rotate the accounts
     $ grid provisions
-    ! error: the store at ./.grid is sealed for somebody else (maria@lap3 [KEY], otto [KEY]), and your identity is [KEY]
+    ! error: the store at ./.grid is encrypted for other recipients (maria@lap3 [KEY], otto [KEY]); your identity is [KEY]
     ! next: change or unset $GRID_IDENTITY to use a listed identity, or ask a listed operator to add your key to `recipients` in mesh.toml and push
     [exit 8]
     $ grid history --last 3
-    [WHEN]  ok          maria@lap3  the store was sealed anew, as `grid push --behind` began
-          taken out of who may open the store: carol [KEY]
-    [WHEN]  ok  push 3  maria@lap3  grid push --behind
-    [WHEN]  ok  push 4  maria@lap3  grid push --behind
+    STARTED               RESULT  PUSH    USER      COMMAND
+    [WHEN]  ok              maria@lap3  store re-encrypted before `grid push --behind`
+          recipient removed: carol [KEY]
+    [WHEN]  ok      push 3  maria@lap3  grid push --behind
+    [WHEN]  ok      push 4  maria@lap3  grid push --behind
     ");
 }
 
@@ -200,12 +202,12 @@ fn who_made_the_store_stays_when_another_operator_pushes_and_one_named_no_more_i
         hers.all()
     );
     bench.grid(&["status"]).exits(8);
-    insta::assert_snapshot!(his.all(), @r#"
+    insta::assert_snapshot!(his.all(), @"
     $ grid push --behind
     try  push 4  maria@lap3
     done: 0 machines sent, 0 failed, 3 already current
-    ! note: your identity, [KEY], opens this store until somebody else writes to it: `recipients` in mesh.toml does not name it
-    "#);
+    ! note: your identity, [KEY], is not in `recipients` in mesh.toml and loses access when another operator writes to the store
+    ");
 }
 
 #[test]

@@ -304,10 +304,11 @@ mod tests {
         assert_eq!(view.written, None);
         insta::assert_snapshot!(rendered(&view), @"
         GatewayIngest  False  Rejected  since 2027-01-15T08:06:30Z
-        rejected evidence is in force from gw-1 (epoch 01010101010101010101010101010101, 4 rejected in all), of 3 gateway processes
-        gw-1  rejected                      4 rejected                     report 2: clean, 6 min ago, stale                         epoch 01010101010101010101010101010101
-        gw-2  cleared 2027-01-15T08:00:30Z  18446744073709551615 rejected  report 18446744073709551615: not clean, 6 min ago, stale  epoch 02020202020202020202020202020202
-        gw-3  clean                         0 rejected                     report 7: clean, 10 s ago                                 epoch 03030303030303030303030303030303
+        active rejections from gw-1 (epoch 01010101010101010101010101010101, 4 rejected in total), of 3 gateway processes
+        REPLICA  EVIDENCE                      REJECTED              LAST REPORT                                         EPOCH
+        gw-1     rejected                      4                     #2: clean, 6 min ago, stale                         01010101010101010101010101010101
+        gw-2     cleared 2027-01-15T08:00:30Z  18446744073709551615  #18446744073709551615: not clean, 6 min ago, stale  02020202020202020202020202020202
+        gw-3     clean                         0                     #7: clean, 10 s ago                                 03030303030303030303030303030303
         ");
     }
 
@@ -322,7 +323,8 @@ mod tests {
         insta::assert_snapshot!(rendered(&view), @"
         GatewayIngest  Unknown  Stale  since 2027-01-16T11:46:40Z
         no gateway process reported within 300 s; the last one was gw-0, at 2027-01-15T08:00:00Z
-        gw-0  clean  0 rejected  report 1: clean, 27 h ago, stale  epoch 01010101010101010101010101010101
+        REPLICA  EVIDENCE  REJECTED  LAST REPORT                 EPOCH
+        gw-0     clean     0         #1: clean, 27 h ago, stale  01010101010101010101010101010101
         ");
     }
 

@@ -186,6 +186,6 @@ mod tests {
     fn permission_denied_explains_how_to_share_a_mesh() {
         let denied = io::ErrorKind::PermissionDenied.into();
         let failure = write_error(Utf8Path::new(".gitignore"), &denied);
-        insta::assert_snapshot!(failure.hints.join("\n"), @"run grid as the user who owns that folder: people who share a mesh all do, each with $GRID_IDENTITY naming an identity of their own");
+        insta::assert_snapshot!(failure.hints.join("\n"), @"run grid as the directory's owner; operators who share a mesh each set their own $GRID_IDENTITY");
     }
 }

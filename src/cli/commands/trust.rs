@@ -223,7 +223,7 @@ mod tests {
         });
         let error = mismatch(&NodeName::new("atlas").unwrap(), &offered);
         insta::assert_snapshot!(error.hints.join("\n"), @"
-        if `ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub` (or the file that `HostKey` of its sshd_config names) says SHA256:of-ssh-ed25519 on atlas itself: `grid trust atlas SHA256:of-ssh-ed25519`
+        if `ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub` (or the `HostKey` file in sshd_config) prints SHA256:of-ssh-ed25519 on atlas itself: `grid trust atlas SHA256:of-ssh-ed25519`
         do not trust a key whose fingerprint differs from the one on the machine
         ");
     }
@@ -239,7 +239,7 @@ mod tests {
         };
         let error = write(Utf8Path::from_path(dir.path()).unwrap(), &key).unwrap_err();
         let failure = write_error(Utf8Path::new("known_hosts"), &error);
-        insta::assert_snapshot!(failure.hints.join("\n"), @"what stands there is no list of host keys: move known_hosts away, and type this once more, which writes one");
+        insta::assert_snapshot!(failure.hints.join("\n"), @"known_hosts is not a valid known_hosts file: move it aside and rerun this command");
     }
 
     #[test]

@@ -48,7 +48,7 @@ fn a_document_is_json_for_people_too_and_is_read_back() {
         "type": "GatewayIngest",
         "status": "False",
         "reason": "Rejected",
-        "message": "rejected evidence is in force from gw-2 (epoch 02020202020202020202020202020202, 18446744073709551615 rejected in all), of 3 gateway processes",
+        "message": "active rejections from gw-2 (epoch 02020202020202020202020202020202, 18446744073709551615 rejected in total), of 3 gateway processes",
         "lastTransitionTime": "2027-01-15T08:00:04Z"
       },
       "epochs": [
@@ -94,7 +94,7 @@ fn a_newer_format_is_told_from_damage() {
         Err(DocumentError::Newer { format: 2 })
     );
     let strange = r#"{ "format": 7, "ledger": [] }"#;
-    insta::assert_snapshot!(why(strange), @"it has format 7, this grid reads format 1: a newer grid wrote it, use that one");
+    insta::assert_snapshot!(why(strange), @"unsupported format 7 (expected 1); upgrade grid to read it");
 }
 
 #[test]
@@ -160,7 +160,7 @@ fn a_document_is_bounded() {
         entries.push(one);
     }
     assert_eq!(entries.len(), 65);
-    insta::assert_snapshot!(why(&json.to_string()), @"it is damaged: an epoch stands twice, or there are more than 64");
+    insta::assert_snapshot!(why(&json.to_string()), @"corrupt data: duplicate epoch, or more than 64 epochs");
     json["epochs"].as_array_mut().unwrap().pop();
     assert!(Document::from_json(json.to_string().as_bytes()).is_ok());
 }

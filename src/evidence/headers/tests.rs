@@ -251,11 +251,11 @@ fn a_refusal_says_which_header_and_what_would_be_right() {
     ]
     .map(|refused| refused.unwrap_err().to_string())
     .join("\n");
-    insta::assert_snapshot!(said, @r"
+    insta::assert_snapshot!(said, @"
     x-grid-ingest-sequence is not a plain decimal number: no sign, no space, no leading zero
-    x-grid-ingest-version is not 1, the one version that this grid knows
-    x-grid-ingest-replica has a value of 500 bytes; at most 128 are read
-    x-grid-ingest-rejected is 18446744073709551615, which is for terminal rejected evidence, in a report that says clean
+    unsupported x-grid-ingest-version: expected 1
+    x-grid-ingest-replica is too long: 500 bytes, the limit is 128
+    x-grid-ingest-rejected cannot be 18446744073709551615 in a clean report: that value is reserved for terminal rejections
     ");
 }
 

@@ -223,8 +223,8 @@ mod tests {
             .map(|source| store.unreadable(source).to_string())
             .join("\n");
         insta::assert_snapshot!(said, @"
-        the status document /var/lib/grid/prod/status.json cannot be read: it is damaged: EOF while parsing a value at line 1 column 0; look at it, and move it away: then gateways report anew, and what they reported before is lost
-        the status document /var/lib/grid/prod/status.json cannot be read: it has format 2, this grid reads format 1: a newer grid wrote it, use that one
+        failed to read status document /var/lib/grid/prod/status.json: corrupt data: EOF while parsing a value at line 1 column 0; inspect the file, then move it away to start over (earlier reports will be lost)
+        failed to read status document /var/lib/grid/prod/status.json: unsupported format 2 (expected 1); upgrade grid to read it
         ");
     }
 }

@@ -114,29 +114,29 @@ mod tests {
             .map(|text| toml::from_str::<CustomWants>(text).unwrap_err().to_string())
             .collect();
         insta::assert_snapshot!(errors.join("\n"), @"
-TOML parse error at line 1, column 5
-  |
-1 | a = 1.5
-  |     ^^^
-invalid type: floating point `1.5`, expected a string, a whole number or a boolean
+        TOML parse error at line 1, column 5
+          |
+        1 | a = 1.5
+          |     ^^^
+        invalid type: floating point `1.5`, expected a string, an integer or a boolean
 
-TOML parse error at line 1, column 5
-  |
-1 | a = [1]
-  |     ^^^
-invalid type: sequence, expected a string, a whole number or a boolean
+        TOML parse error at line 1, column 5
+          |
+        1 | a = [1]
+          |     ^^^
+        invalid type: sequence, expected a string, an integer or a boolean
 
-TOML parse error at line 1, column 1
-  |
-1 | a-b = 1
-  | ^^^
-what a consumer wants is named by 1 to 63 letters, digits and underscores, no digit first, so that a template can say wants.NAME; 'kind' is taken
+        TOML parse error at line 1, column 1
+          |
+        1 | a-b = 1
+          | ^^^
+        an option name must be 1 to 63 letters, digits and underscores, with no leading digit; 'kind' is reserved
 
-TOML parse error at line 1, column 1
-  |
-1 | kind = 1
-  | ^^^^
-what a consumer wants is named by 1 to 63 letters, digits and underscores, no digit first, so that a template can say wants.NAME; 'kind' is taken
-");
+        TOML parse error at line 1, column 1
+          |
+        1 | kind = 1
+          | ^^^^
+        an option name must be 1 to 63 letters, digits and underscores, with no leading digit; 'kind' is reserved
+        ");
     }
 }

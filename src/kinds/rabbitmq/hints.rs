@@ -139,11 +139,11 @@ mod tests {
         let service = ServiceName::new("broker").unwrap();
         let hint = |line: &str| diagnose(&service, &[line.to_owned()]);
         let line = "vhost billing exists but is not tagged grid.prod.broker; set existing = true to use it unchanged";
-        insta::assert_snapshot!(hint(line).unwrap(), @r#"a vhost is called after its consumer, where `vhost` says nothing else. If it was made by hand, or by a provider of this mesh under a former name: `existing = true` in `consumes = { broker = { … } }` of the consumer, beside its `vhost` if it has one, takes it as it is; if another mesh made it: `vhost = "…"` there gives this one another name"#);
+        insta::assert_snapshot!(hint(line).unwrap(), @r#"the vhost belongs to another owner: in `consumes = { broker = { … } }`, set `existing = true` to use that vhost, or `vhost = "…"` to choose another name"#);
         let line = "user prod.billing.1 exists but is not tagged grid.prod.broker";
-        insta::assert_snapshot!(hint(line).unwrap(), @"a user is called after this mesh and its consumer, and carries its provider's mark as a tag (`rabbitmqctl list_users`). If broker was renamed, call it as before: under another name it is another provider, with accounts of its own. Else the user was made by hand, or by another mesh of this name: one of the two has to go");
+        insta::assert_snapshot!(hint(line).unwrap(), @"the user belongs to another owner (`rabbitmqctl list_users` shows its tag): if broker was renamed, restore its name; otherwise delete the conflicting user or rename the consumer");
         let line = "vhost billing is declared with existing = true but does not exist";
-        insta::assert_snapshot!(hint(line).unwrap(), @"`existing = true` in `consumes = { broker = … }` of the consumer, in the declaration, says that it was made by hand: make it there, or put `vhost` right; without `existing`, grid makes it");
+        insta::assert_snapshot!(hint(line).unwrap(), @"create the vhost, or remove `existing = true` from `consumes = { broker = … }` so that grid creates it");
         assert_eq!(
             hint("queue a is declared with existing = true but does not exist"),
             None
@@ -159,17 +159,17 @@ mod tests {
         };
         let failed = "rabbitmqctl failed (exit 69); nothing was changed";
         let login = ["Only root or rabbitmq should run rabbitmqctl", failed];
-        insta::assert_snapshot!(hint(&login).unwrap(), @r#"`as = "rabbitmq"` of the service's `provides`, in the declaration, has that user load and check the list (a login that is not root needs `sudo` without a password for it); or `become = "sudo"` of the machine makes its login root"#);
+        insta::assert_snapshot!(hint(&login).unwrap(), @r#"set `as = "rabbitmq"` in `provides`, or `become = "sudo"` on the node; both need passwordless sudo"#);
         let error = "Error: unable to perform an operation on node 'rabbit@atlas'.";
         let node = [error, "retrying", failed];
-        insta::assert_snapshot!(hint(&node).unwrap(), @r#"RabbitMQ must run on that machine, as the node rabbit@atlas: `via = ["env", "RABBITMQ_NODENAME=rabbit@HOST"]` of the service's `provides`, in the declaration, names another one, where HOST is a name that this machine itself resolves, whatever the machine is called in the declaration; where epmd has another port, `"ERL_EPMD_PORT=…"` stands beside it"#);
+        insta::assert_snapshot!(hint(&node).unwrap(), @r#"the node rabbit@atlas is unreachable: start it, or select another node with `via = ["env", "RABBITMQ_NODENAME=rabbit@HOST"]` in `provides`"#);
         let cookies = [
             "  * suggestion: check if the Erlang cookie is identical for all server nodes and CLI tools",
             "  * suggestion: check if the Erlang cookie identical for all server nodes and CLI tools",
         ];
         for cookie in cookies {
             insta::allow_duplicates! {
-                insta::assert_snapshot!(hint(&[error, cookie, failed]).unwrap(), @r#"the node runs. Either it has another host in its name than rabbit@atlas, which its log and `ps` show: `via = ["env", "RABBITMQ_NODENAME=…"]` of `provides` says the whole name; or it takes no Erlang cookie but its own: `as = "rabbitmq"` of the service's `provides`, in the declaration, runs rabbitmqctl as the user who has it (a login that is not root needs `sudo` without a password for it); of a node whose `.erlang.cookie` is not in that user's home: `rabbitmqctl = ["env", "HOME=/where/it/is", "/usr/lib/rabbitmq/bin/rabbitmqctl"]`, since a wrapper in /usr/sbin takes another home"#);
+                insta::assert_snapshot!(hint(&[error, cookie, failed]).unwrap(), @r#"the Erlang handshake with rabbit@atlas failed: if the node has another name, set `via = ["env", "RABBITMQ_NODENAME=…"]`; otherwise set `as = "rabbitmq"` in `provides` to use that user's cookie, or name the cookie's directory with `rabbitmqctl = ["env", "HOME=DIRECTORY", "/usr/lib/rabbitmq/bin/rabbitmqctl"]`"#);
             }
         }
         let rejected = "  * Authentication failed (rejected by the remote node), please check the Erlang cookie";
@@ -192,9 +192,9 @@ mod tests {
             failed,
         ];
         assert!(hint(&dotted).unwrap().contains("RABBITMQ_USE_LONGNAME"));
-        insta::assert_snapshot!(hint(&stopped).unwrap(), @r#"on that machine, `rabbitmqctl start_app` starts RabbitMQ in its node, or says why it does not; the node's log says it, too. If it only takes longer: `limits = { load = "…" }` of [services.broker] gives it more time"#);
+        insta::assert_snapshot!(hint(&stopped).unwrap(), @"run `rabbitmqctl start_app` on the machine to start RabbitMQ");
         let silent = "rabbitmqctl has not answered for 25 s";
-        insta::assert_snapshot!(hint(&[silent]).unwrap(), @r#"a node whose host is not resolved holds rabbitmqctl up: `via = ["env", "RABBITMQ_NODENAME=rabbit@HOST"]` of the service's `provides`, in the declaration, names another one, where HOST is a name that this machine itself resolves, whatever the machine is called in the declaration; where epmd has another port, `"ERL_EPMD_PORT=…"` stands beside it. If it only takes longer: `limits = { load = "…" }` of [services.broker] gives it more time"#);
+        insta::assert_snapshot!(hint(&[silent]).unwrap(), @r#"rabbitmqctl timed out: `limits = { load = "…" }` in [services.broker] allows more time"#);
         // What was said before the broker answered, or before something else failed, is not what is wrong.
         let refused = "the broker rejected the grant list: []";
         assert_eq!(hint(&[error, RECOVERED, refused]), None);

@@ -165,44 +165,44 @@ mod tests {
         .map(|text| read(text).unwrap_err().to_string())
         .collect();
         insta::assert_snapshot!(errors.join("\n"), @r#"
-TOML parse error at line 1, column 9
-  |
-1 | vhost = ""
-  |         ^^
-a vhost needs a name
+        TOML parse error at line 1, column 9
+          |
+        1 | vhost = ""
+          |         ^^
+        the vhost name is empty
 
-TOML parse error at line 1, column 9
-  |
-1 | vhost = "a/b"
-  |         ^^^^^
-a vhost's name has no '/', which URLs cannot carry; only the broker's own vhost "/" has one
+        TOML parse error at line 1, column 9
+          |
+        1 | vhost = "a/b"
+          |         ^^^^^
+        a vhost name must not contain '/', except for the default vhost "/"
 
-TOML parse error at line 1, column 9
-  |
-1 | vhost = "it's"
-  |         ^^^^^^
-a vhost's name has no quote, backslash or control character, and no space at either end
+        TOML parse error at line 1, column 9
+          |
+        1 | vhost = "it's"
+          |         ^^^^^^
+        a vhost name must not contain quotes, backslashes or control characters, or start or end with a space
 
-TOML parse error at line 1, column 9
-  |
-1 | vhost = " a"
-  |         ^^^^
-a vhost's name has no quote, backslash or control character, and no space at either end
+        TOML parse error at line 1, column 9
+          |
+        1 | vhost = " a"
+          |         ^^^^
+        a vhost name must not contain quotes, backslashes or control characters, or start or end with a space
 
-the vhost "/" belongs to the broker: say existing = true beside it, or name another one
+        the default vhost "/" requires existing = true
 
-TOML parse error at line 1, column 8
-  |
-1 | read = "a\nb"
-  |        ^^^^^^
-a permission is a regular expression on one line, without control characters
+        TOML parse error at line 1, column 8
+          |
+        1 | read = "a\nb"
+          |        ^^^^^^
+        a permission must be a regular expression on one line, without control characters
 
-TOML parse error at line 1, column 1
-  |
-1 | exising = true
-  | ^^^^^^^
-unknown field `exising`, expected one of `vhost`, `configure`, `write`, `read`, `existing`
-"#);
+        TOML parse error at line 1, column 1
+          |
+        1 | exising = true
+          | ^^^^^^^
+        unknown field `exising`, expected one of `vhost`, `configure`, `write`, `read`, `existing`
+        "#);
         assert_eq!(
             Vhost::new(&"a".repeat(256)),
             Err(WantError::VhostTooLong(256))

@@ -398,9 +398,9 @@ node = \"atlas\" # for now
         let directory = TestDir::new();
         let name = ServiceName::new("biling").unwrap();
         let error = set_nodes(directory.path(), &name, &[]).unwrap_err();
-        insta::assert_snapshot!(error, @"there is no service biling in this mesh; did you mean billing?");
+        insta::assert_snapshot!(error, @"unknown service biling; did you mean billing?");
         let error = directory.hold("zeus", None).unwrap_err();
-        insta::assert_snapshot!(error, @"there is no machine zeus in this mesh");
+        insta::assert_snapshot!(error, @"unknown machine zeus");
         directory.write("mesh.toml", "[mesh]\n");
         let error = directory.hold("atlas", None).unwrap_err();
         assert!(matches!(error, EditError::Declaration(_)), "{error}");

@@ -266,15 +266,15 @@ mod tests {
         assert_eq!(secret("good").unwrap().expose(), "hunter2 \n");
         assert_eq!(secret("identity").unwrap().expose(), "none");
         let remedy = |name| secret(name).unwrap_err().remedy();
-        insta::assert_snapshot!(remedy("bad"), @"see what `sh` says by hand, or mend `command` of [secrets.bad]");
+        insta::assert_snapshot!(remedy("bad"), @"run `sh` manually to check its output, or fix `command` of [secrets.bad]");
         insta::assert_snapshot!(remedy("unset"), @"set $GRID_TEST_NOT_SET");
-        insta::assert_snapshot!(remedy("no-file"), @"mend secrets/none.age, or `file` of [secrets.no-file]");
+        insta::assert_snapshot!(remedy("no-file"), @"fix secrets/none.age, or `file` of [secrets.no-file]");
         insta::assert_snapshot!(remedy("absent"), @"declare [secrets.absent]");
-        insta::assert_snapshot!(remedy("silent"), @"see what `echo` says by hand, or mend `command` of [secrets.silent] (a value that is to be empty is no secret, and stands in the template itself)");
+        insta::assert_snapshot!(remedy("silent"), @"run `echo` manually to check its output, or fix `command` of [secrets.silent] (secrets cannot be empty; write an empty value directly in the template)");
         insta::assert_snapshot!(secret("silent").unwrap_err(), @"secret silent: `echo` printed nothing");
         insta::assert_snapshot!(secret("bad").unwrap_err(), @"secret bad: `sh` failed (exit status: 9)");
         insta::assert_snapshot!(secret("unset").unwrap_err(), @"secret unset: $GRID_TEST_NOT_SET is not set");
-        insta::assert_snapshot!(secret("absent").unwrap_err(), @"secret absent: the declaration has no such secret");
+        insta::assert_snapshot!(secret("absent").unwrap_err(), @"secret absent: not declared");
     }
 
     #[test]
@@ -316,11 +316,11 @@ mod tests {
         let message = names.map(message).join("\n");
         assert!(!message.contains("hunter2"), "{message}");
         insta::assert_snapshot!(message, @"
-        secret empty: empty.age holds an empty text; seal the secret in empty.age (a value that is to be empty is no secret, and stands in the template itself)
+        secret empty: empty.age contains an empty secret; encrypt a value into empty.age (secrets cannot be empty; write an empty value directly in the template)
         7
         8
-        secret plain: plain.age is no file that age sealed; seal what is in it with `age -r age1… -o NEW plain.age` and put NEW in its place
-        secret nothing: nothing.age is empty; seal the secret itself, which stands in a file PLAIN, with `age -r age1… -o NEW PLAIN` and put NEW in its place
+        secret plain: plain.age is not encrypted with age; encrypt it with `age -r age1… -o NEW plain.age` and replace the file with NEW
+        secret nothing: nothing.age is empty; write the secret to a file PLAIN, encrypt it with `age -r age1… -o NEW PLAIN` and replace the file with NEW
         ");
     }
 
@@ -367,11 +367,11 @@ mod tests {
         .join("\n");
         assert!(!message.contains("hunter2"), "{message}");
         insta::assert_snapshot!(message, @"
-        secret api: plain.age is no file that age sealed; seal what is in it with `age -r age1other0 -r age1own -r age1other1 -o NEW plain.age` and put NEW in its place
-        secret api: plain.age is no file that age sealed; seal what is in it with `age -r age1other1 -r age1own -o NEW plain.age` and put NEW in its place
-        secret api: plain.age is no file that age sealed; seal what is in it with `age -R KEYS -o NEW plain.age` (KEYS is a file with a line for each of the 7 keys that open the store: yours, age1own, those of `recipients` in mesh.toml, and that of whoever made the store) and put NEW in its place
-        secret api: other.age: it is encrypted for another key than age1own; have somebody who can open it run `age -d -i THEIR_KEY other.age | age -r age1other0 -r age1own -r age1other1 -o NEW` and put NEW in its place
-        secret api: phrase.age: it is encrypted with a passphrase, which nobody could type in a push; run `age -d phrase.age | age -r age1other0 -r age1own -r age1other1 -o NEW` and put NEW in its place
+        secret api: plain.age is not encrypted with age; encrypt it with `age -r age1other0 -r age1own -r age1other1 -o NEW plain.age` and replace the file with NEW
+        secret api: plain.age is not encrypted with age; encrypt it with `age -r age1other1 -r age1own -o NEW plain.age` and replace the file with NEW
+        secret api: plain.age is not encrypted with age; encrypt it with `age -R KEYS -o NEW plain.age` (KEYS is a file that lists the store's 7 public keys, one per line: yours, age1own, those of `recipients` in mesh.toml, and the store creator's) and replace the file with NEW
+        secret api: other.age: not encrypted for your identity age1own; ask one of the file's recipients to run `age -d -i THEIR_KEY other.age | age -r age1other0 -r age1own -r age1other1 -o NEW` and replace the file with NEW
+        secret api: phrase.age: passphrase-encrypted secret files are not supported; run `age -d phrase.age | age -r age1other0 -r age1own -r age1other1 -o NEW` and replace the file with NEW
         ");
     }
 }

@@ -346,7 +346,7 @@ fn a_record_that_cannot_be_read_is_told_without_its_values() {
     let message = decode::<ProvisionRecord>("provision/broker/billing", text.as_bytes())
         .err()
         .unwrap();
-    insta::assert_snapshot!(message, @"provision/broker/billing in the store has a format that this grid cannot read (format 1 with something unknown at line 1, column 65): a newer grid wrote it, use that one");
+    insta::assert_snapshot!(message, @"store record provision/broker/billing has an unsupported format (format 1 with unexpected data at line 1, column 65): upgrade grid to read it");
 }
 
 fn entry(command: &str) -> Entry {

@@ -167,7 +167,7 @@ fn a_store_of_a_future_format_is_told_and_is_neither_empty_nor_damaged() {
     let text = text.replacen("\"format\":1", "\"format\":2", 1);
     future.insert("meta".to_owned(), text.into_bytes());
     let message = load(&future, &identity).unwrap_err();
-    insta::assert_snapshot!(message, @"meta in the store has a format that this grid cannot read (format 2, this grid knows 1): a newer grid wrote it, use that one");
+    insta::assert_snapshot!(message, @"store record meta has an unsupported format (format 2, expected 1): upgrade grid to read it");
 }
 
 #[test]

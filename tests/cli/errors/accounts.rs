@@ -29,8 +29,8 @@ fn the_last_account_is_closed_though_the_template_of_the_list_is_gone() {
     round 0  atlas     flushed  grants of accounts: -billing          sent [TIME] s, loaded accounts
     done: 1 machine sent, 0 failed, 1 already current, 1 on hold: borealis (in the rack)
     stays       atlas     keeps accounts, which billing uses
-    on hold     borealis  billing there is shut out of accounts: the secret that it has was closed
-    ! next: `grid unhold borealis` ends its hold, `grid push --behind` then sends what it lacks; if borealis is gone for good, take it out of mesh.toml, and `grid forget borealis`
+    on hold     borealis  billing is locked out of accounts: the deployed secret is no longer valid
+    ! next: run `grid unhold borealis`, then `grid push --behind`; if borealis is permanently gone, remove it from mesh.toml and run `grid forget borealis`
     ");
     bench.grid(&["unhold", "borealis"]).exits(0);
     bench.grid(&["push", "--behind"]).exits(0);
@@ -51,12 +51,12 @@ fn a_list_that_cannot_be_written_any_more_says_what_to_put_back() {
     insta::assert_snapshot!(pushed.all(), @"
     $ grid push --behind
     try  push 3  maria@lap3
-    round 0  atlas     cannot be composed: accounts stays as it is for now, and its list, which changes, cannot be written any more: accounts.list.j2: No such file or directory; put back what is missing, at least until accounts has left
+    round 0  atlas     cannot be composed: failed to render the grant list of accounts, which is still deployed: accounts.list.j2: No such file or directory; restore its template until accounts has been removed
     incomplete: 0 machines sent, 1 failed, 1 already current, 1 on hold: borealis (in the rack)
-    failed      atlas  cannot be composed: accounts stays as it is for now, and its list, which changes, cannot be written any more: accounts.list.j2: No such file or directory; put back what is missing, at least until accounts has left
+    failed      atlas  cannot be composed: failed to render the grant list of accounts, which is still deployed: accounts.list.j2: No such file or directory; restore its template until accounts has been removed
     stays       atlas  keeps accounts, which billing uses
-    ! exit 4: some machine could not be sent to, applied or checked, or waits for one
-    ! next: mend [services.accounts], then `grid push --behind` finishes this
+    ! exit 4: a machine failed or is waiting for another
+    ! next: fix [services.accounts], then run `grid push --behind`
     [exit 4]
     ");
     bench.file("accounts.list.j2", &template);
@@ -91,10 +91,10 @@ consumes = ["orders"]
     let wrong = bench.grid(&["check"]).exits(3);
     insta::assert_snapshot!(wrong.all(), @r#"
     $ grid check
-    ! error: mesh.toml:16:25: invoices and orders are one broker, at atlas port 5672: billing would have one account name for two accounts there
+    ! error: mesh.toml:16:25: invoices and orders are the same broker (atlas port 5672), so billing would get two accounts with the same name
     !   16 | consumes = ["invoices", "orders"]
     !      |                         ^^^^^^^^
-    !      = declare the broker once (invoices is at mesh.toml:7) and write what billing needs into one `consumes` of it; if they are two brokers, give each its own `host` or `port`
+    !      = declare the broker once (invoices is at mesh.toml:7) and merge the two entries in billing's `consumes`; if they are different brokers, give each its own `host` or `port`
     [exit 3]
     "#);
     bench.edit("rabbitmq\" }", "rabbitmq\", port = 5673 }");
@@ -114,17 +114,17 @@ fn a_misspelt_account_is_not_told_to_have_none_yet() {
     ];
     insta::assert_snapshot!(told(&seen), @"
     $ grid rotate acounts/billing
-    ! error: there is no provider acounts in this mesh; did you mean accounts?
+    ! error: unknown provider acounts; did you mean accounts?
     [exit 2]
     $ grid rotate accounts/biling
-    ! error: there is no service biling in this mesh; did you mean billing?
-    ! next: `grid provisions` lists the accounts that there are
+    ! error: unknown service biling; did you mean billing?
+    ! next: `grid provisions` lists the existing accounts
     [exit 2]
     $ grid revoke acounts/billing
-    ! error: there is no provider acounts in this mesh; did you mean accounts?
+    ! error: unknown provider acounts; did you mean accounts?
     [exit 2]
     $ grid provisions acounts/billing
-    ! error: there is no provider acounts in this mesh; did you mean accounts?
+    ! error: unknown provider acounts; did you mean accounts?
     [exit 2]
     $ grid rotate
     ! error: the following required arguments were not provided:
@@ -137,7 +137,7 @@ fn a_misspelt_account_is_not_told_to_have_none_yet() {
     ! next: an account is PROVIDER/CONSUMER, like broker/billing; `grid provisions` lists them
     [exit 2]
     $ grid issue accounts/billing
-    accounts/billing has an account already, generation 1; `grid rotate accounts/billing` mints another
+    accounts/billing already exists, generation 1; `grid rotate accounts/billing` mints a new generation
     ");
 }
 
@@ -155,14 +155,14 @@ fn an_account_of_somebody_outside_comes_back_by_a_command_that_is_accepted() {
     let rotated = bench.grid(&["rotate", "accounts/other"]).exits(0);
     insta::assert_snapshot!(told(&[revoked, again, rotated]), @"
     $ grid revoke accounts/other
-    revoked accounts/other, which is open still: the next push closes it; `grid issue accounts/other --outside` gives other a new one
+    revoked accounts/other, but the account still works: the next push closes it; `grid issue accounts/other --outside` gives other a new one
     $ grid issue accounts/other --outside
-    minted accounts/other, generation 2; `grid provisions accounts/other --show-secrets` shows what is to be handed over, which the next push has the provider admit
+    minted accounts/other, generation 2; the next push grants access, and `grid provisions accounts/other --show-secrets` prints the credentials
     behind now: atlas
-    ! next: the next push carries it: `grid push --behind`
+    ! next: deploy the change with `grid push --behind`
     $ grid rotate accounts/other
-    minted accounts/other, generation 3; no machine uses it, so the next push closes the older one: hand over the new secret before (`grid provisions accounts/other --show-secrets`)
+    minted accounts/other, generation 3; no machine uses this account, so the next push closes the old generation: hand over the new secret first (`grid provisions accounts/other --show-secrets`)
     behind now: atlas
-    ! next: the next push carries it: `grid push --behind`
+    ! next: deploy the change with `grid push --behind`
     ");
 }

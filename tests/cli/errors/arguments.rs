@@ -63,32 +63,32 @@ fn unknown_names_get_a_hint_with_valid_ones() {
     ];
     insta::assert_snapshot!(told(&seen), @r#"
     $ grid push @eu
-    ! error: no machine carries the tag @eu
-    ! next: `tags = ["eu"]` gives a machine that tag
+    ! error: no machine has the tag @eu
+    ! next: no tags are declared; add `tags = ["eu"]` to a machine
     [exit 2]
     $ grid push @eu
-    ! error: no machine carries the tag @eu
-    ! next: the tags of this mesh: north
+    ! error: no machine has the tag @eu
+    ! next: declared tags: north
     [exit 2]
     $ grid push @all
-    ! error: no machine carries the tag @all
-    ! next: `grid push --all` names every machine, @TAG names all that carry a tag, and else each is named in full
+    ! error: no machine has the tag @all
+    ! next: use `grid push --all` for all machines; patterns are not supported, so use full names or @TAG
     [exit 2]
     $ grid push zeus
-    ! error: there is no machine zeus in this mesh
-    ! next: the machines of this mesh: atlas, borealis, cygnus; `[nodes.zeus]` in mesh.toml declares another
+    ! error: unknown machine zeus
+    ! next: declared machines: atlas, borealis, cygnus; to declare a new one, add `[nodes.zeus]` to mesh.toml
     [exit 2]
     $ grid push billing --dry-run
-    ! error: there is no machine billing in this mesh
-    ! next: billing is a service, on borealis: `grid push borealis --dry-run`
+    ! error: unknown machine billing
+    ! next: billing is a service on borealis: run `grid push borealis --dry-run`
     [exit 2]
     $ grid assign billing zeus
-    ! error: there is no machine zeus in this mesh
-    ! next: the machines of this mesh: atlas, borealis, cygnus; `[nodes.zeus]` in mesh.toml declares another
+    ! error: unknown machine zeus
+    ! next: declared machines: atlas, borealis, cygnus; to declare a new one, add `[nodes.zeus]` to mesh.toml
     [exit 2]
     $ grid hold cygnus moving --until tomorrow
-    ! error: invalid value 'tomorrow' for '--until <DATE>': say a day like 2026-12-01
-    ! next: `grid hold --help` says what it takes
+    ! error: invalid value 'tomorrow' for '--until <DATE>': expected a date like 2026-12-01
+    ! next: see `grid hold --help`
     [exit 2]
     $ grid trust
     ! error: the following required arguments were not provided:
@@ -96,31 +96,31 @@ fn unknown_names_get_a_hint_with_valid_ones() {
     !   <FINGERPRINT>
     ! 
     ! Usage: grid trust [OPTIONS] <NODE> <FINGERPRINT>
-    ! next: `ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub` (or the file that `HostKey` of its sshd_config names) prints the fingerprint on the machine
+    ! next: `ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub` (or the `HostKey` file in sshd_config) prints the fingerprint on the machine
     [exit 2]
     $ grid trust borealis
     ! error: the following required arguments were not provided:
     !   <FINGERPRINT>
     ! 
     ! Usage: grid trust [OPTIONS] <NODE> <FINGERPRINT>
-    ! next: `ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub` (or the file that `HostKey` of its sshd_config names) prints the fingerprint on borealis: `grid trust borealis SHA256:…`
+    ! next: `ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub` (or the `HostKey` file in sshd_config) prints the fingerprint on borealis: `grid trust borealis SHA256:…`
     [exit 2]
     $ grid trust notice SHA256:abc
-    ! error: there is no machine notice in this mesh
-    ! next: notice is a service, on cygnus: `grid trust cygnus SHA256:…`
-    ! next: `ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub` (or the file that `HostKey` of its sshd_config names) prints the fingerprint on the machine
+    ! error: unknown machine notice
+    ! next: notice is a service on cygnus: run `grid trust cygnus SHA256:…`
+    ! next: `ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub` (or the `HostKey` file in sshd_config) prints the fingerprint on the machine
     [exit 2]
     $ grid trust atlass SHA256:abc
-    ! error: there is no machine atlass in this mesh; did you mean atlas?
-    ! next: `ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub` (or the file that `HostKey` of its sshd_config names) prints the fingerprint on atlas: `grid trust atlas SHA256:…`
+    ! error: unknown machine atlass; did you mean atlas?
+    ! next: `ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub` (or the `HostKey` file in sshd_config) prints the fingerprint on atlas: `grid trust atlas SHA256:…`
     [exit 2]
     $ grid trust cygnus SHA256:abc
-    ! error: "SHA256:abc" is no fingerprint, which is `SHA256:` and 43 characters
-    ! next: `ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub` (or the file that `HostKey` of its sshd_config names) prints the fingerprint on cygnus: `grid trust cygnus SHA256:…`
+    ! error: invalid fingerprint "SHA256:abc": expected `SHA256:` followed by 43 characters
+    ! next: `ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub` (or the `HostKey` file in sshd_config) prints the fingerprint on cygnus: `grid trust cygnus SHA256:…`
     [exit 2]
     $ grid history 99
-    ! error: the journal has no push 99; there was none yet
-    ! next: `grid history` lists the newest
+    ! error: the journal has no push 99; there are no pushes yet
+    ! next: `grid history` lists recent entries
     [exit 2]
     "#);
 }
@@ -154,14 +154,14 @@ fn conflicting_arguments_show_the_valid_usage() {
     ! Usage: grid push [OPTIONS] <NODE>...
     !        grid push [OPTIONS] --behind
     !        grid push [OPTIONS] --all
-    ! next: `grid push --help` says what it takes
+    ! next: see `grid push --help`
     [exit 2]
     $ grid push --behind --all
     ! error: the argument '--behind' cannot be used with '--all'
     ! Usage: grid push [OPTIONS] <NODE>...
     !        grid push [OPTIONS] --behind
     !        grid push [OPTIONS] --all
-    ! next: `grid push --help` says what it takes
+    ! next: see `grid push --help`
     [exit 2]
     $ grid --mesh push rotate a/b --all
     ! error: the argument '[PROVIDER/CONSUMER]...' cannot be used with '--all'
@@ -169,7 +169,7 @@ fn conflicting_arguments_show_the_valid_usage() {
     !        grid rotate [OPTIONS] --all
     !        grid rotate [OPTIONS] --site <NODE>
     !        grid rotate [OPTIONS] --ca
-    ! next: `grid rotate --help` says what it takes
+    ! next: see `grid rotate --help`
     [exit 2]
     $ grid rotate --ca --site atlas
     ! error: the argument '--ca' cannot be used with '--site <NODE>'
@@ -177,41 +177,41 @@ fn conflicting_arguments_show_the_valid_usage() {
     !        grid rotate [OPTIONS] --all
     !        grid rotate [OPTIONS] --site <NODE>
     !        grid rotate [OPTIONS] --ca
-    ! next: `grid rotate --help` says what it takes
+    ! next: see `grid rotate --help`
     [exit 2]
     $ grid --quiet -v status
     ! error: the argument '--quiet' cannot be used with '--verbose...'
     ! Usage: grid status [OPTIONS] [NODE]...
-    ! next: `grid status --help` says what it takes
+    ! next: see `grid status --help`
     [exit 2]
     $ grid history 3 --last 4
     ! error: the argument '[PUSH]' cannot be used with '--last <N>'
     ! Usage: grid history [OPTIONS] [PUSH]
-    ! next: `grid history --help` says what it takes
+    ! next: see `grid history --help`
     [exit 2]
     $ grid evidence atlas --file x
     ! error: the argument '[SITE]' cannot be used with '--file <FILE>'
     ! Usage: grid evidence [OPTIONS] [SITE]
     !        grid evidence <COMMAND>
-    ! next: `grid evidence --help` says what it takes
+    ! next: see `grid evidence --help`
     [exit 2]
     $ grid evidence report --state x --config y --host z
     ! error: the argument '--config <FILE>' cannot be used with '--host <HOST>'
     ! Usage: grid evidence report [OPTIONS] --state <FILE> <--config <FILE>|--certificate <FILE>>
-    ! next: `grid evidence report --help` says what it takes
+    ! next: see `grid evidence report --help`
     [exit 2]
     $ grid signals render --secrets
     ! error: the following required arguments were not provided:
     !   --site <NODE>
     ! Usage: grid signals render [OPTIONS]
-    ! next: `grid signals render --help` says what it takes
+    ! next: see `grid signals render --help`
     [exit 2]
     $ grid hold
     ! error: the following required arguments were not provided:
     !   <NODE>
     !   <REASON>
     ! Usage: grid hold [OPTIONS] <NODE> <REASON>
-    ! next: for example `grid hold eridanus "in the rack on Monday"`; `grid hold --help` says more
+    ! next: for example `grid hold eridanus "disk replacement"`; see `grid hold --help`
     [exit 2]
     "#);
 }
@@ -228,16 +228,16 @@ fn only_similar_commands_are_suggested() {
     ! next: see `grid --help`
     $ grid help
     ! error: unrecognized subcommand 'help'
-    ! next: `grid --help` says what it takes
+    ! next: see `grid --help`
     $ grid pusch
     ! error: unrecognized subcommand 'pusch'
     ! 
     !   tip: a similar subcommand exists: 'push'
-    ! next: `grid --help` says what it takes
+    ! next: see `grid --help`
     $ grid prov
     ! error: unrecognized subcommand 'prov'
     ! 
     !   tip: a similar subcommand exists: 'provisions'
-    ! next: `grid --help` says what it takes
+    ! next: see `grid --help`
     ");
 }

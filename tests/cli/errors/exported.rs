@@ -27,23 +27,23 @@ fn a_mesh_that_is_begun_with_the_identity_of_a_try_is_told_how_to_have_its_own()
     wrote  mesh.toml
     wrote  .gitignore
     wrote  schemas/mesh.schema.json
-    kept   your identity, [KEY], in [DIR]/mesh/../grid-try-1/identity.txt, which $GRID_IDENTITY names: only it opens what this mesh stores
-    ! note: that identity lies among temporary files: once it is gone, nobody opens what this mesh stores
-    ! next: `unset GRID_MESH GRID_IDENTITY`, then `grid init` once more: that takes your own identity, or makes you one
+    kept   your identity, [KEY], in [DIR]/mesh/../grid-try-1/identity.txt (from $GRID_IDENTITY): only this identity can decrypt the store
+    ! note: this identity is in a temporary directory: if it is deleted, the store cannot be decrypted
+    ! next: run `unset GRID_MESH GRID_IDENTITY`, then `grid init` again to use or create your default identity
     $ grid init
-    kept   mesh.toml, which was there
-    kept   .gitignore, which was there
-    kept   schemas/mesh.schema.json, which was there
-    kept   your identity, [KEY], in [DIR]/mesh/../play/identity.txt, which $GRID_IDENTITY names: only it opens what this mesh stores
-    ! next: write your machines into mesh.toml, then `grid check` says whether all is right
-    ! next: `grid status --probe` says whether each can be reached, and what to do where not; `grid push --all` sends to all of them
+    kept   mesh.toml (already exists)
+    kept   .gitignore (already exists)
+    kept   schemas/mesh.schema.json (already exists)
+    kept   your identity, [KEY], in [DIR]/mesh/../play/identity.txt (from $GRID_IDENTITY): only this identity can decrypt the store
+    ! next: add your machines to mesh.toml, then validate it with `grid check`
+    ! next: `grid status --probe` tests the connection to each machine; `grid push --all` deploys to all of them
     $ grid init
-    kept   mesh.toml, which was there
-    kept   .gitignore, which was there
-    kept   schemas/mesh.schema.json, which was there
-    wrote  [DIR]/config/grid/identity.txt, your identity, [KEY]: it opens what is stored from now on, so back it up
-    ! next: write your machines into mesh.toml, then `grid check` says whether all is right
-    ! next: `grid status --probe` says whether each can be reached, and what to do where not; `grid push --all` sends to all of them
+    kept   mesh.toml (already exists)
+    kept   .gitignore (already exists)
+    kept   schemas/mesh.schema.json (already exists)
+    wrote  [DIR]/config/grid/identity.txt, your identity, [KEY]: it decrypts the store, so back it up
+    ! next: add your machines to mesh.toml, then validate it with `grid check`
+    ! next: `grid status --probe` tests the connection to each machine; `grid push --all` deploys to all of them
     ");
 }
 
@@ -67,15 +67,15 @@ fn a_mesh_that_a_variable_names_is_not_taken_for_that_of_the_folder() {
     assert!(!none.stderr().contains("$GRID_MESH"), "{}", none.all());
     insta::assert_snapshot!(told(&[status, gone, empty]), @"
     $ grid check
-    try: 3 machines and 3 services in 1 file, nothing wrong
-    ! note: $GRID_MESH names [DIR]/mesh/../play, and not the mesh of this folder: `unset GRID_MESH GRID_IDENTITY` has grid take this one
+    try: 3 machines and 3 services in 1 file, no errors
+    ! note: using [DIR]/mesh/../play from $GRID_MESH; run `unset GRID_MESH GRID_IDENTITY` to use the mesh in the current directory
     $ grid check
-    ! error: $GRID_MESH names [DIR]/mesh/../play: there is no folder
-    ! next: `unset GRID_MESH GRID_IDENTITY` has grid take the mesh of the folder that you are in; or have $GRID_MESH name the folder of a mesh.toml
+    ! error: $GRID_MESH=[DIR]/mesh/../play: no such directory
+    ! next: run `unset GRID_MESH GRID_IDENTITY` to use the current directory, or set $GRID_MESH to a directory that contains mesh.toml
     [exit 2]
     $ grid check
-    ! error: $GRID_MESH names [DIR]/mesh/../play: there is no mesh.toml in it
-    ! next: `unset GRID_MESH GRID_IDENTITY` has grid take the mesh of the folder that you are in; or have $GRID_MESH name the folder of a mesh.toml
+    ! error: $GRID_MESH=[DIR]/mesh/../play: mesh.toml not found
+    ! next: run `unset GRID_MESH GRID_IDENTITY` to use the current directory, or set $GRID_MESH to a directory that contains mesh.toml
     [exit 2]
     ");
 }
@@ -89,11 +89,11 @@ fn an_identity_that_a_variable_names_and_that_is_gone_is_told_as_such() {
     let after = bench.grid_with(gone, &["status"]).exits(1);
     insta::assert_snapshot!(told(&[before, after]), @"
     $ grid push --all
-    ! error: there is no identity at gone.txt
-    ! next: $GRID_IDENTITY names that file: `unset GRID_IDENTITY` has grid take your own, or `grid init` makes one there
+    ! error: identity file not found: gone.txt
+    ! next: run `unset GRID_IDENTITY` to use your default identity, or `grid init` to create that file
     [exit 1]
     $ grid status
-    ! error: there is no identity at gone.txt
+    ! error: identity file not found: gone.txt
     ! next: restore the identity that opens ./.grid, or change or unset $GRID_IDENTITY; new operators start with `grid init`
     [exit 1]
     ");

@@ -73,19 +73,21 @@ fn a_service_is_forgotten_also_on_a_machine_that_was_sent_to_elsewhere_since() {
     insta::assert_snapshot!(told(&[before, forgotten, again, after]), @"
     $ grid status cygnus
     try  last push 2
-    cygnus  waits        billing waits until it is removed from borealis
+    NODE    STATE  DETAILS
+    cygnus  waits  billing waits until it is removed from borealis
     1 machine: 1 waits
     $ grid forget borealis --service billing --yes
-    forgot billing on borealis: it is taken as gone from there
+    forgot billing on borealis: it is no longer tracked there
     behind now: borealis, cygnus
-    ! next: the next push carries it: `grid push --behind`
-    ! next: `grid status borealis` says what the last push found on borealis, which may have to be mended first
+    ! next: deploy the change with `grid push --behind`
+    ! next: `grid status borealis` shows the last failure on borealis, which may need fixing first
     $ grid forget borealis --service billing --yes
-    ! error: borealis holds no service billing
-    ! next: borealis holds none, as far as is known
+    ! error: service billing not found on borealis
+    ! next: no services are recorded on borealis
     [exit 2]
     $ grid status cygnus
     try  last push 3
+    NODE    STATE    DETAILS
     cygnus  current
     1 machine: 1 current
     ");
@@ -113,22 +115,22 @@ fn of_all_machines_of_a_tag_those_are_meant_that_have_what_is_forgotten() {
     seen.push(forget(&["--left-behind"]).exits(0));
     insta::assert_snapshot!(told(&seen), @"
     $ grid forget @attic --yes --service notice
-    forgot notice on cygnus: it is taken as gone from there
+    forgot notice on cygnus: it is no longer tracked there
     behind now: cygnus
-    ! next: the next push carries it: `grid push --behind`
+    ! next: deploy the change with `grid push --behind`
     $ grid forget @attic --yes --service notice
-    ! error: borealis, cygnus hold no service notice
-    ! next: borealis, cygnus hold billing
+    ! error: service notice not found on borealis, cygnus
+    ! next: services on borealis, cygnus: billing
     [exit 2]
     $ grid forget @attic --yes --service notize
-    ! error: borealis, cygnus hold no service notize
-    ! next: borealis, cygnus hold billing
+    ! error: service notize not found on borealis, cygnus
+    ! next: services on borealis, cygnus: billing
     [exit 2]
     $ grid forget @attic --yes --left-behind
-    ! error: borealis, cygnus left nothing behind that grid knows of
-    ! next: `grid status` names what a machine left behind, and where
+    ! error: no files are recorded as left behind by borealis, cygnus
+    ! next: `grid status` lists former locations that still have files
     [exit 2]
     $ grid forget @attic --yes --left-behind
-    forgot what cygnus left behind: it is taken as gone
+    forgot the deployments that cygnus left behind
     ");
 }

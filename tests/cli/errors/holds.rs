@@ -16,14 +16,14 @@ fn a_hold_says_why_in_one_line_and_one_that_is_not_there_is_told() {
     assert_eq!(bench.read("mesh.toml"), before);
     insta::assert_snapshot!(told(&seen), @r#"
     $ grid hold atlas 
-    ! error: "" is no reason: say why, for whoever reads the status
+    ! error: invalid reason "": the text must not be empty
     [exit 2]
     $ grid hold atlas  	
-    ! error: " \t" is no reason: say why, for whoever reads the status
+    ! error: invalid reason " \t": the text must not be empty
     [exit 2]
     $ grid hold atlas two
     lines
-    ! error: "two\nlines" is no reason: a reason is one line without control characters
+    ! error: invalid reason "two\nlines": the text must be one line without control characters
     [exit 2]
     $ grid unhold atlas
     atlas was not on hold
@@ -44,13 +44,13 @@ fn a_hold_of_the_defaults_has_a_hint_that_fits() {
     $ grid push atlas
     try  push 1  maria@lap3
     incomplete: 0 machines sent, 0 failed, 0 already current, 3 on hold: atlas (holidays), borealis (holidays), cygnus (holidays)
-    on hold     atlas   it was named, and not sent to; accounts runs nowhere until it is sent to
-    on hold     cygnus  notice runs nowhere until it is sent to
-    ! exit 4: some machine could not be sent to, applied or checked, or waits for one
-    ! next: atlas is on hold by `[defaults]`: take `hold` out there, or give the others one of their own; `grid push --behind` then sends what it lacks
+    on hold     atlas   named, but skipped; accounts will not run anywhere until this machine is updated
+    on hold     cygnus  notice will not run anywhere until this machine is updated
+    ! exit 4: a machine failed or is waiting for another
+    ! next: atlas inherits its hold from `[defaults]`: remove `hold` there or move it to individual nodes, then run `grid push --behind`
     [exit 4]
     $ grid unhold atlas
-    ! error: atlas is on hold by `[defaults]`, as is every machine that has no `hold` of its own: take `hold` out there
+    ! error: atlas inherits its hold from `[defaults]`; removing `hold` there affects every machine without its own `hold`
     [exit 1]
     ");
 }
@@ -63,7 +63,7 @@ fn a_hold_with_a_day_is_said_to_end_by_itself() {
         .exits(0)];
     insta::assert_snapshot!(next(&seen), @"
     $ grid hold atlas holidays --until 2999-12-24
-    ! next: nothing goes to atlas until 2999-12-24, when the hold ends by itself, or until `grid unhold atlas`; the hold stands in the declaration: commit it, so that others heed it
+    ! next: pushes skip atlas until 2999-12-24 or `grid unhold atlas`; commit the declaration to share the hold
     ");
 }
 
@@ -81,32 +81,33 @@ fn a_machine_on_hold_and_a_revoked_consumer_are_told_how_they_come_back() {
     insta::assert_snapshot!(told(&seen), @"
     $ grid hold atlas in the rack
     atlas is on hold: in the rack
-    ! next: nothing goes to atlas until `grid unhold atlas`; the hold stands in the declaration: commit it, so that others heed it
+    ! next: pushes skip atlas until `grid unhold atlas`; commit the declaration to share the hold
     $ grid rotate accounts/billing
-    minted accounts/billing, generation 2; the older one goes once nobody uses it
-    ! next: nothing goes to atlas until `grid unhold atlas`; the hold stands in the declaration: commit it, so that others heed it
+    minted accounts/billing, generation 2; the old generation is closed once it is unused
+    ! next: pushes skip atlas until `grid unhold atlas`; commit the declaration to share the hold
     $ grid unhold atlas
-    atlas is not on hold any more
+    atlas is no longer on hold
     behind now: atlas
-    ! next: the next push carries it: `grid push --behind`
+    ! next: deploy the change with `grid push --behind`
     $ grid revoke accounts/billing
-    revoked accounts/billing, which is open still: the next push closes it and takes billing off its machine, until `grid issue accounts/billing` gives it a new one
+    revoked accounts/billing, but the account still works: the next push closes it and removes billing from its machine, until `grid issue accounts/billing` gives it a new one
     behind now: atlas, borealis
-    ! next: the next push carries it: `grid push --behind`
+    ! next: deploy the change with `grid push --behind`
     $ grid push --behind
     try  push 2  maria@lap3
     round 0  atlas     flushed  grants of accounts: -billing          sent [TIME] s, loaded accounts
-    round 0  borealis  flushed  billing leaves; billing is revoked    sent [TIME] s, removed billing
+    round 0  borealis  flushed  billing removed; billing is revoked   sent [TIME] s, removed billing
     done: 2 machines sent, 0 failed, 1 already current
     revoked     borealis  billing revoked, so not started
-    ! next: `grid issue accounts/billing` gives billing an account again
+    ! next: run `grid issue accounts/billing` to give billing a new account
     $ grid status
     try  last push 2
+    NODE      STATE    DETAILS
     atlas     current
-    borealis  current      billing is revoked
+    borealis  current  billing is revoked
     cygnus    current
     3 machines: 3 current
-    ! next: `grid issue accounts/billing` gives billing an account again
+    ! next: run `grid issue accounts/billing` to give billing a new account
     ");
 }
 

@@ -13,11 +13,11 @@ fn a_command_that_reads_like_a_line_of_shell_is_noted() {
     );
     insta::assert_snapshot!(bench.grid(&["check"]).exits(0).all(), @r#"
     $ grid check
-    try: 3 machines and 3 services in 1 file, nothing wrong
-    ! note: `command` of [secrets.a] is the program "pass show a", white space and all: each word stands in quotes of its own, and a line of shell is ["sh", "-c", "…"]
-    ! note: `apply` of notice is the program "systemctl restart z", white space and all: each word stands in quotes of its own, and a line of shell is ["sh", "-c", "…"]
-    ! note: `check` of notice gives `cd` the word "&&", which no shell reads: each word stands in quotes of its own, and a line of shell is ["sh", "-c", "…"]
-    ! note: billing is on no machine: `grid assign billing NODE` puts it on one
+    try: 3 machines and 3 services in 1 file, no errors
+    ! note: `command` of [secrets.a] uses "pass show a" as the program name, including the whitespace: commands run without a shell, so write one string per argument or use ["sh", "-c", "…"]
+    ! note: `apply` of notice uses "systemctl restart z" as the program name, including the whitespace: commands run without a shell, so write one string per argument or use ["sh", "-c", "…"]
+    ! note: `check` of notice passes "&&" to `cd` as a literal argument: commands run without a shell, so write one string per argument or use ["sh", "-c", "…"]
+    ! note: billing is not assigned to a machine: run `grid assign billing NODE`
     "#);
 }
 
@@ -55,19 +55,19 @@ fn a_command_that_names_a_file_which_nothing_sends_is_noted() {
     let noted = bench.grid(&["check"]).exits(0);
     insta::assert_snapshot!(told(&[right, noted]), @r#"
     $ grid check
-    try: 3 machines and 3 services in 1 file, nothing wrong
-    ! note: `test` of notice names one file "{release}/a && {release}/b", white space and all: each word stands in quotes of its own, and a line of shell is ["sh", "-c", "…"]
-    ! note: billing is on no machine: `grid assign billing NODE` puts it on one
+    try: 3 machines and 3 services in 1 file, no errors
+    ! note: `test` of notice uses "{release}/a && {release}/b" as one file name, including the whitespace: commands run without a shell, so write one string per argument or use ["sh", "-c", "…"]
+    ! note: billing is not assigned to a machine: run `grid assign billing NODE`
     $ grid check
-    try: 3 machines and 3 services in 1 file, nothing wrong
-    ! note: `load` of [services.accounts.provides] names {release}/bin/accounts.sh, and no file in `files` of accounts has `path = "bin/accounts.sh"`: did you mean {release}/accounts.sh?
-    ! note: `check` of billing names {release}/logn.sh, and no file in `files` of billing has `path = "logn.sh"`: did you mean {release}/login.sh?
-    ! note: `test` of notice names one file "{release}/a && {release}/b", white space and all: each word stands in quotes of its own, and a line of shell is ["sh", "-c", "…"]
-    ! note: `test` of notice names {release}/binding/accounts, and no file in `files` of notice has `path = "binding/accounts"`: did you mean {release}/bindings/accounts?
-    ! note: `test` of notice names {release}/bindings/acounts/host, and no file in `files` of notice has `path = "bindings/acounts/host"`: did you mean {release}/bindings/accounts/host?
-    ! note: `test` of notice names {release}/fonts/all, and no file in `files` of notice has `path = "fonts/all"`: `[[services.notice.files]]` puts one there, unless the command makes it itself
-    ! note: `test` of notice names {release}/rng.sh, and no file in `files` of notice has `path = "rng.sh"`: did you mean /opt/notice/ring.sh?
-    ! note: billing is on no machine: `grid assign billing NODE` puts it on one
+    try: 3 machines and 3 services in 1 file, no errors
+    ! note: `load` of [services.accounts.provides] refers to {release}/bin/accounts.sh, but no file in `files` of accounts has `path = "bin/accounts.sh"`: did you mean {release}/accounts.sh?
+    ! note: `check` of billing refers to {release}/logn.sh, but no file in `files` of billing has `path = "logn.sh"`: did you mean {release}/login.sh?
+    ! note: `test` of notice uses "{release}/a && {release}/b" as one file name, including the whitespace: commands run without a shell, so write one string per argument or use ["sh", "-c", "…"]
+    ! note: `test` of notice refers to {release}/binding/accounts, but no file in `files` of notice has `path = "binding/accounts"`: did you mean {release}/bindings/accounts?
+    ! note: `test` of notice refers to {release}/bindings/acounts/host, but no file in `files` of notice has `path = "bindings/acounts/host"`: did you mean {release}/bindings/accounts/host?
+    ! note: `test` of notice refers to {release}/fonts/all, but no file in `files` of notice has `path = "fonts/all"`: add it to `[[services.notice.files]]`, unless the command creates it
+    ! note: `test` of notice refers to {release}/rng.sh, but no file in `files` of notice has `path = "rng.sh"`: did you mean /opt/notice/ring.sh?
+    ! note: billing is not assigned to a machine: run `grid assign billing NODE`
     "#);
 }
 
@@ -96,11 +96,11 @@ fn a_script_of_a_relative_name_and_an_account_that_is_not_there_are_noted() {
     );
     insta::assert_snapshot!(bench.grid(&["check"]).exits(0).all(), @r#"
     $ grid check
-    try: 3 machines and 3 services in 1 file, nothing wrong
-    ! note: `apply` of notice names {release}/run.sh, and no file in `files` of notice has `path = "run.sh"`: `[[services.notice.files]]` puts one there, unless the command makes it itself
-    ! note: `check` of notice names {release}/bindings/accounts/host, and notice has no account on accounts: `consumes` of it says where it has one
-    ! note: `remove` of notice names {release}/gone.sh, and no file in `files` of notice has `path = "gone.sh"`: `[[services.notice.files]]` puts one there, unless the command makes it itself
-    ! note: billing is on no machine: `grid assign billing NODE` puts it on one
+    try: 3 machines and 3 services in 1 file, no errors
+    ! note: `apply` of notice refers to {release}/run.sh, but no file in `files` of notice has `path = "run.sh"`: add it to `[[services.notice.files]]`, unless the command creates it
+    ! note: `check` of notice refers to {release}/bindings/accounts/host, but notice has no account on accounts: check its `consumes`
+    ! note: `remove` of notice refers to {release}/gone.sh, but no file in `files` of notice has `path = "gone.sh"`: add it to `[[services.notice.files]]`, unless the command creates it
+    ! note: billing is not assigned to a machine: run `grid assign billing NODE`
     "#);
 }
 
@@ -114,9 +114,9 @@ fn a_command_that_asks_for_what_a_template_has_is_noted() {
     );
     insta::assert_snapshot!(bench.grid(&["check"]).exits(0).all(), @"
     $ grid check
-    try: 3 machines and 3 services in 1 file, nothing wrong
-    ! note: `apply` of notice is run as it stands, with what is in braces: what a template has goes into a file, in `files`, which the command reads; an account stands in `bindings/` beside it
-    ! note: billing is on no machine: `grid assign billing NODE` puts it on one
+    try: 3 machines and 3 services in 1 file, no errors
+    ! note: `apply` of notice contains a template expression, but commands are not rendered: read the value from a template in `files`, or credentials from `bindings/`
+    ! note: billing is not assigned to a machine: run `grid assign billing NODE`
     ");
 }
 
@@ -135,13 +135,13 @@ fn a_table_below_a_misspelt_service_is_noted_and_refused_where_a_provider_lacks_
     let refused = bench.grid(&["check"]).exits(3);
     insta::assert_snapshot!(told(&[noted, refused]), @r#"
     $ grid check
-    try: 3 machines and 4 services in 1 file, nothing wrong
-    ! note: biling is on no machine, and nobody consumes it: did you mean billing? Else `grid assign biling NODE` puts it on one
+    try: 3 machines and 4 services in 1 file, no errors
+    ! note: biling is not assigned to a machine and has no consumers: did you mean billing? Otherwise run `grid assign biling NODE`
     $ grid check
-    ! error: mesh.toml:40:13: accounts provides nothing
+    ! error: mesh.toml:40:13: accounts is not a provider
     !   40 | consumes = ["accounts"]
     !      |             ^^^^^^^^^^
-    !      = acounts does: is one of the two names misspelt?
+    !      = did you mean "acounts"?
     [exit 3]
     "#);
 }
@@ -175,10 +175,10 @@ fn what_is_sent_as_it_is_and_reads_like_a_template_is_noted() {
     assert!(!other.contains("`content`"), "{other}");
     insta::assert_snapshot!(noted.all(), @r#"
     $ grid check
-    try: 3 machines and 3 services in 1 file, nothing wrong
-    ! note: `source = "login.sh.j2"` of billing is sent as it is: `template = "login.sh.j2"` renders it
-    ! note: `content` of notice.txt of notice is sent as it is, with what stands in braces: what is to be rendered stands in a file that `template` names
-    ! note: billing is on no machine: `grid assign billing NODE` puts it on one
+    try: 3 machines and 3 services in 1 file, no errors
+    ! note: `source = "login.sh.j2"` of billing is not rendered: use `template = "login.sh.j2"` to render it
+    ! note: `content` of notice.txt of notice contains a template expression but is not rendered: move the text to a file and use `template`
+    ! note: billing is not assigned to a machine: run `grid assign billing NODE`
     "#);
 }
 
@@ -247,11 +247,11 @@ fn what_only_a_shell_would_fill_in_is_noted() {
     );
     insta::assert_snapshot!(bench.grid(&["check"]).exits(0).all(), @r#"
     $ grid check
-    try: 3 machines and 3 services in 1 file, nothing wrong
-    ! note: `command` of [secrets.a] says ~/, which stays as it is, since no shell reads it: a line of shell is ["sh", "-c", "…"]
-    ! note: `check` of billing says $GRID_RELEASE, which stays as it is, since no shell reads it: `{release}` is filled in, with the folder of the service
-    ! note: `apply` of notice says ${HOME}, which stays as it is, since no shell reads it: a line of shell is ["sh", "-c", "…"]
-    ! note: billing is on no machine: `grid assign billing NODE` puts it on one
+    try: 3 machines and 3 services in 1 file, no errors
+    ! note: `command` of [secrets.a] contains ~/, which is not expanded because commands run without a shell: use ["sh", "-c", "…"]
+    ! note: `check` of billing contains $GRID_RELEASE, which is not expanded because commands run without a shell: use `{release}` for the service's directory
+    ! note: `apply` of notice contains ${HOME}, which is not expanded because commands run without a shell: use ["sh", "-c", "…"]
+    ! note: billing is not assigned to a machine: run `grid assign billing NODE`
     "#);
 }
 
@@ -270,11 +270,11 @@ fn a_script_that_is_run_by_its_name_and_that_nobody_may_execute_is_noted() {
     );
     insta::assert_snapshot!(bench.grid(&["check"]).exits(0).all(), @r#"
     $ grid check
-    try: 3 machines and 3 services in 1 file, nothing wrong
-    ! note: `apply` of notice runs ./a, which nobody may execute: put `sh` before it, or give the file `mode = "0755"`
-    ! note: `check` of notice runs {release}/b, which nobody may execute: put `sh` before it, or give the file `mode = "0750"`
-    ! note: `remove` of notice runs /opt/d, which nobody may execute: put `sh` before it, or give the file `mode = "0755"`
-    ! note: billing is on no machine: `grid assign billing NODE` puts it on one
+    try: 3 machines and 3 services in 1 file, no errors
+    ! note: `apply` of notice runs ./a, but the file is not executable: run it with `sh`, or set `mode = "0755"`
+    ! note: `check` of notice runs {release}/b, but the file is not executable: run it with `sh`, or set `mode = "0750"`
+    ! note: `remove` of notice runs /opt/d, but the file is not executable: run it with `sh`, or set `mode = "0755"`
+    ! note: billing is not assigned to a machine: run `grid assign billing NODE`
     "#);
 }
 
@@ -295,12 +295,12 @@ fn a_script_with_the_line_ends_of_windows_and_one_that_is_run_by_its_bare_name_a
     );
     insta::assert_snapshot!(bench.grid(&["check"]).exits(0).all(), @r#"
     $ grid check
-    try: 3 machines and 3 services in 1 file, nothing wrong
-    ! note: login.sh has the line ends of Windows (CRLF), at which a shell fails: `sed -i 's/\r$//' login.sh` takes them away
-    ! note: `apply` of notice runs a.sh, which is looked for among the programs of the machine: the file that is sent runs by `apply = ["sh", "{release}/a.sh"]`
-    ! note: `check` of notice runs b, which is looked for among the programs of the machine: the file that is sent runs by `check = ["{release}/b"]`
-    ! note: `content` of a.sh of notice has the line ends of Windows (CRLF), at which a shell fails: save the file that declares it with those of Unix
-    ! note: billing is on no machine: `grid assign billing NODE` puts it on one
+    try: 3 machines and 3 services in 1 file, no errors
+    ! note: login.sh has Windows line endings (CRLF), which break shell scripts: convert them with `sed -i 's/\r$//' login.sh`
+    ! note: `apply` of notice runs a.sh, which is looked up in the machine's PATH: to run the service's file, use `apply = ["sh", "{release}/a.sh"]`
+    ! note: `check` of notice runs b, which is looked up in the machine's PATH: to run the service's file, use `check = ["{release}/b"]`
+    ! note: `content` of a.sh of notice has Windows line endings (CRLF), which break shell scripts: save the declaration with Unix line endings
+    ! note: billing is not assigned to a machine: run `grid assign billing NODE`
     "#);
 }
 
@@ -317,10 +317,10 @@ fn a_script_that_says_release_itself_or_stands_in_one_word_with_what_it_is_given
     );
     insta::assert_snapshot!(bench.grid(&["check"]).exits(0).all(), @r#"
     $ grid check
-    try: 3 machines and 3 services in 1 file, nothing wrong
-    ! note: `test` of notice names one file "{release}/a.sh quick", white space and all: each word stands in quotes of its own, and a line of shell is ["sh", "-c", "…"]
-    ! note: `content` of a.sh of notice says {release}, which is filled in only in a command of the declaration: a script has `$GRID_RELEASE` for it
-    ! note: billing is on no machine: `grid assign billing NODE` puts it on one
+    try: 3 machines and 3 services in 1 file, no errors
+    ! note: `test` of notice uses "{release}/a.sh quick" as one file name, including the whitespace: commands run without a shell, so write one string per argument or use ["sh", "-c", "…"]
+    ! note: `content` of a.sh of notice contains {release}, which is only substituted in declared commands: use `$GRID_RELEASE` in scripts
+    ! note: billing is not assigned to a machine: run `grid assign billing NODE`
     "#);
 }
 

@@ -35,33 +35,34 @@ fn machines_are_named_by_tag_wherever_they_are_named() {
     $ grid hold @eu moving house
     borealis is on hold: moving house
     cygnus is on hold: moving house
-    ! next: nothing goes to borealis, cygnus until `grid unhold NODE`; the hold stands in the declaration: commit it, so that others heed it
+    ! next: pushes skip borealis, cygnus until `grid unhold NODE`; commit the declaration to share the hold
     $ grid status
     try  last push 1
+    NODE      STATE    DETAILS
     atlas     current
-    borealis  on hold      moving house
-    cygnus    on hold      moving house
+    borealis  on hold  moving house
+    cygnus    on hold  moving house
     3 machines: 1 current, 2 on hold
     ! next: `grid unhold NODE` ends a hold
     $ grid unhold @eu
-    borealis is not on hold any more
-    cygnus is not on hold any more
+    borealis is no longer on hold
+    cygnus is no longer on hold
     $ grid unhold @eu
     borealis was not on hold
     cygnus was not on hold
     $ grid unhold @us
-    ! error: no machine carries the tag @us
-    ! next: the tags of this mesh: eu
+    ! error: no machine has the tag @us
+    ! next: declared tags: eu
     [exit 2]
     $ grid trust @eu SHA256:8ca2+Wap+5kV5tTAnBkyoCtb9zAVQ2qpdBZ4L2L8fyQ
-    ! error: a key is one machine's, and @eu are borealis, cygnus: name one
+    ! error: @eu matches several machines (borealis, cygnus): specify one
     [exit 2]
     $ grid forget @eu --yes
-    forgot borealis: billing is taken as gone with it, and runs on if borealis lives
-    forgot cygnus: notice is taken as gone with it, and runs on if cygnus lives
+    forgot borealis: no longer tracking billing, which may still be running there
+    forgot cygnus: no longer tracking notice, which may still be running there
     behind now: borealis, cygnus
-    ! next: the next push carries it: `grid push --behind`
-    ! next: to forget is for a machine that is gone, and the next push takes borealis, cygnus for new. One that lives and holds what it was sent is fenced (exit 8), until `grid push borealis cygnus --take-over` replaces that
+    ! next: deploy the change with `grid push --behind`
+    ! next: the next push treats borealis, cygnus as new; a machine that still has its release is fenced (exit 8) until `grid push borealis cygnus --take-over`
     ");
 }
 
@@ -78,32 +79,33 @@ fn a_machine_that_was_renamed_is_told_apart_from_another_store() {
     insta::assert_snapshot!(told(&[renamed, forgotten, fenced, status]), @"
     $ grid push dorado
     try  push 2  maria@lap3
-    round 0  dorado    named    never sent                            fenced: it holds what this store sent to it as cygnus
-             its log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
-             nothing was changed there
+    round 0  dorado    named    never sent                            fenced: the machine has a release that this store sent to cygnus
+             machine log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
+             the machine is unchanged
     fenced: 0 machines sent, 1 failed, 2 already current, 1 undeclared
-    failed      dorado  fenced: it holds what this store sent to it as cygnus
-    undeclared  cygnus  it left the declaration, was last reached at cygnus:[DIR]/mesh/machines/cygnus/grid, and may hold notice
-    ! exit 8: a machine does not hold what this store sent to it last
-    ! next: dorado is the machine that was cygnus: `grid forget cygnus`, then `grid push dorado --take-over`, take it under its new name; or call it cygnus again
+    failed      dorado  fenced: the machine has a release that this store sent to cygnus
+    undeclared  cygnus  no longer in mesh.toml, last reached at cygnus:[DIR]/mesh/machines/cygnus/grid; may still run notice
+    ! exit 8: a machine does not have the release that this store last sent
+    ! next: dorado was previously named cygnus: run `grid forget cygnus`, then `grid push dorado --take-over`; or rename it back to cygnus
     [exit 8]
     $ grid forget cygnus --yes
-    forgot cygnus: notice is taken as gone with it, and runs on if cygnus lives
+    forgot cygnus: no longer tracking notice, which may still be running there
     behind now: dorado
-    ! next: the next push carries it: `grid push --behind`
-    ! next: `grid status dorado` says what the last push found on dorado, which may have to be mended first
+    ! next: deploy the change with `grid push --behind`
+    ! next: `grid status dorado` shows the last failure on dorado, which may need fixing first
     $ grid push dorado
     try  push 3  maria@lap3
-    round 0  dorado    fenced: it holds what an earlier push (1) of this store, or of a copy of it, sent
-             its log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
-             nothing was changed there
+    round 0  dorado    fenced: the machine has a release from an earlier push (1) by this store or a copy of it
+             machine log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
+             the machine is unchanged
     fenced: 0 machines sent, 1 failed, 2 already current
-    failed      dorado  fenced: it holds what an earlier push (1) of this store, or of a copy of it, sent
-    ! exit 8: a machine does not hold what this store sent to it last
-    ! next: dorado holds an earlier push than this store expects (its log is above): check that this is the newest and only copy of the store in use, then `grid push dorado --take-over` replaces the release
+    failed      dorado  fenced: the machine has a release from an earlier push (1) by this store or a copy of it
+    ! exit 8: a machine does not have the release that this store last sent
+    ! next: dorado has an earlier push than this store expects: check that this is the newest and only copy of the store in use, then run `grid push dorado --take-over`
     [exit 8]
     $ grid status --exit-code
     try  last push 4
+    NODE      STATE    DETAILS
     atlas     current
     borealis  current
     dorado    current
@@ -127,24 +129,24 @@ fn a_copy_of_the_store_is_told_apart_and_so_is_a_machine_that_was_put_back() {
     insta::assert_snapshot!(told(&[older, put_back]), @"
     $ grid push cygnus
     try  push 2  maria@lap3
-    round 0  cygnus    named    1 file of notice changed              fenced: it holds what a later push (2) of another copy of this store sent
-             its log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
-             its log | [WHEN] maria@lap3 grid 0.1.0 push cygnus: [SHORT] applied
-             nothing was changed there
+    round 0  cygnus    named    1 file of notice changed              fenced: the machine has a release from a later push (2) by another copy of this store
+             machine log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
+             machine log | [WHEN] maria@lap3 grid 0.1.0 push cygnus: [SHORT] applied
+             the machine is unchanged
     fenced: 0 machines sent, 1 failed, 2 already current
-    failed      cygnus  fenced: it holds what a later push (2) of another copy of this store sent
-    ! exit 8: a machine does not hold what this store sent to it last
-    ! next: cygnus holds what push 2 of this store sent, which this copy of the store does not know: it is an older one, or two are in use. Put the newest copy back in its place and push from that; or `grid push cygnus --take-over` replaces it, also with accounts that were cut or revoked since, and the other copy is then fenced in its turn
+    failed      cygnus  fenced: the machine has a release from a later push (2) by another copy of this store
+    ! exit 8: a machine does not have the release that this store last sent
+    ! next: cygnus has a release from push 2, which this copy of the store has no record of: push from the newest copy. Or run `grid push cygnus --take-over`, which fences the other copy and may restore accounts cut or revoked since
     [exit 8]
     $ grid push cygnus
     try  push 3  maria@lap3
-    round 0  cygnus    named    1 file of notice changed              fenced: it holds what an earlier push (1) of this store, or of a copy of it, sent
-             its log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
-             nothing was changed there
+    round 0  cygnus    named    1 file of notice changed              fenced: the machine has a release from an earlier push (1) by this store or a copy of it
+             machine log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
+             the machine is unchanged
     fenced: 0 machines sent, 1 failed, 2 already current
-    failed      cygnus  fenced: it holds what an earlier push (1) of this store, or of a copy of it, sent
-    ! exit 8: a machine does not hold what this store sent to it last
-    ! next: cygnus holds an earlier push than this store expects (its log is above): check that this is the newest and only copy of the store in use, then `grid push cygnus --take-over` replaces the release
+    failed      cygnus  fenced: the machine has a release from an earlier push (1) by this store or a copy of it
+    ! exit 8: a machine does not have the release that this store last sent
+    ! next: cygnus has an earlier push than this store expects: check that this is the newest and only copy of the store in use, then run `grid push cygnus --take-over`
     [exit 8]
     ");
 }
@@ -166,20 +168,22 @@ fn a_renamed_machine_whose_service_waits_for_its_removal_is_taken_under_its_new_
     round 0  bor     named    billing waits until it is removed from borealis
     incomplete: 0 machines sent, 0 failed, 2 already current, 1 waits, 1 undeclared
     waits       bor       billing waits until it is removed from borealis
-    undeclared  borealis  it left the declaration, was last reached at borealis:[DIR]/mesh/machines/borealis/grid, and may hold billing
-    ! exit 4: some machine could not be sent to, applied or checked, or waits for one
-    ! next: bor is declared where borealis was last reached. If that is the same machine under a new name: `grid forget borealis`, then `grid push bor --take-over` takes it under its new name, and what runs there runs on; or call it borealis again
+    undeclared  borealis  no longer in mesh.toml, last reached at borealis:[DIR]/mesh/machines/borealis/grid; may still run billing
+    ! exit 4: a machine failed or is waiting for another
+    ! next: bor is declared where borealis was last reached: if you renamed it, run `grid forget borealis`, then `grid push bor --take-over` (its services keep running); or rename it back to borealis
     [exit 4]
     $ grid status
     try  last push 2
+    NODE      STATE       DETAILS
     atlas     current
-    bor       waits        billing waits until it is removed from borealis
-    borealis  undeclared   may hold billing; last reached at borealis:[DIR]/mesh/machines/borealis/grid
+    bor       waits       billing waits until it is removed from borealis
+    borealis  undeclared  may hold billing; last reached at borealis:[DIR]/mesh/machines/borealis/grid
     cygnus    current
     4 machines: 2 current, 1 waits, 1 undeclared
-    ! next: bor is declared where borealis was last reached. If that is the same machine under a new name: `grid forget borealis`, then `grid push bor --take-over` takes it under its new name, and what runs there runs on; or call it borealis again
+    ! next: bor is declared where borealis was last reached: if you renamed it, run `grid forget borealis`, then `grid push bor --take-over` (its services keep running); or rename it back to borealis
     $ grid status --exit-code
     try  last push 3
+    NODE    STATE    DETAILS
     atlas   current
     bor     current
     cygnus  current
@@ -199,23 +203,24 @@ fn a_mesh_that_was_renamed_is_refused_before_an_account_is_left_open() {
     bench.grid(&["push", "--all", "--dry-run"]).exits(3);
     insta::assert_snapshot!(told(&seen), @r#"
     $ grid push --all
-    ! error: this mesh was called try when it was last sent to atlas, borealis, cygnus, and is called prod now: accounts carry the mesh's name, and those of try would stay open on their providers
-    ! next: `name = "try"` in mesh.toml goes on as before
-    ! next: to rename it, first take everything away as try: `grid unassign` each service, then `grid push --behind`, which closes the accounts; with the new name, assign them again
+    ! error: cannot push: the mesh was renamed from try to prod after it was sent to atlas, borealis, cygnus; account names include the mesh name, so the accounts of try would stay open on their providers
+    ! next: restore `name = "try"` in mesh.toml to continue as before
+    ! next: to rename the mesh, `grid unassign` each service and run `grid push --behind` as try to close the accounts, then change the name and assign the services again
     [exit 3]
     $ grid status atlas
     prod  last push 1
-    atlas  behind       it was sent to as part of the mesh try; the list of accounts is written otherwise
+    NODE   STATE   DETAILS
+    atlas  behind  mesh renamed from try; grant list of accounts changed
     1 machine: 1 behind
-    ! note: this mesh was called try when it was last sent to atlas, borealis, cygnus, and is called prod now: a push refuses, since accounts carry the mesh's name, and those of try would stay open on their providers
-    ! next: `name = "try"` in mesh.toml goes on as before
-    ! next: to rename it, first take everything away as try: `grid unassign` each service, then `grid push --behind`, which closes the accounts; with the new name, assign them again
+    ! note: cannot push: the mesh was renamed from try to prod after it was sent to atlas, borealis, cygnus; account names include the mesh name, so the accounts of try would stay open on their providers
+    ! next: restore `name = "try"` in mesh.toml to continue as before
+    ! next: to rename the mesh, `grid unassign` each service and run `grid push --behind` as try to close the accounts, then change the name and assign the services again
     $ grid rotate accounts/billing
-    minted accounts/billing, generation 2; the older one goes once nobody uses it
+    minted accounts/billing, generation 2; the old generation is closed once it is unused
     behind now: atlas, borealis, cygnus
-    ! note: this mesh was called try when it was last sent to atlas, borealis, cygnus, and is called prod now: a push refuses, since accounts carry the mesh's name, and those of try would stay open on their providers
-    ! next: `name = "try"` in mesh.toml goes on as before
-    ! next: to rename it, first take everything away as try: `grid unassign` each service, then `grid push --behind`, which closes the accounts; with the new name, assign them again
+    ! note: cannot push: the mesh was renamed from try to prod after it was sent to atlas, borealis, cygnus; account names include the mesh name, so the accounts of try would stay open on their providers
+    ! next: restore `name = "try"` in mesh.toml to continue as before
+    ! next: to rename the mesh, `grid unassign` each service and run `grid push --behind` as try to close the accounts, then change the name and assign the services again
     "#);
     // The root that nobody declares has the mesh's name in it: that the machines are declared elsewhere is no news then.
     let declared = bench.read("mesh.toml");
@@ -251,21 +256,22 @@ fn a_machine_that_left_the_declaration_is_told_from_one_that_never_was() {
     ];
     insta::assert_snapshot!(told(&seen), @"
     $ grid push cygnus
-    ! error: cygnus left the declaration, and may still hold what it was sent; it was last reached at cygnus:[DIR]/mesh/machines/cygnus/grid
-    ! next: `grid forget cygnus` takes it as gone, once it is; to send to it again, declare it again
+    ! error: cygnus is no longer declared, but may still have a release installed; it was last reached at cygnus:[DIR]/mesh/machines/cygnus/grid
+    ! next: run `grid forget cygnus` once the machine is decommissioned, or declare it again to push to it
     [exit 2]
     $ grid hold cygnus gone
-    ! error: cygnus left the declaration, and may still hold what it was sent; it was last reached at cygnus:[DIR]/mesh/machines/cygnus/grid
-    ! next: `grid forget cygnus` takes it as gone, once it is; to send to it again, declare it again
+    ! error: cygnus is no longer declared, but may still have a release installed; it was last reached at cygnus:[DIR]/mesh/machines/cygnus/grid
+    ! next: run `grid forget cygnus` once the machine is decommissioned, or declare it again to push to it
     [exit 2]
     $ grid status cygnus
     try  last push 1
-    cygnus  undeclared   may hold notice; last reached at cygnus:[DIR]/mesh/machines/cygnus/grid
+    NODE    STATE       DETAILS
+    cygnus  undeclared  may hold notice; last reached at cygnus:[DIR]/mesh/machines/cygnus/grid
     1 machine: 1 undeclared
-    ! next: cygnus may hold notice: if it lives, declare cygnus again, give notice another `node` or none, and push: that closes the accounts there and takes all of it away; once cygnus is gone, `grid forget cygnus` has it named no more
+    ! next: cygnus may still run notice: to remove its services and close their accounts, declare cygnus again with no services and push; once it is gone, run `grid forget cygnus`
     $ grid push zeus
-    ! error: there is no machine zeus in this mesh
-    ! next: the machines of this mesh: atlas, borealis; `[nodes.zeus]` in mesh.toml declares another
+    ! error: unknown machine zeus
+    ! next: declared machines: atlas, borealis; to declare a new one, add `[nodes.zeus]` to mesh.toml
     [exit 2]
     ");
 }
@@ -278,14 +284,14 @@ fn a_machine_that_is_forgotten_and_lives_is_told_before_and_at_the_fence() {
         bench.grid(&["push", "--behind"]).exits(8),
         bench.grid(&["push", "cygnus", "--take-over"]).exits(0),
     ];
-    insta::assert_snapshot!(next(&seen), @r#"
+    insta::assert_snapshot!(next(&seen), @"
     $ grid forget cygnus --yes
-    ! next: the next push carries it: `grid push --behind`
-    ! next: to forget is for a machine that is gone, and the next push takes cygnus for new. One that lives and holds what it was sent is fenced (exit 8), until `grid push cygnus --take-over` replaces that
+    ! next: deploy the change with `grid push --behind`
+    ! next: the next push treats cygnus as new; a machine that still has its release is fenced (exit 8) until `grid push cygnus --take-over`
     $ grid push --behind
-    ! next: cygnus holds an earlier push than this store expects after `grid forget` (its log is above): check that this is the newest and only copy of the store in use, then `grid push cygnus --take-over` replaces the release
+    ! next: cygnus has an earlier push than this store expects after `grid forget`: check that this is the newest and only copy of the store in use, then run `grid push cygnus --take-over`
     $ grid push cygnus --take-over
-    "#);
+    ");
 }
 
 #[test]
@@ -327,56 +333,56 @@ fn what_can_be_no_machines_name_has_a_hint_of_how_several_are_named() {
     assert!(!told.contains("declares another"), "{told}");
     insta::assert_snapshot!(told, @r#"
     $ grid push atlas,borealis --dry-run
-    ! error: there is no machine atlas,borealis in this mesh
-    ! next: spaces stand between names, and no commas: `grid push atlas borealis --dry-run`
+    ! error: unknown machine atlas,borealis
+    ! next: separate names with spaces, not commas: `grid push atlas borealis --dry-run`
     [exit 2]
     $ grid push atlas,
-    ! error: there is no machine atlas, in this mesh; did you mean atlas?
-    ! next: spaces stand between names, and no commas: `grid push atlas`
+    ! error: unknown machine atlas,; did you mean atlas?
+    ! next: separate names with spaces, not commas: `grid push atlas`
     [exit 2]
     $ grid push ,
-    ! error: there is no machine , in this mesh
-    ! next: the machines of this mesh: atlas, borealis, cygnus
+    ! error: unknown machine ,
+    ! next: declared machines: atlas, borealis, cygnus
     [exit 2]
     $ grid push @eu,north
-    ! error: no machine carries the tag @eu,north
-    ! next: spaces stand between names, and no commas: `grid push @eu @north`
+    ! error: no machine has the tag @eu,north
+    ! next: separate names with spaces, not commas: `grid push @eu @north`
     [exit 2]
     $ grid push *
-    ! error: there is no machine * in this mesh
-    ! next: `grid push --all` names every machine, @TAG names all that carry a tag, and else each is named in full
+    ! error: unknown machine *
+    ! next: use `grid push --all` for all machines; patterns are not supported, so use full names or @TAG
     [exit 2]
     $ grid push all
-    ! error: there is no machine all in this mesh
-    ! next: `grid push --all` names every machine, @TAG names all that carry a tag, and else each is named in full
+    ! error: unknown machine all
+    ! next: use `grid push --all` for all machines; patterns are not supported, so use full names or @TAG
     [exit 2]
     $ grid status at*
-    ! error: there is no machine at* in this mesh
-    ! next: without a name it is all machines, @TAG names all that carry a tag, and else each is named in full
+    ! error: unknown machine at*
+    ! next: omit the name to select all machines; patterns are not supported, so use full names or @TAG
     [exit 2]
     $ grid assign billing atlas,borealis
-    ! error: there is no machine atlas,borealis in this mesh
-    ! next: spaces stand between names, and no commas: `grid assign billing atlas borealis`
+    ! error: unknown machine atlas,borealis
+    ! next: separate names with spaces, not commas: `grid assign billing atlas borealis`
     [exit 2]
     $ grid hold atlas,borealis moving
-    ! error: there is no machine atlas,borealis in this mesh
-    ! next: this command takes one name at a time: atlas, then borealis; @TAG names all machines that carry a tag
+    ! error: unknown machine atlas,borealis
+    ! next: this command takes one name at a time: atlas, then borealis; @TAG selects all machines with a tag
     [exit 2]
     $ grid hold * moving
-    ! error: there is no machine * in this mesh
-    ! next: @TAG names all that carry a tag, and else each is named in full
+    ! error: unknown machine *
+    ! next: patterns are not supported, so use full names or @TAG
     [exit 2]
     $ grid forget atlas,borealis
-    ! error: "atlas,borealis" is no name: a name has only lowercase letters, digits and hyphens, not ','
-    ! next: name one machine, as `grid status` does, or all that carry a tag by @TAG
+    ! error: invalid name "atlas,borealis": a name may contain only lowercase letters, digits and hyphens, not ','
+    ! next: pass a machine name from `grid status`, or @TAG
     [exit 2]
     $ grid push mesh.toml
-    ! error: there is no machine mesh.toml in this mesh
-    ! next: a name has only lowercase letters, digits and hyphens, not '.'; the machines of this mesh: atlas, borealis, cygnus
+    ! error: unknown machine mesh.toml
+    ! next: a name may contain only lowercase letters, digits and hyphens, not '.'; declared machines: atlas, borealis, cygnus
     [exit 2]
     $ grid push Zeus
-    ! error: there is no machine Zeus in this mesh
-    ! next: a name has only lowercase letters, digits and hyphens, not 'Z'; the machines of this mesh: atlas, borealis, cygnus
+    ! error: unknown machine Zeus
+    ! next: a name may contain only lowercase letters, digits and hyphens, not 'Z'; declared machines: atlas, borealis, cygnus
     [exit 2]
     "#);
 }

@@ -30,15 +30,15 @@ fn a_dry_run_says_of_an_uncertain_machine_that_it_would_be_asked_and_claims_noth
         ]
     );
     assert_eq!(events(&json).last().unwrap()["dry_run"], true);
-    insta::assert_snapshot!(dry.all(), @r#"
+    insta::assert_snapshot!(dry.all(), @"
     $ grid push atlas --dry-run
     try  dry run of push 3  maria@lap3
-    to ask   cygnus    nobody knows what it holds: a push asks it first, and then may have less to do than follows
-    round 1  cygnus    flushed  nobody knows what it holds; command of notice changed: apply  would be sent 1 file, 102 bytes
+    to query cygnus    state unknown; a real push queries the machine first and may do less than shown
+    round 1  cygnus    flushed  state unknown; command of notice changed: apply  would be sent 1 file, 102 bytes
     contact  atlas     named    would be verified and checked
     dry run: 1 machine to send, 0 failed, 2 already current
-    ! nothing was minted, sent or written, and no machine was asked
-    "#);
+    ! nothing was minted, sent or written, and no machine was contacted
+    ");
 }
 
 #[test]
@@ -72,11 +72,12 @@ fn why_a_machine_is_behind_is_never_that_no_file_changed() {
     insta::assert_snapshot!(status.all(), @"
     $ grid status
     try  last push 1
-    atlas     current      keeps accounts, which billing uses
-    borealis  waits        billing waits for accounts, which is on no machine
-    cygnus    behind       settings of notice changed: time limits
+    NODE      STATE    DETAILS
+    atlas     current  keeps accounts, which billing uses
+    borealis  waits    billing waits for accounts, which is unassigned
+    cygnus    behind   settings of notice changed: time limits
     3 machines: 1 current, 1 waits, 1 behind
-    ! next: accounts stays on atlas while billing uses it there: `grid assign accounts NODE` gives accounts another machine; or `grid unassign billing` too, or take accounts out of `consumes`, and accounts goes after that
+    ! next: accounts stays on atlas while billing uses it: to move it, run `grid assign accounts NODE`; to remove it, run `grid unassign billing` or delete accounts from `consumes`
     ! next: `grid push --behind` sends to every machine that is behind, and then to those that wait
     ");
     let fresh = three_machines();
@@ -162,8 +163,8 @@ fn a_send_whose_end_was_not_heard_is_asked_and_nothing_is_to_be_mended() {
         "[services.notice]\napply = [\"sleep\", \"3\"]\n",
     );
     let seen = [bench.grid(&["push", "cygnus", "--timeout", "1"]).exits(4)];
-    insta::assert_snapshot!(next(&seen), @r#"
+    insta::assert_snapshot!(next(&seen), @"
     $ grid push cygnus --timeout 1
-    ! next: `grid push --behind` asks cygnus first what it holds, and goes on from there
-    "#);
+    ! next: run `grid push --behind` to refresh the state of cygnus and continue
+    ");
 }

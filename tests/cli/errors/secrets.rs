@@ -42,8 +42,8 @@ fn an_empty_variable_is_no_secret() {
     round 0  cygnus    cannot be composed: notice: notice.j2:1: secret tok: $TOK is empty
     incomplete: 0 machines sent, 1 failed, 2 already current
     failed      cygnus  cannot be composed: notice: notice.j2:1: secret tok: $TOK is empty
-    ! exit 4: some machine could not be sent to, applied or checked, or waits for one
-    ! next: set $TOK (a value that is to be empty is no secret, and stands in the template itself), then `grid push --behind` finishes this
+    ! exit 4: a machine failed or is waiting for another
+    ! next: set $TOK (secrets cannot be empty; write an empty value directly in the template), then run `grid push --behind`
     [exit 4]
     ");
 }
@@ -62,16 +62,16 @@ fn a_secret_that_is_not_to_be_had_is_put_right_where_it_comes_from() {
         bench.grid(&["push", "cygnus"]).exits(4)
     });
     let composed = bench.grid(&["compose", "cygnus"]).exits(3);
-    insta::assert_snapshot!(next(&seen) + "\n" + &next(&[composed]), @r#"
+    insta::assert_snapshot!(next(&seen) + "\n" + &next(&[composed]), @"
     $ grid push cygnus
-    ! next: set $API_KEY, then `grid push --behind` finishes this
+    ! next: set $API_KEY, then run `grid push --behind`
     $ grid push cygnus
-    ! next: see what `false` says by hand, or mend `command` of [secrets.asked], then `grid push --behind` finishes this
+    ! next: run `false` manually to check its output, or fix `command` of [secrets.asked], then run `grid push --behind`
     $ grid push cygnus
-    ! next: mend kept.age, or `file` of [secrets.kept], then `grid push --behind` finishes this
+    ! next: fix kept.age, or `file` of [secrets.kept], then run `grid push --behind`
     $ grid compose cygnus
-    ! next: mend kept.age, or `file` of [secrets.kept]
-    "#);
+    ! next: fix kept.age, or `file` of [secrets.kept]
+    ");
 }
 
 #[test]
@@ -108,17 +108,17 @@ fn a_file_that_is_not_sealed_or_not_for_all_who_push_is_found_by_the_check() {
     assert!(!all.contains("hunter2"), "{all}");
     insta::assert_snapshot!(all, @"
     $ grid check
-    try: 3 machines and 3 services in 1 file, nothing wrong
-    ! note: billing is on no machine: `grid assign billing NODE` puts it on one
+    try: 3 machines and 3 services in 1 file, no errors
+    ! note: billing is not assigned to a machine: run `grid assign billing NODE`
     $ grid check
-    try: 3 machines and 3 services in 1 file, nothing wrong
-    ! note: billing is on no machine: `grid assign billing NODE` puts it on one
-    ! note: one.age, other.age are sealed for one key, and 2 people push this mesh: have somebody who can open it run `age -d -i THEIR_KEY one.age | age -r [KEY] -r [KEY] -o NEW` and put NEW in its place; the others in the same way
+    try: 3 machines and 3 services in 1 file, no errors
+    ! note: billing is not assigned to a machine: run `grid assign billing NODE`
+    ! note: one.age, other.age are encrypted to one key, but the mesh has 2 operators: ask one of the file's recipients to run `age -d -i THEIR_KEY one.age | age -r [KEY] -r [KEY] -o NEW` and replace the file with NEW; repeat for the other files
     $ grid check
-    ! error: mesh.toml:53:8: `file` of a secret: plain.txt is no file that age sealed
+    ! error: mesh.toml:53:8: invalid secret `file`: plain.txt is not encrypted with age
     !   53 | file = …
     !      |        ^
-    !      = seal what is in it with `age -r [KEY] -r [KEY] -o NEW plain.txt` and put NEW in its place
+    !      = encrypt it with `age -r [KEY] -r [KEY] -o NEW plain.txt` and replace the file with NEW
     [exit 3]
     ");
 }

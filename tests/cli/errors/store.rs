@@ -17,8 +17,8 @@ fn an_identity_that_others_may_read_is_refused() {
     assert!(!bench.path(".grid").exists());
     insta::assert_snapshot!(told(&seen[..1]), @"
     $ grid push --all
-    ! error: [DIR]/config/grid/identity.txt is open to others (mode 0644), and it opens every secret of the mesh
-    ! next: `chmod 600 [DIR]/config/grid/identity.txt` closes it to them
+    ! error: permissions 0644 for identity file [DIR]/config/grid/identity.txt are too open
+    ! next: run `chmod 600 [DIR]/config/grid/identity.txt`
     [exit 1]
     ");
 }
@@ -61,28 +61,29 @@ fn what_is_no_identity_is_followed_by_what_one_is() {
     );
     insta::assert_snapshot!(told(&seen), @"
     $ grid status
-    ! error: [DIR]/mesh/id_ed25519 holds no age secret key (a line AGE-SECRET-KEY-1…)
+    ! error: [DIR]/mesh/id_ed25519 is not a valid age identity (expected a line AGE-SECRET-KEY-1…)
     ! next: set $GRID_IDENTITY to the path or text of an age identity (by default [DIR]/config/grid/identity.txt)
     [exit 1]
     $ grid status
-    ! error: cannot read [DIR]/mesh/../config: Is a directory
-    ! next: have $GRID_IDENTITY name the file itself that `grid init` makes, by default [DIR]/config/grid/identity.txt, or unset it
+    ! error: failed to read [DIR]/mesh/../config: Is a directory
+    ! next: set $GRID_IDENTITY to the identity file (by default [DIR]/config/grid/identity.txt) instead of a directory, or unset it
     [exit 1]
     $ grid status
-    ! error: cannot read [DIR]/mesh/bytes: stream did not contain valid UTF-8
-    ! next: have $GRID_IDENTITY name the identity file that `grid init` makes, by default [DIR]/config/grid/identity.txt, which is text, or unset it
+    ! error: failed to read [DIR]/mesh/bytes: stream did not contain valid UTF-8
+    ! next: set $GRID_IDENTITY to the text file that `grid init` creates (by default [DIR]/config/grid/identity.txt), or unset it
     [exit 1]
     $ grid status
-    ! error: $GRID_IDENTITY holds no age secret key (a line AGE-SECRET-KEY-1…)
+    ! error: $GRID_IDENTITY is not a valid age identity (expected a line AGE-SECRET-KEY-1…)
     ! next: set $GRID_IDENTITY to the path or text of an age identity (by default [DIR]/config/grid/identity.txt)
     [exit 1]
     $ grid status
     try  never pushed
+    NODE      STATE       DETAILS
     atlas     never sent
     borealis  never sent
-    cygnus    never sent   cannot be composed: notice: notice.j2:1: secret pw: key holds no age secret key (a line AGE-SECRET-KEY-1…)
+    cygnus    never sent  cannot be composed: notice: notice.j2:1: secret pw: key is not a valid age identity (expected a line AGE-SECRET-KEY-1…)
     3 machines: 3 never sent
-    ! next: set $GRID_IDENTITY to the path or text of an age identity (by default [DIR]/config/grid/identity.txt), then `grid push --behind` sends it
+    ! next: set $GRID_IDENTITY to the path or text of an age identity (by default [DIR]/config/grid/identity.txt), then run `grid push --behind`
     ! next: `grid push --behind` sends to every machine that is behind
     ");
 }
@@ -100,30 +101,30 @@ fn paths_that_are_no_folder_of_a_mesh_are_named() {
         bench.grid(&["init", "file"]).exits(2),
         bench.grid(&["init", "file/below"]).exits(2),
     ];
-    insta::assert_snapshot!(told(&seen), @r#"
+    insta::assert_snapshot!(told(&seen), @"
     $ grid --mesh nowhere status
-    ! error: --mesh nowhere: there is no folder
-    ! next: `--mesh DIR`, or $GRID_MESH, names the folder of a mesh.toml; `grid init DIR` makes one
+    ! error: --mesh nowhere: no such directory
+    ! next: pass a directory that contains mesh.toml to `--mesh`, or create one with `grid init DIR`
     [exit 2]
     $ grid --mesh file status
-    ! error: --mesh file: not a folder, but a file
-    ! next: `--mesh DIR`, or $GRID_MESH, names the folder of a mesh.toml; `grid init DIR` makes one
+    ! error: --mesh file: not a directory
+    ! next: pass a directory that contains mesh.toml to `--mesh`, or create one with `grid init DIR`
     [exit 2]
     $ grid --mesh mesh.toml status
-    ! error: --mesh mesh.toml: name the folder that it lies in, not the file
-    ! next: `--mesh DIR`, or $GRID_MESH, names the folder of a mesh.toml; `grid init DIR` makes one
+    ! error: --mesh mesh.toml: expected the directory that contains this file
+    ! next: pass a directory that contains mesh.toml to `--mesh`, or create one with `grid init DIR`
     [exit 2]
     $ grid --mesh .config status
-    ! error: .config/mesh.toml: there is no declaration here
-    !   = `grid init` writes one to start from; `--mesh DIR` names another folder
+    ! error: .config/mesh.toml: declaration not found
+    !   = run `grid init` to create one, or pass `--mesh DIR` to use another directory
     [exit 3]
     $ grid init file
-    ! error: file is a file, and no mesh can be made in it: name a folder, new or not
+    ! error: cannot create a mesh in file: not a directory
     [exit 2]
     $ grid init file/below
-    ! error: file is a file, and no mesh can be made in it: name a folder, new or not
+    ! error: cannot create a mesh in file: not a directory
     [exit 2]
-    "#);
+    ");
 }
 
 #[test]
@@ -171,7 +172,7 @@ fn a_journal_that_was_altered_is_told_by_whoever_lists_it() {
     assert!(json.stderr().contains("was altered"), "{}", json.all());
     insta::assert_snapshot!(listed.stderr(), @"
     error: the journal was altered: its entry 1 is missing
-    next: what was done is also in the backups of the store, and what a machine was sent, and by whom, in the file `log` of its `root`
+    next: compare with a store backup; each machine also records its sends in the `log` file under its `root`
     ");
 }
 
@@ -182,7 +183,7 @@ fn a_lost_identity_is_told_as_such_where_a_store_is() {
     let lost = bench.grid(&["status"]).exits(1);
     insta::assert_snapshot!(lost.all(), @"
     $ grid status
-    ! error: there is no identity at [DIR]/config/grid/identity.txt
+    ! error: identity file not found: [DIR]/config/grid/identity.txt
     ! next: restore the identity that opens ./.grid, or set $GRID_IDENTITY; new operators start with `grid init`
     [exit 1]
     ");
@@ -191,16 +192,16 @@ fn a_lost_identity_is_told_as_such_where_a_store_is() {
     let sealed = bench.grid(&["status"]).exits(8);
     insta::assert_snapshot!(told(&[init, sealed]), @r#"
     $ grid init
-    kept   mesh.toml, which was there
+    kept   mesh.toml (already exists)
     wrote  .gitignore
     wrote  schemas/mesh.schema.json
-    wrote  [DIR]/config/grid/identity.txt, your identity, [KEY]: it opens what is stored from now on, so back it up
-    ! note: .grid was there before this identity, which does not open it
-    ! next: to have it opened: somebody who pushes this mesh adds `{ name = "maria", key = "[KEY]" }` to `recipients` in mesh.toml, and pushes; people who share a store run grid as the user who owns it, each with $GRID_IDENTITY naming their own
-    ! next: if you had an identity for it: put its backup in the place of this one, or name it with $GRID_IDENTITY
-    ! next: if nobody has an identity for it any more: move .grid away, then `grid push --all --take-over` makes all accounts anew
+    wrote  [DIR]/config/grid/identity.txt, your identity, [KEY]: it decrypts the store, so back it up
+    ! note: the new identity cannot decrypt the existing store .grid
+    ! next: to get access: ask an operator of this mesh to add `{ name = "maria", key = "[KEY]" }` to `recipients` in mesh.toml and push; operators who share a store run grid as its owner, each with their own $GRID_IDENTITY
+    ! next: if you have a backup of the original identity: restore it, or set $GRID_IDENTITY to its path
+    ! next: if all identities are lost: move .grid aside, then run `grid push --all --take-over` to recreate all accounts
     $ grid status
-    ! error: the store at ./.grid is sealed for somebody else (maria@lap3 [KEY]), and your identity is [KEY]
+    ! error: the store at ./.grid is encrypted for other recipients (maria@lap3 [KEY]); your identity is [KEY]
     ! next: set $GRID_IDENTITY to use a listed identity, or ask a listed operator to add your key to `recipients` in mesh.toml and push
     [exit 8]
     "#);
@@ -241,28 +242,28 @@ fn what_stands_in_the_place_of_a_file_or_of_the_store_is_to_be_moved_away() {
     bench.grid(&["push", "--all"]).exits(0);
     insta::assert_snapshot!(told(&seen), @"
     $ grid push --all
-    ! error: cannot make the folder ./.grid: File exists
-    ! next: a store is a folder, `.grid` beside mesh.toml or where $GRID_STORE says: move away what stands there, and put the store's backup in its place; without one, the next push makes a new store
+    ! error: failed to create directory ./.grid: File exists
+    ! next: the store (`.grid` or $GRID_STORE) must be a directory: move the file away and restore the store's backup; without one, the next push creates a new store
     [exit 1]
     $ grid check
-    ! error: mesh.toml is a link to what is not there
-    ! next: move it away and put your file in its place; if you have none, `grid init` writes one
+    ! error: mesh.toml is a broken symbolic link
+    ! next: move it aside, then restore the file or create one with `grid init`
     [exit 3]
     $ grid init
-    ! error: mesh.toml is a link to what is not there
-    ! next: move it away and put your file in its place; if you have none, `grid init` writes one
+    ! error: mesh.toml is a broken symbolic link
+    ! next: move it aside, then restore the file or create one with `grid init`
     [exit 3]
     $ grid --mesh . check
-    ! error: mesh.toml is a folder, and no file
-    ! next: move it away and put your file in its place; if you have none, `grid init` writes one
+    ! error: mesh.toml is a directory, not a file
+    ! next: move it aside, then restore the file or create one with `grid init`
     [exit 3]
     $ grid init
-    ! error: mesh.toml is a folder, and no file
-    ! next: move it away and put your file in its place; if you have none, `grid init` writes one
+    ! error: mesh.toml is a directory, not a file
+    ! next: move it aside, then restore the file or create one with `grid init`
     [exit 3]
     $ grid init new
-    ! error: cannot write new/schemas: File exists
-    ! next: a folder belongs there: move away what stands in its place, then `grid init` once more
+    ! error: failed to write new/schemas: File exists
+    ! next: a file is in the way of a directory: move it aside, then run `grid init` again
     [exit 1]
     ");
 }

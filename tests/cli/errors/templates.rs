@@ -29,11 +29,11 @@ fn a_template_includes_nothing_from_outside_and_is_parsed_by_the_check() {
     insta::assert_snapshot!(told(&[outside, wrong, missing]), @r#"
     $ grid push cygnus
     try  push 2  maria@lap3
-    round 0  cygnus    cannot be composed: notice: notice.j2:1: invalid operation: ../outside.txt: a template includes only files below the declaration's folder
+    round 0  cygnus    cannot be composed: notice: notice.j2:1: invalid operation: ../outside.txt: templates can only include files below the declaration's directory
     incomplete: 0 machines sent, 1 failed, 2 already current
-    failed      cygnus  cannot be composed: notice: notice.j2:1: invalid operation: ../outside.txt: a template includes only files below the declaration's folder
-    ! exit 4: some machine could not be sent to, applied or checked, or waits for one
-    ! next: mend notice.j2 (line 1), then `grid push --behind` finishes this
+    failed      cygnus  cannot be composed: notice: notice.j2:1: invalid operation: ../outside.txt: templates can only include files below the declaration's directory
+    ! exit 4: a machine failed or is waiting for another
+    ! next: fix notice.j2 (line 1), then run `grid push --behind`
     [exit 4]
     $ grid check
     ! error: accounts.list.j2:2:15: syntax error: `{% for %}` on line 1 is missing its `{% endfor %}`
@@ -45,10 +45,10 @@ fn a_template_includes_nothing_from_outside_and_is_parsed_by_the_check() {
     !     |                ^
     [exit 3]
     $ grid check
-    ! error: mesh.toml:52:12: there is no file "notice.j2"
+    ! error: mesh.toml:52:12: file "notice.j2" not found
     !   52 | template = "notice.j2"
     !      |            ^^^^^^^^^^^
-    !      = did you mean "notice.txt"? If not, make that file
+    !      = did you mean "notice.txt"?
     ! 
     ! accounts.list.j2:2:15: syntax error: `{% for %}` on line 1 is missing its `{% endfor %}`
     !   2 | {{ a.username }}
@@ -73,20 +73,20 @@ fn what_lies_in_a_source_is_to_be_mended_there() {
     round 0  cygnus    cannot be composed: notice: notice.j2:2: undefined value: `nod` is not defined; available: mesh, node, service, bindings, secrets; did you mean `node`?
     dry run: 0 machines to send, 1 failed, 2 already current
     failed      cygnus  cannot be composed: notice: notice.j2:2: undefined value: `nod` is not defined; available: mesh, node, service, bindings, secrets; did you mean `node`?
-    ! nothing was minted, sent or written, and no machine was asked
-    ! next: mend notice.j2 (line 2)
+    ! nothing was minted, sent or written, and no machine was contacted
+    ! next: fix notice.j2 (line 2)
     [exit 4]
     $ grid push cygnus
     try  push 2  maria@lap3
     round 0  cygnus    cannot be composed: notice: notice.j2:2: undefined value: `nod` is not defined; available: mesh, node, service, bindings, secrets; did you mean `node`?
     incomplete: 0 machines sent, 1 failed, 2 already current
     failed      cygnus  cannot be composed: notice: notice.j2:2: undefined value: `nod` is not defined; available: mesh, node, service, bindings, secrets; did you mean `node`?
-    ! exit 4: some machine could not be sent to, applied or checked, or waits for one
-    ! next: mend notice.j2 (line 2), then `grid push --behind` finishes this
+    ! exit 4: a machine failed or is waiting for another
+    ! next: fix notice.j2 (line 2), then run `grid push --behind`
     [exit 4]
     $ grid compose cygnus
-    ! error: cygnus cannot be composed: notice: notice.j2:2: undefined value: `nod` is not defined; available: mesh, node, service, bindings, secrets; did you mean `node`?
-    ! next: mend notice.j2 (line 2)
+    ! error: failed to compose cygnus: notice: notice.j2:2: undefined value: `nod` is not defined; available: mesh, node, service, bindings, secrets; did you mean `node`?
+    ! next: fix notice.j2 (line 2)
     [exit 3]
     ");
 }
@@ -163,8 +163,8 @@ fn a_check_finds_what_templates_ask_for_in_vain_and_asks_nobody_for_a_secret() {
     let bindings = bench.grid(&["check"]).exits(3);
     insta::assert_snapshot!(told(&[right, nested, unreached, several, given, bindings]), @"
     $ grid check
-    try: 3 machines and 3 services in 1 file, nothing wrong
-    ! note: billing is on no machine: `grid assign billing NODE` puts it on one
+    try: 3 machines and 3 services in 1 file, no errors
+    ! note: billing is not assigned to a machine: run `grid assign billing NODE`
     $ grid check
     ! error: accounts.list.j2:3:21: undefined value: `accounts[…].wants` has no `scop`; available: scope; did you mean `scope`?
     !   3 | {{ a.username }} {{ a.wants.scop }}
@@ -179,10 +179,10 @@ fn a_check_finds_what_templates_ask_for_in_vain_and_asks_nobody_for_a_secret() {
     !     |                 ^^^^^^^^^^^^^^^
     [exit 3]
     $ grid check
-    try: 3 machines and 3 services in 1 file, nothing wrong
-    ! note: billing is on no machine: `grid assign billing NODE` puts it on one
-    ! note: accounts.list.j2:3: nothing led here when the template was tried, and `acounts` is not defined; available: mesh, provider, mark, accounts, a; did you mean `accounts`?
-    ! note: the list of accounts is the same whoever has an account: does its `template` go through `accounts`? If not, nobody is let in
+    try: 3 machines and 3 services in 1 file, no errors
+    ! note: billing is not assigned to a machine: run `grid assign billing NODE`
+    ! note: accounts.list.j2:3: in a branch that the test render did not reach: `acounts` is not defined; available: mesh, provider, mark, accounts, a; did you mean `accounts`?
+    ! note: the grant list of accounts does not depend on its accounts, so no consumer gets access; check that its `template` loops over `accounts`
     $ grid check
     ! error: accounts.list.j2:1:4: undefined value: `mak` is not defined; available: mesh, provider, mark, accounts; did you mean `mark`?
     !   1 | {{ mak }} {{ providr }}
@@ -201,8 +201,8 @@ fn a_check_finds_what_templates_ask_for_in_vain_and_asks_nobody_for_a_secret() {
     !     |    ^^^^^^^^
     [exit 3]
     $ grid check
-    try: 3 machines and 3 services in 1 file, nothing wrong
-    ! note: billing is on no machine: `grid assign billing NODE` puts it on one
+    try: 3 machines and 3 services in 1 file, no errors
+    ! note: billing is not assigned to a machine: run `grid assign billing NODE`
     $ grid check
     ! error: mesh.toml:26:20: billing: `env.TOKEN` of `[services.accounts.provides]`: undefined value: `wants` has no `tokn`; available: scope
     !   26 | [services.accounts.provides]
@@ -259,35 +259,35 @@ fn a_source_that_is_not_there_hides_nothing_that_is_wrong_in_a_template() {
     let alone = bench.grid(&["check"]).exits(3);
     insta::assert_snapshot!(crate::support::told(&[both, alone]), @r#"
     $ grid check
-    ! error: mesh.toml:44:12: there is no file "absent.j2"
+    ! error: mesh.toml:44:12: file "absent.j2" not found
     !   44 | template = "absent.j2"
     !      |            ^^^^^^^^^^^
-    !      = make that file: its path is relative to the folder of mesh.toml
+    !      = create the file; its path is relative to the directory of mesh.toml
     ! 
-    ! mesh.toml:48:8: `file` of a secret: there is no file "pw.age"
+    ! mesh.toml:48:8: invalid secret `file`: file "pw.age" not found
     !   48 | file = …
     !      |        ^
-    !      = it is named relative to the folder of mesh.toml; `age -r age1… -o NAME.age PLAIN` makes one of a file PLAIN, with one `-r` for everybody who pushes this mesh
+    !      = the path is relative to the directory of mesh.toml; create the file with `age -r age1… -o NAME.age PLAINTEXT`, passing one `-r` for each operator
     ! 
-    ! notice.j2:1:20: undefined value: `secrets` has no `nono`; available: a; `[secrets.nono]` in mesh.toml declares it
+    ! notice.j2:1:20: undefined value: `secrets` has no `nono`; available: a; declare it as `[secrets.nono]` in mesh.toml
     !   1 | {{ secrets.a }} {{ secrets.nono }}
     !     |                    ^^^^^^^^^^^^
     [exit 3]
     $ grid check
-    ! error: mesh.toml:19:1: there is no key `adress` here
+    ! error: mesh.toml:19:1: unknown key `adress`
     !   19 | adress = "c"
     !      | ^^^^^^
     !      = did you mean `address`?
     ! 
-    ! mesh.toml:45:12: there is no file "absent.j2"
+    ! mesh.toml:45:12: file "absent.j2" not found
     !   45 | template = "absent.j2"
     !      |            ^^^^^^^^^^^
-    !      = make that file: its path is relative to the folder of mesh.toml
+    !      = create the file; its path is relative to the directory of mesh.toml
     ! 
-    ! mesh.toml:49:8: `file` of a secret: there is no file "pw.age"
+    ! mesh.toml:49:8: invalid secret `file`: file "pw.age" not found
     !   49 | file = …
     !      |        ^
-    !      = it is named relative to the folder of mesh.toml; `age -r age1… -o NAME.age PLAIN` makes one of a file PLAIN, with one `-r` for everybody who pushes this mesh
+    !      = the path is relative to the directory of mesh.toml; create the file with `age -r age1… -o NAME.age PLAINTEXT`, passing one `-r` for each operator
     [exit 3]
     "#);
 }
@@ -336,7 +336,7 @@ fn a_map_or_a_list_is_not_printed_by_a_template() {
     }
     insta::assert_snapshot!(told(&[right, wrong, push]), @r#"
     $ grid check
-    try: 3 machines and 3 services in 1 file, nothing wrong
+    try: 3 machines and 3 services in 1 file, no errors
     $ grid check
     ! error: accounts.list.j2:1:1: `accounts` is a list and cannot be printed; use `accounts | join(", ")` or `accounts | tojson`
     !   1 | {{- accounts -}}
@@ -359,8 +359,8 @@ fn a_map_or_a_list_is_not_printed_by_a_template() {
     incomplete: 1 machine sent, 2 failed, 0 already current
     failed      atlas   cannot be composed: accounts: accounts.list.j2:1: `accounts` is a list and cannot be printed; use `accounts | join(", ")` or `accounts | tojson`
     failed      cygnus  cannot be composed: notice: notice.j2:1: `node` is a map and cannot be printed; available: name, address, tags; did you mean `node.name`?
-    ! exit 4: some machine could not be sent to, applied or checked, or waits for one
-    ! next: mend accounts.list.j2 (line 1); mend notice.j2 (line 1), then `grid push --behind` finishes this
+    ! exit 4: a machine failed or is waiting for another
+    ! next: fix accounts.list.j2 (line 1); fix notice.j2 (line 1), then run `grid push --behind`
     [exit 4]
     "#);
     insta::assert_snapshot!(asked.concat(), @r#"
@@ -454,66 +454,66 @@ fn an_undefined_value_is_named_and_so_is_the_setting_that_asks_for_it() {
     assert!(!asked.concat().contains("hunter2"));
     insta::assert_snapshot!(asked.concat(), @"
     {{ secrets.foo }}
-    error: cygnus cannot be composed: notice: notice.j2:1: undefined value: `secrets` has no `foo`; available: api; `[secrets.foo]` in mesh.toml declares it
-    next: mend notice.j2 (line 1)
+    error: failed to compose cygnus: notice: notice.j2:1: undefined value: `secrets` has no `foo`; available: api; declare it as `[secrets.foo]` in mesh.toml
+    next: fix notice.j2 (line 1)
     {{ secrets.apy }}
-    error: cygnus cannot be composed: notice: notice.j2:1: undefined value: `secrets` has no `apy`; available: api; did you mean `api`?
-    next: mend notice.j2 (line 1)
+    error: failed to compose cygnus: notice: notice.j2:1: undefined value: `secrets` has no `apy`; available: api; did you mean `api`?
+    next: fix notice.j2 (line 1)
     {{ bindings.accounts.user }}
-    error: cygnus cannot be composed: notice: notice.j2:1: undefined value: `bindings` has no `accounts`; it is empty; `consumes` of notice says on which providers it has an account
-    next: mend notice.j2 (line 1)
+    error: failed to compose cygnus: notice: notice.j2:1: undefined value: `bindings` has no `accounts`; it is empty; notice has bindings only for the providers in its `consumes`
+    next: fix notice.j2 (line 1)
     {{ services.name }}
-    error: cygnus cannot be composed: notice: notice.j2:1: undefined value: `services` is not defined; available: mesh, node, service, bindings, secrets; did you mean `service`?
-    next: mend notice.j2 (line 1)
+    error: failed to compose cygnus: notice: notice.j2:1: undefined value: `services` is not defined; available: mesh, node, service, bindings, secrets; did you mean `service`?
+    next: fix notice.j2 (line 1)
     {{ mesh.services.accouns.nodes }}
-    error: cygnus cannot be composed: notice: notice.j2:1: undefined value: `mesh.services` has no `accouns`; available: accounts, billing, notice; did you mean `accounts`?
-    next: mend notice.j2 (line 1)
+    error: failed to compose cygnus: notice: notice.j2:1: undefined value: `mesh.services` has no `accouns`; available: accounts, billing, notice; did you mean `accounts`?
+    next: fix notice.j2 (line 1)
     {{ bindings.accounts.user }}
-    error: borealis cannot be composed: billing: login.j2:1: undefined value: `bindings.accounts` has no `user`; available: type, provider, host, port, username, password; did you mean `username`?
-    next: mend login.j2 (line 1)
+    error: failed to compose borealis: billing: login.j2:1: undefined value: `bindings.accounts` has no `user`; available: type, provider, host, port, username, password; did you mean `username`?
+    next: fix login.j2 (line 1)
     {{ bindings.acounts.username }}
-    error: borealis cannot be composed: billing: login.j2:1: undefined value: `bindings` has no `acounts`; available: accounts; did you mean `accounts`?
-    next: mend login.j2 (line 1)
+    error: failed to compose borealis: billing: login.j2:1: undefined value: `bindings` has no `acounts`; available: accounts; did you mean `accounts`?
+    next: fix login.j2 (line 1)
     {% set of = bindings.accounts %}
     {{ of.pasword }}
-    error: borealis cannot be composed: billing: login.j2:2: undefined value: `bindings.accounts` has no `pasword`; available: type, provider, host, port, username, password; did you mean `password`?
-    next: mend login.j2 (line 2)
+    error: failed to compose borealis: billing: login.j2:2: undefined value: `bindings.accounts` has no `pasword`; available: type, provider, host, port, username, password; did you mean `password`?
+    next: fix login.j2 (line 2)
     {% for a in accounts %}
     {{ a.user }}{% endfor %}
-    error: atlas cannot be composed: accounts: accounts.list.j2:2: undefined value: `accounts[…]` has no `user`; available: username, consumer, generation, password, sha256, salt, salted_sha256, wants; did you mean `username`?
-    next: mend accounts.list.j2 (line 2)
+    error: failed to compose atlas: accounts: accounts.list.j2:2: undefined value: `accounts[…]` has no `user`; available: username, consumer, generation, password, sha256, salt, salted_sha256, wants; did you mean `username`?
+    next: fix accounts.list.j2 (line 2)
     {{ account }}
-    error: atlas cannot be composed: accounts: accounts.list.j2:1: undefined value: `account` is not defined; available: mesh, provider, mark, accounts; did you mean `accounts`?
-    next: mend accounts.list.j2 (line 1)
+    error: failed to compose atlas: accounts: accounts.list.j2:1: undefined value: `account` is not defined; available: mesh, provider, mark, accounts; did you mean `accounts`?
+    next: fix accounts.list.j2 (line 1)
     ");
     insta::assert_snapshot!(told(&[plain, template, setting])+ &told(&several) + &told(&[list]), @"
     $ grid compose cygnus
-    ! error: cygnus cannot be composed: notice: notice.j2:1: undefined value: `node` has no `adress`; available: name, address, tags; did you mean `address`?
-    ! next: mend notice.j2 (line 1)
+    ! error: failed to compose cygnus: notice: notice.j2:1: undefined value: `node` has no `adress`; available: name, address, tags; did you mean `address`?
+    ! next: fix notice.j2 (line 1)
     [exit 3]
     $ grid compose cygnus
-    ! error: cygnus cannot be composed: notice: notice.j2:2: undefined value: `node` has no `adress`; available: name, address, tags; did you mean `address`?
-    ! next: mend notice.j2 (line 2)
+    ! error: failed to compose cygnus: notice: notice.j2:2: undefined value: `node` has no `adress`; available: name, address, tags; did you mean `address`?
+    ! next: fix notice.j2 (line 2)
     [exit 3]
     $ grid compose borealis
-    ! error: borealis cannot be composed: billing: `uri` of `[services.accounts.provides]`: undefined value: `wants` has no `scope`; it is empty
-    ! next: mend `uri` of `[services.accounts.provides]`
+    ! error: failed to compose borealis: billing: `uri` of `[services.accounts.provides]`: undefined value: `wants` has no `scope`; it is empty
+    ! next: fix `uri` of `[services.accounts.provides]`
     [exit 3]
     $ grid compose cygnus
-    ! error: cygnus cannot be composed: notice: notice.j2:1: undefined value: `node` has no `adress`; available: name, address, tags; did you mean `address`?
-    ! next: mend notice.j2 (line 1)
+    ! error: failed to compose cygnus: notice: notice.j2:1: undefined value: `node` has no `adress`; available: name, address, tags; did you mean `address`?
+    ! next: fix notice.j2 (line 1)
     [exit 3]
     $ grid push cygnus
     try  push 2  maria@lap3
     round 0  cygnus    cannot be composed: notice: notice.j2:1: undefined value: `node` has no `adress`; available: name, address, tags; did you mean `address`?
     incomplete: 0 machines sent, 1 failed, 2 already current
     failed      cygnus  cannot be composed: notice: notice.j2:1: undefined value: `node` has no `adress`; available: name, address, tags; did you mean `address`?
-    ! exit 4: some machine could not be sent to, applied or checked, or waits for one
-    ! next: mend notice.j2 (line 1), then `grid push --behind` finishes this
+    ! exit 4: a machine failed or is waiting for another
+    ! next: fix notice.j2 (line 1), then run `grid push --behind`
     [exit 4]
     $ grid compose atlas
-    ! error: atlas cannot be composed: accounts: accounts.list.j2:1: undefined value: `mak` is not defined; available: mesh, provider, mark, accounts; did you mean `mark`?
-    ! next: mend accounts.list.j2 (line 1)
+    ! error: failed to compose atlas: accounts: accounts.list.j2:1: undefined value: `mak` is not defined; available: mesh, provider, mark, accounts; did you mean `mark`?
+    ! next: fix accounts.list.j2 (line 1)
     [exit 3]
     ");
 }

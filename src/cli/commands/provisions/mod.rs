@@ -230,11 +230,12 @@ mod tests {
         let lines = table(&Ui::new(Color::Never), &view);
         let text: String = lines.iter().map(|line| line.styled(None)).collect();
         let text = anstream::adapter::strip_str(&text).to_string();
-        insta::assert_snapshot!(text, @r"
-        broker/a  generation 1  live  perhaps admitted on m0         not used, by hand
-        broker/b  generation 1  live  admitted on m0                 not used, by hand
-        broker/c  generation 1  live  admitted on m1, perhaps on m0  not used, by hand
-        broker/d  generation 1  live  not admitted                   not used, by hand
+        insta::assert_snapshot!(text, @"
+        ACCOUNT   GENERATION  STATE  GRANTED ON       USED ON
+        broker/a  1           live   possibly m0      - (issued manually)
+        broker/b  1           live   m0               - (issued manually)
+        broker/c  1           live   m1, possibly m0  - (issued manually)
+        broker/d  1           live   -                - (issued manually)
         ");
     }
 }

@@ -400,7 +400,7 @@ mod tests {
             .collect();
         let plain = anstream::adapter::strip_str(&lines).to_string();
         insta::assert_snapshot!(plain, @r#"
-        site      provider  metric                     value  age
+        SITE      PROVIDER  METRIC                     VALUE  AGE
         atlas     pool      x                          7      2 s
         borealis  pool      x{m="\u{1b}[31m\u{202e}"}  0.25   10 min
         "#);

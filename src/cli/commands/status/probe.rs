@@ -237,17 +237,17 @@ mod tests {
             .into_iter()
             .map(|result| describe(machine, result))
             .collect();
-        insta::assert_snapshot!(lines.join("\n"), @r#"
-        true | it answers
-        false | its `current` is gone, or leads to nothing
-        false | its `current` leads to another release than was sent (d9298a10d1b0)
+        insta::assert_snapshot!(lines.join("\n"), @"
+        true | reachable
+        false | the `current` symlink is missing or dangling
+        false | the `current` symlink points to an unexpected release (d9298a10d1b0)
         false | /g/current is not a symbolic link
         false | 1 file differs from what was sent: /etc/x
         false | 33 files differ from what was sent: a, b, c and 30 more
-        true | it answers; a send is under way there, so that its files were not looked at
-        false | it holds nothing, or its `token` is gone, though it was sent to
-        false | it holds what another store sent (0909090909090909-1-7-0000000000000000)
-        "#);
+        true | reachable; files not checked because a send is in progress
+        false | it holds no release or no `token` file, despite an earlier push
+        false | it holds a release from another store (0909090909090909-1-7-0000000000000000)
+        ");
         // A node that moved away and back recognises its earlier release.
         let mut moved = machine.clone();
         let mut elsewhere = sample.mesh.nodes["m0"].clone();

@@ -181,7 +181,7 @@ mod tests {
     fn a_command_that_names_a_file_which_is_not_there_is_told_to_be_of_the_declaration() {
         let dash = "sh: 0: cannot open /srv/grid/current/services/billing/logn.sh: No such file";
         let text = hint("billing", 2, dash);
-        insta::assert_snapshot!(text.clone().unwrap(), @"[services.billing] of the declaration has a command that names a file which is not there: `{release}/` and the `path` of one of its `files` name that one");
+        insta::assert_snapshot!(text.clone().unwrap(), @"a command in [services.billing] refers to a missing file: use `{release}/` followed by the `path` of one of its `files`");
         let busybox = "sh: can't open '/srv/grid/current/services/billing/logn.sh'";
         assert_eq!(hint("billing", 2, busybox), text);
         // A missing script counts regardless of its path.
@@ -200,7 +200,7 @@ mod tests {
     fn missing_credentials_get_the_bindings_hint() {
         let python = "FileNotFoundError: [Errno 2] No such file or directory: 'bindings/keys/host'";
         let text = hint("billing", 1, python);
-        insta::assert_snapshot!(text.clone().unwrap(), @"where `consumes` of [services.billing] names a provider, `$GRID_RELEASE/bindings/PROVIDER/` has `host`, `port`, `username` and `password`; a RabbitMQ gives `uri` and `virtual-host`, too, and a provider of kind `custom` what `uri` and `entries` of its `provides` say. `$GRID_RELEASE/billing.env` has variables: those of a RabbitMQ, or what `env` of a custom one says");
+        insta::assert_snapshot!(text.clone().unwrap(), @"for each provider in `consumes` of [services.billing], `$GRID_RELEASE/bindings/PROVIDER/` contains `host`, `port`, `username` and `password`; RabbitMQ adds `uri` and `virtual-host`, and a `custom` provider adds its `uri` and `entries`; environment variables are in `$GRID_RELEASE/billing.env`");
         for line in [
             "cat: bindings/broker/vhost: No such file or directory",
             "cat: /srv/grid/current/services/billing/binding/broker/host: No such file or directory",
@@ -216,7 +216,7 @@ mod tests {
             1,
             "cat: bindings/keys/password: Permission denied",
         );
-        insta::assert_snapshot!(kept.unwrap(), @"only the owner of a service reads its accounts: `owner` of [services.billing] names the user that it runs as");
+        insta::assert_snapshot!(kept.unwrap(), @"only a service's owner can read its credentials: set `owner` of [services.billing] to the user that it runs as");
         // An argument is not a credentials file.
         assert_eq!(hint("billing", 2, "keys.sh: 3: 2: parameter not set"), None);
     }
@@ -244,16 +244,16 @@ mod tests {
             )),
         ];
         insta::assert_snapshot!(text.join("\n"), @r#"
-        127: a command that was to be run is not there: install it on the machine, or name another in the declaration
-        127: `ncat` is not there: install it on the machine, or have the command, or the script that it runs, use another
-        127: `ncat` is not there: install it on the machine, or have the command, or the script that it runs, use another
-        127: `gawkk` is not there: install it on the machine, or have the command, or the script that it runs, use another
-        127: no program is called login.sh; a script that came with the service is run by `["sh", "{release}/login.sh"]`
-        127: no program is called login.py; a script that came with the service is run by `["python3", "{release}/login.py"]`
-        127: `sh login.sh` was taken for the name of one program: in the declaration, each word of a command stands in quotes of its own
-        127: `sh /srv/grid/current/services/billing/keys.sh load` was taken for the name of one program: in the declaration, each word of a command stands in quotes of its own
-        127: a variable before a command needs `env` before it, as a word of its own
-        127: either /srv/grid/current/services/billing/login.sh is not there, or the program that its first line names after `#!`, where a Windows line end counts, too: install that on the machine, or put `sh` before the script in the declaration
+        127: command not found: install it on the machine, or correct the declaration
+        127: `ncat` was not found: install it on the machine, or use another program
+        127: `ncat` was not found: install it on the machine, or use another program
+        127: `gawkk` was not found: install it on the machine, or use another program
+        127: login.sh was not found in PATH; run a script of the service with `["sh", "{release}/login.sh"]`
+        127: login.py was not found in PATH; run a script of the service with `["python3", "{release}/login.py"]`
+        127: `sh login.sh` was treated as one program name: declare each argument as a separate string
+        127: `sh /srv/grid/current/services/billing/keys.sh load` was treated as one program name: declare each argument as a separate string
+        127: to set a variable for a command, make `env` the first argument
+        127: /srv/grid/current/services/billing/login.sh or its `#!` interpreter was not found (a CRLF line ending also causes this): install it on the machine, or put `sh` before the script in the declaration
         "#);
     }
 
@@ -264,25 +264,25 @@ mod tests {
             other.starts_with("127: `systemctl` was not found"),
             "{other}"
         );
-        insta::assert_snapshot!(hint("site", 127, "sh: 1: exec: grid: not found").unwrap(), @"127: `grid` is not there, which the site's commands run: install it on the machine, or have the push do it (`binary` of `[signals]` names a file beside mesh.toml); `check` and `apply` of `[signals]` may name other commands");
+        insta::assert_snapshot!(hint("site", 127, "sh: 1: exec: grid: not found").unwrap(), @"127: `grid` was not found: install it on the machine, set `binary` in `[signals]` to a file beside mesh.toml, or override `check` and `apply` in `[signals]`");
     }
 
     #[test]
     fn bash_and_python_scripts_run_by_sh_are_detected() {
         let test = hint("billing", 127, "billing.sh: 3: [[: not found");
-        insta::assert_snapshot!(test.clone().unwrap(), @"a script for bash was run by `sh`: write `bash` in the place of `sh` before it");
+        insta::assert_snapshot!(test.clone().unwrap(), @"a bash script was run by `sh`: run it with `bash`");
         let option = "billing.sh: 2: set: Illegal option -o pipefail";
         assert_eq!(hint("billing", 2, option), test);
         let python = hint("billing", 127, "login.py: 1: import: not found");
-        insta::assert_snapshot!(python.unwrap(), @"a script for Python was run by `sh`: write `python3` before it");
+        insta::assert_snapshot!(python.unwrap(), @"a Python script was run by `sh`: run it with `python3`");
         let read = hint("billing", 2, "billing.sh: 3: .: billing.env: not found");
-        insta::assert_snapshot!(read.unwrap(), @"`. FILE` looks for it where programs are: `. ./FILE` reads the one in the folder of the service");
+        insta::assert_snapshot!(read.unwrap(), @"`. FILE` searches PATH: use `. ./FILE` for a file in the service's directory");
     }
 
     #[test]
     fn windows_line_ends_are_told_whatever_the_shell_makes_of_them() {
         let dash = hint("billing", 2, "keys.sh: 2: set: Illegal option -\u{fffd}");
-        insta::assert_snapshot!(dash.clone().unwrap(), @"a script has Windows line ends (CRLF), which no shell reads: `grid check` says of one that is sent how they are taken away");
+        insta::assert_snapshot!(dash.clone().unwrap(), @"a script has Windows line endings (CRLF): convert them to LF; `grid check` shows how for declared files");
         assert_eq!(
             hint("billing", 127, "keys.sh: line 2: $'\\r': command not found"),
             dash
