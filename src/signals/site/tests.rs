@@ -141,7 +141,7 @@ fn what_is_unknown_newer_or_past_a_bound_is_refused() {
     );
     assert!(
         refused(&format!("{MINIMAL}[settings]\nlocal_connections = 256\n"))
-            .contains("leaves nothing")
+            .contains("must be less than connections")
     );
     let scrape = |n: usize| format!("[[scrape]]\nprovider = \"p{n}\"\nurl = \"http://h/\"\n");
     let many: String = (0..=MAX_SCRAPES).map(scrape).collect();

@@ -50,7 +50,9 @@ fn run_step(bed: &Bed<'_>, name: &str, step: Step) {
     let is_core = CORE
         .iter()
         .any(|(way, steps)| *way == bed.way.name && steps.contains(&name));
-    if is_core || exhaustive() {
+    // The shell matrix does not depend on the broker's version, so it runs on Debian's only.
+    let in_matrix = bed.way.shell == ["dash"] || std::env::var_os("GRID_RABBITMQ_PREFIX").is_none();
+    if is_core || (exhaustive() && in_matrix) {
         let began = Instant::now();
         step(bed);
         eprintln!("{}, {name}: {:.1?}", bed.way.name, began.elapsed());
