@@ -1481,7 +1481,7 @@ send() {
 			show_log
 			finish fenced
 		}
-		[ "$held" = - ] || say "note took over the machine from another send"
+		[ "$held" = - ] || say "note took over the machine (--take-over)"
 		;;
 	esac
 	recover

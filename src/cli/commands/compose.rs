@@ -28,7 +28,7 @@ use redaction::Secrets;
 /// Placeholder for a file that contains a secret.
 const REDACTED: &[u8] = b"[redacted]\n";
 /// Placeholder for a file whose content exists only on the machine.
-const REMOTE_ONLY: &[u8] = b"[content exists only on the machine]\n";
+const REMOTE_ONLY: &[u8] = b"[placeholder: this file's content exists only on the machine]\n";
 
 /// Arguments of `grid compose`.
 #[derive(Debug, Args)]

@@ -121,7 +121,7 @@ fn write_error(path: &Utf8Path, error: &io::Error) -> CommandError {
             failure.hint("a file is in the way of a directory: move it aside, then run `grid init` again")
         }
         io::ErrorKind::PermissionDenied => failure.hint(
-            "run grid as the directory's owner; operators who share a mesh each set their own $GRID_IDENTITY",
+            "run grid as the owner of that file's directory; operators who share a mesh each set their own $GRID_IDENTITY",
         ),
         _ => failure,
     }
@@ -186,6 +186,6 @@ mod tests {
     fn permission_denied_explains_how_to_share_a_mesh() {
         let denied = io::ErrorKind::PermissionDenied.into();
         let failure = write_error(Utf8Path::new(".gitignore"), &denied);
-        insta::assert_snapshot!(failure.hints.join("\n"), @"run grid as the directory's owner; operators who share a mesh each set their own $GRID_IDENTITY");
+        insta::assert_snapshot!(failure.hints.join("\n"), @"run grid as the owner of that file's directory; operators who share a mesh each set their own $GRID_IDENTITY");
     }
 }

@@ -138,7 +138,7 @@ pub struct ClearedView {
     pub site: Option<NodeName>,
     /// Path of the local or remote status document.
     pub file: PathBuf,
-    /// The epochs whose evidence was cleared. Empty if there was nothing to clear.
+    /// The epochs (gateway runs) whose evidence was cleared. Empty if there was nothing to clear.
     pub cleared: Vec<Epoch>,
 }
 
