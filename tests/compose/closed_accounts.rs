@@ -64,7 +64,7 @@ fn after_a_leak_one_push_renews_all_also_where_a_provider_has_an_account_itself(
     ]);
     bench.grid(&["rotate", "--all", "--cut"]).exits(0);
     let pushed = bench.grid(&["push", "--behind"]).exits(0).all();
-    let told = "broker is not checked: an account of it is closed";
+    let told = "skipped the check of broker: one of its accounts is closed";
     assert!(pushed.contains(told), "{pushed}");
     let next = bench.grid(&["push", "--all"]).exits(0).all();
     assert!(next.contains("0 machines sent"), "{next}");
@@ -118,12 +118,15 @@ fn who_is_shut_out_keeps_nothing_from_the_other_services_of_its_machine() {
         "new"
     );
     let contact = bench.grid(&["push", "borealis"]).exits(0).all();
-    assert!(contact.contains("verified, nothing to mend"), "{contact}");
+    assert!(contact.contains("verified, nothing to repair"), "{contact}");
     // Whoever takes the machine for retired is told what may run there.
     for service in ["identities", "notice"] {
         bench.grid(&["assign", service, "atlas"]).exits(0);
     }
     bench.edit("[nodes.borealis]\nroot = \"machines/borealis/grid\"\n", "");
     let forgot = bench.grid(&["forget", "borealis", "--yes"]).exits(0).all();
-    assert!(forgot.contains("on if borealis lives"), "{forgot}");
+    assert!(
+        forgot.contains("which may still be running there"),
+        "{forgot}"
+    );
 }

@@ -63,7 +63,7 @@ fn a_provider_that_moves_with_the_address_that_it_had_as_its_host_closes_no_acco
     put_on(&bench, "node = \"atlas\"", "node = \"cygnus\"");
     bench.edit("port = 7000\n", "port = 7000\nhost = \"atlas\"\n");
     let pushed = bench.grid(&["push", "--behind"]).exits(0).all();
-    let told = "accounts goes on at its host: its accounts there stay open";
+    let told = "accounts is still provided at the same host: its accounts stay open";
     assert!(pushed.contains(told), "{pushed}");
     assert_eq!(admitted(&bench), 1, "{pushed}");
     // And the reverse: its host is the address of the machine that it moves to, which needs no host then.
@@ -118,7 +118,7 @@ fn a_provider_that_leaves_all_its_machines_at_once_closes_its_accounts() {
     put_on(&bench, "nodes = [\"atlas\", \"cygnus\"]", "nodes = []");
     // Nobody goes on there, so neither leaves them open for the other.
     let pushed = bench.grid(&["push", "--behind"]).exits(0).all();
-    assert!(!pushed.contains("goes on"), "{pushed}");
+    assert!(!pushed.contains("is still provided"), "{pushed}");
     assert_eq!(admitted(&bench), 0, "{pushed}");
 }
 
@@ -157,7 +157,7 @@ fn accounts_that_two_hosts_share_are_there_again_once_the_first_has_closed_them(
     );
     put_on(&bench, "node = \"atlas\"", "node = \"cygnus\"");
     let pushed = bench.grid(&["push", "--behind"]).exits(0).all();
-    assert!(!pushed.contains("goes on"), "{pushed}");
+    assert!(!pushed.contains("is still provided"), "{pushed}");
     // What both load here is one file, and the machine that is left came last but one.
     assert_eq!(admitted(&bench), 1, "{pushed}");
 }

@@ -94,7 +94,7 @@ fn a_push_writes_the_resources_and_says_that_nobody_observes_them() {
     let again = bench.grid(&["push", "--behind"]).exits(0).stdout();
     assert!(again.contains("0 machines sent"), "{again}");
     let contacted = bench.grid(&["push", "eridanus"]).exits(0).stdout();
-    assert!(!contacted.contains("mended"), "{contacted}");
+    assert!(!contacted.contains("repaired"), "{contacted}");
     bench.file(&format!("{FOLDER}/resources.yaml"), "changed by hand");
     let probed = bench.grid(&["status", "--probe", "--exit-code"]).exits(6);
     let told = "1 file differs from what was sent: resources.yaml";
@@ -111,8 +111,7 @@ fn a_push_writes_the_resources_and_says_that_nobody_observes_them() {
     );
     let probed = bench.grid(&["status", "--probe", "--exit-code"]).exits(0);
     // Nobody was contacted for it.
-    let told =
-        "eridanus  current      rendered, not observed; its folder holds what was rendered\n";
+    let told = "eridanus  current  rendered, not observed; output directory is intact\n";
     assert!(probed.stdout().contains(told), "{}", probed.all());
 }
 
@@ -204,9 +203,9 @@ fn such_a_machine_is_its_site_and_nothing_else() {
     bench.edit("folder = \"gitops/eridanus\"\n", "root = \"/x\"\n");
     let wrong = bench.grid(&["check"]).exits(3).all();
     for part in [
-        "only a machine with `courier = \"manifests\"` has a folder",
-        "has no releases, and no root",
-        "it has to be said where the resources are written",
+        "`folder` requires `courier = \"manifests\"`",
+        "`root` cannot be used with `courier = \"manifests\"`",
+        "requires an output directory",
     ] {
         assert!(wrong.contains(part), "{part} is not in {wrong}");
     }
@@ -214,13 +213,16 @@ fn such_a_machine_is_its_site_and_nothing_else() {
     bench.edit("folder = \"x\"\n", "");
     let wrong = bench.grid(&["check"]).exits(3).all();
     assert!(
-        wrong.contains("web is on eridanus, where nobody runs a service"),
+        wrong.contains("web is assigned to eridanus, which cannot run services"),
         "{wrong}"
     );
     bench.edit("[services.web]\nnode = \"eridanus\"\n", "");
     bench.edit("[signals]\nmode = \"poll\"\ncheck = [\"true\"]\n", "");
     let wrong = bench.grid(&["check"]).exits(3).all();
-    assert!(wrong.contains("this mesh has no `[signals]`"), "{wrong}");
+    assert!(
+        wrong.contains("courier, which requires `[signals]`"),
+        "{wrong}"
+    );
 }
 
 #[test]
@@ -233,7 +235,7 @@ fn what_nobody_reaches_shows_its_evidence_elsewhere() {
     ] {
         let refused = bench.grid(arguments).exits(2).all();
         assert!(
-            refused.contains("nobody reaches eridanus")
+            refused.contains("cannot connect to eridanus")
                 && refused.contains("grid evidence --file FILE"),
             "{refused}"
         );

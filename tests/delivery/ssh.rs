@@ -566,7 +566,7 @@ fn a_machine_is_trusted_by_exactly_the_key_that_was_named() {
     assert!(
         refused
             .stderr()
-            .contains(&format!("has changed: ssh-ed25519 {fingerprint}")),
+            .contains(&format!("it offers ssh-ed25519 {fingerprint}")),
         "{}",
         refused.all()
     );

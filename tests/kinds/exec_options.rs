@@ -163,13 +163,13 @@ fn a_list_is_loaded_and_checked_through_what_leads_there(shell: Shell) {
     let (failure, _) = bed.rolled_back(&[bad]);
     assert_eq!(
         (failure.step, failure.cause.as_str()),
-        (FailedStep::Load, "it exited with 65")
+        (FailedStep::Load, "command exited with 65")
     );
     fs::write(root.join("data/list"), "lost").unwrap();
     let applied = bed.applied(&[good]);
     assert_eq!(
         applied.mended,
-        ["broker: its accounts differed from its list"]
+        ["broker: its accounts differed from its grant list"]
     );
     assert_eq!(read(&root, "data/list"), "a");
 }

@@ -9,10 +9,10 @@ fn signals_that_are_wrong_say_what_would_be_right() {
     let errors = errors(text);
     for part in [
         "SWIM membership runs in both modes",
-        "a trust is pin or spiffe",
+        "invalid trust mode \"pins\": expected pin or spiffe",
         "the service name `site` is reserved for the site daemon",
         "64 hexadecimal digits",
-        "http:// only",
+        "must start with http://",
     ] {
         assert!(errors.contains(part), "{part} is not in {errors}");
     }
@@ -35,11 +35,11 @@ fn settings_of_the_daemons_and_what_metrics_mean_say_what_would_be_right() {
         "did you mean `poll_attempts`?",
         "`queue-depth`",
         "did you mean `queue-depth`?",
-        "the name of a metric is letters, digits",
+        "a metric name must consist of letters, digits",
         "`signals` requires `metrics`",
         "scoring by queue depth requires `capacity`",
         "missing key `by` in `score`",
-        "a capacity is more than 0",
+        "a capacity must be finite and greater than 0",
         "scoring by KV-cache pressure takes no `capacity`",
         "q is mapped to a queue depth",
     ] {

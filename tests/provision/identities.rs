@@ -409,14 +409,14 @@ fn authorities_from_elsewhere_are_trusted_beside_the_meshs_own() {
     std::fs::write(bed.folder.join("ca.pem"), past).unwrap();
     let refused = grid::mesh::load(&bed.folder).unwrap_err().to_string();
     assert!(
-        refused.contains("it is larger than 65536 bytes"),
+        refused.contains("file is larger than 65536 bytes"),
         "{refused}"
     );
     for wrong in ["", "x", &other.signing_key.serialize_pem()] {
         std::fs::write(bed.folder.join("ca.pem"), wrong).unwrap();
         let refused = grid::mesh::load(&bed.folder).unwrap_err().to_string();
         assert!(
-            refused.contains("ca.pem: it holds certificates"),
+            refused.contains("ca.pem: file must contain one or more certificates"),
             "{refused}"
         );
     }
@@ -433,7 +433,7 @@ fn an_identity_made_elsewhere_is_declared_whole() {
     assert!(without.contains("add `pins = "), "{without}");
     let half = refused("site = { certificate = \"/a\" }");
     assert!(
-        half.contains("an identity is a certificate and a key"),
+        half.contains("`site` requires `certificate` and `key`"),
         "{half}"
     );
     let relative = refused("site = { certificate = \"a\", key = \"/b\" }");

@@ -42,9 +42,9 @@ fn an_older_copy_of_the_store_is_fenced_and_the_newest_one_goes_on() {
     let fenced = bench.grid(&["push", "atlas", "borealis"]).exits(8);
     let told = fenced.all();
     for says in [
-        "fenced: it holds what a later push (2) of another copy of this store sent",
-        "what push 2 of this store sent, which this copy of the store does not know",
-        "Put the newest copy back in its place and push from that; or `grid push atlas borealis --take-over`",
+        "fenced: the machine has a release from a later push (2) by another copy of this store",
+        "a release from push 2, which this copy of the store has no record of",
+        "push from the newest copy. Or run `grid push atlas borealis --take-over`",
     ] {
         assert!(told.contains(says), "{says}: {told}");
     }
@@ -92,7 +92,7 @@ fn a_full_disk_of_the_controller_is_told_and_no_secret_that_was_minted_is_lost()
                     1,
                     "{leaving}: {told}"
                 );
-                assert!(told.contains("make room there"), "{leaving}: {told}");
+                assert!(told.contains("free disk space"), "{leaving}: {told}");
                 hit.0 += 1;
             }
             other => panic!("{leaving}: exit {other}: {}", pushed.all()),
@@ -416,7 +416,7 @@ fn a_declaration_that_a_later_push_superseded_is_refused_unless_it_is_meant() {
     git("old", &["checkout", "-q", "HEAD~1"]);
     for (folder, why) in [
         ("job", "which is missing from this checkout"),
-        ("old", "which is newer than the "),
+        ("old", "which is newer than this checkout"),
         ("shallow", "which is missing from this checkout"),
     ] {
         for more in [&[][..], &["--dry-run"]] {

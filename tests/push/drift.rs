@@ -199,7 +199,7 @@ fn a_current_that_is_gone_or_leads_elsewhere_is_told_and_a_push_puts_it_back() {
     done: 0 machines sent, 0 failed, 0 already current, 1 repaired
     ");
     let history = field.bench.grid(&["history", "2"]).exits(0).all();
-    assert!(history.contains("mended: atlas"), "{history}");
+    assert!(history.contains("repaired: atlas"), "{history}");
     field.probe(0);
     // Turned back to the release before.
     field.bench.edit("\"more\"", "\"more of it\"");

@@ -153,7 +153,8 @@ fn what_another_copy_rotated_is_not_taken_for_ours_and_no_consumer_starts_before
         "{seen}"
     );
     assert!(
-        line("another send brought what it holds; billing waits").starts_with("round 0  borealis"),
+        line("takeover of a release sent from elsewhere; billing waits")
+            .starts_with("round 0  borealis"),
         "{seen}"
     );
     assert!(
@@ -168,7 +169,7 @@ fn what_is_taken_over_refuses_the_other_store_also_where_both_sent_the_same() {
     bench.grid(&["push", "cygnus"]).exits(8);
     let seen = bench.grid(&["push", "--all", "--take-over"]).exits(0).all();
     assert!(
-        seen.contains("another send brought what it holds"),
+        seen.contains("takeover of a release sent from elsewhere"),
         "{seen}"
     );
     put_in_place(&bench, "lost", "new");
@@ -260,7 +261,7 @@ fn a_machine_whose_token_was_damaged_is_taken_over_as_it_is_told() {
         bench.file("machines/cygnus/grid/token", damaged);
         let probed = bench.grid(&["status", "--probe"]).exits(0).all();
         let refused = bench.grid(&["push", "cygnus"]).exits(8).all();
-        let step = "`grid push cygnus --take-over` sends all of it again";
+        let step = "`grid push cygnus --take-over` to resend everything";
         assert!(refused.contains(step), "{refused}");
         assert!(probed.contains("`grid push cygnus`"), "{probed}");
         bench.grid(&["push", "cygnus", "--take-over"]).exits(0);
@@ -274,17 +275,17 @@ fn who_failed_beside_a_fenced_machine_is_to_be_mended_and_a_change_says_where_th
     bench.file("machines/cygnus/grid/token", "");
     bench.grid(&["push", "cygnus"]).exits(8);
     let changed = bench.grid(&["rotate", "accounts/billing"]).exits(0).all();
-    let step = "`grid status cygnus` says what the last push found on cygnus";
+    let step = "`grid status cygnus` shows the last failure on cygnus";
     assert!(changed.contains(step), "{changed}");
     bench.file("accounts.sh", "echo no; exit 1\n");
     let both = bench.grid(&["push", "--behind"]).exits(8).all();
     for step in [
         "`grid push cygnus --take-over`",
-        "mend `load` of accounts, which reads the list from standard input, or what it found on atlas",
+        "fix `load` of accounts (it receives the grant list on stdin) or the error it reported on atlas, then",
     ] {
         assert!(both.contains(step), "{both}");
     }
-    assert!(!both.contains("on atlas and cygnus"), "{both}");
+    assert!(!both.contains("on atlas, cygnus"), "{both}");
 }
 
 /// What a machine that somebody else rules tells in the place of what it was sent: a provider whose list would be any file beside

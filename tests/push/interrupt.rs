@@ -96,7 +96,7 @@ fn the_first_ctrl_c_finishes_the_sends_under_way_and_names_who_is_behind() {
         let output = end_after(child, "interrupted", || let_go(&bench));
         let seen = bench.seen(output, &arguments).exits(130);
         insta::allow_duplicates! {
-            insta::assert_snapshot!(seen.all(), @"
+        insta::assert_snapshot!(seen.all(), @"
             $ grid push --all --parallel 1
             try  push 1  maria@lap3
             round 0  atlas     named    never sent                            sent [TIME] s, applied slow
@@ -226,7 +226,10 @@ fn a_push_whose_lock_was_taken_away_sends_to_no_further_machine() {
     elsewhere["host"] = "elsewhere".into();
     bench.file(".grid/lock", &elsewhere.to_string());
     let unlocked = bench.grid(&["unlock"]).exits(0).stdout();
-    assert!(unlocked.contains("the lock was taken"), "{unlocked}");
+    assert!(
+        unlocked.contains("forcibly released the lock"),
+        "{unlocked}"
+    );
     let_go(&bench);
     let output = child.wait_with_output().unwrap();
     let refused = bench.seen(output, &["push", "--all"]).exits(7);
@@ -268,7 +271,7 @@ fn what_is_ignored_from_the_start_stays_ignored() {
 fn a_send_that_is_not_done_in_time_is_uncertain_and_the_next_push_asks() {
     let bench = two_machines();
     let begun = Instant::now();
-    let too_long = "it was not done within 1 s (--timeout)";
+    let too_long = "timed out after 1 s (--timeout)";
     let pushed = bench.grid(&["push", "--all", "--timeout", "1s"]).exits(4);
     assert!(pushed.stdout().contains(too_long), "{}", pushed.all());
     began(&bench);

@@ -94,10 +94,7 @@ fn a_named_machine_that_was_made_anew_is_sent_all_of_it_by_the_same_push() {
     let bench = all_current();
     std::fs::remove_dir_all(bench.path("machines/cygnus")).unwrap();
     let pushed = bench.grid(&["push", "cygnus"]).exits(0).all();
-    assert!(
-        pushed.contains("named    emptied: all of it again"),
-        "{pushed}"
-    );
+    assert!(pushed.contains("named    emptied: full resend"), "{pushed}");
     assert!(!pushed.contains("never sent"), "{pushed}");
     assert!(holds_a_release(&bench, "machines/cygnus/grid"));
     bench.grid(&["status", "--exit-code"]).exits(0);
@@ -405,6 +402,6 @@ fn a_file_that_a_declared_service_installs_is_not_put_back_by_one_that_only_stay
     bench.grid(&["push", "--behind"]).exits(4);
     assert_eq!(bench.read("etc/list.conf"), "new");
     let again = bench.grid(&["push", "atlas"]).all();
-    assert!(again.contains("verified, nothing to mend"), "{again}");
+    assert!(again.contains("verified, nothing to repair"), "{again}");
     assert_eq!(bench.read("etc/list.conf"), "new");
 }

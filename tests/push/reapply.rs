@@ -78,7 +78,7 @@ fn a_machine_whose_token_is_gone_applies_all_of_it_again() {
             bench.file("mesh.toml", &format!("{text}{more}"));
         }
         let sent = bench.grid(&["push", named]).exits(0).all();
-        assert!(sent.contains("emptied: all of it again"), "{sent}");
+        assert!(sent.contains("emptied: full resend"), "{sent}");
         let all = match named {
             "atlas" => vec!["api", "web"],
             _ => vec!["api", "more", "web"],

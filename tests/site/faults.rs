@@ -69,7 +69,7 @@ fn a_full_disk_under_the_daemon_is_503_and_the_same_report_is_taken_once_there_i
     assert!(site.counter(FAILED) >= 2);
     assert!(is_served(&site) && site.runs());
     assert_eq!(held(&site, EPOCH), Some(1));
-    assert!(site.log().contains("make room"), "{}", site.log());
+    assert!(site.log().contains("free some space"), "{}", site.log());
     disk.empty();
     assert_eq!(says(&site, EPOCH, 2, 0, true), 204);
     assert_eq!(held(&site, EPOCH), Some(2));

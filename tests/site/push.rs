@@ -87,7 +87,7 @@ fn a_sites_identity_and_the_authority_are_rotated_by_hand_one_renewal_at_a_time(
     let root = |node: &str| bench.path(node);
     let refused = bench.grid(&["rotate", "--site", "atlas"]).exits(1).all();
     assert!(
-        refused.contains("atlas has no identity that this mesh made"),
+        refused.contains("atlas has no identity issued by this mesh"),
         "{refused}"
     );
     bench.grid(&["rotate", "--ca"]).exits(1);
@@ -99,12 +99,12 @@ fn a_sites_identity_and_the_authority_are_rotated_by_hand_one_renewal_at_a_time(
     let before = file("atlas", "identity.pem");
     bench.grid(&["rotate", "--site", "atlas"]).exits(0);
     let refused = bench.grid(&["rotate", "--site", "atlas"]).exits(1).all();
-    assert!(refused.contains("still under way"), "{refused}");
+    assert!(refused.contains("still in progress"), "{refused}");
     let pushed = bench.grid(&["push", "--behind"]).exits(0).all();
     for told in [
-        "its site hears of renewed identities",
-        "its site gets identity 2",
-        "its site's list of sites changed",
+        "peer identities renewed",
+        "site switches to identity 2",
+        "peer list changed",
     ] {
         assert!(pushed.contains(told), "{told}: {pushed}");
     }
@@ -117,7 +117,7 @@ fn a_sites_identity_and_the_authority_are_rotated_by_hand_one_renewal_at_a_time(
     bench.grid(&["rotate", "--ca"]).exits(0);
     let pushed = bench.grid(&["push", "--behind"]).exits(0).all();
     assert!(
-        pushed.contains("its site's certificate authorities changed"),
+        pushed.contains("certificate authorities changed"),
         "{pushed}"
     );
     assert!(!pushed.contains("of site changed"), "{pushed}");
@@ -139,8 +139,8 @@ fn status_says_when_an_identity_expires_and_for_whom_its_renewal_waits() {
     let status = bench.grid(&["status", "--exit-code"]).exits(0).all();
     assert!(!status.contains("identity"), "{status}");
     let status = bench.grid(&["status", "-v"]).exits(0).all();
-    assert!(status.contains("its identity expires on "), "{status}");
-    let gossip = "nothing crosses sites yet";
+    assert!(status.contains("site identity expires on "), "{status}");
+    let gossip = "sites exchange no signals";
     for told in [&["check"][..], &["status"], &["push", "--behind"]] {
         let told = bench.grid(told).exits(0).all();
         assert!(told.contains(gossip), "{told}");
@@ -162,7 +162,7 @@ fn status_says_when_an_identity_expires_and_for_whom_its_renewal_waits() {
     let status = bench.grid_at("+280d", &["status", "--exit-code"]).exits(6);
     let shown = status.stdout();
     assert!(
-        shown.contains("its site's identity is to be renewed; its identity expires on "),
+        shown.contains("site identity is due for renewal; site identity expires on "),
         "{shown}"
     );
     bench.edit(
@@ -170,7 +170,8 @@ fn status_says_when_an_identity_expires_and_for_whom_its_renewal_waits() {
         "[nodes.borealis]\nhold = \"in the rack\"\n",
     );
     let pushed = bench.grid_at("+280d", &["push", "--behind"]).exits(0).all();
-    let waits = "its renewed identity waits until borealis knows of it; from ";
+    let waits =
+        "identity renewal waits for acknowledgement from borealis; it proceeds regardless from ";
     assert!(pushed.contains(waits), "{pushed}");
     let status = bench.grid_at("+281d", &["status"]).exits(0).all();
     assert!(status.contains(waits), "{status}");
@@ -183,7 +184,7 @@ fn status_says_when_an_identity_expires_and_for_whom_its_renewal_waits() {
     assert_eq!(identity["renewal"]["waits_for"][0], "borealis");
 
     let status = bench.grid_at("+400d", &["status"]).exits(0).all();
-    assert!(status.contains("its identity expired on "), "{status}");
+    assert!(status.contains("site identity expired on "), "{status}");
 }
 
 #[test]
@@ -197,8 +198,8 @@ fn an_authority_that_ends_is_told_and_minted_anew_by_a_push_while_identities_sti
     let at = |arguments: &[&str], exit| bench.grid_at("+3200d", arguments).exits(exit);
     let status = at(&["status", "--exit-code"], 6).all();
     assert!(
-        status.contains("note: the mesh's certificate authority 1 expires on ")
-            && status.contains("the next push mints another one"),
+        status.contains("note: certificate authority 1 expires on ")
+            && status.contains("the next push mints a new one"),
         "{status}"
     );
     let view: serde_json::Value =
@@ -208,12 +209,12 @@ fn an_authority_that_ends_is_told_and_minted_anew_by_a_push_while_identities_sti
     let dry = at(&["push", "--behind", "--dry-run"], 0).all();
     assert!(dry.contains("to mint  certificate authority 2"), "{dry}");
     let diff = at(&["signals", "diff"], 0).all();
-    assert!(diff.contains("the mesh's authorities"), "{diff}");
+    assert!(diff.contains("CA certificates"), "{diff}");
 
     // By hand, long after: who issues is minted first.
     let rotated = at(&["rotate", "--site", "atlas"], 0).all();
     assert!(
-        rotated.contains("minted the identity of the site atlas, number 2")
+        rotated.contains("minted identity 2 for site atlas")
             && rotated.contains("minted certificate authority 2"),
         "{rotated}"
     );

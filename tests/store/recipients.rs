@@ -168,7 +168,7 @@ fn any_command_that_writes_takes_out_who_is_named_no_more() {
             .contains("carol can no longer decrypt the store");
         assert!(told, "{}", seen.all());
         let history = bench.grid(&["history"]).exits(0);
-        let told = history.all().matches("the store: carol").count();
+        let told = history.all().matches("recipient removed: carol").count();
         assert_eq!(told, nth + 1, "{}", history.all());
         carol.grid(&bench, &["provisions"]).exits(8);
     }
@@ -235,7 +235,7 @@ fn a_secret_that_is_not_sealed_yet_is_to_be_sealed_for_whoever_made_the_store_to
         otto.grid(&bench, &["push", "cygnus"]),
         bench.grid(&["push", "cygnus"]),
     ] {
-        let next = format!("{seal}, then `grid push --behind` finishes this");
+        let next = format!("{seal}, then run `grid push --behind`");
         assert!(raw(&pushed).contains(&next), "{}", pushed.all());
     }
     let status = otto.grid(&bench, &["status"]);

@@ -117,12 +117,12 @@ fn invalid_tls_settings_are_rejected() {
         ),
         (
             "kind = 'rabbitmq', tls = true, ca = 'gone.pem'",
-            "there is no file",
+            "file \"gone.pem\" not found",
         ),
-        ("kind = 'rabbitmq', tls = 'yes'", "`tls` has to be"),
+        ("kind = 'rabbitmq', tls = 'yes'", "`tls` must be"),
         (
             "kind = 'custom', tls = true",
-            "kind \"rabbitmq\" has this key",
+            "this key belongs to provider kind \"rabbitmq\"",
         ),
     ] {
         let error = binding(provides, "").unwrap_err();
