@@ -1,4 +1,4 @@
-//! What an operator is told of accounts that are not as they should be elsewhere than where it shows.
+//! Warnings about account problems whose cause is on another machine.
 
 use crate::support::schema::hold;
 use crate::support::{Bench, all_current, three_machines, told};
@@ -395,7 +395,7 @@ fn an_account_that_nobody_needs_any_more_is_shown_as_closed_and_its_secret_leave
     assert_eq!(releases.count(), 1);
     let no_consumer = bench.grid(&["revoke", "accounts/notice"]).exits(2);
     let no_number = bench.grid(&["history", "foo"]).exits(2);
-    let what = "say the number of a push, as `grid history` lists them";
+    let what = "expected a push number from `grid history`";
     assert!(no_number.all().contains(what), "{}", no_number.all());
     bench.grid(&["assign", "billing", "borealis"]).exits(0);
     bench.grid(&["push", "--behind"]).exits(0);

@@ -1,4 +1,4 @@
-//! What an operator sees of every other command.
+//! Output of the commands other than `push`.
 
 use crate::support::{
     Bench, a_push_that_applies, all_current, go_on, kill_a_push_of_cygnus, three_machines, told,
@@ -27,7 +27,7 @@ fn what_try_leaves_to_play_with_can_be_pasted_from_a_narrow_terminal() {
     for folder in ["plain", "with a space"] {
         let folder = bench.path(folder);
         let shown = bench.on_a_terminal(40, "maria", &["try", folder.to_str().unwrap()]);
-        let (_, left) = shown.split_once("to play with:").expect(&shown);
+        let (_, left) = shown.split_once("experiment with:").expect(&shown);
         let commands = left.lines().filter(|line| {
             let rest = line.strip_prefix("  ");
             rest.is_some_and(|rest| !rest.starts_with(' '))
@@ -699,7 +699,7 @@ fn a_held_lock_is_exit_7_and_names_its_holder() {
     assert_eq!(view["running"]["pid"], push.id());
     assert_eq!(view["machines"][2]["sending"], true, "{view:#}");
     let late = bench.grid(&["push", "--behind", "--wait=1s"]).exits(7);
-    let waits = "note: waits up to 1 s for maria@";
+    let waits = "note: waiting up to 1 s for maria@";
     assert!(late.stderr().contains(waits), "{}", late.all());
     go_on(&bench);
     let waited = bench.grid(&["push", "--behind", "--wait=60s"]).exits(0);
@@ -707,7 +707,7 @@ fn a_held_lock_is_exit_7_and_names_its_holder() {
     let free = bench.grid(&["unlock"]).exits(0);
     assert!(waited.stdout().contains("done"));
     let after = bench.grid(&["status", "atlas"]).exits(0);
-    assert!(!after.stdout().contains("runs"), "{}", after.all());
+    assert!(!after.stdout().contains("running"), "{}", after.all());
     let seen = [refused, unlock, status, history, free].map(|seen| seen.all());
     insta::assert_snapshot!(seen.concat(), @"
     $ grid assign billing borealis
@@ -744,7 +744,10 @@ fn a_lock_is_taken_away_also_while_the_declaration_is_wrong_and_the_journal_keep
     let declared = bench.read("mesh.toml");
     bench.file("mesh.toml", &format!("{declared}\nhalf writ"));
     let unlocked = bench.grid(&["unlock"]).exits(0).all();
-    assert!(unlocked.contains("was taken from ci@"), "{unlocked}");
+    assert!(
+        unlocked.contains("forcibly released the lock of ci@"),
+        "{unlocked}"
+    );
     assert!(!lock.is_held());
     bench.file("mesh.toml", &declared);
     let history = bench.grid(&["history", "--last", "1"]).exits(0).all();
@@ -932,6 +935,9 @@ fn a_machine_that_no_send_ever_reached_has_nothing_to_be_forgotten() {
     bench.grid(&["unassign", "notice"]).exits(0);
     bench.edit("[nodes.cygnus]\nroot = \"/proc/grid\"\n", "");
     let seen = bench.grid(&["forget", "cygnus", "--yes"]).exits(2).all();
-    assert!(seen.contains("the store knows no machine cygnus"), "{seen}");
+    assert!(
+        seen.contains("machine cygnus not found in the store"),
+        "{seen}"
+    );
     assert!(!seen.contains("mean cygnus"), "{seen}");
 }

@@ -1,4 +1,4 @@
-//! What is said of a push that failed by whoever asks later, and how a machine is freed of what cannot be mended there.
+//! Reports of failed pushes, and recovery from failures that cannot be fixed on the machine.
 
 use crate::support::{all_current, kill_a_push_of_cygnus, three_machines, told};
 
@@ -27,7 +27,7 @@ fn the_journal_keeps_what_the_failed_step_printed_and_the_status_that_the_declar
     bench.edit("exit 3", "exit 0");
     let status = bench.grid(&["status", "cygnus"]).exits(0).all();
     assert!(
-        status.contains("it exited with 3 (the declaration was changed since)"),
+        status.contains("command exited with 3 (the declaration has changed since)"),
         "{status}"
     );
     bench.grid(&["push", "cygnus"]).exits(0);
@@ -58,7 +58,7 @@ fn what_is_odd_about_a_service_whose_command_failed_is_said_with_the_push() {
              rolled back to the previous release
     incomplete: 0 machines sent, 1 failed, 2 already current
     failed      cygnus  failed at apply of notice: command exited with 2
-    ! note: look.sh contains {release}, which is only substituted in declared commands: use `$GRID_RELEASE` in scripts (and 1 more; `grid check` lists all)
+    ! note: look.sh has Windows line endings (CRLF), which break shell scripts: convert them with `sed -i 's/\r$//' look.sh` (and 1 more; `grid check` lists all)
     ! exit 4: a machine failed or is waiting for another
     ! next: fix `apply` of notice or the error it reported on cygnus, then run `grid push --behind`
     [exit 4]
@@ -133,7 +133,7 @@ fn a_remove_that_fails_is_told_to_be_of_an_earlier_push_and_forgetting_the_servi
     let pushed = bench.grid(&["push", "--behind"]).exits(4).all();
     assert!(pushed.contains("failed at remove of notice"), "{pushed}");
     assert!(
-        pushed.contains("! next: cygnus: this `remove` came with an earlier push: give notice its machine back with one that works"),
+        pushed.contains("! next: cygnus: this `remove` is from an earlier push: assign notice to the machine again with a working `remove`"),
         "{pushed}"
     );
     assert!(held.exists());
@@ -149,7 +149,7 @@ fn a_remove_that_fails_is_told_to_be_of_an_earlier_push_and_forgetting_the_servi
     let pushed = bench.grid(&["push", "--behind"]).exits(0).all();
     assert!(
         pushed
-            .contains("notice was said to be gone, and goes: its remove failed (it exited with 1)"),
+            .contains("removed forgotten service notice, although its remove command failed (command exited with 1)"),
         "{pushed}"
     );
     assert!(!held.exists());
@@ -168,10 +168,10 @@ fn a_root_that_is_declared_again_is_not_to_be_removed() {
     root("grid", "other");
     bench.grid(&["push", "--behind"]).exits(0);
     let status = bench.grid(&["status", "cygnus"]).exits(0).all();
-    assert!(status.contains("still lies at"), "{status}");
+    assert!(status.contains("remain at"), "{status}");
     root("other", "grid");
     let status = bench.grid(&["status", "cygnus"]).exits(0).all();
-    assert!(!status.contains("still lies at"), "{status}");
+    assert!(!status.contains("remain at"), "{status}");
     bench.grid(&["push", "--behind"]).exits(0);
     let status = bench.grid(&["status", "cygnus"]).exits(0).all();
     assert!(status.contains("machines/cygnus/other"), "{status}");
@@ -220,7 +220,7 @@ fn a_provider_that_leaves_and_cannot_close_its_accounts_is_told_how_it_goes() {
     }
     let seen = bench.grid(&["push", "--behind"]).exits(4).all();
     assert!(
-        seen.contains("`grid forget atlas --service accounts` has it go all the same"),
+        seen.contains("permanently gone, run `grid forget atlas --service accounts`"),
         "{seen}"
     );
     let asked = bench

@@ -1,4 +1,4 @@
-//! Whatever grid prints as JSON is what its schema under `schemas/` says.
+//! JSON output conforms to the schemas in `schemas/`.
 
 use crate::support::schema::hold;
 use crate::support::{Bench, three_machines};

@@ -1,4 +1,4 @@
-//! What an operator sees of pushes, on machines that are folders of this one.
+//! Output of pushes to machines that are local directories.
 
 use crate::support::{all_current, events, three_machines, told, with_billing};
 

@@ -49,7 +49,7 @@ fn a_failed_push_folds_lint_notes_and_ends_with_the_failure() {
         bench
             .grid(&["check"])
             .stderr()
-            .matches("renders it")
+            .matches("to render it")
             .count(),
         54
     );

@@ -1,5 +1,5 @@
-//! The committed JSON Schemas are those that the types give. One that is out of date is rewritten by
-//! `GRID_UPDATE=1 cargo test --test integration cli::schemas`.
+//! The committed JSON Schemas match the types.
+//! `GRID_UPDATE=1 cargo test --test integration cli::schemas` regenerates them.
 
 use std::path::Path;
 

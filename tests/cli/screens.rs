@@ -1,5 +1,5 @@
-//! Screens as an operator sees them, on terminals of 80 and of 40 columns: what, which machine, which step, the cause,
-//! and what to type next. `INSTA_UPDATE=always cargo test --test integration cli::screens` writes them anew; then read each of them.
+//! Snapshots of terminal output at 80 and 40 columns.
+//! `INSTA_UPDATE=always cargo test --test integration cli::screens` regenerates them; review each change.
 
 use std::io::Write as _;
 

@@ -1,4 +1,4 @@
-//! What is told of accounts, and of the lists that admit them.
+//! Messages about accounts and grant lists.
 
 use crate::support::{Bench, all_current, told};
 

@@ -1,4 +1,4 @@
-//! What is told of variables that are left from another mesh, mostly from that of a `grid try`.
+//! Messages about environment variables left over from another mesh, such as one from `grid try`.
 
 use crate::support::{Bench, Seen, three_machines, told};
 

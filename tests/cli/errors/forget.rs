@@ -1,4 +1,4 @@
-//! Machines and services that are taken as gone.
+//! Messages of `grid forget` for machines and services.
 
 use std::io::{Read as _, Write as _};
 use std::process::{Child, Stdio};
@@ -42,7 +42,7 @@ fn nobody_waits_for_the_answer_whether_a_machine_is_gone_and_one_that_was_sent_t
     bench.file("notice.txt", "it lives");
     bench.grid(&["push", "cygnus"]).exits(0);
     let (seen, code) = yes(question);
-    let changed = "nothing was forgotten: what is known of cygnus changed before you answered";
+    let changed = "nothing was forgotten: the state of cygnus changed before you confirmed";
     assert!(code == 1 && seen.contains(changed), "{code}: {seen}");
     let (seen, code) = yes(asked(&bench));
     assert!(

@@ -1,4 +1,4 @@
-//! What is told of machines on hold.
+//! Messages about machines on hold.
 
 use super::next;
 use crate::support::{all_current, three_machines, told};
@@ -117,6 +117,6 @@ fn a_service_that_comes_to_a_machine_on_hold_is_said_to_run_nowhere() {
     bench.grid(&["hold", "borealis", "in the rack"]).exits(0);
     bench.grid(&["assign", "notice", "borealis"]).exits(0);
     let pushed = bench.grid(&["push", "--all"]).exits(0).all();
-    let told = "on hold     borealis  notice runs nowhere until it is sent to";
+    let told = "on hold     borealis  notice will not run anywhere until this machine is updated";
     assert!(pushed.contains(told), "{pushed}");
 }

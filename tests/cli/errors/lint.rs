@@ -1,4 +1,4 @@
-//! What `grid check` notes: what may be right, and is odd.
+//! Notes from `grid check` about valid but suspicious declarations.
 
 use crate::support::{three_machines, told, with_billing};
 
@@ -81,7 +81,7 @@ fn a_script_that_nothing_sends_is_not_taken_for_the_file_of_variables() {
     let told = bench.grid(&["check"]).exits(0).all();
     assert!(!told.contains("did you mean"), "{told}");
     assert!(
-        told.contains("`[[services.billing.files]]` puts one there"),
+        told.contains("add it to `[[services.billing.files]]`"),
         "{told}"
     );
 }
@@ -163,7 +163,9 @@ fn what_is_sent_as_it_is_and_reads_like_a_template_is_noted() {
     bench.edit("on {{ node.name }}", "on {{ node.name }} {#");
     let odd = bench.grid(&["check"]).exits(0).all();
     assert!(
-        odd.contains("`content` of notice.txt of notice is sent as it is"),
+        odd.contains(
+            "`content` of notice.txt of notice contains a template expression but is not rendered"
+        ),
         "{odd}"
     );
     // What is another program's is nobody's mistake.
@@ -199,8 +201,14 @@ fn a_misspelt_release_is_found_by_the_check_and_other_braces_are_the_programs_ow
         2,
         "{told}"
     );
-    assert!(told.contains("`check` of billing says {releas}"), "{told}");
-    assert!(told.contains("`load` of accounts says {relaese}"), "{told}");
+    assert!(
+        told.contains("unknown placeholder {releas} in `check` of billing"),
+        "{told}"
+    );
+    assert!(
+        told.contains("unknown placeholder {relaese} in `load` of accounts"),
+        "{told}"
+    );
 }
 
 #[test]
@@ -222,8 +230,9 @@ fn a_provider_on_no_machine_that_somebody_waits_for_is_noted_and_a_dry_run_says_
     let bench = with_billing();
     bench.grid(&["unassign", "accounts"]).exits(0);
     let told = bench.grid(&["check"]).exits(0).all();
-    let assign = "`grid assign accounts NODE` puts ";
-    let note = format!("! note: accounts is on no machine, so billing waits for it: {assign}");
+    let assign = "run `grid assign accounts NODE`";
+    let note =
+        format!("! note: accounts is not assigned to a machine, so billing waits for it: {assign}");
     assert!(told.contains(&note), "{told}");
     let told = bench.grid(&["push", "borealis", "--dry-run"]).exits(4);
     assert!(
@@ -333,7 +342,7 @@ fn the_script_of_a_provider_that_nothing_sends_is_noted_unless_it_runs_elsewhere
     );
     let told = bench.grid(&["check"]).exits(0).all();
     assert!(
-        told.contains("note: `load` of [services.accounts.provides] names {release}/accounts.py, and no file in"),
+        told.contains("note: `load` of [services.accounts.provides] refers to {release}/accounts.py, but no file in"),
         "{told}"
     );
     bench.edit(

@@ -1,4 +1,4 @@
-//! What is told of machines: how they are named, and which of them left, moved or were renamed.
+//! Messages about machine names and about removed, moved or renamed machines.
 
 use super::next;
 use crate::support::{Bench, all_current, told, with_billing};
@@ -227,7 +227,11 @@ fn a_mesh_that_was_renamed_is_refused_before_an_account_is_left_open() {
     bench.file("mesh.toml", &declared.replace("/grid\"", "/prod\""));
     let seen = bench.grid(&["status", "atlas"]).exits(0);
     assert!(!seen.all().contains("grid forget"), "{}", seen.all());
-    assert!(seen.all().contains("goes on as before"), "{}", seen.all());
+    assert!(
+        seen.all().contains("to continue as before"),
+        "{}",
+        seen.all()
+    );
     bench.file("mesh.toml", &declared);
     // As it says.
     bench.edit("name = \"prod\"", "name = \"try\"");
@@ -303,8 +307,8 @@ fn a_machine_that_is_declared_elsewhere_is_not_said_to_be_gone() {
     );
     let pushed = next(&[bench.grid(&["push", "cygnus"]).exits(4)]);
     for told in [
-        "! next: cygnus is declared elsewhere than it was last reached: if that is right, the next push asks there, and goes on; if it is wrong, put its `address` or `root` right; if the machine at ",
-        " is gone, `grid forget cygnus` takes it as gone",
+        "! next: the `address` or `root` of cygnus changed: push to use the new location, or correct mesh.toml; if the machine at ",
+        " is gone, run `grid forget cygnus`",
     ] {
         assert!(pushed.contains(told), "{pushed}");
     }
@@ -330,7 +334,7 @@ fn what_can_be_no_machines_name_has_a_hint_of_how_several_are_named() {
     ];
     let seen = refused.map(|arguments| bench.grid(arguments).exits(2));
     let told = told(&seen);
-    assert!(!told.contains("declares another"), "{told}");
+    assert!(!told.contains("to declare a new one"), "{told}");
     insta::assert_snapshot!(told, @r#"
     $ grid push atlas,borealis --dry-run
     ! error: unknown machine atlas,borealis
@@ -398,9 +402,7 @@ fn a_mesh_without_a_machine_is_told_to_declare_one() {
     ] {
         let seen = bench.grid(arguments).exits(0).all();
         assert!(
-            seen.contains(
-                "! next: this mesh has no machine yet: write [nodes.NAME] into mesh.toml"
-            ),
+            seen.contains("! next: this mesh has no machine yet: add [nodes.NAME] to mesh.toml"),
             "{seen}"
         );
     }

@@ -1,4 +1,4 @@
-//! What an operator reads where something is refused, odd or left undone: why, and what to type.
+//! Errors and warnings, with their causes and hints.
 
 mod accounts;
 mod arguments;

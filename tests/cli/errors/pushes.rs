@@ -1,4 +1,4 @@
-//! What is told of a push: of one that would be, that runs, and that left something undone.
+//! Messages about dry runs, running pushes and incomplete pushes.
 
 use super::next;
 use crate::support::{all_current, events, kill_a_push_of_cygnus, three_machines};
@@ -88,7 +88,7 @@ fn why_a_machine_is_behind_is_never_that_no_file_changed() {
     );
     let waits = fresh.grid(&["status", "borealis"]).exits(0);
     assert_eq!(
-        waits.stdout().matches("on no machine").count(),
+        waits.stdout().matches("unassigned").count(),
         1,
         "{}",
         waits.all()
@@ -108,13 +108,14 @@ fn what_a_machine_refuses_names_the_key_of_the_declaration() {
         "[services.billing]\nnode = \"borealis\"\napply = [\"no-such-command\"]\n",
     );
     // A probe says it before anything is sent.
-    let at_root = "! next: cygnus: something that is no folder stands there, or above it: move it away, or name another `root`";
+    let at_root =
+        "! next: cygnus: part of the path is not a directory: move it away, or set another `root`";
     let probed = bench.grid(&["status", "--probe"]).exits(0).all();
     assert!(probed.contains(at_root), "{probed}");
     let told = bench.grid(&["push", "--all"]).exits(4).all();
     for hint in [
         at_root,
-        "! next: borealis: 127: `no-such-command` is not there",
+        "! next: borealis: 127: `no-such-command` was not found",
     ] {
         assert!(told.contains(hint), "{told}");
     }
@@ -132,10 +133,7 @@ fn a_named_machine_that_is_current_and_fails_is_named_again() {
         &format!("[nodes.cygnus]\nport = 1\nroot = \"{}\"", root.display()),
     );
     let seen = bench.grid(&["push", "cygnus"]).exits(4).all();
-    assert!(
-        seen.contains("then `grid push cygnus` finishes this"),
-        "{seen}"
-    );
+    assert!(seen.contains("then run `grid push cygnus`"), "{seen}");
     assert!(seen.contains("1 failed, 2 already current"), "{seen}");
 }
 
@@ -149,7 +147,7 @@ fn while_a_push_runs_the_status_says_to_wait_for_it() {
     let next = next(&[status]);
     assert!(
         next.contains(
-            "a push runs: see what is left once it is done, or `grid push --behind --wait`"
+            "a push is running: check again afterwards, or queue another with `grid push --behind --wait`"
         ),
         "{next}"
     );

@@ -1,4 +1,4 @@
-//! What is told of a secret that is not to be had.
+//! Errors for unavailable secrets.
 
 use super::next;
 use crate::support::{all_current, three_machines, told};

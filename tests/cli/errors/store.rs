@@ -1,4 +1,4 @@
-//! What is told of the store, of who opens it, and of a folder that is no mesh's.
+//! Errors for the store, identities and invalid mesh directories.
 
 use std::os::unix::fs::PermissionsExt as _;
 
@@ -294,7 +294,7 @@ fn a_folder_of_somebody_elses_is_neither_taken_for_a_store_nor_closed_to_others(
         with(&["unlock"]);
         let pushed = with(&["push", "--behind"]).exits(2).stderr();
         assert!(
-            pushed.contains("other things in it, and no store"),
+            pushed.contains("is not a store and is not empty"),
             "{pushed}"
         );
         assert_eq!(there_is(folder), before);

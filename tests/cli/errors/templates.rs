@@ -1,4 +1,4 @@
-//! What is told of a template: what it asks for in vain, and what cannot be printed.
+//! Errors for templates, such as undefined and unprintable values.
 
 use crate::support::{all_current, three_machines, told};
 
