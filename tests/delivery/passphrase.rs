@@ -84,7 +84,7 @@ fn who_only_looks_at_machines_is_asked_for_a_passphrase_too() {
     let (_sshd, bench) = three();
     let seen = typed(&bench, &["status", "--probe"], &[RIGHT]).exits(0);
     assert_eq!(questions(&seen), 1, "{}", seen.all());
-    let answered = seen.stdout().matches("it answers").count();
+    let answered = seen.stdout().matches("  reachable").count();
     assert_eq!(answered, 3, "{}", seen.all());
 }
 

@@ -123,7 +123,7 @@ fn a_match_block_of_an_included_file_leads_nowhere_and_is_named() {
     let notes = grid::delivery::match_blocks(&settings, loaded.mesh.nodes.values()).join("\n");
     for line in [2, 6] {
         let note = format!(
-            "~/.ssh/config.d/at-home:{line}: this `Match` block may apply to atlas, and is not read"
+            "~/.ssh/config.d/at-home:{line}: this `Match` block may apply to atlas, but only `courier = \"openssh\"` evaluates it"
         );
         assert!(notes.contains(&note), "{notes}");
     }

@@ -1,12 +1,11 @@
 //! Builds command lines for the system's `ssh`, and queries its effective configuration.
 
 use std::ffi::OsString;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Instant;
 
-use nix::unistd::{Uid, User};
-
+use super::home::Home;
 use super::temp_file::TempFile;
 use crate::delivery::error::DeliveryError;
 use crate::delivery::link::Link as _;
@@ -17,6 +16,9 @@ use crate::delivery::settings::CourierSettings;
 pub(in crate::delivery) const SYSTEM_CONFIG: &str = "/etc/ssh/ssh_config";
 /// The limit on the output of `ssh -G`, in bytes.
 const MAX_OUTPUT: usize = 256 * 1024;
+const USER_CONFIG: &str = "~/.ssh/config";
+/// The limit on jump hosts that are followed through the configuration, which may contain a loop.
+const MAX_JUMPS: usize = 8;
 /// No prompts, no shared connections, no new host keys, and errors are logged.
 const BATCH_OPTIONS: [&str; 10] = [
     "BatchMode=yes",
@@ -33,30 +35,34 @@ const BATCH_OPTIONS: [&str; 10] = [
 
 /// The system's `ssh` for one destination. It must outlive the processes that it starts, which read its temporary file.
 pub(in crate::delivery) struct Client {
-    /// The arguments up to and including the host.
-    destination: Vec<OsString>,
+    /// The arguments that precede the host.
+    arguments: Vec<OsString>,
+    host: OsString,
+    home: Home,
     config: Option<PathBuf>,
     combined_config: Option<TempFile>,
     mesh_known_hosts: Option<String>,
 }
 
 impl Client {
+    /// `destination` ends with `--` and the host.
     pub(in crate::delivery) fn new(
         settings: &CourierSettings,
-        destination: Vec<OsString>,
+        mut destination: Vec<OsString>,
     ) -> Result<Self, DeliveryError> {
-        let config = relocated_config(settings);
-        // `-F` drops the system's file, so it gets a file that includes both, unless `Include` would expand the path.
-        let literal = config.as_ref().and_then(|path| path.to_str());
-        let literal = literal.filter(|path| {
-            path.starts_with('/') && !path.contains(['"', '\\', '*', '?', '[', '%', '$', '\n'])
-        });
-        let combined_config = literal
-            .map(|path| TempFile::new(&format!("Include \"{path}\"\nInclude {SYSTEM_CONFIG}\n")))
+        let host = destination.pop().unwrap_or_default();
+        destination.pop();
+        let home = Home::new(settings.home.as_deref());
+        let config = home.relocated(USER_CONFIG);
+        let combined_config = config
+            .as_ref()
+            .and_then(|path| combine("", path))
             .transpose()?;
         let known_hosts = camino::absolute_utf8(settings.declaration_dir.join("known_hosts"));
         Ok(Self {
-            destination,
+            arguments: destination,
+            host,
+            home,
             config,
             combined_config,
             mesh_known_hosts: known_hosts
@@ -68,6 +74,12 @@ impl Client {
 
     /// A command that ends with the host. `arguments` come first, so their options take precedence.
     pub(in crate::delivery) fn command(&self, arguments: &[OsString]) -> Command {
+        let mut command = self.base_command(arguments);
+        command.args(&self.arguments).arg("--").arg(&self.host);
+        command
+    }
+
+    fn base_command(&self, arguments: &[OsString]) -> Command {
         let mut command = Command::new("ssh");
         command
             .env_remove("GRID_IDENTITY")
@@ -80,20 +92,104 @@ impl Client {
         for option in BATCH_OPTIONS {
             command.args(["-o", option]);
         }
-        command.args(&self.destination);
         command
     }
 
-    /// The option that adds the mesh's `known_hosts`, if it has one, to the configured files.
-    pub(in crate::delivery) fn known_hosts_option(&self, deadline: Instant) -> Option<OsString> {
-        let mesh = self.mesh_known_hosts.as_deref()?;
-        let config = self.effective_config(deadline)?;
-        // `ssh -G` does not quote paths, so a space only separates two where an absolute path follows.
-        let configured = config.get("globalknownhostsfile")?;
-        let configured = configured.replace(" /", "\n/").replace(" ~", "\n~");
-        let files = configured.lines().filter(|file| *file != "none");
-        let files: Vec<String> = files.chain([mesh]).map(quoted).collect();
-        Some(format!("-oGlobalKnownHostsFile={}", files.join(" ")).into())
+    /// Adds the options that depend on the effective configuration. Returns the configured key files.
+    pub(in crate::delivery) fn prepare(
+        &mut self,
+        deadline: Instant,
+    ) -> Result<Vec<PathBuf>, DeliveryError> {
+        let Some(config) = self.effective_config(deadline) else {
+            return Ok(Vec::new());
+        };
+        for option in self.overrides(&config) {
+            self.arguments.push(format!("-o{option}").into());
+        }
+        let blocks = self.jump_blocks(&config, deadline);
+        if !blocks.is_empty() {
+            let original = self.home.original(USER_CONFIG);
+            self.combined_config =
+                combine(&blocks, self.config.as_ref().unwrap_or(&original)).transpose()?;
+        }
+        Ok(self.keys(&config))
+    }
+
+    /// The overrides of each jump host as ssh_config text: jumps inherit `-F`, but not `-o`.
+    fn jump_blocks(&self, config: &EffectiveConfig, deadline: Instant) -> String {
+        let (mut blocks, mut pending) = (Vec::new(), config.jumps());
+        for _ in 0..MAX_JUMPS {
+            let Some(jump) = pending.pop() else { break };
+            let jump = jump.trim_start_matches("ssh://");
+            let mut command = self.base_command(&["-G".into()]);
+            let Some(config) =
+                EffectiveConfig::read(command.arg(format!("ssh://{jump}")), deadline)
+            else {
+                continue;
+            };
+            pending.extend(config.jumps());
+            let options = self.overrides(&config).join("\n");
+            if !options.is_empty() {
+                blocks.push(format!(
+                    "Match originalhost {}\n{options}\nHost *\n",
+                    quoted(jump_alias(jump))
+                ));
+            }
+        }
+        blocks.concat()
+    }
+
+    /// Options that keep standard input open and add the files of the mesh and of a relocated `$HOME`.
+    fn overrides(&self, config: &EffectiveConfig) -> Vec<String> {
+        let mut options = Vec::new();
+        // OpenSSH before 8.7 rejects this option, and never reports it.
+        if config.get("stdinnull") == Some("yes") {
+            options.push("StdinNull=no".to_owned());
+        }
+        for (keyword, mesh) in [
+            ("userknownhostsfile", None),
+            ("globalknownhostsfile", self.mesh_known_hosts.clone()),
+        ] {
+            let Some(configured) = config.get(keyword) else {
+                continue;
+            };
+            // `ssh -G` does not quote paths, so a space only separates two where an absolute path follows.
+            let configured = configured.replace(" /", "\n/").replace(" ~", "\n~");
+            let files = configured.lines().filter(|file| *file != "none");
+            let relocated = files.clone().filter_map(|file| self.home.relocated(file));
+            let added: Vec<String> = relocated
+                .map(|file| file.display().to_string())
+                .chain(mesh)
+                .collect();
+            if !added.is_empty() {
+                let files: Vec<String> = files
+                    .chain(added.iter().map(String::as_str))
+                    .map(quoted)
+                    .collect();
+                options.push(format!("{keyword}={}", files.join(" ")));
+            }
+        }
+        // Naming one key disables the default keys, so all are named.
+        if config
+            .all("identityfile")
+            .any(|key| self.home.relocated(key).is_some())
+        {
+            for key in self.keys(config) {
+                options.push(format!("IdentityFile={}", quoted(&key.to_string_lossy())));
+            }
+        }
+        options
+    }
+
+    fn keys(&self, config: &EffectiveConfig) -> Vec<PathBuf> {
+        let candidates = config.all("identityfile").flat_map(|key| {
+            let original = self.home.original(key);
+            [
+                self.home.relocated(key),
+                original.exists().then_some(original),
+            ]
+        });
+        candidates.flatten().collect()
     }
 
     /// `None` if `ssh -G` fails; the connection that follows then reports the error.
@@ -101,19 +197,7 @@ impl Client {
         &self,
         deadline: Instant,
     ) -> Option<EffectiveConfig> {
-        let mut pipe = start(&mut self.command(&["-G".into()])).ok()?;
-        let (mut output, mut buffer) = (Vec::new(), [0; 4096]);
-        while output.len() <= MAX_OUTPUT {
-            match pipe.read(&mut buffer, deadline).ok()? {
-                0 => {
-                    return Some(EffectiveConfig(
-                        String::from_utf8_lossy(&output).into_owned(),
-                    ));
-                }
-                n => output.extend_from_slice(buffer.get(..n)?),
-            }
-        }
-        None
+        EffectiveConfig::read(&mut self.command(&["-G".into()]), deadline)
     }
 }
 
@@ -121,9 +205,32 @@ impl Client {
 pub(in crate::delivery) struct EffectiveConfig(String);
 
 impl EffectiveConfig {
+    fn read(command: &mut Command, deadline: Instant) -> Option<Self> {
+        let mut pipe = start(command).ok()?;
+        let (mut output, mut buffer) = (Vec::new(), [0; 4096]);
+        while output.len() <= MAX_OUTPUT {
+            match pipe.read(&mut buffer, deadline).ok()? {
+                0 => {
+                    return Some(Self(String::from_utf8_lossy(&output).into_owned()));
+                }
+                n => output.extend_from_slice(buffer.get(..n)?),
+            }
+        }
+        None
+    }
+
     pub(in crate::delivery) fn get(&self, keyword: &str) -> Option<&str> {
-        let mut lines = self.0.lines();
-        lines.find_map(|line| line.strip_prefix(keyword)?.strip_prefix(' '))
+        self.all(keyword).next()
+    }
+
+    fn all<'a>(&'a self, keyword: &str) -> impl Iterator<Item = &'a str> {
+        let lines = self.0.lines();
+        lines.filter_map(move |line| line.strip_prefix(keyword)?.strip_prefix(' '))
+    }
+
+    fn jumps(&self) -> Vec<String> {
+        let jumps = self.all("proxyjump").flat_map(|list| list.split(','));
+        jumps.map(str::to_owned).collect()
     }
 }
 
@@ -132,11 +239,22 @@ pub(super) fn quoted(word: &str) -> String {
     format!("\"{}\"", word.replace('\\', "\\\\").replace('"', "\\\""))
 }
 
-/// The user's configuration if `ssh` would miss it: `ssh` takes the home directory from the user database, not from
-/// `$HOME`.
-fn relocated_config(settings: &CourierSettings) -> Option<PathBuf> {
-    let user = User::from_uid(Uid::current()).ok().flatten()?;
-    let home = settings.home.as_ref()?;
-    let config = home.join(".ssh/config");
-    (user.dir.canonicalize().ok() != home.canonicalize().ok() && config.is_file()).then_some(config)
+/// The host in `[user@]host[:port]`.
+pub(in crate::delivery) fn jump_alias(jump: &str) -> &str {
+    let address = jump.rsplit('@').next().unwrap_or(jump);
+    let alias = match address.strip_prefix('[') {
+        Some(bracketed) => bracketed.split(']').next(),
+        None => address.split(':').next(),
+    };
+    alias.unwrap_or(address)
+}
+
+/// A file for `-F` with `prefix`, then the user's and the system's files; `None` if `Include` would expand the path.
+fn combine(prefix: &str, user_config: &Path) -> Option<Result<TempFile, DeliveryError>> {
+    let path = user_config.to_str().filter(|path| {
+        path.starts_with('/') && !path.contains(['"', '\\', '*', '?', '[', '%', '$', '\n'])
+    })?;
+    Some(TempFile::new(&format!(
+        "{prefix}Include \"{path}\"\nInclude {SYSTEM_CONFIG}\n"
+    )))
 }

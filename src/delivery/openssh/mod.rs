@@ -5,6 +5,7 @@
 //! write to, so the failure counts as its own only if that log has a message.
 
 mod client;
+mod home;
 mod temp_file;
 
 use std::ffi::OsString;
@@ -13,7 +14,7 @@ use std::path::PathBuf;
 use std::time::Instant;
 
 use self::client::quoted;
-pub(super) use self::client::{Client, EffectiveConfig, SYSTEM_CONFIG};
+pub(super) use self::client::{Client, EffectiveConfig, SYSTEM_CONFIG, jump_alias};
 use self::temp_file::TempFile;
 use super::courier::Target;
 use super::error::{AuthCause, DeliveryError, absent};
@@ -76,7 +77,8 @@ impl OpenSsh {
         remote_command: &str,
         deadline: Instant,
     ) -> Result<OpenSshLink, DeliveryError> {
-        let client = self.client(node)?;
+        let mut client = self.client(node)?;
+        let keys = client.prepare(deadline)?;
         let log = TempFile::new("")?;
         let left = deadline.saturating_duration_since(Instant::now());
         let mut arguments: Vec<OsString> = vec![
@@ -85,11 +87,11 @@ impl OpenSsh {
             format!("-oConnectTimeout={}", left.as_secs().max(1)).into(),
         ];
         arguments.extend(options.iter().map(|option| format!("-o{option}").into()));
-        arguments.extend(client.known_hosts_option(deadline));
         Ok(OpenSshLink {
             pipe: start(client.command(&arguments).arg(remote_command))?,
             log,
             identity: self.settings.identity_of(node),
+            keys,
             has_output: false,
             _client: client,
         })
@@ -163,6 +165,8 @@ struct OpenSshLink {
     log: TempFile,
     /// The key file that the declaration names.
     identity: Option<PathBuf>,
+    /// The key files that `ssh` may offer.
+    keys: Vec<PathBuf>,
     /// Whether the remote command has written anything.
     has_output: bool,
     _client: Client,
@@ -208,11 +212,13 @@ impl Link for OpenSshLink {
                 cause = format!("{cause}; {}", absent(file));
                 hint = AuthCause::MissingFile.hint();
             }
-            (FailedStep::Authenticate, Some(file)) if has_passphrase(file) => {
-                cause = format!("{cause}; {} has a passphrase", file.display());
-                hint = Some(
-                    "the system ssh runs without prompts, so load the key with `ssh-add` first",
-                );
+            (FailedStep::Authenticate, _) => {
+                if let Some(file) = self.keys.iter().find(|file| has_passphrase(file)) {
+                    cause = format!("{cause}; {} has a passphrase", file.display());
+                    hint = Some(
+                        "the system ssh runs without prompts, so load the key with `ssh-add` first",
+                    );
+                }
             }
             (FailedStep::HostKey, _) if log.contains("host key is known for") => {
                 hint = Some(

@@ -17,7 +17,7 @@ use super::handshakes::FirstHop;
 use super::route::Route;
 use super::setting::Proxy;
 use crate::delivery::error::DeliveryError;
-use crate::delivery::openssh::{Client, summarize};
+use crate::delivery::openssh::{Client, jump_alias, summarize};
 use crate::delivery::settings::CourierSettings;
 
 const MAX_STDERR_BYTES: u64 = 4096;
@@ -68,9 +68,9 @@ pub(super) fn start(
             (command, None)
         }
         Proxy::Jump(jumps) => {
-            let client = Client::new(settings, jump(jumps, route)?)?;
-            let known_hosts = client.known_hosts_option(deadline);
-            (client.command(known_hosts.as_slice()), Some(client))
+            let mut client = Client::new(settings, jump(jumps, route)?)?;
+            client.prepare(deadline)?;
+            (client.command(&[]), Some(client))
         }
     };
     let program = command.get_program().to_string_lossy().into_owned();
@@ -121,12 +121,7 @@ pub(super) fn first_hop(mut proxy: Proxy, config: &ConfigFiles) -> FirstHop {
         let first = jumps
             .first()
             .map_or("", |jump| jump.trim_start_matches("ssh://"));
-        let address = first.rsplit('@').next().unwrap_or(first);
-        let alias = match address.strip_prefix('[') {
-            Some(bracketed) => bracketed.split(']').next(),
-            None => address.split(':').next(),
-        };
-        let alias = alias.unwrap_or(address);
+        let alias = jump_alias(first);
         let settings = config.of(alias);
         let Some(earlier) = settings.proxy() else {
             let name = settings.of("hostname").and_then(|name| name.word().ok());

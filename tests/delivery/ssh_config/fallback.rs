@@ -7,6 +7,8 @@ use crate::support::Seen;
 use crate::support::delivery::sshd::{Sshd, runs};
 
 const NOTE: &str = "note: used the system ssh for atlas: ";
+/// Triggers the fallback, as the stock configuration of Fedora and RHEL does.
+const MATCH_FINAL: &str = "Match final all\n Ciphers aes256-ctr\n";
 const POST_QUANTUM: &str = "KexAlgorithms sntrup761x25519-sha512@openssh.com";
 
 /// A machine without a declared courier. `server` and `client` are extra configuration lines.
@@ -229,4 +231,72 @@ fn failures_show_their_cause_and_no_guess() {
         assert!(!failed.all().contains("next: atlas:"), "{}", failed.all());
         assert_says(&failed, cause);
     }
+}
+
+/// Leaves the choice of key to ssh_config. Returns the path of the authorized key.
+fn undeclare_key(bed: &Bed) -> String {
+    let key = server_file(bed, "home/.ssh/id_ed25519");
+    bed.bench.edit(&format!("identity = \"{key}\"\n"), "");
+    key
+}
+
+#[test]
+fn an_encrypted_key_from_the_configuration_gets_a_hint() {
+    require!("root", "sshd");
+    let bed = bed("", MATCH_FINAL);
+    let key = undeclare_key(&bed);
+    runs(
+        "ssh-keygen",
+        &["-q", "-p", "-P", "", "-N", "secret", "-f", &key],
+    );
+    let failed = assert_falls_back(&bed, false);
+    assert_says(&failed, &format!("{key} has a passphrase"));
+    assert_says(&failed, "`ssh-add`");
+}
+
+#[test]
+fn a_jump_host_is_trusted_by_the_mesh_unless_revoked() {
+    require!("root", "sshd");
+    let bed = bed("", "");
+    let bastion = bed.leads("bastion.invalid", "127.0.0.3");
+    configure(
+        &bed,
+        &format!(
+            "{bastion} BatchMode yes\n GlobalKnownHostsFile ~/.ssh/global\nHost atlas.invalid\n ProxyJump root@bastion.invalid"
+        ),
+    );
+    fs::copy(bed.sshd.known_hosts(), bed.bench.path("known_hosts")).unwrap();
+    fs::write(bed.sshd.known_hosts(), "").unwrap();
+    let key = fs::read_to_string(server_file(&bed, "host_key.pub")).unwrap();
+    bed.file("global", &format!("@revoked * {key}"));
+    assert_says(&bed.push(MATCH_FINAL).exits(4), "revoked");
+    bed.file("global", "");
+    assert_says(&bed.push(MATCH_FINAL).exits(0), NOTE);
+    assert_eq!(bed.sshd.logins(), 2);
+}
+
+#[test]
+fn keys_and_known_hosts_are_found_in_a_relocated_home() {
+    require!("root", "sshd");
+    for (name, setting) in [
+        ("id_ed25519", ""),
+        ("deploy", "IdentityFile ~/.ssh/deploy"),
+        ("root key", "IdentityFile \"%d/.ssh/%r key\""),
+    ] {
+        let bed = bed("", "");
+        let (ssh, port) = (bed.home().join(".ssh"), bed.sshd.port);
+        fs::copy(undeclare_key(&bed), ssh.join(name)).unwrap();
+        fs::copy(bed.sshd.known_hosts(), ssh.join("known_hosts")).unwrap();
+        bed.file(
+            "config",
+            &format!("HostName 127.0.0.2\nPort {port}\n{setting}\n{MATCH_FINAL}"),
+        );
+        assert_says(&bed.bench.grid(&["push", "atlas"]).exits(0), NOTE);
+    }
+}
+
+#[test]
+fn stdin_null_is_overridden() {
+    require!("root", "sshd");
+    assert_falls_back(&bed("", &format!("StdinNull yes\n{MATCH_FINAL}")), true);
 }
