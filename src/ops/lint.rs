@@ -59,7 +59,8 @@ pub(crate) fn run(directory: &Utf8Path, loaded: &Loaded) -> Vec<String> {
 }
 
 /// The notes on a service's commands and files, grouped by lint.
-fn lint_service(directory: &Utf8Path, service: &Service) -> [Vec<String>; 7] {
+fn lint_service(directory: &Utf8Path, service: &Service) -> [Vec<String>; 8] {
+    let [line_endings, placeholders] = scripts::run(directory, service);
     [
         not_rendered(service),
         templated_commands(service),
@@ -67,7 +68,8 @@ fn lint_service(directory: &Utf8Path, service: &Service) -> [Vec<String>; 7] {
         missing_file::run(service),
         bare_name::run(service),
         not_executable::run(service),
-        scripts::run(directory, service).into_iter().collect(),
+        line_endings,
+        placeholders,
     ]
 }
 

@@ -172,7 +172,8 @@ impl Reloader {
                 let certificate = new_cert.map(tracing::field::display);
                 tracing::info!(certificate, "loaded a renewed certificate");
             } else {
-                let text = "a restart, because a new certificate is not reloaded with trust = \"pin\"";
+                let text =
+                    "a restart, because a new certificate is not reloaded with trust = \"pin\"";
                 self.waits.push(text.to_owned());
             }
         }
@@ -210,7 +211,10 @@ pub fn trust_store(loaded: &LoadedConfig, own: Digest) -> TrustStore {
 pub fn waits_for(mode: SignalMode) -> Vec<String> {
     match mode {
         SignalMode::Gossip => {
-            vec!["gossip support, which is not implemented yet: sites exchange no signals".to_owned()]
+            vec![
+                "gossip support, which is not implemented yet: sites exchange no signals"
+                    .to_owned(),
+            ]
         }
         SignalMode::Poll => Vec::new(),
     }

@@ -583,7 +583,7 @@ fn a_service_leaves_and_a_machine_is_forgotten() {
     ! next: cygnus may still run notice: to remove its services and close their accounts, declare cygnus again with no services and push; once it is gone, run `grid forget cygnus`
     $ grid forget cygnus
     ! error: this cannot be undone; pass --yes to confirm without a terminal
-    ! next: forget only lost machines: a live one refuses the next push (exit 8). To decommission it, `grid unassign` its services, push, then remove it from mesh.toml
+    ! next: forget only machines that are gone or renamed: a live one then needs `grid push --take-over`. To decommission it, `grid unassign` its services, push, then remove it from mesh.toml
     [exit 2]
     $ grid forget cygnus --service notize --yes
     ! error: service notize not found on cygnus; did you mean notice?
@@ -916,7 +916,7 @@ fn a_machine_that_is_declared_is_not_said_to_be_named_no_more_once_it_is_forgott
     insta::assert_snapshot!(seen.all(), @"
     $ grid forget cygnus
     ! error: this cannot be undone; pass --yes to confirm without a terminal
-    ! next: forget only lost machines: a live one refuses the next push (exit 8). To decommission it, `grid unassign` its services, push, then remove it from mesh.toml
+    ! next: forget only machines that are gone or renamed: a live one then needs `grid push --take-over`. To decommission it, `grid unassign` its services, push, then remove it from mesh.toml
     [exit 2]
     ");
 }

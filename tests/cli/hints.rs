@@ -130,7 +130,7 @@ fn assign_warns_of_a_revoked_account() {
     insta::assert_snapshot!(seen.all(), @"
     $ grid assign billing cygnus
     assigned billing to cygnus; unassigned from borealis
-    ! next: billing will not start: accounts/billing was revoked. run `grid issue accounts/billing` to give billing a new account
+    ! next: billing will not start: accounts/billing was revoked; run `grid issue accounts/billing` to give billing a new account
     ");
 }
 

@@ -269,7 +269,7 @@ fn revoked_hints(world: &World<'_>, changed: &[Changed]) -> Vec<String> {
     let accounts = services.flat_map(|service| revoked_accounts(world, service));
     let hints = accounts.map(|id| {
         let again = crate::cli::hints::mesh::reissue(&id);
-        format!("{} will not start: {id} was revoked. {again}", id.consumer)
+        format!("{} will not start: {id} was revoked; {again}", id.consumer)
     });
     hints.collect()
 }

@@ -102,7 +102,7 @@ fn source(site: Option<String>, file: Option<PathBuf>) -> Result<Source, Command
         (None, Some(path)) => Ok(Source::File(path)),
         (Some(site), _) => Ok(Source::Site(site.to_owned())),
         (None, None) => Err(CommandError::usage(
-            "no evidence source given: pass a SITE, `--file FILE`, or `-` for standard input",
+            "no evidence source given: run `grid evidence SITE`, or pass `--file FILE` or `-` for standard input",
         )),
     }
 }

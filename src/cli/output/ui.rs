@@ -170,7 +170,7 @@ impl Ui {
     /// Lays out a borderless table, to be printed with [`Ui::results`]: the header, then one line for each row, so
     /// callers can insert detail lines. Empty if there are no rows. Put free text in the last column, which wraps.
     #[must_use]
-    pub fn table(&self, headers: &[&str], rows: Vec<Vec<Line>>) -> Vec<Line> {
+    pub(crate) fn table(&self, headers: &[&str], rows: Vec<Vec<Line>>) -> Vec<Line> {
         super::line::table(headers, rows)
     }
 

@@ -13,14 +13,17 @@ use crate::ops::text::quoted;
 const SHELLS: [&str; 5] = ["ash", "bash", "dash", "ksh", "sh"];
 const MAX_SCRIPT_BYTES: u64 = 64 * 1024;
 
-pub(super) fn run(directory: &Utf8Path, service: &Service) -> BTreeSet<String> {
-    let mut notes = BTreeSet::new();
+/// The notes on line endings, then those on `{release}`.
+pub(super) fn run(directory: &Utf8Path, service: &Service) -> [Vec<String>; 2] {
+    let (mut line_endings, mut placeholders) = (BTreeSet::new(), BTreeSet::new());
     for (_, _, command) in commands(service) {
         for file in scripts(service, command.words()) {
-            notes.extend(lint_script(directory, service, file));
+            let [line_ending, placeholder] = lint_script(directory, service, file);
+            line_endings.extend(line_ending);
+            placeholders.extend(placeholder);
         }
     }
-    notes
+    [line_endings, placeholders].map(Vec::from_iter)
 }
 
 /// The service's files that a command runs directly or through a shell.
@@ -46,7 +49,11 @@ fn scripts<'a>(
     })
 }
 
-fn lint_script(directory: &Utf8Path, service: &Service, file: &FileDeclaration) -> Vec<String> {
+fn lint_script(
+    directory: &Utf8Path,
+    service: &Service,
+    file: &FileDeclaration,
+) -> [Option<String>; 2] {
     let (what, text, hint) = match &file.content {
         FileContent::Template(path) | FileContent::Source(path) => {
             let path = directory.join(path);
@@ -63,19 +70,15 @@ fn lint_script(directory: &Utf8Path, service: &Service, file: &FileDeclaration) 
             "save the declaration with Unix line endings".to_owned(),
         ),
     };
-    let mut notes = Vec::new();
-    if text.contains("\r\n") {
-        notes.push(format!(
+    [
+    text.contains("\r\n").then(|| format!(
             "{what} has Windows line endings (CRLF), which break shell scripts: {hint}"
-        ));
-    }
-    if text.contains("{release}") {
-        notes.push(format!(
+        )),
+    text.contains("{release}").then(|| format!(
             "{what} contains {{release}}, which is only substituted in declared commands: use `$GRID_RELEASE` in \
              scripts"
-        ));
-    }
-    notes
+        )),
+]
 }
 
 /// Reads the start of a regular file; other kinds could block. Read errors are reported elsewhere.
