@@ -58,7 +58,8 @@ fn what_is_odd_about_a_service_whose_command_failed_is_said_with_the_push() {
              rolled back to the previous release
     incomplete: 0 machines sent, 1 failed, 2 already current
     failed      cygnus  failed at apply of notice: command exited with 2
-    ! note: look.sh has Windows line endings (CRLF), which break shell scripts: convert them with `sed -i 's/\r$//' look.sh` (and 1 more; `grid check` lists all)
+    ! note: look.sh has Windows line endings (CRLF), which break shell scripts: convert them with `sed -i 's/\r$//' look.sh`
+    ! note: look.sh contains {release}, which is only substituted in declared commands: use `$GRID_RELEASE` in scripts
     ! exit 4: a machine failed or is waiting for another
     ! next: fix `apply` of notice or the error it reported on cygnus, then run `grid push --behind`
     [exit 4]
