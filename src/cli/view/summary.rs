@@ -29,7 +29,7 @@ pub struct HeldView {
     /// Accounts whose older secret stays valid because this machine still uses it.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub older: BTreeSet<ProvisionId>,
-    /// Accounts whose secret on this machine was revoked; The service keeps running but cannot log in.
+    /// Accounts whose secret on this machine was revoked. The service keeps running but cannot log in.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub shut_out: BTreeSet<ProvisionId>,
     /// Services assigned to this machine that run nowhere until it is updated.

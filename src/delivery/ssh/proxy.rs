@@ -30,7 +30,7 @@ const MAX_HOPS: usize = 8;
 pub(super) struct ProxyProcess {
     child: Child,
     stderr: Arc<Mutex<Vec<u8>>>,
-    _client: Option<Client>,
+    _client: Option<Box<Client>>,
 }
 
 impl ProxyProcess {
@@ -70,7 +70,7 @@ pub(super) fn start(
         Proxy::Jump(jumps) => {
             let mut client = Client::new(settings, jump(jumps, route)?)?;
             client.prepare(deadline)?;
-            (client.command(&[]), Some(client))
+            (client.command(&[]), Some(Box::new(client)))
         }
     };
     let program = command.get_program().to_string_lossy().into_owned();
