@@ -6,6 +6,7 @@ pub(crate) mod forget;
 pub(crate) mod git;
 pub(crate) mod lint;
 pub(crate) mod push;
+pub(crate) mod sites;
 pub(crate) mod sources;
 pub(crate) mod status;
 pub(crate) mod store;

@@ -7,6 +7,7 @@ use camino::Utf8Path;
 use super::{kept, renamed};
 use crate::cli::context::{Context, Writing};
 use crate::cli::exit::{CommandError, Exit};
+use crate::cli::hints::mesh as mesh_hints;
 use crate::cli::output::phrases;
 use crate::cli::output::phrases::list;
 use crate::cli::ui::Line;
@@ -150,7 +151,7 @@ fn cut_hints(context: &Context, world: &World<'_>, changed: &[Changed]) -> Vec<S
         .map(|(node, ids)| {
             let (effect, fix) = (
                 phrases::pending_lockout(&ids),
-                crate::cli::hints::mesh::end_lockout(&node),
+                mesh_hints::end_lockout(&node),
             );
             format!("{node} is on hold: {effect}. {fix}")
         })
@@ -268,7 +269,7 @@ fn revoked_hints(world: &World<'_>, changed: &[Changed]) -> Vec<String> {
     let services = assigned(changed).filter_map(|(name, _)| world.mesh.services.get(name));
     let accounts = services.flat_map(|service| revoked_accounts(world, service));
     let hints = accounts.map(|id| {
-        let again = crate::cli::hints::mesh::reissue(&id);
+        let again = mesh_hints::reissue(&id);
         format!("{} will not start: {id} was revoked; {again}", id.consumer)
     });
     hints.collect()

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::cli::hints::mesh as mesh_hints;
 use crate::compose::rules::services::Kept;
 use crate::mesh::Mesh;
 use crate::types::{NodeName, ServiceName};
@@ -30,8 +31,6 @@ pub(super) fn hints<'a>(
     }
     let found = found.iter();
     found
-        .map(|(service, (users, nodes))| {
-            crate::cli::hints::mesh::provider_in_use(service, users, nodes)
-        })
+        .map(|(service, (users, nodes))| mesh_hints::provider_in_use(service, users, nodes))
         .collect()
 }

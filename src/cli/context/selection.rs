@@ -7,6 +7,7 @@ use camino::Utf8Path;
 use super::Context;
 use crate::cli::duration;
 use crate::cli::exit::CommandError;
+use crate::cli::hints::mesh as mesh_hints;
 use crate::cli::output::phrases::short_list;
 use crate::mesh::{Mesh, SelectError, Selector, select};
 use crate::store::Store as _;
@@ -89,7 +90,7 @@ impl Context {
         if let Some(service) = mesh.services.get(name) {
             if service.nodes.is_empty() {
                 let first = mesh.nodes.keys().next();
-                return Some(first.map_or(crate::cli::hints::mesh::NO_MACHINES.to_owned(), |node| {
+                return Some(first.map_or(mesh_hints::NO_MACHINES.to_owned(), |node| {
                     format!("{name} is an unassigned service: assign it, for example with `grid assign {name} {node}`")
                 }));
             }
@@ -106,7 +107,7 @@ impl Context {
             ));
         }
         if mesh.nodes.is_empty() {
-            return Some(crate::cli::hints::mesh::NO_MACHINES.to_owned());
+            return Some(mesh_hints::NO_MACHINES.to_owned());
         }
         (!has_suggestion).then(|| {
             let declared = format!("declared machines: {}", short_list(mesh.nodes.keys()));

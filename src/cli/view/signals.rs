@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+pub use crate::ops::sites::{SiteDiffView, SiteEffect};
 use crate::types::NodeName;
 
 /// The signals served by a site.
@@ -39,44 +40,4 @@ pub struct SignalView {
 pub struct SitesDiffView {
     /// The affected sites, sorted by name.
     pub sites: Vec<SiteDiffView>,
-}
-
-/// The effect that a push would have on one site.
-#[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
-pub struct SiteDiffView {
-    /// The machine.
-    pub node: NodeName,
-    /// The effect on the site daemon.
-    pub effect: SiteEffect,
-    /// Human-readable reasons for a restart or an unknown effect.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub why: Vec<String>,
-    /// Human-readable changes that the daemon reloads without a restart.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub live: Vec<String>,
-    /// Sites that must acknowledge the renewed identity before this site restarts.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub first: Vec<NodeName>,
-    /// The reason for the hold, if the machine is on hold.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub hold: Option<String>,
-    /// Whether the outcome of the last send is unknown.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub uncertain: bool,
-}
-
-/// The effect of a push on a site daemon.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, schemars::JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-pub enum SiteEffect {
-    /// The daemon exits and its supervisor restarts it.
-    Restarts,
-    /// The daemon reloads the changes without a restart.
-    Live,
-    /// The site is deployed for the first time.
-    Comes,
-    /// The site is removed from the machine.
-    Leaves,
-    /// The last configuration sent is not in the store.
-    Unknown,
 }

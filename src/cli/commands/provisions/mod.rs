@@ -12,6 +12,7 @@ use self::table::table;
 use super::accounts::usage_error;
 use crate::cli::context::Context;
 use crate::cli::exit::Exit;
+use crate::cli::hints::mesh as mesh_hints;
 use crate::cli::ui::Line;
 use crate::cli::view::{GenerationView, ProvisionView, ProvisionsView};
 use crate::mesh::Mesh;
@@ -92,7 +93,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         for (node, ids) in kept {
             context
                 .ui
-                .hint(&crate::cli::hints::mesh::retire_old_secrets(&node, &ids));
+                .hint(&mesh_hints::retire_old_secrets(&node, &ids));
         }
         let pending = view.provisions.iter().filter(|one| is_grant_pending(one));
         let providers: BTreeSet<&ServiceName> = pending.map(|one| &one.provider).collect();

@@ -1,29 +1,16 @@
 //! `grid signals diff`: predicts which sites a push would restart or reload, and which peers must acknowledge a renewal
 //! first. No machine is contacted. Identities that a push would mint are generated in memory and discarded.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use clap::Args;
 
-use super::sent::{sent_peers, sent_site};
-use crate::cli::context::{Context, Reading};
+use crate::cli::context::Context;
 use crate::cli::exit::{CommandError, Exit};
 use crate::cli::output::phrases;
 use crate::cli::output::phrases::short_list;
 use crate::cli::ui::{Line, TextStyle, Ui};
-use crate::cli::view::{SiteDiffView, SiteEffect, SitesDiffView};
-use crate::compose::World;
-use crate::compose::rules::identities::{blocking, needs, needs_authority};
-use crate::compose::site as composed;
-use crate::compose::site::DesiredSite;
-use crate::mesh::{Mesh, Node};
-use crate::provision::Need;
-use crate::signals::site::Peers;
-use crate::site::{LiveChange, SiteDeployment, difference, peers_differ};
-use crate::state::manifest::Manifest;
-use crate::state::sent::Sent;
-use crate::store::{State, Store, SystemRandom};
-use crate::types::{Digest, NodeName, PeerTrust, SignalMode};
+use crate::cli::view::{SiteEffect, SitesDiffView};
+use crate::ops::sites::{self, DiffError};
+use crate::store::Store;
 
 /// Arguments of `grid signals diff`.
 #[derive(Debug, Args)]
@@ -52,21 +39,23 @@ pub(super) fn diff(context: &mut Context, arguments: &DiffArguments) -> crate::c
         true => mesh.nodes.keys().cloned().collect(),
         false => context.choose(&reading.folder, mesh, &arguments.nodes)?,
     };
-    let mut state = reading.state.clone();
-    let renewals = mint_in_memory(context, mesh, &mut state)?;
     let mut store = match reading.has_store {
         true => Some(context.open_reading(&reading.folder, "signals diff")?),
         false => None,
     };
-    let world = state.world(mesh);
-    let mut deployed = Deployed {
-        store: store.as_mut().map(|store| store as &mut dyn Store),
-        peers: BTreeMap::new(),
-    };
-    let mut sites = Vec::new();
-    for node in nodes.iter().filter_map(|name| mesh.nodes.get(name)) {
-        let change = diff_site(context, &reading, &world, &mut deployed, node, &renewals)?;
-        sites.extend(change);
+    let store = store.as_mut().map(|store| store as &mut dyn Store);
+    let mut sites =
+        sites::diff(&reading, store, &nodes, context.today).map_err(|error| match error {
+            DiffError::Store(error) => error.into(),
+            DiffError::Certificate(error) => error.into(),
+            DiffError::Compose(..) => CommandError::new(Exit::Declaration, error),
+        })?;
+    for site in &mut sites {
+        let hold = mesh
+            .nodes
+            .get(&site.node)
+            .and_then(|node| node.hold_in_force(context.today));
+        site.hold = hold.map(phrases::hold);
     }
     let view = SitesDiffView { sites };
     if context.ui.json {
@@ -83,209 +72,6 @@ pub(super) fn diff(context: &mut Context, arguments: &DiffArguments) -> crate::c
         true => Exit::Behind,
         false => Exit::Done,
     })
-}
-
-/// Mints into `state` the identities that a push would mint, and returns the reason for each.
-fn mint_in_memory(
-    context: &Context,
-    mesh: &Mesh,
-    state: &mut State,
-) -> Result<BTreeMap<NodeName, Need>, CommandError> {
-    if mesh.signals.is_none() {
-        return Ok(BTreeMap::new());
-    }
-    if needs_authority(&state.world(mesh), context.today) {
-        let identities = &mut state.identities;
-        identities.renew_due_authority(&mesh.name, context.today, &mut SystemRandom)?;
-    }
-    let wanted = needs(&state.world(mesh), context.today);
-    for (site, need) in &wanted {
-        let identities = &mut state.identities;
-        identities.mint(&mesh.name, site, *need, context.today, &mut SystemRandom)?;
-    }
-    Ok(wanted.into_iter().collect())
-}
-
-/// The configurations last sent to sites. Many sites share a peer list, so comparisons are cached by digest.
-struct Deployed<'a> {
-    store: Option<&'a mut dyn Store>,
-    peers: BTreeMap<Digest, Option<Vec<LiveChange>>>,
-}
-
-impl Deployed<'_> {
-    /// The site configuration and certificate in `manifest`. `None` if the configuration is not in the store.
-    fn deployment(
-        &mut self,
-        reading: &Reading,
-        node: &NodeName,
-        manifest: &Manifest,
-    ) -> Result<Option<SiteDeployment>, CommandError> {
-        let Some(store) = &mut self.store else {
-            return Ok(None);
-        };
-        let number = manifest.site.as_ref().and_then(|site| site.identity);
-        let identity = reading.state.identities.of(node);
-        let identity = number.and_then(|number| identity?.get(number));
-        let site = sent_site(*store, manifest)?;
-        Ok(site.map(|site| SiteDeployment {
-            site,
-            certificate: identity.map(|identity| identity.pin()),
-        }))
-    }
-
-    /// Changes to the peer list. `None` if the previous list is not in the store.
-    fn peers(
-        &mut self,
-        manifest: &Manifest,
-        wanted: &Peers,
-    ) -> Result<Option<Vec<LiveChange>>, CommandError> {
-        let (Some(file), Some(store)) =
-            (composed::file(manifest, composed::PEERS), &mut self.store)
-        else {
-            return Ok(None);
-        };
-        if let Some(known) = self.peers.get(&file.sha256) {
-            return Ok(known.clone());
-        }
-        let deployed = sent_peers(*store, manifest)?;
-        let differ = deployed.map(|deployed| peers_differ(&deployed, wanted));
-        self.peers.insert(file.sha256, differ.clone());
-        Ok(differ)
-    }
-}
-
-/// The effect of a push on one site. `None` if the site is unchanged.
-fn diff_site(
-    context: &Context,
-    reading: &Reading,
-    world: &World<'_>,
-    deployed: &mut Deployed<'_>,
-    node: &Node,
-    renewals: &BTreeMap<NodeName, Need>,
-) -> Result<Option<SiteDiffView>, CommandError> {
-    if !node.is_observed() {
-        return Ok(None); // The state of its daemon is unknown.
-    }
-    let failed = |error: crate::compose::ComposeError| {
-        CommandError::new(Exit::Declaration, error)
-            .context(format!("failed to compose the site of {}", node.name))
-    };
-    let wanted = composed::wanted(world, node).map_err(failed)?;
-    let machine = world.machine(&node.name);
-    let sent = machine.sent.as_ref();
-    let sent = sent.filter(|sent| sent.manifest.site.is_some());
-    let mut view = SiteDiffView {
-        node: node.name.clone(),
-        effect: SiteEffect::Live,
-        why: Vec::new(),
-        live: Vec::new(),
-        first: Vec::new(),
-        hold: node.hold_in_force(context.today).map(phrases::hold),
-        uncertain: machine.attempt.is_some(),
-    };
-    match (sent, &wanted) {
-        (None, None) => return Ok(None),
-        (None, Some(_)) => view.effect = SiteEffect::Comes,
-        (Some(_), None) => view.effect = SiteEffect::Leaves,
-        (Some(sent), Some(wanted)) => {
-            compare(reading, world, deployed, sent, wanted, &mut view)?;
-            note_pending_renewal(world, wanted, renewals, &mut view);
-            let is_same = view.why.is_empty() && view.live.is_empty();
-            if view.effect == SiteEffect::Live && is_same {
-                return Ok(None);
-            }
-        }
-    }
-    Ok(Some(view))
-}
-
-fn compare(
-    reading: &Reading,
-    world: &World<'_>,
-    deployed: &mut Deployed<'_>,
-    sent: &Sent,
-    wanted: &DesiredSite,
-    view: &mut SiteDiffView,
-) -> Result<(), CommandError> {
-    let manifest = &sent.manifest;
-    let Some(deployment) = deployed.deployment(reading, &view.node, manifest)? else {
-        view.effect = SiteEffect::Unknown;
-        view.why = vec!["the last configuration sent is not in the store".to_owned()];
-        return Ok(());
-    };
-    let next = SiteDeployment {
-        site: wanted.config.clone(),
-        certificate: wanted.certificate,
-    };
-    let (why, mut live) = difference(&deployment, &next);
-    let digest = |name| composed::file(manifest, name).map(|file| file.sha256);
-    if digest(composed::AUTHORITIES) != Some(wanted.authorities) {
-        live.push(LiveChange::Authorities);
-    }
-    let next_trust = wanted.config.trust;
-    let describe = |live: &LiveChange| describe(live, &view.node, next_trust);
-    view.live = live.iter().map(describe).collect();
-    if digest(composed::PEERS) != Some(wanted.peers) {
-        let list = composed::peers(world).map_err(|e| CommandError::new(Exit::Declaration, e))?;
-        match deployed.peers(manifest, &list)? {
-            Some(changes) => view.live.extend(changes.iter().map(describe)),
-            None => view.live.push("peer list".to_owned()),
-        }
-    }
-    if !why.is_empty() {
-        view.effect = SiteEffect::Restarts;
-        view.why = why.iter().map(ToString::to_string).collect();
-    }
-    Ok(())
-}
-
-/// Records the restart that follows once peers acknowledge a pending renewal.
-fn note_pending_renewal(
-    world: &World<'_>,
-    wanted: &DesiredSite,
-    renewals: &BTreeMap<NodeName, Need>,
-    view: &mut SiteDiffView,
-) {
-    let blocking = blocking(world, &view.node);
-    if blocking.is_empty() {
-        return;
-    }
-    let config = &wanted.config;
-    if (config.mode, config.trust) != (SignalMode::Poll, PeerTrust::Pin) {
-        return;
-    }
-    let is_due = renewals.get(&view.node) == Some(&Need::Renewal);
-    view.effect = SiteEffect::Restarts;
-    view.why.push(match is_due {
-        true => "identity is due for renewal".to_owned(),
-        false => "identity renewal in progress".to_owned(),
-    });
-    view.first = blocking.into_iter().collect();
-}
-
-/// Describes a reloaded change. The site's own peer list entry is mentioned only if no other entry changed in the same
-/// way, to explain why its file differs.
-fn describe(live: &LiveChange, own: &NodeName, trust: PeerTrust) -> String {
-    let others = |what: &str, own_entry: &str, names: &BTreeSet<NodeName>| {
-        let names: Vec<&NodeName> = names.iter().filter(|name| *name != own).collect();
-        match names.is_empty() {
-            true => format!("{own_entry} in the peer list"),
-            false => format!("{what} {}", short_list(names)),
-        }
-    };
-    match live {
-        LiveChange::Certificate => "renewed certificate".to_owned(),
-        LiveChange::Trust(trust) => format!("trust = \"{trust}\""),
-        LiveChange::Scrapes => "scrape targets".to_owned(),
-        LiveChange::Watches => "signal mappings".to_owned(),
-        LiveChange::Authorities => "CA certificates".to_owned(),
-        // With SPIFFE trust, the peer list has no pins.
-        LiveChange::Pins(_) if trust == PeerTrust::Spiffe => "removal of peer pins".to_owned(),
-        LiveChange::PeersCome(names) => others("new peers", "own entry", names),
-        LiveChange::PeersLeave(names) => others("removed peers", "removal of own entry", names),
-        LiveChange::Pins(names) => others("pins of", "own pins", names),
-        LiveChange::Hosts(names) => others("addresses of", "own address", names),
-    }
 }
 
 fn table(ui: &Ui, view: &SitesDiffView) -> Vec<Line> {

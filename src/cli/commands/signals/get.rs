@@ -10,7 +10,6 @@ use camino::{Utf8Path, Utf8PathBuf};
 use clap::Args;
 use zeroize::Zeroizing;
 
-use super::sent::sent_site;
 use crate::cli::context::{Context, Reading};
 use crate::cli::exit::{CommandError, Exit};
 use crate::cli::output::phrases::{count, list};
@@ -19,6 +18,7 @@ use crate::cli::view::{SignalView, SignalsView};
 use crate::compose::rules::identities::{in_use, pins};
 use crate::compose::site::authorities_pem;
 use crate::mesh::{Mesh, Node, Signals};
+use crate::ops::sites::sent_site;
 use crate::provision::certificate;
 use crate::signals::ProviderName;
 use crate::signals::local::LocalSignals;

@@ -3,7 +3,6 @@
 mod diff;
 mod get;
 mod render;
-mod sent;
 
 use clap::{Args, Subcommand, ValueEnum};
 

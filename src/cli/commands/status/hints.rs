@@ -6,6 +6,7 @@ use super::{Row, left_behind, previous_location};
 use crate::cli::commands::kept;
 use crate::cli::context::Reading;
 use crate::cli::hints::fences::fences;
+use crate::cli::hints::mesh as mesh_hints;
 use crate::cli::output::phrases;
 use crate::cli::ui::clean;
 use crate::cli::view::{CurrentView, DriftView, MachineState, ProbeView};
@@ -37,14 +38,11 @@ pub(super) fn hints(
     let mut hints = fences(mesh, found, forgotten);
     for (node, row) in rows {
         if !row.status.older.is_empty() {
-            hints.push(crate::cli::hints::mesh::retire_old_secrets(
-                node,
-                &row.status.older,
-            ));
+            hints.push(mesh_hints::retire_old_secrets(node, &row.status.older));
         }
     }
     if rows.is_empty() && mesh.nodes.is_empty() {
-        hints.push(crate::cli::hints::mesh::NO_MACHINES.to_owned());
+        hints.push(mesh_hints::NO_MACHINES.to_owned());
     }
     let failures: Vec<(&NodeName, String)> = rows
         .iter()
@@ -56,7 +54,7 @@ pub(super) fn hints(
         })
         .filter_map(|(node, row)| Some((node, clean(failure_hint(row)?))))
         .collect();
-    hints.extend(crate::cli::hints::mesh::group_by_hint(
+    hints.extend(mesh_hints::group_by_hint(
         failures.iter().map(|(node, hint)| (*node, hint.as_str())),
     ));
     for (node, row) in rows {
@@ -90,18 +88,15 @@ pub(super) fn hints(
             let now = machine.and_then(|machine| machine.declared_there(mesh));
             let is_known = machine.is_some_and(|machine| machine.attempt.is_none());
             let held = Some(&held).filter(|held| is_known || !held.is_empty());
-            hints.push(crate::cli::hints::mesh::undeclared(node, held, now));
+            hints.push(mesh_hints::undeclared(node, held, now));
         } else if let Some(location) =
             previous_location(reading, node).filter(|_| row.status.fenced.is_none())
         {
-            hints.push(crate::cli::hints::mesh::moved(node, &location));
+            hints.push(mesh_hints::moved(node, &location));
         }
         let left_behind = left_behind(reading, node);
         if !left_behind.is_empty() {
-            hints.push(crate::cli::hints::mesh::clear_left_behind(
-                node,
-                &left_behind,
-            ));
+            hints.push(mesh_hints::clear_left_behind(node, &left_behind));
         }
     }
     let declared = rows
@@ -166,7 +161,7 @@ pub(super) fn hints(
         let accounts = revoked.into_iter();
         let services = accounts.filter_map(|consumer| mesh.services.get(consumer));
         let accounts = services.flat_map(|service| revoked_accounts(&world, service));
-        hints.extend(accounts.map(|id| crate::cli::hints::mesh::reissue(&id)));
+        hints.extend(accounts.map(|id| mesh_hints::reissue(&id)));
     }
     hints
 }
