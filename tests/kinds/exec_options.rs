@@ -132,6 +132,7 @@ fn container(bed: &Bed) -> PathBuf {
 }
 
 fn a_list_is_loaded_and_checked_through_what_leads_there(shell: Shell) {
+    require!("root");
     let mut bed = Bed::new(shell);
     let root = container(&bed);
     let words = ["chroot", root.to_str().unwrap(), "/bin/env", "PATH=/bin"];

@@ -255,6 +255,7 @@ fn a_machine_that_lacks_a_tool_says_which(shell: Shell) {
 }
 
 fn an_owner_that_does_not_exist_is_named_before_anything_changes(shell: Shell) {
+    require!("root");
     let mut bed = Bed::new(shell);
     let mut app = service("app").file("a", "1").logged(&bed);
     app.owner = Some("nosuchuser");
