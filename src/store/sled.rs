@@ -288,13 +288,29 @@ impl SledStore {
 
     /// The record of the commit that was pushed last, if one was saved.
     pub(crate) fn checkout(&mut self) -> Result<Option<CheckoutRecord>, StoreError> {
-        self.with_vault(|_, vault| vault.checkout())
+        self.read(|vault| vault.checkout())
     }
 
     /// Replaces the checkout record. Requires the mesh lock.
     pub(crate) fn save_checkout(&mut self, checkout: &CheckoutRecord) -> Result<(), StoreError> {
+        self.write(|vault| Ok(vault.plan_checkout(checkout)))
+    }
+
+    /// Runs `operation` on a consistent snapshot.
+    pub(super) fn read<T>(
+        &mut self,
+        operation: impl FnOnce(&Vault<'_>) -> Result<T, StoreError>,
+    ) -> Result<T, StoreError> {
+        self.with_vault(|_, vault| operation(vault))
+    }
+
+    /// Atomically writes rows that are not part of [`State`]. Requires the mesh lock.
+    pub(super) fn write(
+        &mut self,
+        plan: impl FnOnce(&Vault<'_>) -> Result<super::backend::WriteBatch, StoreError>,
+    ) -> Result<(), StoreError> {
         self.writer()?;
-        self.with_vault(|transaction, vault| transaction.apply(vault.plan_checkout(checkout)))
+        self.with_vault(|transaction, vault| transaction.apply(plan(vault)?))
     }
 
     /// Fails unless the mesh lock is held.

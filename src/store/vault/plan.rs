@@ -47,7 +47,7 @@ impl<'v, 'r> Plan<'v, 'r> {
     fn exists(&self, name: &str) -> Result<bool, StoreError> {
         match self.changed.get(name) {
             Some(row) => Ok(row.is_some()),
-            None => Ok(self.vault.rows.get(name)?.is_some()),
+            None => self.vault.rows.contains(name),
         }
     }
 
@@ -99,10 +99,7 @@ impl<'v, 'r> Plan<'v, 'r> {
         let is_content = |name: &&String| name.starts_with(name::CONTENTS);
         let mut existing: BTreeSet<String> =
             self.changed.keys().filter(is_content).cloned().collect();
-        self.vault.rows.scan(name::CONTENTS, &mut |name, _| {
-            existing.insert(name.to_owned());
-            Ok(())
-        })?;
+        existing.extend(self.vault.rows.names(name::CONTENTS)?);
         for name in existing.difference(&kept) {
             self.changed.insert(name.clone(), None);
         }
@@ -152,10 +149,7 @@ impl<'v, 'r> Plan<'v, 'r> {
             .filter(|name| name.starts_with(&prefix))
             .cloned()
             .collect();
-        self.vault.rows.scan(&prefix, &mut |name, _| {
-            existing.insert(name.to_owned());
-            Ok(())
-        })?;
+        existing.extend(self.vault.rows.names(&prefix)?);
         for name in existing.difference(wanted) {
             self.changed.insert(name.clone(), None);
         }
