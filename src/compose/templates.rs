@@ -17,7 +17,7 @@ use crate::mesh::{Mesh, Node, Service};
 use crate::template::engine::engine;
 use crate::template::error::TemplateError;
 use crate::template::missing::{UndefinedName, innermost, missing};
-use crate::template::{blocks, depth, formatter, limits, redact};
+use crate::template::{blocks, depth, formatter, header, limits, redact};
 use crate::types::{SecretName, ServiceName};
 
 /// A template syntax error.
@@ -36,17 +36,23 @@ pub struct SyntaxError {
 /// # Errors
 /// The first syntax error.
 pub fn parse(source: &str) -> Result<(), SyntaxError> {
+    let source = &*header::translate(source).map_err(|error| SyntaxError {
+        line: error.line,
+        range: None,
+        why: error.cause,
+    })?;
+    let original = |range| header::original_range(source, &range).unwrap_or(range);
     depth::check(source).map_err(|error| SyntaxError {
         why: error.to_string(),
         line: error.line,
-        range: Some(error.range),
+        range: Some(original(error.range)),
     })?;
     Environment::new()
         .template_from_str(source)
         .map(|_| ())
         .map_err(|error| SyntaxError {
             line: error.line().unwrap_or(1),
-            range: error.range(),
+            range: error.range().map(original),
             why: match (blocks::describe_block_error(&error), error.detail()) {
                 (Some(blocks), _) => format!("{}: {blocks}", error.kind()),
                 (None, Some(detail)) => format!("{}: {detail}", error.kind()),

@@ -225,7 +225,7 @@ fn validate_files(
                 continue;
             }
             let is_asked = placeholders.asked.load(Ordering::Relaxed);
-            let is_same = |other: &TemplateError| *other == error;
+            let is_same = |other: &TemplateError| *other == error && !error.is_decoding();
             if error.missing.is_some() || !is_asked || render(true).as_ref().is_err_and(is_same) {
                 wrong.add(error);
             }

@@ -4,12 +4,14 @@ use minijinja::syntax::SyntaxConfig;
 use minijinja::{AutoEscape, Environment, UndefinedBehavior};
 
 use super::formatter::{KeyLister, print};
-use super::{guards, limits};
+use super::{explain, filters, guards, limits};
 
 /// The built-in filters, for suggestions; minijinja has no API to list them.
-pub(super) const FILTERS: [&str; 49] = [
+pub(super) const FILTERS: [&str; 57] = [
     "abs",
     "attr",
+    "b64decode",
+    "b64encode",
     "batch",
     "bool",
     "capitalize",
@@ -37,6 +39,8 @@ pub(super) const FILTERS: [&str; 49] = [
     "max",
     "min",
     "pprint",
+    "quote",
+    "regex_replace",
     "reject",
     "rejectattr",
     "replace",
@@ -51,11 +55,15 @@ pub(super) const FILTERS: [&str; 49] = [
     "string",
     "sum",
     "title",
+    "to_json",
+    "to_yaml",
     "tojson",
     "trim",
+    "truncate",
     "unique",
     "upper",
     "urlencode",
+    "wordwrap",
     "zip",
 ];
 /// The built-in tests, without operators such as `==`.
@@ -104,10 +112,11 @@ pub fn engine(names: KeyLister) -> Environment<'static> {
     let mut engine = Environment::new();
     engine.set_undefined_behavior(UndefinedBehavior::Strict);
     engine.set_auto_escape_callback(|_| AutoEscape::None);
-    engine.set_unknown_method_callback(minijinja_contrib::pycompat::unknown_method_callback);
+    engine.set_unknown_method_callback(explain::python_method);
     engine.set_formatter(move |out, state, value| print(out, state, value, names));
     limits::set_budget(&mut engine, 0);
     guards::register(&mut engine);
+    filters::register(&mut engine);
     let syntax = SyntaxConfig::builder().keep_trailing_newline(true).build();
     if let Ok(syntax) = syntax {
         engine.set_syntax(syntax);

@@ -8,10 +8,10 @@ use std::io;
 
 use minijinja::{Environment, Error, ErrorKind, Template, Value};
 
-use super::depth::{self, TooDeep};
 use super::error::TemplateError;
-use super::guards;
+use super::explain::explain;
 use super::missing::innermost;
+use super::{depth, guards, header};
 
 /// Steps that every rendering may take. A step is one instruction or 64 bytes of data, so this also bounds memory.
 const BASE_STEPS: u64 = 4_000_000;
@@ -61,7 +61,8 @@ impl From<Limit> for Error {
 #[error("{name}: {cause}")]
 struct Refused {
     name: String,
-    cause: TooDeep,
+    line: usize,
+    cause: String,
 }
 
 /// Sets the step budget for a context of `items` nodes, services or accounts.
@@ -72,11 +73,16 @@ pub(crate) fn set_budget(engine: &mut Environment<'_>, items: usize) {
 
 /// Checks the depth of a template and returns the source to compile for rendering.
 pub(crate) fn prepare<'a>(name: &str, source: &'a str) -> Result<Cow<'a, str>, Error> {
-    depth::check(source).map_err(|cause| {
+    let refuse = |line, cause| {
         let name = name.to_owned();
-        Error::from(ErrorKind::SyntaxError).with_source(Refused { name, cause })
-    })?;
-    Ok(guards::insert(source))
+        Error::from(ErrorKind::SyntaxError).with_source(Refused { name, line, cause })
+    };
+    let source = header::translate(source).map_err(|error| refuse(error.line, error.cause))?;
+    depth::check(&source).map_err(|error| refuse(error.line, error.to_string()))?;
+    Ok(match source {
+        Cow::Borrowed(source) => guards::insert(source),
+        Cow::Owned(source) => guards::insert(&source).into_owned().into(),
+    })
 }
 
 /// Renders a template within the output limit.
@@ -87,10 +93,12 @@ pub(crate) fn render(template: &Template<'_, '_>, context: Value) -> Result<Stri
         return Err(Limit::Output.into());
     }
     result?;
-    String::from_utf8(output.bytes).map_err(|_| ErrorKind::WriteFailure.into())
+    let mut text = String::from_utf8(output.bytes).map_err(|_| ErrorKind::WriteFailure)?;
+    header::restore_newlines(template.source(), &mut text);
+    Ok(text)
 }
 
-/// The error to report if the template `name` failed because of a limit.
+/// The error to report if the template `name` exceeded a limit or failed another of grid's own checks.
 pub(crate) fn exceeded(
     engine: &Environment<'_>,
     name: &str,
@@ -98,19 +106,18 @@ pub(crate) fn exceeded(
 ) -> Option<TemplateError> {
     let error = innermost(error);
     let source = std::error::Error::source(error);
-    if let Some(Refused { name, cause }) = source.and_then(|source| source.downcast_ref()) {
-        return Some(TemplateError::new(
-            name,
-            Some(cause.line),
-            cause.to_string(),
-        ));
+    if let Some(Refused { name, line, cause }) = source.and_then(|source| source.downcast_ref()) {
+        return Some(TemplateError::new(name, Some(*line), cause.to_string()));
+    }
+    let name = error.name().unwrap_or(name);
+    if let Some(message) = explain(error) {
+        return Some(TemplateError::new(name, error.line(), message));
     }
     let limit = match (error.kind(), error.detail()) {
         (ErrorKind::OutOfFuel, _) => Limit::Steps(engine.fuel()?),
         (_, Some("recursion limit exceeded")) => Limit::Recursion,
         _ => *source?.downcast_ref()?,
     };
-    let name = error.name().unwrap_or(name);
     Some(TemplateError::new(name, error.line(), limit.to_string()))
 }
 

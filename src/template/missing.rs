@@ -217,7 +217,8 @@ pub fn missing(
     let Some(mut missing) = missing else {
         return Vec::new();
     };
-    missing.at = super::guards::original_range(&source, &missing.at);
+    missing.at = super::header::original_range(&source, &missing.at)
+        .unwrap_or_else(|| super::guards::original_range(&source, &missing.at));
     vec![LocatedName {
         template,
         line: error.line(),

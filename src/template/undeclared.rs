@@ -21,7 +21,9 @@ pub(crate) struct Unknown {
 
 /// The variables that `source` requires and that are neither `known` nor built in, in source order. Empty on a syntax error.
 pub(crate) fn unknown(engine: &Environment<'_>, source: &str, known: &[&str]) -> Vec<Unknown> {
-    if depth::check(source).is_err() {
+    // With a `#jinja2:` line, the default delimiters may be plain text.
+    let is_plain = super::header::translate(source).is_ok_and(|translated| translated == source);
+    if !is_plain || depth::check(source).is_err() {
         return Vec::new();
     }
     let Ok(template) = engine.template_from_str(source) else {

@@ -23,6 +23,7 @@ mod signal;
 mod token;
 mod transport;
 mod url;
+pub(crate) mod yaml;
 
 pub use address::is_special;
 pub use command::{Command, CommandError, interpreter_of};
