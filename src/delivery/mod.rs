@@ -6,6 +6,7 @@
 mod courier;
 mod dispatch;
 mod error;
+pub(crate) mod exec;
 mod gate;
 mod link;
 mod local;

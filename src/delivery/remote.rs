@@ -181,7 +181,7 @@ fn stderr(link: &dyn Link) -> Vec<String> {
 }
 
 /// The failure for a stream that ended before the end marker.
-fn disconnected(link: &mut dyn Link, has_started: bool) -> Failure {
+pub(super) fn disconnected(link: &mut dyn Link, has_started: bool) -> Failure {
     let exit_status = link.exit_status(Instant::now() + CLOSE_TIMEOUT);
     if let Some(own) = link.transport_failure() {
         return own;

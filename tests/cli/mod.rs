@@ -1,11 +1,14 @@
 //! Commands and their output.
 
 mod account_warnings;
+mod ansible_templates;
 mod commands;
 mod completions;
 mod docs;
 mod errors;
+mod exec;
 mod failure_reports;
+mod graph;
 mod hints;
 mod json_output;
 mod operator_identity;

@@ -7,7 +7,9 @@ mod check;
 mod completions;
 mod compose;
 mod evidence;
+mod exec;
 mod forget;
+mod graph;
 mod history;
 mod hold;
 mod identities;
@@ -69,6 +71,10 @@ pub enum Command {
     Provisions(provisions::Arguments),
     /// Show a machine's next release
     Compose(compose::Arguments),
+    /// Draw the machines, services and dependencies, as Mermaid or DOT
+    Graph(graph::Arguments),
+    /// Run a command on machines
+    Exec(exec::Arguments),
     /// List past commands with their users and results
     History(history::Arguments),
     /// Remove a stale mesh lock
@@ -125,6 +131,8 @@ pub(super) fn run(context: &mut Context, command: Command) -> Result {
         Command::Forget(arguments) => forget::run(context, &arguments),
         Command::Provisions(arguments) => provisions::run(context, &arguments),
         Command::Compose(arguments) => compose::run(context, &arguments),
+        Command::Graph(arguments) => graph::run(context, &arguments),
+        Command::Exec(arguments) => exec::run(context, arguments),
         Command::History(arguments) => history::run(context, &arguments),
         Command::Unlock(arguments) => unlock::run(context, arguments),
         Command::Evidence(arguments) => evidence::run(context, arguments),

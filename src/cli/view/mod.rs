@@ -5,6 +5,8 @@ mod change;
 mod check;
 mod compose;
 mod evidence;
+pub(crate) mod exec;
+pub(crate) mod graph;
 mod history;
 mod problem;
 mod provisions;
@@ -58,6 +60,8 @@ pub fn schemas() -> Vec<(&'static str, schemars::Schema)> {
             "evidence-status",
             output_schema::<crate::evidence::Document>(),
         ),
+        ("exec", output_schema::<exec::ExecView>()),
+        ("graph", output_schema::<graph::GraphView>()),
         ("history", output_schema::<HistoryView>()),
         ("provisions", output_schema::<ProvisionsView>()),
         ("push", output_schema::<PushEvent>()),

@@ -8,6 +8,7 @@ use super::problem::FailureView;
 use super::waiting::WaitingView;
 use crate::compose::rules::identities::IdentityStatus;
 use crate::compose::rules::services::Kept;
+use crate::ops::status::NodeState;
 use crate::provision::ProvisionId;
 use crate::push::{FenceOwner, Reason};
 use crate::store::{Holder, Touch};
@@ -252,6 +253,19 @@ pub enum MachineState {
 }
 
 impl MachineState {
+    pub(crate) const fn of(state: NodeState) -> Self {
+        match state {
+            NodeState::Undeclared => Self::Undeclared,
+            NodeState::OnHold => Self::OnHold,
+            NodeState::Uncertain => Self::Uncertain,
+            NodeState::RolledBack => Self::RolledBack,
+            NodeState::NeverSent => Self::NeverSent,
+            NodeState::Behind => Self::Behind,
+            NodeState::Waits => Self::Waits,
+            NodeState::Current => Self::Current,
+        }
+    }
+
     /// The label in text output.
     #[must_use]
     pub const fn word(self) -> &'static str {

@@ -18,7 +18,7 @@ use crate::cli::view::{
     WaitingView,
 };
 use crate::compose::Composer;
-use crate::ops::status::{NodeState, NodeStatus, annotate, evaluate};
+use crate::ops::status::{NodeStatus, annotate, evaluate};
 use crate::ops::store::{MAX_JOURNAL_ENTRIES, superseded_by};
 use crate::push::Superseded;
 use crate::state::health::FailedChecks;
@@ -63,16 +63,7 @@ struct MeshStatus {
 
 impl Row {
     fn new(status: NodeStatus) -> Self {
-        let state = match status.state {
-            NodeState::Undeclared => MachineState::Undeclared,
-            NodeState::OnHold => MachineState::OnHold,
-            NodeState::Uncertain => MachineState::Uncertain,
-            NodeState::RolledBack => MachineState::RolledBack,
-            NodeState::NeverSent => MachineState::NeverSent,
-            NodeState::Behind => MachineState::Behind,
-            NodeState::Waits => MachineState::Waits,
-            NodeState::Current => MachineState::Current,
-        };
+        let state = MachineState::of(status.state);
         Self {
             state,
             status,

@@ -1,0 +1,179 @@
+//! `grid exec`.
+
+use std::time::Duration;
+
+use clap::Args;
+
+use crate::cli::context::Context;
+use crate::cli::duration::parse_limit;
+use crate::cli::exit::{CommandError, Exit};
+use crate::cli::output::phrases::{count, first_of};
+use crate::cli::ui::{Line, TextStyle, Ui};
+use crate::cli::view::exec::ExecView;
+use crate::delivery::exec::{ExecEvent, ExecRequest};
+use crate::delivery::{CourierSettings, Couriers, Gate, Secrets};
+use crate::ops::exec;
+use crate::types::{Command, NodeName};
+
+/// Arguments of `grid exec`.
+#[derive(Debug, Args)]
+#[non_exhaustive]
+#[command(after_help = "Examples:\n  \
+        grid exec @web -- uptime                      on all machines with a tag\n  \
+        grid exec --service app -- ls app             on the service's machines, in its directory\n  \
+        grid exec atlas -- sh -c 'dmesg | tail -3'    pipes and variables need a shell\n\n\
+        The command runs as the machine's login, or as root with `become`, also on machines that are on hold. It has no \
+        terminal and no input, and its standard error is merged into its output. Ctrl-C stops it. The exit status is 4 if \
+        it fails on any machine.")]
+pub struct Arguments {
+    /// Machine names or @TAG. Default with --service: the service's machines
+    #[arg(value_name = "NODE", required_unless_present_any = ["service", "all"])]
+    nodes: Vec<String>,
+    /// Run on every machine
+    #[arg(long, conflicts_with_all = ["nodes", "service"])]
+    all: bool,
+    /// Run in this service's directory, with the variables of its bindings
+    #[arg(long, value_name = "SERVICE")]
+    service: Option<String>,
+    /// Maximum number of machines at a time
+    #[arg(long, value_name = "N", default_value_t = 16, value_parser = clap::value_parser!(u16).range(1..=1024))]
+    parallel: u16,
+    /// Stop the command after this time (90s, 10m)
+    #[arg(long, value_name = "TIME", default_value = "10m", value_parser = parse_limit)]
+    timeout: Duration,
+    /// Do not redact secrets from the output
+    #[arg(long)]
+    show_secrets: bool,
+    /// The program and its arguments
+    #[arg(value_name = "COMMAND", last = true, required = true)]
+    command: Vec<String>,
+}
+
+pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Result {
+    let reading = context.reading()?;
+    let (directory, mesh) = (&reading.folder, &reading.loaded.mesh);
+    let service = arguments.service.as_deref().map(|name| {
+        mesh.services
+            .get(name)
+            .ok_or_else(|| CommandError::usage(format!("unknown service `{name}`")))
+    });
+    let service = service.transpose()?;
+    let nodes = match service {
+        _ if !arguments.nodes.is_empty() => context.choose(directory, mesh, &arguments.nodes)?,
+        Some(service) if service.nodes.is_empty() => {
+            return Err(CommandError::usage(format!(
+                "{} is not assigned to a machine",
+                service.name
+            )));
+        }
+        Some(service) => service.nodes.clone(),
+        None => mesh
+            .nodes
+            .values()
+            .filter(|node| node.is_observed())
+            .map(|node| node.name.clone())
+            .collect(),
+    };
+    let request = ExecRequest {
+        command: Command::new(arguments.command).map_err(CommandError::usage)?,
+        service: service.map(|service| service.name.clone()),
+        timeout: arguments.timeout,
+    };
+    let (secrets, unreadable) = match arguments.show_secrets {
+        true => (Secrets::default(), Vec::new()),
+        false => {
+            let sources = context.sources(directory, mesh, &reading.sealed_for);
+            exec::secrets(mesh, &reading.state, sources.as_ref())
+        }
+    };
+    for name in unreadable {
+        context.ui.note(&Line::note(format!(
+            "secret {name} cannot be read, so it is not redacted"
+        )));
+    }
+    let mut settings = CourierSettings::new(directory.clone());
+    settings.parallel = usize::from(arguments.parallel);
+    settings.passphrases = context.ui.passphrase_prompt(&Gate::default());
+    let couriers = Couriers::new(settings).with_ssh_fallback(&reading.loaded);
+
+    let width = nodes
+        .iter()
+        .map(|node| node.as_str().len())
+        .max()
+        .unwrap_or(0);
+    let (mut failed, mut printed) = (nodes.clone(), Ok(()));
+    let mut on_event = |node: NodeName, event| {
+        if matches!(event, ExecEvent::Finished(Ok(0))) {
+            failed.remove(&node);
+        }
+        if printed.is_ok() {
+            printed = print(&mut context.ui, &view(node, event, &secrets), width);
+        }
+    };
+    couriers
+        .exec(exec::targets(mesh, &nodes), &request, &mut on_event)
+        .map_err(|error| {
+            CommandError::failed(format!("failed to start worker threads: {error}"))
+        })?;
+    printed?;
+    if failed.is_empty() {
+        return Ok(Exit::Done);
+    }
+    let (machines, names) = (
+        count(nodes.len(), "machine"),
+        first_of(failed.iter().take(10), failed.len()),
+    );
+    context.ui.note(&Line::of(format!(
+        "failed on {} of {machines}: {names}",
+        failed.len()
+    )));
+    Ok(Exit::Incomplete)
+}
+
+fn view(node: NodeName, event: ExecEvent, secrets: &Secrets) -> ExecView {
+    match event {
+        ExecEvent::Output { line, truncated } => ExecView::Output {
+            node,
+            line: secrets.redact(line),
+            truncated,
+        },
+        ExecEvent::Finished(Ok(code)) => ExecView::Exited { node, code },
+        ExecEvent::Finished(Err(failure)) => ExecView::Failed {
+            node,
+            failure: failure.into(),
+        },
+    }
+}
+
+fn print(ui: &mut Ui, event: &ExecView, width: usize) -> Result<(), CommandError> {
+    let prefix =
+        |style, node: &NodeName| Line::new().look(style, format!("{:width$} | ", node.as_str()));
+    match event {
+        _ if ui.json => ui.json(event, true)?,
+        ExecView::Output {
+            node,
+            line,
+            truncated,
+        } => {
+            let line = prefix(TextStyle::Strong, node).plain(line.trim_end_matches('\r'));
+            ui.result(
+                &line
+                    .plain(if *truncated { " [truncated]" } else { "" })
+                    .verbatim(),
+            )?;
+        }
+        ExecView::Exited { code: 0, .. } => {}
+        ExecView::Exited { node, code } => {
+            ui.note(&prefix(TextStyle::Bad, node).plain(format!("command exited with {code}")))
+        }
+        ExecView::Failed { node, failure } => {
+            for line in std::iter::once(&failure.cause)
+                .chain(&failure.output)
+                .chain(&failure.hint)
+            {
+                ui.note(&prefix(TextStyle::Bad, node).plain(line));
+            }
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,50 @@
+//! The targets of `grid exec`, and the secrets to redact from its output.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use crate::compose::sources::Sources;
+use crate::delivery::{Secrets, Target};
+use crate::mesh::Mesh;
+use crate::store::State;
+use crate::types::{NodeName, SecretName};
+
+pub(crate) fn targets(mesh: &Mesh, nodes: &BTreeSet<NodeName>) -> Vec<Target> {
+    let declared = nodes.iter().filter_map(|node| mesh.nodes.get(node));
+    declared
+        .map(|node| Target {
+            mesh: mesh.name.clone(),
+            node: Arc::new(node.clone()),
+        })
+        .collect()
+}
+
+/// Every secret that the controller knows, and the names of the declared ones that cannot be read.
+pub(crate) fn secrets(
+    mesh: &Mesh,
+    state: &State,
+    sources: &dyn Sources,
+) -> (Secrets, Vec<SecretName>) {
+    let accounts = state
+        .provisions
+        .iter()
+        .flat_map(|(_, provision)| provision.generations());
+    let mut all: Vec<_> = accounts.map(|account| account.secret.clone()).collect();
+    let sites = mesh
+        .nodes
+        .keys()
+        .filter_map(|node| state.identities.of(node));
+    all.extend(
+        sites
+            .flat_map(|site| site.generations())
+            .filter_map(|site| site.key.pem().ok()),
+    );
+    let mut unreadable = Vec::new();
+    for name in mesh.secrets.keys() {
+        match sources.secret(name) {
+            Ok(secret) => all.push(secret),
+            Err(_) => unreadable.push(name.clone()),
+        }
+    }
+    (Secrets::new(all), unreadable)
+}
