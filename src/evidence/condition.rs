@@ -125,7 +125,7 @@ impl Finding {
 }
 
 /// Lists the processes with active rejections, most recent report first.
-fn rejections(mut rejected: Vec<&Record>, known: usize) -> String {
+pub(super) fn rejections(mut rejected: Vec<&Record>, known: usize) -> String {
     rejected.sort_by_key(|record| std::cmp::Reverse(record.received()));
     let named: Vec<String> = rejected
         .iter()
@@ -238,7 +238,7 @@ impl Condition {
 }
 
 /// Kubernetes condition timestamps have a resolution of one second.
-fn whole_seconds(time: Timestamp) -> Timestamp {
+pub(super) fn whole_seconds(time: Timestamp) -> Timestamp {
     Timestamp::from_second(time.as_second()).unwrap_or(time)
 }
 

@@ -8,15 +8,14 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::decimal::Decimal;
-use super::ledger::{CAPACITY, EvidenceState, Ledger, Record};
+use super::ledger::{EvidenceState, Ledger, MAX_EPOCHS, Record};
 use super::versioned::{self, ParseError};
-use super::{Condition, Epoch, Report};
-use crate::types::Replica;
+use super::{AnyReplica, Condition, Epoch, Report};
 
 /// The document format version that this release writes.
 pub const FORMAT: u64 = 1;
 
-/// Maximum document size: 1 MiB. A document with 64 epochs is about 30 KiB.
+/// Maximum document size: 1 MiB. A document with 128 epochs is about 60 KiB.
 pub const MAX_DOCUMENT_BYTES: usize = 1024 * 1024;
 
 /// A site's status document: the gateways' ingest reports and the condition derived from them.
@@ -104,8 +103,8 @@ struct StoredDocument {
     format: u64,
     /// The `GatewayIngest` condition at the time the document was written.
     condition: Condition,
-    /// One record per epoch, sorted by epoch. At most 64.
-    #[schemars(length(max = CAPACITY))]
+    /// One record per epoch, sorted by epoch. At most 128.
+    #[schemars(length(max = MAX_EPOCHS))]
     epochs: Vec<Entry>,
 }
 
@@ -123,7 +122,7 @@ struct Entry {
     /// The `clean` flag of the last accepted report.
     clean: bool,
     /// Self-reported name of the process, for diagnostics only.
-    replica: Replica,
+    replica: AnyReplica,
     /// Time the report was received.
     #[schemars(with = "String")]
     received: Timestamp,
@@ -171,7 +170,7 @@ impl From<&Record> for Entry {
             sequence: Decimal(report.sequence()),
             rejected: Decimal(report.rejected()),
             clean: report.clean(),
-            replica: report.replica().clone(),
+            replica: AnyReplica(report.replica().clone()),
             received: record.received(),
             standing,
             cleared,
@@ -187,7 +186,7 @@ impl TryFrom<Entry> for Record {
             sequence: Decimal(sequence),
             rejected: Decimal(rejected),
             clean,
-            replica,
+            replica: AnyReplica(replica),
             received,
             standing,
             cleared,
@@ -223,7 +222,7 @@ impl TryFrom<StoredDocument> for Document {
         let records: Result<Vec<Record>, String> =
             epochs.into_iter().map(Record::try_from).collect();
         let ledger = Ledger::from_stored(records?)
-            .ok_or_else(|| format!("duplicate epoch, or more than {CAPACITY} epochs"))?;
+            .ok_or_else(|| format!("duplicate epoch, or more than {MAX_EPOCHS} epochs"))?;
         if let Some(why) = condition.inconsistency(&ledger) {
             return Err(why.to_owned());
         }

@@ -1,4 +1,4 @@
-//! Parses and writes the six headers of `POST /v1/site/signals/ingest`, version 1.
+//! Parses and writes the legacy headers of `POST /v1/site/signals/ingest`, which include `x-grid-ingest-clean`.
 //!
 //! Values are untrusted: their length is checked first, only the canonical form is accepted, and errors never quote
 //! them. The version is validated first, since other versions may use other headers. Unknown headers are ignored.

@@ -7,13 +7,13 @@
 //! | higher sequence, and a higher counter or `clean: false` | accepted; the epoch is rejected |
 //! | higher sequence, same counter, `clean: true` | accepted; the epoch is clean |
 //!
-//! - An epoch's first report is compared with a counter of 0. Later reports may change the replica name.
+//! - An epoch's first report is compared with a counter of 0. Only legacy reports may change the replica name.
 //! - No report can follow a sequence of `u64::MAX`, and no clean report can follow a counter of `u64::MAX`. Only an
 //!   operator can clear such an epoch.
 //! - Clearing keeps the report and its receipt time as the baseline. Resending that report changes nothing, and newer
 //!   reports follow the table.
-//! - A full ledger evicts the oldest stale record that is clean or cleared; ties go to the smallest epoch. If the
-//!   evicted process reports again, that counts as its first report.
+//! - A full ledger evicts the oldest record that is clean or cleared; ties go to the smallest epoch. A legacy report
+//!   evicts only a stale record. If the evicted process reports again, that counts as its first report.
 //! - `now` is the caller's wall clock. If the clock jumps back, records dated in the future have age 0 and are fresh;
 //!   [`Ledger::redate`] lets them expire normally.
 
@@ -22,10 +22,13 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 
-use super::{Epoch, Report};
+use super::{Epoch, Protocol, Report};
 use crate::types::Replica;
 
 /// Maximum number of epochs in a ledger.
+pub(super) const MAX_EPOCHS: usize = 128;
+
+/// The number of epochs at which a ledger is full for legacy reports.
 pub const CAPACITY: usize = 64;
 
 /// A record is fresh up to and including this age.
@@ -139,7 +142,7 @@ impl Verdict {
 /// The way a report conflicts with its epoch's record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ConflictReason {
-    /// The same sequence with different content.
+    /// The same sequence with different content, or a new replica name in the standard protocol.
     Changed,
     /// A lower sequence: a replay.
     Replayed,
@@ -158,7 +161,7 @@ pub enum ClearOutcome {
     Unknown,
 }
 
-/// The records of up to [`CAPACITY`] epochs.
+/// The last accepted report of each epoch.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Ledger {
     records: BTreeMap<Epoch, Record>,
@@ -171,12 +174,12 @@ impl Ledger {
         Self::default()
     }
 
-    /// Restores a stored ledger. `None` if an epoch is duplicated or there are more than [`CAPACITY`].
+    /// Restores a stored ledger. `None` if an epoch is duplicated or there are more than [`MAX_EPOCHS`].
     pub(super) fn from_stored(records: impl IntoIterator<Item = Record>) -> Option<Self> {
         let mut ledger = Self::new();
         for record in records {
             let epoch = record.report.epoch();
-            if ledger.records.insert(epoch, record).is_some() || ledger.records.len() > CAPACITY {
+            if ledger.records.insert(epoch, record).is_some() || ledger.records.len() > MAX_EPOCHS {
                 return None;
             }
         }
@@ -194,13 +197,19 @@ impl Ledger {
         self.records.get(&epoch)
     }
 
-    /// Compares `report` with its epoch's record, and records it if accepted.
+    /// Compares a legacy `report` with its epoch's record, and records it if accepted.
     pub fn report(&mut self, report: &Report, now: Timestamp) -> Verdict {
+        self.apply(report, Protocol::Legacy, now)
+    }
+
+    /// Like [`Self::report`], under the rules of `protocol`.
+    pub(super) fn apply(&mut self, report: &Report, protocol: Protocol, now: Timestamp) -> Verdict {
         let stored = self.records.get(&report.epoch());
         let counter = match stored.map(Record::report) {
             Some(stored) if report == stored => return Verdict::Identical,
             Some(stored) => {
-                let why = if report.sequence() == stored.sequence() {
+                let is_renamed = !protocol.is_legacy() && report.replica() != stored.replica();
+                let why = if report.sequence() == stored.sequence() || is_renamed {
                     Some(ConflictReason::Changed)
                 } else if report.sequence() < stored.sequence() {
                     Some(ConflictReason::Replayed)
@@ -222,7 +231,7 @@ impl Ledger {
             EvidenceState::Clean
         };
         let changed = stored.is_none_or(|stored| stored.standing != standing);
-        if stored.is_none() && !self.make_room(now) {
+        if stored.is_none() && !self.make_room(protocol, now) {
             return Verdict::Overflow;
         }
         let record = Record {
@@ -234,15 +243,19 @@ impl Ledger {
         Verdict::Accepted { changed }
     }
 
-    /// Returns whether another epoch fits. If full, evicts the oldest stale record without an active rejection.
-    fn make_room(&mut self, now: Timestamp) -> bool {
-        if self.records.len() < CAPACITY {
+    /// Returns whether another epoch fits. If full, evicts the oldest eligible record without an active rejection.
+    fn make_room(&mut self, protocol: Protocol, now: Timestamp) -> bool {
+        let (capacity, evicts_fresh) = match protocol {
+            Protocol::Standard => (MAX_EPOCHS, true),
+            Protocol::Legacy => (CAPACITY, false),
+        };
+        if self.records.len() < capacity {
             return true;
         }
         let evicted = self
             .records
             .values()
-            .filter(|record| !record.is_rejected() && !record.is_fresh(now))
+            .filter(|record| !record.is_rejected() && (evicts_fresh || !record.is_fresh(now)))
             .map(|record| (record.received, record.report.epoch()))
             .min();
         evicted.is_some_and(|(_, epoch)| self.records.remove(&epoch).is_some())

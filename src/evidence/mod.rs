@@ -1,8 +1,8 @@
 //! Evidence: the persisted record of gateways' reports on their completed ingests.
 //!
-//! Only [`storage`] does I/O, and the time is always passed in. A report is handled in these steps:
+//! Only [`storage`] does I/O or reads the clock. A report is handled in these steps:
 //!
-//! 1. [`headers::parse`] turns the request headers into a [`Report`] or a [`ReportError`].
+//! 1. The request headers, in the standard or the legacy form ([`headers`]), are parsed into a [`Report`].
 //! 2. [`Writer::take`] applies a batch of reports to the stored [`Ledger`], publishes the [`Document`] (the ledger and
 //!    its [`Condition`]) in one write, and returns an [`Answer`] for each report.
 //! 3. [`Writer::refresh`], called every few seconds, marks the condition stale when reports stop.
@@ -33,6 +33,10 @@ mod document;
 mod epoch;
 pub mod headers;
 mod ledger;
+#[allow(dead_code, reason = "no command uses it yet")]
+pub(crate) mod network;
+mod protocol;
+mod replica;
 mod report;
 pub mod reporter;
 pub mod storage;
@@ -46,6 +50,8 @@ pub use headers::ReportError;
 pub use ledger::{
     CAPACITY, ClearOutcome, ConflictReason, EvidenceState, Ledger, MAX_FRESH_AGE, Record, Verdict,
 };
+pub(crate) use protocol::{HeaderError, Protocol, Submission, to_signed};
+pub(crate) use replica::AnyReplica;
 pub use report::Report;
 pub use writer::{Answer, Event, Failure, OPERATION_TIMEOUT, Outcome, Writer};
 

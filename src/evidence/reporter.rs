@@ -21,12 +21,13 @@
 //! Each process has its own epoch. Unacknowledged reports of earlier processes keep their epochs and are sent first.
 //! An operator must clear any rejection left by a process that has exited.
 
+mod protocol;
 mod response;
 mod state;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Epoch, Report};
+use super::{Epoch, Protocol, Report};
 use crate::types::{RandomSource, Replica};
 
 pub use response::ResponseKind;
@@ -53,6 +54,7 @@ pub enum Count {
 #[serde(try_from = "StoredReporter", into = "StoredReporter")]
 #[schemars(with = "StoredReporter", rename = "ReporterState")]
 pub struct Reporter {
+    protocol: Protocol,
     current: Run,
     /// Exited processes that still have pending reports, oldest first.
     earlier: Vec<Run>,
@@ -241,6 +243,7 @@ impl Reporter {
     #[must_use]
     pub fn new(replica: Replica, rng: &mut dyn RandomSource) -> Self {
         Self {
+            protocol: Protocol::default(),
             current: Run::new(Epoch::draw(rng), replica),
             earlier: Vec::new(),
         }

@@ -43,7 +43,7 @@ pub(super) fn to_json<T: Serialize>(value: &T) -> Result<Vec<u8>, serde_json::Er
 
 /// Truncates a parser error and replaces control characters, because the error quotes untrusted input.
 #[expect(clippy::needless_pass_by_value, reason = "for map_err")]
-fn damaged(error: serde_json::Error) -> ParseError {
+pub(super) fn damaged(error: serde_json::Error) -> ParseError {
     let message = error.to_string();
     let clean = message.chars().take(MAX_ERROR_CHARS);
     ParseError::Damaged(

@@ -12,7 +12,9 @@ use std::time::Duration;
 use jiff::Timestamp;
 
 use super::storage::{PublishError, StatusStore, StorageError};
-use super::{ClearOutcome, Condition, Document, Epoch, Ledger, Reason, Report, Verdict};
+use super::{
+    ClearOutcome, Condition, Document, Epoch, Ledger, Protocol, Reason, Report, Submission, Verdict,
+};
 
 /// Total time allowed for an operation, including reading the request, queueing and writing.
 pub const OPERATION_TIMEOUT: Duration = Duration::from_secs(5);
@@ -156,7 +158,7 @@ impl<H: StatusStore> Writer<H> {
         &mut self.store
     }
 
-    /// Applies a batch of reports received at `now`.
+    /// Applies a batch of legacy reports received at `now`.
     ///
     /// `remaining` is called before each step and returns the time until the latest deadline in the batch. Omit reports
     /// whose own deadline has passed.
@@ -166,17 +168,35 @@ impl<H: StatusStore> Writer<H> {
         now: Timestamp,
         remaining: &dyn Fn() -> Duration,
     ) -> Outcome {
-        let mut verdicts = Vec::new();
+        let legacy = |report: &Report| Submission {
+            report: report.clone(),
+            protocol: Protocol::Legacy,
+        };
+        self.submit(
+            &reports.iter().map(legacy).collect::<Vec<_>>(),
+            now,
+            remaining,
+        )
+    }
+
+    /// Like [`Self::take`], for reports of either protocol.
+    pub(crate) fn submit(
+        &mut self,
+        reports: &[Submission],
+        now: Timestamp,
+        remaining: &dyn Fn() -> Duration,
+    ) -> Outcome {
+        let mut answers = Vec::new();
         // The number of leading verdicts that do not depend on the write.
         let mut settled = 0;
         let mut events = Vec::new();
         let is_durable = !self.needs_sync;
-        let written = self.change(now, remaining, &mut events, |ledger, _| {
+        let mut written = self.change(now, remaining, &mut events, |ledger, _| {
             ledger.redate(now);
             let mut action = WriteAction::Skip;
-            (verdicts, settled) = (Vec::new(), 0);
-            for report in reports {
-                let verdict = ledger.report(report, now);
+            (answers, settled) = (Vec::new(), 0);
+            for Submission { report, protocol } in reports {
+                let verdict = ledger.apply(report, *protocol, now);
                 action = action.max(match verdict {
                     Verdict::Accepted { .. } => WriteAction::Publish,
                     Verdict::Identical if !is_durable => WriteAction::Republish,
@@ -184,28 +204,35 @@ impl<H: StatusStore> Writer<H> {
                         WriteAction::Skip
                     }
                 });
-                verdicts.push(verdict);
+                answers.push(Answer::Known(verdict));
                 if action == WriteAction::Skip {
-                    settled = verdicts.len();
+                    settled = answers.len();
+                }
+            }
+            // A report that a later one in the batch evicted will never be stored.
+            for (answer, Submission { report, .. }) in answers.iter_mut().zip(reports) {
+                let is_accepted = matches!(answer, Answer::Known(Verdict::Accepted { .. }));
+                if is_accepted && ledger.record(report.epoch()).is_none() {
+                    *answer = Answer::Unknown;
                 }
             }
             action
         });
-        let known = match &written {
-            Ok(()) => verdicts.len(),
-            Err(_) => settled,
-        };
-        let mut answers: Vec<Answer> = verdicts
-            .into_iter()
-            .take(known)
-            .map(Answer::Known)
-            .collect();
+        if written.is_err() {
+            answers.truncate(settled);
+        }
         answers.resize(reports.len(), Answer::Unknown);
         let overflows = answers
             .iter()
             .filter(|answer| **answer == Answer::Known(Verdict::Overflow))
             .count();
         events.extend(std::iter::repeat_n(Event::Overflow, overflows));
+        if overflows > 0 {
+            self.store.record_overflow();
+            if written.is_ok() && self.store.is_outdated(now) {
+                written = self.refresh(now, remaining, &mut events);
+            }
+        }
         Outcome {
             answers,
             events,
@@ -315,7 +342,8 @@ impl<H: StatusStore> Writer<H> {
                 .document
                 .as_ref()
                 .map_or_else(Ledger::new, |document| document.ledger().clone());
-            let document = match (change(&mut ledger, persisted), &stored.document) {
+            let current = persisted.filter(|_| !self.store.is_outdated(now));
+            let document = match (change(&mut ledger, current), &stored.document) {
                 (WriteAction::Skip, _) | (WriteAction::Republish, None) => return Ok(()),
                 (WriteAction::Republish, Some(unchanged)) => unchanged.clone(),
                 (WriteAction::Publish, _) => Document::new(ledger, persisted, now),

@@ -160,6 +160,14 @@ label!(
     Replica
 );
 
+impl Replica {
+    /// Parses `[A-Za-z0-9._-]{1,128}`, as gateways send it. Unlike other names, the result is not safe in a path.
+    pub(crate) fn extended(text: &str) -> Option<Self> {
+        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
+        ((1..=128).contains(&text.len()) && text.bytes().all(is_allowed)).then(|| Self(text.into()))
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use jiff::Timestamp;
 
 use crate::evidence::reporter::PendingReport;
-use crate::evidence::{Condition, Document, Epoch, EvidenceState, Record, Report};
+use crate::evidence::{AnyReplica, Condition, Document, Epoch, EvidenceState, Record, Report};
 use crate::types::{NodeName, Replica};
 
 /// A site's ingest evidence, as printed by `grid evidence --json`.
@@ -35,6 +35,7 @@ pub struct ProcessView {
     /// A random identifier of the run, generated at process start.
     pub epoch: Epoch,
     /// The process name, for diagnostics only.
+    #[schemars(with = "AnyReplica")]
     pub replica: Replica,
     /// Sequence number of the last accepted report, in decimal.
     pub sequence: String,

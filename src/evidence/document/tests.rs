@@ -1,6 +1,7 @@
 //! Round trips and validation of status documents.
 
 use super::*;
+use crate::types::Replica;
 use proptest::prelude::*;
 
 fn at(second: i64) -> Timestamp {
@@ -117,7 +118,7 @@ fn a_damaged_document_is_refused_and_never_taken_for_an_empty_one() {
             "\"sequence\": \"7\"",
             "\"sequence\": \"18446744073709551616\"",
         ),
-        ("\"replica\": \"gw-1\"", "\"replica\": \"GW\""),
+        ("\"replica\": \"gw-1\"", "\"replica\": \"gw/1\""),
         ("\"epoch\": \"0101", "\"epoch\": \"0X01"),
         // A duplicate epoch.
         (
@@ -154,13 +155,13 @@ fn a_document_is_bounded() {
     let mut json: serde_json::Value = serde_json::from_str(&text()).unwrap();
     let entry = json["epochs"][1].clone();
     let entries = json["epochs"].as_array_mut().unwrap();
-    for number in 3..=64 {
+    for number in 3..=128 {
         let mut one = entry.clone();
         one["epoch"] = format!("{number:032x}").into();
         entries.push(one);
     }
-    assert_eq!(entries.len(), 65);
-    insta::assert_snapshot!(why(&json.to_string()), @"corrupt data: duplicate epoch, or more than 64 epochs");
+    assert_eq!(entries.len(), 129);
+    insta::assert_snapshot!(why(&json.to_string()), @"corrupt data: duplicate epoch, or more than 128 epochs");
     json["epochs"].as_array_mut().unwrap().pop();
     assert!(Document::from_json(json.to_string().as_bytes()).is_ok());
 }

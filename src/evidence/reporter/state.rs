@@ -5,8 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::{MAX_EARLIER_RUNS, Reporter, Run};
 use crate::evidence::decimal::Decimal;
 use crate::evidence::versioned::{self, ParseError};
-use crate::evidence::{Epoch, Report, ReportError};
-use crate::types::Replica;
+use crate::evidence::{AnyReplica, Epoch, Protocol, Report, ReportError};
 
 /// The state format version that this release writes.
 pub const FORMAT: u64 = 1;
@@ -63,6 +62,9 @@ pub(super) struct StoredReporter {
     /// Format version, currently 1. grid rejects versions newer than its own.
     #[schemars(range(min = 1, max = 1))]
     format: u64,
+    /// The header form in which reports are sent. Default: `legacy`.
+    #[serde(default, skip_serializing_if = "Protocol::is_legacy")]
+    protocol: Protocol,
     /// The current process.
     current: StoredRun,
     /// Exited processes that still have pending reports, oldest first.
@@ -79,7 +81,7 @@ struct StoredRun {
     /// Random ID of the run, generated for its first report.
     epoch: Epoch,
     /// Self-reported name of the process.
-    replica: Replica,
+    replica: AnyReplica,
     /// Last assigned sequence number, as a decimal string. 0 before the first report.
     sequence: Decimal,
     /// Total number of rejected ingests, as a decimal string.
@@ -105,21 +107,21 @@ struct StoredReport {
     /// The report's `clean` flag.
     clean: bool,
     /// Name of the process in this report.
-    replica: Replica,
+    replica: AnyReplica,
 }
 
 impl From<Run> for StoredRun {
     fn from(run: Run) -> Self {
         Self {
             epoch: run.epoch,
-            replica: run.replica,
+            replica: AnyReplica(run.replica),
             sequence: Decimal(run.sequence),
             rejected: Decimal(run.rejected),
             acknowledged: Decimal(run.acknowledged),
             sent: run.sent.map(|report| StoredReport {
                 rejected: Decimal(report.rejected()),
                 clean: report.clean(),
-                replica: report.replica().clone(),
+                replica: AnyReplica(report.replica().clone()),
             }),
             unsent: run.unsent,
         }
@@ -131,7 +133,7 @@ impl TryFrom<StoredRun> for Run {
     fn try_from(stored: StoredRun) -> Result<Self, String> {
         let StoredRun {
             epoch,
-            replica,
+            replica: AnyReplica(replica),
             sequence: Decimal(sequence),
             rejected: Decimal(rejected),
             acknowledged: Decimal(acknowledged),
@@ -140,7 +142,7 @@ impl TryFrom<StoredRun> for Run {
         } = stored;
         let sent = sent.map(|sent| {
             let Decimal(rejected) = sent.rejected;
-            Report::new(epoch, sequence, rejected, sent.clean, sent.replica)
+            Report::new(epoch, sequence, rejected, sent.clean, sent.replica.0)
         });
         let sent = sent
             .transpose()
@@ -165,6 +167,7 @@ impl From<Reporter> for StoredReporter {
     fn from(reporter: Reporter) -> Self {
         Self {
             format: FORMAT,
+            protocol: reporter.protocol,
             current: reporter.current.into(),
             earlier: reporter.earlier.into_iter().map(StoredRun::from).collect(),
         }
@@ -192,6 +195,10 @@ impl TryFrom<StoredReporter> for Reporter {
         if earlier.iter().any(Run::is_settled) {
             return Err("an earlier process has no pending reports".to_owned());
         }
-        Ok(Self { current, earlier })
+        Ok(Self {
+            protocol: stored.protocol,
+            current,
+            earlier,
+        })
     }
 }

@@ -4,10 +4,14 @@ mod atomic_file;
 mod file;
 #[cfg(test)]
 mod memory;
+#[allow(dead_code, reason = "no command uses it yet")]
+mod network;
 
 use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
+
+use jiff::Timestamp;
 
 use super::Document;
 use super::document::DocumentError;
@@ -16,6 +20,8 @@ pub use atomic_file::{AtomicFile, Lock};
 pub use file::FileStatusStore;
 #[cfg(test)]
 pub use memory::{Fault, MemoryStatusStore};
+#[allow(unused_imports, reason = "no command uses it yet")]
+pub(crate) use network::NetworkStatusStore;
 
 /// An opaque version for optimistic concurrency, such as a file digest or a Kubernetes `resourceVersion`. Only
 /// equality is meaningful.
@@ -58,6 +64,19 @@ pub trait StatusStore {
         expected: &Version,
         timeout: Duration,
     ) -> Result<Snapshot, PublishError>;
+
+    /// Whether the storage holds only signed 64-bit numbers, with sequences starting at 1.
+    fn is_signed(&self) -> bool {
+        false
+    }
+
+    /// Notes that an epoch was refused for lack of room, for storage that persists this with the next write.
+    fn record_overflow(&mut self) {}
+
+    /// Whether fields that the storage derives from the last document need rewriting at the given time.
+    fn is_outdated(&self, _now: Timestamp) -> bool {
+        false
+    }
 }
 
 /// An error publishing a document.

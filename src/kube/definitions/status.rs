@@ -1,4 +1,4 @@
-//! The schema of a `GridNetwork`'s status: conditions, and the evidence behind `GatewayIngest`.
+//! The schema of a `GridNetwork`'s status: conditions, and the evidence behind `GatewayAgesRejected`.
 
 use serde_json::{Value, json};
 
@@ -16,62 +16,57 @@ pub(super) fn network() -> Value {
             },
             "conditions": {
                 "type": "array",
-                "description": "GatewayIngest: False/Rejected while any gateway process has rejected ingests, \
-                                Unknown/NoReports or Stale while none reports, else True/Clean.",
+                "description": "The conditions. GatewayAgesRejected is True while a gateway rejects signals.",
                 "x-kubernetes-list-type": "map",
                 "x-kubernetes-list-map-keys": ["type"],
                 "maxItems": 64,
                 "items": condition(),
             },
-            "gatewayIngest": evidence(),
+            "gatewayAgeReports": reports(),
+            "gatewayAgeReportOverflow": flag("Whether a gateway process was ever refused for lack of room."),
         },
     })
 }
 
-/// The evidence document. Counters are decimal strings because they can exceed Kubernetes' signed 64-bit integers.
-fn evidence() -> Value {
-    let decimal = |description: &str| {
-        json!({
-            "type": "string",
-            "description": description,
-            "pattern": "^(0|[1-9][0-9]{0,19})$",
-        })
-    };
+fn flag(description: &str) -> Value {
+    json!({ "type": "boolean", "description": description })
+}
+
+fn integer(description: &str, minimum: u8) -> Value {
+    json!({ "type": "integer", "format": "int64", "description": description, "minimum": minimum })
+}
+
+/// The list is atomic because it has one writer. Tracking each entry's owner would double the size of the object.
+fn reports() -> Value {
     json!({
-        "type": "object",
-        "description": "The evidence for the GatewayIngest condition: the latest report of each gateway process.",
-        "x-kubernetes-preserve-unknown-fields": true,
-        "properties": {
-            "format": {
-                "type": "integer",
-                "format": "int64",
-                "description": "The format version.",
-                "minimum": 1,
-            },
-            "epochs": {
-                "type": "array",
-                "description": "One entry per epoch.",
-                "maxItems": 64,
-                "x-kubernetes-list-type": "map",
-                "x-kubernetes-list-map-keys": ["epoch"],
-                "items": {
-                    "type": "object",
-                    "description": "The latest report from one run of a gateway process.",
-                    "required": ["epoch", "sequence", "rejected", "clean"],
-                    "x-kubernetes-preserve-unknown-fields": true,
-                    "properties": {
-                        "epoch": {
-                            "type": "string",
-                            "description": "A random ID generated when the process starts.",
-                            "pattern": "^[0-9a-f]{32}$",
-                        },
-                        "sequence": decimal("The sequence number of the last accepted report."),
-                        "rejected": decimal("The number of ingests rejected since the process started."),
-                        "clean": {
-                            "type": "boolean",
-                            "description": "Whether the report was marked clean.",
-                        },
-                    },
+        "type": "array",
+        "description": "The latest report of each gateway process, sorted by epoch.",
+        "maxItems": 128,
+        "x-kubernetes-list-type": "atomic",
+        "items": {
+            "type": "object",
+            "required": ["replica", "epoch", "sequence", "skew", "rejected", "reportedRejected", "receivedAt"],
+            "x-kubernetes-preserve-unknown-fields": true,
+            "properties": {
+                "replica": {
+                    "type": "string",
+                    "description": "The name of the process, for diagnostics only.",
+                    "pattern": "^[A-Za-z0-9._-]+$",
+                    "maxLength": 128,
+                },
+                "epoch": {
+                    "type": "string",
+                    "description": "A random ID generated when the process starts.",
+                    "pattern": "^[0-9a-f]{32}$",
+                },
+                "sequence": integer("The sequence number of the report.", 1),
+                "skew": integer("The number of rows that the process has dropped for their timestamps.", 0),
+                "rejected": flag("Whether the process has an active rejection."),
+                "reportedRejected": flag("The rejected flag as the process sent it."),
+                "receivedAt": {
+                    "type": "string",
+                    "format": "date-time",
+                    "description": "When the report was received.",
                 },
             },
         },
@@ -83,6 +78,7 @@ fn condition() -> Value {
     json!({
         "type": "object",
         "description": "One aspect of the state.",
+        "x-kubernetes-preserve-unknown-fields": true,
         "required": ["type", "status", "reason", "message", "lastTransitionTime"],
         "properties": {
             "type": {

@@ -21,7 +21,7 @@ use tokio_rustls::TlsConnector;
 use super::dial::{PollError, connect};
 use super::http::{exchange, request_builder};
 use crate::evidence::reporter::ResponseKind;
-use crate::evidence::{Report, headers};
+use crate::evidence::{Protocol, Report};
 use crate::site::INGEST_PATH;
 use crate::site::config::{ConfigError, ConfigSource, invalid_identity, read_limited};
 use crate::site::tls::credentials::signature_methods;
@@ -105,11 +105,21 @@ impl SendError {
 }
 
 impl Endpoint {
-    /// Sends `report` and returns the response.
+    /// Sends `report` with the legacy headers and returns the response.
     ///
     /// # Errors
     /// Fails if there is no response by `until`. The report may still have been persisted.
     pub fn send(&self, report: &Report, until: Instant) -> Result<ReportResponse, SendError> {
+        self.send_as(Protocol::Legacy, report, until)
+    }
+
+    /// Like [`Self::send`], with the headers of `protocol`.
+    pub(crate) fn send_as(
+        &self,
+        protocol: Protocol,
+        report: &Report,
+        until: Instant,
+    ) -> Result<ReportResponse, SendError> {
         let (host, port, identity) = self.resolve()?;
         let at = match &host {
             PeerHost::Address(address) => SocketAddr::new(*address, port).to_string(),
@@ -124,7 +134,7 @@ impl Endpoint {
             .build()
             .map_err(|error| failed(error.to_string()))?;
         let sent = runtime.block_on(async {
-            let exchanged = post_report(&host, port, &identity, &at, report);
+            let exchanged = post_report(&host, port, &identity, &at, protocol, report);
             timeout_at(until.into(), exchanged).await
         });
         // Do not wait for a pending DNS lookup.
@@ -169,6 +179,7 @@ async fn post_report(
     port: u16,
     identity: &Identity,
     at: &str,
+    protocol: Protocol,
     report: &Report,
 ) -> Result<ReportResponse, SendError> {
     let failed = |why: String| SendError::Transport {
@@ -189,8 +200,8 @@ async fn post_report(
         .await
         .map_err(|error| send_error(error.into()))?;
     let mut request = request_builder(Method::POST, at, INGEST_PATH);
-    for (header, value) in headers::write(report) {
-        request = request.header(header.name(), value);
+    for (header, value) in protocol.headers(report) {
+        request = request.header(header, value);
     }
     let request = request
         .body(http_body_util::Empty::new())
@@ -201,10 +212,16 @@ async fn post_report(
     let status = head.status.as_u16();
     let lines = head.headers.iter();
     let lines = lines.map(|(name, value)| (name.as_str(), value.as_bytes()));
+    let said = first_line(&body);
+    let meaning = if protocol.is_unsupported(status, &said) {
+        ResponseKind::Unsupported
+    } else {
+        ResponseKind::of(report, status, lines)
+    };
     Ok(ReportResponse {
-        meaning: ResponseKind::of(report, status, lines),
+        meaning,
         status,
-        said: first_line(&body),
+        said,
     })
 }
 

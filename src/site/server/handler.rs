@@ -16,7 +16,7 @@ use tokio::sync::watch;
 
 use super::report_writer::ReportQueue;
 use crate::evidence::headers::{self, Header};
-use crate::evidence::{Answer, Event, Report, ReportError};
+use crate::evidence::{Answer, Event, Protocol, Report, ReportError, Submission, Verdict};
 use crate::signals::query::Query;
 use crate::signals::response;
 use crate::site::cache::{Page, PageOptions, SignalCache};
@@ -187,31 +187,47 @@ impl Handler {
         }
         let (head, mut body) = request.into_parts();
         let read = tokio::time::timeout_at(until.into(), is_empty(&mut body)).await;
-        let report = match read {
+        match read {
             Err(_) => return unavailable("timed out reading the request\n", true),
             Ok(Err(error)) => return error.reply(),
-            Ok(Ok(false)) => Err(ReportError::Body),
-            Ok(Ok(true)) => {
-                let lines = head.headers.iter();
-                headers::parse(lines.map(|(name, value)| (name.as_str(), value.as_bytes())))
-            }
-        };
-        let report: Report = match report {
-            Ok(report) => report,
-            Err(refusal) => {
-                let status = StatusCode::from_u16(refusal.status());
+            Ok(Ok(false)) => {
                 let mut reply = text(
-                    status.unwrap_or(StatusCode::BAD_REQUEST),
-                    &format!("{refusal}\n"),
+                    StatusCode::PAYLOAD_TOO_LARGE,
+                    &format!("{}\n", ReportError::Body),
                 );
-                if refusal == ReportError::Body {
-                    close(&mut reply);
-                }
+                close(&mut reply);
                 return reply;
             }
+            Ok(Ok(true)) => {}
+        }
+        let lines = head.headers.iter();
+        let lines: Vec<_> = lines
+            .map(|(name, value)| (name.as_str(), value.as_bytes()))
+            .collect();
+        let Submission {
+            report: sent,
+            protocol,
+        } = match Submission::parse(&lines) {
+            Ok(submission) => submission,
+            Err(error) => {
+                let status = StatusCode::from_u16(error.status());
+                return text(
+                    status.unwrap_or(StatusCode::BAD_REQUEST),
+                    &format!("{error}\n"),
+                );
+            }
         };
-        let answer = self.ingest.submit(report.clone(), until).await;
-        ingest_reply(answer, &report)
+        let Some(report) = self.ingest.storable(&sent) else {
+            return text(
+                StatusCode::BAD_REQUEST,
+                "this site stores sequences from 1 and numbers below 2^63-1 only\n",
+            );
+        };
+        let answer = self
+            .ingest
+            .submit(Submission { report, protocol }, until)
+            .await;
+        ingest_reply(answer, protocol, &sent)
     }
 }
 
@@ -276,19 +292,26 @@ fn has_valid_host<B>(request: &Request<B>) -> bool {
     hosts == 1 || (hosts == 0 && request.version() < Version::HTTP_11)
 }
 
-fn ingest_reply(answer: Answer, report: &Report) -> Reply {
-    let status = StatusCode::from_u16(answer.status()).unwrap_or(StatusCode::SERVICE_UNAVAILABLE);
-    let mut reply = match status {
-        StatusCode::NO_CONTENT => Response::new(Full::default()),
-        StatusCode::CONFLICT => text(
+fn ingest_reply(answer: Answer, protocol: Protocol, report: &Report) -> Reply {
+    let status =
+        StatusCode::from_u16(protocol.status(answer)).unwrap_or(StatusCode::SERVICE_UNAVAILABLE);
+    let mut reply = match answer {
+        Answer::Known(Verdict::Accepted { .. } | Verdict::Identical) => {
+            Response::new(Full::default())
+        }
+        Answer::Known(Verdict::Conflict { .. }) => text(
             status,
             "report conflicts with the stored report for its epoch\n",
         ),
-        StatusCode::INSUFFICIENT_STORAGE => text(
+        Answer::Known(Verdict::Overflow) if protocol == Protocol::Standard => text(
+            status,
+            "reporter limit reached, and no stored reporter is clean\n",
+        ),
+        Answer::Known(Verdict::Overflow) => text(
             status,
             "reporter limit reached, and no stored reporter is both stale and clean\n",
         ),
-        _ => {
+        Answer::Unknown => {
             return unavailable(
                 "report may not have been persisted: retry the same report\n",
                 false,

@@ -12,7 +12,7 @@ use jiff::Timestamp;
 use tokio::sync::oneshot;
 
 use crate::evidence::storage::StatusStore;
-use crate::evidence::{Answer, Event, OPERATION_TIMEOUT, Report, Writer};
+use crate::evidence::{Answer, Event, OPERATION_TIMEOUT, Report, Submission, Writer, to_signed};
 use crate::site::metrics::Metrics;
 
 /// Maximum queue length and batch size, equal to the default connection limit.
@@ -22,25 +22,37 @@ const MAX_BATCH: usize = 256;
 const REFRESH_INTERVAL: Duration = Duration::from_secs(5);
 
 struct QueuedReport {
-    report: Report,
+    report: Submission,
     until: Instant,
     answer: oneshot::Sender<Answer>,
 }
 
 /// The sending side of the report queue.
 #[derive(Debug, Clone)]
-pub struct ReportQueue(SyncSender<QueuedReport>);
+pub struct ReportQueue {
+    sender: SyncSender<QueuedReport>,
+    is_signed: bool,
+}
 
 impl ReportQueue {
+    /// Converts `report` to the storage's number range. `None` if it does not fit, and would fail its whole batch.
+    pub fn storable(&self, report: &Report) -> Option<Report> {
+        if self.is_signed {
+            to_signed(report)
+        } else {
+            Some(report.clone())
+        }
+    }
+
     /// Queues a report and waits for the result until the deadline `until`.
-    pub async fn submit(&self, report: Report, until: Instant) -> Answer {
+    pub async fn submit(&self, report: Submission, until: Instant) -> Answer {
         let (answer, answered) = oneshot::channel();
         let queued = QueuedReport {
             report,
             until,
             answer,
         };
-        if self.0.try_send(queued).is_err() {
+        if self.sender.try_send(queued).is_err() {
             return Answer::Unknown;
         }
         let answered = tokio::time::timeout_at(until.into(), answered).await;
@@ -57,10 +69,11 @@ pub fn start(
     metrics: Arc<Metrics>,
 ) -> std::io::Result<(ReportQueue, JoinHandle<()>)> {
     let (sender, receiver) = mpsc::sync_channel(MAX_BATCH);
+    let is_signed = store.is_signed();
     let thread = std::thread::Builder::new()
         .name("evidence".to_owned())
         .spawn(move || work(&mut Writer::new(store), &receiver, &metrics))?;
-    Ok((ReportQueue(sender), thread))
+    Ok((ReportQueue { sender, is_signed }, thread))
 }
 
 fn work<H: StatusStore>(
@@ -99,8 +112,8 @@ fn publish<H: StatusStore>(
         return;
     };
     let left = || latest.saturating_duration_since(Instant::now());
-    let reports: Vec<Report> = batch.iter().map(|queued| queued.report.clone()).collect();
-    let outcome = writer.take(&reports, Timestamp::now(), &left);
+    let reports: Vec<Submission> = batch.iter().map(|queued| queued.report.clone()).collect();
+    let outcome = writer.submit(&reports, Timestamp::now(), &left);
     count(metrics, &outcome.events);
     metrics.condition(writer.shown());
     if let Some(failure) = outcome.failure {
@@ -117,7 +130,7 @@ fn refresh<H: StatusStore>(writer: &mut Writer<H>, metrics: &Metrics) {
     let left = || until.saturating_duration_since(Instant::now());
     let mut events = Vec::new();
     if let Err(failure) = writer.refresh(Timestamp::now(), &left, &mut events) {
-        tracing::warn!(%failure, "failed to refresh the GatewayIngest condition");
+        tracing::warn!(%failure, "failed to refresh the gateway condition");
     }
     count(metrics, &events);
     metrics.condition(writer.shown());

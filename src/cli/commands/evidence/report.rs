@@ -4,7 +4,7 @@
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use clap::{ArgGroup, Args};
+use clap::{ArgGroup, Args, ValueEnum};
 use rand::RngExt as _;
 
 use crate::cli::context::Context;
@@ -16,10 +16,10 @@ use crate::evidence::reporter::{
     Count, MAX_STATE_BYTES, Reporter, ReporterError, ResponseKind, StateError,
 };
 use crate::evidence::storage::{AtomicFile, Lock, StorageError};
-use crate::evidence::{Epoch, Report};
+use crate::evidence::{AnyReplica, Epoch, Protocol, Report};
 use crate::site::{Endpoint, ReportResponse, SendError};
 use crate::store::SystemRandom;
-use crate::types::{PeerHost, Replica, SIGNALS_PORT};
+use crate::types::{PeerHost, SIGNALS_PORT};
 
 /// The site's own five-second timeout, plus the round trip.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(7);
@@ -36,7 +36,7 @@ const LOCK_TIMEOUT: Duration = Duration::from_secs(30);
     group = ArgGroup::new("flag").args(["clean", "not_clean"]),
     group = ArgGroup::new("to").args(["config", "certificate"]).required(true),
     after_help = "Examples:\n  \
-        grid evidence report --state gw.json --config site.toml --replica gw-0 --new-process --clean\n  \
+        grid evidence report --state gw.json --config site.toml --protocol standard --replica gw-0 --new-process --clean\n  \
         grid evidence report --state gw.json --config site.toml --add 1 --not-clean     one more ingest was rejected\n  \
         grid evidence report --state gw.json --config site.toml --rejected 7 --clean    seven in total, clean now\n  \
         grid evidence report --state gw.json --config site.toml                         resend pending reports\n\n\
@@ -78,15 +78,26 @@ pub(super) struct Arguments {
     /// The process is rejecting ingests, or may be
     #[arg(long)]
     not_clean: bool,
-    /// The process name (a DNS label), remembered for later reports
+    /// The process name, remembered for later reports
     #[arg(long, value_name = "NAME")]
-    replica: Option<Replica>,
+    replica: Option<AnyReplica>,
+    /// The header form, remembered for later reports. Default: legacy
+    #[arg(long, value_name = "FORM")]
+    protocol: Option<HeaderForm>,
     /// The process has restarted: start a new epoch and count from 0
     #[arg(long)]
     new_process: bool,
     /// Stop retrying after this time
     #[arg(long, value_name = "TIME", default_value = "15s", value_parser = parse_limit)]
     timeout: Duration,
+}
+
+#[derive(Debug, Clone, Copy, ValueEnum)]
+enum HeaderForm {
+    /// As gateways send it, with x-grid-ingest-skew
+    Standard,
+    /// For daemons of any grid version, with x-grid-ingest-clean
+    Legacy,
 }
 
 impl Arguments {
@@ -151,12 +162,31 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     if arguments.new_process && state.written.is_some() {
         state.reporter.start(&mut SystemRandom)?;
     }
-    if let Some(replica) = &arguments.replica {
+    if let Some(form) = arguments.protocol {
+        state.reporter.set_protocol(match form {
+            HeaderForm::Standard => Protocol::Standard,
+            HeaderForm::Legacy => Protocol::Legacy,
+        });
+    }
+    if let Some(AnyReplica(replica)) = &arguments.replica {
+        if let Some(fixed) = state.reporter.fixed_replica()
+            && fixed != replica
+        {
+            let message = format!("cannot rename replica {fixed} within its epoch");
+            return Err(
+                CommandError::usage(message).hint("pass --new-process to start a new epoch")
+            );
+        }
         state.reporter.rename(replica.clone());
     }
     if let Some((count, clean)) = arguments.observed() {
         state.reporter.observe(count, clean)?;
     }
+    state.reporter.validate().map_err(|error| {
+        CommandError::usage(format!(
+            "invalid report for the selected --protocol: {error}"
+        ))
+    })?;
     let mut view = ReportView {
         epoch: state.reporter.epoch(),
         reports: Vec::new(),
@@ -189,7 +219,7 @@ fn send_all(
         let Some(report) = report else {
             return Ok(stopped);
         };
-        let response = match send(endpoint, &report, until) {
+        let response = match send(endpoint, state.reporter.protocol(), &report, until) {
             Ok(response) => response,
             Err(why) => return Ok(Some(stopped.unwrap_or(StopReason::Waits(why.to_string())))),
         };
@@ -227,6 +257,11 @@ fn send_all(
                     "the site accepts reports from its own certificate only: {answer}"
                 ))));
             }
+            ResponseKind::Unsupported if response.status == 400 => {
+                return Ok(Some(StopReason::Waits(
+                    "the site daemon accepts only --protocol legacy".to_owned(),
+                )));
+            }
             ResponseKind::Unsupported => {
                 return Ok(Some(StopReason::Waits(format!(
                     "the site daemon is too old to accept reports: {answer}"
@@ -248,11 +283,20 @@ fn send_all(
 
 /// Retries a report until there is a definite response or the deadline passes. If the last attempt timed out, returns
 /// the previous attempt's result, which is more informative.
-fn send(endpoint: &Endpoint, report: &Report, until: Instant) -> Result<ReportResponse, SendError> {
+fn send(
+    endpoint: &Endpoint,
+    protocol: Protocol,
+    report: &Report,
+    until: Instant,
+) -> Result<ReportResponse, SendError> {
     let mut backoff = INITIAL_BACKOFF;
     let mut before = None;
     loop {
-        let sent = endpoint.send(report, until.min(Instant::now() + ATTEMPT_TIMEOUT));
+        let sent = endpoint.send_as(
+            protocol,
+            report,
+            until.min(Instant::now() + ATTEMPT_TIMEOUT),
+        );
         let retryable = match &sent {
             Ok(response) => response.meaning == ResponseKind::Unknown,
             Err(error) => error.may_pass(),
@@ -357,7 +401,7 @@ impl StateFile {
                     file.path().display()
                 )));
             }
-            (None, Some(replica)) => Reporter::new(replica.clone(), &mut SystemRandom),
+            (None, Some(replica)) => Reporter::new(replica.0.clone(), &mut SystemRandom),
             (None, None) => {
                 return Err(CommandError::usage(format!(
                     "state file {} not found: the first report needs --replica NAME",
