@@ -30,7 +30,11 @@ pub(super) fn install(
 ) -> io::Result<Arc<AtomicBool>> {
     let flag = Arc::new(AtomicBool::new(false));
     let quitting = Arc::new(AtomicBool::new(false));
-    let ignored = ignored(&std::fs::read_to_string("/proc/self/status").unwrap_or_default());
+    let ignored = if cfg!(target_os = "linux") {
+        ignored(&std::fs::read_to_string("/proc/self/status").unwrap_or_default())
+    } else {
+        0
+    };
     let handled: Vec<i32> = [SIGINT, SIGTERM]
         .into_iter()
         .filter(|signal| ignored & mask(*signal) == 0)

@@ -5,10 +5,16 @@ use rustix::time::{ClockId, clock_gettime};
 
 use crate::signals::clock::{EpochMs, Moment, MonotonicMs};
 
-/// The current time. Uses `CLOCK_BOOTTIME` so that rows also age while the machine is suspended.
+/// A clock that also runs while the machine is suspended, so that rows age.
+#[cfg(target_os = "linux")]
+const STEADY_CLOCK: ClockId = ClockId::Boottime;
+#[cfg(not(target_os = "linux"))]
+const STEADY_CLOCK: ClockId = ClockId::Monotonic;
+
+/// The current time.
 #[must_use]
 pub fn now() -> Moment {
-    let uptime = clock_gettime(ClockId::Boottime);
+    let uptime = clock_gettime(STEADY_CLOCK);
     let seconds = u64::try_from(uptime.tv_sec).unwrap_or(0);
     let nanoseconds = u64::try_from(uptime.tv_nsec).unwrap_or(0);
     Moment {

@@ -1,5 +1,6 @@
 //! Reports the daemon's state to systemd through `NOTIFY_SOCKET` (sd_notify(3)).
 
+#[cfg(target_os = "linux")]
 use std::os::linux::net::SocketAddrExt as _;
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
@@ -15,6 +16,7 @@ impl SystemdNotifier {
             return Self(None);
         };
         let address = match path.as_bytes() {
+            #[cfg(target_os = "linux")]
             [b'@', name @ ..] => SocketAddr::from_abstract_name(name),
             _ => SocketAddr::from_pathname(&path),
         };
