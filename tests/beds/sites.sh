@@ -75,7 +75,7 @@ for folder in /tmp /var/tmp; do mount -t tmpfs -o mode=1777 tmpfs "$folder"; don
 mkdir -p "$bed" "$project"
 mount --bind /run/bed "$bed"
 mount --bind /run/project "$project"
-exec env -i container=bed PATH="$PATH" SYSTEMD_UNIT_PATH="$units" SYSTEMD_GENERATOR_PATH=/run/none \
+exec env -i container=bed PATH="$PATH" SYSTEMD_UNIT_PATH="$units:/etc/systemd/system" SYSTEMD_GENERATOR_PATH=/run/none \
   "$(command -v /usr/lib/systemd/systemd || echo /lib/systemd/systemd)" \
   --system --unit=basic.target --log-target=journal --show-status=no
 EOF
