@@ -20,7 +20,7 @@ pub enum EnvironmentError {
     },
     /// Two bindings define the same variable, even after prefixing.
     #[error(
-        "the bindings to {} and to {} both define variable {name}: rename one in its provider's `provides.env`",
+        "the bindings to {} and to {} both define variable {name}: rename one with `env` in `consumes`, or in a custom provider's `provides.env`",
         providers.0,
         providers.1
     )]

@@ -12,6 +12,8 @@
 //! commands/<provider>/empty                       the empty grant list, loaded on removal
 //! ```
 
+mod admin_password;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -234,8 +236,15 @@ impl Composer {
             };
             let kind = provides.provider.kind();
             let runs = &provides.runs;
-            files.command(Step::Load.name(), &runs.of(kind.load(owner)).0)?;
-            files.command(Step::Verify.name(), &runs.of(kind.check(owner)).0)?;
+            let endpoint = provides
+                .declared_endpoint()
+                .unwrap_or_else(|| kinds::Endpoint {
+                    host: node.host().to_owned(),
+                    port: provides.port,
+                });
+            let [load, check] = kind.scripts(owner, kinds::Connection::new(endpoint));
+            files.command(Step::Load.name(), &runs.of(load).0)?;
+            files.command(Step::Verify.name(), &runs.of(check).0)?;
         }
         let held = world.machine(&node.name).holds_composed(&service.name);
         let former_provider = held.filter(|_| service.provides.is_none() && grants.is_some());
@@ -449,13 +458,19 @@ impl Composer {
                 })
             })
             .collect();
-        provider
+        let list = provider
             .kind()
             .list(owner, &accounts, &list_template(self.sources.as_ref()))
             .map_err(|source| ComposeError::Kind {
                 service: name.clone(),
                 source,
-            })
+            })?;
+        admin_password::prepend(list, provider, self.sources.as_ref()).map_err(|source| {
+            ComposeError::Source {
+                service: name.clone(),
+                source,
+            }
+        })
     }
 
     /// Copies a service from the last acknowledged release, updating only its grant list.

@@ -34,6 +34,22 @@ fn sample(name: &str) -> Sample {
                 "scope = 'write'\nrate = 5\nadmin = true",
             ],
         ),
+        "postgresql" | "mysql" => (
+            "client = ['client']\nadmin = { user = 'admin', secret = 'key', host = '::1', port = 1 }",
+            [
+                "",
+                "database = 'shop'\naccess = 'read'\nenv = { KEY = 'password' }",
+                "database = 'Old_1'\nexisting = true",
+            ],
+        ),
+        "redis" => (
+            "persist = false\nreplicas = true",
+            [
+                "",
+                "prefix = ''\naccess = 'read'\nenv = { URL = 'uri' }",
+                "commands = ['scan']",
+            ],
+        ),
         other => panic!("give the kind {other} a sample here"),
     };
     let toml = |text| toml::de::Deserializer::parse(text).unwrap();

@@ -4,7 +4,7 @@ mod names;
 mod template;
 mod wants;
 
-pub use names::{BindingType, EntryName, Extension, NameError, Variable, WantName};
+pub use names::{BindingType, EntryName, Extension, Variable, WantName};
 pub use template::Inline;
 pub use wants::{CustomWants, WantValue};
 
@@ -37,7 +37,7 @@ pub struct Custom {
     /// The grant list's file name is `grants.EXTENSION`. Default: `txt`.
     #[serde(default)]
     pub extension: Extension,
-    /// The command that creates, updates and revokes accounts to match the grant list on standard input. ExecOptions on the
+    /// The command that creates, updates and revokes accounts to match the grant list on standard input. Runs on the
     /// provider's machine.
     pub load: Command,
     /// A read-only command that exits 0 only if the accounts match the grant list on standard input.

@@ -1,4 +1,4 @@
-//! ExecOptions a provider's scripts as another user (`as`) or through a wrapper command (`via`).
+//! Runs a provider's scripts as another user (`as`) or through a wrapper command (`via`).
 //!
 //! The script becomes an argument of `sh -c`, because neither that user nor a container can read the release. The
 //! script contains no secret: the grant list stays on standard input.
@@ -34,11 +34,11 @@ impl UserName {
 pub struct ExecOptions {
     /// The user to run as: through `setpriv` or `su` from root, otherwise through `sudo -n`. Default: no change of user.
     pub user: Option<UserName>,
-    /// A command prefix that forwards standard input, such as `["podman", "exec", "-i", "broker"]`. ExecOptions as `user`.
+    /// A command prefix that forwards standard input, such as `["podman", "exec", "-i", "broker"]`. Runs as `user`.
     pub via: Option<Command>,
 }
 
-/// ExecOptions `$t` as the user `$u`, with that user's home directory. This text is part of release digests.
+/// Runs `$t` as the user `$u`, with that user's home directory. This text is part of release digests.
 const BECOME: &str = r#"i=$(id -u "$u" 2>/dev/null) || { echo "this machine has no user $u"; exit 1; }
 [ "$(id -u)" != "$i" ] || exec sh -c "$t" grid "$GRID_RELEASE"
 [ "$(id -u)" = 0 ] || exec sudo -n -u "$u" sh -c "$t" grid "$GRID_RELEASE"

@@ -1,6 +1,8 @@
 //! The [`ProviderKind`] trait, with its inputs and outputs.
 
-use crate::types::{Command, Generation, MeshName, ReleasePath, Salt, Secret, ServiceName};
+use crate::types::{
+    Command, Generation, MeshName, ReleasePath, Salt, Secret, SecretName, ServiceName,
+};
 
 use super::Wants;
 use crate::template::error::TemplateError;
@@ -80,6 +82,30 @@ impl Endpoint {
             format!("[{}]:{}", self.host, self.port)
         } else {
             format!("{}:{}", self.host, self.port)
+        }
+    }
+}
+
+/// The way that consumers reach a provider, for kinds whose scripts connect to the same server.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Connection {
+    /// The address.
+    pub endpoint: Endpoint,
+    /// Whether the connection uses TLS.
+    pub tls: bool,
+    /// The declared CA certificates, in PEM format.
+    pub ca: Option<String>,
+}
+
+impl Connection {
+    /// A connection without TLS.
+    #[must_use]
+    pub fn new(endpoint: Endpoint) -> Self {
+        Self {
+            endpoint,
+            tls: false,
+            ca: None,
         }
     }
 }
@@ -225,6 +251,16 @@ pub trait ProviderKind {
         None
     }
 
+    /// The entry of `[secrets]` that the scripts log in with. They read its value as one line before the grant list.
+    fn admin_secret(&self) -> Option<&SecretName> {
+        None
+    }
+
+    /// The account's name on the server.
+    fn username(&self, account: &Account<'_>) -> String {
+        account.username()
+    }
+
     /// Renders the grant list. `accounts` is sorted by consumer and generation; an empty list revokes every account.
     ///
     /// # Errors
@@ -242,6 +278,11 @@ pub trait ProviderKind {
 
     /// The read-only script that verifies the provider's accounts against the grant list.
     fn check(&self, owner: Owner<'_>) -> Script;
+
+    /// The load and check scripts for the server at a given address.
+    fn scripts(&self, owner: Owner<'_>, _connection: Connection) -> [Script; 2] {
+        [self.load(owner), self.check(owner)]
+    }
 
     /// Renders the binding for the consumer of `account`.
     ///

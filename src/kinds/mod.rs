@@ -6,22 +6,33 @@
 #[cfg(test)]
 mod contract_tests;
 mod custom;
+mod database;
 mod exec;
 mod kind;
+mod mysql;
+mod name;
 mod percent;
+mod postgresql;
 pub mod rabbitmq;
+mod redis;
 mod tls;
+mod variables;
 
 pub use custom::{
-    BINDING_NAMES, BindingType, Custom, CustomWants, EntryName, Extension, Inline, NameError,
-    Variable, WantName, WantValue,
+    BINDING_NAMES, BindingType, Custom, CustomWants, EntryName, Extension, Inline, Variable,
+    WantName, WantValue,
 };
+pub use database::SqlWants;
 pub use exec::{ExecOptions, UserName};
 pub use kind::{
-    Account, Binding, Endpoint, Entry, GrantList, KindError, Owner, ProviderKind, Script,
-    SettingError, Templates, Value,
+    Account, Binding, Connection, Endpoint, Entry, GrantList, KindError, Owner, ProviderKind,
+    Script, SettingError, Templates, Value,
 };
+pub use mysql::Mysql;
+pub use name::NameError;
+pub use postgresql::Postgresql;
 pub use rabbitmq::{Permission, Rabbitmq, RabbitmqWants, Vhost, WantError};
+pub use redis::{Redis, RedisWants};
 pub use tls::TlsProvider;
 pub(crate) use tls::{CaBundle, supports_tls};
 
@@ -115,6 +126,12 @@ kinds! {
     "rabbitmq" => Rabbitmq, RabbitmqWants;
     /// A user-defined provider: a grant list template with load and check commands.
     "custom" => Custom, CustomWants;
+    /// A PostgreSQL server. Each consumer gets a role and a database.
+    "postgresql" => Postgresql, SqlWants;
+    /// A Redis or Valkey server. Each consumer gets a user and a key prefix.
+    "redis" => Redis, RedisWants;
+    /// A MySQL or MariaDB server. Each consumer gets a user and a database.
+    "mysql" => Mysql, SqlWants;
 }
 
 // Paths released in 0.1.0.

@@ -15,11 +15,11 @@ use serde::{Deserialize, Serialize};
 
 use super::Wants;
 use super::kind::{
-    Account, Binding, Endpoint, Entry, GrantList, KindError, Owner, ProviderKind, Script,
-    Templates, Value,
+    Account, Binding, Endpoint, Entry, GrantList, KindError, Owner, ProviderKind, Script, Templates,
 };
 use super::percent::encode;
-use super::tls::TlsProfile;
+use super::tls::{TlsProfile, rewrite_uri};
+use super::variables;
 use crate::types::{Command, Secret, ServiceName};
 
 /// The kind's name: in the declaration, and as the `type` of its bindings.
@@ -29,7 +29,7 @@ const PORT: u16 = 5672;
 /// AMQP over TLS has its own port (IANA) and URI scheme.
 pub(super) const TLS: TlsProfile = TlsProfile {
     default_port: 5671,
-    adapt: use_amqps,
+    adapt: |binding| rewrite_uri(binding, |uri| uri.replacen("amqp:", "amqps:", 1)),
 };
 /// The program that runs when the declaration names none.
 const RABBITMQCTL: &str = "rabbitmqctl";
@@ -71,15 +71,6 @@ impl Rabbitmq {
             // An option, or the path of a script that may add options.
             Some(word) if word != RABBITMQCTL => " --file=decode",
             _ => "",
-        }
-    }
-}
-
-fn use_amqps(binding: &mut Binding) {
-    for entry in binding.entries.iter_mut().chain(&mut binding.env) {
-        if matches!(entry.name.as_str(), "uri" | "AMQP_URL") {
-            let uri = entry.value.expose().replacen("amqp:", "amqps:", 1);
-            entry.value = Value::Secret(Secret::new(uri));
         }
     }
 }
@@ -138,7 +129,7 @@ impl ProviderKind for Rabbitmq {
             endpoint.authority(),
             encode(vhost)
         );
-        Ok(Binding {
+        let binding = Binding {
             entries: vec![
                 Entry::plain("type", NAME),
                 Entry::plain("provider", NAME),
@@ -150,7 +141,8 @@ impl ProviderKind for Rabbitmq {
                 Entry::secret("uri", uri.as_str()),
             ],
             env: vec![Entry::secret("AMQP_URL", uri)],
-        })
+        };
+        variables::apply(binding, wants(account)?.env(), account)
     }
 }
 

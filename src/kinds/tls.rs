@@ -1,16 +1,16 @@
 //! TLS between consumers and a provider: `tls` and `ca` in `provides`.
 //!
-//! TLS changes only the bindings and the default port. A kind supports it by adding a [`TlsProfile`] to [`profile`];
-//! parsing, the schema and the `certificates` entry are shared.
+//! TLS changes the bindings, the default port and the connection of the scripts. A kind supports it by adding a
+//! [`TlsProfile`] to [`profile`]; parsing, the schema and the `certificates` entry are shared.
 
 use serde::Serialize;
 
 use super::kind::{
-    Account, Binding, Endpoint, Entry, GrantList, KindError, Owner, ProviderKind, Script,
-    SettingError, Templates,
+    Account, Binding, Connection, Endpoint, Entry, GrantList, KindError, Owner, ProviderKind,
+    Script, SettingError, Templates, Value,
 };
-use super::{Provider, rabbitmq};
-use crate::types::{ReleasePath, ServiceName};
+use super::{Provider, mysql, postgresql, rabbitmq, redis};
+use crate::types::{ReleasePath, Secret, SecretName, ServiceName};
 
 /// How a kind's connections differ under TLS.
 pub(super) struct TlsProfile {
@@ -22,7 +22,23 @@ pub(super) struct TlsProfile {
 fn profile(kind: &str) -> Option<TlsProfile> {
     match kind {
         "rabbitmq" => Some(rabbitmq::TLS),
+        "postgresql" => Some(postgresql::TLS),
+        "redis" => Some(redis::TLS),
+        "mysql" => Some(mysql::TLS),
         _ => None,
+    }
+}
+
+/// Rewrites the `uri` entry and the variables that are set to it.
+pub(super) fn rewrite_uri(binding: &mut Binding, rewrite: fn(&str) -> String) {
+    let uri = binding.entries.iter().find(|entry| entry.name == "uri");
+    let Some(old) = uri.map(|entry| entry.value.clone()) else {
+        return;
+    };
+    for entry in binding.entries.iter_mut().chain(&mut binding.env) {
+        if entry.value == old {
+            entry.value = Value::Secret(Secret::new(rewrite(old.expose())));
+        }
     }
 }
 
@@ -101,7 +117,7 @@ impl Provider {
         Self::Tls(TlsProvider { inner, ca })
     }
 
-    /// The provider as manifests record it: TLS settings do not affect the provider's own machine.
+    /// The provider as manifests record it: TLS settings do not affect the grant list.
     pub(crate) fn without_tls(&self) -> &Self {
         match self {
             Self::Tls(tls) => tls.inner(),
@@ -142,6 +158,20 @@ impl ProviderKind for TlsProvider {
 
     fn check(&self, owner: Owner<'_>) -> Script {
         self.inner.kind().check(owner)
+    }
+
+    fn scripts(&self, owner: Owner<'_>, mut connection: Connection) -> [Script; 2] {
+        connection.tls = true;
+        connection.ca = self.ca.as_ref().map(|CaBundle(text)| text.clone());
+        self.inner.kind().scripts(owner, connection)
+    }
+
+    fn admin_secret(&self) -> Option<&SecretName> {
+        self.inner.kind().admin_secret()
+    }
+
+    fn username(&self, account: &Account<'_>) -> String {
+        self.inner.kind().username(account)
     }
 
     fn binding(&self, endpoint: &Endpoint, account: &Account<'_>) -> Result<Binding, KindError> {

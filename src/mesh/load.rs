@@ -174,6 +174,7 @@ fn load_all(directory: &Utf8Path, texts: &Texts) -> Result<Loaded, LoadError> {
     if parsed.complete {
         service::assign(&mut drafts, &machines, &mut problems);
         consumption::read_all(&mut drafts, &mut problems);
+        validate::admin_secrets(&drafts, &items.secrets, &mut problems);
         sites::pins(&machines, &sources, &mut problems);
         if let Some(signals) = &signals {
             sites::addresses(&machines, signals, &sources, &mut problems);

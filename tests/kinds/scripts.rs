@@ -18,6 +18,12 @@ fn settings(name: &str) -> &'static str {
             check = ["{release}/it's", "`b`"]
             "#
         }
+        "postgresql" | "redis" | "mysql" => {
+            r#"
+            client = ["it's", "a $b", "-x"]
+            admin = { user = "it's $me", secret = "admin" }
+            "#
+        }
         other => panic!("give the kind {other} settings here"),
     }
 }

@@ -101,7 +101,7 @@ consumes = ["a", "g"]
     mesh.toml:11:1: missing key `kind`
       11 | provides = { port = 5672 }
          | ^^^^^^^^
-         = add `kind`: "rabbitmq" or "custom"
+         = add `kind`: "rabbitmq", "custom", "postgresql", "redis" or "mysql"
 
     mesh.toml:13:12: `provides` must be a table
       13 | provides = "rabbitmq"

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::names::{DEFAULT, Permission, Vhost, WantError};
+use crate::kinds::variables::Variables;
 use crate::types::ServiceName;
 
 /// A consumer's options for a RabbitMQ provider.
@@ -38,6 +39,9 @@ struct RawWants {
     /// Use an existing vhost, which grid never creates, tags or purges.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     existing: bool,
+    /// Environment variables, each set to a binding entry. Default: `{ AMQP_URL = "uri" }`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    env: Option<Variables>,
 }
 
 /// A consumer's vhost and permissions on a RabbitMQ provider.
@@ -90,6 +94,10 @@ impl RabbitmqWants {
     #[must_use]
     pub fn existing(&self) -> bool {
         self.0.existing
+    }
+
+    pub(super) fn env(&self) -> Option<&Variables> {
+        self.0.env.as_ref()
     }
 }
 
@@ -201,7 +209,7 @@ mod tests {
           |
         1 | exising = true
           | ^^^^^^^
-        unknown field `exising`, expected one of `vhost`, `configure`, `write`, `read`, `existing`
+        unknown field `exising`, expected one of `vhost`, `configure`, `write`, `read`, `existing`, `env`
         "#);
         assert_eq!(
             Vhost::new(&"a".repeat(256)),

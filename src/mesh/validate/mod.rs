@@ -4,7 +4,7 @@ mod paths;
 pub(super) mod sites;
 pub(super) mod source_files;
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 
 use camino::Utf8Path;
 
@@ -290,6 +290,33 @@ fn invalid_provider_settings(draft: &Draft<'_>, problems: &mut Vec<Problem>) {
         let message = format!("{message} in `{key}` of {}", draft.service.name);
         problems.push(Problem::new(span, message, hint).recoverable());
     }
+}
+
+/// Reports admin logins whose secret is not declared.
+pub(super) fn admin_secrets(
+    drafts: &Drafts<'_>,
+    secrets: &BTreeMap<&str, Input<'_>>,
+    problems: &mut Vec<Problem>,
+) {
+    problems.extend(drafts.values().filter_map(|draft| {
+        let provider = &draft.service.provides.as_ref()?.provider;
+        let name = provider.kind().admin_secret()?;
+        if secrets.contains_key(name.as_str()) {
+            return None;
+        }
+        let span = span_of_key(draft.table?.get("provides")?, "admin.secret")?;
+        let mut problem = Problem::new(
+            span,
+            format!(
+                "`admin.secret` of {} is not declared in `[secrets]`",
+                draft.service.name
+            ),
+            "declare the password as `[secrets.NAME]` and write `secret = \"NAME\"`",
+        );
+        // The value may be the password itself.
+        problem.hidden = true;
+        Some(problem)
+    }));
 }
 
 /// The span of a key in a table. `outer.inner` refers to a key in a subtable.

@@ -47,7 +47,8 @@ pub(crate) fn username(
 ) -> Option<String> {
     let provides = mesh.services.get(&id.provider)?.provides.as_ref()?;
     let wants = wants(mesh, id, by_hand, &provides.provider);
-    Some(account(mesh, id, credential, &wants).username())
+    let account = account(mesh, id, credential, &wants);
+    Some(provides.provider.kind().username(&account))
 }
 
 /// The consumer's binding, including secrets. `None` if the provider is undeclared or unassigned, or rendering fails.

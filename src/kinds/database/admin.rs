@@ -1,0 +1,58 @@
+//! The login that administers a server over TCP.
+
+use std::num::NonZeroU16;
+
+use serde::{Deserialize, Serialize};
+
+use crate::kinds::name::{NameError, all, text};
+use crate::types::SecretName;
+
+text!(
+    /// The user name of an admin login.
+    AdminUser,
+    "^.{1,128}$",
+    "an admin user name must be 1 to 128 bytes without control characters",
+    |text| all(text, 128, |b| !b.is_ascii_control())
+);
+text!(
+    /// The host of an admin connection.
+    AdminHost,
+    "^[A-Za-z0-9_.:-]{1,253}$",
+    "an admin host must be a host name or an IP address, without brackets or a port",
+    |text| text.parse::<std::net::IpAddr>().is_ok()
+        || all(text, 253, |b| b.is_ascii_alphanumeric() || b"_.-".contains(&b))
+);
+
+/// A login that manages accounts over TCP from the provider's machine.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct AdminLogin {
+    /// The user name.
+    user: AdminUser,
+    /// The entry of `[secrets]` that holds the password.
+    secret: SecretName,
+    /// The host. Default: the host that consumers connect to.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    host: Option<AdminHost>,
+    /// The port. Default: the port that consumers connect to.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    port: Option<NonZeroU16>,
+}
+
+impl AdminLogin {
+    pub(super) fn user(&self) -> &str {
+        self.user.as_str()
+    }
+
+    pub(super) fn secret(&self) -> &SecretName {
+        &self.secret
+    }
+
+    pub(super) fn host(&self) -> Option<&str> {
+        self.host.as_ref().map(AdminHost::as_str)
+    }
+
+    pub(super) fn port(&self) -> Option<u16> {
+        self.port.map(NonZeroU16::get)
+    }
+}

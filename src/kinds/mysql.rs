@@ -1,0 +1,85 @@
+//! MySQL and MariaDB: a user for each generation, with privileges on one database.
+//!
+//! Views, triggers and routines run as the user that defined them, so a closed account is locked and keeps its
+//! privileges. MariaDB has no comments on users and MySQL has none on databases, so the marks are in `_grid.marks`.
+
+mod password;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::database::{AdminLogin, DatabaseKind, HashCache, SqlWants};
+use super::tls::{TlsProfile, rewrite_uri};
+use super::{Account, Binding, Entry, KindError, ProviderKind as _, Wants};
+use crate::types::Command;
+
+pub(super) const TLS: TlsProfile = TlsProfile {
+    default_port: Mysql::PORT,
+    adapt: |binding| {
+        rewrite_uri(binding, |uri| format!("{uri}?ssl-mode=VERIFY_IDENTITY"));
+        binding
+            .entries
+            .push(Entry::plain("ssl-mode", "VERIFY_IDENTITY"));
+    },
+};
+
+static SHA2_HASHES: HashCache = HashCache::new(password::caching_sha2);
+
+/// The settings of a MySQL or MariaDB provider.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Mysql {
+    /// The command that runs the client, with its connection options. Default: `mariadb` or `mysql` on the local socket.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    client: Option<Command>,
+    /// A login that can create users and grant privileges, for a managed server.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    admin: Option<AdminLogin>,
+}
+
+fn wants<'a>(account: &Account<'a>) -> Result<&'a SqlWants, KindError> {
+    match account.wants {
+        Wants::Mysql(wants) => Ok(wants),
+        _ => Err(Mysql::wrong_options(account)),
+    }
+}
+
+impl DatabaseKind for Mysql {
+    const NAME: &'static str = "mysql";
+    const PORT: u16 = 3306;
+    const MAX_USERNAME_BYTES: usize = 32;
+    const SCRIPT: &'static str = include_str!("mysql/load.sh");
+
+    fn client(&self) -> Option<&Command> {
+        self.client.as_ref()
+    }
+
+    fn admin(&self) -> Option<&AdminLogin> {
+        self.admin.as_ref()
+    }
+
+    fn script_variables(&self) -> Vec<(&'static str, &'static str)> {
+        vec![("plan_awk", include_str!("mysql/plan.awk"))]
+    }
+
+    /// A row has both hashes, because the servers have no password plugin in common.
+    fn rows(&self, accounts: &[Account<'_>]) -> Result<Vec<String>, KindError> {
+        let row = |(account, sha2): (&Account<'_>, String)| {
+            let (user, fields) = (self.username(account), wants(account)?.fields(account));
+            let native = password::native(account.secret.expose().as_bytes());
+            Ok(format!("{user} {fields} {native} {sha2}"))
+        };
+        let hashes = SHA2_HASHES.hashes(accounts);
+        accounts.iter().zip(hashes).map(row).collect()
+    }
+
+    fn bind(
+        &self,
+        account: &Account<'_>,
+        entries: Vec<Entry>,
+        uri: &str,
+    ) -> Result<Binding, KindError> {
+        wants(account)?.bind(account, entries, uri)
+    }
+}

@@ -1,0 +1,111 @@
+//! PostgreSQL: a login role for each generation, and two permanent roles for each database.
+//!
+//! Sessions of writers start as the database's `write` role, so that role owns their objects and rotations do not
+//! affect them. A role's comment holds the mark; a database is grid's if its `write` role owns it.
+
+use std::num::NonZeroU32;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use ring::{digest, hmac, pbkdf2};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use zeroize::Zeroizing;
+
+use super::database::{AdminLogin, DatabaseKind, HashCache, SqlWants, bounded_name};
+use super::tls::{TlsProfile, rewrite_uri};
+use super::{Account, Binding, Entry, KindError, ProviderKind as _, Wants};
+use crate::types::{Command, Salt};
+
+pub(super) const TLS: TlsProfile = TlsProfile {
+    default_port: Postgresql::PORT,
+    adapt: |binding| {
+        rewrite_uri(binding, |uri| format!("{uri}?sslmode=verify-full"));
+        binding.entries.push(Entry::plain("sslmode", "verify-full"));
+    },
+};
+
+/// 4096: the server's default, and the minimum that RFC 7677 recommends.
+const ITERATIONS: NonZeroU32 = NonZeroU32::MIN.saturating_add(4095);
+
+static VERIFIERS: HashCache = HashCache::new(scram_verifier);
+
+/// The settings of a PostgreSQL provider.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Postgresql {
+    /// The command that runs `psql`, with its connection options. Default: `psql` on the local socket for `port`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    client: Option<Command>,
+    /// A login with CREATEROLE and CREATEDB, for a managed server.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    admin: Option<AdminLogin>,
+}
+
+fn wants<'a>(account: &Account<'a>) -> Result<&'a SqlWants, KindError> {
+    match account.wants {
+        Wants::Postgresql(wants) => Ok(wants),
+        _ => Err(Postgresql::wrong_options(account)),
+    }
+}
+
+impl DatabaseKind for Postgresql {
+    const NAME: &'static str = "postgresql";
+    const PORT: u16 = 5432;
+    const MAX_USERNAME_BYTES: usize = 63;
+    const SCRIPT: &'static str = include_str!("postgresql/load.sh");
+
+    fn client(&self) -> Option<&Command> {
+        self.client.as_ref()
+    }
+
+    fn admin(&self) -> Option<&AdminLogin> {
+        self.admin.as_ref()
+    }
+
+    fn script_variables(&self) -> Vec<(&'static str, &'static str)> {
+        vec![
+            ("session_sql", include_str!("postgresql/session.sql")),
+            ("accounts_sql", include_str!("postgresql/accounts.sql")),
+            ("objects_sql", include_str!("postgresql/objects.sql")),
+        ]
+    }
+
+    fn rows(&self, accounts: &[Account<'_>]) -> Result<Vec<String>, KindError> {
+        let row = |(account, verifier): (&Account<'_>, String)| {
+            let wants = wants(account)?;
+            let stem = format!("{}.{}", account.owner.mark(), wants.database(account));
+            let [writer, reader] =
+                ["write", "read"].map(|role| bounded_name(&stem, role, Self::MAX_USERNAME_BYTES));
+            let (user, fields) = (self.username(account), wants.fields(account));
+            Ok(format!("{user} {fields} {writer} {reader} {verifier}"))
+        };
+        let verifiers = VERIFIERS.hashes(accounts);
+        accounts.iter().zip(verifiers).map(row).collect()
+    }
+
+    fn bind(
+        &self,
+        account: &Account<'_>,
+        entries: Vec<Entry>,
+        uri: &str,
+    ) -> Result<Binding, KindError> {
+        wants(account)?.bind(account, entries, uri)
+    }
+}
+
+/// A SCRAM-SHA-256 verifier as `pg_authid` stores it. Minted passwords are ASCII, so SASLprep would not change them.
+fn scram_verifier(password: &[u8], Salt(salt): Salt) -> String {
+    let mut salted = Zeroizing::new([0; digest::SHA256_OUTPUT_LEN]);
+    let algorithm = pbkdf2::PBKDF2_HMAC_SHA256;
+    pbkdf2::derive(algorithm, ITERATIONS, &salt, password, salted.as_mut());
+    let key = hmac::Key::new(hmac::HMAC_SHA256, salted.as_slice());
+    let client_key = hmac::sign(&key, b"Client Key");
+    format!(
+        "SCRAM-SHA-256${ITERATIONS}:{}${}:{}",
+        STANDARD.encode(salt),
+        STANDARD.encode(digest::digest(&digest::SHA256, client_key.as_ref())),
+        STANDARD.encode(hmac::sign(&key, b"Server Key"))
+    )
+}

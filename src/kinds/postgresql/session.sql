@@ -1,0 +1,46 @@
+-- Starts every session. The owner of a database can set defaults for these settings.
+SET search_path = pg_catalog, pg_temp;
+SET ROLE NONE;
+SET client_min_messages = warning;
+SET default_transaction_isolation = 'read committed';
+SET statement_timeout = 0;
+SET lock_timeout = '20s';
+SET jit = off;
+SET grid.mark = :'mark';
+SET grid.mode = :'mode';
+SELECT :'mode' = 'load' AS loading, rolsuper AS superuser, pg_advisory_lock(hashtext(:'mark')) AS locked
+FROM pg_roles WHERE rolname = current_user \gset
+
+-- The comment is "MARK login FINGERPRINT", "MARK write DATABASE" or "MARK read DATABASE".
+CREATE TEMP VIEW marked AS
+SELECT r.*, split_part(description, ' ', 2) AS purpose, split_part(description, ' ', 3) AS detail
+FROM pg_roles r JOIN pg_shdescription ON objoid = r.oid AND classoid = 'pg_authid'::regclass
+WHERE split_part(description, ' ', 1) = :'mark';
+
+CREATE TEMP TABLE changes (position serial, summary text, statement text);
+
+-- Applies the queued changes, each one atomically. In a check, any change is an error.
+CREATE PROCEDURE pg_temp.apply() LANGUAGE plpgsql AS $$
+DECLARE
+  change record;
+BEGIN
+  FOR change IN SELECT * FROM changes ORDER BY position LOOP
+    IF current_setting('grid.mode') = 'check' THEN
+      RAISE 'the server differs from the grant list; pending change: %', change.summary;
+    END IF;
+    BEGIN
+      EXECUTE change.statement;
+    EXCEPTION WHEN OTHERS OR query_canceled THEN
+      -- The context of the original error would put the statement, with its verifier, in the server log.
+      RAISE 'failed to %: %', change.summary, SQLERRM;
+    END;
+    -- Each change holds locks, and the lock table is small.
+    IF change.position % 50 = 0 THEN COMMIT; END IF;
+  END LOOP;
+  DELETE FROM changes;
+END $$;
+
+CREATE FUNCTION pg_temp.refuse(message text) RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+  RAISE '%', message;
+END $$;
