@@ -6,6 +6,7 @@ pub mod environment;
 mod error;
 mod files;
 pub mod parts;
+pub(crate) mod providers;
 pub mod render;
 pub mod resources;
 pub mod rules;

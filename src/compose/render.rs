@@ -201,6 +201,7 @@ impl Composer {
         let Some(site) = site::site(world, node, &mut files)? else {
             return Ok(None);
         };
+        super::providers::add_credentials(world, node, signals, &*self.sources, &mut files)?;
         let service = site::service(signals, node, &name);
         let none = BTreeMap::new();
         let manifest = self.declared(world, node, &service, &none, None, &mut files)?;

@@ -14,6 +14,7 @@ use super::{ComposeError, World};
 use crate::kube::{secret::Notation, yaml};
 use crate::mesh::{Move, Node, SITE_SERVICE as SERVICE, Service, Signals};
 use crate::provision::{Identity, certificate};
+use crate::signals::providers;
 use crate::signals::site::{Map, Peer, Peers, Pins, Scrape, Site, WatchConfig};
 use crate::state::bundle::Content;
 use crate::state::manifest::{FileEntry, Manifest, SiteManifest, default_mode};
@@ -53,12 +54,17 @@ impl SharedFile {
 pub struct Shared {
     peers: SharedFile,
     authorities: SharedFile,
+    providers: Option<SharedFile>,
     watches: Vec<WatchConfig>,
     /// The highest serial that these files trust.
     knows: u64,
 }
 
 impl Shared {
+    pub(super) fn providers_digest(&self) -> Option<Digest> {
+        self.providers.as_ref().map(|file| file.digest)
+    }
+
     /// Fails if there are too many peers or pins, or a peer's host is invalid.
     pub(super) fn of(world: &World<'_>) -> Result<Self, ComposeError> {
         let authorities = authorities(world);
@@ -87,9 +93,12 @@ impl Shared {
             why,
         };
         let peers = Peers::new(peers).write().map_err(|e| all(e.to_string()))?;
+        let providers = super::providers::config(world.mesh).map(|file| file.write());
+        let providers = providers.transpose().map_err(|e| all(e.to_string()))?;
         Ok(Self {
             peers: SharedFile::of(peers),
             authorities: SharedFile::of(authorities_pem(world)),
+            providers: providers.map(SharedFile::of),
             watches: watches(world),
             knows,
         })
@@ -183,7 +192,9 @@ pub(super) fn site(
         why,
     };
     let shared = world.shared()?;
-    for (name, file) in [(PEERS, &shared.peers), (AUTHORITIES, &shared.authorities)] {
+    let required = [(PEERS, &shared.peers), (AUTHORITIES, &shared.authorities)];
+    let optional = shared.providers.iter().map(|file| (providers::FILE, file));
+    for (name, file) in required.into_iter().chain(optional) {
         let size = u64::try_from(file.bytes.len()).unwrap_or(u64::MAX);
         let content = || Content::Bytes(Arc::clone(&file.bytes));
         let path = path(name);
@@ -309,7 +320,7 @@ pub(super) fn service(signals: &Signals, node: &Node, name: &ServiceName) -> Ser
     }
 }
 
-fn path(name: &str) -> String {
+pub(super) fn path(name: &str) -> String {
     format!("services/{SERVICE}/{name}")
 }
 

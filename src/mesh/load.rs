@@ -17,7 +17,7 @@ use super::parse::machine::{Machines, PathContext};
 use super::parse::reader::read;
 use super::parse::source::{Sources, Texts};
 use super::parse::strings::Versions;
-use super::parse::{consumption, misplaced_keys, raw, service, signals, syntax};
+use super::parse::{consumption, misplaced_keys, provider_options, raw, service, signals, syntax};
 use super::validate;
 use super::validate::{sites, source_files};
 use crate::types::{Digest, MeshName, NodeName, SecretName, ServiceName};
@@ -175,6 +175,7 @@ fn load_all(directory: &Utf8Path, texts: &Texts) -> Result<Loaded, LoadError> {
         service::assign(&mut drafts, &machines, &mut problems);
         consumption::read_all(&mut drafts, &mut problems);
         validate::admin_secrets(&drafts, &items.secrets, &mut problems);
+        provider_options::check_secrets(&drafts, &items.secrets, &mut problems);
         sites::pins(&machines, &sources, &mut problems);
         if let Some(signals) = &signals {
             sites::addresses(&machines, signals, &sources, &mut problems);

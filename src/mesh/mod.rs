@@ -15,6 +15,7 @@ pub use diagnostics::{Diagnostic, DiagnosticKind, Diagnostics, Position};
 pub use edit::{EditError, set_hold, set_nodes};
 pub use init::starter;
 pub use load::{LoadError, Loaded, load, load_again, load_to_check, this_version};
+pub use model::provider_options::{ProviderOptions, ScrapeAuth};
 pub use model::select::{SelectError, Selector, select};
 pub use model::{
     Become, Consumption, CourierKind, FileContent, FileDeclaration, FileMode, FilePath, Hold,

@@ -13,8 +13,9 @@ use crate::compose::{ComposeError, World};
 use crate::mesh::{Mesh, Node};
 use crate::provision::Need;
 use crate::provision::certificate::CertificateError;
+use crate::signals::providers::{self, ProvidersFile};
 use crate::signals::site::{Peers, Site};
-use crate::site::{LiveChange, SiteDeployment, difference, peers_differ};
+use crate::site::{LiveChange, Restart, SiteDeployment, difference, peers_differ};
 use crate::state::manifest::Manifest;
 use crate::state::sent::Sent;
 use crate::store::{State, Store, StoreError, SystemRandom};
@@ -139,6 +140,18 @@ impl Deployed<'_> {
         }))
     }
 
+    /// The provider settings in `manifest`. `None` if they are not in the store.
+    fn providers(&mut self, manifest: &Manifest) -> Result<Option<ProvidersFile>, DiffError> {
+        let Some(file) = composed::file(manifest, providers::FILE) else {
+            return Ok(Some(ProvidersFile::default()));
+        };
+        let Some(store) = &mut self.store else {
+            return Ok(None);
+        };
+        let content = store.content(&file.sha256)?;
+        Ok(content.and_then(|bytes| ProvidersFile::read(&bytes).ok()))
+    }
+
     /// Changes to the peer list. `None` if the previous list is not in the store.
     fn peers(
         &mut self,
@@ -219,7 +232,7 @@ fn compare(
         site: wanted.config.clone(),
         certificate: wanted.certificate,
     };
-    let (why, mut live) = difference(&deployment, &next);
+    let (mut why, mut live) = difference(&deployment, &next);
     let digest = |name| composed::file(manifest, name).map(|file| file.sha256);
     if digest(composed::AUTHORITIES) != Some(wanted.authorities) {
         live.push(LiveChange::Authorities);
@@ -233,6 +246,18 @@ fn compare(
         match deployed.peers(manifest, &list)? {
             Some(changes) => view.live.extend(changes.iter().map(describe)),
             None => view.live.push("peer list".to_owned()),
+        }
+    }
+    if crate::compose::providers::is_changed(world, &view.node, manifest) {
+        let signals = world.mesh.signals.as_ref();
+        let agent = signals.and_then(|signals| signals.routing.as_ref()?.agent);
+        match deployed.providers(manifest)? {
+            Some(sent) if sent.routing.agent != agent => why.push(Restart::AGENT),
+            Some(_) => view.live.push("scrape and routing settings".to_owned()),
+            None => {
+                view.effect = SiteEffect::Unknown;
+                view.why = vec!["the last routing settings sent are not in the store".to_owned()];
+            }
         }
     }
     if !why.is_empty() {

@@ -43,7 +43,7 @@ impl Scale {
     }
 }
 
-/// The metrics that are always accepted from peers.
+/// The metrics that are always accepted from peers, in addition to those in the catalog of known providers.
 const BUILT_IN: [(&str, Scale); 18] = [
     ("grid_provider_ready", Scale::Part),
     ("grid_provider_ready_endpoints", Scale::Amount),
@@ -93,6 +93,7 @@ impl Accepted {
         built_in
             .map(|(_, scale)| *scale)
             .or_else(|| self.added.get(name).copied())
+            .or_else(|| super::catalog::scale(name))
     }
 }
 

@@ -2,12 +2,13 @@
 //!
 //! Each signal has a list of source metrics: those mapped in the declaration, then the built-in ones. The first metric
 //! with a row is used. If it has several rows, such as one per queue, depths are summed, pressure is the maximum and
-//! readiness the minimum. The signal gets the timestamp of the oldest row.
+//! readiness the minimum; `catalog` has the exceptions. The signal gets the timestamp of the oldest row.
 //!
 //! Out-of-range values are ignored. A missing signal is treated as neutral, never as zero.
 
 use serde::{Deserialize, Serialize};
 
+use super::catalog;
 use super::clock::EpochMs;
 use super::contract::Scale;
 use super::row::Row;
@@ -63,22 +64,6 @@ impl From<Load> for f64 {
 }
 
 impl Signal {
-    /// The built-in source metrics, in order of preference.
-    fn built_in(self) -> &'static [&'static str] {
-        match self {
-            Self::QueueDepth => &[
-                "llm_d_epp_average_queue_size",
-                "inference_pool_average_queue_size",
-                "llm_d_epp_flow_control_queue_size",
-            ],
-            Self::KvCachePressure => &[
-                "llm_d_epp_average_kv_cache_utilization",
-                "inference_pool_average_kv_cache_utilization",
-            ],
-            Self::Ready => &["grid_provider_ready"],
-        }
-    }
-
     /// The signal's valid range.
     #[must_use]
     pub fn scale(self) -> Scale {
@@ -89,11 +74,12 @@ impl Signal {
         }
     }
 
-    fn join(self, one: f64, other: f64) -> f64 {
+    /// Combines the series of the metric `name`.
+    fn combine<'a>(self, name: &str, rows: impl Iterator<Item = &'a Row>) -> f64 {
         match self {
-            Self::QueueDepth => one + other,
-            Self::KvCachePressure => one.max(other),
-            Self::Ready => one.min(other),
+            Self::QueueDepth => catalog::queue_depth(name, rows),
+            Self::KvCachePressure => rows.map(|row| row.value).fold(0.0, f64::max),
+            Self::Ready => rows.map(|row| row.value).fold(1.0, f64::min),
         }
     }
 }
@@ -131,28 +117,36 @@ impl Mapping {
         }
     }
 
+    /// The source metrics of a signal. A site's summary comes first, because its other rows may be truncated.
+    pub(super) fn sources(&self, signal: Signal) -> impl Iterator<Item = &str> {
+        let declared = self.declared.iter().filter(move |(of, _)| *of == signal);
+        let summary: Option<&str> = catalog::summary(signal);
+        summary
+            .into_iter()
+            .chain(declared.map(|(_, name)| name.as_str()))
+            .chain(catalog::sources(signal))
+    }
+
     fn measured<'a>(
         &self,
         signal: Signal,
         rows: impl Iterator<Item = &'a Row> + Clone,
     ) -> Option<Measured> {
-        let declared = self.declared.iter().filter(|(of, _)| *of == signal);
-        let mut names = declared
-            .map(|(_, name)| name.as_str())
-            .chain(signal.built_in().iter().copied());
-        names.find_map(|name| {
+        self.sources(signal).find_map(|name| {
             let matching = rows.clone().filter(|row| row.name.as_str() == name);
             let usable = matching.filter(|row| signal.scale().holds(row.value));
-            let joined = usable.map(|row| (row.value, row.stamp)).reduce(
-                |(value, stamp), (other, other_stamp)| {
-                    (signal.join(value, other), stamp.min(other_stamp))
-                },
-            )?;
-            let value = Load::new(joined.0).ok()?;
-            Some(Measured {
-                value,
-                stamp: joined.1,
-            })
+            let stamp = usable.clone().map(|row| row.stamp).min()?;
+            let mut value = signal.combine(name, usable);
+            // Without endpoints the average is frozen, and requests wait in flow control instead.
+            if signal == Signal::QueueDepth
+                && catalog::EPP_AVERAGE_QUEUE.contains(&name)
+                && catalog::total(catalog::EPP_ENDPOINTS, rows.clone()) == Some(0.0)
+                && let Some(held) = catalog::total(catalog::EPP_HELD, rows.clone())
+            {
+                value = value.max(held);
+            }
+            let value = Load::new(value).ok()?;
+            Some(Measured { value, stamp })
         })
     }
 }

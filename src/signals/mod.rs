@@ -8,18 +8,24 @@
 //! signals ([`measure`]) and a [`score`], and [`overlay`] publishes them to gateways. [`site`] defines the daemon's
 //! configuration files.
 
+pub(crate) mod catalog;
 pub mod clock;
 pub mod contract;
 pub mod counts;
+pub(crate) mod derive;
 pub mod exposition;
 pub mod local;
 pub mod measure;
 mod number;
 pub mod observation;
 pub mod overlay;
+pub(crate) mod providers;
 pub mod query;
+pub(crate) mod ranking;
+pub(crate) mod readiness;
 pub mod reading;
 pub mod response;
+pub(crate) mod routing_overlay;
 pub mod row;
 pub mod score;
 pub mod site;

@@ -2,6 +2,8 @@
 //!
 //! The first `target` is used; `collect` can be repeated. Names are compared exactly after percent-decoding, and an
 //! unknown name gives an empty response. Other parameters are ignored for forward compatibility.
+//!
+//! With `full=true`, a local client accepts a response larger than gateways do.
 
 use std::collections::BTreeSet;
 
@@ -32,6 +34,7 @@ pub enum QueryError {
 pub struct Query {
     target: Option<String>,
     collect: BTreeSet<String>,
+    full: bool,
 }
 
 impl Query {
@@ -54,10 +57,15 @@ impl Query {
                         return Err(QueryError::TooManyNames);
                     }
                 }
+                "full" => query.full = value == "true",
                 _ => {}
             }
         }
         Ok(query)
+    }
+
+    pub(crate) fn is_full(&self) -> bool {
+        self.full
     }
 
     /// Whether the query selects `row`.

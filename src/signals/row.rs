@@ -63,6 +63,11 @@ impl Labels {
         Ok(Self(labels))
     }
 
+    pub(super) fn get(&self, name: &str) -> Option<&str> {
+        self.iter()
+            .find_map(|(label, value)| (label == name).then_some(value))
+    }
+
     /// The labels, sorted by name.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
         self.0

@@ -519,7 +519,7 @@ pub enum SiteError {
 }
 
 /// Parses size-limited TOML. The format version is checked first, because a newer format may have unknown keys.
-fn parse<T: serde::de::DeserializeOwned>(bytes: &[u8]) -> Result<T, SiteError> {
+pub(super) fn parse<T: serde::de::DeserializeOwned>(bytes: &[u8]) -> Result<T, SiteError> {
     #[derive(Deserialize)]
     struct Header {
         format: u32,

@@ -11,6 +11,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock};
 use hyper::body::Bytes;
 
 use super::tls::trust::Caller;
+use crate::signals::catalog::MAX_UNSUMMARIZED_SERIES;
 use crate::signals::clock::MonotonicMs;
 use crate::signals::contract::Accepted;
 use crate::signals::exposition::Limits;
@@ -25,6 +26,12 @@ use crate::types::{MeshName, NodeName, SignalMode};
 
 /// A larger change in the offset between the wall clock and the monotonic clock is treated as a step, not as slewing.
 const MAX_SLEW_MS: u64 = 1_000;
+
+/// Gateways drop a response over 1 MiB.
+const TO_GATEWAY: Limits = Limits {
+    body: 1024 * 1024,
+    ..Limits::CONTRACT
+};
 
 /// Settings for building a response.
 #[derive(Debug, Clone, Copy)]
@@ -116,22 +123,39 @@ struct Snapshot {
 
 impl Snapshot {
     fn rows(&self, caller: &Caller) -> impl Iterator<Item = &Row> {
+        self.entries(caller).flat_map(|rows| rows.iter())
+    }
+
+    fn entries(&self, caller: &Caller) -> impl Iterator<Item = &Arc<[Row]>> {
         let peers = match caller {
             Caller::Local => self.peers.as_slice(),
             Caller::Peer(_) => &[],
         };
-        self.own.iter().chain(peers).flat_map(|rows| rows.iter())
+        self.own.iter().chain(peers)
     }
 
-    /// The rows, starting with those that peers accept.
+    /// The rows by priority: accepted metrics with few series, other accepted metrics, then the rest.
     fn in_order<'a>(
         &'a self,
         caller: &Caller,
         accepted: &'a Accepted,
     ) -> impl Iterator<Item = &'a Row> {
-        let is_accepted = |row: &&Row| accepted.scale(row.name.as_str()).is_some();
-        let first = self.rows(caller).filter(is_accepted);
-        first.chain(self.rows(caller).filter(move |row| !is_accepted(row)))
+        let is_same_metric = |a: &Row, b: &Row| a.name == b.name && a.provider == b.provider;
+        let metrics = self
+            .entries(caller)
+            .flat_map(|rows| rows.chunk_by(is_same_metric));
+        let mut metrics: Vec<&[Row]> = metrics.collect();
+        metrics.sort_by_cached_key(|series| {
+            match series
+                .first()
+                .and_then(|row| accepted.scale(row.name.as_str()))
+            {
+                Some(_) if series.len() <= MAX_UNSUMMARIZED_SERIES => 0,
+                Some(_) => 1,
+                None => 2,
+            }
+        });
+        metrics.into_iter().flatten()
     }
 
     fn page(
@@ -146,7 +170,8 @@ impl Snapshot {
             ..Limits::CONTRACT
         };
         let (limits, full) = match caller {
-            Caller::Local => (local::LIMITS, &self.to_local),
+            Caller::Local if query.is_some_and(Query::is_full) => (local::LIMITS, &self.to_local),
+            Caller::Local => (TO_GATEWAY, &self.to_local),
             Caller::Peer(_) => (to_peer, &self.to_peer),
         };
         let rows = || self.in_order(caller, options.accepted);

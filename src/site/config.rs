@@ -11,10 +11,12 @@ use std::sync::Arc;
 use rustls::pki_types::TrustAnchor;
 use zeroize::Zeroizing;
 
+use super::provider_config::ProviderConfig;
 use super::tls::identity::{Identity, IdentityError, authorities};
 use crate::signals::ProviderName;
 use crate::signals::contract::Accepted;
 use crate::signals::observation::Watch;
+use crate::signals::providers;
 use crate::signals::site::{MAX_BYTES, Peers, Pins, Site, SiteError};
 use crate::types::{Digest, PeerTrust, SignalMode};
 
@@ -69,6 +71,8 @@ pub struct LoadedConfig {
     pub own_pins: Option<Pins>,
     /// The signal settings of each provider.
     pub watches: BTreeMap<ProviderName, Watch>,
+    /// `providers.toml`, and the scrape targets with their credentials.
+    pub providers: ProviderConfig,
     /// The metrics accepted from peers.
     pub accepted: Arc<Accepted>,
     /// The site's certificate and key. Optional in gossip mode, which has no listener.
@@ -80,11 +84,20 @@ pub struct LoadedConfig {
 }
 
 impl LoadedConfig {
+    /// The address of the HAProxy agent listener, if enabled.
+    pub fn agent(&self) -> Option<std::net::SocketAddr> {
+        self.providers.file.routing.agent
+    }
+
     /// A digest over the presence and contents of all files.
     #[must_use]
     pub fn digest(&self) -> Digest {
         let mut bytes = Vec::new();
-        for (_, digest) in &self.files {
+        for (path, digest) in &self.files {
+            // A running 0.1.0 daemon, which does not look for this file, must still pass `grid site check`.
+            if digest.is_none() && path.ends_with(providers::FILE) {
+                continue;
+            }
             bytes.push(u8::from(digest.is_some()));
             bytes.extend(digest.iter().flat_map(|digest| *digest.as_bytes()));
         }
@@ -158,6 +171,7 @@ impl ConfigSource {
             }
         };
         Ok(LoadedConfig {
+            providers: ProviderConfig::load(&site, dir, &mut read)?,
             accepted: Arc::new(site.accepted()),
             watches: site.watches(),
             site,

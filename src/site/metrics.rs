@@ -1,13 +1,14 @@
 //! The daemon's own Prometheus metrics, written in a fixed order.
 //!
-//! Label values are constants or the names of configured peers and providers, never text supplied by a client.
+//! Label values are constants or the validated names of sites and providers, never text supplied by a client.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::admission::{ConnectionCounts, LimitExceeded};
 use crate::evidence::{Event, Reason};
+use crate::signals::ranking::RankedProvider;
 use crate::types::PeerTrust;
 
 /// Describes a metric family.
@@ -70,6 +71,10 @@ gauges! {
     ADMITTED: "grid_site_certificate_admitted" [] "Whether peers with the same configuration would accept the site's certificate. Absent in gossip mode.";
     TAKEN_UP: "grid_site_files_taken_up" [] "Whether the last configuration reload succeeded. If 0, the daemon is using its previous configuration.";
     CONDITION: "grid_gateway_ingest_condition" ["reason"] "Whether the persisted GatewayIngest condition has this reason.";
+    QUEUE_DEPTH: "grid_provider_queue_depth" ["grid_provider", "grid_site"] "Waiting requests or messages of a provider at any site. Absent if unknown.";
+    KV_CACHE: "grid_provider_kv_cache_pressure" ["grid_provider", "grid_site"] "Fraction of a provider's KV cache in use. Absent if unknown.";
+    READY: "grid_provider_ready" ["grid_provider", "grid_site"] "A provider's readiness, from 0 to 1. Absent if unknown.";
+    WEIGHT: "grid_provider_weight" ["grid_provider", "grid_site"] "A provider's weight for load balancing, from 0 to 100.";
 }
 
 macro_rules! families {
@@ -91,6 +96,7 @@ families! {
     RejectedRows: "grid_peer_signals_refused_total" ["peer", "reason"] "Rows and lines rejected in peer responses.";
     Scrapes: "grid_provider_scrape_total" ["provider", "outcome"] "Scrapes of the site's providers, by outcome.";
     Withheld: "grid_provider_samples_withheld_total" ["provider", "reason"] "Scraped samples that are not served, by reason.";
+    AgentChecks: "grid_agent_checks_total" ["outcome"] "HAProxy agent checks, by outcome: success, unknown (provider) or invalid.";
     Requests: "grid_signals_requests_total" ["code"] "Requests to the signals listener, by HTTP response status.";
     LeftOut: "grid_signals_rows_left_out_total" [] "Rows omitted from responses because of a size limit.";
     Connections: "grid_signals_connections_refused_total" ["reason"] "Connections to the signals listener rejected by a connection limit.";
@@ -135,6 +141,7 @@ pub struct Metrics {
     counts: Mutex<BTreeMap<(Counter, Vec<String>), u64>>,
     condition: Mutex<Option<Reason>>,
     config_gauges: Mutex<ConfigGauges>,
+    ranking: Mutex<Arc<[RankedProvider]>>,
     /// The constant labels of `grid_site_info`.
     info: String,
 }
@@ -149,6 +156,7 @@ impl Metrics {
             counts: Mutex::default(),
             condition: Mutex::default(),
             config_gauges: Mutex::default(),
+            ranking: Mutex::default(),
             info,
         };
         for event in Event::ALL {
@@ -247,6 +255,42 @@ impl Metrics {
         });
     }
 
+    /// Drops the counters of removed providers.
+    pub fn keep_providers(&self, is_provider: impl Fn(&str) -> bool) {
+        self.counts().retain(|(counter, labels), _| {
+            !matches!(counter, Counter::Scrapes | Counter::Withheld)
+                || labels.first().is_some_and(|provider| is_provider(provider))
+        });
+    }
+
+    pub fn agent_check(&self, outcome: &'static str) {
+        self.add(Counter::AgentChecks, [outcome], 1);
+    }
+
+    pub(super) fn set_ranking(&self, ranking: Arc<[RankedProvider]>) {
+        *self.ranking.lock().unwrap_or_else(PoisonError::into_inner) = ranking;
+    }
+
+    fn write_provider_load(&self, text: &mut String) {
+        let ranking = Arc::clone(&self.ranking.lock().unwrap_or_else(PoisonError::into_inner));
+        let mut gauge = |family: Family, value: fn(&RankedProvider) -> Option<f64>| {
+            head(text, family, FamilyKind::Gauge);
+            for ranked in ranking.iter() {
+                let (name, provider, site) = (family.name, &ranked.provider, &ranked.site);
+                if let Some(value) = value(ranked) {
+                    let _ = writeln!(
+                        text,
+                        "{name}{{grid_provider=\"{provider}\",grid_site=\"{site}\"}} {value}"
+                    );
+                }
+            }
+        };
+        gauge(QUEUE_DEPTH, |ranked| ranked.queue_depth);
+        gauge(KV_CACHE, |ranked| ranked.kv_cache_pressure);
+        gauge(READY, |ranked| ranked.ready);
+        gauge(WEIGHT, |ranked| Some(ranked.weight.into()));
+    }
+
     /// Renders all metrics in the Prometheus text format.
     #[must_use]
     pub fn text(&self, gauges: Gauges) -> String {
@@ -297,6 +341,7 @@ impl Metrics {
             .map(|(labels, value)| (labels.as_str(), *value))
             .collect();
         gauge(CONDITION, &reasons);
+        self.write_provider_load(&mut text);
         let counts = self.counts();
         for (counter, family) in Counter::ALL {
             head(&mut text, *family, FamilyKind::Counter);

@@ -12,6 +12,7 @@ use super::clock::now;
 use super::config::LoadedConfig;
 use super::membership::Membership;
 use super::metrics::Metrics;
+use super::routing::RoutingPublisher;
 use super::state::StateDir;
 
 /// Minimum time between two writes of the overlay.
@@ -33,7 +34,7 @@ pub struct OverlayWriter {
 
 impl OverlayWriter {
     /// Runs until the task is aborted.
-    pub async fn run(self) {
+    pub async fn run(self, mut routing: RoutingPublisher) {
         loop {
             let loaded = Arc::clone(&self.loaded.borrow());
             let site = &loaded.site;
@@ -47,13 +48,22 @@ impl OverlayWriter {
                 Arc::clone(&self.cache),
                 Arc::clone(&loaded),
             );
+            let metrics = Arc::clone(&self.metrics);
             let write = move || {
                 let site = &loaded.site;
                 let names = (site.network.mesh(), &site.site);
                 let overlay = cache.overlay(names, site.mode, &loaded.watches, now);
-                state.replace("overlay.json", &overlay)
+                let published = routing.publish(&overlay, &loaded, &state, &metrics, now.steady);
+                (
+                    routing,
+                    state.replace("overlay.json", &overlay).and(published),
+                )
             };
-            if let Ok(Err(error)) = tokio::task::spawn_blocking(write).await {
+            let Ok((publisher, written)) = tokio::task::spawn_blocking(write).await else {
+                return;
+            };
+            routing = publisher;
+            if let Err(error) = written {
                 self.metrics.overlay_failed();
                 tracing::warn!(%error, "failed to write the routing overlay");
             }

@@ -165,6 +165,9 @@ impl Reloader {
         if let Some(why) = restart(&self.running, self.own(), &loaded.site, new_cert) {
             return Some(why);
         }
+        if loaded.agent() != self.loaded.borrow().agent() {
+            return Some(Restart::AGENT);
+        }
         self.waits = waits_for(self.running.mode);
         if new_cert != self.own() {
             if loaded.site.trust == PeerTrust::Spiffe {

@@ -22,6 +22,11 @@ pub enum Restart {
     Place(&'static str),
 }
 
+impl Restart {
+    /// The address of the agent listener changed.
+    pub(crate) const AGENT: Self = Self::Place("routing.agent");
+}
+
 impl fmt::Display for Restart {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

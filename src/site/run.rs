@@ -24,7 +24,9 @@ use super::outcomes::Outcomes;
 use super::overlay_writer::OverlayWriter;
 use super::reload::{Reloader, trust_store, waits_for};
 use super::restart::Restart;
+use super::routing::RoutingPublisher;
 use super::scraper::Scraper;
+use super::server::agent;
 use super::server::handler::Handler;
 use super::server::listener::{Listener, bind};
 use super::server::metrics_server::MetricsServer;
@@ -193,6 +195,18 @@ async fn serve(source: ConfigSource, loaded: LoadedConfig) -> Result<ExitReason,
         polling = Some((credentials, address));
     }
 
+    let routing = RoutingPublisher::default();
+    let agent_address = config_rx.borrow().agent();
+    if let Some(address) = agent_address {
+        let socket = bind(address.ip(), address.port()).map_err(io(format!(
+            "failed to listen on {address} for agent checks"
+        )))?;
+        let agent = agent::run(socket, routing.weights(), Arc::clone(&metrics));
+        tasks.spawn(async move {
+            agent.await;
+            "agent"
+        });
+    }
     let overlay_writer = OverlayWriter {
         loaded: config_rx.clone(),
         cache: Arc::clone(&cache),
@@ -202,7 +216,7 @@ async fn serve(source: ConfigSource, loaded: LoadedConfig) -> Result<ExitReason,
         changed,
     };
     tasks.spawn(async move {
-        overlay_writer.run().await;
+        overlay_writer.run(routing).await;
         "overlay"
     });
     let metrics_server = MetricsServer {

@@ -1,54 +1,34 @@
 //! Scrapes the site's providers (every 5 s by default), each with its own timeout.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tokio::sync::{Notify, Semaphore, watch};
 use tokio::task::JoinSet;
-use tokio::time::{MissedTickBehavior, interval, timeout};
+use tokio::time::{MissedTickBehavior, interval};
 
 use super::cache::SignalCache;
-use super::client::connect::{PROVIDERS, connect_any};
-use super::client::http::{FetchError, get};
+use super::client::scrape::{ScrapeError, fetch};
 use super::clock::now;
 use super::config::LoadedConfig;
 use super::metrics::Metrics;
 use super::outcomes::Outcomes;
-use crate::signals::Moment;
-use crate::signals::contract::{self, Scrape as Rows};
-use crate::signals::exposition::{ExpositionError, Limits};
-use crate::signals::site::{Scrape, Settings};
-use crate::types::NodeName;
+use super::provider_config::ScrapeTarget;
+use crate::signals::contract;
+use crate::signals::derive::{Deriver, Warning};
+use crate::signals::exposition::Limits;
+use crate::signals::measure::Mapping;
+use crate::signals::readiness::Readiness;
+use crate::types::ProviderName;
 
 /// Maximum number of concurrent scrapes.
 const MAX_CONCURRENT: usize = 32;
 
-/// Why a scrape failed.
-#[derive(Debug, thiserror::Error)]
-enum ScrapeError {
-    #[error("timed out after {0:?}")]
-    Timeout(std::time::Duration),
-    #[error("failed to connect: {0}")]
-    Connect(std::io::Error),
-    #[error(transparent)]
-    Fetch(#[from] FetchError),
-    #[error("server returned HTTP {0}")]
-    Status(hyper::StatusCode),
-    #[error(transparent)]
-    Exposition(#[from] ExpositionError),
-    #[error("the daemon is shutting down")]
-    ShuttingDown,
-}
-
-impl ScrapeError {
-    fn outcome(&self) -> &'static str {
-        match self {
-            Self::Timeout(_) => "timeout",
-            Self::Connect(_) => "connect",
-            Self::Fetch(FetchError::TooLarge(_)) | Self::Exposition(_) => "too_large",
-            Self::Fetch(_) | Self::ShuttingDown => "transport",
-            Self::Status(_) => "status",
-        }
-    }
+/// The state of a provider between scrapes.
+struct History {
+    readiness: Readiness,
+    /// The last warning, so that only changes are logged.
+    warning: Option<Warning>,
 }
 
 pub struct Scraper {
@@ -67,99 +47,119 @@ impl Scraper {
         let every = self_.loaded.borrow().site.settings.scrape_interval_ms;
         let mut ticks = interval(every.duration());
         ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
+        let mut histories = BTreeMap::new();
         loop {
             ticks.tick().await;
             let loaded = Arc::clone(&self_.loaded.borrow());
             let permits = Arc::new(Semaphore::new(MAX_CONCURRENT));
             let mut scrapes = JoinSet::new();
-            let declared = &loaded.site.scrapes;
-            self_.last.keep(|name| {
-                declared
-                    .iter()
-                    .any(|scrape| scrape.provider.as_str() == name)
-            });
-            for scrape in loaded.site.scrapes.clone() {
+            let targets = &loaded.providers.targets;
+            // No scrape is running now, so none can bring a removed provider's counters back.
+            self_.last.keep(|name| targets.contains_key(name));
+            self_
+                .metrics
+                .keep_providers(|name| targets.contains_key(name));
+            for (provider, target) in targets.clone() {
                 let (scraper, loaded, permits) = (
                     Arc::clone(&self_),
                     Arc::clone(&loaded),
                     Arc::clone(&permits),
                 );
+                let mut history = histories.remove(&provider).unwrap_or_else(|| History {
+                    readiness: Readiness::new(now().steady),
+                    warning: None,
+                });
                 scrapes.spawn(async move {
                     let _permit = permits.acquire().await;
-                    scraper.scrape_provider(&loaded, scrape).await;
+                    let body = fetch(&target, &loaded.site.settings).await;
+                    let record = move || {
+                        scraper.record(&loaded, &provider, &target, body, &mut history);
+                        (provider, history)
+                    };
+                    tokio::task::spawn_blocking(record).await
                 });
             }
-            while scrapes.join_next().await.is_some() {}
+            histories.clear();
+            while let Some(finished) = scrapes.join_next().await {
+                histories.extend(finished.flatten());
+            }
             self_.changed.notify_one();
         }
     }
 
-    async fn scrape_provider(&self, loaded: &LoadedConfig, scrape: Scrape) {
-        let settings = &loaded.site.settings;
-        let limit = settings.scrape_timeout_ms.duration();
-        let provider = scrape.provider.clone();
-        let result = timeout(
-            limit,
-            fetch_rows(loaded.site.site.clone(), scrape, settings),
-        )
-        .await
-        .unwrap_or(Err(ScrapeError::Timeout(limit)));
-        match result {
-            Ok((rows, at)) => {
-                let is_empty = rows.samples() == 0;
-                let outcome = if is_empty { "empty" } else { "success" };
-                self.metrics.scrape(provider.as_str(), outcome);
-                if self.last.record_change(provider.as_str(), outcome) {
-                    if is_empty {
-                        tracing::warn!(%provider, flaws = rows.flaws.total(), "provider returned no valid samples");
-                    } else {
-                        tracing::info!(%provider, "provider scrape recovered");
-                    }
-                }
-                for (reason, times) in rows.withheld.iter() {
-                    self.metrics
-                        .withheld(provider.as_str(), reason.as_str(), times);
-                }
-                for (flaw, times) in rows.flaws.iter() {
-                    self.metrics
-                        .withheld(provider.as_str(), flaw.as_str(), times);
-                }
-                self.cache.set_provider_rows(&provider, rows.rows, at);
-            }
-            Err(error) => {
-                self.metrics.scrape(provider.as_str(), error.outcome());
-                if self.last.record_change(provider.as_str(), error.outcome()) {
-                    tracing::warn!(%provider, %error, "failed to scrape provider");
-                } else {
-                    tracing::debug!(%provider, %error, "provider scrape is still failing");
-                }
-            }
+    fn record(
+        &self,
+        loaded: &LoadedConfig,
+        provider: &ProviderName,
+        target: &ScrapeTarget,
+        body: Result<Vec<u8>, ScrapeError>,
+        history: &mut History,
+    ) {
+        let built_in = Mapping::default();
+        let deriver = Deriver {
+            site: &loaded.site.site,
+            provider,
+            labels: &target.labels,
+            mapping: loaded
+                .watches
+                .get(provider)
+                .map_or(&built_in, |watch| &watch.mapping),
+        };
+        let Err(error) = body.and_then(|body| self.store(&deriver, &body, history)) else {
+            return;
+        };
+        self.metrics.scrape(provider.as_str(), error.outcome());
+        if self.last.record_change(provider.as_str(), error.outcome()) {
+            tracing::warn!(%provider, %error, "failed to scrape provider");
+        } else {
+            tracing::debug!(%provider, %error, "provider scrape is still failing");
+        }
+        let at = now();
+        // An oversized response shows that the provider is up.
+        if !error.is_too_large() && history.readiness.failed(at.steady) {
+            self.cache
+                .set_provider_rows(provider, deriver.down(at.wall), at);
         }
     }
-}
 
-async fn fetch_rows(
-    site: NodeName,
-    scrape: Scrape,
-    settings: &Settings,
-) -> Result<(Rows, Moment), ScrapeError> {
-    let max_bytes = usize::try_from(settings.scrape_bytes).unwrap_or(usize::MAX);
-    let url = scrape.url;
-    let addresses = PROVIDERS.addresses(url.host(), url.port()).await;
-    let addresses = addresses.map_err(ScrapeError::Connect)?;
-    let stream = connect_any(addresses).await.map_err(ScrapeError::Connect)?;
-    let response = get(stream, &url.authority(), url.path(), max_bytes).await?;
-    if !response.status.is_success() {
-        return Err(ScrapeError::Status(response.status));
+    fn store(
+        &self,
+        deriver: &Deriver<'_>,
+        body: &[u8],
+        history: &mut History,
+    ) -> Result<(), ScrapeError> {
+        let (provider, at) = (deriver.provider, now());
+        let limits = Limits {
+            body: body.len(), // limited by `fetch`
+            ..Limits::CONTRACT
+        };
+        let mut scrape = contract::scrape(deriver.site, provider, body, at.wall, limits)?;
+        let is_empty = scrape.samples() == 0;
+        let outcome = if is_empty { "empty" } else { "success" };
+        self.metrics.scrape(provider.as_str(), outcome);
+        if self.last.record_change(provider.as_str(), outcome) {
+            if is_empty {
+                tracing::warn!(%provider, flaws = scrape.flaws.total(), "provider returned no valid samples");
+            } else {
+                tracing::info!(%provider, "provider scrape recovered");
+            }
+        }
+        for (reason, times) in scrape.withheld.iter() {
+            self.metrics
+                .withheld(provider.as_str(), reason.as_str(), times);
+        }
+        for (flaw, times) in scrape.flaws.iter() {
+            self.metrics
+                .withheld(provider.as_str(), flaw.as_str(), times);
+        }
+        let warning = deriver.apply(&mut scrape.rows, body, &mut history.readiness, at);
+        if !is_empty && warning != history.warning {
+            if let Some(warning) = &warning {
+                tracing::warn!(%provider, "{warning}");
+            }
+            history.warning = warning;
+        }
+        self.cache.set_provider_rows(provider, scrape.rows, at);
+        Ok(())
     }
-    let at = now();
-    let limits = Limits {
-        body: max_bytes,
-        ..Limits::CONTRACT
-    };
-    let read = move || contract::scrape(&site, &scrape.provider, &response.body, at.wall, limits);
-    let rows = tokio::task::spawn_blocking(read)
-        .await
-        .map_err(|_| ScrapeError::ShuttingDown)??;
-    Ok((rows, at))
 }

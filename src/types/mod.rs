@@ -15,6 +15,7 @@ mod metric;
 mod name;
 mod nearest;
 mod path;
+mod routing;
 mod secret;
 mod seed;
 mod settings;
@@ -40,6 +41,7 @@ pub use metric::{
 pub use name::{MeshName, NameError, NodeName, Replica, SecretName, ServiceName, Tag};
 pub use nearest::nearest;
 pub use path::{AbsolutePath, MachinePath, PathError, ReleasePath, below_bindings};
+pub use routing::{RouteName, RouteNameError, Routing, RoutingPolicy};
 pub use secret::{Salt, Secret};
 pub use seed::{SWIM_PORT, Seed, SeedError};
 pub use settings::{Milliseconds, READING_TTL_MS, Settings, SettingsError};

@@ -9,22 +9,21 @@ const MAX_BYTES: usize = 2048;
 /// An invalid metrics URL.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum UrlError {
-    /// The scheme is not `http`.
-    #[error(
-        "a metrics URL must start with http:// (a site scrapes only its own providers, over loopback or a private network)"
-    )]
+    /// The scheme is neither `http` nor `https`.
+    #[error("a metrics URL must start with http:// or https://")]
     Scheme,
     /// The URL is malformed or too long.
     #[error(
-        "invalid metrics URL: expected http://HOST[:PORT]/PATH of at most {MAX_BYTES} bytes, without credentials, spaces or a fragment"
+        "invalid metrics URL: expected http[s]://HOST[:PORT]/PATH of at most {MAX_BYTES} bytes, without credentials, spaces or a fragment"
     )]
     Form,
 }
 
-/// An `http://` URL with its host, port and path.
+/// An `http://` or `https://` URL with its host, port and path.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct ScrapeUrl {
+    is_https: bool,
     host: Box<str>,
     port: u16,
     path: Box<str>,
@@ -34,11 +33,15 @@ impl ScrapeUrl {
     /// Parses a URL.
     ///
     /// # Errors
-    /// Fails if `text` is not a valid `http://` URL.
+    /// Fails if `text` is not a valid `http://` or `https://` URL.
     pub fn new(text: &str) -> Result<Self, UrlError> {
         let is_plain =
             |b: u8| (b'!'..=b'~').contains(&b) && !matches!(b, b'#' | b'"' | b'\\' | b'<' | b'>');
-        let rest = text.strip_prefix("http://").ok_or(UrlError::Scheme)?;
+        let (is_https, default_port, rest) = match text.split_once("://") {
+            Some(("http", rest)) => (false, 80, rest),
+            Some(("https", rest)) => (true, 443, rest),
+            _ => return Err(UrlError::Scheme),
+        };
         if text.len() > MAX_BYTES || !rest.bytes().all(is_plain) {
             return Err(UrlError::Form);
         }
@@ -70,17 +73,24 @@ impl ScrapeUrl {
                 digits.parse().map_err(|_| UrlError::Form)?
             }
             Some(_) => return Err(UrlError::Form),
-            None if port.is_empty() => 80,
+            None if port.is_empty() => default_port,
             None => return Err(UrlError::Form),
         };
         if port == 0 {
             return Err(UrlError::Form);
         }
         Ok(Self {
+            is_https,
             host: host.into(),
             port,
             path: path.into(),
         })
+    }
+
+    /// Whether the scheme is `https`.
+    #[must_use]
+    pub fn is_https(&self) -> bool {
+        self.is_https
     }
 
     /// The host: a name, or an address without brackets.
@@ -114,7 +124,8 @@ impl ScrapeUrl {
 
 impl fmt::Display for ScrapeUrl {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "http://{}{}", self.authority(), self.path)
+        let scheme = if self.is_https { "https" } else { "http" };
+        write!(f, "{scheme}://{}{}", self.authority(), self.path)
     }
 }
 

@@ -5,7 +5,7 @@ use super::folder::{Folder, errors};
 #[test]
 fn signals_that_are_wrong_say_what_would_be_right() {
     let text = "[mesh]\nname = \"prod\"\n[signals]\nmode = \"swim\"\ntrust = \"pins\"\nport = 0\n[nodes.atlas]\n\
-                pins = [\"ab\"]\n[services.site]\nnode = \"atlas\"\nmetrics = \"https://h/\"\n";
+                pins = [\"ab\"]\n[services.site]\nnode = \"atlas\"\nmetrics = \"ftp://h/\"\n";
     let errors = errors(text);
     for part in [
         "SWIM membership runs in both modes",

@@ -1,6 +1,7 @@
 //! The types of a validated declaration.
 
 pub(super) mod dependency_graph;
+pub(super) mod provider_options;
 pub(super) mod select;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,8 +16,8 @@ use self::dependency_graph::Graph;
 use crate::kinds::{Endpoint, ExecOptions, Provider, Wants};
 use crate::types::{
     AbsolutePath, ApiGeneration, Command, Digest, GatewayEndpoint, GridId, MeshName, MetricName,
-    NodeName, ObjectName, PeerTrust, Region, ReleasePath, ScrapeUrl, SecretName, Seed, ServiceName,
-    Settings, Signal, SignalMode, Strategy, Tag, Zone,
+    NodeName, ObjectName, PeerTrust, Region, ReleasePath, Routing, ScrapeUrl, SecretName, Seed,
+    ServiceName, Settings, Signal, SignalMode, Strategy, Tag, Zone,
 };
 
 /// A mesh: all the machines of one declaration.
@@ -476,6 +477,8 @@ pub struct Signals {
     pub limits: Limits,
     /// Intervals and limits of the daemons.
     pub settings: Settings,
+    /// Settings for gateways and load balancers, if declared.
+    pub routing: Option<Routing>,
     /// PEM certificates of CAs trusted in addition to the mesh CA. May be empty.
     pub authorities: String,
     /// The network ID.
@@ -558,6 +561,8 @@ pub struct ServiceSignals {
     pub score: Strategy,
     /// The metrics to derive signals from, in order of preference; at most [`crate::types::MAX_METRIC_MAPPINGS`].
     pub maps: Vec<(Signal, MetricName)>,
+    /// Settings for scraping the provider and routing to it.
+    pub options: provider_options::ProviderOptions,
 }
 
 /// The name of the service that delivers the site daemon. Reserved if the declaration has `[signals]`.

@@ -9,6 +9,7 @@ pub(super) mod items;
 pub(super) mod machine;
 pub(super) mod misplaced_keys;
 pub(super) mod names;
+pub(super) mod provider_options;
 mod provider_tls;
 pub(super) mod raw;
 pub(super) mod read_error;

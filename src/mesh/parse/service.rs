@@ -130,7 +130,7 @@ fn draft<'a>(
         service.metrics = raw.metrics.map(|metrics| metrics.0);
         service.signals = raw
             .signals
-            .map(|signals| service_signals::read(signals, table, problems));
+            .map(|signals| service_signals::read(signals, table, directory, problems));
         service.moves = raw.moves.unwrap_or_default();
         service.limits = limits(raw.limits);
     }

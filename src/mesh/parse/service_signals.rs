@@ -1,8 +1,10 @@
 //! Parses `[services.*.signals]`.
 
+use camino::Utf8Path;
+
 use super::input::Table;
-use super::raw;
 use super::strings::Metric;
+use super::{provider_options, raw};
 use crate::mesh::diagnostics::span::{At, Problem, Span};
 use crate::mesh::model::ServiceSignals;
 use crate::types::{MAX_METRIC_MAPPINGS, Signal, Strategy};
@@ -11,6 +13,7 @@ use crate::types::{MAX_METRIC_MAPPINGS, Signal, Strategy};
 pub(crate) fn read(
     raw: raw::ServiceSignals,
     table: Table<'_>,
+    directory: &Utf8Path,
     problems: &mut Vec<Problem>,
 ) -> ServiceSignals {
     let key = table.get("signals").map_or(table.key, |input| input.key);
@@ -21,6 +24,7 @@ pub(crate) fn read(
             "add `metrics = \"http://…\"`",
         ));
     }
+    let options = provider_options::read(&raw, table, directory, problems);
     let maps: Vec<_> = raw.map.into_iter().flat_map(mapped).collect();
     if maps.len() > MAX_METRIC_MAPPINGS {
         problems.push(Problem::new(
@@ -30,6 +34,7 @@ pub(crate) fn read(
         ));
     }
     ServiceSignals {
+        options,
         score: score(raw.score, key, problems).unwrap_or_default(),
         maps: maps
             .into_iter()

@@ -90,6 +90,12 @@ pub(crate) fn read(
         remove: raw.remove,
         limits: limits(raw.limits),
         settings,
+        routing: super::provider_options::routing(
+            raw.routing,
+            table,
+            [port, metrics_port],
+            problems,
+        ),
         grid_id: raw.grid_id,
         location: Location {
             region: raw.region,
@@ -162,7 +168,7 @@ fn sites_have_pins(machines: &Machines, problems: &mut Vec<Problem>) {
 }
 
 /// Reads CA certificates and normalizes their PEM encoding.
-fn read_ca_certificates(path: &Utf8Path) -> Result<String, String> {
+pub(super) fn read_ca_certificates(path: &Utf8Path) -> Result<String, String> {
     // Opening a FIFO would block.
     if path.exists() && !path.is_file() {
         return Err("not a regular file".to_owned());

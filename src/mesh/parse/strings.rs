@@ -161,7 +161,7 @@ text!(
     "a URL in quotes, like \"http://127.0.0.1:15692/metrics\"",
     deserialize_str,
     ScrapeUrl::new,
-    { "type": "string", "pattern": "^http://" }
+    { "type": "string", "pattern": "^https?://" }
 );
 text!(
     /// The exact name of a metric.

@@ -257,7 +257,7 @@ fn a_url_of_metrics_is_plain_http() {
     ] {
         assert_eq!(ScrapeUrl::new(good).unwrap().to_string(), shown);
     }
-    assert_eq!(ScrapeUrl::new("https://h/"), Err(UrlError::Scheme));
+    assert_eq!(ScrapeUrl::new("ftp://h/"), Err(UrlError::Scheme));
     for invalid in [
         "http://",
         "http:///m",

@@ -196,6 +196,11 @@ fn one_large_exporter_hides_no_signal_that_peers_take() {
             assert_eq!(text.matches("llm_d_epp_average_queue_size").count(), 2);
             assert_eq!(text.lines().count() as u64 + page.left_out, 30_002);
         }
-        assert_eq!(get_page(&cache, &Caller::Local, None, later(1)).left_out, 0);
+        let full = Query::parse("full=true").unwrap();
+        assert_eq!(
+            get_page(&cache, &Caller::Local, Some(&full), later(1)).left_out,
+            0
+        );
+        assert!(get_page(&cache, &peer, Some(&full), later(1)).left_out > 0);
     }
 }

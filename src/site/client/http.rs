@@ -10,7 +10,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::task::JoinSet;
 
 /// The `Accept` header for the Prometheus text format.
-const TEXT_FORMAT: &str = "text/plain;version=0.0.4";
+pub const TEXT_FORMAT: &str = "text/plain;version=0.0.4";
 
 /// Maximum size of the response headers.
 const MAX_HEADER_BYTES: usize = 64 * 1024;

@@ -7,3 +7,4 @@ pub(super) mod poller;
 pub(super) mod read;
 pub(super) mod report;
 mod scheduler;
+pub(super) mod scrape;

@@ -81,8 +81,8 @@ pub fn read(request: &ReadRequest<'_>) -> Result<local::LocalSignals, ReadError>
     let credentials = Arc::new(Credentials::new(Arc::new(identity), trust_store));
     let path = match &request.target {
         // Provider names need no percent-encoding.
-        Some(target) => format!("{SIGNALS_PATH}?target={target}"),
-        None => SIGNALS_PATH.to_owned(),
+        Some(target) => format!("{SIGNALS_PATH}?full=true&target={target}"),
+        None => format!("{SIGNALS_PATH}?full=true"),
     };
     let dial = Dial {
         site: &request.site,

@@ -1,5 +1,7 @@
 //! Incoming requests: the signals listener, the ingest endpoint and the metrics endpoint.
 
+mod accept;
+pub(super) mod agent;
 pub(super) mod handler;
 pub(super) mod listener;
 pub(super) mod metrics_server;

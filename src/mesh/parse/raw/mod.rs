@@ -20,7 +20,8 @@ use crate::mesh::model::{CourierKind, Move};
 use crate::types::{Command, MeshName, NodeName, Region, SecretName, ServiceName, Tag, Zone};
 
 pub(crate) use signals::{
-    Gateway, GatewayTls, Resources, Score, ScoreBy, ServiceSignals, SignalMap, Signals, SiteFiles,
+    Gateway, GatewayTls, Resources, Score, ScoreBy, ScrapeAuth, ServiceSignals, SignalMap, Signals,
+    SiteFiles,
 };
 
 /// The top-level keys.
@@ -299,7 +300,7 @@ pub(crate) struct Service {
     pub remove: Option<Command>,
     /// The metrics URL that the machine's site daemon scrapes, like "http://127.0.0.1:15692/metrics".
     pub metrics: Option<Metrics>,
-    /// Scoring and metric mappings. Default: only the built-in mappings.
+    /// Scoring, metric mappings, and settings for scraping and routing.
     pub signals: Option<ServiceSignals>,
     /// The order of stopping and starting when a service without consumers moves. Default: "stop-first".
     #[serde(rename = "move")]

@@ -1,5 +1,7 @@
 //! The signals settings of the mesh, of machines and of providers, as written.
 
+use std::collections::BTreeMap;
+
 use schemars::JsonSchema;
 use serde::Deserialize;
 
@@ -7,8 +9,8 @@ use super::{Limits, Port};
 use crate::mesh::diagnostics::span::At;
 use crate::mesh::parse::strings::{Address, LocalPath, Metric, OwnerAndGroup, Transport, Trust};
 use crate::types::{
-    AbsolutePath, ApiVersion, Capacity, Command, FieldNames, GridId, ObjectName, Region, Seed,
-    Settings, Zone,
+    AbsolutePath, ApiVersion, Capacity, Command, FieldNames, GridId, LabelName, ObjectName,
+    PeerHost, Region, RouteName, Routing, Seed, Settings, Zone,
 };
 
 /// Shares provider load between sites. With this table, every machine is a site: it gets an identity and a daemon,
@@ -48,6 +50,8 @@ pub(crate) struct Signals {
     pub authorities: Option<At<LocalPath>>,
     /// Overrides for the daemons' intervals and limits.
     pub settings: Option<Settings>,
+    /// Settings for gateways and load balancers.
+    pub routing: Option<Routing>,
     /// The network ID in rendered Kubernetes resources.
     #[serde(rename = "gridId")]
     pub grid_id: Option<GridId>,
@@ -158,6 +162,33 @@ pub(crate) struct ServiceSignals {
     pub score: Option<Score>,
     /// The metrics to derive each signal from. These take precedence over the built-in mappings.
     pub map: Option<SignalMap>,
+    /// Drops samples that have another value for one of these labels, like `{ name = "pool-a" }`.
+    #[serde(default)]
+    pub labels: BTreeMap<LabelName, String>,
+    /// A PEM file of CA certificates for an `https` URL, relative to the declaration. Default: the machine's CAs.
+    pub ca: Option<At<LocalPath>>,
+    /// The name in the server's certificate. Default: the URL's host.
+    #[schemars(with = "Option<String>")]
+    pub server_name: Option<PeerHost>,
+    /// The credentials for the metrics endpoint.
+    pub auth: Option<ScrapeAuth>,
+    /// The models to list in `routing-overlay.json`. Default: the service name.
+    #[serde(default)]
+    pub models: Vec<RouteName>,
+    /// The gateway's name for this backend, in which `{site}` stands for the site. Default: `<service>-{site}`.
+    pub cluster: Option<RouteName>,
+}
+
+/// Either `bearer`, or `username` and `password`.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ScrapeAuth {
+    /// The name of the entry in `[secrets]` that holds a bearer token.
+    pub bearer: Option<String>,
+    /// The user name for basic authentication.
+    pub username: Option<String>,
+    /// The name of the entry in `[secrets]` that holds the password.
+    pub password: Option<String>,
 }
 
 /// The scoring settings of a provider.

@@ -1,0 +1,120 @@
+//! Publishes the ranking of providers: as agent weights, as metrics and in `routing-overlay.json`.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::sync::Arc;
+
+use jiff::Timestamp;
+use tokio::sync::watch;
+
+use super::config::LoadedConfig;
+use super::metrics::Metrics;
+use super::state::StateDir;
+use crate::signals::clock::MonotonicMs;
+use crate::signals::overlay::Overlay;
+use crate::signals::ranking::{Placement, RankedProvider, rank};
+use crate::signals::routing_overlay::render;
+use crate::types::{Digest, Routing};
+
+const FILE: &str = "routing-overlay.json";
+
+/// How long the undeclared providers of a silent peer remain candidates.
+const RETENTION_MS: u64 = 60 * 60 * 1000;
+
+/// The weight of each provider in percent.
+pub type Weights = BTreeMap<Placement, u8>;
+
+#[derive(Default)]
+pub struct RoutingPublisher {
+    weights: watch::Sender<Weights>,
+    last_seen: BTreeMap<Placement, MonotonicMs>,
+    /// Gateways reload on every write, so an unchanged file is left alone.
+    written: Option<(Digest, Routing)>,
+    is_truncated: bool,
+}
+
+impl RoutingPublisher {
+    pub fn weights(&self) -> watch::Receiver<Weights> {
+        self.weights.subscribe()
+    }
+
+    /// Updates the weights and metrics even if the file cannot be written.
+    pub fn publish(
+        &mut self,
+        overlay: &Overlay,
+        loaded: &LoadedConfig,
+        state: &StateDir,
+        metrics: &Metrics,
+        now: MonotonicMs,
+    ) -> io::Result<()> {
+        self.remember(overlay, loaded, now);
+        let site = &loaded.site;
+        let own = site
+            .scrapes
+            .iter()
+            .map(|scrape| (site.site.clone(), scrape.provider.clone()));
+        let expected = own.chain(self.last_seen.keys().cloned());
+        let ranking: Arc<[_]> =
+            rank(overlay, &loaded.watches, &loaded.providers.file, expected).into();
+        let weights = ranking.iter().map(|ranked| {
+            (
+                (ranked.site.clone(), ranked.provider.clone()),
+                ranked.weight,
+            )
+        });
+        self.weights.send_replace(weights.collect());
+        metrics.set_ranking(Arc::clone(&ranking));
+        self.write(&ranking, loaded, state)
+    }
+
+    /// Without a list of backends, past readings are the only record of an unreachable peer's providers.
+    fn remember(&mut self, overlay: &Overlay, loaded: &LoadedConfig, now: MonotonicMs) {
+        if !loaded.providers.file.backends.is_empty() {
+            self.last_seen.clear();
+            return;
+        }
+        let mut silent: BTreeSet<_> = loaded.peers.peers.iter().map(|peer| &peer.name).collect();
+        for row in &overlay.rows {
+            silent.remove(&row.site);
+        }
+        self.last_seen
+            .retain(|(site, _), seen| silent.contains(site) && seen.age_at(now) < RETENTION_MS);
+        for row in &overlay.rows {
+            self.last_seen
+                .insert((row.site.clone(), row.provider.clone()), now);
+        }
+    }
+
+    fn write(
+        &mut self,
+        ranking: &[RankedProvider],
+        loaded: &LoadedConfig,
+        state: &StateDir,
+    ) -> io::Result<()> {
+        let Some(network) = loaded.site.network.mesh() else {
+            return Ok(());
+        };
+        let config = &loaded.providers.file;
+        let rendered = render(
+            network,
+            &loaded.site.site,
+            ranking,
+            config,
+            Timestamp::now(),
+        )?;
+        let omitted = rendered.omitted;
+        if omitted > 0 && !self.is_truncated {
+            tracing::warn!(
+                omitted,
+                "{FILE} is limited to 2 MiB: omitting the lowest-ranked candidates"
+            );
+        }
+        self.is_truncated = omitted > 0;
+        let version = Some((rendered.revision, config.routing.clone()));
+        if self.written != version || !state.has(FILE) {
+            state.replace(FILE, &rendered.document)?;
+            self.written = version;
+        }
+        Ok(())
+    }
+}
