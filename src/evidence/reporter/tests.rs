@@ -204,7 +204,7 @@ fn a_state_that_grid_did_not_write_is_refused() {
         ("\"clean\": false", "\"clean\": false, \"more\": 1"),
         ("[\n      false\n    ]", "[ false, false ]"),
         ("[\n      false\n    ]", "[ ]"),
-        ("\"gw-0\"", "\"GW\""),
+        ("\"gw-0\"", "\"gw/0\""),
     ] {
         let invalid = json.replace(old, new);
         assert_ne!(invalid, json, "{old}");
