@@ -3,4 +3,6 @@
 mod corpus;
 mod diff;
 mod get;
+mod provider_options;
 mod render;
+mod top;

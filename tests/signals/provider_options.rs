@@ -1,0 +1,1 @@
+//! Scrape and routing options, from the declaration to a site's files.

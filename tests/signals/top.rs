@@ -1,0 +1,1 @@
+//! `grid signals top` against a real daemon.

@@ -1,0 +1,1 @@
+//! The metrics of known providers become signals without a mapping, locally and at a peer.

@@ -1,0 +1,1 @@
+//! The outputs for gateways: `routing-overlay.json`, agent checks and load metrics.
