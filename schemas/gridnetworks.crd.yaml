@@ -193,7 +193,7 @@ spec:
             description: "The observed state of the network."
             properties:
               conditions:
-                description: "GatewayIngest: False/Rejected while any gateway process has rejected ingests, Unknown/NoReports or Stale while none reports, else True/Clean."
+                description: "The conditions. GatewayAgesRejected is True while a gateway rejects signals."
                 items:
                   description: "One aspect of the state."
                   properties:
@@ -235,53 +235,61 @@ spec:
                   - message
                   - lastTransitionTime
                   type: object
+                  x-kubernetes-preserve-unknown-fields: true
                 maxItems: 64
                 type: array
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
-              gatewayIngest:
-                description: "The evidence for the GatewayIngest condition: the latest report of each gateway process."
-                properties:
-                  epochs:
-                    description: "One entry per epoch."
-                    items:
-                      description: "The latest report from one run of a gateway process."
-                      properties:
-                        clean:
-                          description: "Whether the report was marked clean."
-                          type: boolean
-                        epoch:
-                          description: "A random ID generated when the process starts."
-                          pattern: "^[0-9a-f]{32}$"
-                          type: string
-                        rejected:
-                          description: "The number of ingests rejected since the process started."
-                          pattern: "^(0|[1-9][0-9]{0,19})$"
-                          type: string
-                        sequence:
-                          description: "The sequence number of the last accepted report."
-                          pattern: "^(0|[1-9][0-9]{0,19})$"
-                          type: string
-                      required:
-                      - epoch
-                      - sequence
-                      - rejected
-                      - clean
-                      type: object
-                      x-kubernetes-preserve-unknown-fields: true
-                    maxItems: 64
-                    type: array
-                    x-kubernetes-list-map-keys:
-                    - epoch
-                    x-kubernetes-list-type: map
-                  format:
-                    description: "The format version."
-                    format: int64
-                    minimum: 1
-                    type: integer
-                type: object
-                x-kubernetes-preserve-unknown-fields: true
+              gatewayAgeReportOverflow:
+                description: "Whether a gateway process was ever refused for lack of room."
+                type: boolean
+              gatewayAgeReports:
+                description: "The latest report of each gateway process, sorted by epoch."
+                items:
+                  properties:
+                    epoch:
+                      description: "A random ID generated when the process starts."
+                      pattern: "^[0-9a-f]{32}$"
+                      type: string
+                    receivedAt:
+                      description: "When the report was received."
+                      format: date-time
+                      type: string
+                    rejected:
+                      description: "Whether the process has an active rejection."
+                      type: boolean
+                    replica:
+                      description: "The name of the process, for diagnostics only."
+                      maxLength: 128
+                      pattern: "^[A-Za-z0-9._-]+$"
+                      type: string
+                    reportedRejected:
+                      description: "The rejected flag as the process sent it."
+                      type: boolean
+                    sequence:
+                      description: "The sequence number of the report."
+                      format: int64
+                      minimum: 1
+                      type: integer
+                    skew:
+                      description: "The number of rows that the process has dropped for their timestamps."
+                      format: int64
+                      minimum: 0
+                      type: integer
+                  required:
+                  - replica
+                  - epoch
+                  - sequence
+                  - skew
+                  - rejected
+                  - reportedRejected
+                  - receivedAt
+                  type: object
+                  x-kubernetes-preserve-unknown-fields: true
+                maxItems: 128
+                type: array
+                x-kubernetes-list-type: atomic
               observedGeneration:
                 description: "The spec generation that this status reflects."
                 format: int64
