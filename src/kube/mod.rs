@@ -5,6 +5,8 @@
 //!
 //! [`ApiGeneration`] selects the API group, version and field names.
 
+#[allow(dead_code, reason = "no command connects to a cluster yet")]
+pub(crate) mod client;
 pub mod definitions;
 pub mod network;
 pub mod secret;

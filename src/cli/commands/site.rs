@@ -7,6 +7,7 @@ use tracing::Level;
 
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandError, Exit};
+use crate::kube::client::ClusterError;
 use crate::site::{self, ConfigError, ExitReason, RunError};
 
 /// Arguments of `grid site`.
@@ -113,5 +114,11 @@ impl From<RunError> for CommandError {
             _ => Exit::Failed,
         };
         Self::new(exit, error)
+    }
+}
+
+impl From<ClusterError> for CommandError {
+    fn from(error: ClusterError) -> Self {
+        Self::new(Exit::Failed, error)
     }
 }
