@@ -21,6 +21,7 @@ use crate::ops::sources::FsSources;
 use crate::ops::store::IdentityLoader;
 pub use crate::ops::store::{Reading, Writing};
 use crate::store::{Holder, Identity, StoreDir, running};
+use crate::types::EnvironmentName;
 pub(super) use in_progress::InProgress;
 pub(super) use store::{is_missing, superseded_hint};
 
@@ -38,6 +39,7 @@ pub struct Context {
     /// The command as typed, for the journal.
     pub typed: String,
     mesh_dir: Option<Utf8PathBuf>,
+    environment: Option<EnvironmentName>,
     store_dir: Option<PathBuf>,
     identity: IdentityLoader,
     interrupted: Option<Arc<AtomicBool>>,
@@ -75,14 +77,27 @@ impl Context {
                 .filter(|named| !named.as_str().is_empty() || !mesh_dir::is_mesh_from_env(named)),
             store_dir: store_from_env(),
             identity,
+            environment: None,
             interrupted: None,
             under_way: InProgress::default(),
         }
     }
 
+    pub(super) fn select_environment(&mut self, environment: Option<EnvironmentName>) {
+        self.ui.environment.clone_from(&environment);
+        self.environment = environment;
+    }
+
+    /// The environment from `--env` or `$GRID_ENV`.
+    #[must_use]
+    pub fn environment(&self) -> Option<&EnvironmentName> {
+        self.environment.as_ref()
+    }
+
     /// Switches to the mesh in `folder`, with its default store and the given identity.
     pub(super) fn enter(&mut self, folder: &Utf8Path, identity: &Utf8Path) {
         self.mesh_dir = Some(folder.to_owned());
+        self.select_environment(None);
         self.store_dir = None;
         self.identity = IdentityLoader::new(Some(identity.to_string()), None);
     }
@@ -129,9 +144,13 @@ impl Context {
     /// The declaration's directory: the given one, or the nearest one upwards that has a `mesh.toml`.
     ///
     /// # Errors
-    /// Fails if no declaration is found.
+    /// Fails if no declaration is found, or it lacks the selected environment.
     pub fn folder(&self) -> Result<Utf8PathBuf, CommandError> {
-        mesh_dir::find(self.mesh_dir.as_deref())
+        let folder = mesh_dir::find(self.mesh_dir.as_deref())?;
+        if let Some(name) = self.environment() {
+            mesh::require_environment(&folder, name)?;
+        }
+        Ok(folder)
     }
 
     /// Warns if `$GRID_MESH` overrides the current directory's mesh, as it may after `grid try`.
@@ -154,17 +173,18 @@ impl Context {
     /// Fails if the declaration is missing or invalid.
     pub fn load(&self) -> Result<(Utf8PathBuf, Loaded), CommandError> {
         let folder = self.folder()?;
-        let loaded = mesh::load(&folder)?;
+        let loaded = mesh::load_in(&folder, self.environment()).map_err(|error| error.all)?;
         Ok((folder, loaded))
     }
 
     /// The store directory for the declaration in `folder`.
     #[must_use]
     pub fn place(&self, folder: &Utf8Path) -> StoreDir {
-        match &self.store_dir {
+        let base = match &self.store_dir {
             Some(store) => StoreDir::at(store.clone()),
             None => StoreDir::beside(folder.as_std_path()),
-        }
+        };
+        base.for_environment(self.environment())
     }
 
     /// The current holder of the mesh lock. Neither waits for the lock nor acquires it.
@@ -198,7 +218,7 @@ impl Context {
         Ok(self.identity.find()?)
     }
 
-    /// The sources of a declaration. `sealed_for` lists the store's recipients.
+    /// Like [`Context::sources_of`], but loads the declaration again for its variables.
     #[must_use]
     pub fn sources(
         &self,
@@ -206,6 +226,24 @@ impl Context {
         mesh: &Mesh,
         sealed_for: &[Recipient],
     ) -> Arc<FsSources> {
+        let variables = mesh::load_in(folder, self.environment()).map(|loaded| loaded.variables());
+        let sources = self.file_sources(folder, mesh, sealed_for);
+        Arc::new(sources.with_variables(variables.unwrap_or_default()))
+    }
+
+    /// The sources of a declaration. `sealed_for` lists the store's recipients.
+    #[must_use]
+    pub fn sources_of(
+        &self,
+        folder: &Utf8Path,
+        loaded: &Loaded,
+        sealed_for: &[Recipient],
+    ) -> Arc<FsSources> {
+        let sources = self.file_sources(folder, &loaded.mesh, sealed_for);
+        Arc::new(sources.with_variables(loaded.variables()))
+    }
+
+    fn file_sources(&self, folder: &Utf8Path, mesh: &Mesh, sealed_for: &[Recipient]) -> FsSources {
         let identity = self.identity.clone();
         let print = self.ui.stderr_printer();
         let mut sources = FsSources::new(
@@ -216,8 +254,8 @@ impl Context {
         sources.identity_hint = super::hints::store::identity_error;
         let keys = sealed_for.iter().map(|one| one.key.trim().to_owned());
         let sources = sources.sealed_for(keys.collect());
-        Arc::new(sources.heard_by(Arc::new(move |secret, line| {
+        sources.heard_by(Arc::new(move |secret, line| {
             print(&Line::of(format!("secret {secret} | {line}")));
-        })))
+        }))
     }
 }

@@ -4,6 +4,7 @@ pub mod commands;
 mod complete;
 pub mod context;
 mod duration;
+mod environment;
 pub mod exit;
 pub mod git;
 mod hints;
@@ -45,7 +46,8 @@ use ui::{Color, Ui};
     subcommand_required = true,
     arg_required_else_help = true,
     disable_help_subcommand = true,
-    max_term_width = 100
+    max_term_width = 100,
+    arg = environment::argument()
 )]
 pub struct Cli {
     /// Options shared by all commands.
@@ -93,8 +95,9 @@ pub fn run(arguments: Vec<OsString>) -> Exit {
     }
     let command_line = command_line(&arguments);
     let matches = tree().try_get_matches_from(&arguments);
-    let cli = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
-        Ok(cli) => cli,
+    let parsed = matches.and_then(|matches| Ok((Cli::from_arg_matches(&matches)?, matches)));
+    let (cli, matches) = match parsed {
+        Ok(parsed) => parsed,
         Err(error) => {
             let mut ui = Ui::new(Color::Auto);
             return match usage::format_error(error, &arguments) {
@@ -115,7 +118,10 @@ pub fn run(arguments: Vec<OsString>) -> Exit {
         }
     };
     let mut context = Context::new(&cli.global, command_line);
-    let result = commands::run(&mut context, cli.command);
+    let result = environment::selected(&matches).and_then(|environment| {
+        context.select_environment(environment);
+        commands::run(&mut context, cli.command)
+    });
     context.ui.hide_bars();
     match result {
         Ok(exit) => exit,

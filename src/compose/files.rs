@@ -10,12 +10,14 @@ use crate::kinds;
 use crate::mesh::Owner;
 use crate::state::bundle::Content;
 use crate::state::manifest::FileEntry;
+use crate::state::masks::Masks;
 use crate::types::{Digest, ReleasePath, ServiceName};
 
 /// The files of one service collected so far.
 pub(super) struct Files<'a> {
     pub service: &'a ServiceName,
     pub entries: Vec<FileEntry>,
+    pub masks: Masks,
     /// `None` if only the manifest is needed.
     pub contents: Option<&'a mut BTreeMap<Digest, Content>>,
 }
@@ -88,6 +90,19 @@ impl Files<'_> {
             install,
         });
         Ok(())
+    }
+
+    /// Sets the text that `grid diff` shows for the last added file. `None` withholds the file.
+    pub fn mask_last(&mut self, render: impl FnOnce() -> Option<String>) {
+        let (Some(contents), Some(file)) = (&mut self.contents, self.entries.last()) else {
+            return;
+        };
+        let masked = render().map(|text| {
+            let digest = Digest::of(text.as_bytes());
+            contents.insert(digest, Content::Bytes(Arc::new(text.into_bytes().into())));
+            digest
+        });
+        self.masks.insert(file.sha256, masked);
     }
 
     /// Adds a shell script under `commands/`.

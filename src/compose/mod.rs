@@ -5,6 +5,7 @@
 pub mod environment;
 mod error;
 mod files;
+mod masking;
 pub mod parts;
 pub(crate) mod providers;
 pub mod render;
@@ -16,6 +17,7 @@ pub mod site;
 pub mod sources;
 pub mod templates;
 pub mod validate;
+mod variables;
 pub mod world;
 
 pub use error::ComposeError;

@@ -30,11 +30,13 @@ use super::templates::Templates;
 use super::{ComposeError, World};
 use crate::kinds::{self, Account, Provider};
 use crate::mesh::{FileContent, FilePath, Node, Service};
+use crate::provision::secrets;
 use crate::state::bundle::{Bundle, Content};
 use crate::state::manifest::{
     Bound, FORMAT, FileEntry, Grants, Manifest, ServiceManifest, SiteManifest, Step, StepSeconds,
     default_mode,
 };
+use crate::state::masks::{self, Masks};
 use crate::state::{FileList, Release};
 use crate::types::{AbsolutePath, Command, Digest, NodeName, ServiceName};
 
@@ -127,10 +129,12 @@ impl Composer {
             .ok_or_else(|| ComposeError::NoNode(node.clone()))?;
         let outline = outline(world, node);
         let mut services = BTreeMap::new();
+        let mut masks = Masks::new();
         for (name, placed) in &outline.services {
             let mut files = Files {
                 service: name,
                 entries: Vec::new(),
+                masks: Masks::new(),
                 contents: contents.as_deref_mut(),
             };
             let manifest = match placed {
@@ -152,10 +156,15 @@ impl Composer {
                 }
             };
             services.insert(name.clone(), manifest);
+            masks.extend(files.masks);
         }
         resolve_install_conflicts(&mut services, |name| {
             matches!(outline.services.get(name), Some(Placed::Kept { .. }))
         });
+        if let (Some(contents), Some(sent)) = (&contents, &world.machine(node).sent) {
+            masks.extend(masks::inherited(&sent.manifest, contents));
+        }
+        let masks = contents.is_some().then_some(masks);
         let site = self.site(world, declared, contents)?;
         let site = site.map(|delivered| {
             services.insert(delivered.service, delivered.manifest);
@@ -180,6 +189,9 @@ impl Composer {
             site,
         };
         let release = Release::composed(manifest)?.with_declared_modes(world.mesh);
+        if let Some(masks) = masks {
+            release.set_masks(masks);
+        }
         Ok((release, outline))
     }
 
@@ -196,6 +208,7 @@ impl Composer {
         let mut files = Files {
             service: &name,
             entries: Vec::new(),
+            masks: Masks::new(),
             contents,
         };
         let Some(site) = site::site(world, node, &mut files)? else {
@@ -386,15 +399,35 @@ impl Composer {
                 }
                 FileContent::Template(template) => {
                     let secrets = world.mesh.secrets.keys().cloned().collect();
+                    let generated = secrets::current(world.mesh, &world.provisions.secrets);
                     let rendered = self
                         .templates
-                        .render(template.as_str(), secrets, node, service, bindings)
+                        .render_with(
+                            template.as_str(),
+                            secrets,
+                            generated,
+                            node,
+                            service,
+                            bindings,
+                        )
                         .map_err(|source| ComposeError::Template {
                             service: service.name.clone(),
                             source: Box::new(source),
                         })?;
                     let mode = mode(rendered.holds_secret);
                     files.add(path, mode, owner, rendered.text.as_bytes(), install)?;
+                    // A private file is shown only if it has a mask.
+                    if rendered.holds_secret || mode & 0o004 == 0 {
+                        files.mask_last(|| {
+                            self.templates.render_masked(
+                                template.as_str(),
+                                world.mesh,
+                                node,
+                                service,
+                                bindings,
+                            )
+                        });
+                    }
                 }
                 FileContent::Source(source) => {
                     let read =

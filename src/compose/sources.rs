@@ -6,6 +6,7 @@ use camino::{Utf8Path, Utf8PathBuf};
 use zeroize::Zeroizing;
 
 use crate::kinds::{KindError, TemplateError};
+use crate::mesh::Variables;
 use crate::types::{Digest, Secret, SecretName};
 
 /// A source that cannot be read.
@@ -81,6 +82,11 @@ pub trait Sources: Send + Sync {
     /// # Errors
     /// If the secret is unavailable.
     fn secret(&self, name: &SecretName) -> Result<Secret, SourceError>;
+
+    /// The variables for templates.
+    fn variables(&self) -> Arc<Variables> {
+        Arc::default()
+    }
 
     /// The secrets fetched so far, for redaction.
     fn told_secrets(&self) -> Vec<Secret> {

@@ -1,6 +1,7 @@
-//! Renders Jinja2 file templates over `mesh`, `node`, `service`, `bindings` and `secrets`. Undefined names are errors.
+//! Renders Jinja2 file templates over `mesh`, `node`, `service`, `vars`, `bindings` and `secrets`. Undefined names are
+//! errors.
 //!
-//! Includes are confined to the declaration's directory, so a template cannot copy other controller files to a machine.
+//! An include must name a path in the declaration's directory. Symbolic links there are followed, as for any source.
 //! Reading a secret restricts the output file's mode and hides the engine's error details, which may quote values.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
@@ -12,13 +13,14 @@ use minijinja::Environment;
 use minijinja::value::{Object, Value};
 
 use super::sources::{SourceError, Sources};
+use super::variables::TemplateVariables;
 use crate::kinds;
 use crate::mesh::{Mesh, Node, Service};
 use crate::template::engine::engine;
 use crate::template::error::TemplateError;
 use crate::template::missing::{UndefinedName, innermost, missing};
 use crate::template::{blocks, depth, formatter, header, limits, redact};
-use crate::types::{SecretName, ServiceName};
+use crate::types::{Secret, SecretName, ServiceName};
 
 /// A template syntax error.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -62,7 +64,7 @@ pub fn parse(source: &str) -> Result<(), SyntaxError> {
 }
 
 /// The top-level template variables.
-const NAMES: [&str; 5] = ["mesh", "node", "service", "bindings", "secrets"];
+const NAMES: [&str; 6] = ["mesh", "node", "service", "vars", "bindings", "secrets"];
 
 /// Whether a verbatim file resembles a template: it parses and uses any variable, or mentions one of grid's.
 #[must_use]
@@ -105,6 +107,7 @@ pub struct Templates {
     engine: Environment<'static>,
     sources: Arc<dyn Sources>,
     mesh: Value,
+    variables: TemplateVariables,
 }
 
 impl std::fmt::Debug for Templates {
@@ -225,6 +228,7 @@ fn hint(missing: &UndefinedName, service: &Service) -> String {
         (Some("secrets"), None) => {
             format!("; declare it as `[secrets.{}]` in mesh.toml", missing.name)
         }
+        (Some("vars"), None) => "; declare it in `[vars]`".to_owned(),
         (Some("bindings"), None) => format!(
             "; {} has bindings only for the providers in its `consumes`",
             service.name
@@ -233,9 +237,14 @@ fn hint(missing: &UndefinedName, service: &Service) -> String {
     }
 }
 
-fn node_value(node: &Node) -> Value {
+fn node_value(node: &Node, variables: &TemplateVariables) -> Value {
     let tags: Vec<String> = node.tags.iter().map(|tag| tag.to_string()).collect();
-    minijinja::context! { name => node.name.as_str(), address => node.host(), tags => tags }
+    let (name, address) = (node.name.as_str(), node.host());
+    // Templates can print a whole machine, so an empty `vars` would change their output.
+    match variables.is_empty() {
+        true => minijinja::context! { name, address, tags },
+        false => minijinja::context! { name, address, tags, vars => variables.of(node) },
+    }
 }
 
 impl Templates {
@@ -257,10 +266,11 @@ impl Templates {
             })?;
             Ok(Some(limits::prepare(name, &source)?.into_owned()))
         });
+        let variables = TemplateVariables::new(sources.variables());
         let nodes: BTreeMap<&str, Value> = mesh
             .nodes
             .values()
-            .map(|node| (node.name.as_str(), node_value(node)))
+            .map(|node| (node.name.as_str(), node_value(node, &variables)))
             .collect();
         let services: BTreeMap<&str, Value> = mesh
             .services
@@ -278,6 +288,7 @@ impl Templates {
             engine,
             sources,
             mesh,
+            variables,
         }
     }
 
@@ -293,8 +304,32 @@ impl Templates {
         service: &Service,
         bindings: &BTreeMap<ServiceName, kinds::Binding>,
     ) -> Result<Rendered, TemplateError> {
+        self.render_with(
+            path,
+            declared_secrets,
+            BTreeMap::new(),
+            node,
+            service,
+            bindings,
+        )
+    }
+
+    /// Like [`Templates::render`], with `values` for secrets that do not come from the sources.
+    pub(super) fn render_with(
+        &self,
+        path: &str,
+        declared_secrets: Vec<SecretName>,
+        values: BTreeMap<SecretName, Secret>,
+        node: &Node,
+        service: &Service,
+        bindings: &BTreeMap<ServiceName, kinds::Binding>,
+    ) -> Result<Rendered, TemplateError> {
         let read = Arc::new(AtomicBool::new(false));
         let fetched = Arc::new(SecretCache::default());
+        let values = values
+            .into_iter()
+            .map(|(name, secret)| (name, Value::from(secret.expose())));
+        fetched.state().values.extend(values);
         let secrets = Value::from_object(SecretTracker {
             values: OperatorSecrets {
                 sources: Arc::clone(&self.sources),
@@ -315,7 +350,8 @@ impl Templates {
             .collect();
         let context = minijinja::context! {
             mesh => self.mesh.clone(),
-            node => node_value(node),
+            node => node_value(node, &self.variables),
+            vars => self.variables.of(node),
             service => minijinja::context! { name => service.name.as_str() },
             bindings => bindings,
             secrets => secrets,

@@ -357,6 +357,10 @@ impl Sources for PlaceholderSources {
         self.sources.place(path)
     }
 
+    fn variables(&self) -> Arc<crate::mesh::Variables> {
+        self.sources.variables()
+    }
+
     fn secret(&self, _: &SecretName) -> Result<Secret, SourceError> {
         self.asked.store(true, Ordering::Relaxed);
         let placeholder = match self.is_number.load(Ordering::Relaxed) {

@@ -2,6 +2,7 @@
 #
 # It arrives on standard input, without comments and indentation (script.rs). A line "#@ NAME" marks a point
 # where a test can kill it. A send also sets $declared_modes: the installed paths with an explicit mode, one per line.
+# For a large release DIGEST, $batches lists its files in groups that one process can handle (protocol/layout.rs).
 #
 #   sh -c LOADER grid send ROOT WAIT NAME SENDER TOKEN REPLACES TAKE_OVER DIGEST SUMS BASE DELTA ALL
 #   sh -c LOADER grid ask  ROOT WAIT NAME SENDER
@@ -17,6 +18,7 @@
 #
 #   current -> releases/DIGEST   switched atomically
 #   releases/DIGEST/             manifest.json, plan, sums, and the files that they list
+#     links/PATH                 the target of the symbolic link PATH
 #     .previous                  the rollback target, or "-"
 #     .goes-on                   providers whose accounts stay open on removal, because they are in use elsewhere
 #     .shut-out                  RELEASE/SERVICE entries whose check is skipped, because an account is closed
@@ -60,7 +62,7 @@ shift 5
 releases=$root/releases
 run=$root/run new=$root/run/new
 f_step="" f_svc=- f_text="" used=0 runs=0 locked="" t_load="" t_apply="" loaded="" lost="" all=0 settling=0 repairs=0 most="" made="" base=- trash="" kept_token="" placed="" plan_file="" plan="" plan_i="" other_file="" other_plan="" other_i="" stay="" drifted=""
-f_codes="" why_code="" permissions="" in_use="" declared_modes=${declared_modes-}
+f_codes="" why_code="" permissions="" in_use="" declared_modes=${declared_modes-} batches=${batches-}
 
 say() { printf "%s\n" "$1"; }
 step() {
@@ -403,9 +405,21 @@ plan_of() {
 		p="" i=""
 		[ ! -f "$1" ] || read_all <"$1"
 		case $p in *"${nl}I$tab"*) i=$(lines I) ;; esac
+		[ ${#p} -lt 32768 ] || p=$(without_files)
 		other_file=$plan_file other_plan=$plan other_i=$plan_i plan_file=$1 plan=$p plan_i=$i
 		;;
 	esac
+}
+# Prints $p with "..." for its files, since a shell copies a variable at each use. Call it in a subshell.
+without_files() {
+	IFS=$nl
+	for l in $p; do case $l in "F$tab"*) break ;; *) say "$l" ;; esac; done
+	say ...
+}
+# Like plan_of, but $p has the files even of a large plan.
+full_plan_of() {
+	plan_of "$1"
+	case $p in *"$nl...") p=$(cat "$1") ;; esac
 }
 # Whether release $1 has a valid plan, which may be empty.
 whole() {
@@ -438,10 +452,6 @@ services_of() {
 	done
 	IFS=$ifs
 }
-lines_of() {
-	plan_of "$2"
-	lines "$1"
-}
 reversed() {
 	r=""
 	IFS=$nl
@@ -470,7 +480,7 @@ find() {
 # --- files
 
 # Verifies directory $1 against the sums and plan in directory $2. Lists in $wrong the files that are missing or have a
-# different content, mode or owner.
+# different content, mode or owner. $3 is "other" unless the release is $digest.
 verify() {
 	wrong=""
 	e=$(cd "$1" && printf "%s  ./sums\n" "$sums" | sha256sum -c - "$2/sums") || {
@@ -480,8 +490,43 @@ verify() {
 		[ "$wrong" ] || wrong=sums$nl
 	}
 	us=""
-	each F "$2/plan" "$1"
+	[ $# = 2 ] && [ "$batches" ] && (cd "$1" && read_owner . && each_batch batch_matches) || each F "$2/plan" "$1"
 	[ -z "$wrong" ]
+}
+# Calls function $1 with the paths of each batch, after setting $hex, $owner and $origin. Call it in a subshell.
+each_batch() {
+	action=$1 IFS=$nl
+	for batch in $batches; do
+		IFS=$tab
+		set -- $batch
+		hex=$1 owner=$2 origin=$3
+		shift 3
+		"$action" "$@" || return 1
+	done
+}
+# Whether the files have mode $hex and $owner. Name lookups are slow, so all files are compared with the first by ID.
+# shellcheck disable=SC2317 # called by each_batch
+batch_matches() {
+	case $owner in -) owner=$us ;; *:*) ;; *) owner=$owner:${us#*:} ;; esac
+	first=$(stat -c "%f %u:%g$nl %f %U:%G %f %u:%g %f %U:%g %f %u:%G " -- "$1")
+	case $first in *" $hex $owner "*) first=${first%"$nl"*} ;; *) return 1 ;; esac
+	# The two orders are equal only if every line is $first.
+	[ $# = 1 ] || { got=$(stat -c "%f %u:%g" -- "$@") && [ "$first$nl$got" = "$got$nl$first" ]; } || return 1
+	[ "$hex" != a1ff ] || for path; do has_target . "$path" || return 1; done
+}
+# Whether symbolic link $2 of release directory $1 has its recorded target. Only a dangling link needs a process.
+has_target() {
+	target=""
+	IFS= read -r target <"$1/links/$2"
+	[ "$1/$2" -ef "$1/${2%/*}/$target" ] || [ "$(readlink "$1/$2")" = "$target" ]
+}
+# shellcheck disable=SC2317 # called by each_batch
+link_batch() { [ "$origin" = new ] || cp -lP --parents -- "$@" "$new"; }
+# shellcheck disable=SC2317 # called by each_batch
+own_batch() {
+	[ "$owner" != - ] && [ "$origin$transfer" != samedelta ] || return 0
+	chown -h -- "$owner" "$@" || return 1
+	[ $((0x$hex & 07000)) = 0 ] || chmod "$(printf %o $((0x$hex & 07777)))" "$@"
 }
 # Sets $us to the owner and group of $1, numeric if either has no name.
 read_owner() {
@@ -492,11 +537,12 @@ read_owner() {
 # $wrong. Works in batches of 200, and file by file only if a batch differs.
 each() {
 	where=$3 kind=$1 some=""
-	plan_of "$2"
+	full_plan_of "$2"
 	set --
 	IFS=$nl
 	for l in $p; do
 		entry "$l" || continue
+		[ "$hex" != a1ff ] || has_target "$where" "$path" || wrong=$wrong${path#./}$nl
 		set -- "$@" "$path"
 		some=$some$l$nl
 		[ $# -lt 200 ] || {
@@ -542,6 +588,8 @@ compare() {
 }
 # Sets the owners of the new release's files.
 own() {
+	[ "$batches" ] && (cd "$new" && each_batch own_batch) && return
+	full_plan_of "$new/plan"
 	kind=F us=- last=- e=""
 	set --
 	IFS=$nl
@@ -584,33 +632,39 @@ receive() {
 		return 1
 	}
 	#@ unpacked
-	plan_of "$new/plan"
-	[ "$1" = delta ] || carry
+	transfer=$1
+	[ -z "$batches" ] || step unpack - 60
+	if [ "$1" = all ]; then
+		carry
+	elif [ "$batches" ]; then
+		(cd "$releases/$cur" && each_batch link_batch) || return 1
+	fi
 	own
 	step verify - 0
 	verify "$new" "$new"
 }
-# Adds the service that owns file $2 in plan $1 to $drifted.
+# Adds the service that owns file $1 of a release to $drifted.
 drift() {
-	e=$nl$(lines_of F "$1")$nl
-	case $e in *"$tab$2$nl"*) e=${e%%"$tab$2$nl"*} && drifted="$drifted ${e##*"$tab"}" ;; esac
+	case $1 in services/* | commands/* | installs/*) e=${1#*/} ;; *) return 0 ;; esac
+	has "$drifted" "${e%%/*}" || drifted="$drifted ${e%%/*}"
 }
 # Adds the services with modified files in the current release to $drifted.
 edited() {
 	step verify - 0
-	verify "$releases/$cur" "$releases/$cur"
+	verify "$releases/$cur" "$releases/$cur" other
 	IFS=$nl
-	for l in $wrong; do drift "$releases/$cur/plan" "$l"; done
+	for l in $wrong; do drift "$l"; done
 	IFS=$ifs
 }
 # Links the files that the controller lacks from the current release.
 carry() {
 	[ "$cur" = - ] && return
+	full_plan_of "$new/plan"
 	kind=F us=-
 	IFS=$nl
 	for l in $p; do
 		entry "$l" || continue
-		[ -e "$new/$path" ] || { mkdir -p "$new/${path%/*}" && ln "$releases/$cur/$path" "$new/$path"; }
+		exists "$new/$path" || { mkdir -p "$new/${path%/*}" && ln "$releases/$cur/$path" "$new/$path"; }
 	done
 	IFS=$ifs
 }
@@ -1014,7 +1068,7 @@ merge() {
 		exists "$part" || continue
 		into=$2/${part##*/}
 		alive unpack
-		if [ -d "$part" ] && is_directory "$into"; then
+		if is_directory "$part" && is_directory "$into"; then
 			merge "$part" "$into" || return 1
 		elif [ -L "$into" ] || ! [ "$part" -ef "$into" ]; then
 			if exists "$into" && { [ -d "$part" ] || [ -d "$into" ] || [ -L "$into" ]; }; then rm -rf -- "$into" 2>/dev/null; fi
@@ -1455,17 +1509,17 @@ repair() {
 	receive all "$all_size" || unverified "after the transfer to $root,"
 	here=$releases/$cur
 	verify "$here" "$new"
-	cp -p "$new/plan" "$run/plan"
 	IFS=$nl
 	for l in $wrong; do
 		IFS=$ifs
+		alive verify
 		e=$({
-			[ -d "$here/$l" ] && ! [ -L "$here/$l" ] && rm -rf "${here:?}/$l"
+			{ [ -d "$here/$l" ] || [ -L "$here/$l" ]; } && rm -rf "${here:?}/$l"
 			case $l in */*) mkdir -p "$here/${l%/*}" ;; esac
 			mv -T -- "$new/$l" "$here/$l"
 		} 2>&1) || die verify - "failed to restore $l: $e" root-io
 		repaired "$l had drifted"
-		drift "$run/plan" "$l"
+		drift "$l"
 	done
 	IFS=$ifs
 	rm -rf "$new"

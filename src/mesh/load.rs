@@ -3,13 +3,15 @@
 //! The stages are: read the files, parse the TOML, deserialize each table, and check references between tables. Loading
 //! continues after an error, except where that would only report its consequences.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::sync::Arc;
 
 use camino::{Utf8Path, Utf8PathBuf};
 
 use super::diagnostics::span::{At, Problem, Span};
 use super::diagnostics::{Diagnostic, DiagnosticKind, Diagnostics, Position};
-use super::model::{Mesh, Recipient, SecretSource};
+use super::model::variables::Variables;
+use super::model::{FileContent, Mesh, Recipient, SecretSource};
 use super::parse::headers::Section;
 use super::parse::input::{Input, parse_name};
 use super::parse::items::Items;
@@ -17,10 +19,15 @@ use super::parse::machine::{Machines, PathContext};
 use super::parse::reader::read;
 use super::parse::source::{Sources, Texts};
 use super::parse::strings::Versions;
-use super::parse::{consumption, misplaced_keys, provider_options, raw, service, signals, syntax};
+use super::parse::{
+    consumption, misplaced_keys, provider_options, raw, service, signals, syntax, variables,
+};
 use super::validate;
 use super::validate::{sites, source_files};
-use crate::types::{Digest, MeshName, NodeName, SecretName, ServiceName};
+use crate::types::{Digest, EnvironmentName, MeshName, NodeName, SecretName, ServiceName};
+
+/// The allowed values of a secret's `generate`.
+const GENERATED_BYTES: std::ops::RangeInclusive<usize> = 16..=1024;
 
 /// A loaded declaration.
 #[derive(Debug, Clone)]
@@ -33,10 +40,15 @@ pub struct Loaded {
     pub(crate) without_courier: BTreeSet<NodeName>,
     /// The digest of all declaration files, in load order.
     pub digest: Digest,
-    /// The files, relative to the declaration's directory: `mesh.toml`, then `mesh.d/*.toml` sorted by name.
+    /// The files, relative to the declaration's directory: `mesh.toml`, the environment's file if any, then
+    /// `mesh.d/*.toml` sorted by name.
     pub files: Vec<Utf8PathBuf>,
     /// Services declared only implicitly, by a subtable header such as `[[services.NAME.files]]`.
     pub headless: BTreeSet<ServiceName>,
+    /// The source paths of the files that were found in directories.
+    pub(crate) directory_files: HashSet<Utf8PathBuf>,
+    environment: Option<EnvironmentName>,
+    variables: Arc<Variables>,
     /// The display path and position of each `provides` key.
     provides: BTreeMap<ServiceName, (String, Option<Position>)>,
     /// The display path and position of each secret's `file` value.
@@ -44,6 +56,18 @@ pub struct Loaded {
 }
 
 impl Loaded {
+    /// The environment that overlays the declaration, if any.
+    #[must_use]
+    pub fn environment(&self) -> Option<&EnvironmentName> {
+        self.environment.as_ref()
+    }
+
+    /// The variables for templates.
+    #[must_use]
+    pub fn variables(&self) -> Arc<Variables> {
+        Arc::clone(&self.variables)
+    }
+
     /// A diagnostic at a service's `provides`, for errors found after loading. The excerpt shows the file as it was
     /// loaded, even if it has changed since.
     #[must_use]
@@ -85,12 +109,16 @@ impl Loaded {
 /// All errors in the declaration. If it requires another version of grid, only that is reported, because the rest may
 /// be valid in that version.
 pub fn load(directory: &Utf8Path) -> Result<Loaded, Diagnostics> {
-    load_with(directory, &Texts::new())
+    load_with(directory, None, &Texts::new())
 }
 
 /// Like [`load`], with `texts` overriding the content on disk.
-pub(super) fn load_with(directory: &Utf8Path, texts: &Texts) -> Result<Loaded, Diagnostics> {
-    load_all(directory, texts).map_err(|error| error.all)
+pub(super) fn load_with(
+    directory: &Utf8Path,
+    environment: Option<&EnvironmentName>,
+    texts: &Texts,
+) -> Result<Loaded, Diagnostics> {
+    load_all(directory, environment, texts).map_err(|error| error.all)
 }
 
 /// Like [`load`], for callers that go on to check referenced files and report all errors together.
@@ -98,7 +126,18 @@ pub(super) fn load_with(directory: &Utf8Path, texts: &Texts) -> Result<Loaded, D
 /// # Errors
 /// Those of [`load`], along with the declaration if it could still be built.
 pub fn load_to_check(directory: &Utf8Path) -> Result<Loaded, LoadError> {
-    load_all(directory, &Texts::new())
+    load_in(directory, None)
+}
+
+/// Like [`load_to_check`], with the declaration overlaid by `env/NAME.toml` if an environment is given.
+///
+/// # Errors
+/// Those of [`load_to_check`], and if the environment has no file.
+pub fn load_in(
+    directory: &Utf8Path,
+    environment: Option<&EnvironmentName>,
+) -> Result<Loaded, LoadError> {
+    load_all(directory, environment, &Texts::new())
 }
 
 /// The result of loading an invalid declaration.
@@ -121,15 +160,18 @@ impl From<Diagnostics> for LoadError {
 /// # Errors
 /// Those of [`load`].
 pub fn load_again(directory: &Utf8Path, before: Loaded) -> Result<Loaded, Diagnostics> {
-    // The digest does not cover CA files.
+    // The digest covers neither CA files nor directory listings.
     let services = before.mesh.services.values();
     let uses_tls = services
         .filter_map(|service| service.provides.as_ref())
         .any(|provides| matches!(provides.provider, crate::kinds::Provider::Tls(_)));
-    if !uses_tls && Sources::read(directory)?.digest == before.digest {
+    if !uses_tls
+        && before.directory_files.is_empty()
+        && Sources::read(directory, before.environment())?.digest == before.digest
+    {
         return Ok(before);
     }
-    load(directory)
+    load_with(directory, before.environment(), &Texts::new())
 }
 
 /// The version of this build of grid.
@@ -139,8 +181,12 @@ pub fn this_version() -> semver::Version {
     semver::Version::parse(env!("CARGO_PKG_VERSION")).unwrap_or(semver::Version::new(0, 0, 0))
 }
 
-fn load_all(directory: &Utf8Path, texts: &Texts) -> Result<Loaded, LoadError> {
-    let sources = Sources::read_with(directory, texts)?;
+fn load_all(
+    directory: &Utf8Path,
+    environment: Option<&EnvironmentName>,
+    texts: &Texts,
+) -> Result<Loaded, LoadError> {
+    let sources = Sources::read_with(directory, environment, texts)?;
     let absolute = directory.canonicalize_utf8().map_err(|cause| {
         Diagnostics::one(Diagnostic {
             kind: DiagnosticKind::Unreadable,
@@ -168,6 +214,7 @@ fn load_all(directory: &Utf8Path, texts: &Texts) -> Result<Loaded, LoadError> {
         directory: &absolute,
     };
     let machines = Machines::read(&items, context, &mut problems);
+    let variables = variables::read_all(&items, &machines, &sources, &mut problems);
     let mut drafts = service::read_all(&items.services, &absolute, &mut problems);
     let signals = signals::read(&items, context, &machines, &mut problems);
     // After a syntax error, references into the unparsed part would be falsely reported as unknown.
@@ -198,6 +245,9 @@ fn load_all(directory: &Utf8Path, texts: &Texts) -> Result<Loaded, LoadError> {
     };
     let error = (!problems.is_empty()).then(|| sources.diagnostics(problems));
     let loaded = Loaded {
+        directory_files: directory_files(&drafts),
+        environment: environment.cloned(),
+        variables: Arc::new(variables),
         headless: drafts
             .iter()
             .filter(|(_, draft)| sources.after(draft.span).starts_with('.'))
@@ -232,6 +282,17 @@ fn load_all(directory: &Utf8Path, texts: &Texts) -> Result<Loaded, LoadError> {
             says: Some(Box::new(loaded)),
         }),
     }
+}
+
+fn directory_files(drafts: &service::Drafts<'_>) -> HashSet<Utf8PathBuf> {
+    drafts
+        .values()
+        .flat_map(|draft| draft.service.files.iter().zip(&draft.files))
+        .filter_map(|(file, spans)| match &file.content {
+            FileContent::Source(path) if spans.is_in_directory => Some(path.clone()),
+            _ => None,
+        })
+        .collect()
 }
 
 /// The position of each secret's `file`, with the value masked as in all errors about secrets.
@@ -354,6 +415,7 @@ fn read_secrets(
                 file: Some(path),
                 command: None,
                 env: None,
+                generate: None,
             }) => {
                 if let Some(error) = source_files::file_error(directory, &path.0) {
                     let table = input.table("a secret").ok();
@@ -377,18 +439,33 @@ fn read_secrets(
                 file: None,
                 command: Some(command),
                 env: None,
+                generate: None,
             }) => SecretSource::Command(command),
             Some(raw::Secret {
                 file: None,
                 command: None,
                 env: Some(variable),
+                generate: None,
             }) => SecretSource::Environment(variable.0),
+            Some(raw::Secret {
+                file: None,
+                command: None,
+                env: None,
+                generate: Some(bytes),
+            }) => {
+                if !GENERATED_BYTES.contains(&bytes.value) {
+                    let (min, max) = GENERATED_BYTES.into_inner();
+                    let message = format!("`generate` must be from {min} to {max} bytes");
+                    problems.push(Problem::bare(bytes.span, message));
+                }
+                SecretSource::Generated(bytes.value)
+            }
             _ => {
                 if problems.len() == before {
                     problems.push(Problem::new(
                         input.key,
-                        "a secret needs exactly one of `file`, `command` and `env`",
-                        "write one of `file = \"secrets/NAME.age\"`, `command = [\"pass\", \"show\", \"NAME\"]` and `env = \"NAME\"`",
+                        "a secret needs exactly one of `file`, `command`, `env` and `generate`",
+                        "write one of `file = \"secrets/NAME.age\"`, `command = [\"pass\", \"show\", \"NAME\"]`, `env = \"NAME\"` and `generate = 32`",
                     ));
                 }
                 continue;

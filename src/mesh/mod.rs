@@ -9,21 +9,27 @@ mod init;
 mod load;
 mod model;
 mod parse;
+mod tree;
 mod validate;
 
 pub use diagnostics::{Diagnostic, DiagnosticKind, Diagnostics, Position};
 pub use edit::{EditError, set_hold, set_nodes};
+pub(crate) use edit::{set_hold_in, set_nodes_in};
 pub use init::starter;
-pub use load::{LoadError, Loaded, load, load_again, load_to_check, this_version};
+pub use load::{LoadError, Loaded, load, load_again, load_in, load_to_check, this_version};
 pub use model::provider_options::{ProviderOptions, ScrapeAuth};
 pub use model::select::{SelectError, Selector, select};
+pub use model::variables::{Values, Variables};
 pub use model::{
     Become, Consumption, CourierKind, FileContent, FileDeclaration, FileMode, FilePath, Hold,
     Limits, Location, Mesh, Move, Node, Owner, Provides, Recipient, Resources, SITE_SERVICE,
     SecretSource, Service, ServiceSignals, Signals, SiteFiles,
 };
+pub(crate) use parse::environment::list as environments;
+pub(crate) use parse::names::names_in;
 pub use parse::names::{Names, ServiceNames, names};
 pub use parse::raw::schema::schema;
+pub(crate) use parse::source::require_environment;
 pub use parse::strings::reason as hold_reason;
 
 // Paths released in 0.1.0.

@@ -40,7 +40,11 @@ pub(crate) fn secrets(
             .filter_map(|site| site.key.pem().ok()),
     );
     let mut unreadable = Vec::new();
-    for name in mesh.secrets.keys() {
+    all.extend(state.provisions.secrets.values().cloned());
+    for (name, source) in &mesh.secrets {
+        if matches!(source, crate::mesh::SecretSource::Generated(_)) {
+            continue;
+        }
         match sources.secret(name) {
             Ok(secret) => all.push(secret),
             Err(_) => unreadable.push(name.clone()),

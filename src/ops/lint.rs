@@ -48,7 +48,7 @@ pub(crate) fn run(directory: &Utf8Path, loaded: &Loaded) -> Vec<String> {
     let services = mesh.services.values();
     notes.extend(
         services
-            .flat_map(|service| lint_service(directory, service))
+            .flat_map(|service| lint_service(directory, loaded, service))
             .flatten(),
     );
     notes.extend(private_sources(directory, mesh));
@@ -59,10 +59,10 @@ pub(crate) fn run(directory: &Utf8Path, loaded: &Loaded) -> Vec<String> {
 }
 
 /// The notes on a service's commands and files, grouped by lint.
-fn lint_service(directory: &Utf8Path, service: &Service) -> [Vec<String>; 8] {
+fn lint_service(directory: &Utf8Path, loaded: &Loaded, service: &Service) -> [Vec<String>; 8] {
     let [line_endings, placeholders] = scripts::run(directory, service);
     [
-        not_rendered(service),
+        not_rendered(loaded, service),
         templated_commands(service),
         shell_syntax(&commands(service)),
         missing_file::run(service),
@@ -76,11 +76,15 @@ fn lint_service(directory: &Utf8Path, service: &Service) -> [Vec<String>; 8] {
 /// One line per lint for these services: its first note, and the number of further ones.
 pub(crate) fn summarize<'a>(
     directory: &Utf8Path,
+    loaded: &Loaded,
     services: impl Iterator<Item = &'a Service>,
 ) -> Vec<String> {
     let mut by_lint: BTreeMap<usize, BTreeSet<String>> = BTreeMap::new();
     for service in services {
-        for (lint, notes) in lint_service(directory, service).into_iter().enumerate() {
+        for (lint, notes) in lint_service(directory, loaded, service)
+            .into_iter()
+            .enumerate()
+        {
             by_lint.entry(lint).or_default().extend(notes);
         }
     }
@@ -271,7 +275,7 @@ fn commands(service: &Service) -> Vec<DeclaredCommand<'_>> {
 }
 
 /// Files that look like templates, by content or extension, but are sent unrendered.
-fn not_rendered(service: &Service) -> Vec<String> {
+fn not_rendered(loaded: &Loaded, service: &Service) -> Vec<String> {
     let name = &service.name;
     let note = |file: &FileDeclaration| match &file.content {
         FileContent::Inline(text) if looks_like_template(text) => Some(format!(
@@ -279,6 +283,8 @@ fn not_rendered(service: &Service) -> Vec<String> {
              and use `template`",
             path_text(&file.path)
         )),
+        // An application's own templates.
+        FileContent::Source(path) if loaded.directory_files.contains(path) => None,
         FileContent::Source(path)
             if path
                 .extension()

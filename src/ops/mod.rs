@@ -2,6 +2,7 @@
 
 pub(crate) mod accounts;
 mod child;
+pub(crate) mod diff;
 pub(crate) mod exec;
 pub(crate) mod forget;
 pub(crate) mod git;

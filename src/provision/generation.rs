@@ -5,6 +5,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use super::secrets::GeneratedSecrets;
 use crate::mesh::Mesh;
 use crate::types::{Era, Generation, RandomSource, Salt, Secret, ServiceName};
 
@@ -172,18 +173,22 @@ impl Provision {
 
 /// All provisions of a mesh.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Provisions(BTreeMap<ServiceName, BTreeMap<ServiceName, Provision>>);
+pub struct Provisions {
+    accounts: BTreeMap<ServiceName, BTreeMap<ServiceName, Provision>>,
+    /// The secrets declared with `generate`.
+    pub(crate) secrets: GeneratedSecrets,
+}
 
 impl Provisions {
     /// Looks up the provision of `consumer` on `provider`.
     #[must_use]
     pub fn get(&self, provider: &ServiceName, consumer: &ServiceName) -> Option<&Provision> {
-        self.0.get(provider)?.get(consumer)
+        self.accounts.get(provider)?.get(consumer)
     }
 
     /// Inserts or replaces a provision.
     pub fn insert(&mut self, id: ProvisionId, provision: Provision) {
-        self.0
+        self.accounts
             .entry(id.provider)
             .or_default()
             .insert(id.consumer, provision);
@@ -194,12 +199,12 @@ impl Provisions {
         &'a self,
         provider: &ServiceName,
     ) -> impl Iterator<Item = (&'a ServiceName, &'a Provision)> {
-        self.0.get(provider).into_iter().flatten()
+        self.accounts.get(provider).into_iter().flatten()
     }
 
     /// All provisions, in order of provider and consumer.
     pub fn iter(&self) -> impl Iterator<Item = (ProvisionId, &Provision)> {
-        self.0.iter().flat_map(|(provider, consumers)| {
+        self.accounts.iter().flat_map(|(provider, consumers)| {
             consumers.iter().map(move |(consumer, provision)| {
                 let id = ProvisionId {
                     provider: provider.clone(),
@@ -213,17 +218,17 @@ impl Provisions {
     /// The number of provisions.
     #[must_use]
     pub fn len(&self) -> usize {
-        self.0.values().map(BTreeMap::len).sum()
+        self.accounts.values().map(BTreeMap::len).sum()
     }
 
     /// Whether there are no provisions.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.0.values().all(BTreeMap::is_empty)
+        self.accounts.values().all(BTreeMap::is_empty)
     }
 
     fn get_mut(&mut self, id: &ProvisionId) -> Result<&mut Provision, ProvisionError> {
-        self.0
+        self.accounts
             .get_mut(&id.provider)
             .and_then(|consumers| consumers.get_mut(&id.consumer))
             .ok_or_else(|| ProvisionError::Absent(id.clone()))

@@ -7,6 +7,7 @@ pub mod certificate;
 mod generation;
 mod identity;
 mod mint;
+pub(crate) mod secrets;
 
 pub use generation::{
     Credential, Issued, Provision, ProvisionError, ProvisionId, Provisions, State,

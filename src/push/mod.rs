@@ -110,6 +110,7 @@ pub enum PushError {
 /// See [`PushError`]. Machine failures are not errors; the report lists them.
 pub fn push(mesh: &Mesh, options: &PushOptions, ports: Ports<'_>) -> Result<Report, PushError> {
     let (mut run, couriers) = Run::begin(mesh, options, ports)?;
+    run.mint_secrets()?;
     run.settle(couriers)?;
     run.mint_identities()?;
     let mut targets = run.first_targets();

@@ -24,6 +24,25 @@ use crate::store::{Change, StoreError};
 use crate::types::{Digest, NodeName, Token};
 
 impl Run<'_> {
+    /// Mints and stores the generated secrets that have no value yet.
+    pub(super) fn mint_secrets(&mut self) -> Result<(), PushError> {
+        let minted = provision::secrets::mint_missing(
+            self.mesh,
+            &self.state.provisions.secrets,
+            self.random,
+        );
+        if !minted.is_empty() {
+            let changes = minted.clone().into_iter();
+            self.commit(
+                changes
+                    .map(|(name, value)| Change::Secret(name, value))
+                    .collect(),
+            )?;
+            self.state.edit().provisions.secrets.extend(minted);
+        }
+        Ok(())
+    }
+
     /// Mints and stores the accounts needed by the targets and by the consumers of their services.
     pub(super) fn mint_for(&mut self, targets: &BTreeSet<NodeName>) -> Result<(), PushError> {
         let wanted = provision::wanted_by(self.mesh, &self.state.provisions, targets);

@@ -156,6 +156,7 @@ impl<'a> Run<'a> {
     pub(super) fn secrets<'m>(&self, manifests: impl IntoIterator<Item = &'m Manifest>) -> Secrets {
         let provisions = &self.state.provisions;
         let mut all = self.sources.told_secrets();
+        all.extend(provisions.secrets.values().cloned());
         let manifests: Vec<&Manifest> = manifests.into_iter().collect();
         let sites = manifests.iter().filter(|manifest| manifest.site.is_some());
         let identities = sites.filter_map(|manifest| self.state.identities.of(&manifest.node));

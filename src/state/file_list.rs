@@ -8,6 +8,7 @@ use std::sync::OnceLock;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+use crate::mesh::FileMode;
 use crate::types::{AbsolutePath, Digest, ReleasePath};
 
 /// A file of a release.
@@ -15,7 +16,7 @@ use crate::types::{AbsolutePath, Digest, ReleasePath};
 pub struct FileEntry {
     /// The path relative to the release directory.
     pub path: ReleasePath,
-    /// Permission bits.
+    /// Permission bits. Octal 120777 marks a symbolic link, whose content is its target.
     pub mode: u16,
     /// `user` or `user:group`. Default: the user that receives the release.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -27,6 +28,14 @@ pub struct FileEntry {
     /// An absolute path at which the file is also installed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub install: Option<AbsolutePath>,
+}
+
+impl FileEntry {
+    /// Whether the file is a symbolic link.
+    #[must_use]
+    pub fn is_link(&self) -> bool {
+        self.mode == FileMode::SYMLINK.bits()
+    }
 }
 
 /// File entries sorted by path. Dereferences to a slice.

@@ -5,6 +5,7 @@ mod file_list;
 pub mod health;
 pub mod location;
 pub mod manifest;
+pub(crate) mod masks;
 pub mod release;
 pub mod sent;
 

@@ -2,8 +2,10 @@
 
 use std::collections::BTreeSet;
 use std::ops::Deref;
+use std::sync::OnceLock;
 
 use super::manifest::{Manifest, is_default_mode};
+use super::masks::Masks;
 use crate::mesh::{FilePath, Mesh};
 use crate::types::{AbsolutePath, Digest};
 
@@ -14,6 +16,7 @@ pub struct Release {
     digest: Digest,
     /// Installed paths with a declared `mode`. Marking these in the manifest would change its digest.
     declared_modes: BTreeSet<(AbsolutePath, u16)>,
+    masks: OnceLock<Masks>,
 }
 
 impl Release {
@@ -31,7 +34,18 @@ impl Release {
             manifest,
             digest,
             declared_modes: BTreeSet::new(),
+            masks: OnceLock::new(),
         }
+    }
+
+    /// `None` for a release that another store or grid 0.1.0 composed. Any of its files may then contain a secret.
+    pub(crate) fn masks(&self) -> Option<&Masks> {
+        self.masks.get()
+    }
+
+    /// Sets the masks, unless they are known already.
+    pub(crate) fn set_masks(&self, masks: Masks) {
+        self.masks.get_or_init(|| masks);
     }
 
     /// Notes which installed files have a `mode` in `mesh`.

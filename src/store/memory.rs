@@ -124,6 +124,7 @@ impl MemoryStore {
             | Change::Identity(..)
             | Change::ForgetIdentity(_)
             | Change::Machine(..)
+            | Change::Secret(..)
             | Change::ForgetMachine(_) => {}
         }
     }

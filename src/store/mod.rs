@@ -30,7 +30,7 @@ use crate::compose::World;
 use crate::mesh::Mesh;
 use crate::provision::{Authorities, Identities, Provision, ProvisionId, Provisions, SiteIdentity};
 use crate::state::sent::{Fleet, Machine};
-use crate::types::{Digest, Era, NodeName, StoreId};
+use crate::types::{Digest, Era, NodeName, Secret, SecretName, StoreId};
 
 pub use error::StoreError;
 pub use files::write_new;
@@ -133,6 +133,8 @@ impl State {
     /// [`Change::KeepContents`] must keep all of them.
     #[must_use]
     pub fn contents(&self) -> BTreeSet<Digest> {
+        let releases = self.fleet.values().flat_map(Machine::releases);
+        let masks = releases.filter_map(|release| release.masks());
         self.fleet
             .values()
             .flat_map(Machine::releases)
@@ -141,6 +143,7 @@ impl State {
                 let files = service.files.clone(); // iterate a copy, so the original stays packed
                 files.iter().map(|file| file.sha256).collect::<Vec<_>>()
             })
+            .chain(masks.flat_map(|masks| masks.values().flatten().copied()))
             .collect()
     }
 
@@ -156,6 +159,9 @@ impl State {
             Change::Push(number) => self.push = *number,
             Change::Provision(id, provision) => {
                 self.provisions.insert(id.clone(), provision.clone());
+            }
+            Change::Secret(name, value) => {
+                self.provisions.secrets.insert(name.clone(), value.clone());
             }
             Change::Authorities(authorities) => {
                 self.identities.set_authorities(authorities.clone());
@@ -182,6 +188,8 @@ pub enum Change {
     Push(u64),
     /// Inserts or replaces a provision.
     Provision(ProvisionId, Provision),
+    /// Inserts or replaces a generated secret.
+    Secret(SecretName, Secret),
     /// Replaces all certificate authorities. There must be at least one.
     Authorities(Authorities),
     /// Inserts or replaces a site's identity.
@@ -206,6 +214,7 @@ impl fmt::Debug for Change {
         match self {
             Self::Push(number) => write!(f, "Push({number})"),
             Self::Provision(id, provision) => write!(f, "Provision({id}, {provision:?})"),
+            Self::Secret(name, _) => write!(f, "Secret({name})"),
             Self::Authorities(all) => write!(f, "Authorities({})", all.all().len()),
             Self::Identity(site, identity) => {
                 write!(f, "Identity({site}, {})", identity.newest().number)

@@ -15,6 +15,7 @@ pub(super) mod checkout;
 pub(super) mod compression;
 mod identities;
 mod machine;
+pub(super) mod secret;
 
 use self::checkout::CheckoutRecord;
 use super::StoreError;
@@ -46,6 +47,7 @@ pub(super) mod name {
     pub const CHECKOUT: &str = "checkout";
     pub const IDENTITIES: &str = "identity/";
     pub const PROVISIONS: &str = "provision/";
+    pub const SECRETS: &str = "secret/";
     pub const MACHINES: &str = "machine/";
     pub const MANIFESTS: &str = "manifest/";
     pub const CONTENTS: &str = "content/";
@@ -190,6 +192,8 @@ pub(super) struct HeadRecord {
     pub identities: u64,
     #[serde(default, skip_serializing_if = "is_zero")]
     pub authorities: u64,
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub secrets: u64,
     pub journal: Head,
 }
 
@@ -207,6 +211,7 @@ impl HeadRecord {
             machines: 0,
             identities: 0,
             authorities: 0,
+            secrets: 0,
             journal: Head::initial(store),
         }
     }

@@ -16,6 +16,7 @@ use super::error::damaged;
 use super::journal::ChainVerifier;
 use super::random::SystemRandom;
 use super::recipients::RecipientChanges;
+use super::record::secret::SecretRecord;
 use super::record::{
     self, AuthoritiesRecord, HeadRecord, IdentityRecord, MachineRecord, Meta, ProvisionRecord,
     StoredRecipient, name,
@@ -145,6 +146,21 @@ impl<'a> Vault<'a> {
         })?;
         for (id, provision) in provisions {
             state.provisions.insert(id, provision);
+        }
+        let secrets = self.all(name::SECRETS, |rest, record: SecretRecord| {
+            let secret = rest
+                .parse()
+                .map_err(|_| invalid_name(name::SECRETS, rest))?;
+            Ok((secret, record.into_secret()))
+        })?;
+        state.provisions.secrets = secrets.into_iter().collect();
+        // A commit by grid 0.1.0 resets this count, so only a shortfall is damage.
+        let (found, expected) = (state.provisions.secrets.len(), head.secrets);
+        if u64::try_from(found).is_ok_and(|found| found < expected) {
+            return Err(damaged(
+                path,
+                format!("found {found} of {expected} secrets"),
+            ));
         }
         self.load_identities(&mut state)?;
         let manifests: HashMap<String, Arc<Release>> = self

@@ -38,7 +38,9 @@ pub use metric::{
     LabelName, MAX_METRIC_NAME_BYTES, MetricName, MetricNameError, ProviderName, is_label_byte,
     is_metric_byte,
 };
-pub use name::{MeshName, NameError, NodeName, Replica, SecretName, ServiceName, Tag};
+pub use name::{
+    EnvironmentName, MeshName, NameError, NodeName, Replica, SecretName, ServiceName, Tag,
+};
 pub use nearest::nearest;
 pub use path::{AbsolutePath, MachinePath, PathError, ReleasePath, below_bindings};
 pub use routing::{RouteName, RouteNameError, Routing, RoutingPolicy};

@@ -140,6 +140,10 @@ label!(
     MeshName
 );
 label!(
+    /// The name of an environment.
+    EnvironmentName
+);
+label!(
     /// The name of a machine.
     NodeName
 );

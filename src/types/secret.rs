@@ -22,7 +22,12 @@ impl Secret {
     /// Generates a URL-safe secret of 43 characters from `[A-Za-z0-9_-]`.
     #[must_use]
     pub fn draw(rng: &mut dyn RandomSource) -> Self {
-        let mut bytes = Zeroizing::new([0; SECRET_BYTES]);
+        Self::generate(SECRET_BYTES, rng)
+    }
+
+    /// Encodes `count` random bytes as URL-safe base64 without padding.
+    pub(crate) fn generate(count: usize, rng: &mut dyn RandomSource) -> Self {
+        let mut bytes = Zeroizing::new(vec![0; count]);
         rng.fill(bytes.as_mut());
         Self(Zeroizing::new(URL_SAFE_NO_PAD.encode(bytes.as_slice())))
     }

@@ -201,6 +201,17 @@ impl Seen {
         self
     }
 
+    /// Fails the test unless the output contains `text`.
+    #[track_caller]
+    pub fn prints(self, text: &str) -> Self {
+        assert!(
+            (self.stdout() + &self.stderr()).contains(text),
+            "{text:?} is missing:\n{}",
+            self.all()
+        );
+        self
+    }
+
     pub fn stdout(&self) -> String {
         self.normal(&self.output.stdout)
     }
@@ -331,6 +342,13 @@ pub fn events(seen: &Seen) -> Vec<serde_json::Value> {
 /// What was typed and what was seen, one after the other.
 pub fn told(seen: &[Seen]) -> String {
     seen.iter().map(Seen::all).collect()
+}
+
+/// One local machine `m` with the root `m/` and a service `app`, whose table `rest` continues.
+pub fn one_service(rest: &str) -> Bench {
+    Bench::new(&format!(
+        "[mesh]\nname = \"shop\"\n[nodes.m]\ncourier = \"local\"\nroot = \"m\"\n[services.app]\nnode = \"m\"\n{rest}\n"
+    ))
 }
 
 /// Three local machines: a provider of accounts kept in a file, a consumer of it, and a third.

@@ -46,7 +46,7 @@ pub struct RevokeArguments {
 /// Arguments of `grid rotate`.
 #[derive(Debug, Args)]
 #[command(
-    override_usage = "grid rotate [OPTIONS] <PROVIDER/CONSUMER>...\n       grid rotate [OPTIONS] --all\n       grid rotate [OPTIONS] --site <NODE>\n       grid rotate [OPTIONS] --ca"
+    override_usage = "grid rotate [OPTIONS] <PROVIDER/CONSUMER>...\n       grid rotate [OPTIONS] --all\n       grid rotate [OPTIONS] --secret <NAME>\n       grid rotate [OPTIONS] --site <NODE>\n       grid rotate [OPTIONS] --ca"
 )]
 #[command(after_help = "Examples:\n  \
         grid rotate broker/billing             a new secret, with no failed logins\n  \
@@ -59,8 +59,8 @@ pub struct RevokeArguments {
 pub struct RotateArguments {
     /// Accounts: PROVIDER/CONSUMER, or a pattern like 'broker/*'
     #[arg(
-        required_unless_present_any = ["all", "site", "ca"],
-        conflicts_with_all = ["all", "site", "ca"],
+        required_unless_present_any = ["all", "secret", "site", "ca"],
+        conflicts_with_all = ["all", "secret", "site", "ca"],
         value_name = "PROVIDER/CONSUMER"
     )]
     accounts: Vec<String>,
@@ -70,6 +70,9 @@ pub struct RotateArguments {
     /// Close older generations before the consumer has the new one
     #[arg(long)]
     cut: bool,
+    /// Replace a secret that is declared with `generate`
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["all", "cut", "site", "ca"])]
+    secret: Vec<String>,
     /// Rotate a site's identity: a machine name or @TAG
     #[arg(long, value_name = "NODE", conflicts_with_all = ["all", "cut", "ca"])]
     site: Vec<String>,
@@ -143,6 +146,9 @@ pub(super) fn revoke(context: &mut Context, arguments: &RevokeArguments) -> crat
 }
 
 pub(super) fn rotate(context: &mut Context, arguments: &RotateArguments) -> crate::cli::Result {
+    if !arguments.secret.is_empty() {
+        return super::secrets::rotate(context, &arguments.secret);
+    }
     if arguments.ca {
         return super::identities::rotate_authority(context);
     }

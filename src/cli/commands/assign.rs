@@ -11,7 +11,7 @@ use crate::cli::context::Context;
 use crate::cli::exit::CommandError;
 use crate::cli::output::phrases::{list, short_list};
 use crate::cli::view::Changed;
-use crate::mesh::{EditError, Mesh, Selector, set_nodes};
+use crate::mesh::{EditError, Mesh, Selector, set_nodes_in};
 use crate::ops::accounts;
 use crate::types::{NodeName, ServiceName, nearest};
 
@@ -69,7 +69,7 @@ pub(super) fn assign(context: &mut Context, arguments: &AssignArguments) -> crat
     let mut writing = context.writing("assign", Duration::ZERO)?;
     let before = nodes_of(&writing.loaded.mesh, &service);
     let digest_before = writing.loaded.digest;
-    writing.loaded = set_nodes(&writing.folder, &service, &selectors)?;
+    writing.loaded = set_nodes_in(&writing.folder, context.environment(), &service, &selectors)?;
     let mesh = &writing.loaded.mesh;
     let nodes = nodes_of(mesh, &service);
     let is_unchanged = writing.loaded.digest == digest_before;
@@ -100,7 +100,7 @@ pub(super) fn unassign(context: &mut Context, arguments: &UnassignArguments) -> 
     let mut writing = context.writing("unassign", Duration::ZERO)?;
     check_declared(&writing.loaded.mesh, &service)?;
     let nodes = nodes_of(&writing.loaded.mesh, &service);
-    writing.loaded = set_nodes(&writing.folder, &service, &[])?;
+    writing.loaded = set_nodes_in(&writing.folder, context.environment(), &service, &[])?;
     let changed = vec![Changed::Unassigned { service, nodes }];
     commit(context, writing, Vec::new(), changed)
 }

@@ -37,7 +37,7 @@ pub struct Arguments {}
 
 pub(super) fn run(context: &mut Context, _: Arguments) -> crate::cli::Result {
     let directory = context.folder()?;
-    let (loaded, mut invalid) = match mesh::load_to_check(&directory) {
+    let (loaded, mut invalid) = match mesh::load_in(&directory, context.environment()) {
         Ok(loaded) => (Some(Box::new(loaded)), NO_ERRORS),
         Err(invalid) => (invalid.says, invalid.all),
     };
@@ -45,7 +45,7 @@ pub(super) fn run(context: &mut Context, _: Arguments) -> crate::cli::Result {
     let mut results = Vec::new();
     if let Some(loaded) = &loaded {
         let mesh = &loaded.mesh;
-        let sources = context.sources(&directory, mesh, &mesh.recipients);
+        let sources = context.sources_of(&directory, loaded, &mesh.recipients);
         results.push(secrets::check(&sources, loaded));
         results.push(templates(&sources, &directory, loaded, has_files));
     }

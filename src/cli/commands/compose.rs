@@ -4,7 +4,7 @@ mod redaction;
 
 use std::fs;
 use std::io::{Seek as _, Write as _};
-use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
+use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _, symlink};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -54,7 +54,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         // Record the access in the journal before revealing any secret.
         context.commit(&mut writing, Vec::new(), [])?;
         let mesh = writing.loaded.mesh.clone();
-        let sources = context.sources(&writing.folder, &mesh, &writing.sealed_for);
+        let sources = context.sources_of(&writing.folder, &writing.loaded, &writing.sealed_for);
         let (directory, state) = (writing.folder.clone(), writing.state.clone());
         return compose(
             context,
@@ -73,7 +73,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     };
     let store = store.as_mut().map(|store| store as &mut dyn Store);
     let (directory, mesh) = (&reading.folder, &reading.loaded.mesh);
-    let sources = context.sources(directory, mesh, &reading.sealed_for);
+    let sources = context.sources_of(directory, &reading.loaded, &reading.sealed_for);
     compose(
         context,
         arguments,
@@ -189,6 +189,13 @@ fn write(
         let path = out.join(file.path.as_str());
         if let Some(parent) = path.parent() {
             create_dir(parent)?;
+        }
+        if file.is_link()
+            && let Some(Content::Bytes(target)) = bundle.contents.get(&file.sha256)
+        {
+            symlink(&*String::from_utf8_lossy(target), &path).map_err(failed(&path))?;
+            written = written.saturating_add(1);
+            continue;
         }
         let mut to = fs::OpenOptions::new()
             .write(true)

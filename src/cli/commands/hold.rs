@@ -10,7 +10,7 @@ use crate::cli::context::Context;
 use crate::cli::exit::CommandError;
 use crate::cli::output::phrases;
 use crate::cli::view::Changed;
-use crate::mesh::{Hold, hold_reason, set_hold};
+use crate::mesh::{Hold, hold_reason, set_hold_in};
 use crate::types::NodeName;
 
 /// Arguments of `grid hold`.
@@ -61,7 +61,7 @@ pub(super) fn hold(context: &mut Context, arguments: HoldArguments) -> crate::cl
     };
     let nodes = select(context, arguments.node)?;
     let mut writing = context.writing("hold", Duration::ZERO)?;
-    writing.loaded = set_hold(&writing.folder, &nodes, Some(&hold))?;
+    writing.loaded = set_hold_in(&writing.folder, context.environment(), &nodes, Some(&hold))?;
     let changed = nodes
         .into_iter()
         .map(|node| Changed::Held {
@@ -83,7 +83,7 @@ pub(super) fn unhold(context: &mut Context, arguments: UnholdArguments) -> crate
         .iter()
         .map(|node| Changed::Unheld { node: node.clone() });
     let changed: Vec<Changed> = unheld.chain(not_held).collect();
-    writing.loaded = set_hold(&writing.folder, &held, None)?;
+    writing.loaded = set_hold_in(&writing.folder, context.environment(), &held, None)?;
     commit(context, writing, Vec::new(), changed)
 }
 

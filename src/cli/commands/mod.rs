@@ -6,6 +6,7 @@ mod change;
 mod check;
 mod completions;
 mod compose;
+mod diff;
 mod evidence;
 mod exec;
 mod forget;
@@ -19,6 +20,7 @@ mod man;
 mod provisions;
 mod push;
 mod renamed;
+mod secrets;
 mod signals;
 mod site;
 mod status;
@@ -45,6 +47,8 @@ pub enum Command {
     Try(trial::Arguments),
     /// Validate the declaration and report all errors
     Check(check::Arguments),
+    /// Show how the next push changes files, with secrets masked
+    Diff(diff::Arguments),
     /// Send to machines, then flush every machine that is behind
     Push(push::Arguments),
     /// Show the state of each machine, as recorded in the store
@@ -57,7 +61,7 @@ pub enum Command {
     Issue(accounts::IssueArguments),
     /// Close accounts
     Revoke(accounts::RevokeArguments),
-    /// Rotate account secrets, site identities or the CA
+    /// Rotate accounts, generated secrets, site identities or the CA
     Rotate(accounts::RotateArguments),
     /// Put a machine on hold, so that pushes skip it
     Hold(hold::HoldArguments),
@@ -118,6 +122,7 @@ pub(super) fn run(context: &mut Context, command: Command) -> Result {
         Command::Init(arguments) => init::run(context, arguments),
         Command::Try(arguments) => trial::run(context, arguments),
         Command::Check(arguments) => check::run(context, arguments),
+        Command::Diff(arguments) => diff::run(context, &arguments),
         Command::Push(arguments) => push::run(context, &arguments),
         Command::Status(arguments) => status::run(context, &arguments),
         Command::Assign(arguments) => assign::assign(context, &arguments),

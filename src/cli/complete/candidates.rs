@@ -19,6 +19,8 @@ const MAX_PUSHES: u64 = 20;
 pub(super) struct Locations {
     /// The mesh directory. Default: search upwards from the current directory.
     pub mesh: Option<Utf8PathBuf>,
+    /// `--env` or `$GRID_ENV`.
+    pub environment: Option<crate::types::EnvironmentName>,
     /// `$GRID_STORE`.
     pub store: Option<PathBuf>,
 }
@@ -32,6 +34,7 @@ enum ValueKind {
     Machine,
     Service,
     Provider,
+    Environment,
     /// PROVIDER/CONSUMER.
     Account,
     /// The number of a push.
@@ -57,6 +60,7 @@ impl ValueKind {
             "PROVIDER" => Self::Provider,
             "PROVIDER/CONSUMER" => Self::Account,
             "PUSH" => Self::Push,
+            "ENV" => Self::Environment,
             _ => return None,
         })
     }
@@ -65,14 +69,25 @@ impl ValueKind {
         let Ok(directory) = mesh_dir::find(locations.mesh.as_deref()) else {
             return Vec::new();
         };
+        if self == Self::Environment {
+            let names = mesh::environments(&directory).into_iter().map(String::from);
+            return names
+                .filter(|name| name.starts_with(prefix))
+                .map(CompletionCandidate::new)
+                .collect();
+        }
+        let environment = locations.environment.as_ref();
         if self == Self::Push {
             let place = match &locations.store {
                 Some(store) => StoreDir::at(store.clone()),
                 None => StoreDir::beside(directory.as_std_path()),
             };
-            return pushes(newest_push(&place).unwrap_or(0), prefix);
+            return pushes(
+                newest_push(&place.for_environment(environment)).unwrap_or(0),
+                prefix,
+            );
         }
-        let names = mesh::names(&directory);
+        let names = mesh::names_in(&directory, environment);
         let mut candidates = self.named(&names);
         candidates.retain(|(name, _)| name.starts_with(prefix));
         let candidate = |(name, description): (String, String)| {
@@ -112,7 +127,7 @@ impl ValueKind {
                 accounts.sort();
                 accounts
             }
-            Self::Push => Vec::new(),
+            Self::Push | Self::Environment => Vec::new(),
         }
     }
 }

@@ -91,6 +91,7 @@ fn find_candidates(words: &[String]) -> Vec<CompletionCandidate> {
     };
     let from = candidates::Locations {
         mesh: named_mesh(words),
+        environment: super::environment::in_words(words),
         store: super::context::store_from_env(),
     };
     let mut tree = candidates::attach(super::tree(), from);

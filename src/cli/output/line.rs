@@ -3,11 +3,14 @@
 //! Text from machines, files and the environment could contain terminal escape sequences, so everything added to a
 //! [`Line`] passes through [`clean`].
 
+use std::borrow::Cow;
 use std::fmt::Display;
 
 use anstyle::{AnsiColor, Style};
 
 use super::redact;
+use crate::cli::environment::qualify_commands;
+use crate::types::EnvironmentName;
 
 /// Lines never wrap at fewer columns than this.
 const MIN_WIDTH: usize = 20;
@@ -36,7 +39,7 @@ pub enum TextStyle {
 }
 
 impl TextStyle {
-    const fn style(self) -> Style {
+    pub(super) const fn style(self) -> Style {
         match self {
             Self::Plain => Style::new(),
             Self::Strong => Style::new().bold(),
@@ -120,6 +123,17 @@ impl Line {
     pub fn verbatim(mut self) -> Self {
         self.verbatim = true;
         self
+    }
+
+    /// The line with `--env` in its suggested commands. Verbatim lines quote files, so they stay unchanged.
+    pub(super) fn in_environment(&self, environment: Option<&EnvironmentName>) -> Cow<'_, Self> {
+        let mut line = Cow::Borrowed(self);
+        if let Some(name) = environment.filter(|_| !self.verbatim) {
+            for (_, text) in &mut line.to_mut().spans {
+                *text = qualify_commands(text, name);
+            }
+        }
+        line
     }
 
     /// Renders the line with ANSI styles and a newline, without trailing spaces. Given a `width`, wraps between words

@@ -8,3 +8,4 @@ pub(super) mod progress;
 pub(super) mod redact;
 pub(super) mod summary;
 pub mod ui;
+pub(super) mod unified_diff;

@@ -39,7 +39,7 @@ pub(crate) fn print(
     let gossip = crate::ops::lint::gossip_warning(mesh).map(str::to_owned);
     for note in gossip
         .into_iter()
-        .chain(lint_notes(directory, mesh, report))
+        .chain(lint_notes(directory, loaded, report))
     {
         ui.note(&Line::note(note));
     }
@@ -92,12 +92,14 @@ pub(crate) fn print(
 }
 
 /// The lint notes of the services whose commands failed.
-fn lint_notes(directory: &Utf8Path, mesh: &Mesh, report: &Report) -> Vec<String> {
+fn lint_notes(directory: &Utf8Path, loaded: &Loaded, report: &Report) -> Vec<String> {
     let failures = report.failed.values().filter_map(phrases::failure_of);
     let failures = failures.filter(|failure| failure.step.runs_what_is_declared());
     let services: BTreeSet<&ServiceName> = failures.filter_map(|f| f.service.as_ref()).collect();
-    let services = services.into_iter().filter_map(|it| mesh.services.get(it));
-    lint::summarize(directory, services)
+    let services = services
+        .into_iter()
+        .filter_map(|it| loaded.mesh.services.get(it));
+    lint::summarize(directory, loaded, services)
 }
 
 fn has_output(problem: &Problem) -> bool {

@@ -89,6 +89,8 @@ pub struct Ui {
     pub quiet: bool,
     /// Whether prompts are possible: stdin and stderr are both terminals.
     pub interactive: bool,
+    /// The environment that suggested commands must name.
+    pub(in crate::cli) environment: Option<crate::types::EnvironmentName>,
 }
 
 impl std::fmt::Debug for Ui {
@@ -114,6 +116,7 @@ impl Ui {
             json: false,
             verbose: false,
             quiet: false,
+            environment: None,
             interactive: io::stdin().is_terminal() && io::stderr().is_terminal(),
         }
     }
@@ -162,7 +165,11 @@ impl Ui {
     pub fn results(&mut self, lines: &[Line]) -> Result<(), CommandError> {
         let mut text = String::new();
         for line in lines {
-            text.push_str(&line.styled(width_of(&io::stdout())));
+            text.push_str(
+                &line
+                    .in_environment(self.environment.as_ref())
+                    .styled(width_of(&io::stdout())),
+            );
         }
         self.write_out(text.as_bytes())
     }
@@ -215,6 +222,7 @@ impl Ui {
 
     /// Prints a line to stderr.
     pub fn note(&mut self, line: &Line) {
+        let line = line.in_environment(self.environment.as_ref());
         let text = line.styled(width_of(&io::stderr()));
         self.write_err(text.as_bytes());
     }

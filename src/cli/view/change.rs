@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use crate::cli::output::phrases::short_list;
-use crate::types::{NodeName, ServiceName};
+use crate::types::{NodeName, SecretName, ServiceName};
 
 /// The result of a command that changes the mesh.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
@@ -107,6 +107,11 @@ pub enum Changed {
         /// The command that reissues the account. Text only.
         #[serde(skip)]
         again: String,
+    },
+    /// A generated secret was replaced.
+    RotatedSecret {
+        /// The name of the secret.
+        secret: SecretName,
     },
     /// A site's next identity was minted.
     RotatedSite {
@@ -233,6 +238,7 @@ impl fmt::Display for Changed {
             Self::Unassigned { service, nodes } => {
                 write!(f, "unassigned {service} from {}", names(nodes))
             }
+            Self::RotatedSecret { secret } => write!(f, "minted a new value for secret {secret}"),
             Self::RotatedSite { site, number } => write!(
                 f,
                 "minted identity {number} for site {site}; the old identity is removed once it is unused"

@@ -4,6 +4,7 @@
 mod change;
 mod check;
 mod compose;
+pub(super) mod diff;
 mod evidence;
 pub(crate) mod exec;
 pub(crate) mod graph;
@@ -49,6 +50,7 @@ pub fn schemas() -> Vec<(&'static str, schemars::Schema)> {
         ("change", output_schema::<ChangeView>()),
         ("check", output_schema::<CheckView>()),
         ("compose", output_schema::<ComposeView>()),
+        ("diff", output_schema::<diff::DiffView>()),
         ("evidence", output_schema::<EvidenceView>()),
         ("evidence-clear", output_schema::<ClearedView>()),
         ("evidence-report", output_schema::<ReportView>()),

@@ -1,6 +1,7 @@
 //! The controller's side of the exchange with `receive.sh`, over any courier.
 
 mod hints;
+mod layout;
 pub(super) mod message;
 mod parser;
 pub(super) mod plan;

@@ -14,6 +14,7 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
+use super::layout::{DiskFile, on_disk};
 use crate::mesh::Owner;
 use crate::state::manifest::{FileEntry, Manifest, ServiceManifest, Step};
 use crate::types::{Digest, ServiceName};
@@ -51,8 +52,19 @@ impl Plan {
                 let owner = owner_of(file)?;
                 let mode = format!("{:x}", 0o100_000 | u32::from(file.mode));
                 let path = &file.path;
-                let _ = writeln!(plan, "F\t{mode}\t{owner}\t{name}\t{path}");
-                let _ = writeln!(sums, "{}  ./{path}", file.sha256);
+                for DiskFile {
+                    path,
+                    mode,
+                    owner,
+                    is_link,
+                } in on_disk(file)
+                {
+                    let owner = owner.unwrap_or("-");
+                    let _ = writeln!(plan, "F\t{mode:x}\t{owner}\t{name}\t{path}");
+                    if !is_link {
+                        let _ = writeln!(sums, "{}  ./{path}", file.sha256);
+                    }
+                }
                 if let Some(install) = &file.install {
                     let hash = file.sha256;
                     let _ = writeln!(

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::layout::batches;
 use super::plan::Plan;
 use super::tar::Tar;
 use crate::delivery::courier::{QueryMode, QueryRequest, SendRequest};
@@ -95,9 +96,13 @@ impl PreparedSend {
             .map(AbsolutePath::as_str)
             .collect();
         let declared = quote(&declared.join("\n"));
+        let batches = quote(&batches(manifest, base.map(|base| &**base)));
         Ok(Self {
             launch,
-            script: format!("declared_modes={declared}\n{}", receive_script()),
+            script: format!(
+                "declared_modes={declared}\nbatches={batches}\n{}",
+                receive_script()
+            ),
             delta,
             all,
             steps: Duration::from_secs(steps),
@@ -157,6 +162,15 @@ pub(in crate::delivery) fn question(
     };
     launch.arguments.extend(expected);
     Ok(launch)
+}
+
+/// The receiving script for a query.
+pub(super) fn query_script(manner: &QueryMode) -> String {
+    let batches = match manner {
+        QueryMode::Look(Some(release)) => batches(release, None),
+        _ => String::new(),
+    };
+    format!("batches={}\n{}", quote(&batches), receive_script())
 }
 
 /// The time allowed for verifying checksums during a query.

@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::message::{FinalStatus, FrameKind, Message};
+use super::prepared::query_script;
 use super::reader::{MessageReader, ReadError};
 use crate::delivery::courier::{Progress, QueryMode, QueryRequest};
 use crate::delivery::link::Link;
 use crate::delivery::receipt::{Answer, FailedStep, Failure, ProbeResult, RemoteState, failure};
-use crate::delivery::script::receive_script;
 use crate::state::Release;
 use crate::state::manifest::{Grants, Manifest};
 use crate::types::{Digest, ServiceName};
@@ -23,9 +23,10 @@ pub(in crate::delivery) fn ask(
 ) -> Answer {
     let idle_timeout = timeout.saturating_add(lock_wait);
     let end = Instant::now() + idle_timeout.saturating_mul(2);
+    let script = query_script(&question.manner);
     let mut reader = MessageReader::new(
         link,
-        receive_script(),
+        &script,
         idle_timeout,
         end,
         &question.secrets,

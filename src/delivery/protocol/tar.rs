@@ -2,7 +2,7 @@
 //!
 //! Source files are never held in memory. If one has changed since it was composed, the stream stops early, so the
 //! machine cannot accept it. Unchanged files are hard links into the current release, so one `tar` process builds the
-//! whole new release.
+//! whole new release. In a large release their headers would be most of the archive, so the script links them instead.
 
 use std::collections::BTreeSet;
 use std::io::{self, Read};
@@ -12,6 +12,7 @@ use camino::Utf8PathBuf;
 use tar::{Builder, EntryType, Header};
 use zeroize::Zeroizing;
 
+use super::layout::{BaseFiles, is_batched, on_disk};
 use super::plan::Plan;
 use crate::state::Release;
 use crate::state::bundle::{Bundle, Content};
@@ -120,36 +121,45 @@ impl Tar {
             let path = format!("{into}/services/{service}/");
             tar.header(EntryType::Directory, 0o755, 0, &path)?;
         }
-        let held: std::collections::BTreeMap<_, _> = base
-            .into_iter()
-            .flat_map(|base| base.files())
-            .map(|file| (&file.path, file))
-            .collect();
-        for file in bundle.manifest.files() {
-            let path = format!("{into}/{}", file.path);
-            if let Some(base) = base
-                && held
-                    .get(&file.path)
-                    .is_some_and(|old| is_same_file(old, file))
-            {
-                tar.link(&path, &format!("releases/{}/{}", base.digest(), file.path))?;
-                continue;
+        let held = BaseFiles::of(base.map(|base| &**base));
+        let is_batched = is_batched(&bundle.manifest);
+        for entry in bundle.manifest.files() {
+            match base.filter(|_| held.has(entry)) {
+                Some(_) if is_batched => {}
+                Some(base) => {
+                    for file in on_disk(entry) {
+                        let target = format!("releases/{}/{}", base.digest(), file.path);
+                        tar.link(EntryType::Link, &format!("{into}/{}", file.path), &target)?;
+                    }
+                }
+                None => tar.add(entry, bundle.contents.get(&entry.sha256), into)?,
             }
-            let part = match bundle.contents.get(&file.sha256) {
+        }
+        Ok(tar)
+    }
+
+    fn add(&mut self, entry: &FileEntry, content: Option<&Content>, into: &str) -> io::Result<()> {
+        for file in on_disk(entry) {
+            let path = format!("{into}/{}", file.path);
+            let part = match content {
+                Some(Content::Bytes(target)) if file.is_link => {
+                    self.link(EntryType::Symlink, &path, &String::from_utf8_lossy(target))?;
+                    continue;
+                }
                 Some(Content::Bytes(bytes)) => Part::Bytes(Arc::clone(bytes)),
                 Some(Content::Source(from)) => Part::Source {
                     from: from.clone(),
-                    sha256: file.sha256,
-                    size: file.size,
+                    sha256: entry.sha256,
+                    size: entry.size,
                 },
                 Some(Content::Kept) | None => continue,
             };
-            tar.header(EntryType::Regular, file.mode, part.size(), &path)?;
-            tar.content = tar.content.saturating_add(part.size());
-            tar.files = tar.files.saturating_add(1);
-            tar.push(part);
+            self.header(EntryType::Regular, file.mode & 0o7777, part.size(), &path)?;
+            self.content = self.content.saturating_add(part.size());
+            self.files = self.files.saturating_add(1);
+            self.push(part);
         }
-        Ok(tar)
+        Ok(())
     }
 
     fn push(&mut self, part: Part) {
@@ -167,8 +177,8 @@ impl Tar {
         self.end_of(builder)
     }
 
-    fn link(&mut self, path: &str, target: &str) -> io::Result<()> {
-        let mut header = blank(EntryType::Link, 0o600);
+    fn link(&mut self, kind: EntryType, path: &str, target: &str) -> io::Result<()> {
+        let mut header = blank(kind, 0o600);
         header.set_size(0);
         let mut builder = Builder::new(Vec::new());
         builder.append_link(&mut header, path, target)?;
@@ -178,6 +188,7 @@ impl Tar {
     fn end_of(&mut self, builder: Builder<Vec<u8>>) -> io::Result<()> {
         let mut bytes = builder.into_inner()?;
         bytes.truncate(bytes.len().saturating_sub(END.len()));
+        bytes.shrink_to_fit();
         self.push(Part::Header(bytes));
         Ok(())
     }
@@ -215,10 +226,6 @@ fn blank(kind: EntryType, mode: u16) -> Header {
     header.set_gid(0);
     header.set_mtime(0);
     header
-}
-
-fn is_same_file(old: &FileEntry, new: &FileEntry) -> bool {
-    (old.sha256, old.size, old.mode, &old.owner) == (new.sha256, new.size, new.mode, &new.owner)
 }
 
 fn gather(

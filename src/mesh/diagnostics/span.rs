@@ -14,12 +14,27 @@ pub(crate) struct Span {
     pub end: usize,
 }
 
+/// The index of the environment's file, if an environment is selected.
+pub(crate) const OVERLAY_FILE: usize = 1;
+/// Larger than any file.
+const OVERLAY_OFFSET: usize = 1 << 30;
+
+/// Shifts a range of the environment's file so that [`Span::new`] recognizes it in any table. Parsed TOML has no other
+/// place to record a value's file.
+pub(crate) fn overlay_range(range: std::ops::Range<usize>) -> std::ops::Range<usize> {
+    range.start + OVERLAY_OFFSET..range.end + OVERLAY_OFFSET
+}
+
 impl Span {
     pub fn new(file: usize, span: std::ops::Range<usize>) -> Self {
         Self {
-            file,
-            start: span.start,
-            end: span.end,
+            file: if span.start < OVERLAY_OFFSET {
+                file
+            } else {
+                OVERLAY_FILE
+            },
+            start: span.start % OVERLAY_OFFSET,
+            end: span.end % OVERLAY_OFFSET,
         }
     }
 }

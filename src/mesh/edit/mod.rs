@@ -2,6 +2,8 @@
 //!
 //! Changes are applied in memory first, and written only if the whole declaration then loads with the intended value. A
 //! command therefore never leaves an invalid or partly edited declaration. The caller must hold the mesh lock.
+//!
+//! In an environment, only that environment's file is edited.
 
 mod text;
 
@@ -11,14 +13,15 @@ use std::os::unix::fs::{MetadataExt as _, fchown};
 use camino::{Utf8Path, Utf8PathBuf};
 use toml_edit::{InlineTable, Value};
 
-use self::text::{Target, set};
+use self::text::{Target, declare, set};
 use super::diagnostics::Diagnostics;
-use super::load::{Loaded, load, load_with};
+use super::load::{Loaded, load_with};
 use super::model::Hold;
 use super::model::select::{Selector, select};
+use super::parse::environment;
 use super::parse::source::Texts;
 use crate::types::atomic_file::{StagedFile, write_synced};
-use crate::types::{NodeName, ServiceName, nearest};
+use crate::types::{EnvironmentName, NodeName, ServiceName, nearest};
 
 /// Assigns a service to exactly these machines, writing `node = "x"` for one, `nodes = […]` for several and neither key
 /// for none. Returns the updated declaration.
@@ -31,7 +34,18 @@ pub fn set_nodes(
     service: &ServiceName,
     nodes: &[Selector],
 ) -> Result<Loaded, EditError> {
-    let before = load(directory).map_err(EditError::Declaration)?;
+    set_nodes_in(directory, None, service, nodes)
+}
+
+/// Like [`set_nodes`], in an environment.
+pub(crate) fn set_nodes_in(
+    directory: &Utf8Path,
+    environment: Option<&EnvironmentName>,
+    service: &ServiceName,
+    nodes: &[Selector],
+) -> Result<Loaded, EditError> {
+    let before =
+        load_with(directory, environment, &Texts::new()).map_err(EditError::Declaration)?;
     if !before.mesh.services.contains_key(service) {
         let names = before.mesh.services.keys().map(ServiceName::as_str);
         return Err(EditError::UnknownService {
@@ -41,7 +55,8 @@ pub fn set_nodes(
     }
     let words: Vec<String> = nodes.iter().map(Selector::to_string).collect();
     let new = match words.as_slice() {
-        [] => None,
+        // Without a key, an environment would inherit the assignment.
+        [] if environment.is_none() => None,
         [one] => Some(("node", Value::from(one))),
         more => Some(("nodes", Value::Array(more.iter().collect()))),
     };
@@ -69,7 +84,18 @@ pub fn set_hold(
     nodes: &BTreeSet<NodeName>,
     hold: Option<&Hold>,
 ) -> Result<Loaded, EditError> {
-    let before = load(directory).map_err(EditError::Declaration)?;
+    set_hold_in(directory, None, nodes, hold)
+}
+
+/// Like [`set_hold`], in an environment.
+pub(crate) fn set_hold_in(
+    directory: &Utf8Path,
+    environment: Option<&EnvironmentName>,
+    nodes: &BTreeSet<NodeName>,
+    hold: Option<&Hold>,
+) -> Result<Loaded, EditError> {
+    let before =
+        load_with(directory, environment, &Texts::new()).map_err(EditError::Declaration)?;
     let known = &before.mesh.nodes;
     if let Some(name) = nodes.iter().find(|name| !known.contains_key(*name)) {
         return Err(EditError::UnknownNode {
@@ -84,7 +110,14 @@ pub fn set_hold(
         old: &["hold"],
     };
     let new = hold.map(|hold| ("hold", hold_value(hold)));
-    let edit = PendingEdit::new(directory, before, target, new)?;
+    let mut edit = PendingEdit::new(directory, before, target, new)?;
+    if hold.is_none() && environment.is_some() {
+        // The remaining holds are inherited from the base declaration.
+        let nodes = &edit.after.mesh.nodes;
+        let is_held = |name: &&str| nodes.get(*name).is_some_and(|node| node.hold.is_some());
+        let names: &Vec<&str> = &names.iter().copied().filter(is_held).collect();
+        edit = edit.set(Target { names, ..target }, Some(("hold", false.into())))?;
+    }
     let hold_of = |name: &NodeName| edit.after.mesh.nodes.get(name)?.hold.as_ref();
     match nodes.iter().find(|name| hold_of(name) != hold) {
         None => edit.write(),
@@ -180,6 +213,8 @@ struct PendingEdit {
     after: Loaded,
     directory: Utf8PathBuf,
     changes: Vec<Change>,
+    /// The new content of the changed files.
+    texts: Texts,
 }
 
 impl PendingEdit {
@@ -190,29 +225,44 @@ impl PendingEdit {
         target: Target<'_>,
         new: Option<(&str, Value)>,
     ) -> Result<Self, EditError> {
-        let mut changes = Vec::new();
-        let mut texts = Texts::new();
-        for file in &before.files {
-            let path = directory.join(file);
+        let edit = Self {
+            after: before,
+            directory: directory.to_owned(),
+            changes: Vec::new(),
+            texts: Texts::new(),
+        };
+        edit.set(target, new)
+    }
+
+    /// Adds a change to this edit.
+    fn set(mut self, target: Target<'_>, new: Option<(&str, Value)>) -> Result<Self, EditError> {
+        let environment = self.after.environment();
+        let files = match environment {
+            Some(name) => &vec![environment::path(name)],
+            None => &self.after.files,
+        };
+        for file in files {
+            let path = self.directory.join(file);
             let read = path
                 .canonicalize_utf8()
                 .and_then(|real| Ok((std::fs::read_to_string(&real)?, real)));
             let (old, path) = read.map_err(|cause| EditError::File { path, cause })?;
-            let changed = set(&old, target, new.clone()).filter(|new| *new != old);
-            if let Some(new) = changed {
-                texts.insert(file.clone(), new.clone());
-                changes.push(Change { path, old, new });
+            let current = self.texts.get(file).unwrap_or(&old);
+            let changed = match environment.is_some() && new.is_some() {
+                true => set(&declare(current, target), target, new.clone()),
+                false => set(current, target, new.clone()),
+            };
+            if let Some(new) = changed.filter(|new| new != current) {
+                self.texts.insert(file.clone(), new.clone());
+                self.changes.retain(|change| change.path != path);
+                self.changes.push(Change { path, old, new });
             }
         }
-        let after = match texts.is_empty() {
-            true => before,
-            false => load_with(directory, &texts).map_err(EditError::Refused)?,
-        };
-        Ok(Self {
-            after,
-            directory: directory.to_owned(),
-            changes,
-        })
+        if !self.texts.is_empty() {
+            self.after =
+                load_with(&self.directory, environment, &self.texts).map_err(EditError::Refused)?;
+        }
+        Ok(self)
     }
 
     /// The error for an edit that did not produce the intended value.

@@ -3,6 +3,7 @@
 pub(super) mod dependency_graph;
 pub(super) mod provider_options;
 pub(super) mod select;
+pub(super) mod variables;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -57,6 +58,8 @@ pub enum SecretSource {
     Command(Command),
     /// An environment variable.
     Environment(String),
+    /// This many random bytes as URL-safe text, minted once and kept in the store.
+    Generated(usize),
 }
 
 /// A machine.
@@ -388,15 +391,24 @@ pub enum FileContent {
     Inline(String),
 }
 
-/// Permission bits, at most 0o7777.
+/// Permission bits, at most 0o7777, or [`FileMode::SYMLINK`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct FileMode(u16);
 
 impl FileMode {
+    /// Marks a symbolic link from a directory source. The content of such a file is the link's target.
+    pub const SYMLINK: Self = Self(0o120_777);
+
     /// `None` if `bits` exceeds 0o7777.
     #[must_use]
     pub fn new(bits: u16) -> Option<Self> {
         (bits <= 0o7777).then_some(Self(bits))
+    }
+
+    /// The mode of a manifest entry, which may be a symbolic link.
+    #[must_use]
+    pub fn from_entry(bits: u16) -> Option<Self> {
+        Self::new(bits).or((bits == Self::SYMLINK.0).then_some(Self::SYMLINK))
     }
 
     /// The bits.

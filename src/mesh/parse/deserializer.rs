@@ -220,7 +220,8 @@ struct Entries<'a> {
     keys: Keys,
     fields: Option<&'static [&'static str]>,
     state: &'a RetryState,
-    current: Option<Input<'a>>,
+    /// The pending value, and the offset by which a retry skips its key.
+    current: Option<(Input<'a>, usize)>,
     name: &'a str,
 }
 
@@ -269,7 +270,7 @@ impl<'de> MapAccess<'de> for Entries<'_> {
                 ));
                 continue;
             }
-            self.current = Some(input);
+            self.current = Some((input, span.start));
             self.name = name;
             let key: StrDeserializer<'_, Error> = name.into_deserializer();
             return seed
@@ -281,7 +282,7 @@ impl<'de> MapAccess<'de> for Entries<'_> {
     }
 
     fn next_value_seed<V: DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value, Error> {
-        let Some(input) = self.current.take() else {
+        let Some((input, offset)) = self.current.take() else {
             return Err(Error::custom("value requested before its key"));
         };
         seed.deserialize(ValueReader {
@@ -294,7 +295,7 @@ impl<'de> MapAccess<'de> for Entries<'_> {
             } else {
                 error.or_at(input.span())
             };
-            error.or_skip(input.key.start).or_key(self.name)
+            error.or_skip(offset).or_key(self.name)
         })
     }
 }

@@ -1,7 +1,9 @@
 //! Parses the `files` of a service.
 
+use camino::Utf8Path;
 use toml::de::DeValue;
 
+use super::directory::DirectorySource;
 use super::input::Input;
 use super::raw;
 use super::reader::read;
@@ -14,12 +16,15 @@ use crate::types::{AbsolutePath, PathError, ReleasePath};
 pub(crate) struct FileSpans {
     pub path: Span,
     pub content: Span,
+    /// Whether the file was found in a directory source.
+    pub is_in_directory: bool,
 }
 
 /// Returns the valid entries and reports the others.
 pub(crate) fn files(
     service: &str,
     input: Input<'_>,
+    directory: &Utf8Path,
     problems: &mut Vec<Problem>,
 ) -> Vec<(FileDeclaration, FileSpans)> {
     let DeValue::Array(items) = input.value.get_ref() else {
@@ -45,6 +50,17 @@ pub(crate) fn files(
             }
         };
         let Some(raw) = raw else { continue };
+        if let Some(source) = DirectorySource::of(&raw, directory) {
+            let expanded = source.expand(directory, problems).into_iter().flatten();
+            files.extend(expanded.map(|file| (file, source.spans)));
+            continue;
+        }
+        if let (Some(pattern), Some(_)) = (raw.exclude.first(), &raw.path) {
+            problems.push(Problem::bare(
+                pattern.span,
+                "`exclude` requires a `source` that is a directory",
+            ));
+        }
         files.extend(file(raw, item.key, before, problems));
     }
     files
@@ -107,13 +123,14 @@ fn file(
         FileSpans {
             path: path.span,
             content: content_span,
+            is_in_directory: false,
         },
     ))
 }
 
 /// Parses a source path. It must stay inside the declaration's directory so that every checkout composes the same
 /// release.
-fn parse_source(path: &At<String>, problems: &mut Vec<Problem>) -> Option<ReleasePath> {
+pub(super) fn parse_source(path: &At<String>, problems: &mut Vec<Problem>) -> Option<ReleasePath> {
     let span = path.span;
     ReleasePath::new(&path.value)
         .map_err(|error| {
@@ -135,7 +152,7 @@ fn parse_source(path: &At<String>, problems: &mut Vec<Problem>) -> Option<Releas
 }
 
 /// Parses a file's `path`, which is absolute or relative to the service's directory in the release.
-fn parse_destination(path: &str) -> Result<FilePath, String> {
+pub(super) fn parse_destination(path: &str) -> Result<FilePath, String> {
     if path.starts_with("~/") {
         return Err(
             "`~` is not expanded; use the full path, like \"/home/maria/x.txt\"".to_owned(),

@@ -27,6 +27,10 @@ pub(crate) struct Items<'a> {
     pub nodes: BTreeMap<&'a str, Input<'a>>,
     /// `[services.*]`.
     pub services: BTreeMap<&'a str, Input<'a>>,
+    /// `[tags.*]`.
+    pub tags: BTreeMap<&'a str, Input<'a>>,
+    /// The entries of `[vars]`.
+    pub vars: BTreeMap<&'a str, Input<'a>>,
     /// `[signals]`.
     pub signals: Option<Input<'a>>,
 }
@@ -48,6 +52,13 @@ impl<'a> Items<'a> {
                         merge_named(&mut items.secrets, input, "a secret", sources, problems)
                     }
                     "nodes" => merge_named(&mut items.nodes, input, "a machine", sources, problems),
+                    "tags" => merge_named(&mut items.tags, input, "a tag", sources, problems),
+                    "vars" => match input.table("`vars`") {
+                        Ok(_) => {
+                            merge_named(&mut items.vars, input, "a variable", sources, problems)
+                        }
+                        Err(problem) => problems.push(problem),
+                    },
                     "services" => {
                         merge_named(&mut items.services, input, "a service", sources, problems)
                     }

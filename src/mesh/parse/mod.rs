@@ -2,6 +2,8 @@
 
 pub(super) mod consumption;
 mod deserializer;
+mod directory;
+pub(super) mod environment;
 mod file;
 pub(super) mod headers;
 pub(super) mod input;
@@ -21,3 +23,4 @@ pub(super) mod source;
 pub(super) mod strings;
 pub(super) mod syntax;
 mod syntax_hints;
+pub(super) mod variables;

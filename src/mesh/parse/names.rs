@@ -11,7 +11,7 @@ use toml::de::{DeTable, DeValue};
 use super::source::Sources;
 use super::strings::MachinesRef;
 use super::syntax;
-use crate::types::{NodeName, ServiceName, Tag};
+use crate::types::{EnvironmentName, NodeName, ServiceName, Tag};
 
 /// The names in a declaration.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -49,7 +49,12 @@ impl Names {
 /// The names declared in `directory`. Empty if the declaration is unreadable.
 #[must_use]
 pub fn names(directory: &Utf8Path) -> Names {
-    let Ok(sources) = Sources::read(directory) else {
+    names_in(directory, None)
+}
+
+/// Like [`names`], in an environment.
+pub(crate) fn names_in(directory: &Utf8Path, environment: Option<&EnvironmentName>) -> Names {
+    let Ok(sources) = Sources::read(directory, environment) else {
         return Names::default();
     };
     let parsed = syntax::parse(&sources, &mut Vec::new());

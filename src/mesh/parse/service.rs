@@ -145,7 +145,7 @@ fn draft<'a>(
         }
     }
     if let Some(input) = table.get("files") {
-        let files = files(draft.service.name.as_str(), input, problems);
+        let files = files(draft.service.name.as_str(), input, directory, problems);
         (draft.service.files, draft.files) = files.into_iter().unzip();
     }
     draft

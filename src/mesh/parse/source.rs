@@ -1,4 +1,4 @@
-//! Reads a declaration's files: `mesh.toml`, then every `mesh.d/*.toml` in order of name.
+//! Reads a declaration's files: `mesh.toml`, the environment's file if any, then every `mesh.d/*.toml` in order of name.
 //!
 //! Limits: 8 MiB per file, 64 MiB in total and 1,000 files. Only regular files are opened, because reading a pipe could
 //! block forever.
@@ -9,9 +9,10 @@ use std::io::Read as _;
 
 use camino::{Utf8Path, Utf8PathBuf};
 
+use super::environment;
 use crate::mesh::diagnostics::span::{Problem, Span};
 use crate::mesh::diagnostics::{Diagnostic, DiagnosticKind, Diagnostics, Position};
-use crate::types::Digest;
+use crate::types::{Digest, EnvironmentName};
 
 /// The file that every declaration has.
 pub(crate) const MAIN: &str = "mesh.toml";
@@ -48,16 +49,25 @@ pub(crate) struct Sources {
     pub files: Vec<Source>,
     /// Covers the paths and contents of all files.
     pub digest: Digest,
+    /// Whether the second file is an environment's.
+    pub has_environment: bool,
 }
 
 impl Sources {
     /// Reads all files of the declaration in `directory`.
-    pub fn read(directory: &Utf8Path) -> Result<Self, Diagnostics> {
-        Self::read_with(directory, &Texts::new())
+    pub fn read(
+        directory: &Utf8Path,
+        environment: Option<&EnvironmentName>,
+    ) -> Result<Self, Diagnostics> {
+        Self::read_with(directory, environment, &Texts::new())
     }
 
     /// Like [`Self::read`], with `texts` overriding the content on disk.
-    pub fn read_with(directory: &Utf8Path, texts: &Texts) -> Result<Self, Diagnostics> {
+    pub fn read_with(
+        directory: &Utf8Path,
+        environment: Option<&EnvironmentName>,
+        texts: &Texts,
+    ) -> Result<Self, Diagnostics> {
         let mut paths = vec![Utf8PathBuf::from(MAIN)];
         let mut errors = Vec::new();
         // Other errors, such as permission denied, are reported below.
@@ -76,6 +86,10 @@ impl Sources {
                         .into(),
                 ),
             }));
+        }
+        if let Some(name) = environment {
+            require_environment(directory, name)?;
+            paths.push(environment::path(name));
         }
         match list(directory) {
             Ok(more) => paths.extend(more),
@@ -105,6 +119,7 @@ impl Sources {
                 directory: directory.to_owned(),
                 files,
                 digest: Digest::of(&framed),
+                has_environment: environment.is_some(),
             })
         } else {
             Err(Diagnostics { errors, omitted: 0 })
@@ -233,6 +248,24 @@ impl Source {
             position
         }
     }
+}
+
+/// Fails if the environment has no file.
+pub(crate) fn require_environment(
+    directory: &Utf8Path,
+    name: &EnvironmentName,
+) -> Result<(), Diagnostics> {
+    let path = environment::path(name);
+    if directory.join(&path).try_exists().unwrap_or(true) {
+        return Ok(());
+    }
+    Err(Diagnostics::one(Diagnostic {
+        kind: DiagnosticKind::Missing,
+        file: display_path(directory, &path),
+        at: None,
+        message: format!("unknown environment {name}: file not found"),
+        help: Some(environment::unknown_hint(directory, name)),
+    }))
 }
 
 /// Whether the line sets a key that suggests a pasted credential, such as Ansible's `ansible_password`.

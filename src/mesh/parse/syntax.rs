@@ -81,6 +81,9 @@ pub(crate) fn parse<'a>(sources: &'a Sources, problems: &mut Vec<Problem>) -> Pa
         }
         tables.push(table);
     }
+    if sources.has_environment {
+        super::environment::overlay(&mut tables);
+    }
     Parsed { tables, complete }
 }
 

@@ -27,6 +27,7 @@ pub(crate) fn exist(drafts: &Drafts<'_>, directory: &Utf8Path, problems: &mut Ve
     for draft in drafts.values() {
         for (file, spans) in draft.service.files.iter().zip(&draft.files) {
             match &file.content {
+                _ if spans.is_in_directory => {}
                 FileContent::Template(path) | FileContent::Source(path) => {
                     check(path.as_str(), spans.content);
                 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use camino::Utf8Path;
 
 use super::{commands, path_text, program};
-use crate::mesh::{FilePath, Service};
+use crate::mesh::{FileMode, FilePath, Service};
 use crate::types::{ReleasePath, below_bindings, nearest};
 
 /// Programs whose first argument is the script that they run.
@@ -105,7 +105,11 @@ fn is_in_release(service: &Service, path: &str) -> bool {
             .is_none_or(|provider| service.consumes.contains_key(provider));
     let is_bound = !service.consumes.is_empty() && (is_binding || path == environment(service));
     let is_list = service.provides.is_some() && path.starts_with("grants.") && !path.contains('/');
-    release_files(service).any(matches_path) || is_bound || is_list
+    let is_behind_link = service.files.iter().any(|file| {
+        file.mode == Some(FileMode::SYMLINK)
+            && Utf8Path::new(path).starts_with(path_text(&file.path))
+    });
+    release_files(service).any(matches_path) || is_behind_link || is_bound || is_list
 }
 
 /// The name of a consumer's environment file.

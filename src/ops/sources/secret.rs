@@ -107,6 +107,10 @@ impl FsSources {
             return Err(failed(why, format!("declare {table}")));
         };
         match source {
+            SecretSource::Generated(_) => Err(failed(
+                "its value is in the store".to_owned(),
+                "compose with the stored state".to_owned(),
+            )),
             SecretSource::AgeFile(path) => {
                 let error = |why: String| failed(why, format!("fix {path}, or `file` of {table}"));
                 let bytes = self

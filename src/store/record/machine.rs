@@ -11,6 +11,7 @@ use crate::state::Release;
 use crate::state::health::FailedChecks;
 use crate::state::location::Location;
 use crate::state::manifest::Grants;
+use crate::state::masks::Masks;
 use crate::state::sent::FormerLocation;
 use crate::state::sent::{Attempt, Machine, Sent};
 use crate::types::{AbsolutePath, Digest, ServiceName, Token};
@@ -42,6 +43,9 @@ pub(in crate::store) struct MachineRecord {
     again: BTreeMap<ServiceName, u32>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     reloads: BTreeMap<ServiceName, u32>,
+    /// By release digest. Missing in older records.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    masks: BTreeMap<Digest, Masks>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -194,6 +198,10 @@ impl MachineRecord {
             former,
             again: machine.again.clone(),
             reloads: machine.reloads.clone(),
+            masks: machine
+                .releases()
+                .filter_map(|release| Some((release.digest(), release.masks()?.clone())))
+                .collect(),
         };
         (record, manifests)
     }
@@ -203,7 +211,14 @@ impl MachineRecord {
         self,
         mut manifest: impl FnMut(&Digest) -> Option<Arc<Release>>,
     ) -> Option<Machine> {
-        let manifest = &mut manifest;
+        let mut masks = self.masks;
+        let manifest = &mut |digest: &Digest| {
+            let release = manifest(digest)?;
+            if let Some(masks) = masks.remove(digest) {
+                release.set_masks(masks);
+            }
+            Some(release)
+        };
         let mut former = Vec::with_capacity(self.former.len());
         for record in self.former {
             former.push(FormerLocation {

@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 
 use crate::store::StoreError;
 use crate::store::files::{FILE_MODE, set_mode};
-use crate::types::atomic_file;
+use crate::types::{EnvironmentName, atomic_file};
 
 const DIRECTORY_MODE: u32 = 0o700;
 
@@ -31,6 +31,8 @@ const FILES: [&str; 8] = [
 /// The store's subdirectories, except `db`, which is too common a name to identify a store.
 const DIRECTORIES: [&str; 2] = ["db.next", "db.previous"];
 const DATABASE: &str = "db";
+/// The subdirectory with the stores of environments.
+const ENVIRONMENTS: &str = "environments";
 
 /// The directory of a store.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -47,6 +49,15 @@ impl StoreDir {
     #[must_use]
     pub fn at(directory: PathBuf) -> Self {
         Self(directory)
+    }
+
+    /// The store of `environment`, given this store of the base declaration.
+    #[must_use]
+    pub fn for_environment(self, environment: Option<&EnvironmentName>) -> Self {
+        match environment {
+            Some(name) => Self(self.0.join(ENVIRONMENTS).join(name.as_str())),
+            None => self,
+        }
     }
 
     /// The directory's path.
@@ -104,7 +115,7 @@ impl StoreDir {
             } else {
                 &FILES[..]
             };
-            !is_among(own, &entry.file_name())
+            !is_among(own, &entry.file_name()) && entry.file_name() != ENVIRONMENTS
         };
         let mut entries = fs::read_dir(&self.0).into_iter().flatten().flatten();
         entries.any(is_unrelated) && !proof.iter().any(|path| path.is_file())

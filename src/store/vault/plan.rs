@@ -8,6 +8,7 @@ use crate::store::backend::WriteBatch;
 use crate::store::journal::Entry;
 use crate::store::random::SystemRandom;
 use crate::store::record::compression;
+use crate::store::record::secret::SecretRecord;
 use crate::store::record::{
     self, AuthoritiesRecord, HeadRecord, IdentityRecord, MachineRecord, ProvisionRecord, name,
 };
@@ -60,6 +61,13 @@ impl<'v, 'r> Plan<'v, 'r> {
                     self.head.provisions = self.head.provisions.saturating_add(1);
                 }
                 self.put(name, &record::encode(&ProvisionRecord::from(provision)));
+            }
+            Change::Secret(secret, value) => {
+                let name = format!("{}{secret}", name::SECRETS);
+                if !self.exists(&name)? {
+                    self.head.secrets = self.head.secrets.saturating_add(1);
+                }
+                self.put(name, &record::encode(&SecretRecord::of(value)));
             }
             Change::Authorities(authorities) => {
                 self.head.authorities = u64::try_from(authorities.all().len()).unwrap_or(u64::MAX);

@@ -9,6 +9,7 @@ mod pruning;
 mod repair;
 mod sending;
 mod starting;
+mod trees;
 
 use std::path::Path;
 

@@ -74,6 +74,17 @@ impl Service {
         self
     }
 
+    pub fn link(mut self, path: &str, target: &str) -> Self {
+        let path = format!("services/{}/{path}", self.name);
+        self.files.push((
+            path,
+            grid::mesh::FileMode::SYMLINK.bits(),
+            target.into(),
+            None,
+        ));
+        self
+    }
+
     pub fn install(mut self, at: &Path, content: &str) -> Self {
         let at = at.to_str().unwrap().to_owned();
         let path = format!("installs/{}{at}", self.name);

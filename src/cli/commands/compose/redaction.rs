@@ -28,7 +28,15 @@ impl Secrets {
             .keys()
             .filter_map(|name| sources.secret(name).ok())
             .map(|secret| secret.expose().trim_end().as_bytes().to_vec());
-        let secrets = minted.chain(supplied).filter(|secret| !secret.is_empty());
+        let generated = state
+            .provisions
+            .secrets
+            .values()
+            .map(|secret| secret.expose().as_bytes().to_vec());
+        let secrets = minted
+            .chain(supplied)
+            .chain(generated)
+            .filter(|secret| !secret.is_empty());
         Self(secrets.map(Zeroizing::new).collect())
     }
 

@@ -52,6 +52,22 @@ pub(super) fn set(text: &str, target: Target<'_>, new: Option<(&str, Value)>) ->
     Some(format!("{mark}{}", line_ends::kept(text, changed)))
 }
 
+/// Appends a header for each target table that `text` lacks.
+pub(super) fn declare(text: &str, target: Target<'_>) -> String {
+    let document = DeTable::parse(line_ends::split_mark(text).1).ok();
+    let section = document
+        .as_ref()
+        .and_then(|document| Entry::of(document.get_ref(), target.section)?.items());
+    let newline = if text.contains("\r\n") { "\r\n" } else { "\n" };
+    let mut declared = text.to_owned();
+    for name in target.names {
+        if !section.is_some_and(|section| section.contains_key(*name)) {
+            declared.push_str(&format!("{newline}[{}.{name}]{newline}", target.section));
+        }
+    }
+    declared
+}
+
 /// The syntax in which a value is written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Form {

@@ -16,6 +16,7 @@ use super::strings::{
     Reason, Store, User, Variable, Versions,
 };
 use crate::mesh::diagnostics::span::At;
+use crate::mesh::model::variables::Values;
 use crate::mesh::model::{CourierKind, Move};
 use crate::types::{Command, MeshName, NodeName, Region, SecretName, ServiceName, Tag, Zone};
 
@@ -26,7 +27,7 @@ pub(crate) use signals::{
 
 /// The top-level keys.
 pub(crate) const TOP: &[&str] = &[
-    "defaults", "mesh", "nodes", "secrets", "services", "signals",
+    "defaults", "mesh", "nodes", "secrets", "services", "signals", "tags", "vars",
 ];
 /// The keys of `provides` that all kinds share.
 pub(crate) const PROVIDES: &[&str] = &["as", "host", "kind", "port", "via"];
@@ -57,6 +58,21 @@ pub(crate) struct Declaration {
     services: Option<BTreeMap<ServiceName, Service>>,
     /// Settings for sharing provider load between sites. If omitted, grid configures no site daemon.
     signals: Option<Signals>,
+    /// Settings for the machines that have a tag.
+    tags: Option<BTreeMap<Tag, TagSettings>>,
+    /// Variables for all machines, available to templates as `vars.NAME`.
+    vars: Option<Values>,
+}
+
+/// Settings for the machines that have a tag.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct TagSettings {
+    /// Variables that override `[vars]`. The tags of a machine must agree on a variable, unless the machine sets it.
+    #[serde(default)]
+    #[schemars(with = "Option<Values>")]
+    #[expect(dead_code, reason = "read with the spans of its keys")]
+    vars: Deferred,
 }
 
 /// Mesh-wide settings.
@@ -88,7 +104,7 @@ pub(crate) struct Recipient {
     pub key: Option<AgeKey>,
 }
 
-/// A secret supplied by the operator. Set exactly one of `file`, `command` and `env`.
+/// A secret for templates. Set exactly one of `file`, `command`, `env` and `generate`.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Secret {
@@ -98,6 +114,9 @@ pub(crate) struct Secret {
     pub command: Option<Command>,
     /// An environment variable on the controller that holds the secret.
     pub env: Option<Variable>,
+    /// The number of random bytes to mint once, as URL-safe text. Only `grid rotate --secret` changes the value.
+    #[schemars(range(min = 16, max = 1024))]
+    pub generate: Option<At<usize>>,
 }
 
 /// A privilege escalation method.
@@ -152,6 +171,10 @@ pub(crate) struct Node {
     /// Paths on the machine of an externally issued site identity; grid delivers the remaining site files. With `trust
     /// = "pin"`, `pins` is also required.
     pub site: Option<At<SiteFiles>>,
+    /// Variables that override those of `[vars]` and of the machine's tags.
+    #[serde(default)]
+    #[schemars(with = "Option<Values>")]
+    vars: Deferred,
 }
 
 impl Node {
@@ -173,6 +196,7 @@ impl Node {
             hold: or(self.hold, &defaults.hold),
             pins: self.pins,
             site: self.site,
+            vars: self.vars,
             // A machine that sets its own region must not inherit the zone of another region.
             zone: match self.region {
                 Some(_) => self.zone,
@@ -310,7 +334,7 @@ pub(crate) struct Service {
 }
 
 /// A placeholder for a value that is deserialized separately.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 struct Deferred;
 
 impl<'de> Deserialize<'de> for Deferred {
@@ -365,8 +389,11 @@ pub(crate) struct File {
     pub path: Option<At<String>>,
     /// A Jinja2 template, relative to the declaration.
     pub template: Option<At<String>>,
-    /// A file to copy unchanged, relative to the declaration.
+    /// A file or directory to copy unchanged, relative to the declaration.
     pub source: Option<At<String>>,
+    /// Patterns of files to skip in a directory source, as in .gitignore, like ["*.pyc", "/tests/"].
+    #[serde(default)]
+    pub exclude: Vec<At<String>>,
     /// The content, given inline.
     pub content: Option<At<String>>,
     /// The file mode, like "0640". Default: 0644; for a file that contains a secret, 0640 with an owner and 0600

@@ -1,0 +1,110 @@
+//! `grid diff`: shows how the next push changes the files of machines.
+
+use std::collections::BTreeSet;
+
+use clap::Args;
+
+use crate::cli::context::{Context, Reading};
+use crate::cli::exit::{CommandError, Exit};
+use crate::cli::output::{phrases, unified_diff};
+use crate::cli::ui::Line;
+use crate::cli::view::diff::{DiffView, MachineDiff};
+use crate::compose::Composer;
+use crate::ops::diff;
+use crate::types::NodeName;
+
+/// Arguments of `grid diff`.
+#[derive(Debug, Args)]
+#[command(after_help = "Examples:\n  \
+        grid diff                      all machines\n  \
+        grid diff @web --exit-code     exit with 6 if one of these machines differs\n\n\
+        Compares the declaration with the last release sent, without contacting any machine. Secrets are masked, and \
+        private files that cannot be masked are listed without their content.")]
+pub struct Arguments {
+    /// Machine names or @TAG. Default: all machines
+    #[arg(value_name = "NODE")]
+    nodes: Vec<String>,
+    /// Exit with 6 if there are differences
+    #[arg(long)]
+    exit_code: bool,
+}
+
+pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
+    let reading = context.reading()?;
+    let mesh = &reading.loaded.mesh;
+    let nodes = match arguments.nodes.is_empty() {
+        true => mesh.nodes.keys().cloned().collect(),
+        false => context.choose(&reading.folder, mesh, &arguments.nodes)?,
+    };
+    let view = compare(context, &reading, nodes)?;
+    if context.ui.json {
+        context.ui.json(&view, false)?;
+    } else if view.machines.is_empty() {
+        context.ui.chat(&Line::of("no differences"));
+    } else {
+        for machine in &view.machines {
+            context
+                .ui
+                .own_bytes(unified_diff::format(machine).as_bytes())?;
+            for note in &machine.notes {
+                context
+                    .ui
+                    .note(&Line::note(format!("{}: {note}", machine.node)));
+            }
+        }
+    }
+    Ok(match arguments.exit_code && !view.machines.is_empty() {
+        true => Exit::Behind,
+        false => Exit::Done,
+    })
+}
+
+fn compare(
+    context: &Context,
+    reading: &Reading,
+    nodes: BTreeSet<NodeName>,
+) -> Result<DiffView, CommandError> {
+    let (mesh, state) = (&reading.loaded.mesh, &reading.state);
+    let sources = context.sources_of(&reading.folder, &reading.loaded, &reading.sealed_for);
+    let open = || context.open_reading(&reading.folder, "diff");
+    let mut store = reading.has_store.then(open).transpose()?;
+    let pushed = diff::state_after_push(mesh, state, sources.clone(), context.today)?;
+    let secrets = diff::known_secrets(state, sources.as_ref());
+    let (before, after) = (state.world(mesh), pushed.world(mesh));
+    let composer = Composer::new(mesh, sources);
+    let mut machines = Vec::new();
+    for node in nodes {
+        let next = composer.compose(&after, &node).map_err(|error| {
+            let remedy = error.remedy();
+            CommandError::new(Exit::Declaration, error)
+                .context(format!("failed to compose {node}"))
+                .hint(remedy)
+        })?;
+        let sent = before
+            .machine(&node)
+            .sent
+            .as_ref()
+            .map(|sent| &*sent.manifest);
+        let files = diff::files(sent, &next.bundle, &secrets, store.as_mut())?;
+        let waits = next.outline.waits.iter();
+        let mut notes: Vec<String> = waits
+            .map(|(service, wait)| phrases::wait(mesh, service, wait))
+            .collect();
+        if before.is_uncertain(&node) {
+            notes.push("the machine may not have the release that was last sent".to_owned());
+        }
+        if files.is_empty() && sent.is_some_and(|sent| sent.digest() != next.bundle.digest) {
+            notes.push("only settings outside files differ; `grid status` lists them".to_owned());
+        }
+        if files.is_empty() && notes.is_empty() {
+            continue;
+        }
+        let hold = mesh
+            .nodes
+            .get(&node)
+            .and_then(|node| node.hold_in_force(context.today));
+        notes.extend(hold.map(|hold| format!("on hold: {}", phrases::hold(hold))));
+        machines.push(MachineDiff { node, files, notes });
+    }
+    Ok(DiffView { machines })
+}

@@ -1,0 +1,143 @@
+//! Expands a directory source into one declaration per file.
+
+use camino::Utf8Path;
+
+use super::file::{FileSpans, parse_destination, parse_source};
+use super::raw;
+use crate::mesh::diagnostics::span::{At, Problem};
+use crate::mesh::model::{FileContent, FileDeclaration, FileMode};
+use crate::mesh::tree::{self, Exclusion, FileKind, Tree};
+
+/// The limit at an absolute path, where each file is backed up and replaced separately.
+const MAX_INSTALLED_FILES: usize = 1000;
+
+/// An entry of `files` whose `source` is a directory.
+pub(super) struct DirectorySource<'a> {
+    raw: &'a raw::File,
+    path: &'a str,
+    source: &'a str,
+    pub spans: FileSpans,
+}
+
+impl<'a> DirectorySource<'a> {
+    /// `None` if the entry is for a single file or lacks a key.
+    pub fn of(raw: &'a raw::File, directory: &Utf8Path) -> Option<Self> {
+        let (Some(path), Some(source), None, None) =
+            (&raw.path, &raw.source, &raw.template, &raw.content)
+        else {
+            return None;
+        };
+        let is_directory = source.value.ends_with('/') || directory.join(&source.value).is_dir();
+        is_directory.then(|| Self {
+            raw,
+            path: &path.value,
+            source: source.value.strip_suffix('/').unwrap_or(&source.value),
+            spans: FileSpans {
+                path: path.span,
+                content: source.span,
+                is_in_directory: true,
+            },
+        })
+    }
+
+    /// The directory's files. `None` after reporting a problem.
+    pub fn expand(
+        &self,
+        directory: &Utf8Path,
+        problems: &mut Vec<Problem>,
+    ) -> Option<Vec<FileDeclaration>> {
+        let tree = self.list(directory, problems)?;
+        let files = self.check(&tree).and_then(|()| {
+            let files = tree.into_iter();
+            files.map(|(path, kind)| self.file(&path, kind)).collect()
+        });
+        files.map_err(|problem| problems.push(problem)).ok()
+    }
+
+    fn list(&self, directory: &Utf8Path, problems: &mut Vec<Problem>) -> Option<Tree> {
+        let (span, value) = (self.spans.content, self.source.to_owned());
+        parse_source(&At { span, value }, problems)?;
+        let root = directory.join(self.source);
+        if !root.is_dir() {
+            let message = match root.exists() {
+                true => format!("{:?} is not a directory", self.source),
+                false => format!("directory {:?} not found", self.source),
+            };
+            problems.push(Problem::bare(span, message).recoverable());
+            return None;
+        }
+        let mut exclusions = Vec::new();
+        for pattern in &self.raw.exclude {
+            match Exclusion::parse(&pattern.value) {
+                Ok(exclusion) => exclusions.push(exclusion),
+                Err(cause) => problems.push(Problem::bare(
+                    pattern.span,
+                    format!("invalid pattern in `exclude`: {cause}"),
+                )),
+            }
+        }
+        let problem =
+            |message| Problem::new(span, message, "use `exclude` to skip files").recoverable();
+        tree::list(directory, self.source, &exclusions)
+            .map_err(|errors| problems.extend(errors.into_iter().map(problem)))
+            .ok()
+    }
+
+    fn check(&self, tree: &Tree) -> Result<(), Problem> {
+        let source = self.source;
+        // Usually a build that has not run. Deploying it would delete the application.
+        if tree.is_empty() {
+            let message = format!("directory {source:?} has no files to deliver");
+            return Err(Problem::bare(self.spans.content, message).recoverable());
+        }
+        if self.path.is_empty() {
+            return Err(Problem::new(
+                self.spans.path,
+                "`path`: a path cannot be empty",
+                "use \".\" for the service's directory",
+            ));
+        }
+        let link = tree
+            .iter()
+            .find(|(_, kind)| matches!(kind, FileKind::Link(_)));
+        let message = match link {
+            _ if !self.path.starts_with('/') => return Ok(()),
+            Some((link, _)) => {
+                format!(
+                    "the symbolic link \"{source}/{link}\" cannot be installed at an absolute path"
+                )
+            }
+            None if tree.len() > MAX_INSTALLED_FILES => format!(
+                "directory {source:?} has too many files for an absolute path (maximum {MAX_INSTALLED_FILES})"
+            ),
+            None => return Ok(()),
+        };
+        let hint = "use a relative `path`, which puts the directory in the release";
+        Err(Problem::new(self.spans.path, message, hint))
+    }
+
+    fn file(&self, below: &str, kind: FileKind) -> Result<FileDeclaration, Problem> {
+        let path = match self.path.strip_suffix('/').unwrap_or(self.path) {
+            "." => parse_destination(below),
+            parent => parse_destination(&format!("{parent}/{below}")),
+        };
+        let declared = self.raw.mode.as_ref().map(|mode| mode.0);
+        let source = FileContent::Source(format!("{}/{below}", self.source).into());
+        let (content, mode) = match kind {
+            FileKind::Regular => (source, declared),
+            FileKind::Executable => {
+                // Executable wherever it is readable.
+                let bits = declared.map_or(0o644, FileMode::bits);
+                (source, FileMode::new(bits | ((bits & 0o444) >> 2)))
+            }
+            FileKind::Link(target) => (FileContent::Inline(target.into()), Some(FileMode::SYMLINK)),
+        };
+        Ok(FileDeclaration {
+            path: path
+                .map_err(|cause| Problem::bare(self.spans.path, format!("`path`: {cause}")))?,
+            content,
+            mode,
+            owner: self.raw.owner.as_ref().map(|owner| owner.0.clone()),
+        })
+    }
+}

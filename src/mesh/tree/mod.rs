@@ -1,0 +1,116 @@
+//! Lists the files of a directory source.
+//!
+//! Only the properties that git tracks are read: paths, executable bits and link targets. Every checkout therefore
+//! composes the same release.
+
+mod exclude;
+mod links;
+
+use std::collections::BTreeMap;
+use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
+use std::path::Path;
+
+use camino::{Utf8Path, Utf8PathBuf};
+use walkdir::{DirEntry, WalkDir};
+
+pub(super) use self::exclude::Exclusion;
+use crate::types::ReleasePath;
+
+/// The limit on files and directories in one tree, excluded ones apart.
+const MAX_ENTRIES: usize = 100_000;
+const MAX_ERRORS: usize = 20;
+
+/// The files of a directory, by relative path.
+pub(super) type Tree = BTreeMap<String, FileKind>;
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum FileKind {
+    Regular,
+    Executable,
+    Link(Utf8PathBuf),
+}
+
+/// Lists `source`, which is relative to `directory`. Each error names a file.
+pub(super) fn list(
+    directory: &Utf8Path,
+    source: &str,
+    exclusions: &[Exclusion],
+) -> Result<Tree, Vec<String>> {
+    let root = directory.join(source);
+    let below = |path: &Path| {
+        let path = path.strip_prefix(&root).unwrap_or(path);
+        path.to_string_lossy().into_owned()
+    };
+    let error = |path: &str, cause: &str| format!("{:?} {cause}", format!("{source}/{path}"));
+    let is_included = |entry: &DirEntry| {
+        let is_directory = entry.file_type().is_dir();
+        let matches = |rule: &Exclusion| rule.matches(&below(entry.path()), is_directory);
+        entry.file_name() != ".git" && !exclusions.iter().any(matches)
+    };
+    let (mut tree, mut errors) = (Tree::new(), Vec::new());
+    let walk = WalkDir::new(&root).min_depth(1).into_iter();
+    for (index, entry) in walk.filter_entry(is_included).enumerate() {
+        if index == MAX_ENTRIES {
+            let cause = format!("has too many files and directories (maximum {MAX_ENTRIES})");
+            return Err(vec![error("", &cause)]);
+        }
+        match entry {
+            Ok(entry) if entry.file_type().is_dir() => {}
+            Ok(entry) => {
+                let path = below(entry.path());
+                match classify(&entry, &path) {
+                    Ok(kind) => _ = tree.insert(path, kind),
+                    Err(cause) => errors.push(error(&path, &cause)),
+                }
+            }
+            Err(cause) => {
+                let path = cause.path().map(below).unwrap_or_default();
+                errors.push(error(&path, &unreadable(cause)));
+            }
+        }
+    }
+    for (path, kind) in &tree {
+        if let FileKind::Link(target) = kind
+            && let Err(cause) = links::check(&tree, path)
+        {
+            let cause = format!("is a symbolic link to {target:?}, which {cause}");
+            errors.push(error(path, &cause));
+        }
+    }
+    errors.sort();
+    errors.truncate(MAX_ERRORS);
+    if errors.is_empty() {
+        Ok(tree)
+    } else {
+        Err(errors)
+    }
+}
+
+fn classify(entry: &DirEntry, path: &str) -> Result<FileKind, String> {
+    let full = Utf8Path::from_path(entry.path()).ok_or("has a name that is not valid UTF-8")?;
+    ReleasePath::new(path).map_err(|cause| format!("has an invalid name: {cause}"))?;
+    match entry.file_type() {
+        kind if kind.is_file() => match entry.metadata().map_err(unreadable)?.mode() & 0o100 {
+            0 => Ok(FileKind::Regular),
+            _ => Ok(FileKind::Executable),
+        },
+        kind if kind.is_symlink() => match full.read_link_utf8() {
+            Ok(target) if target.as_str().contains(char::is_control) => {
+                Err("is a symbolic link with a control character in its target".to_owned())
+            }
+            // Normalized as in a tar header.
+            Ok(target) => Ok(FileKind::Link(target.components().collect())),
+            Err(cause) => Err(format!("cannot be read: {cause}")),
+        },
+        kind if kind.is_socket() => Err("is a socket".to_owned()),
+        kind if kind.is_fifo() => Err("is a named pipe".to_owned()),
+        _ => Err("is a device".to_owned()),
+    }
+}
+
+fn unreadable(error: walkdir::Error) -> String {
+    match error.io_error() {
+        Some(cause) => format!("cannot be read: {cause}"),
+        None => format!("cannot be read: {error}"),
+    }
+}

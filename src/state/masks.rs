@@ -1,0 +1,26 @@
+//! Secret-free copies of rendered files, for `grid diff`.
+//!
+//! Searching a file for secrets misses derived and former values. A template that reads a secret is therefore rendered
+//! a second time with placeholders, and that copy is stored with the release.
+
+use std::collections::BTreeMap;
+
+use super::Release;
+use super::bundle::Content;
+use crate::types::Digest;
+
+/// Maps the digest of a file to that of the content to show instead, or to `None` if the file must be withheld. Files
+/// without an entry were not rendered from a secret.
+pub(crate) type Masks = BTreeMap<Digest, Option<Digest>>;
+
+/// The masks of the files that `contents` keeps from the release `held`.
+pub(crate) fn inherited(held: &Release, contents: &BTreeMap<Digest, Content>) -> Masks {
+    let kept = contents
+        .iter()
+        .filter(|(_, content)| matches!(content, Content::Kept));
+    kept.filter_map(|(digest, _)| match held.masks() {
+        Some(masks) => Some((*digest, *masks.get(digest)?)),
+        None => Some((*digest, None)),
+    })
+    .collect()
+}

@@ -1,0 +1,32 @@
+//! The record of a generated secret.
+
+use serde::{Deserialize, Serialize};
+use zeroize::Zeroizing;
+
+use super::{FORMAT, Versioned};
+use crate::types::Secret;
+
+#[derive(Serialize, Deserialize)]
+pub(in crate::store) struct SecretRecord {
+    format: u32,
+    value: Zeroizing<String>,
+}
+
+impl SecretRecord {
+    pub fn of(secret: &Secret) -> Self {
+        Self {
+            format: FORMAT,
+            value: Zeroizing::new(secret.expose().to_owned()),
+        }
+    }
+
+    pub fn into_secret(mut self) -> Secret {
+        Secret::new(std::mem::take(&mut *self.value))
+    }
+}
+
+impl Versioned for SecretRecord {
+    fn format(&self) -> u32 {
+        self.format
+    }
+}

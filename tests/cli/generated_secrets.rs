@@ -1,0 +1,56 @@
+//! Secrets declared with `generate`.
+
+use crate::support::one_service;
+
+#[test]
+fn a_secret_is_minted_once_and_changes_only_by_rotation() {
+    let bench = one_service(
+        "files = [{ path = 'key', template = 'key.j2' }]\napply = ['cat', 'key']\n[secrets.app-key]\ngenerate = 32",
+    );
+    bench.file("key.j2", "{{ secrets['app-key'] }}");
+    let push = || {
+        let output = bench.grid(&["push", "m", "-v"]).exits(0).all();
+        let key = bench.read("m/current/services/app/key");
+        assert!(
+            !output.contains(&key) && !key.contains("minted"),
+            "{output}"
+        );
+        assert!(
+            key.chars()
+                .all(|c| c.is_ascii_alphanumeric() || "-_".contains(c))
+        );
+        key
+    };
+    bench.grid(&["status", "--exit-code"]).exits(6);
+    bench.grid(&["push", "m", "--dry-run"]).exits(0);
+    let first = push();
+    assert_eq!(first.len(), 43);
+    for (path, bytes) in bench.everything() {
+        let has_key = String::from_utf8_lossy(&bytes).contains(&first);
+        assert!(!has_key || path.starts_with(bench.path("m")), "{path:?}");
+    }
+    bench.edit("32", "48");
+    assert_eq!(push(), first);
+    bench
+        .grid(&["rotate", "--secret", "app-key"])
+        .exits(0)
+        .prints("behind now: m");
+    assert_eq!(push().len(), 64);
+}
+
+#[test]
+fn mistakes_are_explained() {
+    let bench = one_service("[secrets.token]\nenv = 'TOKEN'");
+    bench
+        .grid(&["rotate", "--secret", "token"])
+        .exits(2)
+        .prints("not declared with `generate`");
+    bench
+        .grid(&["rotate", "--secret", "tokn"])
+        .exits(2)
+        .prints("did you mean token?");
+    bench.edit("env =", "generate = 0\nenv =");
+    bench.grid(&["check"]).exits(3).prints("exactly one of");
+    bench.edit("env = 'TOKEN'", "");
+    bench.grid(&["check"]).exits(3).prints("from 16 to 1024");
+}
