@@ -270,7 +270,15 @@ pub(crate) fn require_environment(
 
 /// Whether the line sets a key that suggests a pasted credential, such as Ansible's `ansible_password`.
 fn assigns_credential(line: &str) -> bool {
-    const SUFFIXES: [&str; 5] = ["password", "passphrase", "_pass", "secret", "token"];
+    const SUFFIXES: [&str; 7] = [
+        "auth",
+        "bearer",
+        "password",
+        "passphrase",
+        "_pass",
+        "secret",
+        "token",
+    ];
     let mut keys = line.rsplit('=').skip(1).map(str::trim);
     keys.any(|key| {
         key.starts_with("secrets.") || SUFFIXES.iter().any(|suffix| key.ends_with(suffix))
