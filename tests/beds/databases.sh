@@ -173,11 +173,12 @@ if [ "$MANAGED" ]; then
   grid 4 push atlas
   says certificate
   cp "$B/ca.pem" "$MESH/"
+  push
 fi
 seen "refused: another owner's account, a name with a quote, a wrong admin password"
 kind_steps
 
-# The wrapper passes on only the start of the statements, then kills the load script.
+# The wrapper passes on only the start of the statements, then kills the load script. The rollback fails too.
 client=$(echo "$SERVER"/bin/*)
 mkdir "$B/real"
 mv "$client" "$B/real/"
@@ -185,15 +186,16 @@ install -m 666 /dev/null "$B/arguments"
 cat >"$client" <<EOF
 #!/bin/sh
 echo "\$*" >>$B/arguments
+! grep -qx killed $B/arguments || exit
 input=\$(cat)
 printf '%s\n' "\$input" | sed '/$HALFWAY/q' | $B/real/${client##*/} "\$@" || exit
-if printf '%s\n' "\$input" | grep -q '$HALFWAY'; then kill -KILL \$PPID \$\$; fi
+if printf '%s\n' "\$input" | grep -q '$HALFWAY'; then echo killed >>$B/arguments && kill -KILL \$PPID \$\$; fi
 EOF
 chmod 755 "$client"
 CONSUMERS[late]=
 push 4
-half_loaded || fail "the load was not interrupted halfway"
 mv "$B"/real/* "$client"
+half_loaded || fail "the load was not interrupted halfway"
 push
 put late own 5
 connected "$bystander" || fail "another consumer lost its session"

@@ -8,7 +8,11 @@ fi
 if [ "$admin" ]; then
 	export MYSQL_PWD="$password"
 	case $("$@" --version) in
-	*MariaDB*) verify=--ssl-verify-server-cert ;;
+	*MariaDB*)
+		verify=--ssl-verify-server-cert
+		# Since version 11.4, the client verifies by default.
+		[ "$tls" ] || set -- "$@" --skip-ssl-verify-server-cert
+		;;
 	*) verify=--ssl-mode=VERIFY_IDENTITY && set -- "$@" --get-server-public-key ;;
 	esac
 	set -- "$@" --protocol=tcp --host="$host" --port="$port" --user="$admin"

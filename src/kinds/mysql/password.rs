@@ -79,3 +79,17 @@ fn encode(hash: &[u8]) -> String {
     });
     characters.copied().map(char::from).collect()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_standard_salt_gives_the_hash_of_openssl_passwd() {
+        let hash = sha256_crypt(&[b'p'; 43], b"0123456789abcdef");
+        assert_eq!(
+            encode(hash.as_ref()),
+            "GZJvs/aCjPEJBemDVPx.OBlA7X4DXBgD5BRoy7MPr07"
+        );
+    }
+}

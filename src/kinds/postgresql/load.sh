@@ -34,7 +34,8 @@ reconcile_accounts() {
 reconcile_accounts "$@"
 printf '%s\n' "$databases" | while read -r task database writer reader; do
 	case $task in grant | reassign) ;; *) continue ;; esac
-	printf '%s\n' "$session_sql" "$objects_sql" |
+	# One database that is read-only by default must not fail the load for all the others.
+	printf '%s\n' 'SET default_transaction_read_only = off;' "$session_sql" "$objects_sql" |
 		"$@" -d "$database" -v task="$task" -v writer="$writer" -v reader="$reader" ||
 		fail "failed to $mode the privileges in database $database"
 done || exit

@@ -43,6 +43,7 @@ after_rotation() {
 }
 kind_steps() {
   adopt_database
+  admin 'ALTER DATABASE "Old_data" SET default_transaction_read_only = on'
   if [ "$MANAGED" ]; then
     # The failing statement contains a verifier, which must stay out of the log.
     admin 'ALTER ROLE operator NOCREATEROLE'
