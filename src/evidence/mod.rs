@@ -33,7 +33,6 @@ mod document;
 mod epoch;
 pub mod headers;
 mod ledger;
-#[allow(dead_code, reason = "no command uses it yet")]
 pub(crate) mod network;
 mod protocol;
 mod replica;

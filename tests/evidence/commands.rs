@@ -308,3 +308,78 @@ fn what_is_cleared_while_the_daemon_writes_stays_cleared_and_is_the_baseline() {
     });
     assert!(site.runs());
 }
+
+/// A `GridNetwork` with one report and a stored `GatewayAgesRejected` condition.
+fn network(rejected: bool, age: i64, status: &str) -> Value {
+    serde_json::json!({
+        "kind": "GridNetwork",
+        "metadata": { "name": "prod" },
+        "status": {
+            "phase": "Active",
+            "conditions": [
+                { "type": "PeerTimeValid", "status": "True" },
+                { "type": "GatewayAgesRejected", "status": status, "reason": "Stored",
+                  "lastTransitionTime": "2026-01-01T00:00:00Z" },
+            ],
+            "gatewayAgeReports": [{
+                "replica": "GW_0", "epoch": epoch(1), "sequence": i64::MAX - 1, "skew": 3, "rejected": rejected,
+                "reportedRejected": false, "receivedAt": Timestamp::now() - SignedDuration::from_secs(age),
+            }],
+        },
+    })
+}
+
+fn list(items: &[Value]) -> String {
+    serde_json::json!({ "kind": "List", "items": items }).to_string()
+}
+
+#[test]
+fn a_grid_network_is_read_from_kubectl_output() {
+    let bench = Bench::bare();
+    for (network, reason, exit) in [
+        (network(false, 1, "False"), "GatewayAgesAccepted", 0),
+        (network(false, 400, "False"), "GatewayAgesAccepted", 6),
+        (network(true, 1, "True"), "GatewayAgesRejected", 6),
+        (network(true, 400, "True"), "GatewayEvidenceStale", 6),
+        (network(true, 1, "Unknown"), "GatewayEvidenceStale", 6),
+    ] {
+        bench.file("network.json", &network.to_string());
+        let text = bench
+            .grid(&["evidence", "--file", "network.json"])
+            .exits(0)
+            .all();
+        assert!(
+            text.contains(&format!("{reason}  since")) && text.contains("GW_0"),
+            "{text}"
+        );
+        let arguments = ["evidence", "-", "--json", "--exit-code"];
+        let view = json(&piped(&bench, &arguments, list(&[network]).as_bytes()).exits(exit));
+        assert_eq!(view["condition"]["reason"], reason);
+        assert_eq!(view["processes"][0]["sequence"], "9223372036854775806");
+        hold("evidence-network", &[view]);
+    }
+}
+
+#[test]
+fn unusable_kubectl_output_is_explained() {
+    let bench = Bench::bare();
+    let valid = network(true, 1, "True");
+    for (input, error) in [
+        (list(&[]), "no GridNetwork"),
+        (
+            valid.to_string().replace("GridNetwork", "GridSite"),
+            "no GridNetwork",
+        ),
+        (
+            valid.to_string().replace("skew", "other"),
+            "missing field `skew`",
+        ),
+        (list(&[valid.clone(), valid]), "more than one GridNetwork"),
+        ("apiVersion: v1\nitems: []\n".to_owned(), "-o json"),
+    ] {
+        let seen = piped(&bench, &["evidence", "-"], input.as_bytes())
+            .exits(1)
+            .all();
+        assert!(seen.contains(error), "{seen}");
+    }
+}

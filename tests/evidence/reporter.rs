@@ -587,3 +587,51 @@ fn what_cannot_be_kept_is_not_sent() {
     gateway.reports(&["--add", "1", "--not-clean"], 0);
     assert_eq!(held(&site), one("2", "1", "rejected"));
 }
+
+fn words(text: &str) -> Vec<&str> {
+    text.split(' ').collect()
+}
+
+#[test]
+fn the_standard_protocol_is_remembered_and_invalid_reports_are_not_saved() {
+    let site = site();
+    let gateway = Gateway::of(&site);
+    gateway.reports(&words("--replica GW_0 --clean"), 2);
+    gateway.reports(&words("--replica GW_0 --clean --protocol standard"), 0);
+    gateway.reports(&words("--add 2 --not-clean"), 0);
+    assert_eq!(held(&site), one("2", "2", "rejected"));
+    let before = gateway.state();
+    for (arguments, error) in [
+        ("--clean --replica other", "cannot rename replica GW_0"),
+        ("--protocol legacy", "DNS-1123"),
+        ("--rejected 9223372036854775807 --clean", "must be true"),
+        ("--rejected 9223372036854775808 --not-clean", "0 to 2^63-1"),
+    ] {
+        let seen = gateway.reports(&words(arguments), 2).all();
+        assert!(seen.contains(error), "{seen}");
+        assert_eq!(gateway.state(), before);
+    }
+    hold("evidence-reporter", &[before]);
+    gateway.reports(&words("--clean --replica other --new-process"), 0);
+}
+
+#[test]
+fn standard_reports_wait_while_the_daemon_knows_only_the_legacy_protocol() {
+    let site = site();
+    let (old_daemon, _) = answers(
+        &site.identity,
+        "HTTP/1.1 400 Bad Request\r\n\r\n\
+         x-grid-ingest-rejected is not a plain decimal number: no sign, no space, no leading zero\n",
+    );
+    let mut gateway = Gateway::at(old_daemon, &site.identity);
+    gateway.reports(
+        &words("--replica gw-0 --protocol standard --add 3 --not-clean"),
+        4,
+    );
+    let seen = gateway.reports(&["--new-process"], 4).all();
+    assert!(seen.contains("only --protocol legacy"), "{seen}");
+    gateway.dials(site.socket());
+    gateway.reports(&words("--protocol legacy"), 0);
+    assert_eq!(held(&site), one("1", "3", "rejected"));
+    assert_eq!(gateway.state().get("protocol"), None);
+}

@@ -7,6 +7,7 @@ mod faults;
 mod hostile_peer;
 mod ingest;
 mod ingest_epochs;
+mod ingest_standard;
 mod limits;
 mod own_certificate;
 mod poll;

@@ -1,23 +1,25 @@
 //! `grid evidence`: shows gateways' reports of completed ingests.
 
 mod clear;
+mod network;
 mod remote;
 mod report;
 
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use jiff::Timestamp;
 
+use self::network::{Connection, Network};
 use self::remote::RemoteSite;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandError, Exit};
 use crate::cli::ui::{Line, TextStyle, Ui};
 use crate::cli::view::{EvidenceStateView, EvidenceView, ProcessView};
-use crate::evidence::storage::{FileStatusStore, StatusStore as _, StorageError};
+use crate::evidence::storage::{FileStatusStore, StorageError};
 use crate::evidence::{Document, DocumentError, MAX_DOCUMENT_BYTES, Status};
+use crate::types::ObjectName;
 
 /// The argument that selects standard input.
 const STDIN: &str = "-";
@@ -31,8 +33,10 @@ const STDIN: &str = "-";
         grid evidence atlas                                            query the site atlas\n  \
         grid evidence --file /var/lib/grid-site/prod/evidence.json     on a site's machine\n  \
         ssh atlas cat /var/lib/grid-site/prod/evidence.json | grid evidence -\n  \
+        grid evidence --context prod                                   from a Kubernetes cluster\n  \
+        kubectl get gridnetwork -o json | grid evidence -\n  \
         grid evidence --file evidence.json --exit-code                 exit with 6 unless clean\n\n\
-        Shows the GatewayIngest condition and, for each run of a gateway process, its last report and any active \
+        Shows the site's condition and, for each run of a gateway process, its last report and any active \
         evidence of rejected ingests. A newer clean report with the same count resolves a process's evidence. \
         Evidence from a process that has ended stays until you run `grid evidence clear`."
 )]
@@ -42,9 +46,15 @@ pub struct Arguments {
     /// The site's machine, or `-` to read standard input
     #[arg(value_name = "SITE", conflicts_with = "file")]
     site: Option<String>,
-    /// Read this status document (evidence.json in a site's state directory), or `-` for standard input
+    /// Read this status document (evidence.json in a site's state directory) or GridNetwork JSON, or `-` for standard input
     #[arg(long, value_name = "FILE", value_hint = clap::ValueHint::FilePath)]
     file: Option<PathBuf>,
+    /// Read the GridNetwork in this kubeconfig context
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["site", "file"])]
+    context: Option<String>,
+    /// The API group of the GridNetwork. Default: the one installed in the cluster
+    #[arg(long, requires = "context", conflicts_with_all = ["site", "file"], value_parser = |text: &str| ObjectName::new(text))]
+    group: Option<ObjectName>,
     /// Exit with 6 if ingests were rejected or there is no recent report
     #[arg(long)]
     exit_code: bool,
@@ -63,6 +73,7 @@ enum Source {
     Stdin,
     Site(String),
     File(PathBuf),
+    Cluster(String),
 }
 
 pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Result {
@@ -71,23 +82,20 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
         Some(EvidenceCommand::Report(arguments)) => return report::run(context, arguments),
         None => {}
     }
-    let view = match source(arguments.site, arguments.file)? {
+    let is_clean = match source(&arguments)? {
         Source::Site(site) => {
             let (directory, loaded) = context.load()?;
             let machine = RemoteSite::find(context, &directory, &loaded, &site)?;
             let view = machine.read();
             machine.note_fallback(&mut context.ui);
-            view?
+            show(context, &view?)?
         }
-        Source::Stdin => EvidenceView::new(&from_stdin()?, Timestamp::now()),
-        Source::File(path) => {
-            let mut view = EvidenceView::new(&from_file(&path)?, Timestamp::now());
-            view.file = Some(path);
-            view
-        }
+        Source::Cluster(name) => Connection::open(&name, arguments.group.as_ref())?
+            .network
+            .show(context, Some(&name))?,
+        Source::Stdin => show_input(context, &from_stdin()?, None)?,
+        Source::File(path) => show_input(context, &from_file(&path)?, Some(path))?,
     };
-    show(context, &view)?;
-    let is_clean = view.condition.status() == Status::True;
     Ok(if arguments.exit_code && !is_clean {
         Exit::Behind
     } else {
@@ -95,19 +103,22 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
     })
 }
 
-fn source(site: Option<String>, file: Option<PathBuf>) -> Result<Source, CommandError> {
-    match (site.as_deref(), file) {
+fn source(arguments: &Arguments) -> Result<Source, CommandError> {
+    if let Some(name) = &arguments.context {
+        return Ok(Source::Cluster(name.clone()));
+    }
+    match (arguments.site.as_deref(), arguments.file.clone()) {
         (Some(STDIN), _) => Ok(Source::Stdin),
         (None, Some(path)) if path == Path::new(STDIN) => Ok(Source::Stdin),
         (None, Some(path)) => Ok(Source::File(path)),
         (Some(site), _) => Ok(Source::Site(site.to_owned())),
         (None, None) => Err(CommandError::usage(
-            "no evidence source given: run `grid evidence SITE`, or pass `--file FILE` or `-` for standard input",
+            "no evidence source given: run `grid evidence SITE`, or pass `--context NAME`, `--file FILE` or `-` for standard input",
         )),
     }
 }
 
-fn from_stdin() -> Result<Document, CommandError> {
+fn from_stdin() -> Result<Vec<u8>, CommandError> {
     let max_bytes = u64::try_from(MAX_DOCUMENT_BYTES).unwrap_or(u64::MAX);
     let mut bytes = Vec::new();
     io::stdin()
@@ -115,7 +126,7 @@ fn from_stdin() -> Result<Document, CommandError> {
         .take(max_bytes.saturating_add(1))
         .read_to_end(&mut bytes)
         .map_err(|e| CommandError::failed(format!("failed to read standard input: {e}")))?;
-    document(&bytes, "standard input")
+    Ok(bytes)
 }
 
 /// Parses a status document. `origin` names its source in errors.
@@ -136,16 +147,15 @@ fn unreadable(source: DocumentError, origin: &str) -> CommandError {
     hint.into_iter().fold(error, CommandError::hint)
 }
 
-fn from_file(path: &Path) -> Result<Document, CommandError> {
-    let snapshot = FileStatusStore::new(path).read(Duration::ZERO);
-    let snapshot = snapshot.map_err(|error| match error {
-        StorageError::Document { source, .. } => unreadable(source, &path.display().to_string()),
-        error @ StorageError::NotAFile { .. } => {
-            CommandError::new(Exit::Failed, error).hint("use `grid evidence -` to read from a pipe")
-        }
-        error => CommandError::new(Exit::Failed, error),
-    })?;
-    snapshot.document.ok_or_else(|| missing(path))
+fn from_file(path: &Path) -> Result<Vec<u8>, CommandError> {
+    let bytes = FileStatusStore::new(path)
+        .bytes()
+        .map_err(|error| match error {
+            error @ StorageError::NotAFile { .. } => CommandError::new(Exit::Failed, error)
+                .hint("use `grid evidence -` to read from a pipe"),
+            error => CommandError::new(Exit::Failed, error),
+        })?;
+    bytes.ok_or_else(|| missing(path))
 }
 
 /// The error for a missing file. Controllers of other versions match this exact text, so it must not change.
@@ -169,9 +179,34 @@ fn missing(path: &Path) -> CommandError {
     )
 }
 
-fn show(context: &mut Context, view: &EvidenceView) -> Result<(), CommandError> {
+/// Prints a status document or a `GridNetwork`, and returns whether its evidence is clean.
+fn show_input(
+    context: &mut Context,
+    bytes: &[u8],
+    file: Option<PathBuf>,
+) -> Result<bool, CommandError> {
+    let origin = file.as_ref().map_or("standard input".to_owned(), |path| {
+        path.display().to_string()
+    });
+    if bytes.starts_with(b"apiVersion:") || bytes.starts_with(b"NAME ") {
+        return Err(
+            CommandError::failed(format!("{origin} is not JSON")).hint("pass `-o json` to kubectl")
+        );
+    }
+    if let Some(network) = Network::from_json(bytes, &origin)? {
+        return network.show(context, None);
+    }
+    let mut view = EvidenceView::new(&document(bytes, &origin)?, Timestamp::now());
+    view.file = file;
+    show(context, &view)
+}
+
+/// Prints the evidence and returns whether it is clean.
+fn show(context: &mut Context, view: &EvidenceView) -> Result<bool, CommandError> {
+    let is_clean = view.condition.status() == Status::True;
     if context.ui.json {
-        return context.ui.json(view, false);
+        context.ui.json(view, false)?;
+        return Ok(is_clean);
     }
     context.ui.results(&table(&context.ui, view))?;
     if let Some(written) = &view.written {
@@ -180,24 +215,29 @@ fn show(context: &mut Context, view: &EvidenceView) -> Result<(), CommandError> 
             written.reason()
         )));
     }
+    let target = match (&view.site, &view.file) {
+        (Some(site), _) => site.to_string(),
+        (None, Some(file)) => format!("--file {}", file.display()),
+        (None, None) => "SITE".to_owned(),
+    };
+    hint_stale(&mut context.ui, &view.processes, &target);
+    Ok(is_clean)
+}
+
+/// Suggests clearing the rejections of processes that stopped reporting.
+fn hint_stale(ui: &mut Ui, processes: &[ProcessView], target: &str) {
     let is_stale =
         |process: &&ProcessView| process.standing == EvidenceStateView::Rejected && !process.fresh;
-    let stale = view.processes.iter().filter(is_stale).count();
-    if stale > 0 && !context.ui.quiet {
-        let target = match (&view.site, &view.file) {
-            (Some(site), _) => site.to_string(),
-            (None, Some(file)) => format!("--file {}", file.display()),
-            (None, None) => "SITE".to_owned(),
-        };
+    let stale = processes.iter().filter(is_stale).count();
+    if stale > 0 && !ui.quiet {
         let subject = match stale {
             1 => "one process with active evidence has",
             _ => "processes with active evidence have",
         };
-        context.ui.hint(&format!(
+        ui.hint(&format!(
             "{subject} not reported for over 300 s: after investigating, run `grid evidence clear {target} --stale`"
         ));
     }
-    Ok(())
 }
 
 /// The condition, followed by a table of processes.
@@ -224,9 +264,13 @@ fn table(ui: &Ui, view: &EvidenceView) -> Vec<Line> {
             )),
         Line::of(condition.message()),
     ];
-    let headers = ["replica", "evidence", "rejected", "last report", "epoch"];
-    lines.extend(ui.table(&headers, view.processes.iter().map(row).collect()));
+    lines.extend(process_table(ui, &view.processes));
     lines
+}
+
+fn process_table(ui: &Ui, processes: &[ProcessView]) -> Vec<Line> {
+    let headers = ["replica", "evidence", "rejected", "last report", "epoch"];
+    ui.table(&headers, processes.iter().map(row).collect())
 }
 
 fn row(process: &ProcessView) -> Vec<Line> {

@@ -1,11 +1,15 @@
 //! JSON output of `grid evidence` and its subcommands.
 
+pub(super) mod network;
+
 use std::path::PathBuf;
 
 use jiff::Timestamp;
 
 use crate::evidence::reporter::PendingReport;
-use crate::evidence::{AnyReplica, Condition, Document, Epoch, EvidenceState, Record, Report};
+use crate::evidence::{
+    AnyReplica, Condition, Document, Epoch, EvidenceState, Ledger, Record, Report,
+};
 use crate::types::{NodeName, Replica};
 
 /// A site's ingest evidence, as printed by `grid evidence --json`.
@@ -92,23 +96,27 @@ impl EvidenceView {
         let ledger = document.ledger();
         let written = document.condition();
         let condition = Condition::following(Some(written), ledger.condition(now), now);
-        let mut processes: Vec<ProcessView> = ledger
-            .records()
-            .map(|record| ProcessView::new(record, now))
-            .collect();
-        processes.sort_by_key(|process| (process.standing, std::cmp::Reverse(process.received)));
         Self {
             site: None,
             file: None,
             now,
             written: (condition.reason() != written.reason()).then(|| written.clone()),
             condition,
-            processes,
+            processes: ProcessView::all(ledger, now),
         }
     }
 }
 
 impl ProcessView {
+    fn all(ledger: &Ledger, now: Timestamp) -> Vec<Self> {
+        let mut processes: Vec<Self> = ledger
+            .records()
+            .map(|record| Self::new(record, now))
+            .collect();
+        processes.sort_by_key(|process| (process.standing, std::cmp::Reverse(process.received)));
+        processes
+    }
+
     fn new(record: &Record, now: Timestamp) -> Self {
         let report = record.report();
         let (standing, cleared) = match record.standing() {

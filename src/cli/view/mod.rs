@@ -20,6 +20,7 @@ mod waiting;
 pub use change::{ChangeView, Changed, ConsumerRelation};
 pub use check::{CheckView, Checked};
 pub use compose::ComposeView;
+pub(crate) use evidence::network::{NetworkClearedView, NetworkEvidenceView};
 pub use evidence::{
     ClearedView, EvidenceStateView, EvidenceView, ProcessView, ReportStatus, ReportView,
     ReportedView,
@@ -53,6 +54,11 @@ pub fn schemas() -> Vec<(&'static str, schemars::Schema)> {
         ("diff", output_schema::<diff::DiffView>()),
         ("evidence", output_schema::<EvidenceView>()),
         ("evidence-clear", output_schema::<ClearedView>()),
+        ("evidence-network", output_schema::<NetworkEvidenceView>()),
+        (
+            "evidence-network-clear",
+            output_schema::<NetworkClearedView>(),
+        ),
         ("evidence-report", output_schema::<ReportView>()),
         (
             "evidence-reporter",

@@ -32,6 +32,11 @@ impl FileStatusStore {
         self.0.path()
     }
 
+    /// The unparsed content, or `None` if the file does not exist.
+    pub(crate) fn bytes(&self) -> Result<Option<Vec<u8>>, StorageError> {
+        self.0.bytes()
+    }
+
     fn stored(&self) -> Result<Snapshot, StorageError> {
         let bytes = self.0.bytes()?;
         let version = version(bytes.as_deref());

@@ -4,7 +4,6 @@ mod atomic_file;
 mod file;
 #[cfg(test)]
 mod memory;
-#[allow(dead_code, reason = "no command uses it yet")]
 mod network;
 
 use std::io;
@@ -20,7 +19,6 @@ pub use atomic_file::{AtomicFile, Lock};
 pub use file::FileStatusStore;
 #[cfg(test)]
 pub use memory::{Fault, MemoryStatusStore};
-#[allow(unused_imports, reason = "no command uses it yet")]
 pub(crate) use network::NetworkStatusStore;
 
 /// An opaque version for optimistic concurrency, such as a file digest or a Kubernetes `resourceVersion`. Only

@@ -12,6 +12,7 @@ use tokio::runtime::Handle;
 use super::{PublishError, Snapshot, StatusStore, StorageError, Version};
 use crate::evidence::network::{NetworkEvidence, ReportIds, conditions, is_ages_condition};
 use crate::evidence::{Document, Ledger};
+use crate::kube::client::describe;
 
 /// The upstream operator's manager for these fields, so that either program can take over from the other.
 const FIELD_MANAGER: &str = "grid-operator-gateway-signals";
@@ -187,16 +188,6 @@ fn conditions_to_repeat(object: &DynamicObject) -> Vec<Value> {
         .filter(|condition| !is_keyed && !is_ages_condition(condition))
         .cloned()
         .collect()
-}
-
-fn describe(error: &::kube::Error) -> String {
-    match error {
-        ::kube::Error::Api(status) => format!(
-            "the API server returned {}: {:.500}",
-            status.code, status.message
-        ),
-        other => other.to_string(),
-    }
 }
 
 #[cfg(test)]

@@ -7,21 +7,23 @@ use std::time::{Duration, Instant};
 use clap::{ArgGroup, Args};
 use jiff::Timestamp;
 
+use super::network::Connection;
 use super::remote::{ClearError, RemoteSite, Selection};
 use super::{missing, unreadable};
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandError, Exit};
 use crate::cli::output::phrases::list;
 use crate::cli::ui::Line;
-use crate::cli::view::ClearedView;
-use crate::evidence::storage::{FileStatusStore, StatusStore as _, StorageError};
+use crate::cli::view::{ClearedView, NetworkClearedView};
+use crate::evidence::storage::{FileStatusStore, StatusStore, StorageError};
 use crate::evidence::{ClearOutcome, Epoch, Failure, OPERATION_TIMEOUT, Writer};
 use crate::store::{Change, Outcome, Store as _, Touch, Touched};
+use crate::types::ObjectName;
 
 /// Arguments of `grid evidence clear`.
 #[derive(Debug, Args)]
 #[command(
-    group = ArgGroup::new("whose").args(["site", "file"]).required(true),
+    group = ArgGroup::new("whose").args(["site", "file", "context"]).required(true),
     group = ArgGroup::new("which").args(["epoch", "stale"]).required(true),
     after_help = "Examples:\n  \
         grid evidence clear atlas --epoch 0123456789abcdef0123456789abcdef\n  \
@@ -38,6 +40,12 @@ pub(super) struct Arguments {
     /// A local status document; safe to use while the daemon is running
     #[arg(long, value_name = "FILE", value_hint = clap::ValueHint::FilePath)]
     file: Option<PathBuf>,
+    /// Clear evidence in the GridNetwork in this kubeconfig context
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["site", "file"])]
+    context: Option<String>,
+    /// The API group of the GridNetwork. Default: the one installed in the cluster
+    #[arg(long, requires = "context", conflicts_with_all = ["site", "file"], value_parser = |text: &str| ObjectName::new(text))]
+    group: Option<ObjectName>,
     /// Clear the process with this epoch, as shown by `grid evidence`
     #[arg(long)]
     epoch: Option<Epoch>,
@@ -48,6 +56,19 @@ pub(super) struct Arguments {
 
 pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
     let selection = arguments.epoch.map_or(Selection::Stale, Selection::Epoch);
+    if let Some(name) = &arguments.context {
+        let connection = Connection::open(name, arguments.group.as_ref())?;
+        let failed = |error| CommandError::new(Exit::Failed, error);
+        let view = NetworkClearedView {
+            cleared: in_storage(connection.store(), selection, failed)?,
+            network: connection.network.name,
+        };
+        if context.ui.json {
+            context.ui.json(&view, false)?;
+            return Ok(Exit::Done);
+        }
+        return print(context, Some(&view.network), &view.cleared, selection);
+    }
     let view = match (&arguments.site, &arguments.file) {
         (Some(site), None) => on_machine(context, site, selection)?,
         (None, Some(file)) => ClearedView {
@@ -61,12 +82,25 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         context.ui.json(&view, false)?;
         return Ok(Exit::Done);
     }
-    let of = match &view.site {
+    print(
+        context,
+        view.site.as_ref().map(|site| site.as_str()),
+        &view.cleared,
+        selection,
+    )
+}
+
+fn print(
+    context: &mut Context,
+    site: Option<&str>,
+    cleared: &[Epoch],
+    selection: Selection,
+) -> crate::cli::Result {
+    let of = match site {
         Some(site) => format!(" of {site}"),
         None => String::new(),
     };
-    let lines: Vec<Line> = view
-        .cleared
+    let lines: Vec<Line> = cleared
         .iter()
         .map(|epoch| Line::of(format!("cleared the evidence{of} from epoch {epoch}")))
         .collect();
@@ -93,14 +127,23 @@ fn in_file(path: &Path, selection: Selection) -> Result<Vec<Epoch>, CommandError
         }
         error => CommandError::new(Exit::Failed, error),
     };
-    let mut storage = FileStatusStore::new(path);
-    let snapshot = storage.read(OPERATION_TIMEOUT).map_err(failed)?;
-    let ledger = match &snapshot.document {
-        Some(document) => document.ledger(),
-        None => return Err(missing(path)),
-    };
-    let known: Vec<Epoch> = ledger
-        .records()
+    let storage = FileStatusStore::new(path);
+    if storage.bytes().map_err(failed)?.is_none() {
+        return Err(missing(path));
+    }
+    in_storage(storage, selection, failed)
+}
+
+fn in_storage(
+    mut storage: impl StatusStore,
+    selection: Selection,
+    failed: impl Fn(StorageError) -> CommandError,
+) -> Result<Vec<Epoch>, CommandError> {
+    let snapshot = storage.read(OPERATION_TIMEOUT).map_err(&failed)?;
+    let known: Vec<Epoch> = snapshot
+        .document
+        .iter()
+        .flat_map(|document| document.ledger().records())
         .map(|record| record.report().epoch())
         .collect();
     let until = Instant::now() + OPERATION_TIMEOUT;

@@ -80,8 +80,8 @@ impl RemoteSite {
                 node.name
             ))
             .hint(
-                "run `grid evidence --file FILE` on evidence.json in the daemon's state directory, or pipe a copy of \
-                 that file to `grid evidence -`",
+                "run `grid evidence --context NAME` for a daemon on Kubernetes, or `grid evidence --file FILE` on \
+                 evidence.json in the daemon's state directory",
             ));
         }
         let Some(signals) = &mesh.signals else {
