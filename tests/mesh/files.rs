@@ -25,15 +25,15 @@ password = "hunter2"
 text = "hunter2"
 "#;
     insta::assert_snapshot!(errors(text), @r#"
-    mesh.toml:4:10: a secret needs exactly one of `file`, `command` and `env`
+    mesh.toml:4:10: a secret needs exactly one of `file`, `command`, `env` and `generate`
       4 | [secrets.none]
         |          ^^^^
-        = write one of `file = "secrets/NAME.age"`, `command = ["pass", "show", "NAME"]` and `env = "NAME"`
+        = write one of `file = "secrets/NAME.age"`, `command = ["pass", "show", "NAME"]`, `env = "NAME"` and `generate = 32`
 
-    mesh.toml:5:10: a secret needs exactly one of `file`, `command` and `env`
+    mesh.toml:5:10: a secret needs exactly one of `file`, `command`, `env` and `generate`
       5 | [secrets.two]
         |          ^^^
-        = write one of `file = "secrets/NAME.age"`, `command = ["pass", "show", "NAME"]` and `env = "NAME"`
+        = write one of `file = "secrets/NAME.age"`, `command = ["pass", "show", "NAME"]`, `env = "NAME"` and `generate = 32`
 
     mesh.toml:9:7: `env`: a variable name must consist of letters, digits and underscores, and not start with a digit
       9 | env = …
@@ -55,7 +55,7 @@ text = "hunter2"
     mesh.toml:17:1: unknown key `password`
       17 | password = …
          | ^^^^^^^^
-         = valid keys: `file`, `command` and `env`
+         = valid keys: `file`, `command`, `env` and `generate`
 
     mesh.toml:19:8: a secret must be a table
       19 | text = …

@@ -70,22 +70,22 @@ fn what_lies_in_a_source_is_to_be_mended_there() {
     insta::assert_snapshot!(told(&seen), @"
     $ grid push cygnus --dry-run
     try  dry run of push 2  maria@lap3
-    round 0  cygnus    cannot be composed: notice: notice.j2:2: undefined value: `nod` is not defined; available: mesh, node, service, bindings, secrets; did you mean `node`?
+    round 0  cygnus    cannot be composed: notice: notice.j2:2: undefined value: `nod` is not defined; available: mesh, node, vars, service, bindings, secrets; did you mean `node`?
     dry run: 0 machines to send, 1 failed, 2 already current
-    failed      cygnus  cannot be composed: notice: notice.j2:2: undefined value: `nod` is not defined; available: mesh, node, service, bindings, secrets; did you mean `node`?
+    failed      cygnus  cannot be composed: notice: notice.j2:2: undefined value: `nod` is not defined; available: mesh, node, vars, service, bindings, secrets; did you mean `node`?
     ! nothing was minted, sent or written, and no machine was contacted
     ! next: fix notice.j2 (line 2)
     [exit 4]
     $ grid push cygnus
     try  push 2  maria@lap3
-    round 0  cygnus    cannot be composed: notice: notice.j2:2: undefined value: `nod` is not defined; available: mesh, node, service, bindings, secrets; did you mean `node`?
+    round 0  cygnus    cannot be composed: notice: notice.j2:2: undefined value: `nod` is not defined; available: mesh, node, vars, service, bindings, secrets; did you mean `node`?
     incomplete: 0 machines sent, 1 failed, 2 already current
-    failed      cygnus  cannot be composed: notice: notice.j2:2: undefined value: `nod` is not defined; available: mesh, node, service, bindings, secrets; did you mean `node`?
+    failed      cygnus  cannot be composed: notice: notice.j2:2: undefined value: `nod` is not defined; available: mesh, node, vars, service, bindings, secrets; did you mean `node`?
     ! exit 4: a machine failed or is waiting for another
     ! next: fix notice.j2 (line 2), then run `grid push --behind`
     [exit 4]
     $ grid compose cygnus
-    ! error: failed to compose cygnus: notice: notice.j2:2: undefined value: `nod` is not defined; available: mesh, node, service, bindings, secrets; did you mean `node`?
+    ! error: failed to compose cygnus: notice: notice.j2:2: undefined value: `nod` is not defined; available: mesh, node, vars, service, bindings, secrets; did you mean `node`?
     ! next: fix notice.j2 (line 2)
     [exit 3]
     ");
@@ -196,7 +196,7 @@ fn a_check_finds_what_templates_ask_for_in_vain_and_asks_nobody_for_a_secret() {
     !   4 | {% if a.generation > 7 %}{{ acounts }}{{ mak }}{% endif %}{% endfor %}
     !     |                             ^^^^^^^
     ! 
-    ! login.j2:1:4: undefined value: `nod` is not defined; available: mesh, node, service, bindings, secrets; did you mean `node`?
+    ! login.j2:1:4: undefined value: `nod` is not defined; available: mesh, node, vars, service, bindings, secrets; did you mean `node`?
     !   1 | {{ nod.name }}
     !     |    ^^^^^^^^
     [exit 3]
@@ -463,7 +463,7 @@ fn an_undefined_value_is_named_and_so_is_the_setting_that_asks_for_it() {
     error: failed to compose cygnus: notice: notice.j2:1: undefined value: `bindings` has no `accounts`; it is empty; notice has bindings only for the providers in its `consumes`
     next: fix notice.j2 (line 1)
     {{ services.name }}
-    error: failed to compose cygnus: notice: notice.j2:1: undefined value: `services` is not defined; available: mesh, node, service, bindings, secrets; did you mean `service`?
+    error: failed to compose cygnus: notice: notice.j2:1: undefined value: `services` is not defined; available: mesh, node, vars, service, bindings, secrets; did you mean `service`?
     next: fix notice.j2 (line 1)
     {{ mesh.services.accouns.nodes }}
     error: failed to compose cygnus: notice: notice.j2:1: undefined value: `mesh.services` has no `accouns`; available: accounts, billing, notice; did you mean `accounts`?
