@@ -69,7 +69,7 @@ pub struct Redis {
     Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(deny_unknown_fields)]
-#[schemars(rename = "RedisWants")]
+#[schemars(inline)]
 struct Options {
     /// The prefix of keys and channels, which consumers may share. `""` permits all. Default: `MESH:CONSUMER:`.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -83,7 +83,10 @@ impl Side<'_> {
         if file.size > MAX_STORED_BYTES {
             return Err(Withheld::TooLarge);
         }
-        // Commands are private on the machine, but come from the declaration alone.
+        if self.release.is_secret_command(file) {
+            return Err(Withheld::Secret);
+        }
+        // Other commands are private on the machine, but come from the declaration alone.
         if file.path.as_str().starts_with("commands/") {
             return Ok(file.sha256);
         }

@@ -180,6 +180,14 @@ impl Step {
 }
 
 impl Manifest {
+    /// Whether `file` is an empty grant list with an admin password, which may no longer be a declared secret.
+    pub(crate) fn is_secret_command(&self, file: &FileEntry) -> bool {
+        let path = file.path.as_str().strip_prefix("commands/");
+        path.and_then(|path| self.services.get(path.strip_suffix("/empty")?))
+            .and_then(|service| service.provides.as_ref()?.kind().admin_secret())
+            .is_some()
+    }
+
     /// The maximum canonical size, enough for about 300,000 files.
     pub const MAX_BYTES: usize = 64 * 1024 * 1024;
     #[doc(hidden)]

@@ -1,5 +1,6 @@
 //! Provider kinds.
 
+mod databases;
 mod exec_options;
 mod rabbitmq;
 mod scripts;

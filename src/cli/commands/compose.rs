@@ -227,6 +227,7 @@ fn write(
             },
         };
         let is_secret = match (&content, secrets) {
+            (_, Some(_)) if bundle.manifest.is_secret_command(file) => true,
             (Some(bytes), Some(secrets)) => secrets
                 .must_redact(file, bytes.as_slice())
                 .map_err(failed(&path))?,

@@ -37,7 +37,7 @@ pub(crate) enum Access {
     Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(deny_unknown_fields)]
-#[schemars(rename = "SqlWants")]
+#[schemars(inline)]
 struct Options {
     /// The database, which consumers may share. Default: the consumer's name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
