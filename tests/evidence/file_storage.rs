@@ -233,7 +233,7 @@ fn a_document_is_what_its_schema_says() {
     for (old, new) in [
         ("\"format\": 1", "\"format\": 2"),
         ("\"sequence\": \"1\"", "\"sequence\": 1"),
-        ("\"replica\": \"gw-0\"", "\"replica\": \"GW\""),
+        ("\"replica\": \"gw-0\"", "\"replica\": \"gw/0\""),
         ("\"standing\": \"rejected\"", "\"standing\": \"gone\""),
     ] {
         let wrong = text.replace(old, new);
