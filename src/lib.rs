@@ -7,6 +7,8 @@ pub mod cli;
 pub mod compose;
 pub mod delivery;
 pub mod evidence;
+#[doc(hidden)]
+pub mod gossip;
 pub mod kinds;
 pub mod kube;
 pub mod mesh;

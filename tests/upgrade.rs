@@ -112,7 +112,13 @@ fn a_push_after_an_upgrade_changes_no_secret_and_restarts_no_service() {
 
     fixture.grid(&["push", "atlas", "borealis"]);
     assert_eq!(bench.read("applied"), "");
-    assert_eq!(fixture.service_files(), files);
+    // The two sites gain the SWIM key, and nothing else changes.
+    let (keys, others): (BTreeMap<_, _>, BTreeMap<_, _>) = fixture
+        .service_files()
+        .into_iter()
+        .partition(|(path, _)| path.ends_with("site/swim.key"));
+    assert_eq!(keys.len(), 2);
+    assert_eq!(others, files);
     assert_eq!(fixture.json(&["provisions", "--show-secrets"]), provisions);
 
     // The rotation completes with the secret that the release minted.
@@ -177,4 +183,18 @@ fn a_site_keeps_its_evidence_and_a_reporter_delivers_its_pending_report_after_an
         stored["epochs"][0]["epoch"]
     );
     assert_eq!(evidence["processes"][0]["rejected"], "4");
+}
+
+#[test]
+fn the_site_check_passes_while_the_released_daemon_still_runs() {
+    require!("faketime");
+    let fixture = Fixture::unpack();
+    fixture.grid(&["push", "atlas"]);
+    // A running daemon holds this lock on the status that it wrote.
+    let mut status = fixture.json_file("site/status.json");
+    status["stopping"] = false.into();
+    fixture.bench.file("site/status.json", &status.to_string());
+    let lock = File::open(fixture.bench.path("site/status.json")).unwrap();
+    lock.try_lock().unwrap();
+    fixture.grid(&["site", "check", "--config", SITE_CONFIG]);
 }

@@ -15,6 +15,7 @@ pub mod rules;
 pub(crate) mod sample;
 pub mod site;
 pub mod sources;
+pub(crate) mod swim;
 pub mod templates;
 pub mod validate;
 mod variables;

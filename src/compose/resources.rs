@@ -1,6 +1,6 @@
 //! Renders the mesh as Kubernetes resources: a `GridNetwork`, one `GridSite` per machine, and their Secrets.
 //!
-//! Rendering mints nothing and omits references to keys that grid does not have, such as the gossip key.
+//! Rendering mints nothing and omits references to keys that grid does not have.
 //!
 //! A site's private key is exported only by [`secrets`], as a redacting [`Secret`]. The CA key is never exported.
 
@@ -10,9 +10,11 @@ use serde_json::Value;
 
 use super::World;
 use super::rules::identities::{identity, lacks_identity, pins};
+use super::rules::swim_keys::KeyUsage;
 use super::site::authorities_pem;
+use crate::gossip::config::SECRET_ENTRIES;
 use crate::kube::network::{NetworkInput, SecretReference, TlsReferences, network};
-use crate::kube::secret::{DataKey, Notation, SecretData, SecretInput, SecretKind, secret};
+use crate::kube::secret::{Base64, DataKey, Notation, SecretData, SecretInput, SecretKind, secret};
 use crate::kube::site::{Pins, SiteInput, site};
 use crate::mesh::{Node, Resources};
 use crate::provision::certificate::{self, CertificateError};
@@ -158,6 +160,10 @@ fn site_name(mesh: &MeshName) -> ObjectName {
     ObjectName::of_mesh(mesh, "site")
 }
 
+fn swim_name(mesh: &MeshName) -> ObjectName {
+    ObjectName::of_mesh(mesh, "swim")
+}
+
 fn references(world: &World<'_>, settings: &Resources, at: Option<&Node>) -> TlsReferences {
     let mesh = &world.mesh.name;
     let reference = |name: ObjectName, key: Option<&str>| SecretReference {
@@ -166,6 +172,8 @@ fn references(world: &World<'_>, settings: &Resources, at: Option<&Node>) -> Tls
         key: key.and_then(DataKey::new),
     };
     let has_ca = world.mesh.signals.is_some() && !authorities_pem(world).is_empty();
+    let has_swim_key =
+        world.mesh.signals.is_some() && !world.identities.authorities().swim.is_empty();
     let has_site = match at {
         Some(node) => has_identity(world, node),
         None => world.mesh.nodes.values().any(|n| has_identity(world, n)),
@@ -173,15 +181,39 @@ fn references(world: &World<'_>, settings: &Resources, at: Option<&Node>) -> Tls
     TlsReferences {
         authority: has_ca.then(|| reference(ca_name(mesh), Some(CA))),
         site: has_site.then(|| reference(site_name(mesh), None)),
-        swim_key: None,
+        swim_key: has_swim_key.then(|| reference(swim_name(mesh), Some(SECRET_ENTRIES[0]))),
     }
 }
 
-/// The Secrets for the cluster of `at`: the CA certificates and, if grid mints them, the site's certificate and key.
+/// The Secrets for the cluster of `at`: the CA certificates, the site's certificate and key if grid mints them, and the
+/// SWIM keys.
 ///
 /// # Errors
 /// If the key cannot be encoded.
 pub fn secrets(
+    world: &World<'_>,
+    settings: &Resources,
+    at: &Node,
+    notation: Notation,
+) -> Result<Vec<Secret>, ResourceError> {
+    let mut all = tls_secrets(world, settings, at, notation)?;
+    if let (Some(_), Some(keys)) = (&world.mesh.signals, KeyUsage::of(world).keyring()) {
+        let entries = SECRET_ENTRIES.into_iter().zip(keys.entries());
+        let data = entries.filter_map(|(name, text)| {
+            Some((DataKey::new(name)?, SecretData::Bytes(Base64::new(text?)?)))
+        });
+        let input = SecretInput {
+            name: swim_name(&world.mesh.name),
+            namespace: settings.namespace.clone(),
+            kind: SecretKind::Opaque,
+            data: data.collect(),
+        };
+        all.push(secret(&input, notation));
+    }
+    Ok(all)
+}
+
+fn tls_secrets(
     world: &World<'_>,
     settings: &Resources,
     at: &Node,

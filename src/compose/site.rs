@@ -11,6 +11,7 @@ use super::files::Files;
 use super::resources;
 use super::rules::identities::{authorities, identity, pins};
 use super::{ComposeError, World};
+use crate::gossip::config::{KEY_FILES, SETTINGS_FILE};
 use crate::kube::{secret::Notation, yaml};
 use crate::mesh::{Move, Node, SITE_SERVICE as SERVICE, Service, Signals};
 use crate::provision::{Identity, certificate};
@@ -18,7 +19,7 @@ use crate::signals::providers;
 use crate::signals::site::{Map, Peer, Peers, Pins, Scrape, Site, WatchConfig};
 use crate::state::bundle::Content;
 use crate::state::manifest::{FileEntry, Manifest, SiteManifest, default_mode};
-use crate::types::{Digest, MachinePath, PeerHost, ProviderName, ServiceName};
+use crate::types::{Digest, MachinePath, PeerHost, ProviderName, Secret, ServiceName};
 
 /// The name of the daemon's configuration file.
 pub const CONFIG: &str = "site.toml";
@@ -56,6 +57,7 @@ pub struct Shared {
     authorities: SharedFile,
     providers: Option<SharedFile>,
     watches: Vec<WatchConfig>,
+    swim: Vec<(&'static str, Secret)>,
     /// The highest serial that these files trust.
     knows: u64,
 }
@@ -100,6 +102,7 @@ impl Shared {
             authorities: SharedFile::of(authorities_pem(world)),
             providers: providers.map(SharedFile::of),
             watches: watches(world),
+            swim: super::swim::files(world).map_err(|e| all(e.to_string()))?,
             knows,
         })
     }
@@ -212,6 +215,10 @@ pub(super) fn site(
         .write()
         .map_err(|e| failed(e.to_string()))?;
     files.add(path(CONFIG), 0o644, owner, config.as_bytes(), None)?;
+    for (name, text) in &shared.swim {
+        let mode = default_mode(*name != SETTINGS_FILE, owner);
+        files.add(path(name), mode, owner, text.expose().as_bytes(), None)?;
+    }
     if let Some(identity) = identity {
         let certificate = certificate::pem(&identity.certificate);
         let pem = certificate.as_bytes();
@@ -242,14 +249,48 @@ fn rendered(
     let objects = resources::resources(world, settings, Some(node)).map_err(failed)?;
     let text = yaml::documents(&objects);
     files.add(path("resources.yaml"), 0o644, None, text.as_bytes(), None)?;
-    let secrets = resources::secrets(world, settings, node, Notation::Yaml).map_err(failed)?;
-    let texts: Vec<&str> = secrets.iter().map(|secret| secret.expose()).collect();
-    let text = Zeroizing::new(texts.join("---\n"));
+    let text = secrets_file(world, node, signals).map_err(failed)?;
     files.add(path("secrets.yaml"), 0o600, None, text.as_bytes(), None)?;
     Ok(SiteManifest {
         identity: identity.map(|identity| identity.number),
         knows: world.shared()?.knows,
     })
+}
+
+fn secrets_file(
+    world: &World<'_>,
+    node: &Node,
+    signals: &Signals,
+) -> Result<Zeroizing<String>, resources::ResourceError> {
+    let secrets = resources::secrets(world, &signals.resources, node, Notation::Yaml)?;
+    let texts: Vec<&str> = secrets.iter().map(|secret| secret.expose()).collect();
+    Ok(Zeroizing::new(texts.join("---\n")))
+}
+
+/// Whether the Secrets last written for an unobserved site are the desired ones.
+pub(crate) fn has_current_secrets(world: &World<'_>, node: &Node) -> bool {
+    let (Some(signals), Some(sent)) = (&world.mesh.signals, &world.machine(&node.name).sent) else {
+        return false;
+    };
+    let written = file(&sent.manifest, "secrets.yaml").map(|file| file.sha256);
+    secrets_file(world, node, signals)
+        .is_ok_and(|text| written == Some(Digest::of(text.as_bytes())))
+}
+
+/// Describes the differences between the SWIM files in `manifest` and the desired ones.
+pub(crate) fn swim_changes(world: &World<'_>, manifest: &Manifest) -> Vec<String> {
+    let differs = |name: &str| {
+        let mut files = world.shared().into_iter().flat_map(|shared| &shared.swim);
+        let wanted = files.find(|(file, _)| *file == name);
+        wanted.map(|(_, text)| Digest::of(text.expose().as_bytes()))
+            != file(manifest, name).map(|file| file.sha256)
+    };
+    let keys = KEY_FILES.into_iter().any(differs).then_some("SWIM keys");
+    let settings = differs(SETTINGS_FILE).then_some("SWIM settings");
+    keys.into_iter()
+        .chain(settings)
+        .map(str::to_owned)
+        .collect()
 }
 
 /// The daemon's configuration. Omitted and explicit defaults render identically.

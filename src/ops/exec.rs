@@ -39,6 +39,7 @@ pub(crate) fn secrets(
             .flat_map(|site| site.generations())
             .filter_map(|site| site.key.pem().ok()),
     );
+    all.extend(state.identities.authorities().swim.secrets());
     let mut unreadable = Vec::new();
     all.extend(state.provisions.secrets.values().cloned());
     for (name, source) in &mesh.secrets {

@@ -11,7 +11,6 @@ mod shell_expansion;
 mod signals;
 
 pub(crate) use private_source::private_sources;
-pub(crate) use signals::gossip_warning;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -35,8 +34,7 @@ const SHELL_OPERATORS: [&str; 8] = ["&&", "||", "|", ";", "&", ">", ">>", "<"];
 /// Runs every lint and returns one message per finding.
 pub(crate) fn run(directory: &Utf8Path, loaded: &Loaded) -> Vec<String> {
     let mesh = &loaded.mesh;
-    let mut notes = Vec::from_iter(gossip_warning(mesh).map(str::to_owned));
-    notes.extend(signals::systemd_unit_warnings(mesh));
+    let mut notes = signals::systemd_unit_warnings(mesh);
     for (file, nodes) in missing_ssh_keys(directory, mesh) {
         // The push may run on another host that has the key.
         notes.push(format!(

@@ -12,4 +12,5 @@ pub(crate) mod sites;
 pub(crate) mod sources;
 pub(crate) mod status;
 pub(crate) mod store;
+pub(crate) mod swim_keys;
 pub(crate) mod text;

@@ -7,6 +7,7 @@ use jiff::civil::Date;
 use super::store::Reading;
 use super::text::short_list;
 use crate::compose::rules::identities::{blocking, needs, needs_authority};
+use crate::compose::rules::swim_keys::KeyUsage;
 use crate::compose::site as composed;
 use crate::compose::site::DesiredSite;
 use crate::compose::{ComposeError, World};
@@ -100,6 +101,10 @@ fn mint_in_memory(
 ) -> Result<BTreeMap<NodeName, Need>, DiffError> {
     if mesh.signals.is_none() {
         return Ok(BTreeMap::new());
+    }
+    let keys = KeyUsage::of(&state.world(mesh)).updated(&mut SystemRandom);
+    if let Some(keys) = keys {
+        state.identities.set_swim_keys(keys);
     }
     if needs_authority(&state.world(mesh), today) {
         let identities = &mut state.identities;
@@ -260,6 +265,7 @@ fn compare(
             }
         }
     }
+    view.live.extend(composed::swim_changes(world, manifest));
     if !why.is_empty() {
         view.effect = SiteEffect::Restarts;
         view.why = why.iter().map(ToString::to_string).collect();

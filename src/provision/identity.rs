@@ -13,6 +13,7 @@ use jiff::civil::Date;
 use jiff::{Span, ToSpan as _};
 
 use super::certificate::{self, CertificateError, Key, Validity};
+use super::swim_keys::SwimKeys;
 use crate::types::{Digest, MeshName, NodeName, RandomSource};
 
 /// Lifetime of a CA certificate.
@@ -142,6 +143,8 @@ pub struct Authorities {
     /// The highest serial assigned so far, or 0.
     pub given: u64,
     all: Vec<Authority>,
+    /// The other mesh-wide keys, which share the record of the CAs.
+    pub(crate) swim: SwimKeys,
 }
 
 impl Authorities {
@@ -149,7 +152,11 @@ impl Authorities {
     #[must_use]
     pub fn from_stored(given: u64, mut all: Vec<Authority>) -> Self {
         all.sort_by_key(|authority| authority.number);
-        Self { given, all }
+        Self {
+            given,
+            all,
+            swim: SwimKeys::default(),
+        }
     }
 
     /// All CAs, oldest first.
@@ -227,6 +234,10 @@ impl Identities {
     /// Replaces the certificate authorities.
     pub fn set_authorities(&mut self, authorities: Authorities) {
         self.authorities = authorities;
+    }
+
+    pub(crate) fn set_swim_keys(&mut self, keys: SwimKeys) {
+        self.authorities.swim = keys;
     }
 
     /// Removes the identity of a site that left the mesh.

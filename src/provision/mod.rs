@@ -8,6 +8,7 @@ mod generation;
 mod identity;
 mod mint;
 pub(crate) mod secrets;
+pub(crate) mod swim_keys;
 
 pub use generation::{
     Credential, Issued, Provision, ProvisionError, ProvisionId, Provisions, State,

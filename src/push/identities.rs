@@ -9,6 +9,7 @@ use super::PushError;
 use super::event::Event;
 use super::run::Run;
 use crate::compose::rules::identities::{in_use, needed, needs, needs_authority};
+use crate::compose::rules::swim_keys::KeyUsage;
 use crate::provision::Need;
 use crate::store::Change;
 use crate::types::NodeName;
@@ -31,11 +32,22 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Mints and stores every site identity that is due.
+    fn update_swim_keys(&mut self) -> Result<(), PushError> {
+        let Some(keys) = KeyUsage::of(&self.state.world(self.mesh)).updated(self.random) else {
+            return Ok(());
+        };
+        let identities = &mut self.state.edit().identities;
+        identities.set_swim_keys(keys);
+        let authorities = identities.authorities().clone();
+        Ok(self.commit(vec![Change::Authorities(authorities)])?)
+    }
+
+    /// Mints and stores the SWIM key and every site identity that is due.
     pub(super) fn mint_identities(&mut self) -> Result<(), PushError> {
         if self.mesh.signals.is_none() {
             return Ok(());
         }
+        self.update_swim_keys()?;
         self.mint_authority()?;
         let wanted = needs(&self.world(), self.options.today);
         if wanted.is_empty() {

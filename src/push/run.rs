@@ -162,6 +162,7 @@ impl<'a> Run<'a> {
         let identities = sites.filter_map(|manifest| self.state.identities.of(&manifest.node));
         let keys = identities.flat_map(|identity| identity.generations());
         all.extend(keys.filter_map(|identity| identity.key.pem().ok()));
+        all.extend(self.state.identities.authorities().swim.secrets());
         for (name, service) in manifests.iter().flat_map(|m| &m.services) {
             let given = service
                 .bindings

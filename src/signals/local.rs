@@ -7,9 +7,10 @@
 use super::clock::EpochMs;
 use super::counts::Counts;
 use super::exposition::{Item, Limits, LineError, Reader, Sample};
+use super::overlay::{Overlay, SignalState};
 use super::reading::{RejectReason, ResponseError, age, row};
-use super::row::{Row, SITE};
-use crate::types::NodeName;
+use super::row::{Labels, Row, SITE};
+use crate::types::{MetricName, NodeName, ProviderName};
 
 /// Limits for serving and parsing this response, which holds the rows of all sites: 64 MiB, and as many samples as fit
 /// (a row takes at least 32 bytes).
@@ -28,6 +29,40 @@ pub struct LocalSignals {
     pub refused: Counts<RejectReason>,
     /// Lines that failed to parse.
     pub flaws: Counts<LineError>,
+}
+
+impl LocalSignals {
+    /// One row for each fresh signal in `overlay`, optionally of one provider only.
+    pub(crate) fn from_overlay(overlay: &Overlay, target: Option<&ProviderName>) -> Self {
+        let mut rows = Vec::new();
+        let providers = overlay.rows.iter();
+        for provider in providers.filter(|row| target.is_none_or(|name| row.provider == *name)) {
+            let signals = provider.signals;
+            for (name, state) in [
+                ("grid_provider_kv_cache_pressure", signals.kv_cache_pressure),
+                ("grid_provider_queue_depth", signals.queue_depth),
+                ("grid_provider_ready", signals.ready),
+            ] {
+                if let (Ok(name), SignalState::Fresh { value, age_ms }) =
+                    (MetricName::new(name), state)
+                {
+                    let row = Row {
+                        site: provider.site.clone(),
+                        provider: provider.provider.clone(),
+                        name,
+                        labels: Labels::default(),
+                        value: value.get(),
+                        stamp: overlay.written.before(age_ms.cast_signed()),
+                    };
+                    rows.push((row, age_ms));
+                }
+            }
+        }
+        Self {
+            rows,
+            ..Self::default()
+        }
+    }
 }
 
 /// Parses a response. `date` is its `Date` header, if it had exactly one.

@@ -5,6 +5,8 @@
 //!
 //! One large exporter can fill a size-limited response, so the metrics that peers accept are written first.
 
+mod gossiped;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock};
 
@@ -205,6 +207,7 @@ impl Snapshot {
 /// The current rows of all providers and peers.
 #[derive(Debug, Default)]
 pub struct SignalCache {
+    pub gossiped: gossiped::Gossiped,
     state: Mutex<State>,
     snapshot: RwLock<Arc<Snapshot>>,
 }
@@ -220,6 +223,11 @@ impl SignalCache {
         state.sync_clock(at);
         state.own.insert(provider.clone(), entry);
         self.publish(&state);
+    }
+
+    /// The rows of each local provider.
+    pub fn own_rows(&self, now: Moment) -> Vec<Arc<[Row]>> {
+        self.snapshot(now).own.clone()
     }
 
     /// Replaces the rows of a peer.
@@ -241,6 +249,7 @@ impl SignalCache {
         providers: &BTreeSet<ProviderName>,
         peers: &BTreeSet<NodeName>,
     ) {
+        self.gossiped.prune(now, peers);
         let mut state = self.state();
         let stepped = state.sync_clock(now);
         let before = (state.own.len(), state.peers.len());
@@ -277,10 +286,17 @@ impl SignalCache {
         now: Moment,
     ) -> Overlay {
         let snapshot = self.snapshot(now);
+        let gossiped = self.gossiped.observations(now);
         let now = now.wall;
         let groups = snapshot.own.iter().chain(&snapshot.peers);
         let observations = groups.flat_map(|rows| observe(rows, watches, mode, now));
-        Overlay::new(mesh.cloned(), site.clone(), mode, now, observations)
+        Overlay::new(
+            mesh.cloned(),
+            site.clone(),
+            mode,
+            now,
+            observations.chain(gossiped),
+        )
     }
 
     fn state(&self) -> MutexGuard<'_, State> {

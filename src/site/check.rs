@@ -130,7 +130,10 @@ pub fn check(config: &Path) -> Result<(), CheckError> {
     if site.mode == SignalMode::Poll && status.certificate != delivered {
         return Err(CheckError::Certificate);
     }
-    if status.files != Some(declared.digest()) {
+    if ![declared.digest(), declared.digest_without_swim()]
+        .map(Some)
+        .contains(&status.files)
+    {
         return Err(CheckError::Files {
             waits_for: status.waits_for,
         });

@@ -12,13 +12,15 @@ use rustls::pki_types::TrustAnchor;
 use zeroize::Zeroizing;
 
 use super::provider_config::ProviderConfig;
+use super::swim;
 use super::tls::identity::{Identity, IdentityError, authorities};
+use crate::gossip::SwimConfig;
 use crate::signals::ProviderName;
 use crate::signals::contract::Accepted;
 use crate::signals::observation::Watch;
 use crate::signals::providers;
 use crate::signals::site::{MAX_BYTES, Peers, Pins, Site, SiteError};
-use crate::types::{Digest, PeerTrust, SignalMode};
+use crate::types::{Digest, PeerHost, PeerTrust, SignalMode};
 
 /// Why the configuration could not be loaded.
 #[derive(Debug, thiserror::Error)]
@@ -69,6 +71,10 @@ pub struct LoadedConfig {
     pub peers: Peers,
     /// The site's own pins, or `None` if `peers.toml` does not list the site.
     pub own_pins: Option<Pins>,
+    /// The site's own host in `peers.toml`.
+    pub own_host: Option<PeerHost>,
+    /// The SWIM keys and settings, or `None` without a key.
+    pub(crate) swim: Option<SwimConfig>,
     /// The signal settings of each provider.
     pub watches: BTreeMap<ProviderName, Watch>,
     /// `providers.toml`, and the scrape targets with their credentials.
@@ -92,8 +98,18 @@ impl LoadedConfig {
     /// A digest over the presence and contents of all files.
     #[must_use]
     pub fn digest(&self) -> Digest {
+        self.digest_of(|_| true)
+    }
+
+    /// The digest that a 0.1.0 daemon reports. It may still be running after an upgrade, and reads no SWIM files.
+    #[must_use]
+    pub fn digest_without_swim(&self) -> Digest {
+        self.digest_of(|path| !swim::files::is_swim_file(path))
+    }
+
+    fn digest_of(&self, include: impl Fn(&Path) -> bool) -> Digest {
         let mut bytes = Vec::new();
-        for (path, digest) in &self.files {
+        for (path, digest) in self.files.iter().filter(|(path, _)| include(path)) {
             // A running 0.1.0 daemon, which does not look for this file, must still pass `grid site check`.
             if digest.is_none() && path.ends_with(providers::FILE) {
                 continue;
@@ -145,6 +161,7 @@ impl ConfigSource {
         let mut peers = Peers::read(&read(&peers_path)?).map_err(invalid_file(&peers_path))?;
         // All sites get the same list, so it includes this site.
         let own = peers.peers.iter().find(|peer| peer.name == site.site);
+        let own_host = own.map(|own| own.host.clone());
         let own_pins = own.map(|own| own.pins.clone());
         peers.peers.retain(|peer| peer.name != site.site);
 
@@ -170,6 +187,7 @@ impl ConfigSource {
                 authorities(&read(&path)?).map_err(invalid_identity(&path))?
             }
         };
+        let swim = swim::files::load(dir, &mut read)?;
         Ok(LoadedConfig {
             providers: ProviderConfig::load(&site, dir, &mut read)?,
             accepted: Arc::new(site.accepted()),
@@ -177,6 +195,8 @@ impl ConfigSource {
             site,
             peers,
             own_pins,
+            own_host,
+            swim,
             identity,
             authorities,
             files,

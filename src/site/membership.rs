@@ -1,6 +1,8 @@
-//! The source of the peer list, behind a trait so that a membership protocol can replace the static list.
+//! The peers to poll, and their addresses.
 
-use std::sync::{PoisonError, RwLock};
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use crate::signals::site::Peer;
 use crate::types::{NodeName, PeerHost};
@@ -16,29 +18,66 @@ pub struct Member {
 pub trait Membership: Send + Sync {
     /// The live peers, excluding this site.
     fn alive(&self) -> Vec<Member>;
+
+    /// Reports that a peer could not be polled at this host.
+    fn poll_failed(&self, member: &Member);
 }
 
-/// Treats every peer in `peers.toml` as alive.
+/// Lists every declared peer, because UDP may be blocked where TCP is not. A SWIM member is listed at its advertised
+/// address until a poll fails there, and then at its declared address until a poll fails there too.
 #[derive(Debug, Default)]
-pub struct StaticMembership(RwLock<Vec<Member>>);
+pub struct PeerDirectory(Mutex<Hosts>);
 
-impl StaticMembership {
-    /// Replaces the peer list.
+#[derive(Debug, Default)]
+struct Hosts {
+    declared: BTreeMap<NodeName, PeerHost>,
+    advertised: BTreeMap<NodeName, IpAddr>,
+    /// The peers whose advertised address failed last.
+    fallen_back: BTreeSet<NodeName>,
+}
+
+impl PeerDirectory {
+    /// Replaces the declared peers.
     pub fn replace(&self, site: &NodeName, peers: &[Peer]) {
         let others = peers.iter().filter(|peer| peer.name != *site);
-        let members = others.map(|peer| Member {
-            name: peer.name.clone(),
-            host: peer.host.clone(),
-        });
-        *self.0.write().unwrap_or_else(PoisonError::into_inner) = members.collect();
+        let hosts = &mut *self.hosts();
+        hosts.declared = others
+            .map(|peer| (peer.name.clone(), peer.host.clone()))
+            .collect();
+        hosts
+            .fallen_back
+            .retain(|name| hosts.declared.contains_key(name));
+    }
+
+    /// Replaces the addresses of the live SWIM members.
+    pub fn set_advertised(&self, members: impl Iterator<Item = (NodeName, IpAddr)>) {
+        self.hosts().advertised = members.collect();
+    }
+
+    fn hosts(&self) -> MutexGuard<'_, Hosts> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Membership for StaticMembership {
+impl Membership for PeerDirectory {
     fn alive(&self) -> Vec<Member> {
-        self.0
-            .read()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone()
+        let hosts = self.hosts();
+        let members = hosts.declared.iter().map(|(name, declared)| Member {
+            name: name.clone(),
+            host: match hosts.advertised.get(name) {
+                Some(address) if !hosts.fallen_back.contains(name) => PeerHost::Address(*address),
+                _ => declared.clone(),
+            },
+        });
+        members.collect()
+    }
+
+    fn poll_failed(&self, member: &Member) {
+        let mut hosts = self.hosts();
+        if hosts.declared.get(&member.name) == Some(&member.host) {
+            hosts.fallen_back.remove(&member.name);
+        } else {
+            hosts.fallen_back.insert(member.name.clone());
+        }
     }
 }

@@ -4,10 +4,12 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::admission::{ConnectionCounts, LimitExceeded};
 use crate::evidence::{Event, Reason};
+use crate::gossip::DropReason;
 use crate::signals::ranking::RankedProvider;
 use crate::types::PeerTrust;
 
@@ -67,6 +69,7 @@ gauges! {
     INFO: "grid_site_info" ["mode", "network", "site", "trust", "version"] "The daemon's version and configuration, as labels.";
     CONNECTIONS: "grid_signals_connections" ["kind"] "Open connections to the signals listener, by kind.";
     PEERS: "grid_site_peers" [] "Number of known peers.";
+    SWIM_MEMBERS: "grid_swim_members" [] "Number of peers that SWIM considers alive.";
     EXPIRY: "grid_site_certificate_expiry_timestamp_seconds" [] "Expiry time of the site's certificate, in Unix seconds.";
     ADMITTED: "grid_site_certificate_admitted" [] "Whether peers with the same configuration would accept the site's certificate. Absent in gossip mode.";
     TAKEN_UP: "grid_site_files_taken_up" [] "Whether the last configuration reload succeeded. If 0, the daemon is using its previous configuration.";
@@ -101,6 +104,9 @@ families! {
     LeftOut: "grid_signals_rows_left_out_total" [] "Rows omitted from responses because of a size limit.";
     Connections: "grid_signals_connections_refused_total" ["reason"] "Connections to the signals listener rejected by a connection limit.";
     Handshakes: "grid_signals_handshakes_failed_total" ["reason"] "TLS handshakes that failed, timed out or were evicted.";
+    SwimBytes: "grid_swim_bytes_total" ["direction"] "Bytes of SWIM datagrams sent and received.";
+    SwimDropped: "grid_swim_dropped_total" ["reason"] "SWIM datagrams and gossip records dropped, by reason.";
+    SwimFailures: "grid_swim_failures_total" ["operation"] "Failed DNS lookups and socket operations of SWIM.";
     Overlays: "grid_overlay_write_failures_total" [] "Failed writes of the routing overlay.";
     Files: "grid_site_file_failures_total" [] "Failed configuration reloads.";
 }
@@ -141,6 +147,7 @@ pub struct Metrics {
     counts: Mutex<BTreeMap<(Counter, Vec<String>), u64>>,
     condition: Mutex<Option<Reason>>,
     config_gauges: Mutex<ConfigGauges>,
+    swim_members: AtomicI64,
     ranking: Mutex<Arc<[RankedProvider]>>,
     /// The constant labels of `grid_site_info`.
     info: String,
@@ -156,6 +163,7 @@ impl Metrics {
             counts: Mutex::default(),
             condition: Mutex::default(),
             config_gauges: Mutex::default(),
+            swim_members: AtomicI64::default(),
             ranking: Mutex::default(),
             info,
         };
@@ -164,6 +172,15 @@ impl Metrics {
         }
         for refused in LimitExceeded::ALL {
             metrics.add(Counter::Connections, [refused.as_str()], 0);
+        }
+        for direction in ["received", "sent"] {
+            metrics.swim_bytes(direction, 0);
+        }
+        for operation in ["bind", "receive", "resolve", "send"] {
+            metrics.add(Counter::SwimFailures, [operation], 0);
+        }
+        for reason in DropReason::ALL {
+            metrics.swim_dropped(reason.as_str(), 0);
         }
         for counter in [Counter::LeftOut, Counter::Overlays, Counter::Files] {
             metrics.add(counter, [], 0);
@@ -237,6 +254,25 @@ impl Metrics {
 
     pub fn handshake_failed(&self, reason: &'static str) {
         self.add(Counter::Handshakes, [reason], 1);
+    }
+
+    pub fn set_swim_members(&self, members: usize) {
+        self.swim_members.store(
+            i64::try_from(members).unwrap_or(i64::MAX),
+            Ordering::Relaxed,
+        );
+    }
+
+    pub fn swim_bytes(&self, direction: &'static str, bytes: usize) {
+        self.add(Counter::SwimBytes, [direction], bytes as u64);
+    }
+
+    pub fn swim_dropped(&self, reason: &'static str, times: u64) {
+        self.add(Counter::SwimDropped, [reason], times);
+    }
+
+    pub fn swim_failed(&self, operation: &'static str) {
+        self.add(Counter::SwimFailures, [operation], 1);
     }
 
     pub fn overlay_failed(&self) {
@@ -324,6 +360,10 @@ impl Metrics {
         );
         let peers = i64::try_from(gauges.peers).unwrap_or(i64::MAX);
         gauge(PEERS, &[("", peers)]);
+        gauge(
+            SWIM_MEMBERS,
+            &[("", self.swim_members.load(Ordering::Relaxed))],
+        );
         gauge(EXPIRY, &[("", config_gauges.not_after)]);
         let accepted = config_gauges.accepted.map(|value| ("", i64::from(value)));
         gauge(ADMITTED, accepted.as_slice());

@@ -1,8 +1,8 @@
 //! The site daemon (`grid site run`) and its clients.
 //!
 //! The daemon scrapes its providers and writes the routing overlay for gateways. In poll mode it also serves its
-//! signals over mutual TLS, polls its peers and accepts gateway reports. Gossip mode has no listener and does not
-//! exchange signals yet. The mode is read once, at startup.
+//! signals over mutual TLS, polls its peers and accepts gateway reports. SWIM membership runs in both modes, and
+//! in gossip mode it carries the signals. The mode is read once, at startup.
 
 mod admission;
 mod cache;
@@ -25,6 +25,7 @@ mod scraper;
 mod self_check;
 mod server;
 mod state;
+mod swim;
 mod tls;
 
 pub use check::{CheckError, check};

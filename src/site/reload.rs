@@ -11,11 +11,12 @@ use rustls::pki_types::UnixTime;
 use tokio::sync::watch;
 
 use super::config::{ConfigSource, LoadedConfig};
-use super::membership::StaticMembership;
+use super::membership::PeerDirectory;
 use super::metrics::{ConfigGauges, Metrics};
 use super::restart::{Restart, restart};
 use super::self_check::{CertProblem, check_certificate};
 use super::state::{SiteStatus, StateDir};
+use super::swim::SwimHandle;
 use super::tls::credentials::Credentials;
 use super::tls::identity::Identity;
 use super::tls::trust::TrustStore;
@@ -31,7 +32,8 @@ pub struct Reloader {
     pub identity: Option<Arc<Identity>>,
     /// `None` in gossip mode.
     pub credentials: Option<Arc<Credentials>>,
-    pub members: Arc<StaticMembership>,
+    pub members: Arc<PeerDirectory>,
+    pub swim: Arc<SwimHandle>,
     /// Publishes each loaded configuration to the other tasks.
     pub loaded: watch::Sender<Arc<LoadedConfig>>,
     pub state: StateDir,
@@ -43,7 +45,7 @@ pub struct Reloader {
     pub reload_ok: bool,
     /// Whether the last status write succeeded. A failed write, as on a full disk, is retried on every check.
     pub is_written: bool,
-    /// The `waits_for` entries, other than a rejected certificate.
+    /// The `waits_for` entries, other than those for a rejected certificate and for SWIM.
     pub waits: Vec<String>,
     /// The last self-check failure, and whether it has been reported.
     pub cert_problem: Option<(CertProblem, bool)>,
@@ -140,6 +142,22 @@ impl Reloader {
             .filter(|(_, is_reported)| *is_reported);
         let reported = reported.map(|(why, _)| format!("a certificate that peers accept: {why}"));
         self.status.waits_for = self.waits.iter().cloned().chain(reported).collect();
+        self.report_swim();
+    }
+
+    fn report_swim(&mut self) {
+        let gossips = self.running.mode == SignalMode::Gossip;
+        let problem = match self.loaded.borrow().swim {
+            Some(_) => self
+                .swim
+                .bind_error()
+                .map(|error| format!("the SWIM port: {error}")),
+            None => {
+                gossips.then(|| "a SWIM key, without which sites exchange no signals".to_owned())
+            }
+        };
+        self.status.crosses = !gossips || problem.is_none();
+        self.status.waits_for.extend(problem);
     }
 
     pub fn update_metrics(&self) {
@@ -168,7 +186,7 @@ impl Reloader {
         if loaded.agent() != self.loaded.borrow().agent() {
             return Some(Restart::AGENT);
         }
-        self.waits = waits_for(self.running.mode);
+        self.waits.clear();
         if new_cert != self.own() {
             if loaded.site.trust == PeerTrust::Spiffe {
                 self.identity.clone_from(&loaded.identity);
@@ -207,18 +225,4 @@ pub fn trust_store(loaded: &LoadedConfig, own: Digest) -> TrustStore {
         &loaded.peers.peers,
         loaded.authorities.clone(),
     )
-}
-
-/// The `waits_for` entries that always apply in `mode`.
-#[must_use]
-pub fn waits_for(mode: SignalMode) -> Vec<String> {
-    match mode {
-        SignalMode::Gossip => {
-            vec![
-                "gossip support, which is not implemented yet: sites exchange no signals"
-                    .to_owned(),
-            ]
-        }
-        SignalMode::Poll => Vec::new(),
-    }
 }

@@ -17,12 +17,12 @@ use super::admission::{Admission, Limits};
 use super::cache::SignalCache;
 use super::client::poller::Poller;
 use super::config::{ConfigError, ConfigSource, LoadedConfig};
-use super::membership::{Membership as _, StaticMembership};
+use super::membership::{Membership as _, PeerDirectory};
 use super::metrics::Metrics;
 use super::notify::SystemdNotifier;
 use super::outcomes::Outcomes;
 use super::overlay_writer::OverlayWriter;
-use super::reload::{Reloader, trust_store, waits_for};
+use super::reload::{Reloader, trust_store};
 use super::restart::Restart;
 use super::routing::RoutingPublisher;
 use super::scraper::Scraper;
@@ -32,6 +32,7 @@ use super::server::listener::{Listener, bind};
 use super::server::metrics_server::MetricsServer;
 use super::server::report_writer::{self, ReportQueue};
 use super::state::{FORMAT, SiteStatus, StateDir};
+use super::swim::{SwimHandle, SwimTask};
 use super::tls::credentials::Credentials;
 use crate::evidence::storage::FileStatusStore;
 use crate::types::{MeshName, SignalMode};
@@ -116,7 +117,7 @@ async fn serve(source: ConfigSource, loaded: LoadedConfig) -> Result<ExitReason,
     let mut interrupted = signal(SignalKind::interrupt()).map_err(io("failed to handle SIGINT"))?;
 
     let cache = Arc::new(SignalCache::default());
-    let members = Arc::new(StaticMembership::default());
+    let members = Arc::new(PeerDirectory::default());
     members.replace(&name, &loaded.peers.peers);
     let peers = members.alive().len();
     let identity = loaded.identity.clone();
@@ -207,6 +208,20 @@ async fn serve(source: ConfigSource, loaded: LoadedConfig) -> Result<ExitReason,
             "agent"
         });
     }
+    let swim = Arc::new(SwimHandle::default());
+    let swim_task = SwimTask {
+        loaded: config_rx.clone(),
+        cache: Arc::clone(&cache),
+        members: Arc::clone(&members),
+        changed: Arc::clone(&changed),
+        metrics: Arc::clone(&metrics),
+        handle: Arc::clone(&swim),
+    };
+    tasks.spawn(async move {
+        swim_task.run().await;
+        "SWIM"
+    });
+
     let overlay_writer = OverlayWriter {
         loaded: config_rx.clone(),
         cache: Arc::clone(&cache),
@@ -244,19 +259,19 @@ async fn serve(source: ConfigSource, loaded: LoadedConfig) -> Result<ExitReason,
         peers,
         crosses: site.mode == SignalMode::Poll,
         stopping: false,
-        waits_for: waits_for(site.mode),
+        waits_for: Vec::new(),
     };
     tracing::info!(
         mesh = mesh.as_ref().map_or("none", MeshName::as_str), site = %name, mode = %site.mode, trust = %site.trust, peers,
         listens = status.listens.as_deref().unwrap_or("nowhere"), "site daemon started"
     );
-    let mode = site.mode;
     let mut reloader = Reloader {
         source,
         running: site,
         identity,
         credentials: polling.map(|(credentials, _)| credentials),
         members,
+        swim: Arc::clone(&swim),
         loaded: files,
         state,
         status,
@@ -264,7 +279,7 @@ async fn serve(source: ConfigSource, loaded: LoadedConfig) -> Result<ExitReason,
         metrics,
         reload_ok: true,
         is_written: true,
-        waits: waits_for(mode),
+        waits: Vec::new(),
         cert_problem: None,
     };
     reloader.self_check();
@@ -297,6 +312,10 @@ async fn serve(source: ConfigSource, loaded: LoadedConfig) -> Result<ExitReason,
     reloader.mark_stopping();
     notify.send("STOPPING=1");
     shutdown_tx.send_replace(true);
+    // A restart is shorter than the suspicion time, so the site stays a member.
+    if !matches!(ended, Ok(ExitReason::Restart(_))) {
+        swim.leave().await;
+    }
     tasks.shutdown().await;
     if let (Some((listener, thread)), Ok(_)) = (listener, &ended) {
         // Finish in-flight requests and write queued reports.

@@ -50,7 +50,7 @@ pub struct SiteStatus {
     pub files: Option<Digest>,
     /// The number of known peers.
     pub peers: usize,
-    /// Whether the site exchanges signals with peers. False in gossip mode, which is not implemented yet.
+    /// Whether the site exchanges signals with peers. False in gossip mode without a SWIM key or UDP port.
     pub crosses: bool,
     /// Whether the daemon is shutting down or restarting, and accepts no new connections.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

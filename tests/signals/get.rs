@@ -185,22 +185,41 @@ fn a_name_that_no_server_resolves_is_not_waited_for_beyond_the_deadline() {
 }
 
 #[test]
-fn under_gossip_there_is_nobody_to_ask_and_it_says_so() {
-    let site = Site::new("atlas", &Authority::new());
-    let bench = bench(&site, "", "");
+fn in_gossip_mode_the_overlay_is_read_through_the_courier() {
+    let mut site = Site::new("atlas", &Authority::new());
+    let bench = bench(
+        &site,
+        &format!("state = {:?}", site.folder().join("state")),
+        "",
+    );
     bench.grid(&["push", "--all"]).exits(0);
-    let refused = bench.grid(&["signals", "get", "atlas"]).exits(1).all();
+    let get = ["signals", "get", "atlas"];
+    let missing = bench.grid(&get).exits(4).all();
     assert!(
-        refused.contains("a site has no listener in gossip mode"),
-        "{refused}"
+        missing.contains("overlay.json on atlas: file not found"),
+        "{missing}"
     );
-    // What is declared and was not pushed yet changes nothing at the site.
+    let provider = Provider::new("llm_d_epp_average_queue_size 3\n");
+    site.mode = "gossip";
+    site.scrapes.push(("pool", provider.url.clone()));
+    site.start();
+    until("the overlay exists", || site.json("overlay.json"));
+    // The deployed mode counts, not the declared one.
     bench.edit("[signals]\n", "[signals]\nmode = \"poll\"\n");
-    let refused = bench.grid(&["signals", "get", "atlas"]).exits(1).all();
-    assert!(
-        refused.contains("a site has no listener in gossip mode"),
-        "{refused}"
+    let view = until("the site has a signal", || rows(&bench, &get));
+    assert_eq!(view["signals"][0]["metric"], "grid_provider_queue_depth");
+    assert_eq!(view["signals"][0]["value"], 3.0);
+    assert_eq!(
+        rows(&bench, &["signals", "get", "atlas", "--target", "other"]),
+        None
     );
+
+    site.kill();
+    let mut overlay = site.json("overlay.json").unwrap();
+    overlay["written"] = (overlay["written"].as_i64().unwrap() - 200_000).into();
+    std::fs::write(site.state("overlay.json"), overlay.to_string()).unwrap();
+    let outdated = bench.grid(&get).exits(4).all();
+    assert!(outdated.contains("was last written"), "{outdated}");
     bench.grid(&["signals", "get", "altas"]).exits(2);
 }
 

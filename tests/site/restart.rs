@@ -115,7 +115,7 @@ fn under_gossip_the_metrics_follow_what_is_taken_up() {
 }
 
 #[test]
-fn under_gossip_there_is_no_listener_and_the_status_says_that_nothing_crosses() {
+fn a_gossip_site_without_a_key_runs_and_reports_that_it_exchanges_nothing() {
     let (_, mut site) = site("gossip", "pin");
     let provider = Provider::new("grid_provider_ready 1\n");
     site.scrapes.push(("pool", provider.url.clone()));

@@ -46,7 +46,7 @@ pub struct RevokeArguments {
 /// Arguments of `grid rotate`.
 #[derive(Debug, Args)]
 #[command(
-    override_usage = "grid rotate [OPTIONS] <PROVIDER/CONSUMER>...\n       grid rotate [OPTIONS] --all\n       grid rotate [OPTIONS] --secret <NAME>\n       grid rotate [OPTIONS] --site <NODE>\n       grid rotate [OPTIONS] --ca"
+    override_usage = "grid rotate [OPTIONS] <PROVIDER/CONSUMER>...\n       grid rotate [OPTIONS] --all\n       grid rotate [OPTIONS] --secret <NAME>\n       grid rotate [OPTIONS] --site <NODE>\n       grid rotate [OPTIONS] --ca\n       grid rotate [OPTIONS] --swim [--applied]"
 )]
 #[command(after_help = "Examples:\n  \
         grid rotate broker/billing             a new secret, with no failed logins\n  \
@@ -59,8 +59,8 @@ pub struct RevokeArguments {
 pub struct RotateArguments {
     /// Accounts: PROVIDER/CONSUMER, or a pattern like 'broker/*'
     #[arg(
-        required_unless_present_any = ["all", "secret", "site", "ca"],
-        conflicts_with_all = ["all", "secret", "site", "ca"],
+        required_unless_present_any = ["all", "swim", "secret", "site", "ca"],
+        conflicts_with_all = ["all", "swim", "applied", "secret", "site", "ca"],
         value_name = "PROVIDER/CONSUMER"
     )]
     accounts: Vec<String>,
@@ -79,6 +79,12 @@ pub struct RotateArguments {
     /// Rotate the mesh's certificate authority
     #[arg(long, conflicts_with_all = ["all", "cut"])]
     ca: bool,
+    /// Rotate the key that encrypts SWIM membership and gossip
+    #[arg(long, conflicts_with_all = ["all", "cut", "site", "ca", "secret"])]
+    swim: bool,
+    /// Continue a SWIM key rotation after applying the files of all sites with the manifests courier
+    #[arg(long, requires = "swim", conflicts_with_all = ["all", "cut", "site", "ca", "secret"])]
+    applied: bool,
 }
 
 pub(super) fn issue(context: &mut Context, arguments: &IssueArguments) -> crate::cli::Result {
@@ -148,6 +154,9 @@ pub(super) fn revoke(context: &mut Context, arguments: &RevokeArguments) -> crat
 pub(super) fn rotate(context: &mut Context, arguments: &RotateArguments) -> crate::cli::Result {
     if !arguments.secret.is_empty() {
         return super::secrets::rotate(context, &arguments.secret);
+    }
+    if arguments.swim {
+        return super::identities::rotate_swim_key(context, arguments.applied);
     }
     if arguments.ca {
         return super::identities::rotate_authority(context);

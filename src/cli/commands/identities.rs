@@ -1,4 +1,4 @@
-//! `grid rotate --site` and `grid rotate --ca`. The next push deploys the new certificates, updating peers first.
+//! `grid rotate --site`, `--ca` and `--swim`. The next push deploys the new keys, updating peers first.
 
 use std::time::Duration;
 
@@ -8,6 +8,7 @@ use crate::cli::exit::CommandError;
 use crate::cli::output::phrases::list;
 use crate::cli::view::Changed;
 use crate::compose::rules::identities::{CaRenewalBlocker, ca_renewal_blocker, in_use};
+use crate::ops::swim_keys;
 use crate::provision::certificate::CertificateError;
 use crate::store::{Change, SystemRandom};
 use crate::types::NodeName;
@@ -68,6 +69,23 @@ pub(super) fn rotate_authority(context: &mut Context) -> crate::cli::Result {
         Vec::new(),
         vec![Changed::RotatedAuthority { number }],
     )
+}
+
+pub(super) fn rotate_swim_key(context: &mut Context, applied: bool) -> crate::cli::Result {
+    let mut writing = context.writing("rotate", Duration::ZERO)?;
+    let step = if applied {
+        swim_keys::confirm
+    } else {
+        swim_keys::rotate
+    };
+    let keys = step(&writing.state.world(&writing.loaded.mesh))
+        .map_err(|error| CommandError::failed(error.to_string()))?;
+    let changed = vec![Changed::RotatedSwimKey {
+        number: keys.newest(),
+        applied,
+    }];
+    writing.state.identities.set_swim_keys(keys);
+    finish(context, writing, Vec::new(), changed)
 }
 
 fn rotation_blocked(waits: &CaRenewalBlocker) -> CommandError {

@@ -146,6 +146,11 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     let written = log.commit(&mut writing.store, entry);
     let report = pushed?;
     written?;
+    if let Some(note) =
+        crate::ops::swim_keys::stored_note(&writing.loaded.mesh, &mut writing.store)?
+    {
+        context.ui.note(&Line::note(note));
+    }
     // JSON callers may check only the exit code, so failures also go to stderr.
     if !context.ui.json || exit != Exit::Done {
         let forgotten = forgotten(&mut writing.store, MAX_JOURNAL_ENTRIES, &report)?;

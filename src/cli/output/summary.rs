@@ -36,11 +36,7 @@ pub(crate) fn print(
         ..
     } = loaded;
     // Notes come first, so that they cannot scroll a failure away.
-    let gossip = crate::ops::lint::gossip_warning(mesh).map(str::to_owned);
-    for note in gossip
-        .into_iter()
-        .chain(lint_notes(directory, loaded, report))
-    {
+    for note in lint_notes(directory, loaded, report) {
         ui.note(&Line::note(note));
     }
     let mut lines = vec![headline(mesh, report, dry_run)];

@@ -125,6 +125,13 @@ pub enum Changed {
         /// The sequence number, starting at 1.
         number: u32,
     },
+    /// The mesh's next SWIM key was minted, or its rotation was continued.
+    RotatedSwimKey {
+        /// The sequence number, starting at 1.
+        number: u32,
+        /// Whether the command confirmed that manifests were applied, instead of minting the key.
+        applied: bool,
+    },
     /// A new generation of an account was minted.
     Rotated {
         /// The provider.
@@ -243,6 +250,17 @@ impl fmt::Display for Changed {
                 f,
                 "minted identity {number} for site {site}; the old identity is removed once it is unused"
             ),
+            Self::RotatedSwimKey {
+                number,
+                applied: false,
+            } => write!(
+                f,
+                "minted SWIM key {number}; sites switch to it once all of them accept it"
+            ),
+            Self::RotatedSwimKey {
+                number,
+                applied: true,
+            } => write!(f, "the rotation to SWIM key {number} can continue"),
             Self::RotatedAuthority { number } => write!(
                 f,
                 "minted certificate authority {number}; once all sites trust it, their identities are reissued and \

@@ -9,4 +9,5 @@ pub mod kind_change;
 mod outline;
 pub mod provider_handover;
 pub mod services;
+pub(crate) mod swim_keys;
 pub mod uses;

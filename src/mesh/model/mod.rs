@@ -499,6 +499,8 @@ pub struct Signals {
     pub location: Location,
     /// The peers contacted first to join SWIM membership.
     pub seeds: Vec<Seed>,
+    /// The port and timing of SWIM.
+    pub swim: crate::types::SwimSettings,
     /// Settings for rendering Kubernetes resources.
     pub resources: Resources,
 }

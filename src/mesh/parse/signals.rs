@@ -54,6 +54,11 @@ pub(crate) fn read(
         let span = span_of(table, "settings", error.keys());
         problems.push(Problem::bare(span, error.to_string()));
     }
+    let swim = raw.swim.unwrap_or_default();
+    if let Err(error) = swim.check() {
+        let span = span_of(table, "swim", error.keys());
+        problems.push(Problem::bare(span, error.to_string()));
+    }
     let port = raw.port.map_or(SIGNALS_PORT, |port| port.0);
     let metrics_port = metrics_port(table, raw.metrics_port, port, problems);
     let state = match &raw.state {
@@ -102,6 +107,7 @@ pub(crate) fn read(
             zone: raw.zone,
         },
         seeds: seeds(raw.seeds, problems),
+        swim,
         resources: resources(raw.resources),
     })
 }

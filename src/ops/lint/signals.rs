@@ -1,15 +1,6 @@
 //! Lints for `[signals]`.
 
 use crate::mesh::Mesh;
-use crate::types::SignalMode;
-
-/// Warns if the mesh uses gossip mode, which is not implemented.
-pub(crate) fn gossip_warning(mesh: &Mesh) -> Option<&'static str> {
-    let mode = mesh.signals.as_ref()?.mode.unwrap_or_default();
-    (mode == SignalMode::Gossip).then_some(
-        "gossip is not implemented, so sites exchange no signals; set `mode = \"poll\"` in `[signals]`",
-    )
-}
 
 /// The only writable directory under packaging/grid-site.service (its `StateDirectory`).
 const UNIT_STATE: &str = "/var/lib/grid-site/";
@@ -25,6 +16,7 @@ pub(crate) fn systemd_unit_warnings(mesh: &Mesh) -> Vec<String> {
     let ports = [
         ("port", signals.port),
         ("metrics_port", signals.metrics_port),
+        ("swim.port", signals.swim.port),
     ];
     for (key, port) in ports.into_iter().filter(|(_, port)| *port < UNIT_PORT) {
         notes.push(format!(

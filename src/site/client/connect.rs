@@ -21,6 +21,8 @@ const ATTEMPT_DELAY: Duration = Duration::from_millis(250);
 pub(crate) static PEERS: Resolver = Resolver::new(16);
 /// A separate resolver for providers, so that hanging peer lookups do not delay scrapes.
 pub(crate) static PROVIDERS: Resolver = Resolver::new(16);
+/// The resolver for SWIM seeds and members.
+pub(crate) static SWIM: Resolver = Resolver::new(8);
 
 /// A resolver with a limit on concurrent lookups.
 pub(crate) struct Resolver(Semaphore);

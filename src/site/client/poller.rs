@@ -115,6 +115,7 @@ impl Poller {
                 PollOutcome::ProbeTimedOut
             }
             Err(error) => {
+                self.members.poll_failed(member);
                 self.metrics.poll(peer, error.outcome());
                 if self.last.record_change(peer, error.outcome()) {
                     tracing::warn!(peer, host = %member.host, %error, "failed to poll peer");

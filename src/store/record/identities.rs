@@ -6,6 +6,7 @@ use zeroize::Zeroizing;
 
 use super::FORMAT;
 use crate::provision::certificate::Key;
+use crate::provision::swim_keys::SwimKeys;
 use crate::provision::{Authorities, Authority, Identity, SiteIdentity};
 
 #[derive(Serialize, Deserialize)]
@@ -15,6 +16,8 @@ pub(in crate::store) struct AuthoritiesRecord {
     given: u64,
     /// Oldest first.
     authorities: Vec<AuthorityRecord>,
+    #[serde(default, skip_serializing_if = "SwimKeys::is_empty")]
+    swim: SwimKeys,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -77,6 +80,7 @@ impl AuthoritiesRecord {
         Self {
             format: FORMAT,
             given: authorities.given,
+            swim: authorities.swim.clone(),
             authorities: authorities.all().iter().map(record).collect(),
         }
     }
@@ -94,7 +98,9 @@ impl AuthoritiesRecord {
         };
         let all = self.authorities.into_iter().map(authority);
         let all = all.collect::<Option<Vec<_>>>()?;
-        Some(Authorities::from_stored(self.given, all))
+        let mut authorities = Authorities::from_stored(self.given, all);
+        authorities.swim = self.swim;
+        Some(authorities)
     }
 }
 

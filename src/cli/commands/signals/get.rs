@@ -1,7 +1,7 @@
-//! `grid signals get`: reads the signals that a site serves to its gateways, over mutual TLS.
+//! `grid signals get`: reads the signals that a site serves to its gateways.
 //!
-//! The client authenticates with the site's own identity, so the response includes signals polled from peers. If the
-//! machine may have either of two identities, both are tried, newest first.
+//! In poll mode the client authenticates with the site's own identity, so the response includes signals polled from
+//! peers. If the machine may have either of two identities, both are tried, newest first.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read as _;
@@ -10,6 +10,7 @@ use camino::{Utf8Path, Utf8PathBuf};
 use clap::Args;
 use zeroize::Zeroizing;
 
+use super::remote_overlay::RemoteOverlay;
 use crate::cli::context::{Context, Reading};
 use crate::cli::exit::{CommandError, Exit};
 use crate::cli::output::phrases::{count, list};
@@ -36,8 +37,9 @@ const MAX_PEM_BYTES: u64 = 64 * 1024;
         grid signals get atlas\n  \
         grid signals get atlas --target broker --json\n  \
         grid signals get eridanus --certificate eridanus.pem --key eridanus.key\n\n\
-        Connects to the machine's address on the signals port over mutual TLS, authenticates with the site's own \
-        identity, and verifies the site's certificate. Not available in gossip mode, where sites have no listener.")]
+        In poll mode, connects to the machine's address on the signals port over mutual TLS, authenticates with the \
+        site's own identity, and verifies the site's certificate. In gossip mode, where sites have no listener, reads \
+        overlay.json through the machine's courier.")]
 pub struct GetArguments {
     /// The machine
     #[arg(value_name = "NODE")]
@@ -80,13 +82,18 @@ pub(super) fn get(context: &mut Context, arguments: &GetArguments) -> crate::cli
         );
     };
     let listener = listener(context, &reading, node, signals)?;
-    if listener.mode == SignalMode::Gossip {
-        return Err(CommandError::failed(format!(
-            "cannot query {name}: a site has no listener in gossip mode"
-        ))
-        .hint("set `mode = \"poll\"` in `[signals]`, or read status.json and overlay.json in the site's state directory"));
-    }
-    let response = query(&reading, node, &listener, arguments)?;
+    let response = match listener.mode {
+        SignalMode::Poll => query(&reading, node, &listener, arguments)?,
+        SignalMode::Gossip if arguments.certificate.is_some() => {
+            return Err(CommandError::failed(format!(
+                "cannot query {name} with `--certificate`: a site has no listener in gossip mode"
+            )));
+        }
+        SignalMode::Gossip => {
+            let overlay = RemoteOverlay::new(context, &reading, node, signals)?.read()?;
+            LocalSignals::from_overlay(&overlay, arguments.target.as_ref())
+        }
+    };
     let missing = match arguments.target {
         None => missing_sites(mesh, name, &response),
         Some(_) => BTreeSet::new(),
@@ -94,11 +101,19 @@ pub(super) fn get(context: &mut Context, arguments: &GetArguments) -> crate::cli
     print(context, name, &response)?;
     if !missing.is_empty() && !context.ui.json {
         let every = signals.settings.poll_interval_ms.duration();
+        let cause = match listener.mode {
+            SignalMode::Poll => format!(
+                "has not polled them yet (it polls every {} s), cannot reach them",
+                every.as_secs_f64()
+            ),
+            SignalMode::Gossip => format!(
+                "has not heard from them yet, cannot reach them on UDP port {}",
+                signals.swim.port
+            ),
+        };
         let text = format!(
-            "no signals from {}: {name} has not polled them yet (it polls every {} s), cannot reach them, or their \
-             providers report no metrics",
-            list(&missing),
-            every.as_secs_f64()
+            "no signals from {}: {name} {cause}, or their providers report no metrics",
+            list(&missing)
         );
         let note = Line::note(text);
         context.ui.note(&note);

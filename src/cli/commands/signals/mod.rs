@@ -2,6 +2,7 @@
 
 mod diff;
 mod get;
+mod remote_overlay;
 mod render;
 
 use clap::{Args, Subcommand, ValueEnum};
@@ -31,7 +32,7 @@ enum SignalsCommand {
     Crd(render::CrdArguments),
     /// Show which sites a push would restart, and why
     Diff(diff::DiffArguments),
-    /// Query a site's signals and their ages over mutual TLS
+    /// Query a site's signals and their ages
     Get(get::GetArguments),
 }
 

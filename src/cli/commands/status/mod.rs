@@ -256,10 +256,10 @@ fn view(reading: &Reading, today: Date, rows: BTreeMap<NodeName, Row>) -> Status
             .iter()
             .map(|one| one.key.clone())
             .collect(),
-        signals_cross: mesh
-            .signals
-            .as_ref()
-            .map(|_| crate::ops::lint::gossip_warning(mesh).is_none()),
+        signals_cross: mesh.signals.as_ref().map(|signals| {
+            signals.mode == Some(crate::types::SignalMode::Poll)
+                || !reading.state.identities.authorities().swim.is_empty()
+        }),
         authority: authority.filter(|_| mesh.signals.is_some()),
         machines,
     }

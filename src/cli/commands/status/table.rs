@@ -251,7 +251,7 @@ pub(super) fn print(
         let expiry = phrases::authority_expiry(newest, context.today);
         context.ui.note(&Line::note(expiry));
     }
-    if let Some(warning) = crate::ops::lint::gossip_warning(mesh) {
+    if let Some(warning) = crate::ops::swim_keys::note(mesh, &reading.state) {
         context.ui.note(&Line::note(warning));
     }
     if context.ui.quiet {

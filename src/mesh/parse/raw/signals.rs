@@ -10,7 +10,7 @@ use crate::mesh::diagnostics::span::At;
 use crate::mesh::parse::strings::{Address, LocalPath, Metric, OwnerAndGroup, Transport, Trust};
 use crate::types::{
     AbsolutePath, ApiVersion, Capacity, Command, FieldNames, GridId, LabelName, ObjectName,
-    PeerHost, Region, RouteName, Routing, Seed, Settings, Zone,
+    PeerHost, Region, RouteName, Routing, Seed, Settings, SwimSettings, Zone,
 };
 
 /// Shares provider load between sites. With this table, every machine is a site: it gets an identity and a daemon,
@@ -62,6 +62,8 @@ pub(crate) struct Signals {
     /// Up to 1024 peers to contact first when joining, as `host`, `host:port` or `[v6]:port`. Default port: 7946.
     #[schemars(length(max = 1024))]
     pub seeds: Option<At<Vec<Seed>>>,
+    /// The UDP port and timing of SWIM membership and gossip.
+    pub swim: Option<SwimSettings>,
     /// Settings for rendering Kubernetes resources.
     pub resources: Option<Resources>,
 }

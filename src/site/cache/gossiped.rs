@@ -1,0 +1,59 @@
+//! The observations that other sites have gossiped.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use crate::signals::Moment;
+use crate::signals::observation::Observation;
+use crate::signals::reading::TTL_MS;
+use crate::types::NodeName;
+
+type Sites = BTreeMap<NodeName, (Vec<Observation>, Moment)>;
+
+#[derive(Debug, Default)]
+pub struct Gossiped(Mutex<Sites>);
+
+impl Gossiped {
+    /// Replaces the observations of a site.
+    pub fn set(&self, site: NodeName, observations: Vec<Observation>, at: Moment) {
+        self.sites().insert(site, (observations, at));
+    }
+
+    pub(super) fn prune(&self, now: Moment, peers: &BTreeSet<NodeName>) {
+        self.sites()
+            .retain(|site, (_, at)| peers.contains(site) && at.steady.age_at(now.steady) < TTL_MS);
+    }
+
+    /// All observations, with their timestamps shifted by any step of the wall clock.
+    pub(super) fn observations(&self, now: Moment) -> Vec<Observation> {
+        let mut all = Vec::new();
+        for (observations, at) in self.sites().values() {
+            let step = now.set_since(*at);
+            all.extend(observations.iter().cloned().map(|mut observation| {
+                let signals = &mut observation.signals;
+                let signals = [
+                    &mut signals.queue_depth,
+                    &mut signals.kv_cache_pressure,
+                    &mut signals.ready,
+                ];
+                let measured = signals
+                    .into_iter()
+                    .flatten()
+                    .map(|measured| &mut measured.stamp);
+                let scored = observation
+                    .scored
+                    .as_mut()
+                    .and_then(|scored| scored.stamp.as_mut());
+                for stamp in measured.chain(scored) {
+                    *stamp = stamp.before(step.saturating_neg());
+                }
+                observation
+            }));
+        }
+        all
+    }
+
+    fn sites(&self) -> MutexGuard<'_, Sites> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
