@@ -20,6 +20,7 @@ mod delivery;
 mod evidence;
 mod fault_index;
 mod fuzz_corpus;
+mod gossip;
 mod kinds;
 mod mesh;
 mod provision;

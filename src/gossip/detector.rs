@@ -27,7 +27,10 @@ pub(super) struct Detector {
 fn config(settings: SwimSettings, sites: usize) -> Config {
     let sites = NonZeroU32::new(u32::try_from(sites.max(10)).unwrap_or(u32::MAX));
     let probe_period = Duration::from_millis(settings.probe_interval_ms.into());
+    let preset = Config::new_wan(sites.unwrap_or(NonZeroU32::MIN));
     Config {
+        // With the preset, one site in fifty of a small mesh would miss an update even without packet loss.
+        max_transmissions: preset.max_transmissions.saturating_add(8),
         probe_period,
         probe_rtt: probe_period / 2,
         suspect_to_down_after: Duration::from_millis(settings.suspicion_ms.into()),
@@ -37,7 +40,7 @@ fn config(settings: SwimSettings, sites: usize) -> Config {
         periodic_announce: None,
         periodic_announce_to_down_members: None,
         periodic_gossip: None,
-        ..Config::new_wan(sites.unwrap_or(NonZeroU32::MIN))
+        ..preset
     }
 }
 

@@ -2,3 +2,4 @@
 
 mod identities;
 mod identity_faults;
+mod swim_keys;

@@ -18,3 +18,4 @@ mod renewal;
 mod restart;
 mod routing;
 mod serve;
+mod swim;

@@ -1,0 +1,192 @@
+//! SWIM and gossip between real daemons on loopback.
+
+use std::net::UdpSocket;
+
+use serde_json::Value;
+
+use crate::support::clock;
+use crate::support::schema::hold;
+use crate::support::site::{Authority, Provider, Site, address, until};
+
+const PORT: u16 = 17_946;
+
+fn put(site: &Site, file: &str, text: &str) {
+    let staged = site.folder().join("staged");
+    std::fs::write(&staged, text).unwrap();
+    std::fs::rename(staged, site.folder().join(file)).unwrap();
+}
+
+fn key(letter: &str) -> String {
+    letter.repeat(42) + "A=\n"
+}
+
+/// The suspicion time outlasts a test, so only leaving removes a member.
+fn configure(site: &Site, more: &str) {
+    put(
+        site,
+        "swim.toml",
+        &format!(
+            "{more}\n[settings]\nport = {PORT}\nprobe_interval_ms = 500\nsuspicion_ms = 600000\n"
+        ),
+    );
+    put(site, "swim.key", &key("A"));
+}
+
+/// Two sites that are not started yet. The second has a provider with a queue depth of 3.
+fn pair(mode: &'static str) -> (Site, Site, Provider) {
+    let authority = Authority::new();
+    let [mut atlas, mut borealis] = ["atlas", "borealis"].map(|name| {
+        let mut site = Site::new(name, &authority);
+        site.mode = mode;
+        configure(&site, "");
+        site
+    });
+    atlas.knows(&borealis);
+    borealis.knows(&atlas);
+    let provider = Provider::new("llm_d_epp_average_queue_size 3\n");
+    borealis.scrapes.push(("pool", provider.url.clone()));
+    (atlas, borealis, provider)
+}
+
+fn wait_for_depth(site: &Site, depth: Option<f64>) -> Value {
+    until(&format!("the queue depth is {depth:?}"), || {
+        let overlay = site.json("overlay.json")?;
+        (overlay["rows"][0]["signals"]["queue_depth"]["value"].as_f64() == depth).then_some(overlay)
+    })
+}
+
+fn wait_for_metric(site: &Site, series: &str) {
+    until(series, || (site.counter(series) > 0).then_some(()));
+}
+
+fn wait_for_problem(site: &Site, text: &str) -> Value {
+    until(text, || {
+        site.json("status.json")
+            .filter(|status| status["waits_for"].to_string().contains(text))
+    })
+}
+
+#[test]
+fn load_and_score_reach_a_peer_until_the_site_leaves_on_sigterm() {
+    let (mut atlas, mut borealis, provider) = pair("gossip");
+    borealis.more =
+        "[[watch]]\nprovider = \"pool\"\nscore = { by = \"queue-depth\", capacity = 10 }\n";
+    atlas.start();
+    borealis.start();
+    let overlay = wait_for_depth(&atlas, Some(3.0));
+    assert_eq!(overlay["rows"][0]["site"], "borealis");
+    assert_eq!(overlay["rows"][0]["score"], 0.7);
+    assert_eq!(
+        overlay["rows"][0]["signals"]["kv_cache_pressure"]["state"],
+        "missing"
+    );
+    hold("overlay", &[overlay]);
+    assert_eq!(atlas.json("status.json").unwrap()["crosses"], true);
+    provider.shows("llm_d_epp_average_queue_size 8\n");
+    wait_for_depth(&atlas, Some(8.0));
+    borealis.terminate();
+    assert!(borealis.ended().success());
+    wait_for_depth(&atlas, None);
+    assert_eq!(atlas.counter("grid_swim_members"), 0);
+}
+
+#[test]
+fn a_daemon_that_restarts_with_its_clock_a_year_back_is_heard() {
+    require!("faketime");
+    let (mut atlas, mut borealis, provider) = pair("gossip");
+    atlas.start();
+    borealis.start();
+    wait_for_depth(&atlas, Some(3.0));
+    borealis.kill();
+    provider.shows("llm_d_epp_average_queue_size 8\n");
+    borealis.variables.extend(clock::off_by("-365d"));
+    borealis
+        .variables
+        .push(("FAKETIME_DONT_FAKE_MONOTONIC", "1".to_owned()));
+    borealis.start();
+    wait_for_depth(&atlas, Some(8.0));
+}
+
+#[test]
+fn invalid_datagrams_are_counted_and_a_corrected_key_loads_live() {
+    let (mut atlas, mut borealis, _provider) = pair("gossip");
+    put(&borealis, "swim.key", &key("B"));
+    atlas.start();
+    borealis.start();
+    let dropped = |reason: &str| format!("grid_swim_dropped_total{{reason=\"{reason}\"}}");
+    wait_for_metric(&atlas, &dropped("authentication"));
+    let socket = UdpSocket::bind((address(), 0)).unwrap();
+    for (length, reason) in [(0, "truncated"), (100, "protocol"), (60_000, "too_large")] {
+        socket
+            .send_to(&vec![0; length], (atlas.address, PORT))
+            .unwrap();
+        wait_for_metric(&atlas, &dropped(reason));
+    }
+    assert_eq!(atlas.counter("grid_swim_members"), 0);
+    assert!(atlas.log().contains("dropped a SWIM message"));
+    put(&borealis, "swim.key", "AAAA");
+    wait_for_problem(&borealis, "expected 32 bytes, found 3");
+    put(&borealis, "swim.key", &key("A"));
+    wait_for_depth(&atlas, Some(3.0));
+}
+
+#[test]
+fn polling_works_while_the_udp_port_is_taken_and_swim_starts_once_it_is_free() {
+    let (mut atlas, mut borealis, _provider) = pair("poll");
+    let taken = UdpSocket::bind((atlas.address, PORT)).unwrap();
+    atlas.start();
+    borealis.start();
+    wait_for_depth(&atlas, Some(3.0));
+    assert_eq!(
+        wait_for_problem(&atlas, "failed to bind UDP port 17946")["crosses"],
+        true
+    );
+    grid::site::check(&atlas.config()).unwrap();
+    drop(taken);
+    wait_for_metric(&atlas, "grid_swim_members");
+}
+
+#[test]
+fn a_peer_is_polled_at_its_advertised_host() {
+    let (mut atlas, mut borealis, _provider) = pair("poll");
+    atlas.peers[0].1 = address();
+    configure(
+        &borealis,
+        &format!("advertise = \"{}:{PORT}\"", borealis.address),
+    );
+    atlas.start();
+    borealis.start();
+    wait_for_depth(&atlas, Some(3.0));
+}
+
+#[test]
+fn polling_falls_back_to_the_declared_host() {
+    let (mut atlas, mut borealis, provider) = pair("poll");
+    configure(&borealis, &format!("advertise = \"{}:{PORT}\"", address()));
+    atlas.settings.push(("poll_attempts", "1".to_owned()));
+    borealis.start();
+    atlas.start();
+    wait_for_metric(
+        &atlas,
+        "grid_peer_poll_total{peer=\"borealis\",outcome=\"refused\"}",
+    );
+    provider.shows("llm_d_epp_average_queue_size 8\n");
+    wait_for_depth(&atlas, Some(8.0));
+    assert_eq!(atlas.counter("grid_swim_members"), 1);
+}
+
+#[test]
+fn swim_sends_to_no_special_address_by_default() {
+    let (mut atlas, borealis, _provider) = pair("gossip");
+    let peer = UdpSocket::bind((borealis.address, PORT)).unwrap();
+    peer.set_nonblocking(true).unwrap();
+    atlas
+        .settings
+        .retain(|(key, _)| *key != "special_addresses");
+    atlas.start();
+    wait_for_metric(
+        &atlas,
+        "grid_swim_dropped_total{reason=\"special_address\"}",
+    );
+    assert!(peer.recv(&mut [0; 1]).is_err());
+}
