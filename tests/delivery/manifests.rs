@@ -78,7 +78,7 @@ fn a_push_writes_the_resources_and_says_that_nobody_observes_them() {
         (mode("secrets.yaml"), mode("resources.yaml")),
         (0o600, 0o644)
     );
-    assert_eq!(documents(&bench, "secrets.yaml").len(), 2);
+    assert_eq!(documents(&bench, "secrets.yaml").len(), 3);
     let status = bench.grid(&["status"]).exits(0).stdout();
     let line = status
         .lines()

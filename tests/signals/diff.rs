@@ -110,8 +110,8 @@ fn sites_that_come_and_leave_and_what_is_scraped_are_told_apart() {
     bench.edit("[nodes.cygnus]", "[nodes.delphi]");
     insta::assert_snapshot!(told(&bench), @"
     SITE      EFFECT  DETAILS
-    atlas     live    reloads: scrape targets, new peers delphi, removed peers cygnus
-    borealis  live    reloads: new peers delphi, removed peers cygnus
+    atlas     live    reloads: scrape targets, new peers delphi, removed peers cygnus, SWIM keys
+    borealis  live    reloads: new peers delphi, removed peers cygnus, SWIM keys
     delphi    comes
     ");
     let pin = "ab".repeat(32);

@@ -85,6 +85,11 @@ fn what_is_rendered_is_what_the_declaration_says_with_the_pins_that_a_push_minte
         "siteSecretRef": {
           "name": "grid-prod-site",
           "namespace": "grid-system"
+        },
+        "swimKeySecretRef": {
+          "key": "key",
+          "name": "grid-prod-swim",
+          "namespace": "grid-system"
         }
       },
       "zone": "no"
@@ -178,7 +183,7 @@ fn secrets_are_the_sites_own_and_never_an_authoritys_key_and_the_journal_keeps_t
         &bench,
         &["signals", "render", "--site", "atlas", "--secrets"],
     );
-    assert_eq!(rendered.len(), 5);
+    assert_eq!(rendered.len(), 6);
     let text = |name: &str, key: &str| {
         let data = &of(&rendered, "Secret", name)["data"][key];
         let bytes = base64::engine::general_purpose::STANDARD.decode(data.as_str().unwrap());
@@ -188,6 +193,10 @@ fn secrets_are_the_sites_own_and_never_an_authoritys_key_and_the_journal_keeps_t
     assert_eq!(text("grid-prod-ca", "ca.crt"), held("authorities.pem"));
     assert_eq!(text("grid-prod-site", "tls.crt"), held("identity.pem"));
     assert_eq!(text("grid-prod-site", "tls.key"), held("identity.key"));
+    assert_eq!(
+        of(&rendered, "Secret", "grid-prod-swim")["data"]["key"],
+        held("swim.key")
+    );
     let kinds: Vec<&Value> = rendered.iter().map(|document| &document["type"]).collect();
     assert_eq!(kinds[..2], ["Opaque", "kubernetes.io/tls"]);
     let whole = rendered.iter().map(ToString::to_string).collect::<String>();
@@ -254,7 +263,7 @@ fn without_signals_no_transport_is_rendered_and_pins_are_those_that_are_declared
 }
 
 #[test]
-fn a_site_whose_identity_is_made_elsewhere_has_no_secret_of_ours() {
+fn a_site_whose_identity_is_made_elsewhere_gets_no_certificate_secret() {
     let bench = bench(POLL);
     let pin = "ab".repeat(32);
     bench.edit(
@@ -264,7 +273,7 @@ fn a_site_whose_identity_is_made_elsewhere_has_no_secret_of_ours() {
     bench.grid(&["push", "--all"]).exits(0);
     let arguments = ["signals", "render", "--site", "borealis", "--secrets"];
     let rendered = documents(&bench, &arguments);
-    assert_eq!(rendered.len(), 4);
+    assert_eq!(rendered.len(), 5);
     assert!(of(&rendered, "GridNetwork", "prod")["spec"]["tls"]["siteSecretRef"].is_null());
     let told = bench.grid(&arguments).exits(0).stderr();
     assert!(told.contains("create its Secret yourself"), "{told}");

@@ -179,7 +179,7 @@ fn status_says_when_an_identity_expires_and_for_whom_its_renewal_waits() {
     let identity = &view["machines"][0]["identity"];
     assert_eq!(identity["number"], 2);
     assert_eq!(identity["renewal"]["number"], 3);
-    assert_eq!(view["signals_cross"], false);
+    assert_eq!(view["signals_cross"], true);
     assert_eq!(identity["renewal"]["waits_for"][0], "borealis");
 
     let status = bench.grid_at("+400d", &["status"]).exits(0).all();
