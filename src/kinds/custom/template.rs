@@ -178,7 +178,7 @@ mod tests {
         insta::assert_snapshot!(errors.join("\n"), @"
         list.j2:2: undefined value: `accounts[…]` has no `nme`; available: username, password
         list.j2:1: undefined value: `passwort` is not defined; available: password, accounts, number; did you mean `password`?
-        list.j2:1: unknown filter: `upcase` is not defined; available: abs, attr, batch, bool, capitalize, chain, count, d, default, dictsort, e, escape, first, float, format, groupby, indent, int, items, join, last, length, lines, list, lower, map, max, min, pprint, reject, rejectattr, replace, reverse, round, safe, select, selectattr, slice, sort, split, string, sum, title, tojson, trim, unique, upper, urlencode, zip
+        list.j2:1: unknown filter: `upcase` is not defined; available: abs, attr, b64decode, b64encode, batch, bool, capitalize, chain, count, d, default, dictsort, e, escape, first, float, format, groupby, indent, int, items, join, last, length, lines, list, lower, map, max, min, pprint, quote, regex_replace, reject, rejectattr, replace, reverse, round, safe, select, selectattr, slice, sort, split, string, sum, title, to_json, to_yaml, tojson, trim, truncate, unique, upper, urlencode, wordwrap, zip
         list.j2:1: invalid operation: tried to use + operator on unsupported types string and number
         list.j2:1: invalid operation: int
         list.j2:1: invalid operation
