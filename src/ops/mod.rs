@@ -8,6 +8,7 @@ pub(crate) mod forget;
 pub(crate) mod git;
 pub(crate) mod lint;
 pub(crate) mod push;
+pub(crate) mod ranking;
 pub(crate) mod sites;
 pub(crate) mod sources;
 pub(crate) mod status;

@@ -170,6 +170,9 @@ impl Metrics {
         for event in Event::ALL {
             metrics.add(Counter::Feedback, [event.label()], 0);
         }
+        for outcome in ["success", "unknown", "invalid"] {
+            metrics.add(Counter::AgentChecks, [outcome], 0);
+        }
         for refused in LimitExceeded::ALL {
             metrics.add(Counter::Connections, [refused.as_str()], 0);
         }

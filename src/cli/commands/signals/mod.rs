@@ -4,6 +4,7 @@ mod diff;
 mod get;
 mod remote_overlay;
 mod render;
+mod top;
 
 use clap::{Args, Subcommand, ValueEnum};
 
@@ -34,6 +35,8 @@ enum SignalsCommand {
     Diff(diff::DiffArguments),
     /// Query a site's signals and their ages
     Get(get::GetArguments),
+    /// Show a live table of providers with their load, age and rank
+    Top(top::TopArguments),
 }
 
 /// Overrides for the API group, version and field names of resources.
@@ -86,5 +89,6 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         SignalsCommand::Crd(arguments) => render::crd(context, arguments),
         SignalsCommand::Diff(arguments) => diff::diff(context, arguments),
         SignalsCommand::Get(arguments) => get::get(context, arguments),
+        SignalsCommand::Top(arguments) => top::top(context, arguments),
     }
 }
