@@ -4,6 +4,8 @@
 //!
 //! A site's private key is exported only by [`secrets`], as a redacting [`Secret`]. The CA key is never exported.
 
+pub(crate) mod extended;
+
 use std::collections::BTreeMap;
 
 use serde_json::Value;

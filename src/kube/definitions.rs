@@ -1,20 +1,29 @@
 //! The custom resource definitions printed by `grid signals crd`, with structural OpenAPI v3 schemas.
 //!
-//! Every field that grid renders is described and validated. `spec` and `status` preserve unknown fields, because
+//! Every field that grid renders is described and validated. All objects preserve unknown fields, because
 //! pruning would lose data written by other operators or in a newer evidence format.
 
 mod network_definition;
+mod provider_definition;
 mod site_definition;
 mod status;
 
 use serde_json::{Value, json};
 
-use super::{MANAGED_BY, network, site};
-use crate::types::ApiGeneration;
+use super::schema::preserve_unknown;
+use super::{MANAGED_BY, network, provider, site};
+use crate::types::{ApiGeneration, ResourceLayout};
 
 /// The definitions of `GridNetwork` and `GridSite`.
 #[must_use]
 pub fn definitions(generation: &ApiGeneration) -> [Value; 2] {
+    let [network, site, _] = all_definitions(generation, ResourceLayout::Flat);
+    [network, site]
+}
+
+/// The definitions of `GridNetwork`, `GridSite` and `InferenceProvider`.
+#[must_use]
+pub fn all_definitions(generation: &ApiGeneration, layout: ResourceLayout) -> [Value; 3] {
     [
         definition(
             generation,
@@ -24,7 +33,7 @@ pub fn definitions(generation: &ApiGeneration) -> [Value; 2] {
                 singular: "gridnetwork",
                 short: "gnw",
             },
-            network_definition::schema(generation),
+            network_definition::schema(generation, layout),
             network_definition::columns(),
         ),
         definition(
@@ -38,6 +47,17 @@ pub fn definitions(generation: &ApiGeneration) -> [Value; 2] {
             site_definition::schema(generation),
             site_definition::columns(),
         ),
+        definition(
+            generation,
+            &Names {
+                kind: provider::KIND,
+                plural: "inferenceproviders",
+                singular: "inferenceprovider",
+                short: "infp",
+            },
+            provider_definition::schema(generation),
+            provider_definition::columns(),
+        ),
     ]
 }
 
@@ -48,7 +68,13 @@ struct Names {
     short: &'static str,
 }
 
-fn definition(generation: &ApiGeneration, names: &Names, schema: Value, columns: Value) -> Value {
+fn definition(
+    generation: &ApiGeneration,
+    names: &Names,
+    mut schema: Value,
+    columns: Value,
+) -> Value {
+    preserve_unknown(&mut schema);
     let (label, value) = MANAGED_BY;
     json!({
         "apiVersion": "apiextensions.k8s.io/v1",
@@ -91,6 +117,10 @@ fn root(description: &str, spec: Value, status: Value) -> Value {
         "required": ["spec"],
         "properties": { "spec": spec, "status": status },
     })
+}
+
+fn object(description: &str, properties: Value) -> Value {
+    json!({ "type": "object", "description": description, "properties": properties })
 }
 
 fn text(description: &str) -> Value {

@@ -1,14 +1,16 @@
-//! Kubernetes resources for a mesh: `GridNetwork`, `GridSite`, their Secrets and their custom resource definitions.
+//! Kubernetes resources for a mesh: `GridNetwork`, `GridSite`, `InferenceProvider`, Secrets and definitions.
 //!
 //! Pure functions turn declared values into JSON values, which [`yaml`] prints. Unset fields are omitted so that the
 //! operator applies its own defaults (gossip, for `signalTransport`). Secrets bypass JSON values: see [`secret`].
 //!
-//! [`ApiGeneration`] selects the API group, version and field names.
+//! [`ApiGeneration`] selects the API group, version and field names. `client` connects to a cluster.
 
-#[allow(dead_code, reason = "no command connects to a cluster yet")]
 pub(crate) mod client;
 pub mod definitions;
+pub(crate) mod installed;
 pub mod network;
+pub(crate) mod provider;
+mod schema;
 pub mod secret;
 pub mod site;
 pub mod yaml;
@@ -31,6 +33,13 @@ fn gateway_endpoint(names: FieldNames) -> &'static str {
     }
 }
 
+fn cluster_name(names: FieldNames) -> &'static str {
+    match names {
+        FieldNames::Old => "routingClusterRef",
+        FieldNames::New => "clusterName",
+    }
+}
+
 fn api_version(generation: &ApiGeneration) -> String {
     format!("{}/{}", generation.group, generation.version)
 }
@@ -50,7 +59,7 @@ fn resource(generation: &ApiGeneration, kind: &str, name: &str, spec: Value) -> 
 }
 
 /// Sets `key` if `value` is `Some`.
-fn put(object: &mut Value, key: &str, value: Option<impl Into<Value>>) {
+pub(crate) fn put(object: &mut Value, key: &str, value: Option<impl Into<Value>>) {
     if let (Value::Object(object), Some(value)) = (object, value) {
         object.insert(key.to_owned(), value.into());
     }

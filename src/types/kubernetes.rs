@@ -63,6 +63,19 @@ pub enum FieldNames {
     New,
 }
 
+/// The structure of Kubernetes resources, which changed independently of the field names.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, schemars::JsonSchema)]
+#[non_exhaustive]
+pub enum ResourceLayout {
+    /// Seeds are in `spec.seeds`.
+    #[default]
+    #[serde(rename = "flat")]
+    Flat,
+    /// Seeds are in `spec.membership.swim`. Also renders site addresses, policies and providers.
+    #[serde(rename = "0.3")]
+    Membership,
+}
+
 /// The API group, version and field names used to render resources.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ApiGeneration {

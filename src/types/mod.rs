@@ -33,7 +33,9 @@ pub use digest::{Digest, DigestError, Hasher};
 pub use gateway::{EndpointTls, GATEWAY_PORT, GatewayEndpoint};
 pub use generation::{Era, Generation};
 pub use host::{HostError, PeerHost};
-pub use kubernetes::{ApiGeneration, ApiVersion, ApiVersionError, FieldNames, ObjectName};
+pub use kubernetes::{
+    ApiGeneration, ApiVersion, ApiVersionError, FieldNames, ObjectName, ResourceLayout,
+};
 pub use location::{GridId, LocationError, Region, Zone};
 pub use metric::{
     LabelName, MAX_METRIC_NAME_BYTES, MetricName, MetricNameError, ProviderName, is_label_byte,

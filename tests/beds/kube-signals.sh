@@ -28,13 +28,16 @@ address = "10.0.0.2"
 root = "$B/machines/no"
 region = "us"
 gateway = { address = "[2001:db8::2]:8443", tls = "plaintext" }
+[services.chat]
+node = "atlas"
+metrics = "http://127.0.0.1:8000/metrics"
+signals = { score = { by = "kv-cache-pressure" } }
 EOF
 grid 0 push --all
 kube_start
 kube create namespace grid-system >/dev/null
 seen "kube-apiserver $(kube get --raw /version | sed -n 's/.*"gitVersion": "\(.*\)",/\1/p'), $(kubectl version --client 2>/dev/null | sed -n 1p)"
 
-rendered() { "$GRID" --mesh "$MESH" signals "$@" </dev/null; }
 # The same objects as the server has them and as they were rendered: everything that we said, and nothing of a spec besides.
 same() { # FILE GROUP
   kube create --dry-run=client --validate=false -o json -f "$1" >"$B/said.json" 2>"$OUT" || fail "kubectl does not read what was rendered"
@@ -59,8 +62,6 @@ refused() { # WHAT FILE TEXT
   if kube apply -f "$2" >"$OUT" 2>&1; then fail "taken: $1"; fi
   matches "$3"
 }
-# kubectl knows a field by the schema that the server publishes, which follows a definition by a moment.
-field_is_refused() { ! kube apply -f "$B/wrong.yaml" >"$OUT" 2>&1 && grep -qE 'unknown field "?sepc' "$OUT"; }
 
 taken() { kube apply -f "$1" >"$OUT" 2>&1; }
 site_is_taken() { rendered render --site atlas --secrets 2>/dev/null | kube apply -f - >"$OUT" 2>&1; }
@@ -78,10 +79,13 @@ for group in grid.praxis-proxy.io grid.praxis.fast; do
       silent NonStructuralSchema
       within 20 taken "$B/mesh.yaml"
       same "$B/mesh.yaml" "$group"
+      rendered render --context bed >"$OUT"
+      says "apiVersion: $group/$version"
+      if [ "$names" = old ]; then says swimKeyRef: && says egress:; else says swimKeySecretRef: && says gatewayEndpoint:; fi
       sed 's/mode: poll/mode: swim/' "$B/mesh.yaml" >"$B/wrong.yaml"
       refused "a mode that there is not" "$B/wrong.yaml" 'Unsupported value: "swim"'
-      sed 's/^kind: GridSite/&\nsepc: {}/' "$B/mesh.yaml" >"$B/wrong.yaml"
-      within 30 field_is_refused
+      sed 's/^spec:/sepc:/' "$B/mesh.yaml" >"$B/wrong.yaml"
+      refused "a misspelt spec" "$B/wrong.yaml" 'spec: Required value'
       sed 's/^\( *\)- "\{0,1\}\([0-9a-f]\{64\}\)"\{0,1\}$/\1- "AB\2"/' "$B/mesh.yaml" >"$B/wrong.yaml"
       refused "a pin that is none" "$B/wrong.yaml" 'canonicalFingerprints.*should match|should match'
       seen "$group/$version with $names names: taken, read back as rendered; a wrong mode, field and pin are refused"
@@ -107,3 +111,55 @@ kube delete secret -n grid-system -l app.kubernetes.io/managed-by=grid >"$OUT"
 says grid-bed-ca
 kube get secret -n grid-system theirs >/dev/null || fail "what is theirs went too"
 seen "the label picks what grid rendered, and nothing else"
+
+export KUBECONFIG=$B/kube/config
+network_field() { kube get gridnetwork bed -o "jsonpath={.spec.$1}"; }
+# Imitates another operator's definitions, which prune unknown fields. The statement edits the network's `spec`.
+strict_definitions() { # PYTHON_STATEMENT CRD_ARGS…
+  rendered crd --json "${@:2}" | python3 -c '
+import json, sys
+crds = json.load(sys.stdin, object_hook=lambda o: {k: v for k, v in o.items() if "preserve-unknown" not in k})
+spec = crds["items"][0]["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"]["properties"]
+exec(sys.argv[1])
+json.dump(crds, sys.stdout)' "$1" | kube apply -f - >"$OUT" 2>&1 || fail "the strict definitions were rejected"
+}
+apply_for_cluster() {
+  rendered render --context bed --site atlas >"$B/mesh.yaml"
+  within 20 taken "$B/mesh.yaml"
+}
+
+strict_definitions 'spec["peerTrust"]["properties"]["signedState"] = {"type": "string"}' --layout 0.3 --field-names old
+apply_for_cluster
+says inferenceprovider.grid.praxis-proxy.io/chat
+[ "$(network_field 'membership.swim.seeds[0]') $(network_field scoringPolicy.strategy) $(network_field gridId)" = \
+  "seed.example.net:7946 kvCachePressure e10" ] || fail "the 0.3 fields are missing"
+seen "--context renders the 0.3 layout with old names, and strict definitions accept every field"
+
+kube patch gridnetwork bed --type merge -p '{"spec": {"peerTrust": {"mode": "pin", "signedState": "enforce"}}}' >/dev/null
+rendered crd | kube apply -f - >/dev/null
+accepts_unknown_field() {
+  kube patch gridnetwork bed --type merge -p '{"spec": {"later": "kept"}}' >"$OUT" 2>&1 && [ "$(network_field later)" = kept ]
+}
+within 20 accepts_unknown_field
+[ "$(network_field tls.swimKeyRef.name) $(network_field peerTrust.signedState)" = "grid-bed-swim enforce" ] ||
+  fail "replacing the definition dropped a field"
+seen "swimKeyRef and signedState survive when our definitions replace another operator's"
+
+strict_definitions 'del spec["signalTransport"], spec["scoringPolicy"]'
+kube delete crd inferenceproviders.grid.praxis-proxy.io >/dev/null
+grid 1 signals render --context bed --site atlas
+says 'cannot hold GridNetwork spec.signalTransport'
+silent apiVersion
+sed -i 's/mode = "poll"/mode = "gossip"/' "$MESH/mesh.toml"
+grid 0 signals render --context bed --site atlas
+says 'GridNetwork spec.scoringPolicy is omitted'
+says 'InferenceProvider is omitted'
+apply_for_cluster 2>/dev/null
+seen "a definition without signalTransport is an error for poll; optional fields are named and omitted"
+
+rendered crd --group grid.praxis.fast | kube apply -f - >/dev/null
+renders_new_group() { rendered render --context bed --group grid.praxis.fast >"$OUT" 2>&1; }
+within 20 renders_new_group
+grid 1 signals render --context bed
+says 'choose one with --group'
+seen "two installed groups require --group"

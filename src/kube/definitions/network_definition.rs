@@ -2,17 +2,18 @@
 
 use serde_json::{Value, json};
 
-use super::{column, name, root, status, text};
+use super::{column, name, object, root, status, text};
 use crate::kube::network::RefreshInterval;
 use crate::kube::swim_key;
-use crate::types::ApiGeneration;
+use crate::types::{ApiGeneration, ResourceLayout};
 
 pub(super) fn columns() -> Value {
-    let ingest = |field: &str| format!(".status.conditions[?(@.type==\"GatewayIngest\")].{field}");
+    let ingest =
+        |field: &str| format!(".status.conditions[?(@.type==\"GatewayAgesRejected\")].{field}");
     json!([
         column("Mode", ".spec.signalTransport.mode", "string"),
         column("Trust", ".spec.peerTrust.mode", "string"),
-        column("Ingest", &ingest("status"), "string"),
+        column("Rejected", &ingest("status"), "string"),
         column("Reason", &ingest("reason"), "string"),
         column("Age", ".metadata.creationTimestamp", "date"),
     ])
@@ -57,7 +58,28 @@ fn seconds(description: &str) -> Value {
     })
 }
 
-pub(super) fn schema(generation: &ApiGeneration) -> Value {
+/// The name and schema of the field that holds the seeds.
+fn seeds(layout: ResourceLayout) -> (&'static str, Value) {
+    let seeds = json!({
+        "type": "array",
+        "description": "SWIM seed addresses: host:port, [v6]:port, or a DNS name.",
+        "maxItems": 1024,
+        "items": { "type": "string", "minLength": 1, "maxLength": 260 },
+    });
+    match layout {
+        ResourceLayout::Flat => ("seeds", seeds),
+        ResourceLayout::Membership => {
+            let fields = json!({
+                "mode": text("Swim, or Local to use only the addresses in the GridSites."),
+                "swim": object("Settings for the mode Swim.", json!({ "seeds": seeds })),
+            });
+            ("membership", object("How sites find each other.", fields))
+        }
+    }
+}
+
+pub(super) fn schema(generation: &ApiGeneration, layout: ResourceLayout) -> Value {
+    let (seeds_field, seeds) = seeds(layout);
     let tls = json!({
         "type": "object",
         "description": "References to the network's Secrets.",
@@ -70,7 +92,6 @@ pub(super) fn schema(generation: &ApiGeneration) -> Value {
     let spec = json!({
         "type": "object",
         "description": "The desired state of the network.",
-        "x-kubernetes-preserve-unknown-fields": true,
         "properties": {
             "signalTransport": choice(
                 "How sites exchange provider load. SWIM membership runs in both modes. Default: gossip.",
@@ -83,12 +104,11 @@ pub(super) fn schema(generation: &ApiGeneration) -> Value {
                 "pin: by the fingerprints of a GridSite; spiffe: by chain and SPIFFE identity.",
                 ["pin", "spiffe"],
             ),
-            "seeds": {
-                "type": "array",
-                "description": "SWIM seed addresses: host:port, [v6]:port, or a DNS name.",
-                "maxItems": 1024,
-                "items": { "type": "string", "minLength": 1, "maxLength": 260 },
-            },
+            seeds_field: seeds,
+            "scoringPolicy": object("How providers are scored.", json!({
+                "strategy": text("noMetrics (the default), queueDepth or kvCachePressure."),
+            })),
+            "routingPolicy": text("geographyFirst (the default) or scoreFirst."),
             "gridId": text("The network's ID."),
             "region": text("The site's region."),
             "zone": text("The site's zone within the region."),

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{column, name, root, text};
+use super::{column, name, object, root, text};
 use crate::kube::gateway_endpoint;
 use crate::types::ApiGeneration;
 
@@ -50,11 +50,13 @@ pub(super) fn schema(generation: &ApiGeneration) -> Value {
     let spec = json!({
         "type": "object",
         "description": "The desired state of the site.",
-        "x-kubernetes-preserve-unknown-fields": true,
         "required": ["gridNetworkRef"],
         "properties": {
             "gridNetworkRef": name("The GridNetwork that the site belongs to."),
             gateway_endpoint(generation.field_names): endpoint,
+            "signalsEndpoint": object("The endpoint at which peers poll the site.", json!({
+                "address": { "type": "string", "description": "The host and port.", "maxLength": 262 },
+            })),
             "trust": {
                 "type": "object",
                 "description": "How peers authenticate the site.",
@@ -76,7 +78,6 @@ pub(super) fn schema(generation: &ApiGeneration) -> Value {
     let status = json!({
         "type": "object",
         "description": "The observed state of the site.",
-        "x-kubernetes-preserve-unknown-fields": true,
     });
     root("A site in the mesh.", spec, status)
 }

@@ -2,24 +2,27 @@
 
 use std::time::Duration;
 
-use clap::Args;
+use clap::{Args, ValueEnum};
 use serde_json::Value;
 
 use super::ApiOverrides;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandError, Exit};
 use crate::cli::ui::Line;
-use crate::compose::resources::{ResourceError, all_have_identities, resources, secrets};
-use crate::kube::{definitions::definitions, secret::Notation, yaml};
+use crate::compose::resources::extended::{for_layout, full};
+use crate::compose::resources::{ResourceError, all_have_identities, secrets};
+use crate::kube::client::{Cluster, block_on};
+use crate::kube::installed::InstalledDefinitions;
+use crate::kube::{definitions::all_definitions, secret::Notation, yaml};
 use crate::mesh::{Mesh, Node, Resources};
 use crate::store::State;
-use crate::types::{ObjectName, Secret};
+use crate::types::{ApiGeneration, ObjectName, ResourceLayout, Secret};
 
 /// Arguments of `grid signals render`.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  \
         grid signals render | kubectl apply -f -\n  \
-        grid signals render --site atlas --secrets | kubectl --context atlas apply -f -\n  \
+        grid signals render --site atlas --secrets --context atlas | kubectl --context atlas apply -f -\n  \
         grid signals render --json                      the same objects as one List\n\n\
         Each cluster gets the GridNetwork and a GridSite for every machine. With --site, the GridNetwork includes \
         that site's location. --secrets adds the mesh's CA certificates and the site's certificate and key, never a \
@@ -34,6 +37,12 @@ pub struct RenderArguments {
     /// The namespace of the Secrets. Default: from `[signals.resources]`, or grid-system
     #[arg(long, value_name = "NAMESPACE")]
     namespace: Option<ObjectName>,
+    /// Take the group, version and fields from the definitions in this kubeconfig context's cluster
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["version", "field_names", "layout"])]
+    context: Option<String>,
+    /// The resource layout. Default: from `[signals.resources]`, or flat
+    #[arg(long, value_name = "LAYOUT", value_enum)]
+    layout: Option<Layout>,
     #[command(flatten)]
     generation: ApiOverrides,
 }
@@ -44,10 +53,31 @@ pub struct RenderArguments {
         grid signals crd | kubectl apply -f -\n  \
         grid signals crd --group grid.praxis.fast --version v1beta1\n\n\
         The definitions cover the output of `grid signals render` and the status fields for ingest feedback. No mesh \
-        is required; inside a mesh, its `[signals.resources]` settings apply.")]
+        is required; inside a mesh, its `[signals.resources]` settings apply. Do not apply them over the \
+        definitions of another operator, which relies on its own defaults and validation.")]
 pub struct CrdArguments {
+    /// The resource layout. Default: from `[signals.resources]`, or flat
+    #[arg(long, value_name = "LAYOUT", value_enum)]
+    layout: Option<Layout>,
     #[command(flatten)]
     generation: ApiOverrides,
+}
+
+#[derive(Debug, Clone, Copy, ValueEnum)]
+enum Layout {
+    /// Seeds in spec.seeds
+    Flat,
+    /// Seeds in spec.membership, with site addresses, policies and providers
+    #[value(name = "0.3")]
+    Membership,
+}
+
+fn layout(flag: Option<Layout>, _mesh: Option<&Mesh>) -> ResourceLayout {
+    match flag {
+        Some(Layout::Flat) => ResourceLayout::Flat,
+        Some(Layout::Membership) => ResourceLayout::Membership,
+        None => ResourceLayout::default(),
+    }
 }
 
 impl From<ResourceError> for CommandError {
@@ -128,7 +158,26 @@ fn print(
     }
     let world = state.world(mesh);
     all_have_identities(&world)?;
-    let objects = resources(&world, &settings, at)?;
+    let rendering = match &arguments.context {
+        None => for_layout(&world, &settings, layout(arguments.layout, Some(mesh)), at)?,
+        Some(name) => {
+            let installed = installed(name, &settings.generation, &arguments.generation)?;
+            settings.generation = installed.generation.clone();
+            let mut rendering = full(&world, &settings, installed.layout, at)?;
+            let omitted = installed.fit(&mut rendering.objects).map_err(|error| {
+                CommandError::failed(error).hint("upgrade the cluster's operator and definitions")
+            })?;
+            for field in omitted {
+                rendering.notes.push(format!(
+                    "{field} is omitted: the cluster does not define it"
+                ));
+            }
+            rendering
+        }
+    };
+    for note in rendering.notes {
+        context.ui.note(&Line::of(note));
+    }
     let notation = match context.ui.json {
         true => Notation::Json,
         false => Notation::Yaml,
@@ -147,7 +196,20 @@ fn print(
         }
         None => Vec::new(),
     };
-    write(context, &secrets, &objects)
+    write(context, &secrets, &rendering.objects)
+}
+
+fn installed(
+    context: &str,
+    wanted: &ApiGeneration,
+    flags: &ApiOverrides,
+) -> Result<InstalledDefinitions, CommandError> {
+    let is_chosen = flags.group.is_some() || wanted.group != ApiGeneration::default().group;
+    let group = is_chosen.then_some(&wanted.group);
+    Ok(block_on(async {
+        let cluster = Cluster::connect(Some(context), group).await?;
+        InstalledDefinitions::read(&cluster, wanted.field_names).await
+    })?)
 }
 
 /// Writes input for kubectl: YAML documents or, with `--json`, a single `List`.
@@ -173,11 +235,13 @@ fn write(context: &mut Context, secrets: &[Secret], objects: &[Value]) -> crate:
 }
 
 pub(super) fn crd(context: &mut Context, arguments: &CrdArguments) -> crate::cli::Result {
-    let declared = match context.folder() {
-        Ok(_) => declared(&context.load()?.1.mesh),
-        Err(_) if !context.names_a_mesh() => Resources::default(),
+    let mesh = match context.folder() {
+        Ok(_) => Some(context.load()?.1.mesh),
+        Err(_) if !context.names_a_mesh() => None,
         Err(error) => return Err(error),
     };
+    let declared = mesh.as_ref().map(declared).unwrap_or_default();
     let settings = arguments.generation.apply(declared);
-    write(context, &[], &definitions(&settings.generation))
+    let layout = layout(arguments.layout, mesh.as_ref());
+    write(context, &[], &all_definitions(&settings.generation, layout))
 }
