@@ -9,8 +9,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use rustls::pki_types::TrustAnchor;
+use tokio::sync::watch;
 use zeroize::Zeroizing;
 
+use super::generated::{GeneratedConfig, SITE_FILE};
 use super::provider_config::ProviderConfig;
 use super::swim;
 use super::tls::identity::{Identity, IdentityError, authorities};
@@ -60,6 +62,8 @@ pub enum ConfigError {
 #[derive(Debug, Clone)]
 pub struct ConfigSource {
     path: PathBuf,
+    /// Replaces the file system, on Kubernetes.
+    generated: Option<watch::Receiver<Arc<GeneratedConfig>>>,
 }
 
 /// A snapshot of all configuration files.
@@ -89,7 +93,14 @@ pub struct LoadedConfig {
     files: Vec<(PathBuf, Option<Digest>)>,
 }
 
+type FileContents = Result<Zeroizing<Vec<u8>>, ConfigError>;
+
 impl LoadedConfig {
+    fn has_same_files(&self, read: impl Fn(&Path) -> FileContents) -> bool {
+        let mut files = self.files.iter();
+        files.all(|(path, digest)| read(path).ok().map(|bytes| Digest::of(&bytes)) == *digest)
+    }
+
     /// The address of the HAProxy agent listener, if enabled.
     pub fn agent(&self) -> Option<std::net::SocketAddr> {
         self.providers.file.routing.agent
@@ -125,29 +136,54 @@ impl ConfigSource {
     /// Fails unless there is exactly one path.
     pub fn new(paths: &[PathBuf]) -> Result<Self, ConfigError> {
         match paths {
-            [path] => Ok(Self { path: path.clone() }),
+            [path] => Ok(Self {
+                path: path.clone(),
+                generated: None,
+            }),
             paths => Err(ConfigError::Networks(paths.len())),
         }
+    }
+
+    pub(super) fn generated(configs: watch::Receiver<Arc<GeneratedConfig>>) -> Self {
+        Self {
+            path: SITE_FILE.into(),
+            generated: Some(configs),
+        }
+    }
+
+    pub(super) fn latest_generated(&self) -> Option<Arc<GeneratedConfig>> {
+        Some(Arc::clone(&self.generated.as_ref()?.borrow()))
     }
 
     /// Whether the files are byte-identical to those of `loaded`. Lets most reload checks skip parsing.
     #[must_use]
     pub fn is_unchanged(&self, loaded: &LoadedConfig) -> bool {
+        if let Some(config) = self.latest_generated() {
+            return loaded.has_same_files(|path| config.read(path));
+        }
         let path = self.path.canonicalize().ok();
         let first = loaded.files.first().map(|(path, _)| path);
-        path.as_ref() == first
-            && loaded.files.iter().all(|(path, digest)| {
-                let now = read_limited(path).ok().map(|bytes| Digest::of(&bytes));
-                now == *digest
-            })
+        path.as_ref() == first && loaded.has_same_files(read_limited)
     }
 
     /// Reads and validates all files.
     pub fn read(&self) -> Result<LoadedConfig, ConfigError> {
+        if let Some(config) = self.latest_generated() {
+            let loaded = self.load(self.path.clone(), |path| config.read(path));
+            return loaded.map_err(|error| config.with_origin(error));
+        }
         let path = self.path.canonicalize().map_err(unreadable(&self.path))?;
+        self.load(path, read_limited)
+    }
+
+    fn load(
+        &self,
+        path: PathBuf,
+        read_file: impl Fn(&Path) -> FileContents,
+    ) -> Result<LoadedConfig, ConfigError> {
         let mut files = Vec::new();
         let mut read = |path: &Path| {
-            let bytes = read_limited(path);
+            let bytes = read_file(path);
             let digest = bytes.as_ref().ok().map(|bytes| Digest::of(bytes));
             files.push((path.to_owned(), digest));
             bytes

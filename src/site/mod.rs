@@ -11,6 +11,8 @@ mod client;
 mod clock;
 mod config;
 mod difference;
+mod generated;
+pub(crate) mod kubernetes;
 mod membership;
 mod metrics;
 mod notify;

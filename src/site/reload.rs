@@ -74,6 +74,12 @@ impl Reloader {
                     }
                 }
                 Some(Err(error)) => {
+                    let generated = self.source.latest_generated();
+                    if let Some(why) =
+                        generated.and_then(|config| config.required_restart(&self.running))
+                    {
+                        return why;
+                    }
                     self.reload_ok = false;
                     let problem = format!("a valid configuration: {error}");
                     if self.waits.first() != Some(&problem) {
@@ -143,6 +149,9 @@ impl Reloader {
         let reported = reported.map(|(why, _)| format!("a certificate that peers accept: {why}"));
         self.status.waits_for = self.waits.iter().cloned().chain(reported).collect();
         self.report_swim();
+        if let Some(config) = self.source.latest_generated() {
+            self.status.waits_for.extend_from_slice(&config.warnings);
+        }
     }
 
     fn report_swim(&mut self) {

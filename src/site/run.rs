@@ -6,8 +6,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use ::kube::api::{Api, DynamicObject};
 use jiff::Timestamp;
-use tokio::net::TcpListener;
+use tokio::runtime::Handle;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
@@ -34,7 +35,7 @@ use super::server::report_writer::{self, ReportQueue};
 use super::state::{FORMAT, SiteStatus, StateDir};
 use super::swim::{SwimHandle, SwimTask};
 use super::tls::credentials::Credentials;
-use crate::evidence::storage::FileStatusStore;
+use crate::evidence::storage::{FileStatusStore, NetworkStatusStore};
 use crate::types::{MeshName, SignalMode};
 
 /// Time allowed for the evidence writer to finish at shutdown, slightly more than its write timeout.
@@ -71,7 +72,16 @@ pub enum ExitReason {
     Restart(Restart),
 }
 
-fn io(doing: impl Into<String>) -> impl FnOnce(io::Error) -> RunError {
+/// The differences between a machine, which has the defaults, and a pod.
+#[derive(Default)]
+pub(super) struct Platform {
+    /// Replaces the loopback address for the daemon's own metrics.
+    pub(super) metrics_address: Option<SocketAddr>,
+    /// If set, evidence is stored in the network's status instead of a file.
+    pub(super) networks: Option<Api<DynamicObject>>,
+}
+
+pub(super) fn io(doing: impl Into<String>) -> impl FnOnce(io::Error) -> RunError {
     let doing = doing.into();
     move |source| RunError::Io { doing, source }
 }
@@ -83,19 +93,27 @@ fn io(doing: impl Into<String>) -> impl FnOnce(io::Error) -> RunError {
 pub fn run(configs: &[PathBuf]) -> Result<ExitReason, RunError> {
     let source = ConfigSource::new(configs)?;
     let loaded = source.read()?;
+    on_runtime(serve(source, loaded, Platform::default()))?
+}
+
+pub(super) fn on_runtime<T>(daemon: impl Future<Output = T>) -> Result<T, RunError> {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(2)
         .max_blocking_threads(64)
         .enable_all()
         .build()
         .map_err(io("failed to start the async runtime"))?;
-    let ended = runtime.block_on(serve(source, loaded));
+    let ended = runtime.block_on(daemon);
     // Only file reads and DNS lookups can still be blocking, and their results are not needed.
     runtime.shutdown_timeout(Duration::from_secs(1));
-    ended
+    Ok(ended)
 }
 
-async fn serve(source: ConfigSource, loaded: LoadedConfig) -> Result<ExitReason, RunError> {
+pub(super) async fn serve(
+    source: ConfigSource,
+    loaded: LoadedConfig,
+    platform: Platform,
+) -> Result<ExitReason, RunError> {
     let started = Timestamp::now();
     let site = loaded.site.clone();
     let (mesh, name) = (site.network.mesh().cloned(), site.site.clone());
@@ -109,10 +127,9 @@ async fn serve(source: ConfigSource, loaded: LoadedConfig) -> Result<ExitReason,
         "failed to create the state directory {}",
         site.state
     )))?;
-    let own_metrics = TcpListener::bind(site.metrics).await.map_err(io(format!(
-        "failed to listen on {} for metrics",
-        site.metrics
-    )))?;
+    let address = platform.metrics_address.unwrap_or(site.metrics);
+    let own_metrics = bind(address.ip(), address.port())
+        .map_err(io(format!("failed to listen on {address} for metrics")))?;
     let mut terminated = signal(SignalKind::terminate()).map_err(io("failed to handle SIGTERM"))?;
     let mut interrupted = signal(SignalKind::interrupt()).map_err(io("failed to handle SIGINT"))?;
 
@@ -157,9 +174,16 @@ async fn serve(source: ConfigSource, loaded: LoadedConfig) -> Result<ExitReason,
         let socket = bind(site.settings.listen, site.port)
             .map_err(io(format!("failed to listen on {address}")))?;
         let credentials = Arc::new(Credentials::new(Arc::clone(identity), trust_store));
-        let (ingest, thread) =
-            report_writer::start(FileStatusStore::new(state.evidence()), Arc::clone(&metrics))
-                .map_err(io("failed to start the evidence writer"))?;
+        let (ingest, thread) = match platform.networks.zip(mesh.as_ref()) {
+            Some((api, network)) => {
+                let store = NetworkStatusStore::new(api, network.as_str(), Handle::current());
+                report_writer::start(store, Arc::clone(&metrics))
+            }
+            None => {
+                report_writer::start(FileStatusStore::new(state.evidence()), Arc::clone(&metrics))
+            }
+        }
+        .map_err(io("failed to start the evidence writer"))?;
         let accepting = Arc::new(Listener {
             credentials: Arc::clone(&credentials),
             admission: admission.clone(),

@@ -1,14 +1,19 @@
 //! `grid site`: runs and checks the site daemon.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::{Args, Subcommand, ValueEnum};
 use tracing::Level;
+use tracing_subscriber::filter::{LevelFilter, Targets};
+use tracing_subscriber::prelude::*;
 
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandError, Exit};
 use crate::kube::client::ClusterError;
+use crate::site::kubernetes::{self, KubernetesError, KubernetesOptions};
 use crate::site::{self, ConfigError, ExitReason, RunError};
+use crate::types::{NodeName, ObjectName, SWIM_PORT, Seed};
 
 /// Arguments of `grid site`.
 #[derive(Debug, Args)]
@@ -53,12 +58,33 @@ struct CheckArguments {
         trust, when its identity changes. The daemon's status is in status.json in its state directory."
 )]
 struct RunArguments {
-    /// The site.toml delivered by a push. Pass only one: a daemon serves one network
-    #[arg(long, value_name = "FILE", required = true, value_hint = clap::ValueHint::FilePath)]
+    /// The site.toml delivered by a push. Pass only one: a daemon serves one network. With --kubernetes, an optional
+    /// file of ports and limits
+    #[arg(long, value_name = "FILE", required_unless_present = "kubernetes", value_hint = clap::ValueHint::FilePath)]
     config: Vec<PathBuf>,
     /// The format of the log on standard error
     #[arg(long, value_name = "FORMAT", value_enum, default_value_t = LogFormat::Text)]
     log: LogFormat,
+    /// Read the network, its sites and its providers from a Kubernetes cluster
+    #[arg(long, requires = "site")]
+    kubernetes: bool,
+    /// The name of this cluster's GridSite
+    #[arg(long, value_name = "NAME", requires = "kubernetes")]
+    site: Option<NodeName>,
+    /// The kubeconfig context. Default: the current context, or the pod's service account
+    #[arg(long, value_name = "NAME", requires = "kubernetes")]
+    context: Option<String>,
+    /// The API group. Default: grid.praxis-proxy.io or grid.praxis.fast, whichever is installed
+    #[arg(long, value_name = "GROUP", requires = "kubernetes")]
+    group: Option<ObjectName>,
+    /// The address at which other sites reach this site's SWIM port. Default: the host in its GridSite
+    #[arg(long, value_name = "HOST[:PORT]", requires = "kubernetes",
+        value_parser = |text: &str| Seed::parse(text, SWIM_PORT).map(|_| text.to_owned()))]
+    advertise: Option<String>,
+    /// The interval between reads of the Secrets, and of resources whose watch has failed
+    #[arg(long, value_name = "SECONDS", requires = "kubernetes", default_value_t = 30,
+        value_parser = clap::value_parser!(u64).range(1..=3600))]
+    resync: u64,
 }
 
 /// A log format.
@@ -85,10 +111,25 @@ pub(super) fn run(context: &Context, arguments: Arguments) -> crate::cli::Result
         (false, false) => Level::INFO,
     };
     log(level, arguments.log);
-    match site::run(&arguments.config) {
-        Ok(ExitReason::Stopped) => Ok(Exit::Done),
-        Ok(ExitReason::Restart(_)) => Ok(Exit::Restart),
-        Err(error) => Err(error.into()),
+    let reason = match arguments.site {
+        Some(_) if arguments.config.len() > 1 => {
+            return Err(CommandError::usage(
+                "--kubernetes takes at most one --config",
+            ));
+        }
+        Some(site) => kubernetes::run(&KubernetesOptions {
+            site,
+            context: arguments.context,
+            group: arguments.group,
+            config: arguments.config.into_iter().next(),
+            advertise: arguments.advertise,
+            resync: Duration::from_secs(arguments.resync),
+        })?,
+        None => site::run(&arguments.config)?,
+    };
+    match reason {
+        ExitReason::Stopped => Ok(Exit::Done),
+        ExitReason::Restart(_) => Ok(Exit::Restart),
     }
 }
 
@@ -98,10 +139,19 @@ fn log(level: Level, format: LogFormat) {
         .with_max_level(level)
         .with_ansi(false)
         .with_target(false);
+    // The Kubernetes client logs any response that it cannot parse, even a Secret.
+    let filter = Targets::new()
+        .with_default(level)
+        .with_target("kube", LevelFilter::OFF);
     // Keep a subscriber that a test has already installed.
     let _ = match format {
-        LogFormat::Text => log.try_init(),
-        LogFormat::Json => log.json().flatten_event(true).try_init(),
+        LogFormat::Text => log.finish().with(filter).try_init(),
+        LogFormat::Json => log
+            .json()
+            .flatten_event(true)
+            .finish()
+            .with(filter)
+            .try_init(),
     };
 }
 
@@ -119,6 +169,25 @@ impl From<RunError> for CommandError {
 
 impl From<ClusterError> for CommandError {
     fn from(error: ClusterError) -> Self {
-        Self::new(Exit::Failed, error)
+        let hint = match error {
+            ClusterError::Undefined { .. } => {
+                "install your operator's definitions, or those of `grid signals crd`"
+            }
+            ClusterError::AmbiguousGroup(..) => "choose one with --group",
+            _ => return Self::new(Exit::Failed, error),
+        };
+        Self::new(Exit::Failed, error).hint(hint)
+    }
+}
+
+impl From<KubernetesError> for CommandError {
+    fn from(error: KubernetesError) -> Self {
+        match error {
+            KubernetesError::Cluster(error) => error.into(),
+            KubernetesError::Run(error) => error.into(),
+            KubernetesError::SeveralNetworks(_) | KubernetesError::Invalid { .. } => {
+                Self::new(Exit::Declaration, error)
+            }
+        }
     }
 }

@@ -1,0 +1,225 @@
+//! Runs the site daemon from a `GridNetwork` and the resources that belong to it.
+
+mod local;
+mod providers;
+mod snapshot;
+mod spec;
+mod translate;
+mod watch;
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::sync::Notify;
+use tokio::sync::watch::{Sender, channel};
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+
+use self::local::LocalConfig;
+use self::snapshot::Snapshot;
+use self::translate::translate;
+use super::config::{ConfigError, ConfigSource};
+use super::generated::{GeneratedConfig, SITE_FILE};
+use super::restart::Restart;
+use super::run::{ExitReason, Platform, RunError, io, on_runtime, serve};
+use crate::kube::client::{Cluster, ClusterError};
+use crate::kube::{network, provider, site};
+use crate::types::{NodeName, ObjectName};
+
+/// How long an overloaded API server is retried at startup.
+const STARTUP_RETRY: Duration = Duration::from_secs(10);
+
+/// The minimum time between two reads, which also lets one `kubectl apply` arrive as a whole.
+const DEBOUNCE: Duration = Duration::from_millis(250);
+
+pub(crate) struct KubernetesOptions {
+    /// The name of this cluster's `GridSite`.
+    pub(crate) site: NodeName,
+    pub(crate) context: Option<String>,
+    pub(crate) group: Option<ObjectName>,
+    /// A file with the settings that resources do not have.
+    pub(crate) config: Option<PathBuf>,
+    /// The SWIM address at which other sites reach this one.
+    pub(crate) advertise: Option<String>,
+    /// The interval between reads when no watch reports a change.
+    pub(crate) resync: Duration,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum KubernetesError {
+    #[error(transparent)]
+    Cluster(#[from] ClusterError),
+    #[error("the cluster has {} GridNetworks ({}): one daemon serves one network", .0.len(), .0.join(", "))]
+    SeveralNetworks(Vec<String>),
+    #[error("{subject} is invalid: {cause}")]
+    Invalid { subject: String, cause: String },
+    #[error(transparent)]
+    Run(#[from] RunError),
+}
+
+impl From<ConfigError> for KubernetesError {
+    fn from(error: ConfigError) -> Self {
+        Self::Run(error.into())
+    }
+}
+
+/// Runs the daemon until it receives a stop signal or needs a restart.
+pub(crate) fn run(options: &KubernetesOptions) -> Result<ExitReason, KubernetesError> {
+    let local = Arc::new(LocalConfig::read(options)?);
+    on_runtime(async {
+        // A container's first process ignores signals that it does not handle.
+        let mut terminated =
+            signal(SignalKind::terminate()).map_err(io("failed to handle SIGTERM"))?;
+        let mut interrupted =
+            signal(SignalKind::interrupt()).map_err(io("failed to handle SIGINT"))?;
+        loop {
+            let (cluster, snapshot) = tokio::select! {
+                _ = terminated.recv() => return Ok(ExitReason::Stopped),
+                _ = interrupted.recv() => return Ok(ExitReason::Stopped),
+                connected = connect(options) => connected?,
+            };
+            match serve_network(options, &local, cluster, snapshot).await? {
+                // A network in the running mode was created or deleted, which needs no new process.
+                ExitReason::Restart(Restart::Place(_)) => {
+                    tracing::info!("restarting within the process, because the mode is unchanged")
+                }
+                reason => return Ok(reason),
+            }
+        }
+    })?
+}
+
+async fn connect(options: &KubernetesOptions) -> Result<(Cluster, Snapshot), KubernetesError> {
+    let started = tokio::time::Instant::now();
+    let mut backoff = Backoff::up_to(STARTUP_RETRY);
+    loop {
+        let attempt = async {
+            let cluster =
+                Cluster::connect(options.context.as_deref(), options.group.as_ref()).await?;
+            let snapshot = Snapshot::read(&cluster, &Snapshot::default()).await?;
+            Ok((cluster, snapshot))
+        };
+        match attempt.await {
+            Err(KubernetesError::Cluster(error))
+                if matches!(error.status(), Some(429 | 500..))
+                    && started.elapsed() < STARTUP_RETRY =>
+            {
+                tracing::warn!(%error, "the API server is unavailable; retrying");
+                sleep(backoff.next_delay()).await;
+            }
+            result => return result,
+        }
+    }
+}
+
+async fn serve_network(
+    options: &KubernetesOptions,
+    local: &Arc<LocalConfig>,
+    cluster: Cluster,
+    snapshot: Snapshot,
+) -> Result<ExitReason, KubernetesError> {
+    tracing::info!(
+        server = cluster.server,
+        api = cluster.api_version(),
+        "connected to Kubernetes"
+    );
+    let (published, generated) = channel(Arc::default());
+    publish(&published, translate(local, &snapshot));
+    let source = ConfigSource::generated(generated);
+    let loaded = source.read()?;
+    let platform = Platform {
+        metrics_address: local.metrics_address,
+        networks: Some(cluster.networks()),
+    };
+
+    let changed = Arc::new(Notify::new());
+    let mut tasks = JoinSet::new();
+    for kind in [network::KIND, site::KIND, provider::KIND] {
+        tasks.spawn(watch::run(cluster.clone(), kind, Arc::clone(&changed)));
+    }
+    let refresher = Refresher {
+        cluster,
+        local: Arc::clone(local),
+        changed,
+        resync: options.resync,
+        published,
+    };
+    tasks.spawn(refresher.run(snapshot));
+    tokio::select! {
+        ended = serve(source, loaded, platform) => Ok(ended?),
+        _ = tasks.join_next() => Err(RunError::Part("Kubernetes").into()),
+    }
+}
+
+/// Reads the resources again after a change. Secrets are not watched, so that `get` by name is enough access.
+struct Refresher {
+    cluster: Cluster,
+    local: Arc<LocalConfig>,
+    changed: Arc<Notify>,
+    resync: Duration,
+    published: Sender<Arc<GeneratedConfig>>,
+}
+
+impl Refresher {
+    async fn run(self, mut snapshot: Snapshot) {
+        loop {
+            let _ = timeout(self.resync, self.changed.notified()).await;
+            sleep(DEBOUNCE).await;
+            snapshot = self.read_with_retries(&snapshot).await;
+            publish(&self.published, translate(&self.local, &snapshot));
+        }
+    }
+
+    /// Publishes each failure as an unreadable configuration, so the daemon reports it and keeps the previous one.
+    async fn read_with_retries(&self, previous: &Snapshot) -> Snapshot {
+        let mut backoff = Backoff::up_to(self.resync.min(Duration::from_secs(30)));
+        loop {
+            match Snapshot::read(&self.cluster, previous).await {
+                Ok(snapshot) => return snapshot,
+                Err(error) => {
+                    let mut config = GeneratedConfig::default();
+                    config.add_text(SITE_FILE, "the cluster's resources", Err(error));
+                    publish(&self.published, config);
+                    sleep(backoff.next_delay()).await;
+                }
+            }
+        }
+    }
+}
+
+fn publish(sender: &Sender<Arc<GeneratedConfig>>, config: GeneratedConfig) {
+    for problem in &config.warnings {
+        if !sender.borrow().warnings.contains(problem) {
+            tracing::warn!(problem, "a Kubernetes resource needs attention");
+        }
+    }
+    sender.send_replace(Arc::new(config));
+}
+
+/// Delays that double up to a maximum.
+struct Backoff {
+    delay: Duration,
+    max: Duration,
+}
+
+impl Backoff {
+    const FIRST: Duration = Duration::from_secs(1);
+
+    fn up_to(max: Duration) -> Self {
+        Self {
+            delay: Self::FIRST,
+            max,
+        }
+    }
+
+    fn reset(&mut self) {
+        self.delay = Self::FIRST;
+    }
+
+    fn next_delay(&mut self) -> Duration {
+        let next = self.delay.saturating_mul(2).min(self.max);
+        std::mem::replace(&mut self.delay, next)
+    }
+}

@@ -1,0 +1,262 @@
+//! Translates `InferenceProvider`s into scrape targets, signal mappings and routing candidates.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use super::local::LocalConfig;
+use super::snapshot::{DataSource, Object, Snapshot};
+use super::spec::{MetricsConfig, NetworkSpec, ProviderSpec, ScoringStrategy};
+use crate::signals::providers::{
+    Backend, FILE, ProvidersFile, ScrapeOptions, SiteLocation, authorization,
+};
+use crate::signals::site::{MAX_SCRAPES, Map, Scrape, Site, SiteError, WatchConfig};
+use crate::site::config::read_limited;
+use crate::site::generated::{GeneratedConfig, GeneratedFile};
+use crate::site::tls::identity::{Identity, IdentityError, authorities};
+use crate::types::{
+    Capacity, LabelName, MachinePath, MetricName, NodeName, ProviderName, Region, ReleasePath,
+    RouteName, RoutingPolicy, ScrapeUrl, Signal, Strategy, Zone,
+};
+
+type Provider = Object<ProviderName, ProviderSpec>;
+/// Errors are only displayed, as the reason why a provider is skipped.
+type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
+
+pub(super) fn add(
+    network: &NetworkSpec,
+    local: &LocalConfig,
+    snapshot: &Snapshot,
+    site: &mut Site,
+    config: &mut GeneratedConfig,
+) {
+    let mut file = ProvidersFile {
+        routing: local.routing.clone(),
+        ..ProvidersFile::default()
+    };
+    match network.routing_policy.as_deref() {
+        Some("scoreFirst") => file.routing.policy = RoutingPolicy::ScoreFirst,
+        Some("geographyFirst") => file.routing.policy = RoutingPolicy::GeographyFirst,
+        Some(other) => config
+            .warnings
+            .push(format!("the unknown routingPolicy {other:?} is ignored")),
+        None => {}
+    }
+    let sites = snapshot
+        .sites
+        .iter()
+        .map(|site| (&site.name, &site.spec.region, &site.spec.zone));
+    for (name, region, zone) in sites.chain([(&site.site, &network.region, &network.zone)]) {
+        let region = region
+            .as_deref()
+            .and_then(|region| Region::new(region).ok());
+        let zone = zone.as_deref().and_then(|zone| Zone::new(zone).ok());
+        if region.is_some() || zone.is_some() {
+            file.locations
+                .entry(name.clone())
+                .or_insert(SiteLocation { region, zone });
+        }
+    }
+    let maps = site.watches.iter().flat_map(|watch| &watch.maps);
+    let is_ratio = maps
+        .map(|map| (map.metric.clone(), map.signal.is_part()))
+        .collect();
+    let mut translator = Translator {
+        strategy: network.scoring_policy.strategy,
+        local,
+        snapshot,
+        site,
+        config,
+        file,
+        is_ratio,
+    };
+    for provider in &snapshot.providers {
+        if let Err(cause) = translator.add(provider) {
+            let warning = format!("InferenceProvider {} is invalid: {cause}", provider.name);
+            translator.config.warnings.push(warning);
+        }
+    }
+    let text = translator.file.write();
+    config.add_text(FILE, "the InferenceProviders", text);
+}
+
+struct Translator<'a> {
+    strategy: ScoringStrategy,
+    local: &'a LocalConfig,
+    snapshot: &'a Snapshot,
+    site: &'a mut Site,
+    config: &'a mut GeneratedConfig,
+    file: ProvidersFile,
+    /// The scale of each mapped metric, on which all providers must agree.
+    is_ratio: BTreeMap<MetricName, bool>,
+}
+
+impl Translator<'_> {
+    /// Validates a provider before adding it, because the loader would reject the configuration as a whole.
+    fn add(&mut self, provider: &Provider) -> Result<()> {
+        let (name, spec) = (&provider.name, &provider.spec);
+        let sites = self.hosting_sites(spec);
+        if let Some(metrics) = &spec.metrics_config {
+            let watch = self.watch(name, metrics)?;
+            if sites.contains(&self.site.site) {
+                if self.site.scrapes.len() == MAX_SCRAPES {
+                    return Err(format!("a site scrapes at most {MAX_SCRAPES} providers").into());
+                }
+                let base = metrics
+                    .endpoint
+                    .as_ref()
+                    .unwrap_or(&spec.endpoint)
+                    .trim_end_matches('/');
+                let path = metrics
+                    .path
+                    .as_deref()
+                    .unwrap_or("metrics")
+                    .trim_start_matches('/');
+                let url = ScrapeUrl::new(&format!("{base}/{path}"))?;
+                let options = self.scrape_options(provider, metrics)?;
+                self.file.scrapes.insert(name.clone(), options);
+                self.site.scrapes.push(Scrape {
+                    provider: name.clone(),
+                    url,
+                });
+            }
+            if !self
+                .local
+                .site
+                .watches
+                .iter()
+                .any(|local| local.provider == *name)
+            {
+                self.site.watches.push(watch);
+            }
+        }
+        self.file.backends.push(Backend {
+            provider: name.clone(),
+            sites,
+            models: spec.models.iter().map(|model| model.name.clone()).collect(),
+            cluster: spec
+                .cluster_name
+                .clone()
+                .or_else(|| RouteName::new(name.as_str()).ok()),
+        });
+        Ok(())
+    }
+
+    /// A provider without a selector is in this cluster.
+    fn hosting_sites(&self, spec: &ProviderSpec) -> BTreeSet<NodeName> {
+        let wanted = &spec.site_selector.match_labels;
+        if wanted.is_empty() {
+            return [self.site.site.clone()].into();
+        }
+        let sites = self.snapshot.sites.iter();
+        sites
+            .filter(|site| {
+                wanted
+                    .iter()
+                    .all(|(label, value)| site.labels.get(label) == Some(value))
+            })
+            .map(|site| site.name.clone())
+            .collect()
+    }
+
+    fn watch(&mut self, provider: &ProviderName, metrics: &MetricsConfig) -> Result<WatchConfig> {
+        let names = &metrics.signal_names;
+        let mut maps = Vec::new();
+        for (signal, metric) in [
+            (Signal::QueueDepth, &names.queue_depth),
+            (Signal::KvCachePressure, &names.kv_cache_utilization),
+            (Signal::Ready, &names.healthy),
+        ] {
+            let Some(metric) = metric.clone() else {
+                continue;
+            };
+            if *self
+                .is_ratio
+                .entry(metric.clone())
+                .or_insert(signal.is_part())
+                != signal.is_part()
+            {
+                return Err(SiteError::Scales(metric).into());
+            }
+            maps.push(Map { signal, metric });
+        }
+        let score = match (self.strategy, metrics.queue_capacity) {
+            (ScoringStrategy::QueueDepth, Some(capacity)) => Strategy::QueueDepth { capacity },
+            // Without a capacity, a named queue metric is defined to be a ratio already.
+            (ScoringStrategy::QueueDepth, None) if names.queue_depth.is_some() => {
+                Strategy::QueueDepth {
+                    capacity: Capacity::new(1.0)?,
+                }
+            }
+            (ScoringStrategy::KvCachePressure, _) => Strategy::KvCachePressure,
+            _ => Strategy::None,
+        };
+        Ok(WatchConfig {
+            provider: provider.clone(),
+            score,
+            maps,
+        })
+    }
+
+    fn scrape_options(
+        &mut self,
+        provider: &Provider,
+        metrics: &MetricsConfig,
+    ) -> Result<ScrapeOptions> {
+        let local = self
+            .local
+            .scrapes
+            .get(&provider.name)
+            .cloned()
+            .unwrap_or_default();
+        let mut options = ScrapeOptions {
+            server_name: local.server_name,
+            username: local.username,
+            ..ScrapeOptions::default()
+        };
+        if let Some(pool) = &metrics.pool_name {
+            options.labels.insert(LabelName::new("name")?, pool.clone());
+        }
+        if let Some((source, key)) = DataSource::provider_ca(&provider.spec) {
+            let ca = self.snapshot.entry(&source, key);
+            let invalid = |error: IdentityError| format!("{}: {error}", ca.origin);
+            if authorities(ca.bytes()?).map_err(invalid)?.is_empty() {
+                return Err(invalid(IdentityError::NoCertificate).into());
+            }
+            options.ca = Some(self.add_file(ca)?);
+        }
+        if let Some(client) = provider.spec.client_certificate() {
+            let source = DataSource::secret(&client.secret);
+            let certificate = self.snapshot.entry(
+                &source,
+                client.certificate_key.as_deref().unwrap_or("tls.crt"),
+            );
+            let key = self.snapshot.entry(
+                &source,
+                client.private_key_key.as_deref().unwrap_or("tls.key"),
+            );
+            Identity::read(certificate.bytes()?, key.bytes()?)
+                .map_err(|error| format!("{source}: {error}"))?;
+            options.certificate = Some(self.add_file(certificate)?);
+            options.key = Some(self.add_file(key)?);
+        }
+        if let Some(path) = local.secret {
+            let secret = read_limited(Path::new(path.as_str()))?;
+            authorization(options.username.as_deref(), &secret)
+                .map_err(|error| format!("{path}: {error}"))?;
+            options.secret = Some(self.add_file(GeneratedFile {
+                origin: path.to_string(),
+                contents: Ok(secret),
+            })?);
+        } else if metrics.auth.is_some() {
+            // The daemon's own token can read the site's key, so it is never sent to a provider.
+            return Err(format!("metricsConfig.auth requires `secret` in [scrape.\"{}\"] of the daemon's configuration", provider.name).into());
+        }
+        Ok(options)
+    }
+
+    fn add_file(&mut self, file: GeneratedFile) -> Result<MachinePath> {
+        let path = ReleasePath::new(&format!("scrape-{}", self.config.files.len()))?;
+        self.config.files.insert(path.as_str().into(), file);
+        Ok(MachinePath::Beside(path))
+    }
+}

@@ -1,0 +1,267 @@
+//! Reads a network's resources, and the Secrets and ConfigMaps that they refer to.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use ::kube::api::{Api, DynamicObject, ListParams, ResourceExt as _};
+use k8s_openapi::api::core::v1::{ConfigMap, Secret};
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+use zeroize::Zeroizing;
+
+use super::KubernetesError;
+use super::spec::{NetworkSpec, ProviderSpec, Reference, SiteSpec};
+use crate::kube::client::{Cluster, ClusterError, request};
+use crate::kube::{network, provider, site};
+use crate::site::generated::GeneratedFile;
+use crate::types::{MeshName, NodeName, ObjectName, ProviderName};
+
+/// Together these allow 10,000 objects of each kind.
+const PAGE_SIZE: u32 = 500;
+const MAX_PAGES: u32 = 20;
+
+pub(super) struct Object<Name, Spec> {
+    pub(super) name: Name,
+    pub(super) labels: BTreeMap<String, String>,
+    pub(super) spec: Spec,
+}
+
+/// Identifies a Secret or a ConfigMap.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct DataSource {
+    is_secret: bool,
+    namespace: ObjectName,
+    name: ObjectName,
+}
+
+type Entries = BTreeMap<String, Zeroizing<Vec<u8>>>;
+
+impl DataSource {
+    pub(super) fn secret(reference: &Reference) -> Self {
+        Self {
+            is_secret: true,
+            namespace: reference.namespace.clone(),
+            name: reference.name.clone(),
+        }
+    }
+
+    /// The object and entry that hold the CA of a provider's metrics endpoint.
+    pub(super) fn provider_ca(spec: &ProviderSpec) -> Option<(Self, &str)> {
+        let tls = spec.scrape_tls()?;
+        let reference = tls
+            .ca_secret_ref
+            .as_ref()
+            .or(tls.ca_config_map_ref.as_ref())?;
+        let source = Self {
+            is_secret: tls.ca_secret_ref.is_some(),
+            ..Self::secret(reference)
+        };
+        Some((source, reference.key_or("ca.crt")))
+    }
+
+    async fn read(&self, cluster: &Cluster) -> Result<Entries, ClusterError> {
+        let (client, doing) = (cluster.client.clone(), format!("read {self}"));
+        let (namespace, name) = (self.namespace.as_str(), self.name.as_str());
+        if self.is_secret {
+            let api = Api::<Secret>::namespaced(client, namespace);
+            let data = request(&doing, api.get(name))
+                .await?
+                .data
+                .into_iter()
+                .flatten();
+            Ok(data.map(|(key, bytes)| (key, bytes.0.into())).collect())
+        } else {
+            let api = Api::<ConfigMap>::namespaced(client, namespace);
+            let data = request(&doing, api.get(name))
+                .await?
+                .data
+                .into_iter()
+                .flatten();
+            Ok(data
+                .map(|(key, text)| (key, text.into_bytes().into()))
+                .collect())
+        }
+    }
+}
+
+impl fmt::Display for DataSource {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let kind = if self.is_secret {
+            "Secret"
+        } else {
+            "ConfigMap"
+        };
+        write!(f, "{kind} {}/{}", self.namespace, self.name)
+    }
+}
+
+#[derive(Default)]
+pub(super) struct Snapshot {
+    pub(super) network: Option<Object<MeshName, NetworkSpec>>,
+    pub(super) sites: Vec<Object<NodeName, SiteSpec>>,
+    pub(super) providers: Vec<Object<ProviderName, ProviderSpec>>,
+    data: BTreeMap<DataSource, Result<Entries, String>>,
+    pub(super) warnings: Vec<String>,
+}
+
+impl Snapshot {
+    /// Stays with the network of `previous` if another one has appeared.
+    pub(super) async fn read(cluster: &Cluster, previous: &Self) -> Result<Self, KubernetesError> {
+        let mut snapshot = Self::default();
+        let mut networks = list(cluster, network::KIND).await?;
+        if networks.len() > 1 {
+            let error = KubernetesError::SeveralNetworks(
+                networks.iter().map(DynamicObject::name_any).collect(),
+            );
+            let served = previous
+                .network
+                .as_ref()
+                .map(|network| network.name.as_str());
+            networks.retain(|network| network.metadata.name.as_deref() == served);
+            if networks.is_empty() {
+                return Err(error);
+            }
+            snapshot.warnings.push(error.to_string());
+        }
+        let Some(network) = networks.pop() else {
+            return Ok(snapshot);
+        };
+        let network = parse(network::KIND, network)?;
+        let sites = list(cluster, site::KIND).await?;
+        snapshot.sites = snapshot.members(&network.name, site::KIND, sites);
+        let providers = match list(cluster, provider::KIND).await {
+            // This definition is optional.
+            Err(error) if error.status() == Some(404) => Vec::new(),
+            listed => listed?,
+        };
+        snapshot.providers = snapshot.members(&network.name, provider::KIND, providers);
+        snapshot.network = Some(network);
+        snapshot.read_data(cluster, previous).await?;
+        Ok(snapshot)
+    }
+
+    /// Parses the objects of `network`. An invalid one is skipped, so that it cannot block changes to the others.
+    fn members<Name: DeserializeOwned, Spec: DeserializeOwned>(
+        &mut self,
+        network: &MeshName,
+        kind: &str,
+        objects: Vec<DynamicObject>,
+    ) -> Vec<Object<Name, Spec>> {
+        let mut members = Vec::new();
+        for object in objects {
+            let owner = object.data.pointer("/spec/gridNetworkRef");
+            if owner.and_then(Value::as_str) == Some(network.as_str()) {
+                match parse(kind, object) {
+                    Ok(member) => members.push(member),
+                    Err(error) => self.warnings.push(error.to_string()),
+                }
+            }
+        }
+        members
+    }
+
+    async fn read_data(&mut self, cluster: &Cluster, previous: &Self) -> Result<(), ClusterError> {
+        let mut sources = BTreeSet::new();
+        if let Some(network) = &self.network {
+            let tls = &network.spec.tls;
+            sources.extend(
+                [&tls.ca, &tls.site, &tls.swim_key]
+                    .into_iter()
+                    .flatten()
+                    .map(DataSource::secret),
+            );
+        }
+        for provider in &self.providers {
+            sources.extend(DataSource::provider_ca(&provider.spec).map(|(source, _)| source));
+            let client = provider.spec.client_certificate();
+            sources.extend(client.map(|client| DataSource::secret(&client.secret)));
+        }
+        for source in sources {
+            let entries = match source.read(cluster).await {
+                Ok(entries) => Ok(entries),
+                // Keep the last contents, or a missing Secret would also block the removal of a peer.
+                Err(ClusterError::Request {
+                    cause,
+                    status: Some(403 | 404),
+                    ..
+                }) => {
+                    self.warnings
+                        .push(format!("failed to read {source}: {cause}"));
+                    let last = previous.data.get(&source).cloned();
+                    last.and_then(Result::ok).ok_or(cause)
+                }
+                Err(error) => return Err(error),
+            };
+            self.data.insert(source, entries);
+        }
+        Ok(())
+    }
+
+    /// One entry of a Secret or ConfigMap.
+    pub(super) fn entry(&self, source: &DataSource, key: &str) -> GeneratedFile {
+        let contents = match self.data.get(source) {
+            Some(Err(cause)) => Err(cause.clone()),
+            entries => entries
+                .and_then(|entries| entries.as_ref().ok()?.get(key).cloned())
+                .ok_or_else(|| "no such entry".to_owned()),
+        };
+        let origin = format!("{key} of {source}");
+        GeneratedFile { origin, contents }
+    }
+}
+
+async fn list(cluster: &Cluster, kind: &str) -> Result<Vec<DynamicObject>, ClusterError> {
+    let (api, doing) = (
+        cluster.api(kind),
+        format!("list {kind}s at {}", cluster.server),
+    );
+    let mut parameters = ListParams::default().limit(PAGE_SIZE);
+    let mut objects = Vec::new();
+    for _ in 0..MAX_PAGES {
+        let page = request(&doing, api.list(&parameters)).await?;
+        objects.extend(page.items);
+        parameters.continue_token = page.metadata.continue_.filter(|token| !token.is_empty());
+        if parameters.continue_token.is_none() {
+            return Ok(objects);
+        }
+    }
+    let cause = format!("there are more than {}", PAGE_SIZE * MAX_PAGES);
+    Err(ClusterError::Request {
+        doing,
+        cause,
+        status: None,
+    })
+}
+
+fn parse<Name: DeserializeOwned, Spec: DeserializeOwned>(
+    kind: &str,
+    mut object: DynamicObject,
+) -> Result<Object<Name, Spec>, KubernetesError> {
+    let name = object.name_any();
+    let invalid = |error: serde_json::Error| KubernetesError::Invalid {
+        subject: format!("{kind} {name}"),
+        cause: error.to_string(),
+    };
+    let mut spec = object
+        .data
+        .get_mut("spec")
+        .map_or(serde_json::json!({}), Value::take);
+    remove_unset(&mut spec);
+    Ok(Object {
+        name: serde_json::from_value(name.as_str().into()).map_err(invalid)?,
+        labels: object.metadata.labels.unwrap_or_default(),
+        spec: serde_json::from_value(spec).map_err(invalid)?,
+    })
+}
+
+/// Definitions and charts write unset fields as null or as empty strings. Only a label's value can really be empty.
+fn remove_unset(value: &mut Value) {
+    if let Value::Object(fields) = value {
+        fields.retain(|name, field| {
+            if name != "matchLabels" {
+                remove_unset(field);
+            }
+            !field.is_null() && field.as_str() != Some("")
+        });
+    }
+}
