@@ -1,0 +1,18 @@
+#!/usr/bin/env bash
+# Starts an API server and a site daemon under the chart's service account. Prints the daemon's address and identity
+# directory, and once standard input closes, the sequence numbers stored in the GridNetwork.
+# shellcheck source=tests/beds/bed.sh
+. "$(dirname "$0")/../../tests/beds/bed.sh"
+# shellcheck source=tests/beds/kube.sh
+. "$BEDS/kube.sh"
+
+{
+  kube_start
+  kube_mesh poll pin
+  kube_install
+  kube_apply
+  daemon_start
+} >&2 </dev/null
+printf '%s\n' "127.0.0.2:$SIGNALS_PORT" "$B/machines/atlas/current/services/site"
+cat >/dev/null
+kube get gridnetwork bed -o 'jsonpath={.status.gatewayAgeReports[*].sequence}{"\n"}'
