@@ -226,9 +226,13 @@ impl Context {
         mesh: &Mesh,
         sealed_for: &[Recipient],
     ) -> Arc<FsSources> {
-        let variables = mesh::load_in(folder, self.environment()).map(|loaded| loaded.variables());
-        let sources = self.file_sources(folder, mesh, sealed_for);
-        Arc::new(sources.with_variables(variables.unwrap_or_default()))
+        let mut sources = self.file_sources(folder, mesh, sealed_for);
+        if let Ok(loaded) = mesh::load_in(folder, self.environment()) {
+            sources = sources
+                .with_variables(loaded.variables())
+                .with_policies(loaded.policies);
+        }
+        Arc::new(sources)
     }
 
     /// The sources of a declaration. `sealed_for` lists the store's recipients.
@@ -240,7 +244,11 @@ impl Context {
         sealed_for: &[Recipient],
     ) -> Arc<FsSources> {
         let sources = self.file_sources(folder, &loaded.mesh, sealed_for);
-        Arc::new(sources.with_variables(loaded.variables()))
+        Arc::new(
+            sources
+                .with_variables(loaded.variables())
+                .with_policies(Arc::clone(&loaded.policies)),
+        )
     }
 
     fn file_sources(&self, folder: &Utf8Path, mesh: &Mesh, sealed_for: &[Recipient]) -> FsSources {

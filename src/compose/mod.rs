@@ -19,6 +19,7 @@ pub(crate) mod swim;
 pub mod templates;
 pub mod validate;
 mod variables;
+mod versions;
 pub mod world;
 
 pub use error::ComposeError;

@@ -9,6 +9,7 @@
 //! services/<provider>/grants.<extension>          the grant list
 //! installs/<service>/<path>                       files installed at an absolute path
 //! commands/<service>/<step>                       step scripts
+//! commands/<service>/version                      the version's id, with `rollout` or `migrate`
 //! commands/<provider>/empty                       the empty grant list, loaded on removal
 //! ```
 
@@ -23,10 +24,11 @@ use super::parts::Parts;
 use super::rules::closed_accounts::locked_out_services;
 use super::rules::kind_change;
 use super::rules::provider_handover::{account_endpoint, continuing_providers};
-use super::rules::services::{Outline, Placed, outline};
+use super::rules::services::{Outline, Placed, outline_with};
 use super::site;
 use super::sources::{Sources, list_template};
 use super::templates::Templates;
+use super::versions::VersionCache;
 use super::{ComposeError, World};
 use crate::kinds::{self, Account, Provider};
 use crate::mesh::{FileContent, FilePath, Node, Service};
@@ -63,7 +65,8 @@ struct DeliveredSite {
 #[derive(Debug)]
 pub struct Composer {
     templates: Templates,
-    sources: Arc<dyn Sources>,
+    pub(super) sources: Arc<dyn Sources>,
+    pub(super) versions: VersionCache,
 }
 
 impl std::fmt::Debug for dyn Sources {
@@ -78,6 +81,7 @@ impl Composer {
     pub fn new(mesh: &crate::mesh::Mesh, sources: Arc<dyn Sources>) -> Self {
         Self {
             templates: Templates::new(mesh, Arc::clone(&sources)),
+            versions: VersionCache::default(),
             sources,
         }
     }
@@ -127,7 +131,7 @@ impl Composer {
             .nodes
             .get(node)
             .ok_or_else(|| ComposeError::NoNode(node.clone()))?;
-        let outline = outline(world, node);
+        let outline = outline_with(world, self.goals(world), node);
         let mut services = BTreeMap::new();
         let mut masks = Masks::new();
         for (name, placed) in &outline.services {
@@ -145,7 +149,7 @@ impl Composer {
                     let Some(service) = world.mesh.services.get(name) else {
                         continue; // unreachable: `Placed::Declared` comes from the mesh
                     };
-                    self.declared(
+                    self.selected_version(
                         world,
                         declared,
                         service,
@@ -188,7 +192,9 @@ impl Composer {
             services,
             site,
         };
-        let release = Release::composed(manifest)?.with_declared_modes(world.mesh);
+        let release = Release::composed(manifest)?
+            .with_declared_modes(world.mesh)
+            .with_migrations(self.migrations(world, node, &outline));
         if let Some(masks) = masks {
             release.set_masks(masks);
         }
@@ -226,7 +232,7 @@ impl Composer {
     }
 
     /// Renders a service from the declaration.
-    fn declared(
+    pub(super) fn declared(
         &self,
         world: &World<'_>,
         node: &Node,
@@ -381,13 +387,7 @@ impl Composer {
         files: &mut Files<'_>,
     ) -> Result<(), ComposeError> {
         for file in &service.files {
-            let (path, install) = match &file.path {
-                FilePath::Release(path) => (format!("services/{}/{path}", service.name), None),
-                FilePath::Absolute(path) => (
-                    format!("installs/{}{path}", service.name),
-                    Some(path.clone()),
-                ),
-            };
+            let (path, install) = locate(&service.name, &file.path);
             let owner = file.owner.as_ref().or(service.owner.as_ref());
             let mode = |secret| {
                 file.mode
@@ -650,11 +650,19 @@ impl Release {
     }
 }
 
+/// A declared file's path in the release, and the absolute path at which it is also installed.
+pub(super) fn locate(service: &ServiceName, path: &FilePath) -> (String, Option<AbsolutePath>) {
+    match path {
+        FilePath::Release(path) => (format!("services/{service}/{path}"), None),
+        FilePath::Absolute(path) => (format!("installs/{service}{path}"), Some(path.clone())),
+    }
+}
+
 fn run_line(command: &Command) -> String {
     format!("exec {}\n", command.to_shell())
 }
 
-fn seconds(limits: crate::mesh::Limits) -> StepSeconds {
+pub(super) fn seconds(limits: crate::mesh::Limits) -> StepSeconds {
     StepSeconds {
         test: limits.test.as_secs(),
         load: limits.load.as_secs(),

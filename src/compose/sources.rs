@@ -6,6 +6,7 @@ use camino::{Utf8Path, Utf8PathBuf};
 use zeroize::Zeroizing;
 
 use crate::kinds::{KindError, TemplateError};
+use crate::mesh::DeployPolicies;
 use crate::mesh::Variables;
 use crate::types::{Digest, Secret, SecretName};
 
@@ -85,6 +86,11 @@ pub trait Sources: Send + Sync {
 
     /// The variables for templates.
     fn variables(&self) -> Arc<Variables> {
+        Arc::default()
+    }
+
+    /// The `rollout` and `migrate` settings of the declaration's services.
+    fn policies(&self) -> Arc<DeployPolicies> {
         Arc::default()
     }
 

@@ -89,6 +89,29 @@ pub fn templates(mesh: &Mesh, sources: &Arc<dyn Sources>) -> TemplateReport {
     report
 }
 
+/// Renders a service's templates for each of its machines and discards the result, so that `sources` sees every read.
+pub(super) fn render_with_placeholders(mesh: &Mesh, service: &Service, sources: Arc<dyn Sources>) {
+    let placeholders = PlaceholderSources {
+        sources,
+        asked: AtomicBool::new(false),
+        is_number: AtomicBool::new(false),
+    };
+    let templates = Templates::new(mesh, Arc::new(placeholders));
+    let given = bindings(mesh, &Secret::new(PLACEHOLDER.to_owned()), service);
+    for file in &service.files {
+        let FileContent::Template(path) = &file.content else {
+            continue;
+        };
+        for node in service.nodes.iter().filter_map(|node| mesh.nodes.get(node)) {
+            let secrets = mesh.secrets.keys().cloned().collect();
+            let rendered = templates.render(path.as_str(), secrets, node, service, &given.bindings);
+            if rendered.is_err_and(|error| error.is_limit()) {
+                break;
+            }
+        }
+    }
+}
+
 /// Errors deduplicated by template, line and undefined name.
 #[derive(Default)]
 struct ErrorSet(BTreeMap<(String, Option<usize>, Option<UndefinedKey>), TemplateError>);

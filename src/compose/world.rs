@@ -5,14 +5,17 @@ use std::sync::{LazyLock, OnceLock};
 
 use super::ComposeError;
 use super::rules::identities::Slowest;
+use super::rules::rollouts::{Goals, Waves};
 use super::rules::uses::Uses;
 use super::site::Shared;
 use crate::mesh::{Mesh, Service};
 use crate::provision::{Identities, Provisions};
+use crate::state::deployment::Deployments;
 use crate::state::sent::{Fleet, Machine};
 use crate::types::NodeName;
 
 static UNKNOWN: Machine = Machine::unknown();
+static NO_DEPLOYMENTS: LazyLock<Deployments> = LazyLock::new(Deployments::default);
 static NONE: LazyLock<Identities> = LazyLock::new(Identities::default);
 
 /// The declaration and the stored state, which together determine every machine's desired state.
@@ -30,6 +33,10 @@ pub struct World<'a> {
     pub identities: &'a Identities,
     /// The services assigned to each machine, sorted by name.
     assigned: BTreeMap<&'a NodeName, Vec<&'a Service>>,
+    pub(crate) deployments: &'a Deployments,
+    /// The open waves of a running push.
+    pub(super) waves: Option<&'a Waves>,
+    pub(super) goals: OnceLock<Goals>,
     slowest: OnceLock<Slowest>,
     shared: OnceLock<Result<Shared, ComposeError>>,
 }
@@ -51,6 +58,9 @@ impl<'a> World<'a> {
             uses: Uses::of(fleet),
             identities: &NONE,
             assigned,
+            deployments: &NO_DEPLOYMENTS,
+            waves: None,
+            goals: OnceLock::new(),
             slowest: OnceLock::new(),
             shared: OnceLock::new(),
         }
@@ -60,6 +70,17 @@ impl<'a> World<'a> {
     #[must_use]
     pub fn with_identities(mut self, identities: &'a Identities) -> Self {
         self.identities = identities;
+        self
+    }
+
+    pub(crate) fn with_deployments(mut self, deployments: &'a Deployments) -> Self {
+        self.deployments = deployments;
+        self
+    }
+
+    /// Limits new versions to the machines in `waves`.
+    pub(crate) fn with_waves(mut self, waves: &'a Waves) -> Self {
+        self.waves = Some(waves);
         self
     }
 

@@ -29,6 +29,7 @@ pub use dispatch::Couriers;
 pub use error::fingerprint_command;
 pub use gate::Gate;
 pub use manifests::NOT_OBSERVED;
+pub(crate) use protocol::plan::applied_services;
 pub use protocol::plan::{SkippedServices, skipped_services};
 pub use protocol::prepared::transfer_size;
 pub use protocol::reader::MAX_OUTPUT_LINES;

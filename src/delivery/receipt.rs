@@ -47,13 +47,18 @@ pub enum FailedStep {
     Remove,
     /// The connection was lost, or the response was invalid, after the remote script started.
     Receipt,
+    /// A service's `migrate`.
+    Migrate,
 }
 
 impl FailedStep {
     /// Whether the step runs a command from the current declaration. `remove` comes from an earlier release.
     #[must_use]
     pub fn runs_what_is_declared(self) -> bool {
-        matches!(self, Self::Test | Self::Load | Self::Apply | Self::Check)
+        matches!(
+            self,
+            Self::Test | Self::Migrate | Self::Load | Self::Apply | Self::Check
+        )
     }
 }
 

@@ -2,6 +2,7 @@
 #
 # It arrives on standard input, without comments and indentation (script.rs). A line "#@ NAME" marks a point
 # where a test can kill it. A send also sets $declared_modes: the installed paths with an explicit mode, one per line.
+# It sets $migrations to a SERVICE:TIMEOUT word for each migration that runs on this machine.
 # For a large release DIGEST, $batches lists its files in groups that one process can handle (protocol/layout.rs).
 #
 #   sh -c LOADER grid send ROOT WAIT NAME SENDER TOKEN REPLACES TAKE_OVER DIGEST SUMS BASE DELTA ALL
@@ -1525,6 +1526,19 @@ repair() {
 	rm -rf "$new"
 	mkdir -p "$here/services"
 }
+# Runs the requested migrations in the new release. A failure leaves the current release untouched.
+migrate() {
+	for migration in ${migrations-}; do
+		s=${migration%:*}
+		step migrate "$s" "${migration#*:}"
+		run "$s" "${migration#*:}" "$releases/$digest/commands/$s/migrate" "$releases/$digest/services/$s" /dev/null || {
+			record_failure migrate "$s" "$why" "$why_code"
+			discard "$digest"
+			refuse
+		}
+		say "note ran the migration of $s"
+	done
+}
 send() {
 	token=$1 replaces=$2 take_over=$3 digest=$4 sums=$5 delta_size=$7 all_size=$8
 	case ",$replaces,$token," in
@@ -1602,6 +1616,7 @@ send() {
 		discard "$digest"
 		finish refused
 	}
+	migrate
 	put_token
 	#@ token
 	if switch "$digest"; then

@@ -59,6 +59,7 @@ grid = ">={version}"
 #apply = ["systemctl", "reload-or-restart", "billing"]
 #check = ["systemctl", "is-active", "billing"]
 #remove = ["systemctl", "disable", "--now", "billing"]     # runs on removal from a machine
+#rollout = {{ waves = [1, "50%"] }}                         # updates machines in waves; a failure halts it
 #
 #[[services.billing.files]]
 #path = "/etc/billing/billing.conf"

@@ -34,6 +34,8 @@ const GENERATED_BYTES: std::ops::RangeInclusive<usize> = 16..=1024;
 pub struct Loaded {
     /// The validated mesh.
     pub mesh: Mesh,
+    /// The `rollout` and `migrate` settings of the services.
+    pub policies: std::sync::Arc<super::DeployPolicies>,
     /// The machines that inherit their hold from `[defaults]`.
     pub held_by_default: BTreeSet<NodeName>,
     /// The machines that declare no courier, directly or in `[defaults]`.
@@ -248,6 +250,12 @@ fn load_all(
         directory_files: directory_files(&drafts),
         environment: environment.cloned(),
         variables: Arc::new(variables),
+        policies: std::sync::Arc::new(
+            drafts
+                .iter()
+                .filter_map(|(name, draft)| Some((name.clone(), draft.policy.clone()?)))
+                .collect(),
+        ),
         headless: drafts
             .iter()
             .filter(|(_, draft)| sources.after(draft.span).starts_with('.'))

@@ -18,7 +18,7 @@ use zeroize::Zeroizing;
 
 use crate::compose::render::MAX_STORED_BYTES;
 use crate::compose::sources::{SourceError, SourceFile, Sources, escapes_directory};
-use crate::mesh::{SecretSource, Variables};
+use crate::mesh::{DeployPolicies, SecretSource, Variables};
 use crate::store::{Identity, IdentityError};
 use crate::types::{Digest, Secret, SecretName};
 
@@ -41,6 +41,7 @@ pub struct FsSources {
     sealed_for: Vec<String>,
     on_stderr: StderrHandler,
     variables: Arc<Variables>,
+    policies: Arc<DeployPolicies>,
     cache: Mutex<Cache>,
 }
 
@@ -73,8 +74,16 @@ impl FsSources {
             sealed_for: Vec::new(),
             on_stderr: Arc::new(|_, _| ()),
             variables: Arc::default(),
+            policies: Arc::default(),
             cache: Mutex::new(Cache::default()),
         }
+    }
+
+    /// Sets the `rollout` and `migrate` settings of the services.
+    #[must_use]
+    pub fn with_policies(mut self, policies: Arc<DeployPolicies>) -> Self {
+        self.policies = policies;
+        self
     }
 
     /// Sets the variables for templates.
@@ -218,6 +227,10 @@ impl Sources for FsSources {
 
     fn variables(&self) -> Arc<Variables> {
         Arc::clone(&self.variables)
+    }
+
+    fn policies(&self) -> Arc<DeployPolicies> {
+        Arc::clone(&self.policies)
     }
 
     fn told_secrets(&self) -> Vec<Secret> {

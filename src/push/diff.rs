@@ -7,6 +7,7 @@ use crate::compose::parts::{FilesByPath, Parts};
 use crate::compose::site::{AUTHORITIES, CERTIFICATE, KEY, PEERS};
 use crate::mesh::SITE_SERVICE;
 use crate::state::manifest::{Grants, Manifest, ServiceManifest, Step};
+use crate::state::version::Version;
 use crate::types::{MeshName, NodeName, ReleasePath, ServiceName};
 
 /// An account added to or removed from a grant list.
@@ -133,14 +134,14 @@ pub enum Difference {
     Commands {
         /// The service.
         service: ServiceName,
-        /// Any of `test`, `load`, `verify`, `apply`, `check` and `remove`.
+        /// Any of `test`, `migrate`, `load`, `verify`, `apply`, `check` and `remove`.
         steps: Vec<String>,
     },
     /// Timeouts, `wait`, or a provider's host or settings change.
     Settings {
         /// The service.
         service: ServiceName,
-        /// Any of `time limits`, `wait`, `host` and `provides`.
+        /// Any of `time limits`, `version`, `wait`, `host` and `provides`.
         of: Vec<String>,
     },
     /// An unchanged service is reapplied: it was forgotten, the machine lost its token, or the machine was sent to at
@@ -395,10 +396,11 @@ fn compare(
             files: reassigned,
         });
     }
-    let steps: Vec<String> = differing(&old_files.commands, &new_files.commands)
-        .map(|path| path.as_str().rsplit('/').next().unwrap_or_default())
-        .map(str::to_owned)
-        .collect();
+    let (marker, steps): (Vec<String>, Vec<String>) =
+        differing(&old_files.commands, &new_files.commands)
+            .map(|path| path.as_str().rsplit('/').next().unwrap_or_default())
+            .map(str::to_owned)
+            .partition(|step| step == Version::MARKER);
     if !steps.is_empty() {
         found.push(Difference::Commands {
             service: name.clone(),
@@ -409,6 +411,7 @@ fn compare(
     let is_reported = found.iter().any(|difference| difference.is_of(name));
     let of: Vec<String> = [
         ("time limits", old.limits != new.limits),
+        ("version", !marker.is_empty() && !is_reported),
         ("wait", old.unwaited != new.unwaited && !is_reported),
         ("host", old.endpoint != new.endpoint && !is_reported),
         ("provides", old.provides != new.provides && !is_reported),
@@ -545,7 +548,7 @@ fn is_reassigned(old: &FilesByPath<'_>, new: &FilesByPath<'_>, path: &ReleasePat
 }
 
 /// The accounts of `of` that are not on `without`, each generation once.
-fn accounts(of: &Grants, without: &Grants) -> Vec<Account> {
+pub(super) fn accounts(of: &Grants, without: &Grants) -> Vec<Account> {
     let mut first = BTreeMap::new();
     let mut several = BTreeSet::new();
     for grant in of.iter().chain(without) {

@@ -13,12 +13,17 @@ mod fence;
 mod held_credentials;
 mod identities;
 mod outcome;
+pub(crate) mod plan;
 mod report;
+mod rollback;
+mod rollout_status;
+mod rollouts;
 mod round;
 mod run;
 mod settle;
 mod superseded;
 mod verify;
+mod versions;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -31,8 +36,12 @@ pub use event::{Event, SendReason};
 pub use fence::{FenceOwner, fence_owner};
 pub use held_credentials::{locked_out, pending_lockouts, still_granted};
 pub use report::{Problem, Report, Verdict, Waiting, owes};
+pub use rollback::{RollbackError, roll_back};
+pub use rollout_status::RolloutStatus;
+pub(crate) use rollout_status::rollout_statuses;
 pub use superseded::{CommitRelation, Origin, Superseded, superseded};
 pub(crate) use superseded::{History, Repository, compare_checkout, superseded_copy};
+pub use versions::retained_contents;
 
 use crate::compose::sources::Sources;
 use crate::delivery::{Dispatch, Gate};
@@ -66,6 +75,16 @@ pub struct PushOptions {
     pub sender: String,
     /// The date used for the expiry of holds and certificates.
     pub today: jiff::civil::Date,
+}
+
+/// The options of a push that concern rollouts and rollbacks.
+#[derive(Debug, Clone, Copy, Default)]
+#[non_exhaustive]
+pub struct DeployOptions {
+    /// Continue halted rollouts.
+    pub resume: bool,
+    /// Also retain versions of the services without `rollout` or `migrate`, so that they can be rolled back.
+    pub keeps_all_versions: bool,
 }
 
 /// The I/O and randomness that a push depends on.
@@ -109,10 +128,24 @@ pub enum PushError {
 /// # Errors
 /// See [`PushError`]. Machine failures are not errors; the report lists them.
 pub fn push(mesh: &Mesh, options: &PushOptions, ports: Ports<'_>) -> Result<Report, PushError> {
-    let (mut run, couriers) = Run::begin(mesh, options, ports)?;
+    push_with(mesh, options, DeployOptions::default(), ports)
+}
+
+/// Like [`push`], with options for rollouts.
+///
+/// # Errors
+/// Those of [`push`].
+pub fn push_with(
+    mesh: &Mesh,
+    options: &PushOptions,
+    deploy: DeployOptions,
+    ports: Ports<'_>,
+) -> Result<Report, PushError> {
+    let (mut run, couriers) = Run::begin(mesh, options, deploy, ports)?;
     run.mint_secrets()?;
     run.settle(couriers)?;
     run.mint_identities()?;
+    run.start_rollouts()?;
     let mut targets = run.first_targets();
     let mut rounds_left = run.max_flush_rounds();
     loop {
@@ -121,18 +154,21 @@ pub fn push(mesh: &Mesh, options: &PushOptions, ports: Ports<'_>) -> Result<Repo
             break;
         }
         run.mint_for(&targets)?;
+        run.postpone(&mut targets);
         let requests = run.compose(&targets)?;
         run.send(requests, couriers)?;
         run.mint_identities()?; // a new authority issues once all have acknowledged it
-        targets = run.behind_now();
+        targets = run.next_targets()?;
         if targets.is_empty() && !run.is_stopped() {
             run.verify_named(couriers)?;
-            targets = run.behind_now(); // a machine found empty is now behind
+            targets = run.next_targets()?; // a machine found empty is now behind
         }
-        if targets.is_empty() || rounds_left == 0 || run.is_stopped() {
+        // Every wave updates or fails a machine, so waves need no limit.
+        let cost = usize::from(!targets.iter().any(|node| run.is_in_wave(node)));
+        if targets.is_empty() || rounds_left < cost || run.is_stopped() {
             break;
         }
-        rounds_left -= 1;
+        rounds_left -= cost;
         run.next_round();
     }
     run.verify_named(couriers)?;

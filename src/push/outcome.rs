@@ -77,6 +77,7 @@ impl Run<'_> {
             }
         };
         if let Some(problem) = problem {
+            self.halt_rollouts(node, &problem);
             self.fail(node, problem);
         }
     }

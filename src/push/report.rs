@@ -6,7 +6,7 @@ use super::behind::{NodeSummary, Reason, Survey};
 use super::blocker::{Blocker, blockers};
 use super::fence::FenceOwner;
 use super::held_credentials::{locked_out, still_granted};
-use super::{Named, PushOptions};
+use super::{Named, PushOptions, RolloutStatus};
 use crate::compose::rules::grants;
 use crate::compose::rules::identities::{Renewal, statuses};
 use crate::compose::rules::services::{Kept, Wait, revoked_accounts};
@@ -112,6 +112,8 @@ pub struct Report {
     pub interrupted: bool,
     /// The number of current machines with no waiting services.
     pub current: usize,
+    /// Unfinished rollouts and the rollbacks in force.
+    pub rollouts: BTreeMap<ServiceName, RolloutStatus>,
 }
 
 /// A machine on hold.
@@ -165,6 +167,10 @@ impl Report {
         let held = |held: &Held| held.named || !held.owes.is_empty();
         if !self.failed.is_empty()
             || !self.rolled_back.is_empty()
+            || self
+                .rollouts
+                .values()
+                .any(|rollout| rollout.halted.is_some())
             || self.on_hold.values().any(held)
         {
             return Verdict::Incomplete;
@@ -172,7 +178,8 @@ impl Report {
         if !self.out_of_rounds.is_empty() || !self.behind.is_empty() {
             return Verdict::OutOfRounds;
         }
-        if !self.waiting.is_empty() {
+        let is_unfinished = |rollout: &RolloutStatus| !rollout.remaining.is_empty();
+        if !self.waiting.is_empty() || self.rollouts.values().any(is_unfinished) {
             return Verdict::Incomplete;
         }
         Verdict::Done

@@ -12,6 +12,7 @@ use super::behind::{NodeEvaluation, evaluate};
 use super::event::{Event, SendReason};
 use super::report::Problem;
 use super::run::{Run, awaited_by};
+use super::versions::load_large_files;
 use super::{Named, PushError};
 use crate::compose::render::MAX_STORED_BYTES;
 use crate::compose::rules::provider_handover::continuing_providers;
@@ -71,7 +72,8 @@ impl Run<'_> {
                 generation,
             });
         }
-        Ok(())
+        // A new account can make a machine ready for its wave.
+        Ok(self.open_waves()?)
     }
 
     /// Composes all targets, and records an attempt for each that is behind.
@@ -219,7 +221,12 @@ impl Run<'_> {
         if kept.is_empty() {
             return Ok(());
         }
-        let stored = self.store.contents(&kept)?;
+        let mut stored = self.store.contents(&kept)?;
+        stored.extend(load_large_files(
+            self.store,
+            &self.state.deployments,
+            &kept,
+        )?);
         for (_, bundle) in composed {
             for (digest, content) in &mut bundle.contents {
                 if let (true, Some(bytes)) = (is_kept(content), stored.get(digest)) {

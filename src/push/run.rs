@@ -8,12 +8,14 @@ use super::cached_state::CachedState;
 use super::event::Event;
 use super::fence::fence_owner;
 use super::report::{Problem, Report, report};
-use super::{Named, Ports, PushError, PushOptions};
+use super::{DeployOptions, Named, Ports, PushError, PushOptions};
+use crate::compose::rules::rollouts::Waves;
 use crate::compose::rules::services::Wait;
 use crate::compose::sources::Sources;
 use crate::compose::{Composer, World};
 use crate::delivery::{Dispatch, Gate, Secrets, Target};
 use crate::mesh::Mesh;
+use crate::state::deployment::DeploymentUpdate;
 use crate::state::manifest::Manifest;
 use crate::state::sent::Machine;
 use crate::store::{Change, Store, StoreError};
@@ -52,6 +54,10 @@ pub(super) struct Run<'a> {
     /// The providers that a consumer waits for.
     pub(super) awaited: BTreeSet<ServiceName>,
     pub(super) minted: usize,
+    pub(super) deploy: DeployOptions,
+    pub(super) waves: Waves,
+    /// Uncommitted changes to rollouts.
+    pub(super) deployment_update: DeploymentUpdate,
 }
 
 impl<'a> Run<'a> {
@@ -59,6 +65,7 @@ impl<'a> Run<'a> {
     pub(super) fn begin<'p: 'a>(
         mesh: &'a Mesh,
         options: &'a PushOptions,
+        deploy: DeployOptions,
         ports: Ports<'p>,
     ) -> Result<(Self, &'a mut dyn Dispatch), PushError> {
         let Ports {
@@ -103,6 +110,9 @@ impl<'a> Run<'a> {
             kept_back: BTreeSet::new(),
             awaited: BTreeSet::new(),
             minted: 0,
+            deploy,
+            waves: Waves::new(),
+            deployment_update: DeploymentUpdate::default(),
         };
         Ok((run, couriers))
     }
@@ -119,7 +129,7 @@ impl<'a> Run<'a> {
     }
 
     pub(super) fn world(&self) -> World<'_> {
-        self.state.world(self.mesh)
+        self.state.world(self.mesh).with_waves(&self.waves)
     }
 
     /// Whether the push was interrupted.
@@ -205,6 +215,14 @@ impl<'a> Run<'a> {
         }
     }
 
+    /// Opens the next waves and returns the machines to send to.
+    pub(super) fn next_targets(&mut self) -> Result<BTreeSet<NodeName>, StoreError> {
+        self.open_waves()?;
+        let mut targets = self.behind_now();
+        self.postpone(&mut targets);
+        Ok(targets)
+    }
+
     /// The targets of the next round: machines that are behind, not on hold and not failed in this push. A rolled-back
     /// bundle is retried only for a named machine or under `Named::Behind`. After too many failures, only awaited
     /// providers remain.
@@ -219,6 +237,7 @@ impl<'a> Run<'a> {
         for (node, evaluation) in candidates {
             awaited.extend(awaited_by(&evaluation.waits));
             let is_asked_for = self.is_named(node) || self.options.named == Named::Behind;
+            let is_asked_for = is_asked_for || (self.deploy.resume && self.is_in_wave(node));
             if !self.failed.contains_key(node)
                 && evaluation.is_behind()
                 && (is_asked_for || !evaluation.is_rolled_back)
@@ -236,7 +255,7 @@ impl<'a> Run<'a> {
     fn survey(&mut self) -> Arc<Survey> {
         let (mesh, composer) = (self.mesh, &self.composer);
         self.state.survey(|state| {
-            let world = state.world(mesh);
+            let world = state.world(mesh).with_waves(&self.waves);
             survey(composer, &world)
         })
     }
@@ -244,6 +263,11 @@ impl<'a> Run<'a> {
     /// Commits `changes`, adding the push number to the first commit. A push without changes stores its number with its
     /// journal entry instead.
     pub(super) fn commit(&mut self, mut changes: Vec<Change>) -> Result<(), StoreError> {
+        if self.deployment_update != DeploymentUpdate::default() {
+            changes.push(Change::Deployments(std::mem::take(
+                &mut self.deployment_update,
+            )));
+        }
         if changes.is_empty() {
             return Ok(());
         }
@@ -253,6 +277,10 @@ impl<'a> Run<'a> {
         self.store.commit(&changes)?;
         self.is_numbered = true;
         Ok(())
+    }
+
+    pub(super) fn has_committed(&self) -> bool {
+        self.is_numbered
     }
 
     /// Stores the push number, and with it the store's record that the push began. Call before contacting a machine.
@@ -292,7 +320,12 @@ impl<'a> Run<'a> {
         self.prune()?;
         self.prune_identities()?;
         let survey = self.survey();
+        self.record_versions(&survey)?;
         let mut report = report(&self.world(), &survey, self.options);
+        if !self.state.deployments.services.is_empty() {
+            report.rollouts =
+                super::rollout_statuses(&self.composer, &self.world(), self.options.today);
+        }
         report.push = self.state.push;
         report.rounds = self.round;
         report.minted = self.minted;

@@ -1,6 +1,7 @@
 //! The data that composition, the store and delivery share: releases and the recorded state of each machine.
 
 pub mod bundle;
+pub mod deployment;
 mod file_list;
 pub mod health;
 pub mod location;
@@ -8,6 +9,7 @@ pub mod manifest;
 pub(crate) mod masks;
 pub mod release;
 pub mod sent;
+pub(crate) mod version;
 
 pub use file_list::FileList;
 pub use release::Release;

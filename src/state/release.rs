@@ -1,13 +1,13 @@
 //! A manifest with its cached digest. Manifests are large, and a push needs each digest many times.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Deref;
 use std::sync::OnceLock;
 
 use super::manifest::{Manifest, is_default_mode};
 use super::masks::Masks;
 use crate::mesh::{FilePath, Mesh};
-use crate::types::{AbsolutePath, Digest};
+use crate::types::{AbsolutePath, Digest, ServiceName};
 
 /// An immutable manifest and its digest. Dereferences to the manifest.
 #[derive(Debug, Clone)]
@@ -16,6 +16,8 @@ pub struct Release {
     digest: Digest,
     /// Installed paths with a declared `mode`. Marking these in the manifest would change its digest.
     declared_modes: BTreeSet<(AbsolutePath, u16)>,
+    /// Applies to one send, so it is neither in the manifest nor stored.
+    migrations: BTreeMap<ServiceName, u64>,
     masks: OnceLock<Masks>,
 }
 
@@ -34,6 +36,7 @@ impl Release {
             manifest,
             digest,
             declared_modes: BTreeSet::new(),
+            migrations: BTreeMap::new(),
             masks: OnceLock::new(),
         }
     }
@@ -70,6 +73,17 @@ impl Release {
                     || self.declared_modes.contains(&(path.clone(), file.mode))
             })
         })
+    }
+
+    pub(crate) fn with_migrations(mut self, migrations: BTreeMap<ServiceName, u64>) -> Self {
+        self.migrations = migrations;
+        self
+    }
+
+    /// The services whose `migrate` command must succeed before this release is activated, with the timeout in seconds.
+    #[must_use]
+    pub fn migrations(&self) -> &BTreeMap<ServiceName, u64> {
+        &self.migrations
     }
 
     /// The digest that names the bundle.

@@ -123,6 +123,7 @@ impl MemoryStore {
             | Change::Authorities(_)
             | Change::Identity(..)
             | Change::ForgetIdentity(_)
+            | Change::Deployments(_)
             | Change::Machine(..)
             | Change::Secret(..)
             | Change::ForgetMachine(_) => {}

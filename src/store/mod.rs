@@ -29,6 +29,7 @@ use zeroize::Zeroizing;
 use crate::compose::World;
 use crate::mesh::Mesh;
 use crate::provision::{Authorities, Identities, Provision, ProvisionId, Provisions, SiteIdentity};
+use crate::state::deployment::{DeploymentUpdate, Deployments};
 use crate::state::sent::{Fleet, Machine};
 use crate::types::{Digest, Era, NodeName, Secret, SecretName, StoreId};
 
@@ -113,6 +114,8 @@ pub struct State {
     pub identities: Identities,
     /// The recorded state of each machine.
     pub fleet: Fleet,
+    /// Rollouts, rollbacks and retained versions.
+    pub deployments: Deployments,
 }
 
 impl State {
@@ -126,11 +129,12 @@ impl State {
             provisions: Provisions::default(),
             identities: Identities::default(),
             fleet: Fleet::new(),
+            deployments: Deployments::default(),
         }
     }
 
     /// The digests of all files in sent releases and unresolved attempts, including those at former locations.
-    /// [`Change::KeepContents`] must keep all of them.
+    /// Also those of rollouts and rollbacks in progress. [`Change::KeepContents`] must keep all of them.
     #[must_use]
     pub fn contents(&self) -> BTreeSet<Digest> {
         let releases = self.fleet.values().flat_map(Machine::releases);
@@ -143,6 +147,7 @@ impl State {
                 let files = service.files.clone(); // iterate a copy, so the original stays packed
                 files.iter().map(|file| file.sha256).collect::<Vec<_>>()
             })
+            .chain(self.deployments.contents())
             .chain(masks.flat_map(|masks| masks.values().flatten().copied()))
             .collect()
     }
@@ -150,7 +155,9 @@ impl State {
     /// Combines the state with a declaration, as input to the composition rules.
     #[must_use]
     pub fn world<'a>(&'a self, mesh: &'a Mesh) -> World<'a> {
-        World::new(mesh, &self.provisions, &self.fleet).with_identities(&self.identities)
+        World::new(mesh, &self.provisions, &self.fleet)
+            .with_identities(&self.identities)
+            .with_deployments(&self.deployments)
     }
 
     /// Applies a change, ignoring changes to file contents and the journal.
@@ -169,6 +176,7 @@ impl State {
             Change::Identity(site, identity) => {
                 self.identities.insert(site.clone(), identity.clone());
             }
+            Change::Deployments(update) => self.deployments.apply(update),
             Change::ForgetIdentity(site) => self.identities.remove(site),
             Change::Machine(node, machine) => {
                 self.fleet.insert(node.clone(), machine.clone());
@@ -206,6 +214,8 @@ pub enum Change {
     KeepContents(BTreeSet<Digest>),
     /// Appends a journal entry. The store numbers and chains it.
     Journal(Entry),
+    /// Updates rollouts, rollbacks and retained versions.
+    Deployments(DeploymentUpdate),
 }
 
 /// Prints no secrets: provisions redact theirs, and file content is shown as a size.
@@ -224,6 +234,7 @@ impl fmt::Debug for Change {
             Self::ForgetMachine(node) => write!(f, "ForgetMachine({node})"),
             Self::Content(digest, bytes) => write!(f, "Content({digest:?}, {})", bytes.len()),
             Self::KeepContents(kept) => write!(f, "KeepContents({})", kept.len()),
+            Self::Deployments(update) => write!(f, "Deployments({:?})", update.services.keys()),
             Self::Journal(entry) => write!(f, "Journal({entry:?})"),
         }
     }

@@ -13,6 +13,7 @@ use zeroize::Zeroizing;
 
 pub(super) mod checkout;
 pub(super) mod compression;
+mod deployment;
 mod identities;
 mod machine;
 pub(super) mod secret;
@@ -24,6 +25,7 @@ use crate::provision::{Credential, Provision, ProvisionId, State};
 use crate::state::manifest::Manifest;
 use crate::types::{Digest, Era, Generation, NodeName, Salt, Secret, StoreId};
 
+pub(super) use deployment::{CatalogRecord, DeploymentRecord};
 pub(super) use identities::{AuthoritiesRecord, IdentityRecord};
 pub(super) use machine::MachineRecord;
 
@@ -45,6 +47,9 @@ pub(super) mod name {
     pub const AUTHORITIES: &str = "authorities";
     /// The commit that was pushed last. Optional.
     pub const CHECKOUT: &str = "checkout";
+    /// The location of the list of retained versions. Optional.
+    pub const CATALOG: &str = "catalog";
+    pub const DEPLOYMENTS: &str = "deployment/";
     pub const IDENTITIES: &str = "identity/";
     pub const PROVISIONS: &str = "provision/";
     pub const SECRETS: &str = "secret/";
@@ -96,6 +101,8 @@ macro_rules! versioned {
 versioned!(
     Meta,
     CheckoutRecord,
+    CatalogRecord,
+    DeploymentRecord,
     HeadRecord,
     ProvisionRecord,
     AuthoritiesRecord,

@@ -163,6 +163,7 @@ impl<'a> Vault<'a> {
             ));
         }
         self.load_identities(&mut state)?;
+        self.load_deployments(&mut state)?;
         let manifests: HashMap<String, Arc<Release>> = self
             .all(name::MANIFESTS, |rest, mut manifest: Manifest| {
                 for service in manifest.services.values_mut() {
@@ -208,6 +209,26 @@ impl<'a> Vault<'a> {
             }
         }
         Ok(state)
+    }
+
+    fn load_deployments(&self, state: &mut State) -> Result<(), StoreError> {
+        let path = self.path;
+        if let Some(plain) = self.get(name::CATALOG)? {
+            state.deployments.catalog =
+                record::decode::<record::CatalogRecord>(name::CATALOG, &plain)?.chunks;
+        }
+        let services = self.all(
+            name::DEPLOYMENTS,
+            |rest, record: record::DeploymentRecord| {
+                let invalid = format!("{}{rest} is not a valid record name", name::DEPLOYMENTS);
+                Ok((
+                    ServiceName::new(rest).map_err(|_| damaged(path, invalid))?,
+                    record.deployment,
+                ))
+            },
+        )?;
+        state.deployments.services.extend(services);
+        Ok(())
     }
 
     fn load_identities(&self, state: &mut State) -> Result<(), StoreError> {

@@ -6,5 +6,6 @@ mod fence;
 mod interrupt;
 mod machine_changes;
 mod reapply;
+mod rollouts;
 mod secret_leaks;
 pub mod simulation;

@@ -17,9 +17,11 @@ mod identities;
 mod init;
 mod kept;
 mod man;
+mod plan;
 mod provisions;
 mod push;
 mod renamed;
+mod rollback;
 mod secrets;
 mod signals;
 mod site;
@@ -51,6 +53,10 @@ pub enum Command {
     Diff(diff::Arguments),
     /// Send to machines, then flush every machine that is behind
     Push(push::Arguments),
+    /// Show the rounds, files, grants and restarts of a push
+    Plan(plan::Arguments),
+    /// Deliver an earlier version of a service
+    Rollback(rollback::Arguments),
     /// Show the state of each machine, as recorded in the store
     Status(status::Arguments),
     /// Assign a service to machines in the declaration
@@ -124,6 +130,8 @@ pub(super) fn run(context: &mut Context, command: Command) -> Result {
         Command::Check(arguments) => check::run(context, arguments),
         Command::Diff(arguments) => diff::run(context, &arguments),
         Command::Push(arguments) => push::run(context, &arguments),
+        Command::Plan(arguments) => plan::run(context, arguments),
+        Command::Rollback(arguments) => rollback::run(context, &arguments),
         Command::Status(arguments) => status::run(context, &arguments),
         Command::Assign(arguments) => assign::assign(context, &arguments),
         Command::Unassign(arguments) => assign::unassign(context, &arguments),

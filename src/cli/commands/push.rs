@@ -1,27 +1,33 @@
 //! `grid push`: connects the push engine to the store, couriers and terminal.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use camino::Utf8Path;
 use clap::Args;
 
 use super::renamed::refuse_renamed;
-use crate::cli::context::{Context, recipients, superseded_hint};
+use crate::cli::context::{Context, Reading, recipients, superseded_hint};
 use crate::cli::duration::{parse_limit, parse_wait};
 use crate::cli::exit::{CommandError, Exit};
 use crate::cli::output::narrator::{Heading, Narrator};
 use crate::cli::output::{phrases, summary};
 use crate::cli::ui::Line;
 use crate::cli::view::PushEvent;
+use crate::compose::sources::Sources;
 use crate::delivery::{CourierSettings, Couriers, Dispatch, Gate};
 use crate::mesh::Mesh;
 use crate::ops::lint::private_sources;
-use crate::ops::push::{JournalingStore, PushLog, forgotten};
+use crate::ops::push::{DryRunStore, JournalingStore, PushLog, forgotten};
 use crate::ops::store::{MAX_JOURNAL_ENTRIES, record_checkout, superseded_by};
-use crate::push::{DryRunDispatch, Event, Named, Ports, PushOptions, Report, Superseded, push};
-use crate::store::{Holder, MemoryStore, Store, SystemRandom};
+use crate::push::{
+    DeployOptions, DryRunDispatch, Event, Named, Ports, PushOptions, Report, Superseded, push_with,
+};
+use crate::store::{Holder, SledStore, Store, SystemRandom};
 use crate::types::NodeName;
+
+pub(super) const DEFAULT_PARALLEL: u16 = 16;
 
 /// Arguments of `grid push`.
 #[derive(Debug, Clone, Default, Args)]
@@ -53,8 +59,11 @@ pub struct Arguments {
     /// Show what would be minted and sent, without changing anything
     #[arg(long)]
     pub dry_run: bool,
+    /// Continue halted rollouts. Without machines, implies --behind
+    #[arg(long)]
+    pub resume: bool,
     /// Maximum number of concurrent sends
-    #[arg(long, value_name = "N", default_value_t = 16, value_parser = clap::value_parser!(u16).range(1..=1024))]
+    #[arg(long, value_name = "N", default_value_t = DEFAULT_PARALLEL, value_parser = clap::value_parser!(u16).range(1..=1024))]
     pub parallel: u16,
     /// Maximum rounds after the first. Default: twice the longest consumer chain, plus four
     #[arg(long, value_name = "N")]
@@ -76,14 +85,35 @@ pub struct Arguments {
     pub wait: Option<Duration>,
 }
 
+impl Arguments {
+    pub(super) fn deploy_options(&self) -> DeployOptions {
+        DeployOptions {
+            resume: self.resume,
+            keeps_all_versions: true,
+        }
+    }
+}
+
+/// A change to the store that precedes a push, under the same lock.
+type Preparation<'a> =
+    &'a dyn Fn(&Mesh, &mut dyn Store, &Arc<dyn Sources>) -> Result<(), CommandError>;
+
 pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
-    if arguments.nodes.is_empty() && !arguments.behind && !arguments.all {
+    if arguments.nodes.is_empty() && !arguments.behind && !arguments.all && !arguments.resume {
         return Err(CommandError::usage(
             "no machines specified: use `grid push NODE…` (names or @TAG), `grid push --behind` or `grid push --all`",
         ));
     }
+    run_after(context, arguments, &|_, _, _| Ok(()))
+}
+
+pub(super) fn run_after(
+    context: &mut Context,
+    arguments: &Arguments,
+    prepare: Preparation<'_>,
+) -> crate::cli::Result {
     if arguments.dry_run {
-        return dry_run(context, arguments);
+        return dry_run(context, arguments, prepare);
     }
     // Report an unknown name before waiting for the lock.
     let (directory, loaded) = context.load()?;
@@ -113,11 +143,12 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     let send_time = couriers.send_times();
     let mesh = writing.loaded.mesh.clone();
     let heading = heading(context, writing.git.as_ref(), false);
-    let sources = context.sources(&writing.folder, &mesh, &writing.sealed_for);
+    let sources: Arc<dyn Sources> = context.sources(&writing.folder, &mesh, &writing.sealed_for);
     let mut log = PushLog::default();
     if let Some(warning) = private_sources(&writing.folder, &mesh) {
         context.ui.note(&Line::note(warning));
     }
+    prepare(&mesh, &mut writing.store, &sources)?;
     record_checkout(&mut writing)?;
     let start_entry = context.entry(&writing, Exit::Done);
     let mut store = JournalingStore::new(&mut writing.store, start_entry);
@@ -125,6 +156,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         context,
         &mesh,
         &options,
+        arguments.deploy_options(),
         heading,
         PushIo {
             store: &mut store,
@@ -169,19 +201,32 @@ fn refuse_superseded(superseded: Option<Superseded>) -> Result<(), CommandError>
     Err(CommandError::new(Exit::Locked, superseded).hint(hint))
 }
 
-/// Runs the push against an in-memory copy of the state.
-fn dry_run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
+/// The inputs of a push against an in-memory copy of the state.
+pub(super) struct DryRun {
+    pub reading: Reading,
+    pub options: PushOptions,
+    pub store: DryRunStore<SledStore>,
+    pub sources: Arc<dyn Sources>,
+}
+
+pub(super) fn prepare_dry_run(
+    context: &mut Context,
+    arguments: &Arguments,
+) -> Result<DryRun, CommandError> {
     let reading = context.reading()?;
     let mesh = &reading.loaded.mesh;
     refuse_renamed(mesh, &reading.state.fleet)?;
-    if reading.has_store && !arguments.older {
-        let mut store = context.open_reading(&reading.folder, "read")?;
+    let mut real = reading
+        .has_store
+        .then(|| context.open_reading(&reading.folder, "read"))
+        .transpose()?;
+    if let Some(store) = real.as_mut().filter(|_| !arguments.older) {
         let (directory, loaded) = (&reading.folder, &reading.loaded);
         refuse_superseded(superseded_by(
             directory,
             loaded,
             reading.git.as_ref(),
-            &mut store,
+            store,
         )?)?;
     }
     recipients::note(context, &reading);
@@ -194,14 +239,36 @@ fn dry_run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
         arguments,
         reading.git.as_ref(),
     )?;
-    let heading = heading(context, reading.git.as_ref(), true);
     let sources = context.sources(&reading.folder, mesh, &reading.sealed_for);
+    let store = DryRunStore::new(reading.state.clone(), real);
+    Ok(DryRun {
+        reading,
+        options,
+        store,
+        sources,
+    })
+}
+
+fn dry_run(
+    context: &mut Context,
+    arguments: &Arguments,
+    prepare: Preparation<'_>,
+) -> crate::cli::Result {
+    let DryRun {
+        reading,
+        options,
+        mut store,
+        sources,
+    } = prepare_dry_run(context, arguments)?;
+    let mesh = &reading.loaded.mesh;
+    prepare(mesh, &mut store, &sources)?;
     let mut couriers = DryRunDispatch;
-    let mut store = MemoryStore::of(reading.state.clone());
+    let heading = heading(context, reading.git.as_ref(), true);
     let report = execute(
         context,
         mesh,
         &options,
+        arguments.deploy_options(),
         heading,
         PushIo {
             store: &mut store,
@@ -226,7 +293,7 @@ fn named(
     mesh: &Mesh,
     arguments: &Arguments,
 ) -> Result<Named, CommandError> {
-    if arguments.behind {
+    if arguments.behind || (arguments.resume && arguments.nodes.is_empty() && !arguments.all) {
         return Ok(Named::Behind);
     }
     let is_sent_to = |node: &&crate::mesh::Node| node.hold_in_force(context.today).is_none();
@@ -291,7 +358,7 @@ fn heading(
 struct PushIo<'a> {
     store: &'a mut dyn Store,
     couriers: &'a mut dyn Dispatch,
-    sources: std::sync::Arc<dyn crate::compose::sources::Sources>,
+    sources: Arc<dyn Sources>,
     gate: Gate,
     send_time: &'a dyn Fn(&NodeName) -> Option<Duration>,
     log: &'a mut PushLog,
@@ -301,6 +368,7 @@ fn execute(
     context: &mut Context,
     mesh: &Mesh,
     options: &PushOptions,
+    deploy: DeployOptions,
     heading: Heading,
     io: PushIo<'_>,
 ) -> Result<Report, CommandError> {
@@ -329,7 +397,7 @@ fn execute(
             gate: io.gate,
             hear: &mut on_event,
         };
-        push(mesh, options, ports)
+        push_with(mesh, options, deploy, ports)
     };
     if context.ui.json {
         let mut output_error: Option<CommandError> = None;

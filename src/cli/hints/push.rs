@@ -20,6 +20,7 @@ pub(crate) fn after_push(
     let mut hints = failure_hints(mesh, report, forgotten);
     hints.extend(hold_hints(report, held_by_default));
     hints.extend(service_hints(report));
+    hints.extend(crate::cli::output::rollouts::hints(&report.rollouts));
     hints.extend(undeclared_hints(mesh, report));
     match report.verdict() {
         Verdict::Done => {}
@@ -175,7 +176,17 @@ fn undeclared_hints(mesh: &Mesh, report: &Report) -> Vec<String> {
 /// Hints that name the required fix and the command to retry with.
 fn repair_hints(mesh: &Mesh, report: &Report) -> Vec<String> {
     let mut hints = Vec::new();
-    let (current, behind) = failed_nodes(report);
+    let (mut current, behind) = failed_nodes(report);
+    // Naming a machine does not retry a halted rollout, which has its own hint.
+    for rollout in report.rollouts.values() {
+        if rollout
+            .halted
+            .as_ref()
+            .is_some_and(|halt| halt.push == report.push)
+        {
+            current.retain(|node| !rollout.remaining.contains(*node));
+        }
+    }
     let (unconfirmed, behind): (BTreeSet<_>, BTreeSet<_>) = behind
         .into_iter()
         .partition(|node| report.failed.get(*node).is_some_and(is_unconfirmed));
@@ -319,6 +330,7 @@ fn failed_command(mesh: &Mesh, problem: &Problem) -> Option<String> {
     let service = failure.service.as_ref()?;
     let key = match failure.step {
         FailedStep::Test => "test",
+        FailedStep::Migrate => "migrate",
         FailedStep::Apply => "apply",
         FailedStep::Check => "check",
         // Built-in kinds generate their own load command.

@@ -41,6 +41,7 @@ pub(crate) fn print(
     }
     let mut lines = vec![headline(mesh, report, dry_run)];
     lines.extend(node_lines(mesh, report));
+    lines.extend(super::rollouts::lines(&report.rollouts));
     if ui.json {
         lines.iter().for_each(|line| ui.note(line));
         if report.failed.values().any(has_output) {

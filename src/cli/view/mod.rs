@@ -9,6 +9,7 @@ mod evidence;
 pub(crate) mod exec;
 pub(crate) mod graph;
 mod history;
+pub(super) mod plan;
 mod problem;
 mod provisions;
 mod push;
@@ -71,6 +72,7 @@ pub fn schemas() -> Vec<(&'static str, schemars::Schema)> {
         ("exec", output_schema::<exec::ExecView>()),
         ("graph", output_schema::<graph::GraphView>()),
         ("history", output_schema::<HistoryView>()),
+        ("plan", output_schema::<plan::PlanView>()),
         ("provisions", output_schema::<ProvisionsView>()),
         ("push", output_schema::<PushEvent>()),
         ("signals", output_schema::<SignalsView>()),

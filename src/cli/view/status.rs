@@ -10,7 +10,7 @@ use crate::compose::rules::identities::IdentityStatus;
 use crate::compose::rules::services::Kept;
 use crate::ops::status::NodeState;
 use crate::provision::ProvisionId;
-use crate::push::{FenceOwner, Reason};
+use crate::push::{FenceOwner, Reason, RolloutStatus};
 use crate::store::{Holder, Touch};
 use crate::types::{Digest, MeshName, NodeName, ServiceName, Token};
 
@@ -35,6 +35,9 @@ pub struct StatusView {
     pub authority: Option<AuthorityView>,
     /// The machines, declared or not, in order of name.
     pub machines: Vec<MachineView>,
+    /// Unfinished rollouts and the rollbacks in force, by service.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub rollouts: BTreeMap<ServiceName, RolloutStatus>,
 }
 
 /// The certificate authority of a mesh.

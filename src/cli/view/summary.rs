@@ -7,7 +7,7 @@ use super::waiting::WaitingView;
 use crate::compose::rules::identities::Renewal;
 use crate::compose::rules::services::Kept;
 use crate::provision::ProvisionId;
-use crate::push::{Reason, Report, Verdict};
+use crate::push::{Reason, Report, RolloutStatus, Verdict};
 use crate::types::{NodeName, ServiceName};
 
 /// A machine on hold.
@@ -85,6 +85,9 @@ pub struct PushSummary {
     pub kept_back: BTreeSet<NodeName>,
     /// Number of machines that are up to date.
     pub current: usize,
+    /// Unfinished rollouts and the rollbacks in force, by service.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub rollouts: BTreeMap<ServiceName, RolloutStatus>,
 }
 
 impl PushSummary {
@@ -146,6 +149,7 @@ impl PushSummary {
             left_behind: report.left_behind,
             kept_back: report.kept_back,
             current: report.current,
+            rollouts: report.rollouts,
         }
     }
 }

@@ -1,5 +1,5 @@
-//! The composition rules, described in `docs/architecture.md`: [`grants`] (rule 1), [`bindings`] (rule 2) and
-//! [`services`] (rules 3 to 5).
+//! The composition rules, described in `docs/architecture.md`: [`grants`] (rule 1), [`bindings`] (rule 2),
+//! [`services`] (rules 3 to 5) and `rollouts` (rule 6).
 
 pub mod bindings;
 pub mod closed_accounts;
@@ -8,6 +8,8 @@ pub mod identities;
 pub mod kind_change;
 mod outline;
 pub mod provider_handover;
+pub(crate) mod rollouts;
 pub mod services;
 pub(crate) mod swim_keys;
 pub mod uses;
+pub(crate) mod waves;

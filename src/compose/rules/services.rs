@@ -13,6 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::bindings;
 use super::grants;
 pub use super::outline::{Kept, Outline, Placed, Wait, has_revoked_account, revoked_accounts};
+use super::rollouts::{Goals, select};
 use crate::compose::World;
 use crate::mesh::{Move, Service};
 use crate::types::{NodeName, ServiceName};
@@ -106,14 +107,19 @@ fn start(
     Ok(Placed::Declared { bindings, grants })
 }
 
-/// Applies the rules to `node`. Placing a provider can unblock local consumers, so this iterates to a fixed point.
+/// Applies rules 1 to 5 to `node`.
 #[must_use]
 pub fn outline(world: &World<'_>, node: &NodeName) -> Outline {
+    outline_with(world, &Goals::new(), node)
+}
+
+/// Applies all rules to `node`. Placing a provider can unblock local consumers, so this iterates to a fixed point.
+pub(crate) fn outline_with(world: &World<'_>, goals: &Goals, node: &NodeName) -> Outline {
     let mut outline = Outline::default();
     let mut todo: Vec<&Service> = world.services_on(node).collect();
     loop {
         let before = todo.len();
-        todo.retain(|service| !take(world, service, node, &mut outline));
+        todo.retain(|service| !take(world, goals, service, node, &mut outline));
         if todo.len() == before {
             break;
         }
@@ -136,8 +142,32 @@ pub fn outline(world: &World<'_>, node: &NodeName) -> Outline {
     outline
 }
 
+/// Rule 6: reduces `placed` to the bindings of the version selected for `node`.
+fn for_version(
+    world: &World<'_>,
+    goals: &Goals,
+    service: &Service,
+    node: &NodeName,
+    mut placed: Placed,
+) -> Option<Placed> {
+    if let (Some(goal), Placed::Declared { bindings, .. }) = (goals.get(&service.name), &mut placed)
+    {
+        let Some(selected) = select(world, goal, service, node) else {
+            return kept(world, &service.name, node);
+        };
+        bindings.retain(|provider, _| selected.version.definition.consumes.contains(provider));
+    }
+    Some(placed)
+}
+
 /// Tries to add `service` to the outline. Returns false if it must wait.
-fn take(world: &World<'_>, service: &Service, node: &NodeName, outline: &mut Outline) -> bool {
+fn take(
+    world: &World<'_>,
+    goals: &Goals,
+    service: &Service,
+    node: &NodeName,
+    outline: &mut Outline,
+) -> bool {
     let name = &service.name;
     if has_revoked_account(world, service) {
         outline.revoked.insert(name.clone());
@@ -151,7 +181,9 @@ fn take(world: &World<'_>, service: &Service, node: &NodeName, outline: &mut Out
     match start(world, service, node, &outline.services) {
         Ok(placed) => {
             outline.waits.remove(name);
-            outline.services.insert(name.clone(), placed);
+            if let Some(placed) = for_version(world, goals, service, node, placed) {
+                outline.services.insert(name.clone(), placed);
+            }
             true
         }
         Err(wait) => {

@@ -17,6 +17,7 @@ use std::fmt::Write as _;
 use super::layout::{DiskFile, on_disk};
 use crate::mesh::Owner;
 use crate::state::manifest::{FileEntry, Manifest, ServiceManifest, Step};
+use crate::state::version::Version;
 use crate::types::{Digest, ServiceName};
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -153,6 +154,23 @@ pub fn skipped_services(
     skipped
 }
 
+/// The services of `base` whose `apply` command runs when `manifest` replaces it, in order.
+pub(crate) fn applied_services(base: &Manifest, manifest: &Manifest) -> Vec<ServiceName> {
+    let is_applied = |name: &&ServiceName| {
+        let [before, now] =
+            [base, manifest].map(|one| Some(step_digests(name, one.services.get(*name)?)));
+        before
+            .zip(now)
+            .is_some_and(|(before, now)| now.has('a') && before.applies != now.applies)
+    };
+    manifest
+        .apply_order()
+        .into_iter()
+        .filter(is_applied)
+        .cloned()
+        .collect()
+}
+
 fn step_digests(name: &ServiceName, service: &ServiceManifest) -> StepDigests {
     let command = |step: Step| {
         let path = step.path(name);
@@ -186,7 +204,9 @@ fn step_digests(name: &ServiceName, service: &ServiceManifest) -> StepDigests {
     for file in &service.files {
         let of = match file.path.as_str().strip_prefix(&commands_prefix) {
             Some("load" | "verify") => &mut loads,
-            Some("test" | "check" | "remove" | "empty") => &mut others,
+            Some("test" | "check" | "remove" | "empty" | Version::MARKER | Version::MIGRATE) => {
+                &mut others
+            }
             _ if list.is_some_and(|list| list.path == file.path) => &mut loads,
             _ => &mut applies,
         };

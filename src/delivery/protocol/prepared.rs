@@ -90,6 +90,7 @@ impl PreparedSend {
         let steps = limits(manifest)
             .saturating_add(base_limits)
             .saturating_mul(2)
+            .saturating_add(manifest.migrations().values().sum())
             .saturating_add(hashing.saturating_mul(4));
         let declared: Vec<&str> = manifest
             .declared_modes()
@@ -97,10 +98,16 @@ impl PreparedSend {
             .collect();
         let declared = quote(&declared.join("\n"));
         let batches = quote(&batches(manifest, base.map(|base| &**base)));
+        let migrations: Vec<String> = manifest
+            .apply_order()
+            .into_iter()
+            .filter_map(|name| Some(format!("{name}:{}", manifest.migrations().get(name)?)))
+            .collect();
+        let migrations = quote(&migrations.join(" "));
         Ok(Self {
             launch,
             script: format!(
-                "declared_modes={declared}\nbatches={batches}\n{}",
+                "declared_modes={declared} migrations={migrations}\nbatches={batches}\n{}",
                 receive_script()
             ),
             delta,

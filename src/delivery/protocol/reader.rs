@@ -266,6 +266,7 @@ fn step_of(step: &str) -> FailedStep {
         "unpack" => FailedStep::Unpack,
         "verify" => FailedStep::Verify,
         "test" => FailedStep::Test,
+        "migrate" => FailedStep::Migrate,
         "switch" => FailedStep::Switch,
         "install" => FailedStep::Install,
         "load" => FailedStep::Load,

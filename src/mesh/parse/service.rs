@@ -16,6 +16,7 @@ use super::strings::{Limit, Machines as Named, MachinesRef};
 use super::{provider_tls, raw, service_signals};
 use crate::kinds;
 use crate::kinds::{ExecOptions, Provider};
+use crate::mesh::DeployPolicy;
 use crate::mesh::diagnostics::span::{At, Problem, Span};
 use crate::mesh::model::{Limits, Move, Provides, Service};
 use crate::types::{NodeName, ReleasePath, ServiceName, Tag, nearest};
@@ -26,6 +27,8 @@ pub(crate) type Drafts<'a> = BTreeMap<ServiceName, Draft<'a>>;
 /// A partly parsed service, with the spans needed for later validation.
 pub(crate) struct Draft<'a> {
     pub service: Service,
+    /// `None` without `rollout` and `migrate`.
+    pub policy: Option<DeployPolicy>,
     /// `None` if the value is not a table, which has been reported.
     pub table: Option<Table<'a>>,
     /// The span of the service name.
@@ -103,6 +106,7 @@ fn draft<'a>(
         },
         table,
         span,
+        policy: None,
         named: Vec::new(),
         provides: None,
         kind_sources: Vec::new(),
@@ -111,6 +115,7 @@ fn draft<'a>(
     };
     let Some(table) = table else { return draft };
     if let Some(raw) = read::<raw::Service>(table, problems) {
+        draft.policy = policy(&raw, problems);
         if let (Some(_), Some(nodes)) = (&raw.node, &raw.nodes) {
             problems.push(Problem::new(
                 nodes.span,
@@ -149,6 +154,31 @@ fn draft<'a>(
         (draft.service.files, draft.files) = files.into_iter().unzip();
     }
     draft
+}
+
+fn policy(raw: &raw::Service, problems: &mut Vec<Problem>) -> Option<DeployPolicy> {
+    let mut policy = DeployPolicy {
+        migrate: raw.migrate.clone(),
+        ..DeployPolicy::default()
+    };
+    if let Some(rollout) = &raw.rollout {
+        policy.waves = rollout.waves.value.iter().map(|wave| wave.0).collect();
+        if policy.waves.is_empty() {
+            problems.push(Problem::new(
+                rollout.waves.span,
+                "`waves` needs at least one valid size",
+                "write `waves = [1, \"50%\"]`",
+            ));
+        }
+    }
+    if let Some(limit) = raw
+        .limits
+        .as_ref()
+        .and_then(|limits| limits.migrate.as_ref())
+    {
+        policy.migrate_timeout = limit.0;
+    }
+    (raw.rollout.is_some() || raw.migrate.is_some()).then_some(policy)
 }
 
 pub(crate) fn limits(raw: Option<raw::Limits>) -> Limits {

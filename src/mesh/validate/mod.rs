@@ -231,6 +231,13 @@ fn misspelt_release(draft: &Draft<'_>, problems: &mut Vec<Problem>) {
     let service = &draft.service;
     let own = [
         ("test", service.test.as_ref()),
+        (
+            "migrate",
+            draft
+                .policy
+                .as_ref()
+                .and_then(|policy| policy.migrate.as_ref()),
+        ),
         ("apply", service.apply.as_ref()),
         ("check", service.check.as_ref()),
         ("remove", service.remove.as_ref()),

@@ -1,13 +1,15 @@
 //! Store bookkeeping around a push: journaling, content garbage collection and rename detection.
 
+mod dry_run_store;
 mod journaling_store;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+pub(crate) use self::dry_run_store::DryRunStore;
 pub(crate) use self::journaling_store::JournalingStore;
 use crate::delivery::Failure;
 use crate::mesh::Mesh;
-use crate::push::{Event, Problem, Report};
+use crate::push::{Event, Problem, Report, retained_contents};
 use crate::state::sent::{Fleet, Machine};
 use crate::store::{Change, Entry, Fence, JournalRecord, Store, StoreError, Touch, Touched};
 use crate::types::{MeshName, NodeName};
@@ -89,7 +91,9 @@ impl PushLog {
         let collect = !entry.machines.is_empty();
         let push = self.push.unwrap_or(state.push);
         let mut changes = vec![Change::Push(push), Change::Journal(entry)];
-        changes.extend(collect.then(|| Change::KeepContents(state.contents())));
+        if collect {
+            changes.push(Change::KeepContents(retained_contents(store, &state)?));
+        }
         store.commit(&changes)
     }
 }

@@ -14,7 +14,8 @@ use crate::compose::{Composer, World};
 use crate::mesh::Mesh;
 use crate::provision::{Need, ProvisionId};
 use crate::push::{
-    Blocker, Reason, blockers, locked_out, owes, pending_lockouts, still_granted, survey,
+    Blocker, Reason, RolloutStatus, blockers, locked_out, owes, pending_lockouts, rollout_statuses,
+    still_granted, survey,
 };
 use crate::state::health::FailedChecks;
 use crate::store::State;
@@ -172,6 +173,20 @@ pub(crate) fn evaluate(
         }
     }
     found
+}
+
+/// Unfinished rollouts and the rollbacks in force.
+pub(crate) fn rollouts(
+    composer: &Composer,
+    mesh: &Mesh,
+    state: &State,
+    today: Date,
+) -> BTreeMap<ServiceName, RolloutStatus> {
+    // Indexing a large mesh takes time.
+    if state.deployments.services.is_empty() {
+        return BTreeMap::new();
+    }
+    rollout_statuses(composer, &state.world(mesh), today)
 }
 
 /// The sites whose identity a push would renew today.

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::Vault;
+use crate::state::deployment::DeploymentUpdate;
 use crate::state::sent::Machine;
 use crate::store::backend::WriteBatch;
 use crate::store::journal::Entry;
@@ -97,6 +98,7 @@ impl<'v, 'r> Plan<'v, 'r> {
                 }
             }
             Change::KeepContents(kept) => self.keep_contents(kept)?,
+            Change::Deployments(update) => self.deployments(update),
             Change::Journal(entry) => self.journal(entry),
         }
         Ok(())
@@ -162,6 +164,32 @@ impl<'v, 'r> Plan<'v, 'r> {
             self.changed.insert(name.clone(), None);
         }
         Ok(())
+    }
+
+    fn deployments(&mut self, update: &DeploymentUpdate) {
+        let format = record::FORMAT;
+        for (service, deployment) in update.services.clone() {
+            let name = format!("{}{service}", name::DEPLOYMENTS);
+            match deployment {
+                Some(deployment) => {
+                    let record = record::encode(&record::DeploymentRecord { format, deployment });
+                    // Only compressed records have a size limit.
+                    match record.len() <= crate::state::manifest::Manifest::MAX_BYTES {
+                        true => self.put(name, &compression::pack(&record)),
+                        false => self.put(name, &record),
+                    }
+                }
+                None => {
+                    self.changed.insert(name, None);
+                }
+            }
+        }
+        if let Some(chunks) = update.catalog.clone() {
+            self.put(
+                name::CATALOG.to_owned(),
+                &record::encode(&record::CatalogRecord { format, chunks }),
+            );
+        }
     }
 
     fn journal(&mut self, entry: &Entry) {

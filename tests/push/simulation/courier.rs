@@ -35,6 +35,8 @@ pub struct Courier<'a> {
     pub named: BTreeSet<NodeName>,
     /// Or whether it named whoever is behind.
     pub all_behind: bool,
+    /// `--resume`.
+    pub resume: bool,
     pub sends: usize,
     pub asks: usize,
     /// Of machines that took what was sent to them: the providers whose list no send of this push has loaded.
@@ -560,7 +562,9 @@ impl Courier<'_> {
         // Its list, and what it takes: if either changes, the list is loaded.
         let loaded_for = |name: &ServiceName, service: &ServiceManifest| {
             let list = service.grant_file(name)?;
-            let commands = ["load", "verify", "test", "check", "remove", "empty"];
+            let commands = [
+                "load", "verify", "test", "check", "remove", "empty", "migrate", "version",
+            ];
             let commands = commands.map(|step| format!("commands/{name}/{step}"));
             let own = service.files.iter().filter(|file| {
                 file.path != list.path && !commands.iter().any(|path| file.path.as_str() == path)

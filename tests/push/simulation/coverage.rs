@@ -93,9 +93,9 @@ impl Coverage {
         }
     }
 
-    pub fn missed(&self) -> Vec<&'static str> {
+    pub fn missed(&self, required: &[&'static str]) -> Vec<&'static str> {
         let seen = |what: &&&str| !self.0.contains_key(**what);
-        TO_SEE.iter().filter(seen).copied().collect()
+        required.iter().filter(seen).copied().collect()
     }
 
     pub fn print(&self) {

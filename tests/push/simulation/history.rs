@@ -17,10 +17,10 @@ use zeroize::Zeroizing;
 
 use super::courier::{Courier, Killed};
 use super::coverage::Coverage;
-use super::declared::{Consumes, Declared, NoFiles, machine, service};
+use super::declared::{Consumes, Declared, machine, service};
 use super::floor::Floor;
 use super::plan::{Death, Loss, Op, Plan, PushPlan, Whom};
-use super::{invariants, reports, waiting};
+use super::{invariants, reports, rollouts, waiting};
 
 /// Chance from a seed: SplitMix64.
 pub struct Seeded(pub u64);
@@ -91,6 +91,7 @@ pub struct History {
     pub sendings: Sendings,
     /// `--max-rounds`.
     pub max_rounds: Option<usize>,
+    pub rollouts: rollouts::Model,
 }
 
 impl History {
@@ -123,6 +124,7 @@ impl History {
             secrets: BTreeMap::new(),
             sendings: Vec::new(),
             max_rounds: None,
+            rollouts: rollouts::Model::default(),
         }
     }
 
@@ -247,6 +249,12 @@ impl History {
                 }
             }
             Op::Intrude(m) => self.floor.intrude(&machine(m % machines), 1),
+            Op::Policy(s, waves, migrates) => {
+                self.rollouts
+                    .set_policy(service(s % count), *waves, *migrates)
+            }
+            Op::Rollback(s, ago) => rollouts::request_rollback(self, &service(s % count), *ago),
+            Op::Resume => self.rollouts.options.resume = true,
             Op::Drift(m) => self.drift(&machine(m % machines)),
         }
         self.floor.mesh = self.declared.mesh();
@@ -442,6 +450,8 @@ impl History {
             Named::Behind => BTreeSet::new(),
         };
         invariants::note_uncertain(self);
+        rollouts::before_push(self, &mesh);
+        let (sources, deploy) = (self.rollouts.sources(), self.rollouts.options);
         let pretended = self.pretend(&mesh, &orders, plan);
         let dies_at = match plan.death {
             Some(Death::BeforeCommit(n)) => Some((n, Fault::DieBefore)),
@@ -468,6 +478,7 @@ impl History {
             take_over: plan.take_over,
             named: named.clone(),
             all_behind: plan.whom == Whom::Behind,
+            resume: deploy.resume,
             sends: 0,
             asks: 0,
             left: BTreeMap::new(),
@@ -483,13 +494,16 @@ impl History {
             let mut hear = |event: Event| hear(&event, &mut sendings, trace);
             let ports = Ports {
                 store: &mut store,
-                couriers: &mut courier,
-                sources: NoFiles::shared(),
+                couriers: &mut rollouts::Observer {
+                    courier: &mut courier,
+                    model: &mut self.rollouts,
+                },
+                sources,
                 gate: grid::delivery::Gate::default(),
                 chance,
                 hear: &mut hear,
             };
-            push::push(&mesh, &orders, ports)
+            push::push_with(&mesh, &orders, deploy, ports)
         }));
         let (disturbed, contacted) = (courier.disturbed, courier.contacted.clone());
         let taken_by_asking = std::mem::take(&mut courier.taken_by_asking);
@@ -516,6 +530,7 @@ impl History {
         match &ended {
             Ended::Died => {
                 self.saw("controller died");
+                rollouts::after_push(self, &mesh, None);
                 self.floor.outcomes.clear();
                 let fleet = self.store.borrow().peek().fleet.clone();
                 // What it did not come to note nobody can know.
@@ -541,6 +556,7 @@ impl History {
                 self.floor
                     .say(|| format!("  {:?} after {} rounds", report.verdict(), report.rounds));
                 reports::of_a_report(self, report, &named, &contacted, disturbed);
+                rollouts::after_push(self, &mesh, Some(report));
                 if let Some(pretended) = pretended.filter(|_| !disturbed) {
                     reports::dry_run_agrees(self, &pretended);
                 }
@@ -573,12 +589,12 @@ impl History {
         let ports = Ports {
             store: &mut copy,
             couriers: &mut DryRunDispatch,
-            sources: NoFiles::shared(),
+            sources: self.rollouts.sources(),
             gate: grid::delivery::Gate::default(),
             chance: &mut chance,
             hear: &mut |event| hear(&event, &mut sendings, false),
         };
-        push::push(mesh, orders, ports).ok()?;
+        push::push_with(mesh, orders, self.rollouts.options, ports).ok()?;
         Some(sendings)
     }
 
@@ -597,9 +613,11 @@ impl History {
         };
         self.floor.say(|| "repair".to_owned());
         if !self.floor.emptied.is_empty() {
+            self.rollouts.options.resume = true;
             self.push(&quiet); // finds out which machines were emptied
             self.look("while repairing")?;
         }
+        self.rollouts.options.resume = true;
         let ended = self.push(&quiet);
         self.look("after the repair")?;
         let Ended::Reported(report) = ended else {

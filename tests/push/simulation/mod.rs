@@ -16,13 +16,14 @@ mod machine;
 pub mod plan;
 mod progress;
 mod reports;
+mod rollouts;
 mod waiting;
 
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Instant;
 
-use proptest::strategy::{Strategy, ValueTree};
+use proptest::strategy::{BoxedStrategy, Strategy, ValueTree};
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 
 use crate::support::requirements::by_tier;
@@ -37,17 +38,19 @@ fn number(name: &str) -> Option<u64> {
     std::env::var(name).ok().and_then(|text| text.parse().ok())
 }
 
-fn tree_of(seed: u64) -> impl ValueTree<Value = Plan> {
+type Plans = fn() -> BoxedStrategy<Plan>;
+
+fn tree_of(plans: Plans, seed: u64) -> impl ValueTree<Value = Plan> {
     let mut bytes = [0; 32];
     bytes[..8].copy_from_slice(&seed.to_le_bytes());
     let rng = TestRng::from_seed(RngAlgorithm::ChaCha, &bytes);
     let mut runner = TestRunner::new_with_rng(Config::default(), rng);
-    plan::plan().new_tree(&mut runner).unwrap()
+    plans().new_tree(&mut runner).unwrap()
 }
 
 /// The smallest history found that fails too.
-fn shrink(seed: u64) -> (Plan, String) {
-    let mut tree = tree_of(seed);
+fn shrink(plans: Plans, seed: u64) -> (Plan, String) {
+    let mut tree = tree_of(plans, seed);
     let mut smallest = (
         tree.current(),
         History::run(&tree.current(), false).expect_err("it failed before"),
@@ -88,18 +91,36 @@ fn tell(seed: u64, plan: &Plan, why: &str) -> String {
 
 #[test]
 fn one_push_leaves_the_mesh_consistent_in_every_history() {
+    simulate(
+        || plan::plan().boxed(),
+        by_tier(100, HISTORIES, 3 * HISTORIES),
+        (HISTORIES, coverage::TO_SEE),
+    );
+}
+
+#[test]
+fn the_invariants_hold_with_rollouts_and_rollbacks() {
+    simulate(
+        || plan::plan_with_rollouts().boxed(),
+        by_tier(40, 250, 20_000),
+        (250, rollouts::TO_SEE),
+    );
+}
+
+/// Runs the histories. With `enough` of them, each `required` situation must occur.
+fn simulate(plans: Plans, histories: u64, (enough, required): (u64, &[&'static str])) {
     if let Some(seed) = number("GRID_SIM_SEED") {
-        let plan = tree_of(seed).current();
+        let plan = tree_of(plans, seed).current();
         let result = History::run(&plan, true);
         if let Err(why) = result {
-            let (plan, smaller) = shrink(seed);
+            let (plan, smaller) = shrink(plans, seed);
             println!("--- the smallest that fails too ---");
             let _ = History::run(&plan, true);
             panic!("{why}\n{}", tell(seed, &plan, &smaller));
         }
         return;
     }
-    let histories = number("GRID_SIM_HISTORIES").unwrap_or(by_tier(100, HISTORIES, 3 * HISTORIES));
+    let histories = number("GRID_SIM_HISTORIES").unwrap_or(histories);
     let first = number("GRID_SIM_FIRST").unwrap_or(0);
     let next = AtomicU64::new(first);
     let failed: Mutex<Option<u64>> = Mutex::new(None);
@@ -116,7 +137,7 @@ fn one_push_leaves_the_mesh_consistent_in_every_history() {
                     if seed >= first + histories {
                         break;
                     }
-                    match History::run(&tree_of(seed).current(), false) {
+                    match History::run(&tree_of(plans, seed).current(), false) {
                         Ok(coverage) => seen.add(&coverage),
                         Err(_) => {
                             stop.store(true, Ordering::Relaxed);
@@ -130,7 +151,7 @@ fn one_push_leaves_the_mesh_consistent_in_every_history() {
         }
     });
     if let Some(seed) = *failed.lock().unwrap() {
-        let (plan, why) = shrink(seed);
+        let (plan, why) = shrink(plans, seed);
         panic!(
             "after {} histories: {}",
             seed - first,
@@ -143,8 +164,8 @@ fn one_push_leaves_the_mesh_consistent_in_every_history() {
         "{histories} histories in {:.1} s",
         began.elapsed().as_secs_f64()
     );
-    if histories >= HISTORIES {
-        let missed = total.missed();
+    if histories >= enough {
+        let missed = total.missed(required);
         assert!(missed.is_empty(), "no history covered {missed:?}");
     }
 }

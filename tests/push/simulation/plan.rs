@@ -70,6 +70,12 @@ pub enum Op {
     Intrude(usize),
     /// Somebody changed a list by hand on a machine.
     Drift(usize),
+    /// A service gets the nth choice of waves, with or without a migration.
+    Policy(usize, usize, bool),
+    /// A service is rolled back: to its previous version, or by this many pushes.
+    Rollback(usize, Option<u64>),
+    /// The next push has `--resume`.
+    Resume,
 }
 
 /// How an uncertain machine is out of reach.
@@ -348,4 +354,43 @@ pub fn plan() -> impl Strategy<Value = Plan> {
         services,
         ops,
     })
+}
+
+/// Like [`plan`], with services on more machines, and with upgrades and rollbacks among the other events.
+pub fn plan_with_rollouts() -> impl Strategy<Value = Plan> {
+    let index = || 0..6_usize;
+    let policy = || (0..4_usize, prop::bool::weighted(0.4));
+    let events = prop_oneof![
+        20 => op().prop_map(|op| vec![op]),
+        2 => taken_back(),
+        1 => mistyped(),
+        8 => (index(), push()).prop_map(|(s, push)| vec![Op::Edit(s), push]),
+        5 => (index(), weighted(0.3, 0..6_u64), push()).prop_map(|(s, to, push)| vec![Op::Rollback(s, to), push]),
+        3 => push().prop_map(|push| vec![Op::Resume, push]),
+        1 => (index(), policy()).prop_map(|(s, (waves, migrates))| vec![Op::Policy(s, waves, migrates)]),
+    ];
+    let services = vec((service(), btree_set(0..5_usize, 0..4), policy()), 2..=3);
+    (
+        2..=5_usize,
+        services,
+        prop::bool::weighted(0.7),
+        vec(events, 4..16),
+    )
+        .prop_map(|(machines, services, is_deployed, events)| {
+            let mut plan = Plan {
+                machines,
+                services: Vec::new(),
+                ops: Vec::new(),
+            };
+            for (index, (mut service, more, (waves, migrates))) in services.into_iter().enumerate()
+            {
+                service.machines.extend(more);
+                plan.services.push(service);
+                plan.ops.push(Op::Policy(index, waves, migrates));
+            }
+            plan.ops
+                .extend(is_deployed.then(|| push_of(Whom::Behind, Vec::new(), 0)));
+            plan.ops.extend(events.into_iter().flatten());
+            plan
+        })
 }

@@ -2,14 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use grid::compose::{Composer, World};
+use grid::compose::Composer;
 use grid::mesh::Mesh;
 use grid::push::{Report, Verdict};
 use grid::state::manifest::{Bound, Grant, Grants};
 use grid::store::State as Stored;
 use grid::types::{NodeName, ServiceName};
 
-use super::declared::NoFiles;
 use super::eye::Eye;
 use super::floor::lines;
 use super::history::{History, Sendings};
@@ -85,8 +84,8 @@ fn done(
     contacted: &BTreeSet<NodeName>,
 ) -> Vec<String> {
     let eye = Eye { mesh, stored };
-    let world = World::new(mesh, &stored.provisions, &stored.fleet);
-    let composer = Composer::new(mesh, NoFiles::shared());
+    let world = stored.world(mesh);
+    let composer = Composer::new(mesh, history.rollouts.sources());
     let mut wrong = Vec::new();
     for (node, declared) in &mesh.nodes {
         let known = stored.fleet.get(node);
@@ -189,7 +188,7 @@ fn done(
         && history.floor.emptied.is_empty()
         && history.floor.strangers.is_empty()
     {
-        wrong.extend(final_state(history, &eye));
+        wrong.extend(final_state(history, &eye, report));
         history.floor.coverage.saw("final state exact");
     }
     wrong
@@ -230,7 +229,7 @@ fn owed(eye: &Eye<'_>, node: &NodeName) -> Option<String> {
 }
 
 /// Nothing on hold, nothing failed: then what machines run is a function of declaration and provisions alone.
-fn final_state(history: &History, eye: &Eye<'_>) -> Vec<String> {
+fn final_state(history: &History, eye: &Eye<'_>, report: &Report) -> Vec<String> {
     let mut wrong = Vec::new();
     for (id, provision) in eye.provisions().iter() {
         let unused = provision.generations().find(|credential| {
@@ -264,6 +263,10 @@ fn final_state(history: &History, eye: &Eye<'_>) -> Vec<String> {
                 continue;
             };
             for (provider, consumption) in &service.consumes {
+                // An earlier version may have had fewer providers.
+                if report.rollouts.contains_key(name) && !runs.bindings.contains_key(provider) {
+                    continue;
+                }
                 let newest = eye
                     .provisions()
                     .get(provider, name)
@@ -328,6 +331,15 @@ pub fn repaired(history: &History, report: &Report) -> Result<(), String> {
         mesh,
         stored: store.peek(),
     };
+    for (service, rollout) in &report.rollouts {
+        if rollout.halted.is_some()
+            || !rollout.remaining.is_empty() && can_start(&eye, service, &mut BTreeSet::new())
+        {
+            return Err(format!(
+                "after the repair the rollout of {service} is unfinished: {rollout:?}"
+            ));
+        }
+    }
     for (node, waiting) in &report.waiting {
         for (service, waits) in waiting {
             if can_start(&eye, service, &mut BTreeSet::new()) {

@@ -18,12 +18,12 @@ use crate::cli::view::{
     WaitingView,
 };
 use crate::compose::Composer;
-use crate::ops::status::{NodeStatus, annotate, evaluate};
+use crate::ops::status::{NodeStatus, annotate, evaluate, rollouts};
 use crate::ops::store::{MAX_JOURNAL_ENTRIES, superseded_by};
-use crate::push::Superseded;
+use crate::push::{RolloutStatus, Superseded};
 use crate::state::health::FailedChecks;
 use crate::store::Holder;
-use crate::types::NodeName;
+use crate::types::{NodeName, ServiceName};
 
 /// Arguments of `grid status`.
 #[derive(Debug, Args)]
@@ -39,7 +39,8 @@ pub struct Arguments {
     /// Machine names or @TAG. Default: all
     #[arg(value_name = "NODE")]
     nodes: Vec<String>,
-    /// Exit 6 if a machine is behind, waiting or failed, or a provider on hold has a pending grant or revocation
+    /// Exit 6 if a machine is behind, waiting or failed, a rollout is halted, or a provider on hold has a pending grant
+    /// or revocation
     #[arg(long)]
     exit_code: bool,
     /// Connect to each machine and check its files for drift
@@ -59,6 +60,7 @@ struct MeshStatus {
     /// Fenced machines that were previously forgotten.
     forgotten: BTreeSet<NodeName>,
     superseded: Option<Superseded>,
+    rollouts: BTreeMap<ServiceName, RolloutStatus>,
 }
 
 impl Row {
@@ -84,7 +86,16 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     };
     let (loaded, state, mesh) = (&reading.loaded, &reading.state, &reading.loaded.mesh);
     let sources = context.sources(&reading.folder, mesh, &reading.sealed_for);
-    let mut all = evaluate(&Composer::new(mesh, sources), mesh, state, context.today);
+    let composer = Composer::new(mesh, sources);
+    let mut all = evaluate(&composer, mesh, state, context.today);
+    let mut rollouts = rollouts(&composer, mesh, state, context.today);
+    if let Some(selected) = &selected {
+        rollouts.retain(|name, _| {
+            mesh.services
+                .get(name)
+                .is_some_and(|service| !service.nodes.is_disjoint(selected))
+        });
+    }
     let running = context.running(&reading.folder);
     let mut forgotten = BTreeSet::new();
     if reading.has_store && all.values().any(NodeStatus::needs_push) {
@@ -100,7 +111,8 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     if arguments.probe {
         probe::probe(context, &reading, &mut rows);
     }
-    let needs_attention = rows.values().any(Row::needs_attention);
+    let needs_attention = rows.values().any(Row::needs_attention)
+        || rollouts.values().any(|rollout| rollout.halted.is_some());
     recipients::note(context, &reading);
     let superseded = match needs_attention {
         true => superseded(context, &reading)?,
@@ -112,12 +124,14 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     if context.ui.json {
         let mut view = view(&reading, context.today, rows);
         view.running = running;
+        view.rollouts = rollouts;
         context.ui.json(&view, false)?;
     } else {
         let overall = MeshStatus {
             running,
             forgotten,
             superseded,
+            rollouts,
         };
         table::print(context, &reading, &rows, &overall)?;
     }
@@ -251,6 +265,7 @@ fn view(reading: &Reading, today: Date, rows: BTreeMap<NodeName, Row>) -> Status
         mesh: reading.loaded.mesh.name.clone(),
         push: reading.state.push,
         running: None,
+        rollouts: BTreeMap::new(),
         to_be_taken_out: reading
             .to_be_taken_out
             .iter()

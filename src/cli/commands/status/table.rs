@@ -13,6 +13,7 @@ use crate::cli::context::{Context, Reading, superseded_hint};
 use crate::cli::exit::CommandError;
 use crate::cli::output::phrases;
 use crate::cli::output::phrases::count;
+use crate::cli::output::rollouts;
 use crate::cli::ui::{Line, TextStyle, clean};
 use crate::cli::view::{MachineState, ProbeView};
 use crate::compose::rules::identities::needs_authority;
@@ -236,7 +237,9 @@ pub(super) fn print(
         sum = format!("{sum}: {}", parts.join(", "));
     }
     lines.push(Line::of(sum));
+    lines.extend(rollouts::lines(&overall.rollouts));
     context.ui.results(&lines)?;
+    rollouts::hints(&overall.rollouts).for_each(|hint| context.ui.hint(&hint));
     let renamed = previous_name(mesh, &reading.state.fleet);
     if let Some((old, nodes)) = &renamed {
         let warning = renamed::warning(mesh, old, nodes);

@@ -18,6 +18,7 @@ pub(crate) fn step(step: FailedStep) -> &'static str {
         FailedStep::Unpack => "unpacking",
         FailedStep::Verify => "verifying",
         FailedStep::Test => "test",
+        FailedStep::Migrate => "migrate",
         FailedStep::Switch => "switching",
         FailedStep::Install => "installing",
         FailedStep::Load => "load",

@@ -176,6 +176,7 @@ fn silent_failure_hint(
 ) -> Option<String> {
     let (key, of) = match step {
         FailedStep::Test => ("test", ""),
+        FailedStep::Migrate => ("migrate", ""),
         FailedStep::Load => ("load", "the `provides` of "),
         FailedStep::Apply => ("apply", ""),
         FailedStep::Check if is_read_back => ("check", "the `provides` of "),
@@ -200,6 +201,7 @@ fn table_of(service: &ServiceName) -> String {
 fn timeout_hint(step: FailedStep, service: &ServiceName) -> Option<String> {
     let key = match step {
         FailedStep::Test => "test",
+        FailedStep::Migrate => "migrate",
         FailedStep::Load => "load",
         FailedStep::Apply => "apply",
         FailedStep::Check => "check",

@@ -3,6 +3,7 @@
 //!
 //! Some required keys are `Option`s so that the parser can give a better error than serde when they are missing.
 
+mod rollout;
 pub(crate) mod schema;
 mod signals;
 
@@ -316,6 +317,11 @@ pub(crate) struct Service {
     /// Tests a new release, which is not activated if this command fails. `{release}` expands to the service's
     /// directory in that release.
     pub test: Option<Command>,
+    /// Runs on one machine, with the service's bindings, before any machine activates a new version. It may run again
+    /// after a lost connection.
+    pub migrate: Option<Command>,
+    /// Delivers a new version in waves, and halts at the first failure. Default: all machines at once.
+    pub rollout: Option<rollout::Rollout>,
     /// The command that makes the service load its new files.
     pub apply: Option<Command>,
     /// The health check command, retried until it succeeds or times out.
@@ -410,6 +416,8 @@ pub(crate) struct File {
 pub(crate) struct Limits {
     /// The timeout for `test`. Default: "30s".
     pub test: Option<Limit>,
+    /// The timeout for `migrate`. Default: "10m".
+    pub migrate: Option<Limit>,
     /// The timeout for loading a grant list. Default: "60s".
     pub load: Option<Limit>,
     /// The timeout for `apply`. Default: "60s".

@@ -34,7 +34,7 @@ impl Courier<'_> {
         if self.floor.rolled_back.get(node) == Some(&parcel.bundle.digest) {
             if self.all_behind || self.named.contains(node) {
                 self.floor.coverage.saw("rolled back, named again");
-            } else {
+            } else if !self.resume {
                 let what = format!("{node} is flushed with what was rolled back there");
                 self.floor.violate(what);
             }

@@ -1,0 +1,170 @@
+//! `grid plan`: shows the rounds, files, grants and restarts of a push.
+
+use std::collections::BTreeSet;
+
+use clap::Args;
+
+use super::push;
+use crate::cli::context::Context;
+use crate::cli::exit::Exit;
+use crate::cli::output::{phrases, summary};
+use crate::cli::ui::{Line, TextStyle};
+use crate::cli::view::PushSummary;
+use crate::cli::view::plan::{PlanView, RoundView};
+use crate::delivery::Gate;
+use crate::provision::ProvisionId;
+use crate::push::plan::{FileChange, PlanRecorder, PlannedSend};
+use crate::push::{Difference, Event, Ports, push_with};
+use crate::store::SystemRandom;
+
+/// The number of files listed per send without `--verbose`.
+const MAX_FILES: usize = 12;
+
+/// Arguments of `grid plan`.
+#[derive(Debug, Args)]
+#[command(after_help = "Examples:\n  \
+        grid plan              the work of `grid push --behind`\n  \
+        grid plan web2         the work of `grid push web2`\n  \
+        grid plan --resume     also continue halted rollouts\n\n\
+        Runs the push against a copy of the store and assumes that every send succeeds. No machine is contacted and \
+        nothing is changed. The exit code is the one that the push would have.")]
+pub struct Arguments {
+    /// Machines to send to first: names or @TAG
+    #[arg(value_name = "NODE", conflicts_with_all = ["behind", "all"])]
+    nodes: Vec<String>,
+    /// Plan a push to the machines that are behind (the default)
+    #[arg(long, conflicts_with = "all")]
+    behind: bool,
+    /// Plan a push to every machine that is not on hold
+    #[arg(long)]
+    all: bool,
+    /// Continue halted rollouts
+    #[arg(long)]
+    resume: bool,
+    /// Plan even if the last push used a newer declaration or a newer version of grid
+    #[arg(long)]
+    older: bool,
+}
+
+pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Result {
+    let arguments = push::Arguments {
+        behind: arguments.behind || (arguments.nodes.is_empty() && !arguments.all),
+        nodes: arguments.nodes,
+        all: arguments.all,
+        resume: arguments.resume,
+        older: arguments.older,
+        dry_run: true,
+        ..push::Arguments::default()
+    };
+    let push::DryRun {
+        reading,
+        options,
+        mut store,
+        sources,
+    } = push::prepare_dry_run(context, &arguments)?;
+    let mesh = &reading.loaded.mesh;
+    let mut recorder = PlanRecorder::default();
+    let (mut accounts, mut numbers) = (Vec::new(), BTreeSet::new());
+    let ports = Ports {
+        store: &mut store,
+        couriers: &mut recorder,
+        sources,
+        chance: &mut SystemRandom,
+        gate: Gate::default(),
+        hear: &mut |event| match event {
+            Event::Minted {
+                provider, consumer, ..
+            } => accounts.push(ProvisionId { provider, consumer }),
+            Event::Sending { round, .. } => {
+                numbers.insert(round);
+            }
+            _ => {}
+        },
+    };
+    let report = push_with(mesh, &options, arguments.deploy_options(), ports)?;
+    let rounds = numbers.into_iter().zip(recorder.rounds);
+    let view = PlanView {
+        mesh: mesh.name.clone(),
+        accounts,
+        rounds: rounds
+            .map(|(round, sends)| RoundView { round, sends })
+            .collect(),
+        verified: report.contacted.clone(),
+        summary: PushSummary::of(report.clone(), true),
+    };
+    if context.ui.json {
+        context.ui.json(&view, false)?;
+    } else {
+        let max_files = if context.ui.verbose {
+            usize::MAX
+        } else {
+            MAX_FILES
+        };
+        context.ui.results(&lines(&view, max_files))?;
+        let loaded = (reading.folder.as_path(), &reading.loaded);
+        summary::print(&mut context.ui, loaded, &report, &BTreeSet::new(), true)?;
+    }
+    Ok(Exit::of_push(&report))
+}
+
+fn lines(view: &PlanView, max_files: usize) -> Vec<Line> {
+    let mut lines: Vec<Line> = view
+        .accounts
+        .iter()
+        .map(|id| Line::of(format!("mint {id}")))
+        .collect();
+    for round in &view.rounds {
+        lines.push(Line::new().look(TextStyle::Strong, format!("round {}", round.round)));
+        for send in &round.sends {
+            lines.push(Line::of("  ").look(TextStyle::Strong, &send.node));
+            lines.extend(
+                steps(send, max_files)
+                    .iter()
+                    .map(|step| Line::of(format!("    {step}"))),
+            );
+        }
+    }
+    if !view.verified.is_empty() {
+        lines.push(Line::of(format!(
+            "verify {}",
+            phrases::short_list(&view.verified)
+        )));
+    }
+    lines
+}
+
+fn steps(send: &PlannedSend, max_files: usize) -> Vec<String> {
+    let mut steps = Vec::new();
+    for (path, change) in send.files.iter().take(max_files) {
+        let sign = match change {
+            FileChange::Added => '+',
+            FileChange::Modified => '~',
+            FileChange::Deleted => '-',
+        };
+        steps.push(format!("{sign} {path}"));
+    }
+    if send.files.len() > max_files {
+        let more = phrases::count(send.files.len() - max_files, "more file");
+        steps.push(format!("{more} (--verbose lists all)"));
+    }
+    steps.extend(send.migrations.iter().map(|name| format!("migrate {name}")));
+    for (provider, change) in &send.grants {
+        let grants = Difference::Grants {
+            provider: provider.clone(),
+            added: change.added.clone(),
+            removed: change.removed.clone(),
+        };
+        steps.push(grants.to_string());
+    }
+    for (verb, services) in [
+        ("start", &send.starts),
+        ("restart", &send.restarts),
+        ("remove", &send.removals),
+    ] {
+        steps.extend(services.iter().map(|name| format!("{verb} {name}")));
+    }
+    if steps.is_empty() {
+        steps.push("no file changes or restarts".to_owned());
+    }
+    steps
+}

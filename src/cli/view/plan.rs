@@ -1,0 +1,32 @@
+//! `grid plan --json`.
+
+use std::collections::BTreeSet;
+
+use super::PushSummary;
+use crate::provision::ProvisionId;
+use crate::push::plan::PlannedSend;
+use crate::types::{MeshName, NodeName};
+
+/// The work of a push, assuming that every send succeeds.
+#[derive(Debug, serde::Serialize, schemars::JsonSchema)]
+pub(crate) struct PlanView {
+    /// The mesh name.
+    pub mesh: MeshName,
+    /// The accounts that would be minted.
+    pub accounts: Vec<ProvisionId>,
+    /// The rounds that send anything, in order.
+    pub rounds: Vec<RoundView>,
+    /// The named machines that would be verified afterwards.
+    pub verified: BTreeSet<NodeName>,
+    /// The predicted result.
+    pub summary: PushSummary,
+}
+
+/// One round of a push.
+#[derive(Debug, serde::Serialize, schemars::JsonSchema)]
+pub(crate) struct RoundView {
+    /// The round, counted from 0 as in the events of `grid push`.
+    pub round: usize,
+    /// The sends, which run in parallel.
+    pub sends: Vec<PlannedSend>,
+}

@@ -1,0 +1,121 @@
+//! Chooses the machines of a rollout's open wave (rule 6).
+//!
+//! The wave follows from the number of machines that have the target, so an interrupted rollout resumes where it was.
+
+use jiff::civil::Date;
+
+use super::bindings::{acknowledged_on, bind};
+use super::outline::Outline;
+use super::rollouts::{Goals, Wave, identify, select, updated};
+use super::services::outline_with;
+use crate::compose::World;
+use crate::mesh::Service;
+use crate::state::manifest::Grant;
+use crate::types::NodeName;
+
+/// The open wave of `service`, if any. Machines that wait or are on hold are passed over, and named ones come first.
+/// `world` must have an empty set of waves.
+pub(crate) fn open_wave(
+    world: &World<'_>,
+    goals: &Goals,
+    service: &Service,
+    is_named: impl Fn(&NodeName) -> bool,
+    today: Date,
+) -> Option<Wave> {
+    let name = &service.name;
+    let goal = goals.get(name).filter(|goal| !goal.is_halted)?;
+    let policy = goal.policy.as_ref()?;
+    let migrates = policy.migrate.is_some() && !world.deployments.services.get(name)?.is_migrated;
+    let size = match migrates {
+        true => 1,
+        false => policy.left_in_wave(
+            updated(world, service, goal.target.id).len(),
+            service.nodes.len(),
+        ),
+    };
+    let lacks_target = |node: &&NodeName| {
+        select(world, goal, service, node)
+            .is_none_or(|selected| selected.version.id != goal.target.id)
+    };
+    let mut pending: Vec<&NodeName> = reachable(world, service, today)
+        .filter(lacks_target)
+        .collect();
+    // An unsettled machine may already have the target, so it takes up a place in the wave.
+    pending.sort_by_key(|node| (!may_have_target(world, service, node), !is_named(node)));
+    let is_ready = |node: &&NodeName| {
+        let outline = outline_with(world, goals, node);
+        !outline.waits.contains_key(name)
+            && !outline.revoked.contains(name)
+            && (!migrates || has_local_accounts(world, service, node, &outline))
+    };
+    let wave = Wave {
+        nodes: pending
+            .into_iter()
+            .filter(is_ready)
+            .take(size)
+            .cloned()
+            .collect(),
+        migrates,
+    };
+    (!wave.nodes.is_empty()).then_some(wave)
+}
+
+/// The machines of `service` that are not on hold.
+pub(crate) fn reachable<'a>(
+    world: &World<'a>,
+    service: &'a Service,
+    today: Date,
+) -> impl Iterator<Item = &'a NodeName> {
+    let nodes = service
+        .nodes
+        .iter()
+        .filter_map(|node| world.mesh.nodes.get(node));
+    nodes
+        .filter(move |node| node.hold_in_force(today).is_none())
+        .map(|node| &node.name)
+}
+
+fn may_have_target(world: &World<'_>, service: &Service, node: &NodeName) -> bool {
+    let name = &service.name;
+    let attempt = world.machine(node).attempt.as_ref();
+    let attempted = attempt.and_then(|attempt| attempt.manifest.services.get(name));
+    attempted
+        .zip(world.deployments.services.get(name))
+        .is_some_and(|(attempted, stored)| {
+            identify(stored, name, attempted).is_some_and(|found| found.version.id == stored.target)
+        })
+}
+
+/// Whether the providers on `node` itself have already loaded the service's accounts. A migration runs before its
+/// release is activated, so a grant list in the same release would come too late.
+fn has_local_accounts(
+    world: &World<'_>,
+    service: &Service,
+    node: &NodeName,
+    outline: &Outline,
+) -> bool {
+    let mut awaited = service
+        .consumes
+        .iter()
+        .filter(|(_, consumption)| consumption.wait);
+    awaited.all(|(provider, consumption)| {
+        let bound = bind(
+            world,
+            provider,
+            service,
+            consumption,
+            node,
+            &outline.services,
+        );
+        bound
+            .filter(|bound| bound.nodes.contains(node))
+            .is_none_or(|bound| {
+                let grant = Grant {
+                    consumer: service.name.clone(),
+                    generation: bound.generation,
+                    wants: bound.wants,
+                };
+                acknowledged_on(world, provider, node).is_some_and(|loaded| loaded.contains(&grant))
+            })
+    })
+}

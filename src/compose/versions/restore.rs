@@ -1,0 +1,151 @@
+//! Converts a stored [`Version`] back into a service that can be rendered.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use camino::{Utf8Path, Utf8PathBuf};
+
+use super::variables;
+use crate::compose::render::locate;
+use crate::compose::sources::{SourceError, SourceFile, Sources};
+use crate::compose::{ComposeError, Composer};
+use crate::mesh::{
+    FileContent, FileDeclaration, FileMode, FilePath, Limits, Mesh, Owner, Service, Variables,
+};
+use crate::state::manifest::{FileEntry, default_mode};
+use crate::state::version::{Definition, Destination, Origin, Version, VersionFile};
+use crate::types::{Digest, ReleasePath, Secret, SecretName};
+
+#[derive(Debug)]
+pub(super) struct Restored {
+    /// Renders with the version's templates and variables.
+    pub composer: Composer,
+    pub service: Service,
+    /// The files that the checkout no longer has. They are not in `service`.
+    pub stored_files: Vec<FileEntry>,
+}
+
+impl Restored {
+    pub fn new(
+        mesh: &Mesh,
+        declared: &Service,
+        version: &Arc<Version>,
+        checkout: &Arc<dyn Sources>,
+    ) -> Result<Self, ComposeError> {
+        let mut service = without_files(declared, &version.definition);
+        let mut stored_files = Vec::new();
+        for stored in &version.definition.files {
+            let file = declaration(stored);
+            match &stored.content {
+                Origin::Source { path, sha256, size }
+                    if !checkout.file(path).is_ok_and(|file| file.digest == *sha256) =>
+                {
+                    stored_files.push(entry(&service, &file, *sha256, *size)?);
+                }
+                _ => service.files.push(file),
+            }
+        }
+        let sources = VersionSources {
+            variables: Arc::new(variables::restore(version, &checkout.variables())),
+            version: Arc::clone(version),
+            checkout: Arc::clone(checkout),
+        };
+        Ok(Self {
+            composer: Composer::new(mesh, Arc::new(sources)),
+            service,
+            stored_files,
+        })
+    }
+}
+
+fn without_files(declared: &Service, stored: &Definition) -> Service {
+    Service {
+        files: Vec::new(),
+        owner: stored.owner.as_deref().and_then(Owner::parse),
+        test: stored.test.clone(),
+        apply: stored.apply.clone(),
+        check: stored.check.clone(),
+        remove: stored.remove.clone(),
+        limits: Limits {
+            test: Duration::from_secs(stored.limits.test),
+            load: Duration::from_secs(stored.limits.load),
+            apply: Duration::from_secs(stored.limits.apply),
+            check: Duration::from_secs(stored.limits.check),
+            remove: Duration::from_secs(stored.limits.remove),
+        },
+        ..declared.clone()
+    }
+}
+
+fn declaration(file: &VersionFile) -> FileDeclaration {
+    FileDeclaration {
+        path: match &file.path {
+            Destination::Release(path) => FilePath::Release(path.clone()),
+            Destination::Absolute(path) => FilePath::Absolute(path.clone()),
+        },
+        content: match &file.content {
+            Origin::Inline(text) => FileContent::Inline(text.clone()),
+            Origin::Template(path) => FileContent::Template(path.clone()),
+            Origin::Source { path, .. } => FileContent::Source(path.clone()),
+        },
+        mode: file.mode.and_then(FileMode::from_entry),
+        owner: file.owner.as_deref().and_then(Owner::parse),
+    }
+}
+
+fn entry(
+    service: &Service,
+    file: &FileDeclaration,
+    sha256: Digest,
+    size: u64,
+) -> Result<FileEntry, ComposeError> {
+    let (path, install) = locate(&service.name, &file.path);
+    let owner = file.owner.as_ref().or(service.owner.as_ref());
+    Ok(FileEntry {
+        path: ReleasePath::of(path).map_err(|(source, path)| ComposeError::Path {
+            service: service.name.clone(),
+            path,
+            source,
+        })?,
+        mode: file.mode.map_or(default_mode(false, owner), FileMode::bits),
+        owner: owner.map(|owner| owner.as_str().to_owned()),
+        sha256,
+        size,
+        install,
+    })
+}
+
+/// The checkout, with a version's templates and variables in place of the declared ones.
+struct VersionSources {
+    version: Arc<Version>,
+    variables: Arc<Variables>,
+    checkout: Arc<dyn Sources>,
+}
+
+impl Sources for VersionSources {
+    fn template(&self, path: &Utf8Path) -> Result<String, SourceError> {
+        let stored = self.version.templates.get(path).cloned();
+        stored.map_or_else(|| self.checkout.template(path), Ok)
+    }
+
+    fn included(&self, path: &Utf8Path) -> Result<String, SourceError> {
+        let stored = self.version.templates.get(path).cloned();
+        stored.map_or_else(|| self.checkout.included(path), Ok)
+    }
+
+    fn file(&self, path: &Utf8Path) -> Result<SourceFile, SourceError> {
+        self.checkout.file(path)
+    }
+
+    fn place(&self, path: &Utf8Path) -> Utf8PathBuf {
+        self.checkout.place(path)
+    }
+
+    fn secret(&self, name: &SecretName) -> Result<Secret, SourceError> {
+        self.checkout.secret(name)
+    }
+
+    fn variables(&self) -> Arc<Variables> {
+        Arc::clone(&self.variables)
+    }
+}

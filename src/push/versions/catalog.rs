@@ -1,0 +1,164 @@
+//! The list of each service's retained versions. It is stored, so it may only gain optional fields.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+use super::chunks::{read_documents, write_document};
+use crate::mesh::Mesh;
+use crate::state::version::{Chunks, Version};
+use crate::store::{Change, State, Store, StoreError};
+use crate::types::{Digest, ServiceName};
+
+/// The number of versions kept per service, including the current one.
+const MAX_VERSIONS: usize = 5;
+/// Limits the entries of a service that keeps returning to the same versions.
+const MAX_ENTRIES: usize = 50;
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(in crate::push) struct Catalog {
+    /// Oldest first.
+    services: BTreeMap<ServiceName, Vec<CatalogEntry>>,
+    #[serde(skip)]
+    is_modified: bool,
+    /// The contents of added versions.
+    #[serde(skip)]
+    unsaved: Vec<Change>,
+}
+
+/// A period in which a version was deployed.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(in crate::push) struct CatalogEntry {
+    pub id: Digest,
+    /// The push that started delivering the version.
+    pub since: u64,
+    /// The push that started replacing it.
+    pub until: Option<u64>,
+    /// Whether it reached all of the service's machines.
+    pub is_everywhere: bool,
+    /// Whether it refers to stored contents, so that garbage collection must read it.
+    has_contents: bool,
+    document: Chunks,
+}
+
+impl Catalog {
+    pub fn load(store: &mut dyn Store, state: &State) -> Result<Self, StoreError> {
+        let mut catalog = Self::default();
+        if !state.deployments.catalog.is_empty() {
+            read_documents(store, &[&state.deployments.catalog], |found| {
+                catalog = found
+            })?;
+        }
+        Ok(catalog)
+    }
+
+    /// Reads the versions of `entries` that are still stored.
+    pub fn versions<'a>(
+        store: &mut dyn Store,
+        entries: impl IntoIterator<Item = &'a CatalogEntry>,
+    ) -> Result<BTreeMap<Digest, Version>, StoreError> {
+        let documents: Vec<&Chunks> = entries.into_iter().map(|entry| &entry.document).collect();
+        let mut versions = BTreeMap::new();
+        read_documents(store, &documents, |version: Version| {
+            versions.insert(version.id, version);
+        })?;
+        Ok(versions)
+    }
+
+    pub fn entries(&self, service: &ServiceName) -> &[CatalogEntry] {
+        self.services.get(service).map_or(&[], Vec::as_slice)
+    }
+
+    /// The last entry, unless a push has started replacing its version.
+    pub fn current(&self, service: &ServiceName) -> Option<&CatalogEntry> {
+        self.entries(service)
+            .last()
+            .filter(|entry| entry.until.is_none())
+    }
+
+    /// Records that `push` delivers `version`, which ends the period of any other.
+    pub fn supersede(&mut self, service: &ServiceName, version: Digest, push: u64) {
+        let last = self
+            .services
+            .get_mut(service)
+            .and_then(|entries| entries.last_mut());
+        if let Some(last) = last.filter(|last| last.until.is_none() && last.id != version) {
+            last.until = Some(push);
+            self.is_modified = true;
+        }
+    }
+
+    /// Makes `version` the current entry and drops the oldest ones.
+    pub fn add(
+        &mut self,
+        service: &ServiceName,
+        version: &Version,
+        since: u64,
+        is_everywhere: bool,
+    ) {
+        self.supersede(service, version.id, since);
+        let entries = self.services.entry(service.clone()).or_default();
+        if let Some(current) = entries.last_mut().filter(|last| last.until.is_none()) {
+            self.is_modified |= is_everywhere && !current.is_everywhere;
+            current.is_everywhere |= is_everywhere;
+            if !version.large_files.is_empty() {
+                // A deploy policy may have raised the limit on retained files.
+                current.document = write_document(version, &mut self.unsaved);
+                self.is_modified = true;
+            }
+            return;
+        }
+        entries.push(CatalogEntry {
+            id: version.id,
+            since,
+            until: None,
+            is_everywhere,
+            has_contents: version.contents().next().is_some(),
+            document: write_document(version, &mut self.unsaved),
+        });
+        let mut ids = BTreeSet::new();
+        let kept = entries.iter().rev().take(MAX_ENTRIES).take_while(|entry| {
+            ids.insert(entry.id);
+            ids.len() <= MAX_VERSIONS
+        });
+        let dropped = entries.len() - kept.count();
+        entries.drain(..dropped);
+        self.is_modified = true;
+    }
+
+    /// Drops the services that are no longer declared.
+    pub fn prune(&mut self, mesh: &Mesh) {
+        let before = self.services.len();
+        self.services
+            .retain(|name, _| mesh.services.contains_key(name));
+        self.is_modified |= self.services.len() < before;
+    }
+
+    /// If the catalog was modified, adds the changes that store it and returns its new location.
+    pub fn save(mut self, changes: &mut Vec<Change>) -> Option<Chunks> {
+        changes.append(&mut self.unsaved);
+        self.is_modified.then(|| write_document(&self, changes))
+    }
+}
+
+/// The contents that [`Change::KeepContents`] should keep: [`State::contents`] and the versions retained for rollbacks.
+///
+/// # Errors
+/// If the store cannot be read.
+pub fn retained_contents(
+    store: &mut dyn Store,
+    state: &State,
+) -> Result<BTreeSet<Digest>, StoreError> {
+    let catalog = Catalog::load(store, state)?;
+    let entries = || catalog.services.values().flatten();
+    let mut retained = state.contents();
+    retained.extend(entries().flat_map(|entry| &entry.document));
+    let documents: BTreeSet<&Chunks> = entries()
+        .filter(|entry| entry.has_contents)
+        .map(|entry| &entry.document)
+        .collect();
+    read_documents(store, &Vec::from_iter(documents), |version: Version| {
+        retained.extend(version.contents())
+    })?;
+    Ok(retained)
+}

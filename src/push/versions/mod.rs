@@ -1,0 +1,10 @@
+//! Keeps versions of services in the store, for halted rollouts and for rollbacks.
+
+mod catalog;
+mod chunks;
+mod files;
+mod record;
+
+pub use catalog::retained_contents;
+pub(super) use catalog::{Catalog, CatalogEntry};
+pub(super) use files::{load_large_files, store_files};

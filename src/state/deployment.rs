@@ -1,0 +1,129 @@
+//! The stored state of rollouts and rollbacks. Progress is not stored: it follows from the machines' releases.
+//!
+//! The serialized types may only gain optional fields.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::version::{Chunks, Version};
+use crate::types::{Digest, NodeName, ServiceName};
+
+/// The rollouts, rollbacks and retained versions of a mesh.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Deployments {
+    /// The services that have a deploy policy or are rolled back.
+    pub(crate) services: BTreeMap<ServiceName, Deployment>,
+    /// The list of every service's retained versions. Composition does not need it, so it is loaded on demand.
+    pub(crate) catalog: Chunks,
+}
+
+/// A change to [`Deployments`].
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct DeploymentUpdate {
+    /// `None` removes the service's entry.
+    pub(crate) services: BTreeMap<ServiceName, Option<Deployment>>,
+    pub(crate) catalog: Option<Chunks>,
+}
+
+impl Deployments {
+    pub(crate) fn set(&mut self, name: &ServiceName, deployment: Option<Deployment>) {
+        match deployment {
+            Some(deployment) => self.services.insert(name.clone(), deployment),
+            None => self.services.remove(name),
+        };
+    }
+
+    pub(crate) fn apply(&mut self, update: &DeploymentUpdate) {
+        for (name, deployment) in &update.services {
+            self.set(name, deployment.clone());
+        }
+        if let Some(catalog) = &update.catalog {
+            self.catalog.clone_from(catalog);
+        }
+    }
+
+    /// The versions that composition may need.
+    pub(crate) fn versions(&self) -> impl Iterator<Item = &Arc<Version>> {
+        self.services
+            .values()
+            .flat_map(|deployment| deployment.versions.values())
+    }
+
+    /// The stored contents of those versions and of the catalog itself.
+    pub(crate) fn contents(&self) -> impl Iterator<Item = Digest> {
+        let files = self.versions().flat_map(|version| version.contents());
+        files.chain(self.catalog.iter().copied())
+    }
+}
+
+/// One service's progress towards a version.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Deployment {
+    /// The version that every machine should have.
+    pub target: Digest,
+    /// The push that started delivering the target.
+    pub since: u64,
+    /// Whether the target has reached every machine that is not on hold.
+    pub is_complete: bool,
+    /// Whether the target's migration has run or is unnecessary.
+    pub is_migrated: bool,
+    /// The version for new machines: the last one that was complete, or the target of a rollback.
+    pub stable: Option<Digest>,
+    /// The version that the service had before it got a deploy policy. Its releases have no marker.
+    pub unmarked: Option<Digest>,
+    pub halt: Option<Halt>,
+    pub rollback: Option<Rollback>,
+    /// The versions named above, and those that a machine may have.
+    pub versions: BTreeMap<Digest, Arc<Version>>,
+}
+
+impl Deployment {
+    /// Starts delivering `target` in `push`, keeping the versions of the `previous` deployment.
+    pub fn start(target: Arc<Version>, push: u64, previous: Option<&Self>) -> Self {
+        let id = target.id;
+        let stable = previous.and_then(|previous| previous.stable);
+        let mut versions = previous
+            .map(|previous| previous.versions.clone())
+            .unwrap_or_default();
+        versions.insert(id, target);
+        Self {
+            target: id,
+            since: push,
+            is_complete: false,
+            is_migrated: stable == Some(id),
+            stable,
+            unmarked: previous.and_then(|previous| previous.unmarked),
+            halt: None,
+            rollback: None,
+            versions,
+        }
+    }
+
+    /// The version that was declared when this deployment started. Declaring another one ends it.
+    pub fn declared(&self) -> Digest {
+        self.rollback
+            .map_or(self.target, |rollback| rollback.declared)
+    }
+}
+
+/// The failure that halted a rollout.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+#[non_exhaustive]
+pub struct Halt {
+    /// The push in which the machine failed.
+    pub push: u64,
+    /// The machine.
+    pub node: NodeName,
+    /// The cause, one line.
+    pub cause: String,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Rollback {
+    /// The push that first delivered the target.
+    pub to: u64,
+    /// The declared version that the rollback overrides.
+    pub declared: Digest,
+}
