@@ -46,7 +46,7 @@ pub struct RevokeArguments {
 /// Arguments of `grid rotate`.
 #[derive(Debug, Args)]
 #[command(
-    override_usage = "grid rotate [OPTIONS] <PROVIDER/CONSUMER>...\n       grid rotate [OPTIONS] --all\n       grid rotate [OPTIONS] --secret <NAME>\n       grid rotate [OPTIONS] --site <NODE>\n       grid rotate [OPTIONS] --ca\n       grid rotate [OPTIONS] --swim [--applied]"
+    override_usage = "grid rotate [OPTIONS] <PROVIDER/CONSUMER>...\n       grid rotate [OPTIONS] --all\n       grid rotate [OPTIONS] --secret <NAME>\n       grid rotate [OPTIONS] --site <NODE>\n       grid rotate [OPTIONS] --ca\n       grid rotate [OPTIONS] --swim"
 )]
 #[command(after_help = "Examples:\n  \
         grid rotate broker/billing             a new secret, with no failed logins\n  \
