@@ -1,6 +1,7 @@
 //! The state shared by all commands: output streams, mesh and store locations, and the operator's identity.
 
 mod in_progress;
+mod location;
 pub(super) mod recipients;
 mod selection;
 mod store;
@@ -20,7 +21,7 @@ use crate::mesh::{self, Loaded, Mesh, Recipient};
 use crate::ops::sources::FsSources;
 use crate::ops::store::IdentityLoader;
 pub use crate::ops::store::{Reading, Writing};
-use crate::store::{Holder, Identity, StoreDir, running};
+use crate::store::{Holder, Identity, StoreDir, StoreLocation};
 use crate::types::EnvironmentName;
 pub(super) use in_progress::InProgress;
 pub(super) use store::{is_missing, superseded_hint};
@@ -41,13 +42,14 @@ pub struct Context {
     mesh_dir: Option<Utf8PathBuf>,
     environment: Option<EnvironmentName>,
     store_dir: Option<PathBuf>,
+    store: location::StoreAccess,
     identity: IdentityLoader,
     interrupted: Option<Arc<AtomicBool>>,
     /// The sends in progress, shared with the signal handler.
     pub(super) under_way: InProgress,
 }
 
-/// The directory in `$GRID_STORE`. An empty value counts as unset, because CI systems often export empty variables.
+/// The value of `$GRID_STORE`. An empty value counts as unset, because CI systems often export empty variables.
 pub(super) fn store_from_env() -> Option<PathBuf> {
     let named = std::env::var_os("GRID_STORE").filter(|named| !named.is_empty());
     named.map(PathBuf::from)
@@ -76,6 +78,7 @@ impl Context {
                 .clone()
                 .filter(|named| !named.as_str().is_empty() || !mesh_dir::is_mesh_from_env(named)),
             store_dir: store_from_env(),
+            store: location::StoreAccess::default(),
             identity,
             environment: None,
             interrupted: None,
@@ -99,6 +102,7 @@ impl Context {
         self.mesh_dir = Some(folder.to_owned());
         self.select_environment(None);
         self.store_dir = None;
+        self.store = location::StoreAccess::default();
         self.identity = IdentityLoader::new(Some(identity.to_string()), None);
     }
 
@@ -190,7 +194,7 @@ impl Context {
     /// The current holder of the mesh lock. Neither waits for the lock nor acquires it.
     #[must_use]
     pub fn running(&self, folder: &Utf8Path) -> Option<Holder> {
-        running(&self.place(folder))
+        self.location(folder).ok()?.running()
     }
 
     /// The lock record that describes this process.
@@ -200,10 +204,10 @@ impl Context {
     }
 
     /// Loads the identity. If the store exists, a failure gets a hint about restoring the identity.
-    fn identity_for(&self, place: &StoreDir) -> Result<Identity, CommandError> {
+    fn identity_for(&self, location: &StoreLocation) -> Result<Identity, CommandError> {
         self.identity.find().map_err(|error| {
-            if place.path().exists() {
-                super::exit::identity_lost(error, place.path())
+            if location.exists().unwrap_or(false) {
+                super::exit::identity_lost(error, location.path())
             } else {
                 error.into()
             }

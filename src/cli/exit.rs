@@ -5,7 +5,7 @@ use std::fmt;
 use super::hints;
 use crate::mesh::{Diagnostics, EditError, SelectError};
 use crate::push::{Problem, PushError, Report, Verdict};
-use crate::store::{IdentityError, LockError, StoreError};
+use crate::store::{BackendError, IdentityError, LockError, StoreError};
 
 /// The process exit code. The numbers are stable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -226,7 +226,11 @@ impl From<StoreError> for CommandError {
             | StoreError::SealedForOthers { .. }
             | StoreError::Format { .. } => Exit::Store,
             StoreError::NotLocked => Exit::Locked,
-            _ => Exit::Failed,
+            _ => match error.backend() {
+                Some(BackendError::LockLost) => Exit::Locked,
+                Some(BackendError::Moved(_) | BackendError::InvalidExport(_)) => Exit::Store,
+                _ => Exit::Failed,
+            },
         };
         let hint = hints::store::store_error(&error);
         Self::new(exit, error).optional_hint(hint)

@@ -24,7 +24,7 @@ use super::parse::{
 };
 use super::validate;
 use super::validate::{sites, source_files};
-use crate::types::{Digest, EnvironmentName, MeshName, NodeName, SecretName, ServiceName};
+use crate::types::{Digest, EnvironmentName, EtcdUrl, MeshName, NodeName, SecretName, ServiceName};
 
 /// The allowed values of a secret's `generate`.
 const GENERATED_BYTES: std::ops::RangeInclusive<usize> = 16..=1024;
@@ -49,6 +49,8 @@ pub struct Loaded {
     pub headless: BTreeSet<ServiceName>,
     /// The source paths of the files that were found in directories.
     pub(crate) directory_files: HashSet<Utf8PathBuf>,
+    /// The declared store, unless it is the embedded one.
+    pub(crate) store: Option<EtcdUrl>,
     environment: Option<EnvironmentName>,
     variables: Arc<Variables>,
     /// The display path and position of each `provides` key.
@@ -280,6 +282,7 @@ fn load_all(
         },
         held_by_default: machines.held_by_default,
         without_courier: machines.without_courier,
+        store: settings.store,
         digest: sources.digest,
         files: sources.files.into_iter().map(|file| file.path).collect(),
     };
@@ -323,6 +326,7 @@ struct MeshSettings {
     /// `None` if missing or invalid, which has been reported.
     name: Option<MeshName>,
     grid: Option<At<Versions>>,
+    store: Option<EtcdUrl>,
     recipients: Vec<Recipient>,
 }
 
@@ -383,6 +387,7 @@ impl MeshSettings {
         Self {
             name: raw.name,
             grid: raw.grid,
+            store: raw.store.and_then(|store| store.0),
             recipients,
         }
     }

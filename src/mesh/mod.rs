@@ -9,6 +9,7 @@ mod init;
 mod load;
 mod model;
 mod parse;
+mod store_setting;
 mod tree;
 mod validate;
 
@@ -32,6 +33,7 @@ pub use parse::names::{Names, ServiceNames, names};
 pub use parse::raw::schema::schema;
 pub(crate) use parse::source::require_environment;
 pub use parse::strings::reason as hold_reason;
+pub(crate) use store_setting::declared_store;
 
 // Paths released in 0.1.0.
 #[doc(hidden)]

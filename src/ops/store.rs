@@ -1,5 +1,6 @@
 //! Loads a declaration's store for reading or writing.
 
+mod deployed;
 mod identity;
 mod stale_checkout;
 
@@ -8,9 +9,10 @@ use camino::Utf8PathBuf;
 use super::git::{self, GitCheckout};
 use crate::mesh::{Loaded, Recipient};
 use crate::push::Superseded;
-use crate::store::{SledStore, State, Store as _, StoreError};
+use crate::store::{MeshStore, State, Store as _, StoreError};
 use crate::types::{Era, StoreId};
 
+pub(crate) use deployed::deployed_machine;
 pub(crate) use identity::IdentityLoader;
 pub(crate) use stale_checkout::{MAX_JOURNAL_ENTRIES, record_checkout, superseded_by};
 
@@ -22,7 +24,7 @@ pub struct Writing {
     /// The declaration's directory.
     pub folder: Utf8PathBuf,
     /// The store.
-    pub store: SledStore,
+    pub store: MeshStore,
     /// The state when the store was opened.
     pub state: State,
     /// The public key that decrypted the store.
@@ -59,7 +61,7 @@ impl Reading {
     pub(crate) fn load(
         folder: Utf8PathBuf,
         loaded: Loaded,
-        store: Option<SledStore>,
+        store: Option<MeshStore>,
     ) -> Result<Self, StoreError> {
         let mut reading = Self {
             state: State::new(StoreId([0; 8]), Era(0)),
@@ -95,7 +97,7 @@ impl Writing {
     pub(crate) fn begin(
         folder: Utf8PathBuf,
         loaded: Loaded,
-        mut store: SledStore,
+        mut store: MeshStore,
         public: String,
     ) -> Result<(Self, RecipientUpdate), StoreError> {
         let state = store.load()?;

@@ -1,8 +1,11 @@
 //! The interface between the vault and a storage backend: named rows of opaque bytes.
 
 use std::collections::BTreeMap;
+use std::panic::{RefUnwindSafe, UnwindSafe};
+use std::path::Path;
 
-use super::StoreError;
+use super::{StoreError, StoreLock};
+use crate::types::StoreId;
 
 pub(super) type RowVisitor<'a> = &'a mut dyn FnMut(&str, &[u8]) -> Result<(), StoreError>;
 
@@ -13,7 +16,6 @@ pub(super) trait Rows {
     fn scan(&self, prefix: &str, visit: RowVisitor<'_>) -> Result<(), StoreError>;
 
     /// Reads several rows, which a remote backend does in few requests. The result is in the order of `names`.
-    #[allow(dead_code)]
     fn get_many(&self, names: &[String]) -> Result<Vec<Option<Vec<u8>>>, StoreError> {
         names.iter().map(|name| self.get(name)).collect()
     }
@@ -35,3 +37,75 @@ pub(super) trait Rows {
 
 /// Rows to write atomically. `None` deletes the row.
 pub(super) type WriteBatch = BTreeMap<String, Option<Vec<u8>>>;
+
+impl Rows for BTreeMap<String, Vec<u8>> {
+    fn get(&self, name: &str) -> Result<Option<Vec<u8>>, StoreError> {
+        Ok(BTreeMap::get(self, name).cloned())
+    }
+
+    fn scan(&self, prefix: &str, visit: RowVisitor<'_>) -> Result<(), StoreError> {
+        self.iter()
+            .filter(|(name, _)| name.starts_with(prefix))
+            .try_for_each(|(name, row)| visit(name, row))
+    }
+}
+
+/// Maps a row's name and bytes to its new bytes.
+pub(super) type Rewrite<'a> = &'a mut dyn FnMut(&str, &[u8]) -> Result<Vec<u8>, StoreError>;
+
+/// Values from the encrypted records, which a backend may keep outside its database to detect lost commits.
+pub(super) struct Counters {
+    pub store: StoreId,
+    pub commits: u64,
+    pub push: u64,
+}
+
+/// The size of the database files around a compaction.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Compacted {
+    /// The size before, in bytes.
+    pub before: u64,
+    /// The size after, in bytes.
+    pub after: u64,
+}
+
+/// Storage for rows of any number and size. Every write is atomic, durable and conditional on the mesh lock.
+pub(super) trait Backend:
+    std::fmt::Debug + Send + Sync + UnwindSafe + RefUnwindSafe
+{
+    /// The directory or URL, for messages.
+    fn path(&self) -> &Path;
+    /// `None` for a reader.
+    fn lock(&self) -> Option<&StoreLock>;
+    /// Fails with [`StoreError::Missing`] if no store exists.
+    fn begin(&self) -> Result<Box<dyn Session + '_>, StoreError>;
+    /// Fails with [`StoreError::Exists`] if a store exists.
+    fn create(&self, rows: &dyn Rows, counters: &Counters) -> Result<(), StoreError>;
+    /// Replaces the store, even if it is missing, damaged or retired.
+    fn replace(&self, rows: &dyn Rows, counters: &Counters) -> Result<(), StoreError>;
+    fn compact(&self) -> Result<Compacted, StoreError>;
+}
+
+/// A consistent snapshot, which may end in one write.
+pub(super) trait Session {
+    fn rows(&self) -> &dyn Rows;
+    /// Compares the snapshot's counters with any that the backend kept.
+    fn verify(
+        &self,
+        _counters: &dyn Fn() -> Result<Counters, StoreError>,
+    ) -> Result<(), StoreError> {
+        Ok(())
+    }
+    /// The destination given to [`Self::retire`].
+    fn moved_to(&self) -> Option<String>;
+    /// Writes the batch. `counters` are the new values, if the batch changes them.
+    fn apply(
+        self: Box<Self>,
+        batch: WriteBatch,
+        counters: Option<&Counters>,
+    ) -> Result<(), StoreError>;
+    /// Replaces every row and discards the old bytes.
+    fn rewrite(self: Box<Self>, change: Rewrite<'_>) -> Result<(), StoreError>;
+    /// Records that the store was migrated.
+    fn retire(self: Box<Self>, counters: &Counters, moved_to: &str) -> Result<(), StoreError>;
+}

@@ -6,8 +6,14 @@ use std::path::{Path, PathBuf};
 use super::holder::{Holder, describe_holder};
 use crate::types::Digest;
 
-const REMEDY: &str = "restore the directory from a backup, or move it aside and push with --take-over to \
- create a new store and redeploy every machine";
+fn remedy(store: &Path) -> &'static str {
+    if store.starts_with("etcd:") || store.starts_with("etcds:") {
+        return "restore an export with `grid store import --force`, or choose a new prefix and push with --take-over \
+                to create a new store and redeploy every machine";
+    }
+    "restore the directory from a backup, or move it aside and push with --take-over to create a new store and \
+     redeploy every machine"
+}
 
 /// Why a store could not be read or written.
 #[derive(Debug, thiserror::Error)]
@@ -25,7 +31,7 @@ pub enum StoreError {
         path: PathBuf,
     },
     /// The stored data is corrupt or incomplete. Exit code 8.
-    #[error("the store at {} is damaged: {why}; {REMEDY}", path.display())]
+    #[error("the store at {} is damaged: {why}; {}", path.display(), remedy(path))]
     Damaged {
         /// The store directory.
         path: PathBuf,
@@ -111,7 +117,55 @@ pub enum StoreError {
     SimulatedDeath,
 }
 
+/// The cause of a [`StoreError::Io`] that is not a system error.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum BackendError {
+    #[error("etcd is unreachable ({0})")]
+    Unreachable(String),
+    #[error("etcd has no quorum ({0})")]
+    NoQuorum(String),
+    #[error("failed to verify etcd's certificate ({0})")]
+    ServerCertificate(String),
+    #[error("etcd rejected the TLS connection ({0})")]
+    TlsRejected(String),
+    #[error("etcd authentication failed: {0}")]
+    Authentication(String),
+    #[error("etcd denied permission")]
+    PermissionDenied,
+    #[error("etcd is out of space")]
+    NoSpace,
+    #[error("etcd compacted its history during the read; try again")]
+    Compacted,
+    #[error("etcd's response is too large")]
+    ResponseTooLarge,
+    #[error("the mesh lock was lost: its lease expired, or `grid unlock` broke it")]
+    LockLost,
+    #[error("it was migrated to {0} and refuses writes")]
+    Moved(String),
+    #[error("{0}")]
+    InvalidExport(String),
+    #[error("{0}")]
+    Other(String),
+}
+
+impl BackendError {
+    pub(super) fn at(self, store: &Path) -> StoreError {
+        StoreError::io("failed to use the store at", store)(io::Error::other(self))
+    }
+
+    pub(crate) fn of(error: &io::Error) -> Option<&Self> {
+        error.get_ref()?.downcast_ref()
+    }
+}
+
 impl StoreError {
+    pub(crate) fn backend(&self) -> Option<&BackendError> {
+        match self {
+            Self::Io { source, .. } => BackendError::of(source),
+            _ => None,
+        }
+    }
+
     /// Builds an `Io` error, for use with `map_err`.
     pub(super) fn io(
         doing: &'static str,

@@ -292,6 +292,12 @@ impl Identity {
             identity: self.public(),
         })
     }
+
+    pub(super) fn keys(&self) -> impl Iterator<Item = &dyn age::Identity> {
+        std::iter::once(&self.first)
+            .chain(&self.more)
+            .map(|key| key as &dyn age::Identity)
+    }
 }
 
 /// Whether `value` looks like any kind of key, even base64-encoded. Errors print paths, so a key must never be treated

@@ -9,11 +9,15 @@
 mod backend;
 mod cipher;
 mod error;
+mod etcd;
+mod export;
 mod files;
 mod holder;
 mod identity;
 mod journal;
+mod location;
 mod memory;
+mod mesh_store;
 mod random;
 mod recipients;
 mod record;
@@ -33,17 +37,24 @@ use crate::state::deployment::{DeploymentUpdate, Deployments};
 use crate::state::sent::{Fleet, Machine};
 use crate::types::{Digest, Era, NodeName, Secret, SecretName, StoreId};
 
+pub use backend::Compacted;
+pub(crate) use error::BackendError;
 pub use error::StoreError;
+pub(crate) use etcd::lock::LeaseLock;
+pub(crate) use export::Export;
 pub use files::write_new;
 pub use holder::Holder;
 pub use identity::{Identity, IdentityError, default_path, open_age_file};
 pub use journal::{BrokenLink, Entry, Fence, GitCommit, JournalRecord, Outcome, Touch, Touched};
+pub(crate) use location::{StoreLocation, StoreLock};
 pub use memory::{Fault, MemoryStore};
+pub use mesh_store::MeshStore;
+pub(crate) use mesh_store::StoreSummary;
 pub use random::SystemRandom;
 pub(crate) use record::checkout::{CheckoutRecord, FileVersion, FileVersions};
 pub use sled::directory::StoreDir;
 pub use sled::lock::{LockError, LockRecord, MeshLock, Unlocked, running, unlock};
-pub use sled::{Compacted, SledStore, newest_push};
+pub use sled::newest_push;
 
 /// The size limit for stored file content. Larger files are kept only on their machine.
 pub const MAX_CONTENT_BYTES: usize = 64 * 1024;
@@ -262,7 +273,8 @@ fn check_contents(changes: &[Change]) -> Result<(), StoreError> {
 // Paths released in 0.1.0.
 #[doc(hidden)]
 pub use self::{
-    MAX_CONTENT_BYTES as CONTENT_MOST, StoreDir as Place, SystemRandom as SystemChance,
+    MAX_CONTENT_BYTES as CONTENT_MOST, MeshStore as SledStore, StoreDir as Place,
+    SystemRandom as SystemChance,
 };
 
 impl JournalRecord {

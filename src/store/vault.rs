@@ -30,6 +30,9 @@ use crate::state::Release;
 use crate::state::manifest::Manifest;
 use crate::types::{Digest, NodeName, ServiceName};
 
+/// The number of journal rows held in memory at once.
+const JOURNAL_BATCH: usize = 32;
+
 /// A decrypted data key, reusable while the wrapped key in `meta` is unchanged.
 #[derive(Debug)]
 pub(super) struct KeyCache {
@@ -101,7 +104,7 @@ impl<'a> Vault<'a> {
         }
     }
 
-    fn decrypt_row(&self, name: &str, row: &[u8]) -> Result<Zeroizing<Vec<u8>>, StoreError> {
+    pub fn decrypt_row(&self, name: &str, row: &[u8]) -> Result<Zeroizing<Vec<u8>>, StoreError> {
         decrypt_row(&self.data_key, self.path, name, row)
     }
 
@@ -278,15 +281,18 @@ impl<'a> Vault<'a> {
     pub fn journal(&self, last: usize) -> Result<Vec<JournalRecord>, StoreError> {
         let end = self.head()?.journal.number;
         let last = u64::try_from(last.min(JournalRecord::MAX_LISTED)).unwrap_or(0);
-        (end.saturating_sub(last)..end)
-            .map(|before| {
-                let name = name::journal(before.saturating_add(1));
-                let plain = self.get(&name)?;
-                let plain = plain
-                    .ok_or_else(|| damaged(self.path, format!("the record {name} is missing")))?;
-                record::decode(&name, &plain)
-            })
-            .collect()
+        let names: Vec<String> = (end.saturating_sub(last)..end)
+            .map(|before| name::journal(before.saturating_add(1)))
+            .collect();
+        let mut records = Vec::new();
+        for names in names.chunks(JOURNAL_BATCH) {
+            for (name, row) in names.iter().zip(self.rows.get_many(names)?) {
+                let row =
+                    row.ok_or_else(|| damaged(self.path, format!("the record {name} is missing")))?;
+                records.push(record::decode(name, &self.decrypt_row(name, &row)?)?);
+            }
+        }
+        Ok(records)
     }
 
     pub fn check_journal(&self) -> Result<Option<BrokenLink>, StoreError> {

@@ -268,7 +268,7 @@ fn the_mesh_itself_is_read_with_care() {
 name = "Prod"
 gird = ">=0.1"
 grid = "newest"
-store = "etcd://10.0.0.1:2379/prod"
+store = "etcd://10.0.0.1:port/prod"
 recipients = [{ name = "maria" }, { name = "jo", key = "age1" }, "age1x", { name = "b", key = "AGE-SECRET-KEY-1X" }]
 [sercets.x]
 "#;
@@ -286,8 +286,8 @@ recipients = [{ name = "maria" }, { name = "jo", key = "age1" }, "age1x", { name
       5 | grid = "newest"
         |        ^^^^^^^^
 
-    mesh.toml:6:9: `store`: this version of grid supports only the embedded store; omit the key or use "sled"
-      6 | store = "etcd://10.0.0.1:2379/prod"
+    mesh.toml:6:9: `store`: expected 1 to 9 comma-separated endpoints, each HOST, HOST:PORT or [IPV6]:PORT
+      6 | store = "etcd://10.0.0.1:port/prod"
         |         ^^^^^^^^^^^^^^^^^^^^^^^^^^^
 
     mesh.toml:7:15: a recipient requires `name` and `key`

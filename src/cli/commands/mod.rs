@@ -26,6 +26,7 @@ mod secrets;
 mod signals;
 mod site;
 mod status;
+mod store;
 mod trial;
 mod trust;
 mod unlock;
@@ -89,6 +90,8 @@ pub enum Command {
     History(history::Arguments),
     /// Remove a stale mesh lock
     Unlock(unlock::Arguments),
+    /// Back up, restore, verify, compact or move the store
+    Store(store::Arguments),
     /// Show the completed ingests reported by a site's gateways
     Evidence(evidence::Arguments),
     /// Inspect provider load signals and render their Kubernetes resources
@@ -147,6 +150,7 @@ pub(super) fn run(context: &mut Context, command: Command) -> Result {
         Command::Graph(arguments) => graph::run(context, &arguments),
         Command::Exec(arguments) => exec::run(context, arguments),
         Command::History(arguments) => history::run(context, &arguments),
+        Command::Store(arguments) => store::run(context, &arguments),
         Command::Unlock(arguments) => unlock::run(context, arguments),
         Command::Evidence(arguments) => evidence::run(context, arguments),
         Command::Signals(arguments) => signals::run(context, &arguments),

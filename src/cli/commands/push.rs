@@ -24,7 +24,7 @@ use crate::ops::store::{MAX_JOURNAL_ENTRIES, record_checkout, superseded_by};
 use crate::push::{
     DeployOptions, DryRunDispatch, Event, Named, Ports, PushOptions, Report, Superseded, push_with,
 };
-use crate::store::{Holder, SledStore, Store, SystemRandom};
+use crate::store::{Holder, MeshStore, Store, SystemRandom};
 use crate::types::NodeName;
 
 pub(super) const DEFAULT_PARALLEL: u16 = 16;
@@ -119,15 +119,13 @@ pub(super) fn run_after(
     let (directory, loaded) = context.load()?;
     named(context, &directory, &loaded.mesh, arguments)?;
     let wait = arguments.wait.unwrap_or(Duration::ZERO);
+    context.set_take_over(arguments.take_over);
     let mut writing = context.writing_to(directory, loaded, Holder::PUSH, wait)?;
     refuse_renamed(&writing.loaded.mesh, &writing.state.fleet)?;
     if !arguments.older {
         refuse_superseded(writing.superseded.take())?;
     }
-    let gate = match writing.store.lock() {
-        Some(lock) => context.gate()?.while_allowed(lock.watch()?),
-        None => context.gate()?,
-    };
+    let gate = context.gate()?.while_allowed(writing.store.watch_lock()?);
     let options = options(
         context,
         (&writing.folder, &writing.loaded.mesh),
@@ -143,7 +141,8 @@ pub(super) fn run_after(
     let send_time = couriers.send_times();
     let mesh = writing.loaded.mesh.clone();
     let heading = heading(context, writing.git.as_ref(), false);
-    let sources: Arc<dyn Sources> = context.sources(&writing.folder, &mesh, &writing.sealed_for);
+    let sources: Arc<dyn Sources> =
+        context.sources_of(&writing.folder, &writing.loaded, &writing.sealed_for);
     let mut log = PushLog::default();
     if let Some(warning) = private_sources(&writing.folder, &mesh) {
         context.ui.note(&Line::note(warning));
@@ -205,7 +204,7 @@ fn refuse_superseded(superseded: Option<Superseded>) -> Result<(), CommandError>
 pub(super) struct DryRun {
     pub reading: Reading,
     pub options: PushOptions,
-    pub store: DryRunStore<SledStore>,
+    pub store: DryRunStore<MeshStore>,
     pub sources: Arc<dyn Sources>,
 }
 
@@ -239,7 +238,7 @@ pub(super) fn prepare_dry_run(
         arguments,
         reading.git.as_ref(),
     )?;
-    let sources = context.sources(&reading.folder, mesh, &reading.sealed_for);
+    let sources = context.sources_of(&reading.folder, &reading.loaded, &reading.sealed_for);
     let store = DryRunStore::new(reading.state.clone(), real);
     Ok(DryRun {
         reading,

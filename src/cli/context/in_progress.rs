@@ -1,17 +1,26 @@
 //! Tracks the sends in progress and the mesh lock, for a forced exit from the signal handler.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::time::Duration;
 
 use crate::cli::output::phrases;
-use crate::store::{LockRecord, MeshLock};
+use crate::store::{LeaseLock, LockRecord, StoreLock};
 use crate::types::NodeName;
+
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(1);
+
+#[derive(Debug)]
+enum TrackedLock {
+    File(LockRecord),
+    Lease(Weak<LeaseLock>),
+}
 
 /// The machines being sent to, and the record of the most recently acquired lock.
 #[derive(Debug, Clone, Default)]
 pub(in crate::cli) struct InProgress {
     machines: Arc<Mutex<BTreeSet<NodeName>>>,
-    lock: Arc<Mutex<Option<LockRecord>>>,
+    lock: Arc<Mutex<Option<TrackedLock>>>,
 }
 
 impl InProgress {
@@ -25,19 +34,28 @@ impl InProgress {
         self.all().remove(node);
     }
 
-    pub(super) fn track_lock(&self, lock: &MeshLock) {
+    pub(super) fn track_lock(&self, lock: &StoreLock) {
         // On failure, the only effect is that the next command reports a forced exit as a crash.
-        *self.record() = LockRecord::of(lock).ok();
+        *self.record() = match lock {
+            StoreLock::File(lock) => LockRecord::of(lock).ok().map(TrackedLock::File),
+            StoreLock::Lease(lock) => Some(TrackedLock::Lease(Arc::downgrade(lock))),
+        };
     }
 
-    /// Keeps the next command from reporting this exit as a crash.
+    /// Keeps the next command from reporting this exit as a crash, or from waiting for its lease.
     pub(super) fn clear_lock_record(&self) {
-        if let Some(record) = &mut *self.record() {
-            record.clear();
+        match &mut *self.record() {
+            Some(TrackedLock::File(record)) => record.clear(),
+            Some(TrackedLock::Lease(lock)) => {
+                if let Some(lock) = lock.upgrade() {
+                    lock.release_within(RELEASE_TIMEOUT);
+                }
+            }
+            None => {}
         }
     }
 
-    fn record(&self) -> MutexGuard<'_, Option<LockRecord>> {
+    fn record(&self) -> MutexGuard<'_, Option<TrackedLock>> {
         self.lock.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

@@ -13,8 +13,8 @@ use crate::mesh::{self, Loaded, Recipient};
 use crate::ops::store::{Reading, Writing};
 use crate::push::Superseded;
 use crate::store::{
-    Change, Entry, Holder, Identity, LockError, MeshLock, Outcome, SledStore, Store as _, StoreDir,
-    StoreError, Touched,
+    Change, Entry, Identity, MeshLock, MeshStore, Outcome, Store as _, StoreDir, StoreError,
+    StoreLocation, Touched,
 };
 use crate::types::NodeName;
 
@@ -25,29 +25,35 @@ impl Context {
     /// Fails if the declaration is invalid or the store cannot be read.
     pub fn reading(&self) -> Result<Reading, CommandError> {
         let (folder, loaded) = self.load()?;
+        let location = self.location_of(&folder, &loaded)?;
         let store = match self.open_reading(&folder, "read") {
             Ok(store) => Some(store),
             Err(error) if is_missing(&error) => None,
             Err(error) => return Err(error),
         };
+        let note = |text| self.ui.stderr_printer()(&Line::note(text));
+        if let Some(destination) = location.moved_to()? {
+            note(format!(
+                "the store at {location} was migrated to {destination} and may be outdated"
+            ));
+        } else if store.is_none() && location.is_etcd() {
+            note(format!(
+                "no store found at {location}: if this mesh was pushed before, check the URL or import a backup"
+            ));
+        }
         Ok(Reading::load(folder, loaded, store)?)
     }
 
     /// Opens the store read-only.
     ///
     /// # Errors
-    /// Fails if the store directory is missing or the identity cannot be loaded.
-    pub fn open_reading(&self, folder: &Utf8Path, what: &str) -> Result<SledStore, CommandError> {
-        let place = self.place(folder);
-        if !place.path().exists() {
-            // Checked first because no identity is needed without a store.
-            return Err(StoreError::Missing {
-                path: place.path().to_owned(),
-            }
-            .into());
-        }
-        let identity = self.identity_for(&place)?;
-        Ok(SledStore::open_reading(place, identity, self.holder(what)))
+    /// Fails if the store is missing or the identity cannot be loaded.
+    pub fn open_reading(&self, folder: &Utf8Path, what: &str) -> Result<MeshStore, CommandError> {
+        let location = self.location(folder)?;
+        // Checked first because no identity is needed without a store.
+        location.require_store()?;
+        let identity = self.identity_for(&location)?;
+        Ok(MeshStore::reading(location, identity, self.holder(what)))
     }
 
     /// Acquires the mesh lock, reads the declaration, and opens or creates the store.
@@ -71,47 +77,25 @@ impl Context {
         what: &str,
         wait: Duration,
     ) -> Result<Writing, CommandError> {
-        let place = self.place(&folder);
-        let identity = self.identity_for(&place)?;
-        // Creating a store at $GRID_STORE deserves a note, because the path may be a typo.
-        let is_new = self.store_dir.is_some() && !place.path().exists();
-        let mut lock = MeshLock::take(&place, self.holder(what), Duration::ZERO);
-        if let Err(LockError::Held { holder }) = &lock
-            && !wait.is_zero()
-        {
-            let holder = holder.as_deref();
-            let holder = holder.map_or_else(|| "another process".to_owned(), Holder::to_string);
-            let text = format!("waiting up to {} s for {holder}", wait.as_secs());
-            self.ui.note(&Line::note(text));
-            lock = MeshLock::take(&place, self.holder(what), wait);
-        }
-        let lock = lock.map_err(|error| {
-            let is_held = matches!(error, LockError::Held { .. });
-            let error = CommandError::from(error);
-            // Only `push` has `--wait`.
-            if is_held && what == Holder::PUSH && wait.is_zero() {
-                error.hint(format!(
-                    "run `grid {} --wait` to wait for the lock",
-                    self.typed
-                ))
-            } else {
-                error
+        let location = self.location_of(&folder, &loaded)?;
+        let identity = self.identity_for(&location)?;
+        // Creating a store in a named location deserves a note, because the name may be a typo.
+        let mut is_new = self.store_dir.is_some() && !location.exists()?;
+        let lock = self.lock(&location, what, wait)?;
+        location.check_not_moved()?;
+        if location.is_etcd() {
+            is_new = !location.exists()?;
+            if is_new {
+                self.check_undeployed(&location, &folder, &loaded)?;
             }
-        })?;
-        self.under_way.track_lock(&lock);
-        if let Some(dead) = &lock.took_over_from_dead {
-            let text = format!("recovered a stale mesh lock from {dead}");
-            self.ui.note(&Line::note(text));
         }
         let loaded = mesh::load_again(&folder, loaded)?;
         let public = identity.public();
-        let store =
-            SledStore::open_or_create(lock, identity, &loaded.mesh.recipients, self.started)?;
+        let store = MeshStore::under(lock, identity, &loaded.mesh.recipients)
+            .created_if_missing(self.started)?;
         if is_new {
-            let text = format!(
-                "created a new store at {} ($GRID_STORE)",
-                place.path().display()
-            );
+            let source = self.store_dir.as_ref().map_or("", |_| " ($GRID_STORE)");
+            let text = format!("created a new store at {location}{source}");
             self.ui.note(&Line::note(text));
         }
         let (mut writing, update) = Writing::begin(folder, loaded, store, public)?;
@@ -175,12 +159,20 @@ impl Context {
     /// # Errors
     /// Fails if the identity cannot be loaded or the store cannot be opened.
     pub fn who_notes(&self, place: &StoreDir) -> Result<Option<Identity>, CommandError> {
-        if !place.path().exists() {
+        self.journal_identity(&StoreLocation::Directory(place.clone()))
+    }
+
+    /// Like [`Context::who_notes`], for any backend.
+    pub(in crate::cli) fn journal_identity(
+        &self,
+        location: &StoreLocation,
+    ) -> Result<Option<Identity>, CommandError> {
+        if !location.exists()? {
             return Ok(None);
         }
-        let identity = self.identity_for(place)?;
+        let identity = self.identity_for(location)?;
         let holder = self.holder("read");
-        let mut store = SledStore::open_reading(place.clone(), identity.clone(), holder);
+        let mut store = MeshStore::reading(location.clone(), identity.clone(), holder);
         match store.sealed_for() {
             Ok(_) => Ok(Some(identity)),
             Err(StoreError::Missing { .. }) => Ok(None),
@@ -193,11 +185,14 @@ impl Context {
     /// # Errors
     /// Fails if the store cannot be written.
     pub fn note_under(&self, lock: MeshLock, identity: Identity) -> Result<(), CommandError> {
-        let public = identity.public();
-        let mut store = SledStore::open_locked(lock, identity, &[]);
+        self.journal(&mut MeshStore::open_locked(lock, identity, &[]))
+    }
+
+    /// Journals this command in a locked store.
+    pub(in crate::cli) fn journal(&self, store: &mut MeshStore) -> Result<(), CommandError> {
         // Without a declaration, the recipients must not change.
         store.keep_recipients()?;
-        let public = store.opened_by().map_or(public, str::to_owned);
+        let public = store.opened_by().unwrap_or_default().to_owned();
         let entry = self.base_entry(public, Exit::Done);
         Ok(store.commit(&[Change::Journal(entry)])?)
     }

@@ -4,7 +4,7 @@ use std::io;
 use std::path::Path;
 
 use crate::cli::mesh_dir;
-use crate::store::{IdentityError, LockError, StoreError, default_path};
+use crate::store::{BackendError, IdentityError, LockError, StoreError, default_path};
 
 pub(crate) fn store_error(error: &StoreError) -> Option<String> {
     match error {
@@ -110,6 +110,9 @@ fn io_error(error: &io::Error) -> Option<&'static str> {
         AlreadyExists, NotADirectory, PermissionDenied, QuotaExceeded, ReadOnlyFilesystem,
         StorageFull,
     };
+    if let Some(error) = BackendError::of(error) {
+        return backend_error(error);
+    }
     match error.kind() {
         AlreadyExists | NotADirectory => Some(
             "the store (`.grid` or $GRID_STORE) must be a directory: move the file away and restore the store's \
@@ -127,4 +130,30 @@ fn io_error(error: &io::Error) -> Option<&'static str> {
         ),
         _ => None,
     }
+}
+
+fn backend_error(error: &BackendError) -> Option<&'static str> {
+    Some(match error {
+        BackendError::NoQuorum(_) => "start a majority of etcd's members, then retry",
+        BackendError::ServerCertificate(_) => {
+            "set $GRID_ETCD_CACERT to the CA of etcd's certificate, and use a host name that the certificate lists"
+        }
+        BackendError::TlsRejected(_) => {
+            "check that etcd serves TLS and trusts the client certificate in $GRID_ETCD_CERT and $GRID_ETCD_KEY"
+        }
+        BackendError::Authentication(_) => {
+            "set $GRID_ETCD_USER and $GRID_ETCD_PASSWORD to a valid etcd login"
+        }
+        BackendError::PermissionDenied => {
+            "the etcd user needs read and write access to the prefix, and the root role for `grid store compact`"
+        }
+        BackendError::NoSpace => {
+            "run `grid store compact`, then resume any interrupted push with `grid push --behind`"
+        }
+        BackendError::LockLost => {
+            "retry, or resume an interrupted push with `grid push --behind`; no minted account is lost"
+        }
+        BackendError::Moved(_) => "update `store` in mesh.toml or $GRID_STORE",
+        _ => return None,
+    })
 }

@@ -15,6 +15,7 @@ mod provisions;
 mod push;
 mod signals;
 mod status;
+mod store;
 mod summary;
 mod waiting;
 
@@ -35,6 +36,7 @@ pub use status::{
     AuthorityView, CurrentView, DriftView, FencedView, LastPushView, MachineState, MachineView,
     ProbeView, StatusView,
 };
+pub(crate) use store::StoreView;
 pub use summary::{HeldView, PushSummary};
 pub use waiting::{BlockerView, WaitView, WaitingView};
 
@@ -77,8 +79,13 @@ pub fn schemas() -> Vec<(&'static str, schemars::Schema)> {
         ("push", output_schema::<PushEvent>()),
         ("signals", output_schema::<SignalsView>()),
         ("signals-diff", output_schema::<SitesDiffView>()),
+        (
+            "signals-top",
+            output_schema::<crate::ops::ranking::TopView>(),
+        ),
         ("site-status", output_schema::<crate::site::SiteStatus>()),
         ("status", output_schema::<StatusView>()),
+        ("store", output_schema::<StoreView>()),
     ]
 }
 

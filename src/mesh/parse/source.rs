@@ -281,7 +281,9 @@ fn assigns_credential(line: &str) -> bool {
     ];
     let mut keys = line.rsplit('=').skip(1).map(str::trim);
     keys.any(|key| {
-        key.starts_with("secrets.") || SUFFIXES.iter().any(|suffix| key.ends_with(suffix))
+        key.starts_with("secrets.")
+            || (key.ends_with("store") && line.contains('@'))
+            || SUFFIXES.iter().any(|suffix| key.ends_with(suffix))
     })
 }
 

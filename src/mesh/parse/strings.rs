@@ -11,8 +11,8 @@ use super::read_error::quoted;
 use crate::kinds::UserName;
 use crate::mesh::model::{FileMode, Owner};
 use crate::types::{
-    Digest, GATEWAY_PORT, MetricName, NodeName, PeerTrust, ScrapeUrl, Seed, SeedError, SignalMode,
-    Tag,
+    Digest, EtcdUrl, GATEWAY_PORT, MetricName, NodeName, PeerTrust, ScrapeUrl, Seed, SeedError,
+    SignalMode, Tag,
 };
 
 macro_rules! text {
@@ -124,12 +124,12 @@ text!(
     { "type": "string", "pattern": "^[A-Za-z_][A-Za-z0-9_]*$" }
 );
 text!(
-    /// The embedded store.
-    Store(()),
-    "\"sled\"",
+    /// An etcd URL, or `None` for the embedded store.
+    Store(Option<EtcdUrl>),
+    "\"sled\" or an etcd URL",
     deserialize_str,
     store,
-    { "type": "string", "enum": ["sled"] }
+    { "type": "string", "pattern": "^(sled|etcds?://[^/@]+/[A-Za-z0-9._/-]+)$" }
 );
 text!(
     /// The transport of signals between sites.
@@ -366,14 +366,13 @@ fn variable(text: &str) -> Result<String, String> {
     }
 }
 
-fn store(text: &str) -> Result<(), String> {
+fn store(text: &str) -> Result<Option<EtcdUrl>, String> {
     match text {
-        "sled" => Ok(()),
-        other if other.starts_with("etcd:") => Err(
-            "this version of grid supports only the embedded store; omit the key or use \"sled\""
-                .into(),
-        ),
-        _ => Err("unknown store; expected \"sled\"".into()),
+        "sled" => Ok(None),
+        _ if text.contains(':') => EtcdUrl::from_str(text)
+            .map(Some)
+            .map_err(|error| error.to_string()),
+        _ => Err("unknown store; expected \"sled\" or \"etcd://HOST:PORT/PREFIX\"".into()),
     }
 }
 

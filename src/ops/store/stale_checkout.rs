@@ -11,7 +11,7 @@ use crate::ops::git::{self, GitCheckout, GitRepository};
 use crate::push::{
     CommitRelation, Origin, Superseded, compare_checkout, superseded, superseded_copy,
 };
-use crate::store::{SledStore, Store as _, StoreError};
+use crate::store::{MeshStore, Store as _, StoreError};
 
 /// The number of journal entries searched for earlier pushes.
 pub(crate) const MAX_JOURNAL_ENTRIES: usize = 1000;
@@ -26,7 +26,7 @@ pub(crate) fn superseded_by(
     directory: &Utf8Path,
     loaded: &Loaded,
     git: Option<&GitCheckout>,
-    store: &mut SledStore,
+    store: &mut MeshStore,
 ) -> Result<Option<Superseded>, StoreError> {
     let recent = store.journal(RECENT_ENTRIES)?;
     let mut pushes = recent.iter().rev().map(|record| &record.entry);

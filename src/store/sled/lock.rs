@@ -13,6 +13,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use super::directory::StoreDir;
+use crate::store::StoreError;
 use crate::store::files::FILE_MODE;
 use crate::store::holder::{Holder, describe_holder};
 
@@ -284,22 +285,28 @@ fn create_directory(dir: &StoreDir) -> Result<(), LockError> {
             path: dir.path().to_owned(),
         });
     }
-    dir.create_directory().map_err(|e| match e {
-        crate::store::StoreError::Io {
-            doing,
-            path,
-            source,
-        } => LockError::Io {
-            doing,
-            path,
-            source,
-        },
-        other => LockError::Io {
-            doing: "failed to create",
-            path: dir.path().to_owned(),
-            source: io::Error::other(other.to_string()),
-        },
-    })
+    Ok(dir.create_directory()?)
+}
+
+impl From<StoreError> for LockError {
+    fn from(error: StoreError) -> Self {
+        match error {
+            StoreError::Io {
+                doing,
+                path,
+                source,
+            } => Self::Io {
+                doing,
+                path,
+                source,
+            },
+            other => Self::Io {
+                doing: "failed to lock",
+                path: "the store".into(),
+                source: io::Error::other(other),
+            },
+        }
+    }
 }
 
 /// A handle for clearing this process's holder record when it exits without dropping the lock.

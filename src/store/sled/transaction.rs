@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use super::database::Database;
 use super::directory::{self, StoreDir};
 use super::lock::{FileLock, LockAttempt, LockError};
-use crate::store::backend::{Rows, WriteBatch};
+use crate::store::backend::{Counters, Rewrite, Rows, WriteBatch};
 use crate::store::error::damaged;
 use crate::store::{Holder, StoreError};
 
@@ -25,9 +25,6 @@ const LOCK_TIMEOUT: Duration = Duration::from_secs(10);
 const MIN_BACKOFF: Duration = Duration::from_millis(2);
 const MAX_BACKOFF: Duration = Duration::from_millis(32);
 const COPY_BATCH_BYTES: usize = 8 * 1024 * 1024;
-
-/// Maps a row's name and bytes to its new bytes.
-type Rewrite<'a> = &'a mut dyn FnMut(&str, &[u8]) -> Result<Vec<u8>, StoreError>;
 
 /// An open database, until it is dropped.
 pub(super) struct Transaction {
@@ -50,9 +47,22 @@ pub(super) struct CommitMarker {
     /// The latest push number, for shell completion, which cannot decrypt the database.
     #[serde(default)]
     pub push: u64,
+    /// The destination of a migration. The store then refuses writes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub moved_to: Option<String>,
 }
 
 impl CommitMarker {
+    pub fn of(counters: &Counters) -> Self {
+        Self {
+            store: counters.store.to_string(),
+            commits: counters.commits,
+            counted_at: 0,
+            push: counters.push,
+            moved_to: None,
+        }
+    }
+
     /// Returns `None` if the file is missing or was truncated by a system crash.
     pub fn read(dir: &StoreDir) -> Option<Self> {
         serde_json::from_slice(&fs::read(dir.commit_marker()).ok()?).ok()
@@ -158,22 +168,29 @@ impl Transaction {
     }
 
     /// Creates the database of a new store.
-    pub fn create(
-        dir: &StoreDir,
-        holder: &Holder,
-        rows: Vec<(String, Vec<u8>)>,
-    ) -> Result<(), StoreError> {
+    pub fn create(dir: &StoreDir, holder: &Holder, rows: &dyn Rows) -> Result<(), StoreError> {
         let _lock = lock(dir, holder)?;
         if database_exists(dir)? {
             return Err(StoreError::Exists {
                 path: dir.path().to_owned(),
             });
         }
-        let mut next = Replacement::begin(dir)?;
-        for (name, row) in rows {
-            next.put(name, row)?;
+        Replacement::of(dir, rows)?.install()
+    }
+
+    /// Replaces the database, which may be missing or damaged.
+    pub fn replace(
+        dir: &StoreDir,
+        holder: &Holder,
+        rows: &dyn Rows,
+        marker: &CommitMarker,
+    ) -> Result<(), StoreError> {
+        let _lock = lock(dir, holder)?;
+        if dir.previous().exists() {
+            clean_up_replacement(dir).map_err(StoreError::io("failed to clean up", dir.path()))?;
         }
-        next.install()
+        Replacement::of(dir, rows)?.install()?;
+        marker.write(dir)
     }
 
     pub fn rows(&self) -> &dyn Rows {
@@ -267,6 +284,12 @@ impl<'a> Replacement<'a> {
             pending: WriteBatch::new(),
             bytes: 0,
         })
+    }
+
+    fn of(dir: &'a StoreDir, rows: &dyn Rows) -> Result<Self, StoreError> {
+        let mut next = Self::begin(dir)?;
+        rows.scan("", &mut |name, row| next.put(name.to_owned(), row.to_vec()))?;
+        Ok(next)
     }
 
     fn put(&mut self, name: String, row: Vec<u8>) -> Result<(), StoreError> {

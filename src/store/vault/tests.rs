@@ -6,20 +6,7 @@ use super::*;
 use crate::provision::Provision;
 use crate::state::sent::Machine;
 use crate::store::SystemRandom;
-use crate::store::backend::RowVisitor;
 use crate::types::{Era, StoreId};
-
-impl Rows for BTreeMap<String, Vec<u8>> {
-    fn get(&self, name: &str) -> Result<Option<Vec<u8>>, StoreError> {
-        Ok(BTreeMap::get(self, name).cloned())
-    }
-
-    fn scan(&self, prefix: &str, visit: RowVisitor<'_>) -> Result<(), StoreError> {
-        self.iter()
-            .filter(|(name, _)| name.starts_with(prefix))
-            .try_for_each(|(name, row)| visit(name, row))
-    }
-}
 
 type Table = BTreeMap<String, Vec<u8>>;
 

@@ -86,7 +86,7 @@ pub(crate) struct Mesh {
     /// The grid versions allowed to push this mesh, like ">=0.1".
     pub grid: Option<At<Versions>>,
     /// The store for delivery state and accounts. "sled" is an embedded database in `.grid/`, next to the declaration.
-    #[expect(dead_code, reason = "there is only one")]
+    /// "etcd://HOST:PORT,HOST:PORT/PREFIX", or "etcds://…" for TLS, is a store that several hosts can share.
     pub store: Option<Store>,
     /// Additional recipients that can decrypt the stored secrets.
     #[serde(default)]
