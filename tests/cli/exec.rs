@@ -84,6 +84,8 @@ fn a_service_gives_its_directory_and_variables_and_secrets_are_redacted() {
         "env",
     ]);
     assert!(String::from_utf8_lossy(shown.raw()).contains(&password));
+    let history = bench.grid(&["history"]).stdout();
+    assert!(history.contains("exec --show-secrets"), "{history}");
 }
 
 #[test]

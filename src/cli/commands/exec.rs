@@ -80,7 +80,13 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
         timeout: arguments.timeout,
     };
     let (secrets, unreadable) = match arguments.show_secrets {
-        true => (Secrets::default(), Vec::new()),
+        true => {
+            // Record the access in the journal, without the command, which may contain a secret.
+            context.begin("grid exec --show-secrets");
+            let mut writing = context.writing("exec --show-secrets", Duration::ZERO)?;
+            context.commit(&mut writing, Vec::new(), [])?;
+            (Secrets::default(), Vec::new())
+        }
         false => {
             let sources = context.sources(directory, mesh, &reading.sealed_for);
             exec::secrets(mesh, &reading.state, sources.as_ref())
