@@ -11,8 +11,9 @@ nats_start() {
   { sed -n 's/^#   //p' "$MESH/mesh.toml" && echo "listen: 127.0.0.1:$port"; } >"$B/nats/server.conf"
   setpriv --reuid nats --regid nats --clear-groups nats-server -c "$B/nats/server.conf" &
 }
-nats_publish() { # BINDING PREFIX
-  printf 'CONNECT {"user":"%s","pass":"%s"}\r\nPUB %s.new 0\r\n\r\nPING\r\nEND\r\n' "$(<"$1/username")" "$(<"$1/password")" "$2" |
+nats_publish() { nats_send "$1" "PUB $2.new 0"$'\r\n'; } # BINDING PREFIX
+nats_send() { # BINDING COMMAND
+  printf 'CONNECT {"user":"%s","pass":"%s"}\r\n%s\r\nPING\r\nEND\r\n' "$(<"$1/username")" "$(<"$1/password")" "$2" |
     curl -sS --noproxy '*' -m 5 "telnet://127.0.0.1:$port" >"$OUT" 2>&1
   grep -q PONG "$OUT" && ! grep -q Violation "$OUT"
 }
@@ -40,6 +41,11 @@ for server in nats mosquitto; do
   grid 0 push --all
   "${server}_publish" "$bound" orders || fail "failed to publish"
   denied "$bound" other || fail "published outside the prefix"
+  if [ "$server" = nats ]; then
+    nats_send "$bound" 'SUB _INBOX.billing.> 1' || fail "failed to subscribe to its own replies"
+    ! nats_send "$bound" 'SUB _INBOX.> 1' || fail "subscribed to the replies of other consumers"
+    says 'Permissions Violation for Subscription'
+  fi
   cp -rT "$bound" "$B/old"
   sed -i 's/"orders"/"other"/' "$MESH/mesh.toml"
   grid 0 rotate bus/billing
