@@ -8,7 +8,7 @@ HALFWAY='^CREATE USER'
 
 start() {
   local options=(--general-log --general-log-file="$SERVER/general.log")
-  [ -z "$MANAGED" ] || options+=(--ssl-cert="$B/tls.pem" --ssl-key="$B/tls.key" --require-secure-transport)
+  [ -z "$MANAGED" ] || options+=(--ssl-cert="$B/tls.pem" --ssl-key="$B/tls.key" --require-secure-transport --performance-schema)
   mysql_start "$SERVER" "$PORT" "${options[@]}"
 }
 admin() { mysql_admin "$SERVER" -e "SET sql_log_off = 1; $1"; }
@@ -50,4 +50,27 @@ kind_steps() {
   adopt_database
   refused "$DENIED" client heir 'CREATE TABLE OldXdata.t (n int)'
   seen "an underscore in a database name is not a wildcard"
+  sessions_in_routines
+}
+
+napping() { [ "$(admin "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE DB = 'jobs' AND STATE = 'User sleep'")" = "$1" ]; }
+# The process list shows these sessions under the routine's definer.
+sessions_in_routines() {
+  CONSUMERS+=([jobs]='' [caller]='database = "jobs"')
+  push
+  client jobs 'CREATE PROCEDURE nap() DO SLEEP(900)'
+  client caller 'CREATE PROCEDURE doze() DO SLEEP(2)'
+  { client caller 'CALL nap()' || :; } >/dev/null 2>&1 &
+  local caller=$!
+  { client jobs "$(printf 'CALL doze(); DO SLEEP(2); %.0s' {1..100})" || :; } >/dev/null 2>&1 &
+  within 20 napping 2
+  unset 'CONSUMERS[jobs]'
+  push
+  within 10 napping 1
+  idle
+  kill -0 "$caller" || fail "a session was ended for running a closed account's routine"
+  unset 'CONSUMERS[caller]'
+  push
+  within 10 napping 0
+  seen "a session inside a routine ends with its own account, not with the definer's"
 }
