@@ -22,10 +22,10 @@ spec:
     - jsonPath: ".spec.peerTrust.mode"
       name: Trust
       type: string
-    - jsonPath: ".status.conditions[?(@.type==\"GatewayIngest\")].status"
-      name: Ingest
+    - jsonPath: ".status.conditions[?(@.type==\"GatewayAgesRejected\")].status"
+      name: Rejected
       type: string
-    - jsonPath: ".status.conditions[?(@.type==\"GatewayIngest\")].reason"
+    - jsonPath: ".status.conditions[?(@.type==\"GatewayAgesRejected\")].reason"
       name: Reason
       type: string
     - jsonPath: ".metadata.creationTimestamp"
@@ -60,10 +60,24 @@ spec:
                 required:
                 - mode
                 type: object
+                x-kubernetes-preserve-unknown-fields: true
               region:
                 description: "The site's region."
                 maxLength: 253
                 type: string
+              routingPolicy:
+                description: "geographyFirst (the default) or scoreFirst."
+                maxLength: 253
+                type: string
+              scoringPolicy:
+                description: "How providers are scored."
+                properties:
+                  strategy:
+                    description: "noMetrics (the default), queueDepth or kvCachePressure."
+                    maxLength: 253
+                    type: string
+                type: object
+                x-kubernetes-preserve-unknown-fields: true
               seeds:
                 description: "SWIM seed addresses: host:port, [v6]:port, or a DNS name."
                 items:
@@ -84,6 +98,7 @@ spec:
                 required:
                 - mode
                 type: object
+                x-kubernetes-preserve-unknown-fields: true
               swim:
                 description: "SWIM's settings."
                 properties:
@@ -104,6 +119,7 @@ spec:
                     pattern: "^[1-9][0-9]*s$"
                     type: string
                 type: object
+                x-kubernetes-preserve-unknown-fields: true
               tls:
                 description: "References to the network's Secrets."
                 properties:
@@ -132,6 +148,7 @@ spec:
                     - name
                     - namespace
                     type: object
+                    x-kubernetes-preserve-unknown-fields: true
                   siteSecretRef:
                     description: "The site's own certificate and key."
                     properties:
@@ -157,6 +174,7 @@ spec:
                     - name
                     - namespace
                     type: object
+                    x-kubernetes-preserve-unknown-fields: true
                   swimKeySecretRef:
                     description: "The 32-byte key that encrypts SWIM messages."
                     properties:
@@ -182,7 +200,9 @@ spec:
                     - name
                     - namespace
                     type: object
+                    x-kubernetes-preserve-unknown-fields: true
                 type: object
+                x-kubernetes-preserve-unknown-fields: true
               zone:
                 description: "The site's zone within the region."
                 maxLength: 253
@@ -300,6 +320,7 @@ spec:
         required:
         - spec
         type: object
+        x-kubernetes-preserve-unknown-fields: true
     served: true
     storage: true
     subresources:

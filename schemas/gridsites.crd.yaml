@@ -56,9 +56,11 @@ spec:
                         minLength: 1
                         type: string
                     type: object
+                    x-kubernetes-preserve-unknown-fields: true
                 required:
                 - address
                 type: object
+                x-kubernetes-preserve-unknown-fields: true
               gridNetworkRef:
                 description: "The GridNetwork that the site belongs to."
                 maxLength: 253
@@ -69,6 +71,15 @@ spec:
                 description: "The site's region."
                 maxLength: 253
                 type: string
+              signalsEndpoint:
+                description: "The endpoint at which peers poll the site."
+                properties:
+                  address:
+                    description: "The host and port."
+                    maxLength: 262
+                    type: string
+                type: object
+                x-kubernetes-preserve-unknown-fields: true
               trust:
                 description: "How peers authenticate the site."
                 properties:
@@ -81,6 +92,7 @@ spec:
                     minItems: 1
                     type: array
                 type: object
+                x-kubernetes-preserve-unknown-fields: true
               zone:
                 description: "The site's zone within the region."
                 maxLength: 253
@@ -96,6 +108,7 @@ spec:
         required:
         - spec
         type: object
+        x-kubernetes-preserve-unknown-fields: true
     served: true
     storage: true
     subresources:

@@ -246,8 +246,9 @@ fn rendered(
         why: why.to_string(),
     };
     let settings = &signals.resources;
-    let objects = resources::resources(world, settings, Some(node)).map_err(failed)?;
-    let text = yaml::documents(&objects);
+    let rendering = resources::extended::for_layout(world, settings, signals.layout, Some(node))
+        .map_err(failed)?;
+    let text = yaml::documents(&rendering.objects);
     files.add(path("resources.yaml"), 0o644, None, text.as_bytes(), None)?;
     let text = secrets_file(world, node, signals).map_err(failed)?;
     files.add(path("secrets.yaml"), 0o600, None, text.as_bytes(), None)?;

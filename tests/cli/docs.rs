@@ -50,6 +50,7 @@ fn man_pages_completions_and_schemas_are_current() {
     let mut schemas: Vec<String> = [
         "gridnetworks.crd.yaml",
         "gridsites.crd.yaml",
+        "inferenceproviders.crd.yaml",
         "mesh.schema.json",
         "overlay.schema.json",
     ]

@@ -45,10 +45,12 @@ fn the_schema_of_the_routing_overlay_is_current() {
 
 #[test]
 fn the_definitions_of_the_resources_are_current() {
-    use grid::kube::definitions::definitions;
+    use grid::kube::definitions::all_definitions;
     use grid::kube::yaml;
-    use grid::types::ApiGeneration;
-    let [network, site] = definitions(&ApiGeneration::default());
+    use grid::types::{ApiGeneration, ResourceLayout};
+    let [network, site, provider] =
+        all_definitions(&ApiGeneration::default(), ResourceLayout::Flat);
+    is_current_text("inferenceproviders.crd.yaml", &yaml::document(&provider));
     is_current_text("gridnetworks.crd.yaml", &yaml::document(&network));
     is_current_text("gridsites.crd.yaml", &yaml::document(&site));
 }

@@ -287,7 +287,9 @@ fn definitions_are_printed_without_a_mesh_and_are_those_that_are_committed() {
         let path = format!("{}/schemas/{name}.crd.yaml", env!("CARGO_MANIFEST_DIR"));
         std::fs::read_to_string(path).unwrap()
     };
-    let committed = format!("{}---\n{}", schema("gridnetworks"), schema("gridsites"));
+    let committed = ["gridnetworks", "gridsites", "inferenceproviders"]
+        .map(schema)
+        .join("---\n");
     assert_eq!(String::from_utf8_lossy(seen.raw()), committed);
     let other = bench
         .grid(&[
@@ -328,4 +330,90 @@ fn what_a_resource_has_no_room_for_is_wrong_in_the_declaration() {
     ] {
         assert!(wrong.contains(part), "{part} is not in {wrong}");
     }
+}
+
+#[test]
+fn the_0_3_layout_has_membership_addresses_policies_and_providers() {
+    let bench = bench(
+        r#"[signals]
+        check = ["true"]
+        resources = { layout = "0.3" }
+        [services.chat]
+        node = "atlas"
+        metrics = "https://epp.example.net:9090/stats"
+        [services.chat.signals]
+        models = ["llama"]
+        labels = { name = "pool", rank = "0" }
+        map = { queue-depth = ["backlog", "waiting"] }
+        score = { by = "queue-depth", capacity = 64 }"#,
+    );
+    bench.grid(&["push", "--all"]).exits(0);
+    let command = ["signals", "render", "--site", "atlas"];
+    let rendered = documents(&bench, &command);
+    let network = &of(&rendered, "GridNetwork", "prod")["spec"];
+    let seeds = ["10.0.0.1:7946", "10.0.0.2:7946"];
+    assert_eq!(
+        network["membership"],
+        serde_json::json!({ "mode": "Swim", "swim": { "seeds": seeds } })
+    );
+    assert!(network["seeds"].is_null());
+    assert_eq!(network["scoringPolicy"]["strategy"], "queueDepth");
+    let site = &of(&rendered, "GridSite", "borealis")["spec"];
+    assert_eq!(site["signalsEndpoint"]["address"], "10.0.0.2:9091");
+    let provider = serde_json::json!({
+        "gridNetworkRef": "prod",
+        "providerKind": "self_hosted",
+        "backendKind": "local",
+        "endpoint": "https://epp.example.net:9090",
+        "clusterName": "chat-atlas",
+        "models": [{ "name": "llama" }],
+        "metricsConfig": {
+            "path": "/stats",
+            "poolName": "pool",
+            "queueCapacity": 64,
+            "signalNames": { "queueDepth": "backlog" },
+        },
+    });
+    assert_eq!(of(&rendered, "InferenceProvider", "chat")["spec"], provider);
+    let notes = bench.grid(&command).exits(0).stderr();
+    for note in ["`gridId`", "the label rank", "fallback metric waiting"] {
+        assert!(notes.contains(note), "{notes}");
+    }
+
+    let flat = documents(&bench, &[&command[..], &["--layout", "flat"]].concat());
+    assert_eq!(flat.len(), 3);
+    assert!(flat[0]["spec"]["scoringPolicy"].is_null());
+}
+
+#[test]
+fn every_object_in_the_definitions_preserves_unknown_fields() {
+    fn count_objects(value: &Value) -> usize {
+        let is_object = value["type"] == "object";
+        assert!(
+            !is_object || value["x-kubernetes-preserve-unknown-fields"] == true,
+            "{value}"
+        );
+        let nested = value.as_object().into_iter().flatten();
+        usize::from(is_object) + nested.map(|(_, value)| count_objects(value)).sum::<usize>()
+    }
+    for layout in ["flat", "0.3"] {
+        for definition in documents(&Bench::bare(), &["signals", "crd", "--layout", layout]) {
+            assert!(count_objects(&definition["spec"]["versions"][0]) > 4);
+        }
+    }
+}
+
+#[test]
+fn the_manifests_courier_writes_the_declared_layout() {
+    let bench = Bench::new("[mesh]\nname = \"prod\"\n");
+    let directory = bench.path("cluster");
+    let declaration = format!(
+        "[mesh]\nname = \"prod\"\n[signals.resources]\nlayout = \"0.3\"\n\
+         [nodes.atlas]\naddress = \"2001:db8::1\"\ncourier = \"manifests\"\nfolder = {directory:?}\n"
+    );
+    bench.file("mesh.toml", &declaration);
+    bench.grid(&["push", "--all"]).exits(0);
+    let written = std::fs::read_to_string(bench.path("cluster/resources.yaml")).unwrap();
+    assert!(written.contains("mode: Swim"), "{written}");
+    assert!(written.contains("[2001:db8::1]:9091"), "{written}");
 }

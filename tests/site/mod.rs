@@ -8,6 +8,7 @@ mod hostile_peer;
 mod ingest;
 mod ingest_epochs;
 mod ingest_standard;
+mod kubernetes;
 mod limits;
 mod own_certificate;
 mod poll;

@@ -504,6 +504,8 @@ pub struct Signals {
     pub swim: crate::types::SwimSettings,
     /// Settings for rendering Kubernetes resources.
     pub resources: Resources,
+    /// The layout of those resources.
+    pub layout: crate::types::ResourceLayout,
 }
 
 impl Signals {

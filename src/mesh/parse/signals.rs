@@ -108,6 +108,11 @@ pub(crate) fn read(
         },
         seeds: seeds(raw.seeds, problems),
         swim,
+        layout: raw
+            .resources
+            .as_ref()
+            .and_then(|raw| raw.layout)
+            .unwrap_or_default(),
         resources: resources(raw.resources),
     })
 }

@@ -72,11 +72,12 @@ enum Layout {
     Membership,
 }
 
-fn layout(flag: Option<Layout>, _mesh: Option<&Mesh>) -> ResourceLayout {
+fn layout(flag: Option<Layout>, mesh: Option<&Mesh>) -> ResourceLayout {
+    let signals = mesh.and_then(|mesh| mesh.signals.as_ref());
     match flag {
         Some(Layout::Flat) => ResourceLayout::Flat,
         Some(Layout::Membership) => ResourceLayout::Membership,
-        None => ResourceLayout::default(),
+        None => signals.map(|signals| signals.layout).unwrap_or_default(),
     }
 }
 

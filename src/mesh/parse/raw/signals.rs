@@ -10,7 +10,7 @@ use crate::mesh::diagnostics::span::At;
 use crate::mesh::parse::strings::{Address, LocalPath, Metric, OwnerAndGroup, Transport, Trust};
 use crate::types::{
     AbsolutePath, ApiVersion, Capacity, Command, FieldNames, GridId, LabelName, ObjectName,
-    PeerHost, Region, RouteName, Routing, Seed, Settings, SwimSettings, Zone,
+    PeerHost, Region, ResourceLayout, RouteName, Routing, Seed, Settings, SwimSettings, Zone,
 };
 
 /// Shares provider load between sites. With this table, every machine is a site: it gets an identity and a daemon,
@@ -80,6 +80,8 @@ pub(crate) struct Resources {
     /// Default: "new".
     #[serde(rename = "fieldNames")]
     pub field_names: Option<FieldNames>,
+    /// The structure of the resources: "flat" or "0.3". Default: "flat".
+    pub layout: Option<ResourceLayout>,
     /// The namespace of the Secrets. Default: `grid-system`.
     pub namespace: Option<ObjectName>,
 }
