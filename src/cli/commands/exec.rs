@@ -82,7 +82,7 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
     let (secrets, unreadable) = match arguments.show_secrets {
         true => {
             // Record the access in the journal, without the command, which may contain a secret.
-            context.begin("grid exec --show-secrets");
+            context.begin("exec --show-secrets");
             let mut writing = context.writing("exec --show-secrets", Duration::ZERO)?;
             context.commit(&mut writing, Vec::new(), [])?;
             (Secrets::default(), Vec::new())
