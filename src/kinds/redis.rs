@@ -27,7 +27,8 @@ pub(super) const TLS: TlsProfile = TlsProfile {
 const READ_RULES: &str = "-@all +@read +@connection +@transaction +@pubsub -publish -spublish";
 /// Denies the commands that ignore key patterns. Client libraries send INFO when they connect.
 const ISOLATION_RULES: &str = "-@admin -@dangerous -scan -randomkey -function -script|flush -script|kill \
-                               -script|debug -pubsub|channels -pubsub|shardchannels -client|tracking +info";
+                               -script|debug -pubsub|channels -pubsub|shardchannels -client|tracking \
+                               -cluster|getkeysinslot +info";
 
 text!(
     /// A key prefix without glob characters.
