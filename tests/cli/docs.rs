@@ -84,8 +84,11 @@ fn man_pages_completions_and_schemas_are_current() {
 fn shipped_files_cite_no_design_notes() {
     let mut citing = Vec::new();
     for directory in ["man", "completions", "schemas", "packaging", "examples/try"] {
-        for name in file_names(directory) {
-            citing.push(format!("{directory}/{name}"));
+        for entry in walkdir::WalkDir::new(root().join(directory)) {
+            let path = entry.unwrap().into_path();
+            if path.is_file() {
+                citing.push(path.display().to_string());
+            }
         }
     }
     citing.extend(manual());
