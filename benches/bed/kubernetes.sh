@@ -11,6 +11,9 @@
   kube_mesh poll pin
   kube_install
   kube_apply
+  # Another writer's condition costs the daemon a dry run per write.
+  kube patch gridnetwork bed --subresource status --type merge -p '{"status": {"conditions": [{"type": "Accepted",
+    "status": "True", "reason": "Valid", "message": "", "lastTransitionTime": "2026-01-01T00:00:00Z"}]}}'
   daemon_start
 } >&2 </dev/null
 printf '%s\n' "127.0.0.2:$SIGNALS_PORT" "$B/machines/atlas/current/services/site"

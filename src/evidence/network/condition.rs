@@ -48,7 +48,7 @@ impl NetworkEvidence {
     pub(crate) fn evaluate(&self, stale: &ReportIds, now: Timestamp) -> Option<AgesCondition> {
         let known = self.ledger.records().len();
         let previous = self.condition.as_ref();
-        if known == 0 && !self.overflow && previous.is_none() {
+        if known == 0 && !self.overflow {
             return None;
         }
         let rejected: Vec<&Record> = self.ledger.records().filter(|r| r.is_rejected()).collect();

@@ -2,7 +2,7 @@
 
 use std::io;
 use std::sync::mpsc::{self, RecvTimeoutError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use ::kube::api::{Api, DynamicObject, Patch, PatchParams};
 use jiff::Timestamp;
@@ -70,6 +70,28 @@ impl NetworkStatusStore {
         })
     }
 
+    fn apply(
+        &self,
+        patch: Value,
+        params: PatchParams,
+        timeout: Duration,
+    ) -> Result<DynamicObject, PublishError> {
+        let (api, name) = (self.api.clone(), self.network.clone());
+        let request = async move { api.patch_status(&name, &params, &Patch::Apply(patch)).await };
+        match self.call(WRITE, timeout, request)? {
+            Ok(object) => Ok(object),
+            Err(::kube::Error::Api(status)) if status.code == 409 => Err(PublishError::Conflict),
+            Err(error) => Err(self.error(WRITE, describe(&error)).into()),
+        }
+    }
+
+    fn verify(&self, response: &DynamicObject, sent: &NetworkEvidence) -> Result<(), StorageError> {
+        match NetworkEvidence::from_resource(&response.data) {
+Ok(stored) if stored.to_status(Vec::new()) == sent.to_status(Vec::new()) => Ok(()),
+_ => Err(self.error(WRITE, "the API server dropped or changed gatewayAgeReports or its condition; check the installed definition")),
+}
+    }
+
     fn error(&self, doing: &'static str, cause: impl ToString) -> StorageError {
         StorageError::Io {
             doing,
@@ -127,31 +149,37 @@ impl StatusStore for NetworkStatusStore {
         timeout: Duration,
     ) -> Result<Snapshot, PublishError> {
         let next = self.successor(document.ledger(), Timestamp::now());
-        let (Some((object, _)), Some(next), Version::At(version)) = (&self.last, next, expected)
+        let (Some((object, stored)), Some(next), Version::At(version)) =
+            (&self.last, next, expected)
         else {
             return Err(PublishError::Conflict);
         };
-        let patch = Patch::Apply(json!({
-            "apiVersion": object.types.as_ref().map(|types| &types.api_version),
-            "kind": object.types.as_ref().map(|types| &types.kind),
-            "metadata": { "name": self.network, "resourceVersion": version },
-            "status": next.to_status(conditions_to_repeat(object)),
-        }));
-        let (api, name) = (self.api.clone(), self.network.clone());
-        let params = PatchParams::apply(FIELD_MANAGER).force();
-        let request = async move { api.patch_status(&name, &params, &patch).await };
-        let object = match self.call(WRITE, timeout, request)? {
-            Ok(object) => object,
-            Err(::kube::Error::Api(status)) if status.code == 409 => {
-                return Err(PublishError::Conflict);
-            }
-            Err(error) => return Err(self.error(WRITE, describe(&error)).into()),
+        let started = Instant::now();
+        let apply = |others, params| {
+            let patch = json!({
+                "apiVersion": object.types.as_ref().map(|types| &types.api_version),
+                "kind": object.types.as_ref().map(|types| &types.kind),
+                "metadata": { "name": self.network, "resourceVersion": version },
+                "status": next.to_status(others),
+            });
+            self.apply(patch, params, timeout.saturating_sub(started.elapsed()))
         };
-        let (version, stored) = self.load(object)?;
-        if stored.to_status(Vec::new()) != next.to_status(Vec::new()) {
-            let cause = "the API server dropped or changed the reports or their condition";
-            return Err(self.error(WRITE, cause).into());
+        let params = PatchParams::apply(FIELD_MANAGER).force();
+        // Unless the definition keys conditions by type, an apply replaces the list and must repeat the others. If it
+        // does, repeating them would take shared ownership. A dry run tells which: the daemon may not read the
+        // definition, and `managedFields` still describes the old one after a change.
+        let mut others = other_conditions(object);
+        // Without stored reports, the definition may also prune them and keep the condition alone.
+        if !others.is_empty() || stored.ledger.records().len() == 0 {
+            let preview = apply(Vec::new(), params.clone().dry_run())?;
+            self.verify(&preview, &next)?;
+            if !other_conditions(&preview).is_empty() {
+                others.clear();
+            }
         }
+        let object = apply(others, params)?;
+        self.verify(&object, &next)?;
+        let (version, _) = self.load(object)?;
         self.overflow_pending = false;
         let document = Some(document.clone());
         Ok(Snapshot { document, version })
@@ -174,18 +202,9 @@ impl StatusStore for NetworkStatusStore {
     }
 }
 
-/// The other writers' conditions that an apply must include to keep them.
-///
-/// Applying replaces the whole list unless the definition keys it by type, which shows as `k:` entries in
-/// `managedFields`. Repeating the entries of a keyed list would make this manager their co-owner.
-fn conditions_to_repeat(object: &DynamicObject) -> Vec<Value> {
-    let managers = object.metadata.managed_fields.iter().flatten();
-    let is_keyed = managers
-        .filter_map(|manager| manager.fields_v1.as_ref())
-        .filter_map(|fields| fields.0.pointer("/f:status/f:conditions")?.as_object())
-        .any(|entries| entries.keys().any(|key| key.starts_with("k:")));
+fn other_conditions(object: &DynamicObject) -> Vec<Value> {
     conditions(&object.data)
-        .filter(|condition| !is_keyed && !is_ages_condition(condition))
+        .filter(|condition| !is_ages_condition(condition))
         .cloned()
         .collect()
 }

@@ -42,7 +42,7 @@ impl NetworkEvidenceView {
             written: evidence
                 .condition
                 .clone()
-                .filter(|written| Some(written.status) != status),
+                .filter(|written| status.is_some_and(|status| status != written.status)),
             overflow: evidence.overflow,
             processes,
         }

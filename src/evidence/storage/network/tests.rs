@@ -38,6 +38,7 @@ async fn respond(
     request: Request<Incoming>,
 ) -> Result<Response<String>, Infallible> {
     let is_write = request.method() == Method::PATCH;
+    let is_dry_run = request.uri().to_string().contains("dryRun=All");
     let body = request.collect().await.unwrap().to_bytes();
     let fault = if is_write {
         state.lock().unwrap().write_faults.pop_front()
@@ -56,22 +57,26 @@ async fn respond(
         Some(Fault::Prune(_)) | None => {}
     }
     let mut state = state.lock().unwrap();
+    let mut status = state.status.clone();
     if is_write {
         let mut patch: Value = serde_json::from_slice(&body).unwrap();
         assert_eq!(
             patch["metadata"]["resourceVersion"],
             json!(state.writes.to_string())
         );
-        state.status = patch["status"].take();
-        state.writes += 1;
+        status = patch["status"].take();
     }
     if let Some(Fault::Prune(field)) = fault {
-        state.status.as_object_mut().unwrap().remove(field);
+        status.as_object_mut().unwrap().remove(field);
+    }
+    if is_write && !is_dry_run {
+        state.status = status.clone();
+        state.writes += 1;
     }
     let metadata =
         json!({ "name": "prod", "resourceVersion": state.writes.to_string(), "generation": 7 });
     Ok(Response::new(
-        json!({ "metadata": metadata, "status": state.status }).to_string(),
+        json!({ "metadata": metadata, "status": status }).to_string(),
     ))
 }
 
@@ -226,12 +231,17 @@ fn a_pruned_write_is_not_acknowledged_even_when_resent() {
     for field in ["gatewayAgeReports", "conditions"] {
         let server = Server::start();
         let mut writer = server.writer();
-        server.state().write_faults = [Fault::Prune(field); 2].into();
-        for _ in 0..2 {
-            let outcome = submit(&mut writer, &[report(1, 1, 1)], &[503]);
-            assert_eq!(outcome.events, [Event::WriteFailure]);
+        for sequence in [1, 2] {
+            let batch = [report(1, sequence, 1)];
+            server.state().write_faults = [Fault::Prune(field); 2].into();
+            for _ in 0..2 {
+                let outcome = submit(&mut writer, &batch, &[503]);
+                assert_eq!(outcome.events, [Event::WriteFailure]);
+            }
+            // Only the first report has a dry run.
+            assert_eq!(server.state().writes == 0, sequence == 1);
+            submit(&mut writer, &batch, &[204]);
         }
-        submit(&mut writer, &[report(1, 1, 1)], &[204]);
     }
 }
 
