@@ -9,6 +9,7 @@ use super::versions::{Catalog, store_files};
 use crate::compose::World;
 use crate::compose::rules::rollouts::{Goal, Waves, identify, select, updated};
 use crate::compose::rules::waves::{open_wave, reachable};
+use crate::delivery::Failure;
 use crate::mesh::Service;
 use crate::state::deployment::{Deployment, Halt};
 use crate::state::version::Version;
@@ -191,8 +192,10 @@ impl Run<'_> {
                 next.halt.get_or_insert_with(|| Halt {
                     push: self.state.push,
                     node: node.clone(),
-                    cause: failure.cause.clone(),
+                    cause: describe(failure),
                 });
+                // The halt makes the machine current again, and verifying it would replace the failure in the journal.
+                self.contacted.insert(node.clone());
             }
             changed.push((name.clone(), next));
         }
@@ -263,6 +266,12 @@ impl Run<'_> {
         }
         self.commit(changes)
     }
+}
+
+/// The failed step and its cause, like `check: command exited with 1`.
+fn describe(failure: &Failure) -> String {
+    let step = serde_json::to_value(failure.step).unwrap_or_default();
+    format!("{}: {}", step.as_str().unwrap_or_default(), failure.cause)
 }
 
 /// `stored`, updated with the machines' acknowledgements and without unused versions.

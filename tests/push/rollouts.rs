@@ -190,7 +190,12 @@ fn a_halt_outlasts_rotations_and_new_machines_until_it_is_resumed() {
     build(&bench, 2);
     bench.edit("\"red\"", "\"blue\"");
     bench.file("broken-2-web2", "");
-    assert_prints(push(&bench), 4, "rollout of app halted at web2 in push 2");
+    assert_prints(
+        bench.grid(&["push", "--all"]),
+        4,
+        "rollout of app halted at web2 in push 2 (apply: ",
+    );
+    assert_prints(bench.grid(&["history", "2"]), 0, "failed at apply of app");
     assert_eq!(builds(&bench), "2121");
     std::fs::remove_file(bench.path("broken-2-web2")).unwrap();
 
@@ -426,7 +431,7 @@ fn a_zero_or_malformed_wave_is_refused() {
     let bench = declared("");
     let valid = bench.read("mesh.toml");
     for (waves, message) in [
-        ("[1, 0]", "a wave must have at least one machine"),
+        ("[0]", "a wave must have at least one machine"),
         ("[-1]", "a wave must have at least one machine"),
         ("[\"0%\"]", "whole percentage"),
         ("[\"101%\"]", "whole percentage"),
@@ -438,7 +443,14 @@ fn a_zero_or_malformed_wave_is_refused() {
             "mesh.toml",
             &format!("{valid}rollout = {{ waves = {waves} }}\n"),
         );
-        assert_prints(push(&bench), 3, message);
+        let refused = push(&bench);
+        assert_eq!(
+            refused.stderr().matches("mesh.toml:").count(),
+            1,
+            "{}",
+            refused.all()
+        );
+        assert_prints(refused, 3, message);
     }
     assert!(!bench.path("machines").exists());
 }

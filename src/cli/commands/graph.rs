@@ -32,7 +32,7 @@ enum Format {
 pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
     let reading = context.reading()?;
     let mesh = &reading.loaded.mesh;
-    let sources = context.sources(&reading.folder, mesh, &reading.sealed_for);
+    let sources = context.sources_of(&reading.folder, &reading.loaded, &reading.sealed_for);
     let statuses = evaluate(
         &Composer::new(mesh, sources),
         mesh,

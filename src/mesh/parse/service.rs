@@ -163,10 +163,15 @@ fn policy(raw: &raw::Service, problems: &mut Vec<Problem>) -> Option<DeployPolic
     };
     if let Some(rollout) = &raw.rollout {
         policy.waves = rollout.waves.value.iter().map(|wave| wave.0).collect();
-        if policy.waves.is_empty() {
+        // An invalid size has been reported and dropped.
+        let span = rollout.waves.span;
+        let is_inside = |problem: &Problem| {
+            problem.span.file == span.file && (span.start..span.end).contains(&problem.span.start)
+        };
+        if policy.waves.is_empty() && !problems.iter().any(is_inside) {
             problems.push(Problem::new(
                 rollout.waves.span,
-                "`waves` needs at least one valid size",
+                "`waves` needs at least one size",
                 "write `waves = [1, \"50%\"]`",
             ));
         }

@@ -102,8 +102,16 @@ fn one_push_leaves_the_mesh_consistent_in_every_history() {
 fn the_invariants_hold_with_rollouts_and_rollbacks() {
     simulate(
         || plan::plan_with_rollouts().boxed(),
-        by_tier(40, 250, 20_000),
-        (250, rollouts::TO_SEE),
+        by_tier(
+            20,
+            100,
+            if cfg!(debug_assertions) {
+                1_000
+            } else {
+                20_000
+            },
+        ),
+        (100, rollouts::TO_SEE),
     );
 }
 

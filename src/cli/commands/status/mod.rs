@@ -85,7 +85,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         false => Some(select(context, &reading, &arguments.nodes)?),
     };
     let (loaded, state, mesh) = (&reading.loaded, &reading.state, &reading.loaded.mesh);
-    let sources = context.sources(&reading.folder, mesh, &reading.sealed_for);
+    let sources = context.sources_of(&reading.folder, &reading.loaded, &reading.sealed_for);
     let composer = Composer::new(mesh, sources);
     let mut all = evaluate(&composer, mesh, state, context.today);
     let mut rollouts = rollouts(&composer, mesh, state, context.today);
