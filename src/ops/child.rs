@@ -42,6 +42,8 @@ pub(super) fn output(
     let started = Instant::now();
     let mut child = command
         .env_remove("GRID_IDENTITY")
+        .env_remove("GRID_ETCD_PASSWORD")
+        .env_remove("GRID_ETCD_KEY")
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())

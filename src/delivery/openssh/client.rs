@@ -83,6 +83,8 @@ impl Client {
         let mut command = Command::new("ssh");
         command
             .env_remove("GRID_IDENTITY")
+            .env_remove("GRID_ETCD_PASSWORD")
+            .env_remove("GRID_ETCD_KEY")
             .arg("-T")
             .args(arguments);
         let combined = self.combined_config.as_ref().map(|file| &file.path);

@@ -82,6 +82,8 @@ pub(super) fn start(
     let input = theirs.try_clone().map_err(failed)?;
     let mut child = command
         .env_remove("GRID_IDENTITY")
+        .env_remove("GRID_ETCD_PASSWORD")
+        .env_remove("GRID_ETCD_KEY")
         .stdin(Stdio::from(OwnedFd::from(input)))
         .stdout(Stdio::from(OwnedFd::from(theirs)))
         .stderr(Stdio::piped())
