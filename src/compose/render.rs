@@ -14,6 +14,7 @@
 //! ```
 
 mod admin_password;
+mod adopted;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -516,6 +517,11 @@ impl Composer {
         grants: Option<&Grants>,
         files: &mut Files<'_>,
     ) -> Result<ServiceManifest, ComposeError> {
+        if let Some(held) = world.machine(node).holds_reported(name)
+            && let Some(service) = world.mesh.services.get(name)
+        {
+            return self.adopted(world, node, service, held, grants, files);
+        }
         let Some(held) = world.machine(node).holds_composed(name) else {
             return Ok(ServiceManifest {
                 bindings: BTreeMap::new(),

@@ -203,9 +203,13 @@ fn behind_reasons(
                 true => Vec::new(),
                 false => differ(machine, sent, release),
             };
-            // A waiting service cannot be kept from an untrusted manifest. Report it as waiting, not as removed.
-            let comes_again = |one: &Difference| matches!(one, Difference::Leaves { service } if outline.waits.contains_key(service));
-            found.retain(|one| !sent.is_hearsay || !comes_again(one));
+            // Adopting a waiting service rewrites its bindings in the manifest, but not on the machine.
+            found.retain(|one| match one {
+                Difference::Binding { service, .. } | Difference::Rebound { service, .. } => {
+                    !(sent.is_hearsay && outline.waits.contains_key(service))
+                }
+                _ => true,
+            });
             if !found.is_empty() {
                 reasons.push(Reason::Differs(found));
             }

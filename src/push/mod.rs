@@ -14,6 +14,7 @@ mod held_credentials;
 mod identities;
 mod outcome;
 pub(crate) mod plan;
+mod recovery;
 mod report;
 mod rollback;
 mod rollout_status;
@@ -141,9 +142,20 @@ pub fn push_with(
     deploy: DeployOptions,
     ports: Ports<'_>,
 ) -> Result<Report, PushError> {
+    push_with_notes(mesh, options, deploy, ports, &|_| {})
+}
+
+/// Like [`push_with`], and passes the findings of a take-over to `note` before anything is sent.
+pub(crate) fn push_with_notes(
+    mesh: &Mesh,
+    options: &PushOptions,
+    deploy: DeployOptions,
+    ports: Ports<'_>,
+    note: &dyn Fn(&recovery::RecoveryNote),
+) -> Result<Report, PushError> {
     let (mut run, couriers) = Run::begin(mesh, options, deploy, ports)?;
     run.mint_secrets()?;
-    run.settle(couriers)?;
+    run.settle(couriers, note)?;
     run.mint_identities()?;
     run.start_rollouts()?;
     let mut targets = run.first_targets();

@@ -5,10 +5,11 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::PushError;
 use super::event::Event;
+use super::recovery::{RecordedLists, RecoveryNote, recover};
 use super::report::Problem;
 use super::run::Run;
+use super::{Named, PushError};
 use crate::delivery::{
     Answer, DeliveryEvent, Dispatch, QueryMode, QueryRequest, RemoteState, Secrets,
 };
@@ -16,16 +17,27 @@ use crate::mesh::Node;
 use crate::state::health::FailedChecks;
 use crate::state::location::Location;
 use crate::state::sent::{Machine, Sent};
-use crate::store::StoreError;
+use crate::store::{Change, StoreError};
 use crate::types::{Digest, NodeName};
 
 impl Run<'_> {
-    /// Queries uncertain machines and named takeover targets, except those on hold. A failed query fails the machine.
-    pub(super) fn settle(&mut self, couriers: &mut dyn Dispatch) -> Result<(), PushError> {
+    /// Queries uncertain machines and takeover targets, except those on hold. A failed query fails the machine.
+    pub(super) fn settle(
+        &mut self,
+        couriers: &mut dyn Dispatch,
+        note: &dyn Fn(&RecoveryNote),
+    ) -> Result<(), PushError> {
+        let taken_over = self.take_over_targets();
+        let recorded = match self.options.take_over {
+            true => RecordedLists::of(&self.state.fleet),
+            false => RecordedLists::default(),
+        };
+        let mut notes = BTreeSet::new();
         let world = self.world();
         let known = self.state.fleet.keys();
-        let asked: Vec<NodeName> = known
-            .filter(|node| world.is_uncertain(node) || self.is_to_be_taken_over(node))
+        let asked: BTreeSet<NodeName> = known
+            .filter(|node| world.is_uncertain(node))
+            .chain(&taken_over)
             .filter(|node| !self.is_on_hold(node))
             .cloned()
             .collect();
@@ -53,7 +65,17 @@ impl Run<'_> {
                 node: node.clone(),
                 progress,
             }),
-            DeliveryEvent::Answered(answer) => self.take_answer(node, answer),
+            DeliveryEvent::Answered(answer) => {
+                match self.recover_accounts(node, &answer, &recorded) {
+                    Ok(found) => {
+                        notes.extend(found);
+                        self.take_answer(node, answer);
+                    }
+                    Err(error) => {
+                        store_error.get_or_insert(error);
+                    }
+                }
+            }
             DeliveryEvent::Lull => {
                 if let Err(error) = self.record_all() {
                     store_error.get_or_insert(error);
@@ -61,6 +83,7 @@ impl Run<'_> {
             }
             DeliveryEvent::Settled(_) => {}
         });
+        notes.iter().for_each(note);
         store_error.map_or_else(|| Ok(self.record_all()?), |error| Err(error.into()))
     }
 
@@ -71,11 +94,54 @@ impl Run<'_> {
         self.secrets(releases.map(|release| &***release))
     }
 
-    /// Whether `node` has a recorded release and is named for takeover.
-    fn is_to_be_taken_over(&self, node: &NodeName) -> bool {
-        let known = self.state.fleet.get(node);
-        let is_sent = known.is_some_and(|machine| machine.sent.is_some());
-        is_sent && self.options.take_over && self.is_named(node)
+    /// The machines to query before a takeover. Without names, these include all providers, because an outdated store
+    /// cannot tell that they are behind.
+    fn take_over_targets(&mut self) -> BTreeSet<NodeName> {
+        if !self.options.take_over {
+            return BTreeSet::new();
+        }
+        let mut targets = self.first_targets();
+        if self.options.named == Named::Behind {
+            let providers = self
+                .mesh
+                .services
+                .values()
+                .filter(|service| service.provides.is_some());
+            targets.extend(providers.flat_map(|service| service.nodes.iter().cloned()));
+        }
+        targets
+    }
+
+    /// Commits the account changes that a takeover reveals. They precede the machine's new record, which would hide them.
+    fn recover_accounts(
+        &mut self,
+        node: &NodeName,
+        answer: &Answer,
+        recorded: &RecordedLists,
+    ) -> Result<Vec<RecoveryNote>, StoreError> {
+        let (Answer::Holds(remote), true) = (answer, self.may_take_over(node)) else {
+            return Ok(Vec::new());
+        };
+        let recovered = recover(self.mesh, &self.state, recorded, node, remote, self.random);
+        let changes = recovered
+            .provisions
+            .iter()
+            .map(|(id, provision)| Change::Provision(id.clone(), provision.clone()));
+        self.commit(changes.collect())?;
+        for (id, provision) in recovered.provisions {
+            let newest = provision.newest().generation;
+            let old = self.state.provisions.get(&id.provider, &id.consumer);
+            if !provision.is_revoked() && old.is_none_or(|old| old.newest().generation != newest) {
+                self.minted = self.minted.saturating_add(1);
+                (self.emit)(Event::Minted {
+                    provider: id.provider.clone(),
+                    consumer: id.consumer.clone(),
+                    generation: newest.number,
+                });
+            }
+            self.state.edit().provisions.insert(id, provision);
+        }
+        Ok(recovered.notes)
     }
 
     fn take_answer(&mut self, node: &NodeName, answer: Answer) {

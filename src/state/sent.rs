@@ -10,7 +10,10 @@ use super::health::FailedChecks;
 use super::location::Location;
 use super::manifest::{Grant, Grants, ServiceManifest};
 use crate::mesh::{Mesh, Node, SITE_SERVICE};
-use crate::types::{Digest, NodeName, ServiceName, Token};
+use crate::types::{Digest, Era, NodeName, ServiceName, Token};
+
+/// The era in the bindings of an adopted service. No store mints in it, so those bindings grant nothing.
+pub(crate) const ADOPTED_ERA: Era = Era(u64::MAX);
 
 /// The last release that a machine acknowledged.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -24,7 +27,7 @@ pub struct Sent {
     /// Whether another store, or a copy of this one, sent the release. Its accounts may have the same generations but
     /// different secrets, so none counts as acknowledged.
     pub is_foreign: bool,
-    /// Whether the manifest was reported by the machine and never composed by this store. It is then never reused and
+    /// Whether the manifest was reported by the machine and never composed by this store. It then supplies no files and
     /// keeps no account in use; otherwise a compromised machine could obtain other machines' files or extra
     /// permissions.
     pub is_hearsay: bool,
@@ -436,7 +439,20 @@ impl Machine {
     /// Like [`Machine::holds`], but only if this store composed the release, which makes it safe to reuse.
     #[must_use]
     pub fn holds_composed(&self, service: &ServiceName) -> Option<&ServiceManifest> {
-        self.holds(service).filter(|_| !self.is_hearsay())
+        self.holds(service).filter(|held| !self.is_reported(held))
+    }
+
+    /// Like [`Machine::holds`], but only if the service is known from the machine's report alone.
+    pub(crate) fn holds_reported(&self, service: &ServiceName) -> Option<&ServiceManifest> {
+        self.holds(service).filter(|held| self.is_reported(held))
+    }
+
+    fn is_reported(&self, held: &ServiceManifest) -> bool {
+        self.is_hearsay()
+            || held
+                .bindings
+                .values()
+                .any(|bound| bound.generation.era == ADOPTED_ERA)
     }
 
     /// Whether `service` is in the acknowledged release and in any unsettled attempt.

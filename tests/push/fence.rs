@@ -122,7 +122,7 @@ fn of_two_copies_of_a_store_that_both_rotate_the_second_is_fenced_and_closes_no_
     fenced: 0 machines sent, 1 failed, 2 already current
     failed      atlas  fenced: the machine has a release from a later push (2) by another copy of this store
     ! exit 8: a machine does not have the release that this store last sent
-    ! next: atlas has a release from push 2, which this copy of the store has no record of: push from the newest copy. Or run `grid push atlas --take-over`, which fences the other copy and may restore accounts cut or revoked since
+    ! next: atlas has a release from push 2, which this copy of the store has no record of: push from the newest copy. Or run `grid push atlas --take-over`, which fences the other copy and replaces the secrets that it minted
     [exit 8]
     ");
     assert_eq!(bench.read("machines/atlas/accounts"), admitted);
@@ -158,7 +158,7 @@ fn what_another_copy_rotated_is_not_taken_for_ours_and_no_consumer_starts_before
         "{seen}"
     );
     assert!(
-        line("billing added").starts_with("round 1  borealis"),
+        line("billing gets generation 3").starts_with("round 1  borealis"),
         "{seen}"
     );
 }

@@ -22,7 +22,8 @@ use crate::ops::lint::private_sources;
 use crate::ops::push::{DryRunStore, JournalingStore, PushLog, forgotten};
 use crate::ops::store::{MAX_JOURNAL_ENTRIES, record_checkout, superseded_by};
 use crate::push::{
-    DeployOptions, DryRunDispatch, Event, Named, Ports, PushOptions, Report, Superseded, push_with,
+    DeployOptions, DryRunDispatch, Event, Named, Ports, PushOptions, Report, Superseded,
+    push_with_notes,
 };
 use crate::store::{Holder, MeshStore, Store, SystemRandom};
 use crate::types::NodeName;
@@ -372,6 +373,7 @@ fn execute(
     io: PushIo<'_>,
 ) -> Result<Report, CommandError> {
     let send_time = io.send_time;
+    let print_note = context.ui.stderr_printer();
     let in_progress = context.under_way.clone();
     let run = |print: &mut dyn FnMut(&Event)| {
         let mut on_event = |event: Event| {
@@ -396,7 +398,9 @@ fn execute(
             gate: io.gate,
             hear: &mut on_event,
         };
-        push_with(mesh, options, deploy, ports)
+        push_with_notes(mesh, options, deploy, ports, &|note| {
+            print_note(&Line::note(note.to_string()))
+        })
     };
     if context.ui.json {
         let mut output_error: Option<CommandError> = None;

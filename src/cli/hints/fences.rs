@@ -73,7 +73,7 @@ fn fence(
         ),
         FenceOwner::LaterPush => format!(
             "{names} {has} a release from {}, which this copy of the store has no record of: push from the newest \
-             copy. Or run {take_over}, which fences the other copy and may restore accounts cut or revoked since",
+             copy. Or run {take_over}, which fences the other copy and replaces the secrets that it minted",
             by.unwrap_or("a later push")
         ),
         FenceOwner::EarlierPush => format!(

@@ -76,6 +76,20 @@ fn kept(world: &World<'_>, name: &ServiceName, node: &NodeName) -> Option<Placed
     Some(Placed::Kept { grants })
 }
 
+/// A waiting consumer that another store delivered. It stays in place until its accounts are granted.
+fn adopted(world: &World<'_>, service: &Service, node: &NodeName) -> Option<Placed> {
+    let held = world.machine(node).holds_reported(&service.name)?;
+    // Only bindings can mark the service as adopted, and only the declaration is trusted to render a grant list.
+    let is_adoptable =
+        !service.consumes.is_empty() && (held.grants.is_none() || service.provides.is_some());
+    is_adoptable.then(|| Placed::Kept {
+        grants: held
+            .grants
+            .is_some()
+            .then(|| grants::list(world, &service.name)),
+    })
+}
+
 /// Places `service` on `node`, or returns the reason it must wait. `here` holds the services placed so far.
 fn start(
     world: &World<'_>,
@@ -125,7 +139,9 @@ pub(crate) fn outline_with(world: &World<'_>, goals: &Goals, node: &NodeName) ->
         }
     }
     for service in todo {
-        if let Some(placed) = kept(world, &service.name, node) {
+        if let Some(placed) =
+            kept(world, &service.name, node).or_else(|| adopted(world, service, node))
+        {
             outline.services.insert(service.name.clone(), placed);
         }
     }
@@ -153,7 +169,7 @@ fn for_version(
     if let (Some(goal), Placed::Declared { bindings, .. }) = (goals.get(&service.name), &mut placed)
     {
         let Some(selected) = select(world, goal, service, node) else {
-            return kept(world, &service.name, node);
+            return kept(world, &service.name, node).or_else(|| adopted(world, service, node));
         };
         bindings.retain(|provider, _| selected.version.definition.consumes.contains(provider));
     }

@@ -136,7 +136,7 @@ fn a_copy_of_the_store_is_told_apart_and_so_is_a_machine_that_was_put_back() {
     fenced: 0 machines sent, 1 failed, 2 already current
     failed      cygnus  fenced: the machine has a release from a later push (2) by another copy of this store
     ! exit 8: a machine does not have the release that this store last sent
-    ! next: cygnus has a release from push 2, which this copy of the store has no record of: push from the newest copy. Or run `grid push cygnus --take-over`, which fences the other copy and may restore accounts cut or revoked since
+    ! next: cygnus has a release from push 2, which this copy of the store has no record of: push from the newest copy. Or run `grid push cygnus --take-over`, which fences the other copy and replaces the secrets that it minted
     [exit 8]
     $ grid push cygnus
     try  push 3  maria@lap3
