@@ -2,6 +2,8 @@
 //! machines with five accounts each, and `--version`.
 //!
 //! `cargo bench --bench scale`. The store is filled by pushing to simulated machines that accept every send.
+//!
+//! `cargo bench --bench scale -- --etcd [MACHINES...]` instead compares sled with an etcd on its default limits.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -12,6 +14,8 @@
 )]
 
 mod bed;
+#[path = "scale/etcd.rs"]
+mod etcd;
 
 use std::fmt::Write as _;
 use std::sync::Arc;
@@ -22,7 +26,7 @@ use camino::Utf8PathBuf;
 use grid::cli::sources::FsSources;
 use grid::delivery::Gate;
 use grid::push::{DryRunDispatch, Named, Ports, PushOptions, Verdict, push};
-use grid::store::{Holder, Identity, MeshLock, SledStore, StoreDir, SystemRandom};
+use grid::store::{Holder, Identity, MeshLock, MeshStore, StoreDir, SystemRandom};
 use jiff::Timestamp;
 
 /// Accounts per machine.
@@ -39,6 +43,9 @@ fn main() {
         "{:<44} {:>9} {:>9} {:>9}",
         "", "wall ms", "CPU ms", "peak MiB"
     );
+    if std::env::args().any(|argument| argument == "--etcd") {
+        return etcd::compare();
+    }
     let behind = of_machines(1_000);
     show(
         "push --behind, nothing behind, 1,000 machines",
@@ -71,6 +78,11 @@ fn show(what: &str, used: Used) {
 
 /// A fully pushed mesh of `count` machines, in which each consumer uses five providers.
 fn of_machines(count: usize) -> Operator {
+    pushed(count, None)
+}
+
+/// Like [`of_machines`], with the store on etcd if there is a URL.
+fn pushed(count: usize, url: Option<&str>) -> Operator {
     let operator = Operator::new();
     operator.write("mesh.toml", declaration(count));
     let folder = Utf8PathBuf::from_path_buf(operator.mesh.clone()).unwrap();
@@ -78,8 +90,16 @@ fn of_machines(count: usize) -> Operator {
     let identity = Identity::find(None, None, Some(operator.home.as_os_str())).unwrap();
     let now = Timestamp::now();
     let holder = Holder::here("bench", "push 1", now);
-    let lock = MeshLock::take(&StoreDir::beside(&operator.mesh), holder, Duration::ZERO).unwrap();
-    let mut store = SledStore::open_or_create(lock, identity, &[], now).unwrap();
+    let mut store = match url {
+        Some(url) => {
+            MeshStore::open_or_create_etcd(url, identity, holder, &[], Duration::ZERO).unwrap()
+        }
+        None => {
+            let lock =
+                MeshLock::take(&StoreDir::beside(&operator.mesh), holder, Duration::ZERO).unwrap();
+            MeshStore::open_or_create(lock, identity, &[], now).unwrap()
+        }
+    };
     let orders = PushOptions {
         named: Named::Behind,
         max_rounds: None,

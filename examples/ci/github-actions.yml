@@ -1,0 +1,61 @@
+# Copy to .github/workflows/deploy.yml. docs/ci.md lists the secrets and variables to define.
+name: Deploy
+
+on:
+  pull_request:
+  push:
+    branches: [main]
+
+permissions:
+  contents: read
+
+jobs:
+  grid:
+    # The runner must reach etcd and the machines.
+    runs-on: ubuntu-latest
+    timeout-minutes: 45
+    # Lets you restrict the SSH key and the etcd user with write access to the main branch.
+    environment: ${{ github.event_name == 'push' && 'production' || 'plan' }}
+    concurrency:
+      group: grid-${{ github.ref }}
+      cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+    env:
+      GRID_ETCD_CACERT: ${{ vars.GRID_ETCD_CACERT }}
+      GRID_ETCD_USER: ${{ vars.GRID_ETCD_USER }}
+    steps:
+      - uses: actions/checkout@v5
+
+      - name: Install grid
+        env:
+          GRID_URL: ${{ vars.GRID_URL }}
+          GRID_SHA256: ${{ vars.GRID_SHA256 }}
+        run: |
+          curl -fsSL --create-dirs -o "$RUNNER_TEMP/bin/grid" "$GRID_URL"
+          echo "$GRID_SHA256  $RUNNER_TEMP/bin/grid" | sha256sum -c
+          chmod +x "$RUNNER_TEMP/bin/grid"
+          echo "$RUNNER_TEMP/bin" >>"$GITHUB_PATH"
+
+      - run: grid check
+
+      - name: Plan
+        # Pull requests from forks get no secrets.
+        if: github.event.pull_request.head.repo.full_name == github.repository
+        env:
+          GRID_IDENTITY: ${{ secrets.GRID_IDENTITY }}
+          GRID_ETCD_PASSWORD: ${{ secrets.GRID_ETCD_PASSWORD }}
+        run: grid plan
+
+      - name: Push
+        if: github.event_name == 'push'
+        env:
+          GRID_IDENTITY: ${{ secrets.GRID_IDENTITY }}
+          GRID_ETCD_PASSWORD: ${{ secrets.GRID_ETCD_PASSWORD }}
+          SSH_PRIVATE_KEY: ${{ secrets.SSH_PRIVATE_KEY }}
+          SSH_KNOWN_HOSTS: ${{ vars.SSH_KNOWN_HOSTS }}
+        run: |
+          umask 077
+          mkdir -p ~/.ssh
+          printenv SSH_PRIVATE_KEY >~/.ssh/id_ed25519
+          printenv SSH_KNOWN_HOSTS >>~/.ssh/known_hosts
+          grid push --behind --wait=10m
+          grid status --exit-code

@@ -1,0 +1,32 @@
+# Copy to .gitlab-ci.yml. docs/ci.md lists the CI/CD variables to define; give them the type "Variable", not "File".
+default:
+  # The runner must reach etcd and the machines.
+  image: buildpack-deps:bookworm-scm
+  before_script:
+    - curl -fsSL -o /usr/local/bin/grid "$GRID_URL"
+    - echo "$GRID_SHA256  /usr/local/bin/grid" | sha256sum -c
+    - chmod +x /usr/local/bin/grid
+
+plan:
+  stage: test
+  rules:
+    - if: $CI_PIPELINE_SOURCE == "merge_request_event"
+  script:
+    - grid check
+    - grid plan
+
+push:
+  stage: deploy
+  rules:
+    - if: $CI_PIPELINE_SOURCE == "push" && $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH
+  # Protect the SSH key and the etcd user with write access, and scope them to this environment.
+  environment: production
+  resource_group: production
+  script:
+    - grid check
+    - umask 077
+    - mkdir -p ~/.ssh
+    - printenv SSH_PRIVATE_KEY >~/.ssh/id_ed25519
+    - printenv SSH_KNOWN_HOSTS >>~/.ssh/known_hosts
+    - grid push --behind --wait=10m
+    - grid status --exit-code

@@ -1,0 +1,5 @@
+//! The store on a real etcd.
+
+mod commits;
+mod faults;
+pub mod server;
