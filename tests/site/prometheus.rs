@@ -368,7 +368,14 @@ fn the_dashboard_is_one_that_grafana_loads() {
 
 #[test]
 fn the_manual_of_the_daemon_names_every_metric_that_it_shows_with_its_labels_and_no_other() {
-    let (site, _peer) = busy();
+    let (mut site, _peer) = busy();
+    // A signal has a series only while it has a value.
+    let model = Provider::new("sglang:token_usage 0.5\ngrid_provider_ready 1\n");
+    site.scrapes.push(("model", model.url.clone()));
+    site.write();
+    until("every signal has a series", || {
+        site.metrics().find("grid_provider_ready{")
+    });
     let shown = families(&shown(&site));
     let page = std::fs::read_to_string(file("man/grid-site-run.1")).unwrap();
     let (_, section) = page.split_once(".SH METRICS\n").unwrap();
