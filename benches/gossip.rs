@@ -37,8 +37,13 @@ fn main() {
         "targets at {TARGET_SITES} sites: p99 within 3 probe intervals, 20 kB/s and 40 MiB per site"
     );
     for sites in sizes {
-        let mut network = Network::new(sites, 0.0, 0);
+        // Fails unless every site learns the load of every other, starting cold at the highest loss.
+        let mut network = Network::new(sites, 0.3, 0);
         network.spread(PROVIDERS.len(), 0.0, 12 * PROBE);
+        println!(
+            "{sites} sites, 30% loss: converged from a cold start in {:.1} probe intervals",
+            network.now as f64 / PROBE as f64
+        );
         for loss in [0.0, 0.1, 0.3] {
             network.loss = loss;
             measure_spread(&mut network);
