@@ -108,7 +108,7 @@ CLAUSES = [
     ("behind: composes differently", BEHIND, "digest == sent.manifest.digest()", ALWAYS),
     ("behind: until a list that stayed is in a release", BEHIND, "sent.lists.is_empty()", ALWAYS),
 
-    ("settle: every uncertain machine is asked", PUSH, "run.settle(couriers)?;", skipped()),
+    ("settle: every uncertain machine is asked", PUSH, "run.settle(couriers, note)?;", skipped()),
     ("settle: not what another store sent", SETTLE, "!ours &&", "!MUT && !ours &&"),
     ("settle: that only where it is to be taken over", SETTLE, "&& !self.may_take_over(node)", "&& (MUT || !self.may_take_over(node))"),
     ("settle: a machine that holds nothing is nobody's", SETTLE, "None => true,", "None => !MUT,"),

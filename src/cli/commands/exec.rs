@@ -88,7 +88,7 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
             (Secrets::default(), Vec::new())
         }
         false => {
-            let sources = context.sources(directory, mesh, &reading.sealed_for);
+            let sources = context.sources_of(directory, &reading.loaded, &reading.sealed_for);
             exec::secrets(mesh, &reading.state, sources.as_ref())
         }
     };
