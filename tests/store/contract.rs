@@ -357,7 +357,9 @@ fn migration_works_both_ways(f: &Fixture) {
     }
     assert_eq!(f.bench.read("mesh.toml"), declaration);
     assert!(f.writer().commit(&[Change::Push(9)]).is_err());
-    says(f.grid("status"), 0, "may be outdated");
+    for line in ["status", "history", "store export stale"] {
+        says(f.grid(line), 0, "may be outdated");
+    }
     for line in ["rotate --all", "push --behind", &back] {
         moved(line).exits(0);
     }

@@ -20,6 +20,7 @@ use crate::types::EtcdUrl;
 pub(super) struct StoreAccess {
     location: OnceLock<(Utf8PathBuf, StoreLocation)>,
     is_take_over: bool,
+    checked_for_move: OnceLock<()>,
 }
 
 impl Context {
@@ -129,6 +130,18 @@ impl Context {
             self.ui.note(&Line::note(text));
         }
         Ok(lock)
+    }
+
+    /// Warns, once per command, of a read from a migrated store.
+    pub(super) fn warn_if_moved(&self, location: &StoreLocation) -> Result<(), CommandError> {
+        if self.store.checked_for_move.set(()).is_ok()
+            && let Some(destination) = location.moved_to()?
+        {
+            self.ui.stderr_printer()(&Line::note(format!(
+                "the store at {location} was migrated to {destination} and may be outdated"
+            )));
+        }
+        Ok(())
     }
 
     /// A take-over may create a store for machines that another store deployed.

@@ -31,15 +31,10 @@ impl Context {
             Err(error) if is_missing(&error) => None,
             Err(error) => return Err(error),
         };
-        let note = |text| self.ui.stderr_printer()(&Line::note(text));
-        if let Some(destination) = location.moved_to()? {
-            note(format!(
-                "the store at {location} was migrated to {destination} and may be outdated"
-            ));
-        } else if store.is_none() && location.is_etcd() {
-            note(format!(
+        if store.is_none() && location.is_etcd() {
+            self.ui.stderr_printer()(&Line::note(format!(
                 "no store found at {location}: if this mesh was pushed before, check the URL or import a backup"
-            ));
+            )));
         }
         Ok(Reading::load(folder, loaded, store)?)
     }
@@ -52,6 +47,7 @@ impl Context {
         let location = self.location(folder)?;
         // Checked first because no identity is needed without a store.
         location.require_store()?;
+        self.warn_if_moved(&location)?;
         let identity = self.identity_for(&location)?;
         Ok(MeshStore::reading(location, identity, self.holder(what)))
     }
