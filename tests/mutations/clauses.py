@@ -150,7 +150,7 @@ CLAUSES = [
 
     ("behind: looked at anew once something changed", KNOWN, "self.survey = None;", skipped()),
 
-    ("flush: whoever is behind, named or not", PUSH, "targets = run.behind_now();\n        if targets.is_empty()", "targets = run.behind_now();\n        if MUT { targets.retain(|node| run.is_named(node)); }\n        if targets.is_empty()"),
+    ("flush: whoever is behind, named or not", PUSH, "targets = run.next_targets()?;\n        if targets.is_empty()", "targets = run.next_targets()?;\n        if MUT { targets.retain(|node| run.is_named(node)); }\n        if targets.is_empty()"),
     ("flush: not one on hold", RUN, "!self.is_on_hold(node) && (is_narrow", "(MUT || !self.is_on_hold(node)) && (is_narrow"),
     ("targets: not one on hold", RUN, "|node| !self.is_on_hold(node) &&", "|node| (MUT || !self.is_on_hold(node)) &&"),
     ("flush: only who is behind", RUN, "&& evaluation.is_behind()", "&& (MUT || evaluation.is_behind())"),
@@ -166,7 +166,7 @@ CLAUSES = [
     ("contact: what an earlier send has verified is verified", CONTACT, "before.retain(|service| left.contains(service))", "*before = if MUT { left } else { before.intersection(&left).cloned().collect() }"),
     ("contact: nobody twice", CONTACT, "&& !self.contacted.contains(*node)", "&& (MUT || !self.contacted.contains(*node))"),
     ("contact: not one on hold", CONTACT, "&& !self.is_on_hold(node)\n        });", "&& (MUT || !self.is_on_hold(node))\n        });"),
-    ("contact: who turns out to hold nothing is behind", PUSH, "targets = run.behind_now(); // a", "if !MUT { targets = run.behind_now(); } // a"),
+    ("contact: who turns out to hold nothing is behind", PUSH, "targets = run.next_targets()?; // a", "if !MUT { targets = run.next_targets()?; } // a"),
     ("contact: named machines", CONTACT, "let Named::Nodes(named) = &self.options.named else {", "if MUT { return Ok(()); }\n        OLD"),
     ("prune: not the generations in use", RUN, "in_use.contains(&generation)", NEVER),
     ("prune: all others but the newest", RUN, "in_use.contains(&generation)", ALWAYS),
