@@ -120,10 +120,12 @@ pub fn roll_back(
         )?;
         next.versions.insert(declared.id, Arc::new(kept));
     }
+    let since = entry.since;
     next.rollback = (declared.id != id).then_some(Rollback {
-        to: entry.since,
+        to: since,
         declared: declared.id,
     });
+    catalog.undo_after(name, id, since);
     catalog.supersede(name, id, next_push);
     let update = DeploymentUpdate {
         services: [(name.clone(), Some(next))].into(),
@@ -141,7 +143,7 @@ pub fn roll_back(
     Ok(store.commit(&changes)?)
 }
 
-/// The newest entry before the version that was last pushed.
+/// The newest entry before the version that was last pushed, except those that a rollback undid.
 fn previous<'a>(
     entries: &'a [CatalogEntry],
     stored: Option<&Deployment>,
@@ -155,7 +157,7 @@ fn previous<'a>(
         .map_or(u64::MAX, |rollback| rollback.to);
     entries
         .iter()
-        .rfind(|entry| entry.since < before && Some(entry.id) != last_pushed)
+        .rfind(|entry| !entry.is_undone && entry.since < before && Some(entry.id) != last_pushed)
 }
 
 fn check_available(

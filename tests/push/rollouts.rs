@@ -349,6 +349,27 @@ fn a_rollback_target_that_is_no_longer_kept_is_refused() {
 }
 
 #[test]
+fn a_rollback_never_returns_to_a_version_that_was_rolled_back() {
+    // The sixth version exceeds the number kept.
+    for (policy, last) in [("", 3), (ROLLOUT, 6)] {
+        let bench = declared(policy);
+        bench.edit(", \"web2\", \"web3\", \"web4\"", "");
+        push(&bench).exits(0);
+        for number in 2..=last {
+            build(&bench, number);
+            push(&bench).exits(0);
+            bench.grid(&["rollback", "app"]).exits(0);
+            assert_runs(&bench, "web1", 1, "red");
+        }
+        bench.grid(&["rollback", "app", "--to", "4"]).exits(0);
+        build(&bench, 7);
+        push(&bench).exits(0);
+        bench.grid(&["rollback", "app"]).exits(0);
+        assert_runs(&bench, "web1", 3, "red");
+    }
+}
+
+#[test]
 fn a_rollback_names_a_missing_file_or_provider() {
     let bench = declared("");
     bench.edit(", \"web2\", \"web3\", \"web4\"", "");

@@ -36,6 +36,9 @@ pub(in crate::push) struct CatalogEntry {
     pub until: Option<u64>,
     /// Whether it reached all of the service's machines.
     pub is_everywhere: bool,
+    /// Whether a rollback went back past this version. Only `--to` returns to it.
+    #[serde(default)]
+    pub is_undone: bool,
     /// Whether it refers to stored contents, so that garbage collection must read it.
     has_contents: bool,
     document: Chunks,
@@ -113,17 +116,21 @@ impl Catalog {
             since,
             until: None,
             is_everywhere,
+            is_undone: false,
             has_contents: version.contents().next().is_some(),
             document: write_document(version, &mut self.unsaved),
         });
-        let mut ids = BTreeSet::new();
-        let kept = entries.iter().rev().take(MAX_ENTRIES).take_while(|entry| {
-            ids.insert(entry.id);
-            ids.len() <= MAX_VERSIONS
-        });
-        let dropped = entries.len() - kept.count();
-        entries.drain(..dropped);
+        drop_oldest(entries);
         self.is_modified = true;
+    }
+
+    /// Records a rollback to `version` as deployed `since` that push.
+    pub fn undo_after(&mut self, service: &ServiceName, version: Digest, since: u64) {
+        let entries = self.services.get_mut(service).into_iter().flatten();
+        for entry in entries.filter(|entry| entry.since >= since) {
+            entry.is_undone = entry.id != version;
+            self.is_modified = true;
+        }
     }
 
     /// Drops the services that are no longer declared.
@@ -138,6 +145,19 @@ impl Catalog {
     pub fn save(mut self, changes: &mut Vec<Change>) -> Option<Chunks> {
         changes.append(&mut self.unsaved);
         self.is_modified.then(|| write_document(&self, changes))
+    }
+}
+
+/// Applies the limits, but keeps the entry that the next rollback would select.
+fn drop_oldest(entries: &mut Vec<CatalogEntry>) {
+    loop {
+        let ids: BTreeSet<Digest> = entries.iter().map(|entry| entry.id).collect();
+        if ids.len() <= MAX_VERSIONS && entries.len() <= MAX_ENTRIES {
+            return;
+        }
+        let mut earlier = entries.iter().take(entries.len() - 1);
+        let is_oldest_needed = earlier.rposition(|entry| !entry.is_undone) == Some(0);
+        entries.remove(usize::from(is_oldest_needed));
     }
 }
 
