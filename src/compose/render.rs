@@ -25,7 +25,7 @@ use super::parts::Parts;
 use super::rules::closed_accounts::locked_out_services;
 use super::rules::kind_change;
 use super::rules::provider_handover::{account_endpoint, continuing_providers};
-use super::rules::services::{Outline, Placed, outline_with};
+use super::rules::services::{Outline, Placed, keep_until_wave, outline_with};
 use super::site;
 use super::sources::{Sources, list_template};
 use super::templates::Templates;
@@ -132,7 +132,35 @@ impl Composer {
             .nodes
             .get(node)
             .ok_or_else(|| ComposeError::NoNode(node.clone()))?;
-        let outline = outline_with(world, self.goals(world), node);
+        let goals = self.goals(world);
+        let mut outline = outline_with(world, goals, node);
+        loop {
+            let rendered = self.render_outline(world, declared, &outline, contents.as_deref_mut());
+            // An old version may read a secret, machine or variable that is no longer declared. An error with a
+            // remedy, such as an unreadable secret, can be fixed and is reported.
+            let is_kept = match &rendered {
+                Err(ComposeError::Template { service, source }) if source.remedy.is_none() => {
+                    keep_until_wave(world, goals, service, node, &mut outline)
+                }
+                _ => false,
+            };
+            if !is_kept {
+                return Ok((rendered?, outline));
+            }
+            if let Some(contents) = &mut contents {
+                contents.clear();
+            }
+        }
+    }
+
+    fn render_outline(
+        &self,
+        world: &World<'_>,
+        declared: &Node,
+        outline: &Outline,
+        mut contents: Option<&mut BTreeMap<Digest, Content>>,
+    ) -> Result<Release, ComposeError> {
+        let node = &declared.name;
         let mut services = BTreeMap::new();
         let mut masks = Masks::new();
         for (name, placed) in &outline.services {
@@ -195,11 +223,11 @@ impl Composer {
         };
         let release = Release::composed(manifest)?
             .with_declared_modes(world.mesh)
-            .with_migrations(self.migrations(world, node, &outline));
+            .with_migrations(self.migrations(world, node, outline));
         if let Some(masks) = masks {
             release.set_masks(masks);
         }
-        Ok((release, outline))
+        Ok(release)
     }
 
     /// Renders the machine's site, if it has one.

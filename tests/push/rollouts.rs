@@ -248,6 +248,33 @@ fn a_changed_version_ends_a_halt_and_a_rollback_skips_the_failed_version() {
 }
 
 #[test]
+fn an_old_version_that_no_longer_renders_stays_until_its_wave() {
+    let bench = declared(&[ROLLOUT, "[secrets.old]\ngenerate = 16\n"].concat());
+    bench.file("part.j2", "{{ secrets.old }}");
+    push(&bench).exits(0);
+    let (conf, password) = (file(&bench, "web4", "conf"), bench.read("accounts"));
+    bench.edit("[secrets.old]", "[secrets.new]");
+    build(&bench, 2);
+    bench.file("broken-2-web2", "");
+    assert_prints(push(&bench), 4, "halted at web2");
+    assert_eq!(builds(&bench), "2121");
+
+    bench.grid(&["rotate", "db/app"]).exits(0);
+    assert_prints(push(&bench), 4, " 0 failed");
+    assert_eq!(file(&bench, "web4", "conf"), conf);
+    assert!(bench.read("accounts").contains(&password));
+    bench.grid(&["rollback", "app"]).exits(2);
+    let unreadable = "[secrets.old]\nenv = \"UNSET_SECRET\"\n[secrets.new]";
+    bench.edit("[secrets.new]", unreadable);
+    assert_prints(push(&bench), 4, "UNSET_SECRET");
+    bench.edit(unreadable, "[secrets.new]");
+
+    std::fs::remove_file(bench.path("broken-2-web2")).unwrap();
+    bench.grid(&["push", "--resume"]).exits(0);
+    assert_runs(&bench, "web4", 2, "red");
+}
+
+#[test]
 fn a_failed_migration_keeps_the_old_version_everywhere() {
     let bench = deployed(MIGRATE);
     let applied = bench.read("applied");

@@ -176,6 +176,26 @@ fn for_version(
     Some(placed)
 }
 
+/// Rule 6: keeps a service unchanged if `node` has yet to get the target version. Returns whether `outline` changed.
+pub(crate) fn keep_until_wave(
+    world: &World<'_>,
+    goals: &Goals,
+    name: &ServiceName,
+    node: &NodeName,
+    outline: &mut Outline,
+) -> bool {
+    if let (Some(goal), Some(service)) = (goals.get(name), world.mesh.services.get(name))
+        && select(world, goal, service, node).is_some_and(|old| old.version.id != goal.target.id)
+        && let Some(placed) = outline.services.get_mut(name)
+        && matches!(placed, Placed::Declared { .. })
+        && let Some(unchanged) = kept(world, name, node)
+    {
+        *placed = unchanged;
+        return true;
+    }
+    false
+}
+
 /// Tries to add `service` to the outline. Returns false if it must wait.
 fn take(
     world: &World<'_>,
