@@ -78,8 +78,11 @@ impl Files<'_> {
             path,
             source,
         })?;
-        if let Some(contents) = &mut self.contents {
-            contents.insert(sha256, content()); // replaces any `Content::Kept`
+        if let Some(contents) = &mut self.contents
+            && !matches!(contents.get(&sha256), Some(Content::Bytes(_)))
+        {
+            // Bytes are never replaced, because the target of a link cannot be streamed.
+            contents.insert(sha256, content());
         }
         self.entries.push(FileEntry {
             path,

@@ -47,6 +47,8 @@ pub struct Loaded {
     pub files: Vec<Utf8PathBuf>,
     /// Services declared only implicitly, by a subtable header such as `[[services.NAME.files]]`.
     pub headless: BTreeSet<ServiceName>,
+    /// The sources that are directories.
+    pub(crate) directories: BTreeSet<String>,
     /// The source paths of the files that were found in directories.
     pub(crate) directory_files: HashSet<Utf8PathBuf>,
     /// The declared store, unless it is the embedded one.
@@ -248,8 +250,10 @@ fn load_all(
         _ => return Err(sources.diagnostics(problems).into()),
     };
     let error = (!problems.is_empty()).then(|| sources.diagnostics(problems));
+    let (directories, directory_files) = directory_sources(&drafts);
     let loaded = Loaded {
-        directory_files: directory_files(&drafts),
+        directories,
+        directory_files,
         environment: environment.cloned(),
         variables: Arc::new(variables),
         policies: std::sync::Arc::new(
@@ -295,15 +299,19 @@ fn load_all(
     }
 }
 
-fn directory_files(drafts: &service::Drafts<'_>) -> HashSet<Utf8PathBuf> {
+/// The directories among the sources, and their files.
+fn directory_sources(drafts: &service::Drafts<'_>) -> (BTreeSet<String>, HashSet<Utf8PathBuf>) {
     drafts
         .values()
         .flat_map(|draft| draft.service.files.iter().zip(&draft.files))
         .filter_map(|(file, spans)| match &file.content {
-            FileContent::Source(path) if spans.is_in_directory => Some(path.clone()),
+            FileContent::Source(path) => {
+                let directory = path.as_str().get(..spans.directory_len?)?;
+                Some((directory.to_owned(), path.clone()))
+            }
             _ => None,
         })
-        .collect()
+        .unzip()
 }
 
 /// The position of each secret's `file`, with the value masked as in all errors about secrets.

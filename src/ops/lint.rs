@@ -50,6 +50,7 @@ pub(crate) fn run(directory: &Utf8Path, loaded: &Loaded) -> Vec<String> {
             .flatten(),
     );
     notes.extend(private_sources(directory, mesh));
+    notes.extend(unused_tags(loaded));
     let misspelt = misspelt(loaded);
     notes.extend(unassigned(mesh, &misspelt));
     notes.extend(misspelt.into_values());
@@ -94,6 +95,21 @@ pub(crate) fn summarize<'a>(
         })
     };
     by_lint.into_values().filter_map(fold).collect()
+}
+
+/// Variables of tags that no machine has. This is no error, because an environment may add or remove the machines.
+fn unused_tags(loaded: &Loaded) -> Vec<String> {
+    let used: BTreeSet<_> = loaded
+        .mesh
+        .nodes
+        .values()
+        .flat_map(|node| &node.tags)
+        .collect();
+    let variables = loaded.variables();
+    let unused = variables.tags.keys().filter(|tag| !used.contains(tag));
+    unused
+        .map(|tag| format!("`[tags.{tag}.vars]` has no effect: no machine has the tag @{tag}"))
+        .collect()
 }
 
 /// Unassigned services, which a push silently skips, and the consumers that wait for them.

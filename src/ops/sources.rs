@@ -5,9 +5,10 @@
 //! not inherit `$GRID_IDENTITY`.
 
 mod age_header;
+mod preload;
 mod secret;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::fs::File;
 use std::io::Read as _;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -48,7 +49,7 @@ pub struct FsSources {
 #[derive(Default)]
 struct Cache {
     templates: BTreeMap<Utf8PathBuf, Result<String, SourceError>>,
-    files: BTreeMap<Utf8PathBuf, Result<SourceFile, SourceError>>,
+    files: HashMap<String, Result<SourceFile, SourceError>>,
     secrets: BTreeMap<SecretName, Result<Secret, SourceError>>,
 }
 
@@ -124,12 +125,19 @@ impl FsSources {
     }
 
     fn read_at_most(&self, path: &Utf8Path, max: u64) -> Result<Zeroizing<Vec<u8>>, SourceError> {
+        Self::read_opened(path, self.open(path)?, max)
+    }
+
+    fn read_opened(
+        path: &Utf8Path,
+        (file, size): (File, u64),
+        max: u64,
+    ) -> Result<Zeroizing<Vec<u8>>, SourceError> {
         let error = |why: String| SourceError {
             what: path.to_string(),
             why,
             remedy: None,
         };
-        let (file, size) = self.open(path)?;
         let too_large = || error(format!("file exceeds the limit of {max} bytes"));
         if size > max {
             return Err(too_large());
@@ -158,7 +166,7 @@ impl FsSources {
     fn read_file(&self, path: &Utf8Path) -> Result<SourceFile, SourceError> {
         let (mut file, size) = self.open(path)?;
         if size <= MAX_STORED_BYTES {
-            let bytes = self.read_at_most(path, MAX_STORED_BYTES)?;
+            let bytes = Self::read_opened(path, (file, size), MAX_STORED_BYTES)?;
             return Ok(SourceFile {
                 digest: Digest::of(&bytes),
                 size: u64::try_from(bytes.len()).unwrap_or(u64::MAX),
@@ -213,7 +221,8 @@ impl Sources for FsSources {
 
     fn file(&self, path: &Utf8Path) -> Result<SourceFile, SourceError> {
         let mut cache = self.cache.lock().unwrap_or_else(PoisonError::into_inner);
-        cached(&mut cache.files, &path.to_owned(), || self.read_file(path))
+        let entry = cache.files.entry(path.as_str().to_owned());
+        entry.or_insert_with(|| self.read_file(path)).clone()
     }
 
     fn place(&self, path: &Utf8Path) -> Utf8PathBuf {

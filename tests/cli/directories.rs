@@ -49,6 +49,26 @@ fn a_tree_keeps_executable_bits_and_links_and_loses_deleted_files() {
 }
 
 #[test]
+fn unchanged_files_are_available_for_repair_and_rollback() {
+    let bench = application("path = 'app'");
+    // The link and app/run have the same digest.
+    symlink("run", bench.path("app/link")).unwrap();
+    bench.grid(&["push", "m"]).exits(0);
+    fs::remove_dir_all(bench.path(DEPLOYED).join("app")).unwrap();
+    bench.file("app/second", "2");
+    bench.grid(&["push", "m"]).exits(0);
+    assert_eq!(mode(&bench, "app/link"), Some(0o755));
+    fs::remove_dir_all(bench.path("app")).unwrap();
+    bench.file("app/third", "3");
+    bench.grid(&["push", "m"]).exits(0);
+    bench.grid(&["rollback", "app"]).exits(0);
+    assert_eq!(bench.read(&format!("{DEPLOYED}/app/link")), "run");
+    assert!(bench.path(DEPLOYED).join("app/link").is_symlink());
+    assert_eq!(mode(&bench, "app/third"), None);
+    bench.grid(&["diff", "--exit-code"]).exits(0);
+}
+
+#[test]
 fn a_declared_mode_keeps_programs_executable() {
     let bench = application("path = '.', mode = '0640'");
     bench.grid(&["push", "m"]).exits(0);

@@ -28,6 +28,7 @@ fn a_machine_overrides_its_tags_which_override_the_mesh() {
         "[vars]\npool = { sizes = [1, 2.5] }\nday = 2027-01-02",
     );
     assert_eq!(deployed(&bench), "123 4 2.5 2027-01-02");
+    bench.grid(&["check"]).prints("no machine has the tag @db");
 }
 
 #[test]

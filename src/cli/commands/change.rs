@@ -14,7 +14,7 @@ use crate::cli::ui::Line;
 use crate::cli::view::{ChangeView, Changed};
 use crate::compose::rules::services::revoked_accounts;
 use crate::compose::{Composer, World};
-use crate::mesh::Mesh;
+use crate::mesh::{Loaded, Mesh};
 use crate::ops::push::previous_name;
 use crate::provision::ProvisionId;
 use crate::push::{Reason, Survey, pending_lockouts, survey};
@@ -30,19 +30,19 @@ pub(super) fn commit(
 ) -> crate::cli::Result {
     context.commit(&mut writing, changes, [])?;
     let state = writing.store.load()?;
-    let mesh = &writing.loaded.mesh;
-    report(context, &writing.folder, mesh, &state, changed)
+    report(context, &writing.folder, &writing.loaded, &state, changed)
 }
 
 /// Prints the changes and the machines that are now behind.
 pub(super) fn report(
     context: &mut Context,
     directory: &Utf8Path,
-    mesh: &Mesh,
+    loaded: &Loaded,
     state: &State,
     changed: Vec<Changed>,
 ) -> crate::cli::Result {
-    let sources = context.sources(directory, mesh, &mesh.recipients);
+    let mesh = &loaded.mesh;
+    let sources = context.sources_of(directory, loaded, &mesh.recipients);
     let world = state.world(mesh);
     let survey = survey(&Composer::new(mesh, sources), &world);
     let (behind, mut held) = behind(context, mesh, &survey);

@@ -66,6 +66,7 @@ fn compare(
 ) -> Result<DiffView, CommandError> {
     let (mesh, state) = (&reading.loaded.mesh, &reading.state);
     let sources = context.sources_of(&reading.folder, &reading.loaded, &reading.sealed_for);
+    sources.preload(&reading.loaded, &state.fleet);
     let open = || context.open_reading(&reading.folder, "diff");
     let mut store = reading.has_store.then(open).transpose()?;
     let pushed = diff::state_after_push(mesh, state, sources.clone(), context.today)?;

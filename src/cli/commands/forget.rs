@@ -101,7 +101,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     let exit = report(
         context,
         &writing.folder,
-        &writing.loaded.mesh,
+        &writing.loaded,
         &state,
         changed.collect(),
     )?;

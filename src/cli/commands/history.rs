@@ -73,7 +73,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         context.ui.json(&HistoryView { entries }, false)?;
         return broken.map_or(Ok(Exit::Done), |broken| Err(altered(&broken)));
     }
-    let recipients = RecipientNames::of(&directory, &entries);
+    let recipients = RecipientNames::of(context, &directory, &entries);
     let rows = entries
         .iter()
         .map(|entry| row(entry, &recipients))
@@ -163,12 +163,13 @@ fn listed(records: Vec<JournalRecord>, running: Option<&Holder>) -> Vec<HistoryE
 struct RecipientNames(BTreeMap<String, String>);
 
 impl RecipientNames {
-    fn of(directory: &Utf8Path, entries: &[HistoryEntry]) -> Self {
+    fn of(context: &Context, directory: &Utf8Path, entries: &[HistoryEntry]) -> Self {
         let taken_out = entries.iter().flat_map(|entry| &entry.entry.taken_out);
         let taken_out = taken_out.filter_map(|who| who.rsplit_once(' '));
         let taken_out = taken_out.map(|(name, key)| (key.to_owned(), name.to_owned()));
         // History must work with an invalid declaration.
-        let declared = mesh::load(directory).map(|loaded| loaded.mesh.recipients);
+        let declared =
+            mesh::load_in(directory, context.environment()).map(|loaded| loaded.mesh.recipients);
         let declared = declared.unwrap_or_default().into_iter();
         let declared = declared.map(|one| (one.key.trim().to_owned(), one.name.trim().to_owned()));
         Self(taken_out.chain(declared).collect())

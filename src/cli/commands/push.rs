@@ -142,8 +142,9 @@ pub(super) fn run_after(
     let send_time = couriers.send_times();
     let mesh = writing.loaded.mesh.clone();
     let heading = heading(context, writing.git.as_ref(), false);
-    let sources: Arc<dyn Sources> =
-        context.sources_of(&writing.folder, &writing.loaded, &writing.sealed_for);
+    let sources = context.sources_of(&writing.folder, &writing.loaded, &writing.sealed_for);
+    sources.preload(&writing.loaded, &writing.state.fleet);
+    let sources: Arc<dyn Sources> = sources;
     let mut log = PushLog::default();
     if let Some(warning) = private_sources(&writing.folder, &mesh) {
         context.ui.note(&Line::note(warning));
@@ -240,6 +241,7 @@ pub(super) fn prepare_dry_run(
         reading.git.as_ref(),
     )?;
     let sources = context.sources_of(&reading.folder, &reading.loaded, &reading.sealed_for);
+    sources.preload(&reading.loaded, &reading.state.fleet);
     let store = DryRunStore::new(reading.state.clone(), real);
     Ok(DryRun {
         reading,

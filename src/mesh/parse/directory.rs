@@ -28,14 +28,15 @@ impl<'a> DirectorySource<'a> {
             return None;
         };
         let is_directory = source.value.ends_with('/') || directory.join(&source.value).is_dir();
+        let root = source.value.strip_suffix('/').unwrap_or(&source.value);
         is_directory.then(|| Self {
             raw,
             path: &path.value,
-            source: source.value.strip_suffix('/').unwrap_or(&source.value),
+            source: root,
             spans: FileSpans {
                 path: path.span,
                 content: source.span,
-                is_in_directory: true,
+                directory_len: Some(root.len()),
             },
         })
     }

@@ -16,8 +16,8 @@ use crate::types::{AbsolutePath, PathError, ReleasePath};
 pub(crate) struct FileSpans {
     pub path: Span,
     pub content: Span,
-    /// Whether the file was found in a directory source.
-    pub is_in_directory: bool,
+    /// For a file of a directory source, the length of the directory's path, with which its own starts.
+    pub directory_len: Option<usize>,
 }
 
 /// Returns the valid entries and reports the others.
@@ -123,7 +123,7 @@ fn file(
         FileSpans {
             path: path.span,
             content: content_span,
-            is_in_directory: false,
+            directory_len: None,
         },
     ))
 }

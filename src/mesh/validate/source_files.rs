@@ -27,7 +27,7 @@ pub(crate) fn exist(drafts: &Drafts<'_>, directory: &Utf8Path, problems: &mut Ve
     for draft in drafts.values() {
         for (file, spans) in draft.service.files.iter().zip(&draft.files) {
             match &file.content {
-                _ if spans.is_in_directory => {}
+                _ if spans.directory_len.is_some() => {}
                 FileContent::Template(path) | FileContent::Source(path) => {
                     check(path.as_str(), spans.content);
                 }

@@ -18,6 +18,8 @@ const MAX_FILES: usize = 5000;
 /// Larger files are compared by blob id only, as are those beyond `MAX_TOTAL_BYTES`.
 const MAX_FILE_BYTES: usize = 2 * 1024 * 1024;
 const MAX_TOTAL_BYTES: usize = 8 * 1024 * 1024;
+/// The number of files from directory sources that are compared by content. Each new commit reads them all.
+const MAX_DIRECTORY_FILES: usize = 200;
 
 /// The git repository that contains a declaration.
 pub(crate) struct GitRepository {
@@ -143,13 +145,21 @@ impl Repository for GitRepository {
         let listing = self.text(&[&["ls-tree", "-rlz", commit, "--"], paths].concat())?;
         let mut files = FileVersions::new();
         let (mut small, mut budget) = (Vec::new(), MAX_TOTAL_BYTES);
+        let named: BTreeSet<&str> = paths.iter().copied().collect();
+        let fragments = format!("{}mesh.d/", self.prefix);
+        let mut from_directories = 0;
         for (entry, path) in listing
             .split('\0')
             .filter_map(|entry| entry.split_once('\t'))
         {
             let mut fields = entry.split_whitespace().skip(2);
             let (blob, size) = (fields.next()?, fields.next()?.parse().unwrap_or(usize::MAX));
-            if size <= budget.min(MAX_FILE_BYTES) && small.len() < MAX_FILES {
+            let is_named = named.contains(path) || path.starts_with(&fragments);
+            from_directories += usize::from(!is_named);
+            if (is_named || from_directories <= MAX_DIRECTORY_FILES)
+                && size <= budget.min(MAX_FILE_BYTES)
+                && small.len() < MAX_FILES
+            {
                 budget -= size;
                 small.push((path, blob, size));
             } else {

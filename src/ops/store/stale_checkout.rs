@@ -122,8 +122,10 @@ pub(crate) fn record_checkout(writing: &mut Writing) -> Result<(), StoreError> {
 /// The declaration's files with the sources, templates and secret files that they name.
 fn inputs(loaded: &Loaded) -> BTreeSet<&Utf8Path> {
     let mut paths: BTreeSet<&Utf8Path> = loaded.files.iter().map(AsRef::as_ref).collect();
+    paths.extend(loaded.directories.iter().map(Utf8Path::new));
     for service in loaded.mesh.services.values() {
         paths.extend(service.files.iter().filter_map(|file| match &file.content {
+            FileContent::Source(path) if loaded.directory_files.contains(path) => None,
             FileContent::Source(path) | FileContent::Template(path) => Some(path.as_path()),
             FileContent::Inline(_) => None,
         }));

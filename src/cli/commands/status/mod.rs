@@ -86,6 +86,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     };
     let (loaded, state, mesh) = (&reading.loaded, &reading.state, &reading.loaded.mesh);
     let sources = context.sources_of(&reading.folder, &reading.loaded, &reading.sealed_for);
+    sources.preload(&reading.loaded, &reading.state.fleet);
     let composer = Composer::new(mesh, sources);
     let mut all = evaluate(&composer, mesh, state, context.today);
     let mut rollouts = rollouts(&composer, mesh, state, context.today);
