@@ -17,7 +17,8 @@ const MAX_FAILING_MS: u64 = TTL_MS / 2;
 /// The scrape history of one provider.
 #[derive(Debug)]
 pub(crate) struct Readiness {
-    last_success: MonotonicMs,
+    /// `None` if the provider has been down since an earlier run of the daemon.
+    last_success: Option<MonotonicMs>,
     failures: u32,
     without_endpoints: u32,
     completed: Option<f64>,
@@ -27,9 +28,20 @@ pub(crate) struct Readiness {
 impl Readiness {
     pub fn new(now: MonotonicMs) -> Self {
         Self {
-            last_success: now,
+            last_success: Some(now),
             failures: 0,
             without_endpoints: 0,
+            completed: None,
+            last_completion: None,
+        }
+    }
+
+    /// The history of a provider that is already known not to be ready.
+    pub fn not_ready() -> Self {
+        Self {
+            last_success: None,
+            failures: CONFIRMATIONS,
+            without_endpoints: CONFIRMATIONS,
             completed: None,
             last_completion: None,
         }
@@ -42,7 +54,7 @@ impl Readiness {
         completed: Option<f64>,
         now: MonotonicMs,
     ) -> Option<bool> {
-        self.last_success = now;
+        self.last_success = Some(now);
         self.failures = 0;
         if completed
             .zip(self.completed)
@@ -68,7 +80,10 @@ impl Readiness {
     /// Records a failed scrape, and returns whether the provider now counts as down.
     pub fn failed(&mut self, now: MonotonicMs) -> bool {
         self.failures = self.failures.saturating_add(1);
-        self.failures >= CONFIRMATIONS && self.last_success.age_at(now) >= MAX_FAILING_MS
+        self.failures >= CONFIRMATIONS
+            && self
+                .last_success
+                .is_none_or(|at| at.age_at(now) >= MAX_FAILING_MS)
     }
 }
 
@@ -96,6 +111,20 @@ mod tests {
         ] {
             let ready = readiness.scraped(endpoints, Some(completed), second(at));
             assert_eq!(ready, expected, "at {at} s");
+        }
+    }
+
+    #[test]
+    fn a_known_outage_needs_no_confirmation() {
+        assert!(Readiness::not_ready().failed(second(0)));
+        for (endpoints, expected) in [
+            (Some(0.0), Some(false)),
+            (Some(1.0), Some(true)),
+            (None, None),
+        ] {
+            let mut readiness = Readiness::not_ready();
+            assert_eq!(readiness.scraped(endpoints, None, second(0)), expected);
+            assert!(!readiness.failed(second(5)));
         }
     }
 

@@ -18,6 +18,7 @@ mod metrics;
 mod notify;
 mod outcomes;
 mod overlay_writer;
+mod previous_run;
 mod provider_config;
 mod reload;
 mod restart;

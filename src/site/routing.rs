@@ -16,7 +16,7 @@ use crate::signals::ranking::{Placement, RankedProvider, rank};
 use crate::signals::routing_overlay::render;
 use crate::types::{Digest, Routing};
 
-const FILE: &str = "routing-overlay.json";
+pub const FILE: &str = "routing-overlay.json";
 
 /// How long the undeclared providers of a silent peer remain candidates.
 const RETENTION_MS: u64 = 60 * 60 * 1000;
@@ -34,6 +34,17 @@ pub struct RoutingPublisher {
 }
 
 impl RoutingPublisher {
+    /// `candidates` remain in the ranking while their sites are silent.
+    pub fn new(candidates: Vec<Placement>, now: MonotonicMs) -> Self {
+        Self {
+            last_seen: candidates
+                .into_iter()
+                .map(|placement| (placement, now))
+                .collect(),
+            ..Self::default()
+        }
+    }
+
     pub fn weights(&self) -> watch::Receiver<Weights> {
         self.weights.subscribe()
     }

@@ -35,6 +35,7 @@ use super::server::report_writer::{self, ReportQueue};
 use super::state::{FORMAT, SiteStatus, StateDir};
 use super::swim::{SwimHandle, SwimTask};
 use super::tls::credentials::Credentials;
+use super::{clock, previous_run};
 use crate::evidence::storage::{FileStatusStore, NetworkStatusStore};
 use crate::types::{MeshName, SignalMode};
 
@@ -154,8 +155,10 @@ pub(super) async fn serve(
         metrics: Arc::clone(&metrics),
         last: Outcomes::default(),
     };
+    let not_ready = previous_run::not_ready(&state, &config_rx.borrow(), clock::now().wall);
+    let histories = scraper.restore(&not_ready);
     tasks.spawn(async move {
-        scraper.run().await;
+        scraper.run(histories).await;
         "scraper"
     });
 
@@ -220,7 +223,8 @@ pub(super) async fn serve(
         polling = Some((credentials, address));
     }
 
-    let routing = RoutingPublisher::default();
+    let candidates = previous_run::candidates(&state, &config_rx.borrow());
+    let routing = RoutingPublisher::new(candidates, clock::now().steady);
     let agent_address = config_rx.borrow().agent();
     if let Some(address) = agent_address {
         let socket = bind(address.ip(), address.port()).map_err(io(format!(

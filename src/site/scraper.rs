@@ -1,6 +1,6 @@
 //! Scrapes the site's providers (every 5 s by default), each with its own timeout.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tokio::sync::{Notify, Semaphore, watch};
@@ -25,7 +25,7 @@ use crate::types::ProviderName;
 const MAX_CONCURRENT: usize = 32;
 
 /// The state of a provider between scrapes.
-struct History {
+pub struct History {
     readiness: Readiness,
     /// The last warning, so that only changes are logged.
     warning: Option<Warning>,
@@ -41,13 +41,35 @@ pub struct Scraper {
 }
 
 impl Scraper {
+    /// Marks providers as not ready until a scrape shows otherwise. Returns the histories for [`Self::run`].
+    pub fn restore(&self, not_ready: &BTreeSet<ProviderName>) -> BTreeMap<ProviderName, History> {
+        let (loaded, at) = (Arc::clone(&self.loaded.borrow()), now());
+        let mut histories = BTreeMap::new();
+        let targets = loaded.providers.targets.iter();
+        for (provider, target) in targets.filter(|(provider, _)| not_ready.contains(*provider)) {
+            let deriver = Deriver {
+                site: &loaded.site.site,
+                provider,
+                labels: &target.labels,
+                mapping: &Mapping::default(),
+            };
+            self.cache
+                .set_provider_rows(provider, deriver.down(at.wall), at);
+            let history = History {
+                readiness: Readiness::not_ready(),
+                warning: None,
+            };
+            histories.insert(provider.clone(), history);
+        }
+        histories
+    }
+
     /// Runs until the task is aborted.
-    pub async fn run(self) {
+    pub async fn run(self, mut histories: BTreeMap<ProviderName, History>) {
         let self_ = Arc::new(self);
         let every = self_.loaded.borrow().site.settings.scrape_interval_ms;
         let mut ticks = interval(every.duration());
         ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
-        let mut histories = BTreeMap::new();
         loop {
             ticks.tick().await;
             let loaded = Arc::clone(&self_.loaded.borrow());

@@ -5,7 +5,7 @@
 //! disappears with the process.
 
 use std::fs::{self, File, TryLockError};
-use std::io::{self, Write as _};
+use std::io::{self, Read as _, Write as _};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
@@ -94,6 +94,16 @@ impl StateDir {
     #[must_use]
     pub fn has(&self, name: &str) -> bool {
         self.0.join(name).exists()
+    }
+
+    /// Reads at most `limit` bytes of the file `name`.
+    pub(super) fn read(&self, name: &str, limit: usize) -> io::Result<Vec<u8>> {
+        let mut bytes = Vec::new();
+        let limit = u64::try_from(limit).unwrap_or(u64::MAX);
+        File::open(self.0.join(name))?
+            .take(limit)
+            .read_to_end(&mut bytes)?;
+        Ok(bytes)
     }
 
     /// Atomically replaces a JSON file. Recreates a deleted directory, which also lets evidence writes resume.

@@ -93,6 +93,36 @@ fn a_silent_peer_stays_a_candidate_until_it_is_removed() {
 }
 
 #[test]
+fn a_restart_keeps_remote_candidates_and_known_outages() {
+    let local = Provider::new("llm_d_epp_ready_endpoints 0\n");
+    let (mut site, mut peer) = pair(&local, &Provider::new("tgi_queue_size 0\n"));
+    expect_candidates(&site, "site", &json!(["borealis"]));
+    until("the outage is recorded", || {
+        (site.json("overlay.json")?["rows"][0]["signals"]["ready"]["value"] == 0.0).then_some(())
+    });
+    site.kill();
+    peer.kill();
+
+    // Nothing listens there, so only the previous run's files show that the provider is down.
+    site.scrapes[0].1 = format!("http://{}:{AGENT_PORT}/metrics", site.address);
+    site.start();
+    let document = expect_candidates(&site, "fresh", &json!([false]));
+    assert_eq!(document["overlay"]["candidates"][0]["site"], "borealis");
+
+    local.shows("tgi_queue_size 0\n");
+    site.scrapes[0].1.clone_from(&local.url);
+    site.write();
+    expect_candidates(&site, "site", &json!(["atlas", "borealis"]));
+
+    site.kill();
+    for file in ["overlay.json", "routing-overlay.json"] {
+        std::fs::write(site.state(file), "{").unwrap();
+    }
+    site.start();
+    expect_candidates(&site, "site", &json!(["atlas"]));
+}
+
+#[test]
 fn nearer_sites_come_first() {
     let mut site = Site::new("atlas", &Authority::new());
     configure(
