@@ -170,6 +170,7 @@ fn conflicting_arguments_show_the_valid_usage() {
     !        grid rotate [OPTIONS] --secret <NAME>
     !        grid rotate [OPTIONS] --site <NODE>
     !        grid rotate [OPTIONS] --ca
+    !        grid rotate [OPTIONS] --swim
     ! next: see `grid rotate --help`
     [exit 2]
     $ grid rotate --ca --site atlas
@@ -179,6 +180,7 @@ fn conflicting_arguments_show_the_valid_usage() {
     !        grid rotate [OPTIONS] --secret <NAME>
     !        grid rotate [OPTIONS] --site <NODE>
     !        grid rotate [OPTIONS] --ca
+    !        grid rotate [OPTIONS] --swim
     ! next: see `grid rotate --help`
     [exit 2]
     $ grid --quiet -v status
