@@ -65,7 +65,7 @@ fn scrape(service: &Service) -> Option<(ProviderName, ScrapeOptions)> {
     Some((ProviderName::from(&service.name), scrape))
 }
 
-fn backend(service: &Service) -> Backend {
+pub(super) fn backend(service: &Service) -> Backend {
     let options = options(service);
     Backend {
         provider: ProviderName::from(&service.name),

@@ -321,7 +321,7 @@ fn config(world: &World<'_>, node: &Node, signals: &Signals) -> Result<Site, Com
 }
 
 /// The signal settings of every provider in the mesh.
-fn watches(world: &World<'_>) -> Vec<WatchConfig> {
+pub(super) fn watches(world: &World<'_>) -> Vec<WatchConfig> {
     let services = world.mesh.services.values();
     let watched = services.filter_map(|service| {
         let signals = service.signals.as_ref()?;

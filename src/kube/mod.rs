@@ -5,6 +5,7 @@
 //!
 //! [`ApiGeneration`] selects the API group, version and field names. `client` connects to a cluster.
 
+pub(crate) mod catalog;
 pub(crate) mod client;
 pub mod definitions;
 pub(crate) mod installed;

@@ -417,3 +417,23 @@ fn the_manifests_courier_writes_the_declared_layout() {
     assert!(written.contains("mode: Swim"), "{written}");
     assert!(written.contains("[2001:db8::1]:9091"), "{written}");
 }
+
+#[test]
+fn a_cluster_can_have_services_that_are_only_scraped() {
+    let bench = Bench::new(
+        r#"mesh.name = "prod"
+        signals.resources.layout = "0.3"
+        nodes.atlas = { address = "127.0.0.2", courier = "manifests", folder = "cluster" }
+        [services.chat]
+        node = "atlas"
+        metrics = "http://127.0.0.1:9090/metrics"
+        "#,
+    );
+    bench.grid(&["push", "--all"]).exits(0);
+    let written = bench.read("cluster/resources.yaml");
+    assert!(written.contains("kind: InferenceProvider"), "{written}");
+
+    bench.edit("metrics =", "apply = [\"true\"]\nmetrics =");
+    let error = bench.grid(&["check"]).exits(3).all();
+    assert!(error.contains("cannot run services"), "{error}");
+}

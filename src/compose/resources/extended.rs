@@ -8,6 +8,9 @@ use serde_json::{Value, json};
 
 use super::{ResourceError, resources};
 use crate::compose::World;
+use crate::compose::providers::backend;
+use crate::compose::site::watches;
+use crate::kube::catalog::{ANNOTATION, MAX_BYTES, ProviderCatalog};
 use crate::kube::provider::{ProviderInput, provider};
 use crate::kube::put;
 use crate::mesh::{Node, Resources, Service, Signals};
@@ -50,6 +53,16 @@ pub(crate) fn full(
     let Some(signals) = &mesh.signals else {
         return Ok(Rendering { objects, notes });
     };
+    if let Some(metadata) = objects
+        .first_mut()
+        .and_then(|network| network.get_mut("metadata"))
+    {
+        put(
+            metadata,
+            "annotations",
+            annotations(world, signals, &mut notes),
+        );
+    }
     let mut specs = objects
         .iter_mut()
         .filter_map(|object| object.get_mut("spec"));
@@ -70,6 +83,28 @@ pub(crate) fn full(
         }
     }
     Ok(Rendering { objects, notes })
+}
+
+fn annotations(world: &World<'_>, signals: &Signals, notes: &mut Vec<String>) -> Option<Value> {
+    let services = world.mesh.services.values();
+    let routing = signals.routing.clone().unwrap_or_default();
+    let catalog = ProviderCatalog {
+        backends: services
+            .filter(|service| service.metrics.is_some())
+            .map(backend)
+            .collect(),
+        watches: watches(world),
+        gateway: routing.gateway,
+        namespace: routing.namespace,
+    };
+    let text = json!(catalog).to_string();
+    if text.len() > MAX_BYTES {
+        notes.push(format!(
+            "the annotation {ANNOTATION} is omitted: it exceeds {MAX_BYTES} bytes"
+        ));
+        return None;
+    }
+    (catalog != ProviderCatalog::default()).then(|| json!({ ANNOTATION: text }))
 }
 
 fn endpoint(node: &Node, port: u16) -> String {

@@ -62,7 +62,7 @@ fn manifests_machines(
         }
         for draft in drafts
             .values()
-            .filter(|draft| draft.service.nodes.contains(name))
+            .filter(|draft| draft.service.nodes.contains(name) && !is_only_scraped(draft))
         {
             problems.push(Problem::new(
                 draft.span,
@@ -75,6 +75,23 @@ fn manifests_machines(
             ));
         }
     }
+}
+
+/// Whether a service only names a metrics endpoint, so that there is nothing to deliver or run.
+fn is_only_scraped(draft: &Draft<'_>) -> bool {
+    let service = &draft.service;
+    let commands = [
+        &service.test,
+        &service.apply,
+        &service.check,
+        &service.remove,
+    ];
+    service.metrics.is_some()
+        && service.provides.is_none()
+        && service.consumes.is_empty()
+        && service.files.is_empty()
+        && draft.policy.is_none()
+        && commands.iter().all(|command| command.is_none())
 }
 
 /// If one broker is declared as two providers, a consumer of both would get two accounts with the same name, and the

@@ -6,6 +6,7 @@ use std::path::Path;
 use super::local::LocalConfig;
 use super::snapshot::{DataSource, Object, Snapshot};
 use super::spec::{MetricsConfig, NetworkSpec, ProviderSpec, ScoringStrategy};
+use crate::kube::catalog::{ANNOTATION, ProviderCatalog};
 use crate::signals::providers::{
     Backend, FILE, ProvidersFile, ScrapeOptions, SiteLocation, authorization,
 };
@@ -56,6 +57,11 @@ pub(super) fn add(
                 .or_insert(SiteLocation { region, zone });
         }
     }
+    if let Err(cause) = add_catalog(snapshot, site, &mut file) {
+        config
+            .warnings
+            .push(format!("the annotation {ANNOTATION} is invalid: {cause}"));
+    }
     let maps = site.watches.iter().flat_map(|watch| &watch.maps);
     let is_ratio = maps
         .map(|map| (map.metric.clone(), map.signal.is_part()))
@@ -77,6 +83,33 @@ pub(super) fn add(
     }
     let text = translator.file.write();
     config.add_text(FILE, "the InferenceProviders", text);
+}
+
+/// Adds the providers that the mesh declares. Local settings take precedence, and an invalid catalog changes nothing.
+fn add_catalog(snapshot: &Snapshot, site: &mut Site, file: &mut ProvidersFile) -> Result<()> {
+    let Some(text) = &snapshot.catalog else {
+        return Ok(());
+    };
+    let mut catalog: ProviderCatalog = serde_json::from_str(text)?;
+    catalog.watches.retain(|watch| {
+        site.watches
+            .iter()
+            .all(|local| local.provider != watch.provider)
+    });
+    let mut extended = site.clone();
+    extended.watches.extend(catalog.watches);
+    extended.write()?;
+    *site = extended;
+    // A candidate needs a GridSite or, at this site, an InferenceProvider.
+    let mut peers: BTreeSet<&NodeName> = snapshot.sites.iter().map(|peer| &peer.name).collect();
+    peers.remove(&site.site);
+    for mut backend in catalog.backends {
+        backend.sites.retain(|name| peers.contains(name));
+        file.backends.push(backend);
+    }
+    file.routing.gateway = file.routing.gateway.take().or(catalog.gateway);
+    file.routing.namespace = file.routing.namespace.take().or(catalog.namespace);
+    Ok(())
 }
 
 struct Translator<'a> {
@@ -119,12 +152,12 @@ impl Translator<'_> {
                     url,
                 });
             }
+            // The file and the catalog can express a strategy per provider and fallback metrics, so they win.
             if !self
-                .local
                 .site
                 .watches
                 .iter()
-                .any(|local| local.provider == *name)
+                .any(|known| known.provider == *name)
             {
                 self.site.watches.push(watch);
             }

@@ -11,6 +11,7 @@ use zeroize::Zeroizing;
 
 use super::KubernetesError;
 use super::spec::{NetworkSpec, ProviderSpec, Reference, SiteSpec};
+use crate::kube::catalog::ANNOTATION;
 use crate::kube::client::{Cluster, ClusterError, request};
 use crate::kube::{network, provider, site};
 use crate::site::generated::GeneratedFile;
@@ -100,6 +101,8 @@ pub(super) struct Snapshot {
     pub(super) network: Option<Object<MeshName, NetworkSpec>>,
     pub(super) sites: Vec<Object<NodeName, SiteSpec>>,
     pub(super) providers: Vec<Object<ProviderName, ProviderSpec>>,
+    /// The network's annotation with the providers of all sites.
+    pub(super) catalog: Option<String>,
     data: BTreeMap<DataSource, Result<Entries, String>>,
     pub(super) warnings: Vec<String>,
 }
@@ -126,6 +129,7 @@ impl Snapshot {
         let Some(network) = networks.pop() else {
             return Ok(snapshot);
         };
+        snapshot.catalog = network.annotations().get(ANNOTATION).cloned();
         let network = parse(network::KIND, network)?;
         let sites = list(cluster, site::KIND).await?;
         snapshot.sites = snapshot.members(&network.name, site::KIND, sites);

@@ -12,6 +12,7 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::Backoff;
+use crate::kube::catalog::ANNOTATION;
 use crate::kube::client::Cluster;
 
 /// A watch is replaced after this time, because its initial list has no deadline of its own.
@@ -48,11 +49,15 @@ async fn follow(api: Api<Metadata>, changed: &Notify) -> Result<(), watcher::Err
     Ok(())
 }
 
-/// The generation and labels of each object. Status writes, which every gateway report causes, change neither.
+/// The generation, labels and provider catalog of each object. The status writes of gateway reports change none.
 #[derive(Default)]
 struct Revisions(HashMap<Option<String>, Revision>);
 
-type Revision = (Option<i64>, Option<BTreeMap<String, String>>);
+type Revision = (
+    Option<i64>,
+    Option<BTreeMap<String, String>>,
+    Option<String>,
+);
 
 impl Revisions {
     /// Returns whether the configuration must be read again.
@@ -66,7 +71,11 @@ impl Revisions {
             // Changes may have been missed while there was no watch.
             Event::InitDone => true,
             Event::Apply(object) | Event::InitApply(object) => {
-                let revision = (object.metadata.generation, object.metadata.labels);
+                let catalog = object
+                    .metadata
+                    .annotations
+                    .and_then(|mut all| all.remove(ANNOTATION));
+                let revision = (object.metadata.generation, object.metadata.labels, catalog);
                 let previous = self.0.insert(object.metadata.name, revision.clone());
                 !is_initial && previous != Some(revision)
             }

@@ -11,6 +11,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use self::api_server::{ApiServer, Fault, object, status};
+use crate::support::Bench;
 use crate::support::site::{Authority, METRICS, PORT, Provider, Site, until};
 
 const SWIM_PORT: u16 = 19_094;
@@ -299,6 +300,67 @@ fn providers_of_this_site_are_scraped_and_invalid_ones_are_named() {
         fixture.atlas.json("routing-overlay.json")
     });
     assert_eq!(routing["overlay"]["candidates"][0]["name"], "llama");
+}
+
+#[test]
+fn rendered_resources_rank_the_providers_of_all_sites_as_declared() {
+    let exporter = Provider::new("backlog 9\n");
+    let url = &exporter.url;
+    let bench = Bench::new(&format!(
+        r#"mesh.name = "prod"
+        signals = {{ resources.layout = "0.3", routing.gateway = "edge" }}
+        nodes.atlas = {{ address = "127.0.0.2", courier = "manifests", folder = "atlas" }}
+        nodes.borealis = {{ address = "127.0.0.3", courier = "manifests", folder = "borealis" }}
+        [services.unscored]
+        node = "atlas"
+        metrics = "{url}"
+        signals.map.queue-depth = ["backlog"]
+        [services.chat]
+        node = "borealis"
+        metrics = "{url}"
+        signals.models = ["llama"]
+        signals.map.queue-depth = ["backlog"]
+        signals.score = {{ by = "queue-depth", capacity = 10 }}"#
+    ));
+    bench.grid(&["push", "--all"]).exits(0);
+    let output = bench
+        .grid(&["signals", "render", "--site", "atlas", "--json"])
+        .exits(0);
+    let list: Value = serde_json::from_slice(output.raw()).unwrap();
+    let (network, provider) = (&list["items"][0], &list["items"][3]);
+    let annotate = |fixture: &Fixture, annotations: Value| {
+        let mut state = fixture.api.state();
+        state.lists.get_mut("gridnetworks").unwrap()[0]["metadata"]["annotations"] = annotations;
+    };
+
+    let mut fixture = Fixture::new();
+    annotate(&fixture, network["metadata"]["annotations"].clone());
+    fixture.declare("scoringPolicy", network["spec"]["scoringPolicy"].clone());
+    let providers = vec![object("unscored", provider["spec"].clone())];
+    fixture
+        .api
+        .state()
+        .lists
+        .insert("inferenceproviders", providers);
+    fixture.borealis.scrapes.push(("chat", url.clone()));
+    fixture.borealis.start();
+    fixture.start("1");
+    let routing = until("both providers have readings", || {
+        let routing = fixture.atlas.json("routing-overlay.json")?;
+        (0..2)
+            .all(|rank: usize| routing["overlay"]["candidates"][rank]["fresh"] == true)
+            .then_some(routing)
+    });
+    let candidates = &routing["overlay"]["candidates"];
+    assert_eq!(candidates[0]["name"], "unscored");
+    assert_eq!(candidates[0]["admission_state"], "new_and_existing");
+    assert_eq!(candidates[1]["name"], "llama");
+    assert_eq!(candidates[1]["admission_state"], "existing_only");
+    assert_eq!(routing["scope"]["gateway"], "edge");
+
+    annotate(&fixture, json!({ "grid.internal/providers": "{" }));
+    fixture.status_has("the annotation grid.internal/providers is invalid");
+    fixture.keeps_polling();
 }
 
 #[test]
