@@ -196,6 +196,12 @@ fn a_halt_outlasts_rotations_and_new_machines_until_it_is_resumed() {
         "rollout of app halted at web2 in push 2 (apply: ",
     );
     assert_prints(bench.grid(&["history", "2"]), 0, "failed at apply of app");
+    assert_prints(
+        bench.grid(&["diff", "web4", "--exit-code"]),
+        6,
+        "its rollout is halted",
+    );
+    bench.grid(&["diff", "web1", "--exit-code"]).exits(0);
     assert_eq!(builds(&bench), "2121");
     std::fs::remove_file(bench.path("broken-2-web2")).unwrap();
 

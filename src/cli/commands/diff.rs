@@ -10,7 +10,7 @@ use crate::cli::output::{phrases, unified_diff};
 use crate::cli::ui::Line;
 use crate::cli::view::diff::{DiffView, MachineDiff};
 use crate::compose::Composer;
-use crate::ops::diff;
+use crate::ops::{diff, status};
 use crate::types::NodeName;
 
 /// Arguments of `grid diff`.
@@ -73,6 +73,7 @@ fn compare(
     let secrets = diff::known_secrets(state, sources.as_ref());
     let (before, after) = (state.world(mesh), pushed.world(mesh));
     let composer = Composer::new(mesh, sources);
+    let rollouts = status::rollouts(&composer, mesh, &pushed, context.today);
     let mut machines = Vec::new();
     for node in nodes {
         let next = composer.compose(&after, &node).map_err(|error| {
@@ -91,6 +92,13 @@ fn compare(
         let mut notes: Vec<String> = waits
             .map(|(service, wait)| phrases::wait(mesh, service, wait))
             .collect();
+        for (service, rollout) in &rollouts {
+            if rollout.halted.is_some() && rollout.remaining.contains(&node) {
+                notes.push(format!(
+                    "the new version of {service} is not shown, because its rollout is halted"
+                ));
+            }
+        }
         if before.is_uncertain(&node) {
             notes.push("the machine may not have the release that was last sent".to_owned());
         }
