@@ -346,6 +346,12 @@ fn migration_works_both_ways(f: &Fixture) {
     let moved = |line| f.with(&[("GRID_STORE", "../moved")], line);
     f.grid("push --all").exits(0);
     says(f.grid(&back), 2, "is already at");
+    for line in [
+        "store migrate etcd1:2379/grid",
+        "store migrate etcd1,etcd2/grid",
+    ] {
+        says(f.grid(line), 2, "without a scheme");
+    }
     f.with(&[("GRID_STORE", "../other")], "issue accounts/billing")
         .exits(0);
     says(f.grid("store migrate ../other"), 1, "already exists");

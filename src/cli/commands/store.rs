@@ -156,6 +156,18 @@ fn migrate(
         if is_default { default.path() } else { given },
         "destination",
     )?;
+    let text = given.to_string_lossy();
+    if !to.is_etcd()
+        && text
+            .split('/')
+            .next()
+            .is_some_and(|first| first.contains([':', ',']))
+    {
+        return Err(
+            CommandError::usage("the destination looks like a URL without a scheme")
+                .hint("start a URL with etcd:// or etcds://, and a directory with ./"),
+        );
+    }
     from.require_store()?;
     let mut source = open(context, from, "store migrate")?;
     from.check_not_moved()?;
