@@ -6,13 +6,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::compose::rules::grants::wanted;
+use crate::compose::site;
 use crate::delivery::RemoteState;
-use crate::mesh::Mesh;
+use crate::gossip::config::KEY_FILES;
+use crate::mesh::{Mesh, SecretSource};
 use crate::provision::{self, Provision, ProvisionId};
-use crate::state::manifest::Grants;
+use crate::state::manifest::{Grants, Manifest};
 use crate::state::sent::Fleet;
 use crate::store::State;
-use crate::types::{Generation, NodeName, RandomSource, ServiceName};
+use crate::types::{Digest, Generation, NodeName, RandomSource, SecretName, ServiceName};
 
 /// Reported numbers are capped, so that a machine cannot exhaust them.
 const MAX_REPORTED_NUMBER: u32 = u32::MAX / 2;
@@ -90,6 +92,15 @@ pub(crate) enum RecoveryNote {
         "site keys were rotated after this copy of the store was made; run `grid rotate --ca` to replace the old ones"
     )]
     SiteKeys,
+    #[error(
+        "the gossip key was rotated after this copy of the store was made; run `grid rotate --swim` to replace the old one"
+    )]
+    SwimKey,
+    #[error(
+        "the generated secret {0} gets this store's value; if another store or copy created or rotated it, that value \
+         remains only in the machines' old releases, which later sends delete"
+    )]
+    GeneratedSecret(SecretName),
 }
 
 /// The changes that one machine's report causes.
@@ -181,7 +192,33 @@ pub(super) fn recover(
     {
         recovery.result.notes.push(RecoveryNote::SiteKeys);
     }
+    if is_copy && has_newer_swim_key(state, manifest) {
+        recovery.result.notes.push(RecoveryNote::SwimKey);
+    }
+    // A manifest does not identify the values of generated secrets, so any of them may differ.
+    for (name, source) in &mesh.secrets {
+        if matches!(source, SecretSource::Generated(_)) {
+            recovery
+                .result
+                .notes
+                .push(RecoveryNote::GeneratedSecret(name.clone()));
+        }
+    }
     recovery.result
+}
+
+/// Whether the site's current or next SWIM key replaced the stored ones.
+fn has_newer_swim_key(state: &State, manifest: &Manifest) -> bool {
+    let keys = state.identities.authorities().swim.secrets();
+    let stored: BTreeSet<Digest> = keys
+        .map(|key| Digest::of(key.expose().as_bytes()))
+        .collect();
+    let [current, next, _] = KEY_FILES.map(|name| site::file(manifest, name));
+    !stored.is_empty()
+        && current
+            .into_iter()
+            .chain(next)
+            .any(|file| !stored.contains(&file.sha256))
 }
 
 struct Recovery<'a> {

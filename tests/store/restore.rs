@@ -250,3 +250,42 @@ fn a_restore_removes_no_replica_of_a_service_with_waves() {
     );
     assert_eq!(f.bench.read("events"), "apply billing\n".repeat(3));
 }
+
+#[test]
+fn a_halted_rollout_locks_out_no_replica() {
+    let f = Fixture::new(None);
+    f.bench.edit(
+        "node = \"borealis\"",
+        "nodes = ['borealis', 'cygnus']\nrollout = { waves = [1] }\ntest = ['true']",
+    );
+    f.grid("push --all").exits(0);
+    f.bench.edit("test = ['true']", "test = ['false']");
+    f.grid("push --behind").exits(4);
+    run(&f, &["store export backup", "rotate --all"]);
+    f.grid("push --behind").exits(4);
+    restore(&f);
+    f.grid("push --all --take-over").exits(4);
+    assert_eq!(generation(&f), "3");
+    for node in ["borealis", "cygnus"] {
+        let password = f.bench.read(&PASSWORD.replace("borealis", node));
+        assert!(accepts(&f, &password), "{node}");
+    }
+}
+
+#[test]
+fn a_restore_reports_the_gossip_key_and_generated_secrets() {
+    let f = Fixture::new(None);
+    f.bench.edit(
+        "[defaults]\n",
+        "[secrets.session]\ngenerate = 16\n\
+         [signals]\nmode = 'poll'\ntrust = 'pin'\napply = ['true']\ncheck = ['true']\n[defaults]\n",
+    );
+    run(&f, &["push --all", "store export backup"]);
+    for (rotation, is_swim) in [("rotate accounts/billing", false), ("rotate --swim", true)] {
+        run(&f, &[rotation, "push --behind"]);
+        restore(&f);
+        let output = f.grid("push --all --take-over").exits(0).all();
+        assert!(output.contains("the generated secret session"), "{output}");
+        assert_eq!(output.contains("grid rotate --swim"), is_swim, "{output}");
+    }
+}

@@ -84,7 +84,10 @@ pub(crate) fn select<'a>(
     }
     let stored = world.deployments.services.get(name)?;
     let current = match world.machine(node).holds(name) {
-        Some(_) => held(world, name, node)?,
+        // A take-over closes the accounts that another store minted, so new ones cannot wait for the machine's wave.
+        // The reported marker only chooses among the stored versions.
+        Some(manifest) => held(world, name, node)
+            .or_else(|| identify(stored, name, manifest).filter(|found| found.is_marked))?,
         None => Selected {
             version: stored.versions.get(&stored.stable?)?,
             is_marked: true,
