@@ -289,3 +289,36 @@ fn a_restore_reports_the_gossip_key_and_generated_secrets() {
         assert_eq!(output.contains("grid rotate --swim"), is_swim, "{output}");
     }
 }
+
+#[test]
+fn a_replica_whose_version_no_longer_renders_stays_until_its_wave() {
+    let f = Fixture::new(None);
+    let secret = "[secrets.old]\ncommand = ['echo', 'an-old-secret']\n";
+    f.bench.edit(
+        "node = \"borealis\"",
+        "nodes = ['borealis', 'cygnus']\nrollout = { waves = [1] }",
+    );
+    f.bench.file("key.j2", "{{ secrets.old }}");
+    let declaration = f.bench.read("mesh.toml");
+    f.bench.file(
+        "mesh.toml",
+        &format!(
+            "{declaration}\n[[services.billing.files]]\npath = 'key'\ntemplate = 'key.j2'\n{secret}"
+        ),
+    );
+    log_events(&f, "billing");
+    run(
+        &f,
+        &[
+            "push --all",
+            "store export backup",
+            "rotate --all",
+            "push --behind",
+        ],
+    );
+    restore(&f);
+    f.bench.edit(secret, "");
+    f.bench.file("key.j2", "none");
+    run(&f, &["push --all --take-over", "status --exit-code"]);
+    assert_eq!(f.bench.read("events"), "apply billing\n".repeat(2));
+}

@@ -86,8 +86,10 @@ pub(crate) fn select<'a>(
     let current = match world.machine(node).holds(name) {
         // A take-over closes the accounts that another store minted, so new ones cannot wait for the machine's wave.
         // The reported marker only chooses among the stored versions.
-        Some(manifest) => held(world, name, node)
-            .or_else(|| identify(stored, name, manifest).filter(|found| found.is_marked))?,
+        Some(manifest) => held(world, name, node).or_else(|| {
+            identify(stored, name, manifest)
+                .filter(|found| found.is_marked && !service.consumes.is_empty())
+        })?,
         None => Selected {
             version: stored.versions.get(&stored.stable?)?,
             is_marked: true,

@@ -188,7 +188,7 @@ pub(crate) fn keep_until_wave(
         && select(world, goal, service, node).is_some_and(|old| old.version.id != goal.target.id)
         && let Some(placed) = outline.services.get_mut(name)
         && matches!(placed, Placed::Declared { .. })
-        && let Some(unchanged) = kept(world, name, node)
+        && let Some(unchanged) = kept(world, name, node).or_else(|| adopted(world, service, node))
     {
         *placed = unchanged;
         return true;
