@@ -187,7 +187,12 @@ mod tests {
         let mut all = Vec::new();
         taken(&crate::cli::tree(), "grid", &mut all);
         insta::assert_snapshot!(all.join("\n"), @r"
+        grid environment: Environment
+        grid diff nodes: Machines
         grid push nodes: Machines
+        grid plan nodes: Machines
+        grid rollback service: Service
+        grid rollback to: Push
         grid status nodes: Machines
         grid assign service: Service
         grid assign nodes: Machines
@@ -203,6 +208,8 @@ mod tests {
         grid forget service: Service
         grid provisions accounts: Account
         grid compose node: Machine
+        grid exec nodes: Machines
+        grid exec service: Service
         grid history push: Push
         grid evidence site: Machine
         grid evidence clear site: Machine
@@ -210,6 +217,7 @@ mod tests {
         grid signals diff nodes: Machines
         grid signals get node: Machine
         grid signals get target: Provider
+        grid signals top node: Machine
         ");
     }
 

@@ -86,10 +86,12 @@ impl NetworkStatusStore {
     }
 
     fn verify(&self, response: &DynamicObject, sent: &NetworkEvidence) -> Result<(), StorageError> {
+        const CAUSE: &str = "the API server dropped or changed gatewayAgeReports or its condition; \
+                             check the installed definition";
         match NetworkEvidence::from_resource(&response.data) {
-Ok(stored) if stored.to_status(Vec::new()) == sent.to_status(Vec::new()) => Ok(()),
-_ => Err(self.error(WRITE, "the API server dropped or changed gatewayAgeReports or its condition; check the installed definition")),
-}
+            Ok(stored) if stored.to_status(Vec::new()) == sent.to_status(Vec::new()) => Ok(()),
+            _ => Err(self.error(WRITE, CAUSE)),
+        }
     }
 
     fn error(&self, doing: &'static str, cause: impl ToString) -> StorageError {

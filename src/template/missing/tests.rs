@@ -110,7 +110,7 @@ fn the_first_undefined_name_is_reported_at_any_depth() {
     {{ node.name | uppr }}
         `uppr` is not defined; did you mean `upper`?
     {{ node.name | xyz }}
-        `xyz` is not defined; available: abs, attr, batch, bool, capitalize, chain, count, d, default, dictsort, e, escape, first, float, format, groupby, indent, int, items, join, last, length, lines, list, lower, map, max, min, pprint, reject, rejectattr, replace, reverse, round, safe, select, selectattr, slice, sort, split, string, sum, title, tojson, trim, unique, upper, urlencode, zip
+        `xyz` is not defined; available: abs, attr, b64decode, b64encode, batch, bool, capitalize, chain, count, d, default, dictsort, e, escape, first, float, format, groupby, indent, int, items, join, last, length, lines, list, lower, map, max, min, pprint, quote, regex_replace, reject, rejectattr, replace, reverse, round, safe, select, selectattr, slice, sort, split, string, sum, title, to_json, to_yaml, tojson, trim, truncate, unique, upper, urlencode, wordwrap, zip
     {% if zeus is not defned %}{% endif %}
         `defned` is not defined; did you mean `defined`?
     {% macro row(x) %}{{ x }}{% endmacro %}{{ rwo(1) }}

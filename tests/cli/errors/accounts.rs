@@ -132,8 +132,10 @@ fn a_misspelt_account_is_not_told_to_have_none_yet() {
     ! 
     ! Usage: grid rotate [OPTIONS] <PROVIDER/CONSUMER>...
     !        grid rotate [OPTIONS] --all
+    !        grid rotate [OPTIONS] --secret <NAME>
     !        grid rotate [OPTIONS] --site <NODE>
     !        grid rotate [OPTIONS] --ca
+    !        grid rotate [OPTIONS] --swim
     ! next: an account is PROVIDER/CONSUMER, like broker/billing; `grid provisions` lists them
     [exit 2]
     $ grid issue accounts/billing

@@ -230,7 +230,7 @@ fn the_first_unknown_filter_of_each_template_is_reported() {
     let told = bench.grid(&["check"]).exits(3);
     insta::assert_snapshot!(told.all(), @"
     $ grid check
-    ! error: accounts.list.j2:2:17: unknown filter: `upr` is not defined; available: abs, attr, batch, bool, capitalize, chain, count, d, default, dictsort, e, escape, first, float, format, groupby, indent, int, items, join, last, length, lines, list, lower, map, max, min, pprint, reject, rejectattr, replace, reverse, round, safe, select, selectattr, slice, sort, split, string, sum, title, tojson, trim, unique, upper, urlencode, zip
+    ! error: accounts.list.j2:2:17: unknown filter: `upr` is not defined; available: abs, attr, b64decode, b64encode, batch, bool, capitalize, chain, count, d, default, dictsort, e, escape, first, float, format, groupby, indent, int, items, join, last, length, lines, list, lower, map, max, min, pprint, quote, regex_replace, reject, rejectattr, replace, reverse, round, safe, select, selectattr, slice, sort, split, string, sum, title, to_json, to_yaml, tojson, trim, truncate, unique, upper, urlencode, wordwrap, zip
     !   2 | {{ a.password | upr }} {{ a.usrname }}
     !     |                 ^^^
     ! 
