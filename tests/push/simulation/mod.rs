@@ -177,3 +177,15 @@ fn simulate(plans: Plans, histories: u64, (enough, required): (u64, &[&'static s
         assert!(missed.is_empty(), "no history covered {missed:?}");
     }
 }
+
+/// Halts that end through a move, and a take-over that dies after its queries.
+#[test]
+fn the_invariants_hold_in_rare_histories() {
+    for seed in [1416, 7971, 8866, 12121] {
+        let result = History::run(
+            &tree_of(|| plan::plan_with_rollouts().boxed(), seed).current(),
+            false,
+        );
+        assert_eq!(result.err(), None, "history {seed}");
+    }
+}

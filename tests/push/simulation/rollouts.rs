@@ -216,6 +216,25 @@ pub fn after_push(history: &mut History, mesh: &Mesh, report: Option<&Report>) {
         }
         let declared = model.declaration(mesh, name).unwrap();
         let status = report.rollouts.get(name);
+        let rolled_back_to = status.and_then(|status| status.rolled_back_to);
+        let is_target = |version| {
+            rolled_back_to.map_or(version == declared.0, |to| {
+                model.pushed.contains(&(to, version))
+            })
+        };
+        // A new machine gets the last completed version, which may be the target. That can leave nothing to halt.
+        let has_target = |node: &NodeName| {
+            let store = history.store.borrow();
+            let held = store
+                .peek()
+                .fleet
+                .get(node)
+                .and_then(|known| known.holds(name));
+            held.is_some_and(|held| is_target(version_of(name, held)))
+        };
+        if service.nodes.iter().all(has_target) {
+            model.halts.remove(name);
+        }
         if model.halts.contains_key(name) {
             floor.coverage.saw("halt outlasts a push");
         }
@@ -228,7 +247,6 @@ pub fn after_push(history: &mut History, mesh: &Mesh, report: Option<&Report>) {
         } else if model.halts.contains_key(name) || model.failed.contains(name) {
             floor.violate(format!("the rollout of {name} should be halted"));
         }
-        let rolled_back_to = status.and_then(|status| status.rolled_back_to);
         if rolled_back_to.is_some() {
             model.rollbacks.insert(name.clone(), declared.clone());
         } else if model.rollbacks.contains_key(name) {
@@ -245,10 +263,7 @@ pub fn after_push(history: &mut History, mesh: &Mesh, report: Option<&Report>) {
                 continue;
             };
             let running = version_of(name, running);
-            let is_right = rolled_back_to.map_or(running == declared.0, |to| {
-                model.pushed.contains(&(to, running))
-            });
-            if !is_right {
+            if !is_target(running) {
                 floor.violate(format!("done, but {node} runs the wrong version of {name}"));
             } else if running != declared.0 {
                 floor.coverage.saw("rollback delivered");

@@ -244,6 +244,16 @@ fn admitted(
             }
             let known = eye.stored.fleet.get(machine);
             let attempt = known.and_then(|m| m.attempt.as_ref());
+            // Another store's list may have the same generations with other secrets.
+            let foreign = known
+                .and_then(|m| m.sent.as_ref())
+                .filter(|sent| sent.is_foreign);
+            if foreign.is_some_and(|sent| {
+                sent.grants(provider).is_some()
+                    && attempt.is_none_or(|a| a.manifest.digest() != sent.manifest.digest())
+            }) {
+                return None;
+            }
             let attempted = attempt.map(|a| a.manifest.services.get(provider));
             let held = known.is_some_and(|m| m.holds(provider).is_some());
             let really = history.floor.machines.get(machine);
