@@ -7,7 +7,7 @@ use camino::{Utf8Path, Utf8PathBuf};
 use toml::Spanned;
 use toml::de::{DeString, DeTable, DeValue};
 
-use crate::mesh::diagnostics::span::{OVERLAY_FILE, overlay_range};
+use crate::mesh::diagnostics::span::{OVERLAY_FILE, Problem, Span, overlay_range};
 use crate::types::{EnvironmentName, nearest};
 
 const DIRECTORY: &str = "env";
@@ -73,6 +73,43 @@ pub(super) fn overlay(files: &mut [Spanned<DeTable<'_>>]) {
     }
     if let Some(file) = files.get_mut(OVERLAY_FILE) {
         *file.get_mut() = added;
+    }
+}
+
+/// Reports managed servers that the merged `files` inherit under the base's mesh name. No fence protects such a server,
+/// so the environment would use the base's databases and close its accounts.
+pub(super) fn check_inherited_servers(files: &[Spanned<DeTable<'_>>], problems: &mut Vec<Problem>) {
+    let sections = |name: &'static str| {
+        let files = files.iter().enumerate();
+        files.filter_map(move |(file, table)| Some((file, table.get_ref().get(name)?.get_ref())))
+    };
+    let is_overridden = |table: &DeValue<'_>, key: &str| {
+        table
+            .get(key)
+            .is_some_and(|value| Span::new(0, value.span()).file == OVERLAY_FILE)
+    };
+    if sections("mesh").any(|(_, mesh)| is_overridden(mesh, "name")) {
+        return;
+    }
+    for (file, services) in sections("services") {
+        for (name, service) in services.as_table().into_iter().flatten() {
+            if let Some(provides) = service.get_ref().get("provides").map(Spanned::get_ref)
+                && let Some(admin) = provides.get("admin").map(Spanned::get_ref)
+                && let Some(host) = admin.get("host").or_else(|| provides.get("host"))
+                && !matches!(
+                    host.get_ref().as_str(),
+                    Some("localhost" | "127.0.0.1" | "::1")
+                )
+                && let span = Span::new(file, host.span())
+                && span.file != OVERLAY_FILE
+            {
+                problems.push(Problem::new(
+                    span,
+                    format!("the environment inherits both the server of {} and the mesh name, so it would share data and accounts", name.get_ref()),
+                    "set this `host` or `[mesh] name` in the environment's file",
+                ));
+            }
+        }
     }
 }
 

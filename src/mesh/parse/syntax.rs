@@ -83,6 +83,7 @@ pub(crate) fn parse<'a>(sources: &'a Sources, problems: &mut Vec<Problem>) -> Pa
     }
     if sources.has_environment {
         super::environment::overlay(&mut tables);
+        super::environment::check_inherited_servers(&tables, problems);
     }
     Parsed { tables, complete }
 }
