@@ -42,7 +42,8 @@ fn main() {
         operator.write(&path(index), rand::random::<[u8; FILE_BYTES]>());
     }
     let ssh = format!(
-        "ssh -F none -p {port} -i {home}/.ssh/id_ed25519 -o UserKnownHostsFile={home}/.ssh/known_hosts"
+        "ssh -F none -o KexAlgorithms=curve25519-sha256 -p {port} \
+         -i {home}/.ssh/id_ed25519 -o UserKnownHostsFile={home}/.ssh/known_hosts"
     );
     let target = format!("root@{address}:{directory}/copy");
     let rsync = || {
