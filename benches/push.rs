@@ -1,7 +1,8 @@
-//! Compares `grid push` with a minimal ssh2 program and with xargs, ssh and tar, on 1, 16 and 64 machines served by one
-//! sshd. Each machine gets 20 files totalling 64 KiB and one activation.
+//! Compares `grid push` with a shell loop, pyinfra and Ansible. One sshd serves all machines, the tools alternate, and
+//! every delivery is verified.
 //!
-//! `cargo bench --bench push`; needs root, openssh-server and tar.
+//! `cargo bench --bench push [-- --loop-only]`; needs root, openssh-server and python3-venv. `GRID_BASELINE=PROGRAM` adds
+//! another build of grid.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -9,149 +10,121 @@
     clippy::indexing_slicing,
     clippy::print_stdout,
     clippy::cast_precision_loss,
-    clippy::cast_possible_truncation,
     reason = "benchmarks may panic, print and use lossy casts"
 )]
 
-#[path = "bed/bare.rs"]
-mod bare;
 mod bed;
+#[path = "push/latency.rs"]
+mod latency;
+#[path = "push/tools.rs"]
+mod tools;
 
-use std::time::Instant;
+use std::fs;
+use std::process::Command;
+use std::time::{Duration, Instant};
 
 use bed::{Operator, Sshd, Used, addresses, conditions, measure, middle, until};
+use rand::Rng as _;
+use tools::{Fleet, Tool};
 
-/// Concurrent machines, for all three tools.
-const PARALLEL: usize = 16;
-const FILES: usize = 20;
-const BYTES: usize = 64 * 1024;
+const FILE_BYTES: usize = 64 * 1024 / 20;
 
 fn main() {
-    if bed::measured() || bare::asked() {
+    if bed::measured() {
         return;
     }
     conditions();
-    println!(
-        "{FILES} files totalling 64 KiB, one activation, {PARALLEL} machines at a time; median of the runs"
-    );
-    println!(
-        "{:>8}  {:<22} {:>9} {:>12} {:>9} {:>9}",
-        "machines", "", "wall ms", "CPU ms each", "peak MiB", "wall ×"
-    );
-    for (count, seconds) in [(1, 15), (16, 30), (64, 75)] {
-        compare(count, until(seconds));
+    for (machines, files, round_trip) in [(64, 20, 0), (64, 20, 50), (1, 2_000, 0), (1, 20, 0)] {
+        println!("\nmachines: {machines}, files: {files}, round trip: {round_trip} ms");
+        compare(machines, files, Duration::from_millis(round_trip));
     }
 }
 
-fn compare(count: usize, until: Instant) {
+fn compare(machines: usize, files: usize, round_trip: Duration) {
     let operator = Operator::new();
-    let addresses = addresses(count);
+    let addresses = addresses(machines);
     let sshd = Sshd::start(&operator, &addresses);
-    declare(&operator, &sshd, &addresses);
-    let exe = std::env::current_exe().unwrap();
-    let machines = operator.dir.path().join("machines");
-    let (port, parallel) = (sshd.port.to_string(), PARALLEL.to_string());
-    let mut bare = vec![
-        bare::BARE,
-        port.as_str(),
-        parallel.as_str(),
-        machines.to_str().unwrap(),
-    ];
-    bare.extend(addresses.iter().map(String::as_str));
-    let xargs = format!(
-        "printf '%s\\n' {} | xargs -P {PARALLEL} -I% sh -c 'tar -cf - -C {}/files . | ssh -q -o BatchMode=yes \
-         -o KexAlgorithms=curve25519-sha256 -o UserKnownHostsFile={home}/.ssh/known_hosts \
-         -i {home}/.ssh/id_ed25519 -p {port} root@% \"{}\"'",
-        addresses.join(" "),
-        operator.mesh.display(),
-        bare::line(&machines.join("xargs-%")),
-        home = operator.home.display(),
-    );
-    let mut runs: [Vec<Used>; 4] = Default::default();
-    let mut run = 0;
-    while run < 3 || (run < 15 && Instant::now() < until) {
-        write_files(&operator, run);
-        let used = [
-            operator.grid(&["push", "--all", "--quiet"]),
-            measure(&operator, &exe, &bare),
-            measure(&operator, "sh".as_ref(), &["-c", &xargs]),
-            // Named machines that are current are contacted, verified and checked.
-            operator.grid(&["push", "--all", "--quiet"]),
-        ];
-        for (of, used) in runs.iter_mut().zip(used) {
-            assert_eq!(used.code, 0, "{}", operator.printed());
-            // Discard the first run, which creates the store and the machines' directories.
+    let mut port = sshd.port;
+    if !round_trip.is_zero() {
+        port = latency::proxy(&addresses, sshd.port, round_trip);
+        sshd.introduce(&operator, &addresses, port);
+    }
+    let fleet = Fleet {
+        operator: &operator,
+        addresses,
+        port,
+        files,
+    };
+    let mut tools = vec![fleet.shell_loop(), fleet.grid("grid", bed::grid())];
+    tools.extend(bed::baseline().map(|program| fleet.grid("baseline", &program)));
+    if !std::env::args().any(|argument| argument == "--loop-only") {
+        tools.extend([fleet.pyinfra(), fleet.ansible()]);
+    }
+    let mut runs = vec![Vec::new(); tools.len()];
+    let deadline = until(30);
+    for run in (0..=15).take_while(|run| *run <= 3 || Instant::now() < deadline) {
+        for file in 0..files {
+            let mut bytes = [0; FILE_BYTES];
+            rand::rng().fill_bytes(&mut bytes);
+            operator.write(&format!("files/f{file}"), bytes);
+        }
+        for (tool, runs) in tools.iter().zip(&mut runs) {
+            let used = deliver(&fleet, tool);
+            // The first run creates the store and the machines' directories.
             if run > 0 {
-                of.push(used);
+                runs.push(used);
             }
         }
-        run += 1;
-    }
-    let [grid, bare, xargs, contact] = runs.map(|runs| {
-        let wall = middle(runs.clone(), |used| used.wall).wall;
-        Used {
-            wall,
-            ..middle(runs, |used| used.cpu)
-        }
-    });
-    for (name, used) in [
-        ("grid push", grid),
-        ("bare ssh2 program", bare),
-        ("xargs, ssh and tar", xargs),
-        ("grid push, nothing new", contact),
-    ] {
-        println!(
-            "{count:>8}  {name:<22} {:>9.1} {:>12.2} {:>9.1} {:>9.2}",
-            used.wall,
-            used.cpu / count as f64,
-            used.peak,
-            used.wall / bare.wall,
-        );
     }
     println!(
-        "{count:>8}  CPU of grid: {:.2} × the bare program's, {:.2} × that of xargs",
-        grid.cpu / bare.cpu,
-        grid.cpu / xargs.cpu
+        "{:<10} {:>9} {:>9} {:>9} {:>7}  (median of {})",
+        "",
+        "wall ms",
+        "CPU ms",
+        "peak MiB",
+        "× loop",
+        runs[0].len()
     );
-}
-
-fn declare(operator: &Operator, sshd: &Sshd, addresses: &[String]) {
-    let machines = operator.dir.path().join("machines");
-    let key = operator.home.join(".ssh/id_ed25519");
-    let mut text = format!(
-        "[mesh]\nname = \"bench\"\n[defaults]\nuser = \"root\"\nport = {}\nidentity = \"{}\"\n",
-        sshd.port,
-        key.display()
-    );
-    for (n, address) in addresses.iter().enumerate() {
-        let root = machines.join(format!("grid-{n}"));
-        text.push_str(&format!(
-            "[nodes.m{n}]\naddress = \"{address}\"\nroot = \"{}\"\ntags = [\"all\"]\n",
-            root.display()
-        ));
-    }
-    text.push_str("[services.app]\nnodes = [\"@all\"]\napply = [\"true\"]\n");
-    for file in 0..FILES {
-        text.push_str(&format!(
-            "[[services.app.files]]\npath = \"f{file}\"\nsource = \"files/f{file}\"\n"
-        ));
-    }
-    operator.write("mesh.toml", text);
-    write_files(operator, 0);
-}
-
-/// Writes different content for each run, so that every file is resent.
-fn write_files(operator: &Operator, run: usize) {
-    for file in 0..FILES {
-        let mut seed = (run * FILES + file) as u64 | 1 << 40;
-        let bytes: Vec<u8> = std::iter::repeat_with(|| {
-            seed ^= seed << 13;
-            seed ^= seed >> 7;
-            seed ^= seed << 17;
-            seed.to_le_bytes()[3]
-        })
-        .take(BYTES / FILES)
+    let medians: Vec<Used> = runs
+        .into_iter()
+        .map(|runs| middle(runs, |used| used.wall))
         .collect();
-        operator.write(&format!("files/f{file}"), bytes);
+    for (
+        tool,
+        Used {
+            wall, cpu, peak, ..
+        },
+    ) in tools.iter().zip(&medians)
+    {
+        println!(
+            "{:<10} {wall:>9.1} {cpu:>9.1} {peak:>9.1} {:>7.2}",
+            tool.name,
+            wall / medians[0].wall
+        );
     }
+}
+
+fn deliver(fleet: &Fleet<'_>, tool: &Tool) -> Used {
+    let operator = fleet.operator;
+    if let Some(declaration) = &tool.declaration {
+        operator.write("mesh.toml", declaration);
+    }
+    // Otherwise grid's sync would write the previous tool's files.
+    assert!(Command::new("sync").status().unwrap().success());
+    let used = measure(operator, "sh".as_ref(), &["-c", &tool.command]);
+    assert_eq!(used.code, 0, "{}: {}", tool.name, operator.printed());
+    fleet.close_connections();
+    for address in &fleet.addresses {
+        let delivered = fleet.root(tool.name, address).join(tool.files);
+        assert_eq!(fs::read_dir(&delivered).unwrap().count(), fleet.files);
+        for source in fs::read_dir(operator.mesh.join("files")).unwrap().flatten() {
+            let copy = delivered.join(source.file_name());
+            assert!(
+                fs::read(&copy).unwrap() == fs::read(source.path()).unwrap(),
+                "{} differs",
+                copy.display()
+            );
+        }
+    }
+    used
 }

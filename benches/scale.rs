@@ -1,7 +1,7 @@
-//! Controller performance on large meshes: a no-op `push --behind` at 1,000 machines, `status` at 5,000 and 10,000
-//! machines with five accounts each, and `--version`.
+//! Controller performance on meshes of 1,000 and 10,000 machines with five accounts each.
 //!
-//! `cargo bench --bench scale`. The store is filled by pushing to simulated machines that accept every send.
+//! `cargo bench --bench scale`; needs 3 GiB in /dev/shm for the machines. `GRID_BASELINE=PROGRAM` compares with another
+//! build of grid.
 //!
 //! `cargo bench --bench scale -- --etcd [MACHINES...]` instead compares sled with an etcd on its default limits.
 #![allow(
@@ -18,15 +18,16 @@ mod bed;
 mod etcd;
 
 use std::fmt::Write as _;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bed::{Operator, Used, conditions, middle};
+use bed::{Operator, Used, conditions, measure, middle};
 use camino::Utf8PathBuf;
 use grid::cli::sources::FsSources;
 use grid::delivery::Gate;
 use grid::push::{DryRunDispatch, Named, Ports, PushOptions, Verdict, push};
-use grid::store::{Holder, Identity, MeshLock, MeshStore, StoreDir, SystemRandom};
+use grid::store::{Holder, Identity, MeshStore, SystemRandom};
 use jiff::Timestamp;
 
 /// Accounts per machine.
@@ -46,22 +47,64 @@ fn main() {
     if std::env::args().any(|argument| argument == "--etcd") {
         return etcd::compare();
     }
-    let behind = of_machines(1_000);
+    compare(1_000, &["push", "--behind", "--quiet"]);
+    compare(10_000, &["status", "--exit-code", "--quiet"]);
+}
+
+/// Pushes to `count` local machines, then measures a command that finds all of them current.
+fn compare(count: usize, arguments: &[&str]) {
+    let operator = Operator::new();
+    let roots = tempfile::tempdir_in("/dev/shm").unwrap();
+    operator.write(
+        "mesh.toml",
+        on_local_machines(&declaration(count), roots.path()),
+    );
+    let push = ["push", "--behind", "--quiet"];
     show(
-        "push --behind, nothing behind, 1,000 machines",
-        several(&behind, &["push", "--behind", "--quiet"], 9),
+        &format!("first push, {count} machines"),
+        operator.grid(&push),
     );
-    show("--version", several(&behind, &["--version"], 21));
-    let half = several(&of_machines(5_000), &["status", "--quiet"], 3);
-    show("status, 5,000 machines, 25,000 accounts", half);
-    let whole = several(&of_machines(10_000), &["status", "--quiet"], 3);
-    show("status, 10,000 machines, 50,000 accounts", whole);
-    println!(
-        "twice the machines: {:.2} × CPU time, {:.2} × wall time, {:.2} × memory",
-        whole.cpu / half.cpu,
-        whole.wall / half.wall,
-        whole.peak / half.peak
+    let label = format!("{}, all current", arguments.join(" "));
+    let Some(program) = bed::baseline() else {
+        return show(&label, several(&operator, arguments, 9));
+    };
+    // Another build may compose other provider scripts, so it brings its own copy of the store up to date.
+    assert_eq!(
+        measure(&operator, "cp".as_ref(), &["-a", ".", "../baseline"]).code,
+        0
     );
+    let baseline = |arguments: &[&str]| {
+        let used = measure(
+            &operator,
+            &program,
+            &[&["--mesh", "../baseline"], arguments].concat(),
+        );
+        assert_eq!(used.code, 0, "{}", operator.printed());
+        used
+    };
+    baseline(&[&push[..], &["--older"]].concat());
+    let (ours, theirs) = (0..9)
+        .map(|_| (operator.grid(arguments), baseline(arguments)))
+        .unzip();
+    let [ours, theirs] = [ours, theirs].map(|runs| middle(runs, |used| used.wall));
+    show(&label, ours);
+    show("the baseline", theirs);
+    println!("{:.2} × the baseline's wall time", ours.wall / theirs.wall);
+}
+
+/// Gives each machine a directory in `roots`. `via` replaces the brokers' scripts, since no broker is running.
+fn on_local_machines(declaration: &str, roots: &Path) -> String {
+    let mut mesh: toml::Table = declaration
+        .replace("port =", "via = ['true'], port =")
+        .parse()
+        .unwrap();
+    mesh.remove("defaults");
+    for (name, node) in mesh.get_mut("nodes").unwrap().as_table_mut().unwrap() {
+        let node = node.as_table_mut().unwrap();
+        node.insert("courier".into(), "local".into());
+        node.insert("root".into(), roots.join(name).to_str().unwrap().into());
+    }
+    mesh.to_string()
 }
 
 fn several(operator: &Operator, arguments: &[&str], times: usize) -> Used {
@@ -76,13 +119,8 @@ fn show(what: &str, used: Used) {
     );
 }
 
-/// A fully pushed mesh of `count` machines, in which each consumer uses five providers.
-fn of_machines(count: usize) -> Operator {
-    pushed(count, None)
-}
-
-/// Like [`of_machines`], with the store on etcd if there is a URL.
-fn pushed(count: usize, url: Option<&str>) -> Operator {
+/// A store on etcd, filled by pushing to `count` simulated machines.
+fn pushed(count: usize, url: &str) -> Operator {
     let operator = Operator::new();
     operator.write("mesh.toml", declaration(count));
     let folder = Utf8PathBuf::from_path_buf(operator.mesh.clone()).unwrap();
@@ -90,16 +128,8 @@ fn pushed(count: usize, url: Option<&str>) -> Operator {
     let identity = Identity::find(None, None, Some(operator.home.as_os_str())).unwrap();
     let now = Timestamp::now();
     let holder = Holder::here("bench", "push 1", now);
-    let mut store = match url {
-        Some(url) => {
-            MeshStore::open_or_create_etcd(url, identity, holder, &[], Duration::ZERO).unwrap()
-        }
-        None => {
-            let lock =
-                MeshLock::take(&StoreDir::beside(&operator.mesh), holder, Duration::ZERO).unwrap();
-            MeshStore::open_or_create(lock, identity, &[], now).unwrap()
-        }
-    };
+    let mut store =
+        MeshStore::open_or_create_etcd(url, identity, holder, &[], Duration::ZERO).unwrap();
     let orders = PushOptions {
         named: Named::Behind,
         max_rounds: None,
@@ -156,7 +186,7 @@ fn declaration(count: usize) -> String {
                 .collect();
             let _ = writeln!(
                 text,
-                "[services.app-{n}]\nnode = \"m{n}\"\nconsumes = [{}]\napply = [\"systemctl\", \"reload\", \"app\"]\n\
+                "[services.app-{n}]\nnode = \"m{n}\"\nconsumes = [{}]\napply = [\"true\"]\n\
                  files = [{{ path = \"app.toml\", content = \"listen = {n}\" }}]",
                 of.join(", ")
             );

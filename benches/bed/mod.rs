@@ -100,6 +100,11 @@ pub fn grid() -> &'static Path {
     Path::new(env!("CARGO_BIN_EXE_grid"))
 }
 
+/// Another build of grid to compare with.
+pub fn baseline() -> Option<PathBuf> {
+    Some(fs::canonicalize(std::env::var_os("GRID_BASELINE")?).unwrap())
+}
+
 /// A temporary home directory, identity and mesh, isolated from the user running the benchmark.
 pub struct Operator {
     pub dir: tempfile::TempDir,
@@ -173,20 +178,22 @@ impl Sshd {
     /// Starts sshd and gives `operator` a login key and `known_hosts` entries for `addresses`.
     pub fn start(operator: &Operator, addresses: &[String]) -> Self {
         let dir = tempfile::tempdir().unwrap();
+        fs::write(dir.path().join("more"), "Subsystem sftp internal-sftp\n").unwrap();
         for _ in 0..5 {
             let socket = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
             let port = socket.local_addr().unwrap().port();
             drop(socket);
             if bed(&format!("sshd_start '{}' {port}", dir.path().display())) {
                 let sshd = Self { dir, port };
-                sshd.introduce(operator, addresses);
+                sshd.introduce(operator, addresses, port);
                 return sshd;
             }
         }
         panic!("failed to start sshd: root, openssh-server and ssh-keygen are required");
     }
 
-    fn introduce(&self, operator: &Operator, addresses: &[String]) {
+    /// Lets `operator` log in through `port`.
+    pub fn introduce(&self, operator: &Operator, addresses: &[String], port: u16) {
         let ssh = operator.home.join(".ssh");
         fs::create_dir_all(&ssh).unwrap();
         let from = self.dir.path().join("home/.ssh");
@@ -197,7 +204,7 @@ impl Sshd {
         let key: Vec<&str> = key.split_whitespace().take(2).collect();
         let known: String = addresses
             .iter()
-            .map(|address| format!("[{address}]:{} {}\n", self.port, key.join(" ")))
+            .map(|address| format!("[{address}]:{port} {}\n", key.join(" ")))
             .collect();
         fs::write(ssh.join("known_hosts"), known).unwrap();
     }

@@ -76,7 +76,7 @@ pub fn compare() {
         let server = Server::start();
         let url = format!("etcd://{}/bench", server.address);
         let started = Instant::now();
-        let operator = pushed(count, Some(&url));
+        let operator = pushed(count, &url);
         let first_push = started.elapsed();
         let measure = |backend: &str, store: &str| {
             operator.write(
