@@ -15,8 +15,6 @@ use crate::kinds::{
 use crate::mesh::{FileContent, Mesh, Node, Service};
 use crate::types::{Era, Generation, Salt, Secret, SecretName, ServiceName};
 
-/// The number of machines sampled per service. Machines differ only in name, address and tags.
-const MAX_MACHINES: usize = 64;
 /// Has the length and alphabet of a minted secret.
 const PLACEHOLDER: &str = "made-up-secret-made-up-secret-made-up-secre";
 
@@ -205,7 +203,7 @@ fn validate_files(
         return;
     }
     let assigned = service.nodes.iter().filter_map(|node| mesh.nodes.get(node));
-    let mut nodes: Vec<&Node> = assigned.take(MAX_MACHINES).collect();
+    let mut nodes: Vec<&Node> = assigned.collect();
     if nodes.is_empty() {
         // The service is unassigned, so use any machine.
         nodes.extend(mesh.nodes.values().next());

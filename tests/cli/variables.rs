@@ -65,3 +65,16 @@ fn mistakes_are_explained() {
             .prints(error);
     }
 }
+
+#[test]
+fn check_finds_a_variable_that_only_the_last_of_many_machines_lacks() {
+    let mut text = "[mesh]\nname = 'shop'\n[services.app]\nnodes = ['@web']\nfiles = [{ path = 'conf', template = 'conf.j2' }]\n".to_owned();
+    for n in 100..=200 {
+        text += &format!("[nodes.m{n}]\naddress = '10.0.0.{n}'\ntags = ['web']\nvars.port = {n}\n");
+    }
+    let bench = Bench::new(&text);
+    bench.file("conf.j2", "{{ vars.port }}");
+    bench.grid(&["check"]).exits(0);
+    bench.edit("vars.port = 200", "");
+    bench.grid(&["check"]).exits(3).prints("port");
+}
