@@ -93,9 +93,9 @@ impl Exit {
             Self::Incomplete => "a machine failed or is waiting for another",
             Self::OutOfRounds => "round limit reached",
             Self::Behind => {
-                "status --exit-code: a machine is behind, waiting or failed, a provider on hold has an outdated grant \
-                 list, or --probe found drift; evidence --exit-code: evidence is not clean; signals diff --exit-code: \
-                 a push would change a site"
+                "status --exit-code: a machine is behind, waiting or failed, a rollout is halted, a provider on hold has \
+                 an outdated grant list, or --probe found drift; evidence --exit-code: evidence is not clean; diff or \
+                 signals diff --exit-code: a push would change something"
             }
             Self::Locked => {
                 "another process has locked the mesh or a reporter's state, or a later push superseded this declaration"
@@ -104,7 +104,7 @@ impl Exit {
                 "the store is corrupt, is encrypted for other recipients, or does not match a machine"
             }
             Self::Restart => {
-                "site run: restart required because the mode, trust or identity changed"
+                "site run: restart required because the mode, trust, identity or another start-up setting changed"
             }
             Self::Interrupted => "interrupted",
         }

@@ -68,7 +68,7 @@ pub enum Command {
     Issue(accounts::IssueArguments),
     /// Close accounts
     Revoke(accounts::RevokeArguments),
-    /// Rotate accounts, generated secrets, site identities or the CA
+    /// Rotate accounts, generated secrets, site identities, the CA or the SWIM key
     Rotate(accounts::RotateArguments),
     /// Put a machine on hold, so that pushes skip it
     Hold(hold::HoldArguments),

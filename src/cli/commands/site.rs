@@ -52,8 +52,9 @@ struct CheckArguments {
 #[derive(Debug, Args)]
 #[command(
     after_help = "Example:\n  grid site run --config /var/lib/grid/prod/current/services/site/site.toml\n\n\
-        Scrapes this machine's providers. In poll mode, also serves their signals to other sites over mutual TLS, \
-        polls those sites, accepts reports from local gateways and writes the routing overlay. Exits with 75, to be \
+        Scrapes this machine's providers, exchanges their signals with other sites and writes the overlay. Signals \
+        travel by gossip, or in poll mode over mutual TLS, where the daemon also accepts reports from local \
+        gateways. Exits with 75, to be \
         restarted by its supervisor, when the mode changes; in poll mode also when `trust` changes or, with pin \
         trust, when its identity changes. The daemon's status is in status.json in its state directory."
 )]
