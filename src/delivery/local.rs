@@ -4,8 +4,10 @@
 
 use std::io::{self, Read, Write};
 use std::os::fd::OwnedFd;
+use std::os::unix::fs::MetadataExt as _;
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt;
+use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -91,7 +93,9 @@ impl Courier for Local {
     ) -> Result<Box<dyn Link>, DeliveryError> {
         let words = launch.words(&self.shell);
         let program = words.first().cloned().unwrap_or_default();
-        let mut command = Command::new(program);
+        let mut command =
+            Command::new(find_program(&program).unwrap_or_else(|| PathBuf::from(&program)));
+        command.arg0(program);
         // Other variables may hold secrets, such as the key in `GRID_IDENTITY`.
         command.env_clear();
         command.envs(std::env::vars_os().filter(|(name, _)| {
@@ -101,6 +105,17 @@ impl Courier for Local {
         let pipe = start(command.args(words.get(1..).unwrap_or_default()))?;
         Ok(Box::new(pipe))
     }
+}
+
+/// Given a bare name and a cleared environment, `Command` forks instead of spawning, which is slow in a large process.
+fn find_program(name: &str) -> Option<PathBuf> {
+    let directories = std::env::var_os("PATH").filter(|_| !name.contains('/'))?;
+    std::env::split_paths(&directories)
+        .map(|directory| directory.join(name))
+        .find(|path| {
+            path.metadata()
+                .is_ok_and(|file| file.is_file() && file.mode() & 0o111 != 0)
+        })
 }
 
 /// Starts a child in its own process group, with one socket for input and output and another for standard error.

@@ -3,6 +3,7 @@
 # It arrives on standard input, without comments and indentation (script.rs). A line "#@ NAME" marks a point
 # where a test can kill it. A send also sets $declared_modes: the installed paths with an explicit mode, one per line.
 # It sets $migrations to a SERVICE:TIMEOUT word for each migration that runs on this machine.
+# Two optional values save work: $has_owners is 0 if no file has an owner, and $new_plan is the cached form of the plan.
 # For a large release DIGEST, $batches lists its files in groups that one process can handle (protocol/layout.rs).
 #
 #   sh -c LOADER grid send ROOT WAIT NAME SENDER TOKEN REPLACES TAKE_OVER DIGEST SUMS BASE DELTA ALL
@@ -63,7 +64,7 @@ shift 5
 releases=$root/releases
 run=$root/run new=$root/run/new
 f_step="" f_svc=- f_text="" used=0 runs=0 locked="" t_load="" t_apply="" loaded="" lost="" all=0 settling=0 repairs=0 most="" made="" base=- trash="" kept_token="" placed="" plan_file="" plan="" plan_i="" other_file="" other_plan="" other_i="" stay="" drifted=""
-f_codes="" why_code="" permissions="" in_use="" declared_modes=${declared_modes-} batches=${batches-}
+gnu_timeout="" f_codes="" why_code="" permissions="" in_use="" declared_modes=${declared_modes-} batches=${batches-}
 
 say() { printf "%s\n" "$1"; }
 step() {
@@ -134,11 +135,19 @@ put() { printf "%s\n" "$2" >"$1.new" && mv -T -- "$1.new" "$1" || abandon "$1.ne
 # Like put, but first syncs the content and all earlier writes.
 put_safe() { printf "%s\n" "$2" >"$1.new" && flush && mv -T -- "$1.new" "$1" || abandon "$1.new"; }
 # Syncs the file systems of $root and of the directories in $placed, waiting at most 20 seconds. sync cannot be killed,
-# and BusyBox's timeout execs its command, so an intermediate shell does the waiting.
+# but GNU's timeout kills itself too. BusyBox's timeout execs its command, so an intermediate shell does the waiting.
 flush() {
 	IFS=$nl
-	timeout 20 sh -c "{ sync -f \"\$@\" || sync; } & wait" sh "$root" $placed >/dev/null 2>&1
+	{
+		[ "$gnu_timeout" ] && { timeout -s KILL 20 sync -f "$root" $placed || [ $? = 137 ]; } ||
+			timeout 20 sh -c "{ sync -f \"\$@\" || sync; } & wait" sh "$root" $placed
+	} >/dev/null 2>&1
 	IFS=$ifs placed=""
+}
+# Other implementations are applets or links to a multi-call binary.
+detect_gnu_timeout() {
+	command -v timeout >&6 && read -r e <&6 || return 0
+	case $e in /*) [ -L "$e" ] || [ "$e" -ef "${e%/*}/head" ] || gnu_timeout=1 ;; esac
 }
 # Reads the first error line on descriptor 6 into $e, and fails. This avoids a subshell, but the error output must fit
 # in the pipe's buffer.
@@ -194,6 +203,9 @@ busy() {
 	[ "$top" = 0 ] || read -r pid start b who <"$root/lock/$top"
 	[ "$pid" ] && [ "$b" = "$boot" ] && began "$pid" && [ "$began" = "$start" ]
 }
+claim() { printf "%s\n" "$mine" >"$root/lock/new.$$" && ln "$root/lock/new.$$" "$root/lock/$n"; }
+make_scratch() { mkdir -m 700 "$@" && mkfifo "$run/d" "$run/e" "$run/o1"; }
+# A step that fails is repeated in a subshell, to capture its error.
 lock() {
 	[ -d "$root/lock" ] && [ -d "$releases" ] || e=$(mkdir -p "$root/lock" "$releases" 2>&1) || unusable_root "$e"
 	boot
@@ -209,7 +221,7 @@ lock() {
 			continue
 		fi
 		n=$((top + 1))
-		e=$({ printf "%s\n" "$mine" >"$root/lock/new.$$" && ln "$root/lock/new.$$" "$root/lock/$n"; } 2>&1) || {
+		claim || e=$(claim 2>&1) || {
 			exists "$root/lock/$n" || die lock - "$root/lock cannot be written: ${e:-unknown error}" root-io
 			continue
 		}
@@ -232,8 +244,9 @@ lock() {
 	[ $# = 0 ] || sweep "$@"
 	set -- "$run"
 	[ "$mode" != send ] || { set -- "$run" "$new" && made=1; }
-	e=$({ mkdir -m 700 "$@" && mkfifo "$run/d" "$run/e" "$run/o1"; } 2>&1) || unusable_root "$e"
+	make_scratch "$@" || e=$({ rm -rf "$run" && make_scratch "$@"; } 2>&1) || unusable_root "$e"
 	exec 5<>"$run/d" 6<>"$run/e"
+	detect_gnu_timeout
 	mark=$name$$
 	[ -r /proc/sys/kernel/random/uuid ] && read -r mark </proc/sys/kernel/random/uuid
 }
@@ -403,13 +416,17 @@ plan_of() {
 	"$plan_file") p=$plan i=$plan_i ;;
 	"$other_file") p=$other_plan i=$other_i ;;
 	*)
-		p="" i=""
+		p=""
 		[ ! -f "$1" ] || read_all <"$1"
-		case $p in *"${nl}I$tab"*) i=$(lines I) ;; esac
-		[ ${#p} -lt 32768 ] || p=$(without_files)
-		other_file=$plan_file other_plan=$plan other_i=$plan_i plan_file=$1 plan=$p plan_i=$i
+		cache_plan "$1" "$p"
 		;;
 	esac
+}
+cache_plan() {
+	p=$2 i=""
+	case $p in *"${nl}I$tab"*) i=$(lines I) ;; esac
+	[ ${#p} -lt 32768 ] || p=$(without_files)
+	other_file=$plan_file other_plan=$plan other_i=$plan_i plan_file=$1 plan=$p plan_i=$i
 }
 # Prints $p with "..." for its files, since a shell copies a variable at each use. Call it in a subshell.
 without_files() {
@@ -557,15 +574,12 @@ each() {
 }
 # Parses a file line.
 entry() {
-	x=$1
-	case $x in "$kind$tab"*) ;; *) return 1 ;; esac
-	x=${x#*"$tab"}
-	hex=${x%%"$tab"*} x=${x#*"$tab"}
-	owner=${x%%"$tab"*} x=${x#*"$tab"}
+	case $1 in "$kind$tab"*) ;; *) return 1 ;; esac
+	x=$IFS IFS=$tab
+	set -- $1
+	IFS=$x hex=${2-} owner=${3-}
 	case $owner in -) owner=$us ;; *:*) ;; *) owner=$owner:${us#*:} ;; esac
-	[ "$kind" = F ] || { hash=${x%%"$tab"*} && x=${x#*"$tab"}; }
-	owns=${x%%"$tab"*} x=${x#*"$tab"}
-	if [ "$kind" = F ]; then path=./$x; else path=${x%%"$tab"*} from=${x#*"$tab"}; fi
+	if [ "$kind" = F ]; then owns=${4-} path=./${5-}; else hash=${4-} owns=${5-} path=${6-} from=${7-}; fi
 	[ "$kind" = I ] && kept_permissions || return 0
 	hex=$k_hex
 	[ "$k_owner" = - ] || owner=$k_owner
@@ -589,6 +603,7 @@ compare() {
 }
 # Sets the owners of the new release's files.
 own() {
+	[ "${has_owners-1}" = 1 ] || return 0
 	[ "$batches" ] && (cd "$new" && each_batch own_batch) && return
 	full_plan_of "$new/plan"
 	kind=F us=- last=- e=""
@@ -634,6 +649,7 @@ receive() {
 	}
 	#@ unpacked
 	transfer=$1
+	[ -z "${new_plan-}" ] || cache_plan "$new/plan" "$new_plan"
 	[ -z "$batches" ] || step unpack - 60
 	if [ "$1" = all ]; then
 		carry
@@ -1641,8 +1657,8 @@ printf "\ngrid-receive 1\n"
 exec 2>/dev/null
 missing=""
 for t in tar sha256sum mv ln rm rmdir cp cat head tail mkdir chmod chown stat timeout mkfifo dd date wc readlink sleep cut tr; do
-	command -v $t >/dev/null || missing="$missing $t"
-done
+	command -v $t || missing="$missing $t"
+done >/dev/null
 codes=${missing:+missing-tools}
 [ -r /proc/uptime ] && [ -r "/proc/$$/stat" ] || missing="$missing /proc" codes="$codes missing-proc"
 [ -z "$missing" ] || die start - "this machine lacks:$missing" "$codes"

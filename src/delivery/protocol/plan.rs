@@ -85,6 +85,15 @@ impl Plan {
             manifest,
         })
     }
+
+    /// The plan as the script caches it, which saves the script from reading the file. `...` replaces batched files.
+    pub(super) fn for_cache(&self, is_batched: bool) -> String {
+        let text = String::from_utf8_lossy(&self.plan);
+        let lines = text
+            .lines()
+            .filter(|line| !(is_batched && line.starts_with("F\t")));
+        Vec::from_iter(lines.chain(is_batched.then_some("..."))).join("\n")
+    }
 }
 
 fn owner_of(file: &FileEntry) -> Result<&str, PlanError> {

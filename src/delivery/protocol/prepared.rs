@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::layout::batches;
+use super::layout::{batches, is_batched};
 use super::plan::Plan;
 use super::tar::Tar;
 use crate::delivery::courier::{QueryMode, QueryRequest, SendRequest};
@@ -104,10 +104,13 @@ impl PreparedSend {
             .filter_map(|name| Some(format!("{name}:{}", manifest.migrations().get(name)?)))
             .collect();
         let migrations = quote(&migrations.join(" "));
+        let has_owners = u8::from(manifest.files().any(|file| file.owner.is_some()));
+        let new_plan = quote(&plan.for_cache(is_batched(manifest)));
         Ok(Self {
             launch,
             script: format!(
-                "declared_modes={declared} migrations={migrations}\nbatches={batches}\n{}",
+                "declared_modes={declared} migrations={migrations} has_owners={has_owners}\n\
+                 new_plan={new_plan}\nbatches={batches}\n{}",
                 receive_script()
             ),
             delta,

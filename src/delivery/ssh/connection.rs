@@ -131,6 +131,11 @@ impl Connection {
         self.socket.fd().try_clone_to_owned().ok()
     }
 
+    /// Makes further I/O fail instead of block. libssh2 does not free a channel or session that would block.
+    pub(super) fn shut_down(&self) {
+        let _ = rustix::net::shutdown(self.socket.fd(), rustix::net::Shutdown::Both);
+    }
+
     /// The proxy's error output as a message suffix.
     pub(super) fn proxy_error_suffix(&self) -> String {
         self.socket.stderr().map_or_else(String::new, |stderr| {

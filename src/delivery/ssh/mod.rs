@@ -418,11 +418,13 @@ impl Drop for SshLink {
     fn drop(&mut self) {
         let deadline = Instant::now() + Duration::from_millis(200);
         let (connection, channel) = (&self.connection, &mut self.channel);
-        let _ = connection.drive(deadline, || channel.close());
+        // Waiting for the server's confirmation would cost a round trip.
+        let _ = channel.close();
         let _ = connection.drive(deadline, || {
             connection
                 .session
                 .disconnect(Some(ssh2::DisconnectCode::ByApplication), "done", None)
         });
+        connection.shut_down();
     }
 }
