@@ -55,6 +55,17 @@ pub(super) fn store_from_env() -> Option<PathBuf> {
     named.map(PathBuf::from)
 }
 
+/// Reads the system's zone directly if it can, because jiff would first list the whole time zone database.
+fn local_date() -> jiff::civil::Date {
+    let data = std::fs::read("/etc/localtime")
+        .ok()
+        .filter(|_| std::env::var_os("TZ").is_none());
+    match data.and_then(|data| jiff::tz::TimeZone::tzif("Local", &data).ok()) {
+        Some(zone) => zone.to_datetime(Timestamp::now()).date(),
+        None => jiff::ZonedDateTime::now().date(),
+    }
+}
+
 impl Context {
     /// Builds the context from the global arguments and the environment.
     #[must_use]
@@ -70,7 +81,7 @@ impl Context {
             ui,
             yes: global.yes,
             started: Timestamp::now(),
-            today: jiff::ZonedDateTime::now().date(),
+            today: local_date(),
             typed,
             // An empty $GRID_MESH counts as unset.
             mesh_dir: global

@@ -72,7 +72,11 @@ pub fn write(
     if lines.is_empty() {
         return Ok(None);
     }
-    let mut text = Zeroizing::new(String::new());
+    let length = lines
+        .iter()
+        .map(|(name, (_, value))| name.len() + value.len() + 2)
+        .sum();
+    let mut text = Zeroizing::new(String::with_capacity(length));
     for (name, (_, value)) in lines {
         text.push_str(&name);
         text.push('=');

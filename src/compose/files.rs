@@ -117,6 +117,9 @@ impl Files<'_> {
     /// Takes the entries, sorted by path.
     pub fn take(&mut self) -> Vec<FileEntry> {
         self.entries.sort_by(|a, b| a.path.cmp(&b.path));
+        if self.contents.is_some() {
+            self.entries.shrink_to_fit();
+        }
         std::mem::take(&mut self.entries)
     }
 }

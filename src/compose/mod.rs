@@ -25,6 +25,7 @@ pub mod world;
 pub use error::ComposeError;
 pub use render::{Composer, Composition};
 pub use world::World;
+pub(crate) use world::is_uncertain;
 
 // Paths released in 0.1.0.
 #[doc(hidden)]

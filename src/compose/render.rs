@@ -197,7 +197,8 @@ impl Composer {
         if let (Some(contents), Some(sent)) = (&contents, &world.machine(node).sent) {
             masks.extend(masks::inherited(&sent.manifest, contents));
         }
-        let masks = contents.is_some().then_some(masks);
+        let has_contents = contents.is_some();
+        let masks = has_contents.then_some(masks);
         let site = self.site(world, declared, contents)?;
         let site = site.map(|delivered| {
             services.insert(delivered.service, delivered.manifest);
@@ -221,7 +222,14 @@ impl Composer {
             services,
             site,
         };
-        let release = Release::composed(manifest)?
+        let release = match &world.machine(node).sent {
+            // Comparing is much cheaper than serializing and hashing. A release that may be sent is always hashed.
+            Some(sent) if !has_contents && **sent.manifest == manifest => {
+                Release::named(manifest, sent.manifest.digest())
+            }
+            _ => Release::composed(manifest)?,
+        };
+        let release = release
             .with_declared_modes(world.mesh)
             .with_migrations(self.migrations(world, node, outline));
         if let Some(masks) = masks {
@@ -377,11 +385,17 @@ impl Composer {
                 .kind()
                 .binding(&endpoint, &account)
                 .map_err(|source| files.kind_error(source))?;
+            files.entries.reserve(binding.entries.len());
             for entry in &binding.entries {
-                let path = format!(
-                    "services/{}/bindings/{provider}/{}",
-                    service.name, entry.name
-                );
+                let path = [
+                    "services/",
+                    service.name.as_str(),
+                    "/bindings/",
+                    provider.as_str(),
+                    "/",
+                    &entry.name,
+                ]
+                .concat();
                 let secret = matches!(entry.value, kinds::Value::Secret(_));
                 let mode = default_mode(secret, service.owner.as_ref());
                 files.add(

@@ -102,24 +102,14 @@ impl<'a> World<'a> {
     /// different host, so this holds until a release is found or delivered there.
     #[must_use]
     pub fn is_elsewhere(&self, node: &NodeName) -> bool {
-        let Some(declared) = self.mesh.nodes.get(node) else {
-            return false;
-        };
-        let machine = self.machine(node);
-        let sent = machine.sent.as_ref();
-        !machine.left().is_empty() || sent.is_some_and(|sent| !sent.at.is_at(declared))
+        is_elsewhere(self.mesh, self.machine(node), node)
     }
 
     /// Whether the state at the declared location is unknown: a send is unsettled, the location changed, or the token
     /// belongs to a first send that was rolled back elsewhere.
     #[must_use]
     pub fn is_uncertain(&self, node: &NodeName) -> bool {
-        let machine = self.machine(node);
-        let put_back = machine.put_back.as_ref();
-        let declared = self.mesh.nodes.get(node);
-        machine.attempt.is_some()
-            || self.is_elsewhere(node)
-            || declared.is_some_and(|node| put_back.is_some_and(|at| !at.is_at(node)))
+        is_uncertain(self.mesh, self.fleet, node)
     }
 
     /// The recorded state of `node`. Empty if it was never sent to.
@@ -127,4 +117,22 @@ impl<'a> World<'a> {
     pub fn machine(&self, node: &NodeName) -> &'a Machine {
         self.fleet.get(node).unwrap_or(&UNKNOWN)
     }
+}
+
+fn is_elsewhere(mesh: &Mesh, machine: &Machine, node: &NodeName) -> bool {
+    let Some(declared) = mesh.nodes.get(node) else {
+        return false;
+    };
+    let sent = machine.sent.as_ref();
+    !machine.left().is_empty() || sent.is_some_and(|sent| !sent.at.is_at(declared))
+}
+
+/// [`World::is_uncertain`], without indexing the mesh.
+pub(crate) fn is_uncertain(mesh: &Mesh, fleet: &Fleet, node: &NodeName) -> bool {
+    let machine = fleet.get(node).unwrap_or(&UNKNOWN);
+    let put_back = machine.put_back.as_ref();
+    let declared = mesh.nodes.get(node);
+    machine.attempt.is_some()
+        || is_elsewhere(mesh, machine, node)
+        || declared.is_some_and(|node| put_back.is_some_and(|at| !at.is_at(node)))
 }

@@ -47,10 +47,12 @@ impl Account<'_> {
     /// `<mesh>.<consumer>.<generation>`, so that two generations can coexist during a rotation.
     #[must_use]
     pub fn username(&self) -> String {
-        format!(
-            "{}.{}.{}",
-            self.owner.mesh, self.consumer, self.generation.number
-        )
+        [
+            self.owner.mesh.as_str(),
+            self.consumer.as_str(),
+            &self.generation.number.to_string(),
+        ]
+        .join(".")
     }
 }
 

@@ -10,7 +10,7 @@ const ENCODED: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'-');
 
 pub(super) fn encode(text: &str) -> String {
-    utf8_percent_encode(text, ENCODED).to_string()
+    std::borrow::Cow::from(utf8_percent_encode(text, ENCODED)).into_owned()
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use zeroize::Zeroizing;
 
-/// The interval for checking whether a program has exited after closing its output.
+/// The longest interval for checking whether a program has exited after closing its output.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// The time to wait for the rest of standard error after the program exits.
@@ -171,7 +171,7 @@ fn wait(
         if started.elapsed() >= timeout {
             return Err(ChildError::Timeout(timeout));
         }
-        std::thread::sleep(POLL_INTERVAL);
+        std::thread::sleep(POLL_INTERVAL.min(started.elapsed() / 16));
     }
 }
 

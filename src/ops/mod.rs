@@ -1,6 +1,7 @@
 //! Operations behind the commands: they read the store, git and source files, and return results without printing.
 
 pub(crate) mod accounts;
+pub(crate) mod background;
 mod child;
 pub(crate) mod diff;
 pub(crate) mod exec;

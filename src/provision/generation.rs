@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
@@ -174,7 +175,8 @@ impl Provision {
 /// All provisions of a mesh.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Provisions {
-    accounts: BTreeMap<ServiceName, BTreeMap<ServiceName, Provision>>,
+    /// Copied on write, because a push holds several copies of the state.
+    accounts: BTreeMap<ServiceName, Arc<BTreeMap<ServiceName, Provision>>>,
     /// The secrets declared with `generate`.
     pub(crate) secrets: GeneratedSecrets,
 }
@@ -188,10 +190,7 @@ impl Provisions {
 
     /// Inserts or replaces a provision.
     pub fn insert(&mut self, id: ProvisionId, provision: Provision) {
-        self.accounts
-            .entry(id.provider)
-            .or_default()
-            .insert(id.consumer, provision);
+        Arc::make_mut(self.accounts.entry(id.provider).or_default()).insert(id.consumer, provision);
     }
 
     /// The provisions issued from a provider, in order of consumer.
@@ -199,7 +198,10 @@ impl Provisions {
         &'a self,
         provider: &ServiceName,
     ) -> impl Iterator<Item = (&'a ServiceName, &'a Provision)> {
-        self.accounts.get(provider).into_iter().flatten()
+        self.accounts
+            .get(provider)
+            .into_iter()
+            .flat_map(|consumers| consumers.iter())
     }
 
     /// All provisions, in order of provider and consumer.
@@ -218,19 +220,22 @@ impl Provisions {
     /// The number of provisions.
     #[must_use]
     pub fn len(&self) -> usize {
-        self.accounts.values().map(BTreeMap::len).sum()
+        self.accounts
+            .values()
+            .map(|consumers| consumers.len())
+            .sum()
     }
 
     /// Whether there are no provisions.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.accounts.values().all(BTreeMap::is_empty)
+        self.accounts.values().all(|consumers| consumers.is_empty())
     }
 
     fn get_mut(&mut self, id: &ProvisionId) -> Result<&mut Provision, ProvisionError> {
         self.accounts
             .get_mut(&id.provider)
-            .and_then(|consumers| consumers.get_mut(&id.consumer))
+            .and_then(|consumers| Arc::make_mut(consumers).get_mut(&id.consumer))
             .ok_or_else(|| ProvisionError::Absent(id.clone()))
     }
 

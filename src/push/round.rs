@@ -59,7 +59,7 @@ impl Run<'_> {
                 Some(Change::Provision(id.clone(), minted.clone()))
             })
             .collect();
-        self.commit(changes)?;
+        self.commit_in_batches(changes)?;
         self.minted = self.minted.saturating_add(wanted.len());
         for id in wanted {
             let minted = self.state.provisions.get(&id.provider, &id.consumer);
@@ -138,10 +138,10 @@ impl Run<'_> {
             });
             self.said_gone.insert(node.clone(), again);
             changes.push(Change::Machine(node, machine.clone()));
-            changes.extend(stored_contents(&request.bundle));
             requests.push(request);
         }
-        self.commit(changes)?;
+        // Contents come first, so that no stored attempt lacks its files.
+        self.commit_in_batches(stored_contents(&requests).chain(changes))?;
         Ok(requests)
     }
 
@@ -150,6 +150,9 @@ impl Run<'_> {
         &self,
         nodes: &BTreeSet<NodeName>,
     ) -> Vec<(NodeName, NodeEvaluation)> {
+        if nodes.is_empty() {
+            return Vec::new();
+        }
         let world = self.world();
         let evaluate_all = |node: &NodeName| {
             let mut evaluation = evaluate(&self.composer, &world, node);
@@ -296,17 +299,18 @@ impl Run<'_> {
     }
 }
 
-/// The contents of a bundle that the store keeps.
-fn stored_contents(bundle: &Bundle) -> impl Iterator<Item = Change> + '_ {
-    bundle
-        .contents
-        .iter()
+/// The distinct contents that the store keeps, in the order of its keys.
+fn stored_contents(requests: &[SendRequest]) -> impl Iterator<Item = Change> + '_ {
+    let contents = requests.iter().flat_map(|request| &request.bundle.contents);
+    let stored: BTreeMap<_, _> = contents
         .filter_map(|(digest, content)| match content {
-            Content::Bytes(bytes) if fits(bytes) => {
-                Some(Change::Content(*digest, Arc::clone(bytes)))
-            }
+            Content::Bytes(bytes) if fits(bytes) => Some((digest, bytes)),
             _ => None,
         })
+        .collect();
+    stored
+        .into_iter()
+        .map(|(digest, bytes)| Change::Content(*digest, Arc::clone(bytes)))
 }
 
 fn fits(bytes: &Zeroizing<Vec<u8>>) -> bool {

@@ -24,6 +24,7 @@ use crate::types::{NodeName, RandomSource, ServiceName, Token};
 /// Rounds allowed beyond two per link of the longest consumer chain. Moving a whole chain takes one round per link to
 /// start on the new machines and one to leave the old. Minting and an unrelated first round need the rest.
 const SPARE_ROUNDS: usize = 4;
+const MAX_BATCH_CHANGES: usize = 4096;
 
 pub(super) struct Run<'a> {
     pub(super) mesh: &'a Mesh,
@@ -279,6 +280,18 @@ impl<'a> Run<'a> {
         Ok(())
     }
 
+    /// Commits independent changes in order. The database's memory use grows with the size of a commit.
+    pub(super) fn commit_in_batches(
+        &mut self,
+        changes: impl IntoIterator<Item = Change>,
+    ) -> Result<(), StoreError> {
+        let mut changes = changes.into_iter().peekable();
+        while changes.peek().is_some() {
+            self.commit(changes.by_ref().take(MAX_BATCH_CHANGES).collect())?;
+        }
+        Ok(())
+    }
+
     pub(super) fn has_committed(&self) -> bool {
         self.is_numbered
     }
@@ -361,13 +374,14 @@ impl<'a> Run<'a> {
     }
 
     fn prune(&mut self) -> Result<(), PushError> {
-        let world = self.world();
+        let world = std::cell::OnceCell::new();
         let mut changes = Vec::new();
         for (id, provision) in self.state.provisions.iter() {
             if provision.generations().nth(1).is_none() {
                 continue; // the newest generation is never pruned
             }
             let in_use: BTreeSet<_> = world
+                .get_or_init(|| self.world())
                 .uses
                 .accounts(&id.provider, &id.consumer)
                 .map(|(generation, _)| *generation)

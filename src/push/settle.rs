@@ -10,6 +10,7 @@ use super::recovery::{RecordedLists, RecoveryNote, recover};
 use super::report::Problem;
 use super::run::Run;
 use super::{Named, PushError};
+use crate::compose::is_uncertain;
 use crate::delivery::{
     Answer, DeliveryEvent, Dispatch, QueryMode, QueryRequest, RemoteState, Secrets,
 };
@@ -33,10 +34,9 @@ impl Run<'_> {
             false => RecordedLists::default(),
         };
         let mut notes = BTreeSet::new();
-        let world = self.world();
         let known = self.state.fleet.keys();
         let asked: BTreeSet<NodeName> = known
-            .filter(|node| world.is_uncertain(node))
+            .filter(|node| is_uncertain(self.mesh, &self.state.fleet, node))
             .chain(&taken_over)
             .filter(|node| !self.is_on_hold(node))
             .cloned()
@@ -145,7 +145,7 @@ impl Run<'_> {
     }
 
     fn take_answer(&mut self, node: &NodeName, answer: Answer) {
-        let is_uncertain = self.world().is_uncertain(node);
+        let is_uncertain = is_uncertain(self.mesh, &self.state.fleet, node);
         let mut holding = match answer {
             Answer::Holds(holding) => holding,
             // The query was skipped, or the answer belongs to a probe.

@@ -8,6 +8,7 @@ use std::sync::OnceLock;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+use super::packed_files::PackedFiles;
 use crate::mesh::FileMode;
 use crate::types::{AbsolutePath, Digest, ReleasePath};
 
@@ -42,17 +43,14 @@ impl FileEntry {
 #[derive(Debug, Clone, Default)]
 pub struct FileList {
     listed: OnceLock<Vec<FileEntry>>,
-    /// The entries as LZ4-compressed JSON. Empty if they were never packed.
-    packed: Box<[u8]>,
+    packed: Option<PackedFiles>,
 }
 
 impl FileList {
     /// Compresses the entries until their next access.
     pub fn pack(&mut self) {
         if let Some(files) = self.listed.take().filter(|files| !files.is_empty()) {
-            // Serializing a `FileEntry` cannot fail.
-            let json = serde_json::to_vec(&files).unwrap_or_default();
-            self.packed = lz4_flex::block::compress_prepend_size(&json).into();
+            self.packed = Some(PackedFiles::of(&files));
         }
     }
 
@@ -62,10 +60,18 @@ impl FileList {
         self.listed.get().is_none()
     }
 
+    /// The digests of the contents, without unpacking the list.
+    pub(crate) fn digests(&self) -> Vec<Digest> {
+        match &self.packed {
+            Some(packed) => packed.digests.to_vec(),
+            None => self.iter().map(|file| file.sha256).collect(),
+        }
+    }
+
     fn unpack(&self) -> Vec<FileEntry> {
-        let json = lz4_flex::block::decompress_size_prepended(&self.packed);
-        // Cannot fail: `pack` produced these bytes in this process.
-        serde_json::from_slice(&json.unwrap_or_default()).unwrap_or_default()
+        self.packed
+            .as_ref()
+            .map_or_else(Vec::new, PackedFiles::unpack)
     }
 }
 
@@ -81,7 +87,7 @@ impl From<Vec<FileEntry>> for FileList {
     fn from(files: Vec<FileEntry>) -> Self {
         Self {
             listed: OnceLock::from(files),
-            packed: Box::default(),
+            packed: None,
         }
     }
 }
@@ -103,7 +109,13 @@ impl<'a> IntoIterator for &'a FileList {
 
 impl PartialEq for FileList {
     fn eq(&self, other: &Self) -> bool {
-        **self == **other
+        // A comparison leaves a packed list packed.
+        match (&self.packed, &other.packed) {
+            (Some(ours), Some(theirs)) => ours == theirs,
+            (Some(packed), None) => *packed == PackedFiles::of(other),
+            (None, Some(packed)) => *packed == PackedFiles::of(self),
+            (None, None) => **self == **other,
+        }
     }
 }
 
@@ -135,30 +147,69 @@ impl schemars::JsonSchema for FileList {
 
 #[cfg(test)]
 mod tests {
+    use proptest::prelude::*;
+    use proptest::{collection, option};
+
     use super::*;
 
-    #[test]
-    fn what_is_packed_is_listed_as_it_was_once_somebody_looks() {
-        let file = |n: usize| FileEntry {
-            path: ReleasePath::of(format!("services/app/bindings/broker-{n}/username")).unwrap(),
-            mode: 0o640,
-            owner: (n.is_multiple_of(2)).then(|| "app:app".to_owned()),
-            sha256: Digest::of(&[7, 7]),
-            size: 7,
-            install: (n == 3).then(|| AbsolutePath::new("/etc/app").unwrap()),
-        };
-        for count in [0, 1, 43] {
-            let files: Vec<FileEntry> = (0..count).map(file).collect();
-            let list = FileList::from(files.clone());
-            let mut packed = list.clone();
-            packed.pack();
-            assert!(packed.listed.get().is_none());
-            packed.pack();
-            assert_eq!(*packed, *files);
-            assert_eq!(packed, list);
-            let written = serde_json::to_string(&packed).unwrap();
-            assert_eq!(written, serde_json::to_string(&files).unwrap());
-            assert_eq!(serde_json::from_str::<FileList>(&written).unwrap(), list);
+    fn entry() -> impl Strategy<Value = FileEntry> {
+        // "é" and "è" share their first byte.
+        let fields = (
+            "[aéè]{1,2}(/[aé])?",
+            0..2_u16,
+            option::of("a?"),
+            0..2_u8,
+            127..129_u64,
+            option::of("/[ab]"),
+        );
+        fields.prop_map(|(path, mode, owner, content, size, install)| FileEntry {
+            path: path.parse().unwrap(),
+            mode,
+            owner,
+            sha256: Digest::of(&[content]),
+            size,
+            install: install.map(|path| path.parse().unwrap()),
+        })
+    }
+
+    fn packed(files: &[FileEntry]) -> FileList {
+        let mut list = FileList::from(files.to_vec());
+        list.pack();
+        list.pack();
+        list
+    }
+
+    proptest! {
+        #[test]
+        fn packing_loses_nothing(files in collection::vec(entry(), 0..8)) {
+            let list = packed(&files);
+            prop_assert!(list.digests().iter().eq(files.iter().map(|file| &file.sha256)));
+            prop_assert!(files.is_empty() || list.is_packed());
+            prop_assert_eq!(&*list, &*files);
+            let json = serde_json::to_string(&list).unwrap();
+            prop_assert_eq!(&json, &serde_json::to_string(&files).unwrap());
+            prop_assert_eq!(serde_json::from_str::<FileList>(&json).unwrap(), list);
+        }
+
+        #[test]
+        fn a_packed_list_differs_exactly_when_a_field_does(
+            files in collection::vec(entry(), 1..4), other in entry(), field in 0..7,
+        ) {
+            let mut changed = files.clone();
+            let last = changed.last_mut().unwrap();
+            match field {
+                0 => last.path = other.path,
+                1 => last.mode = other.mode,
+                2 => last.owner = other.owner,
+                3 => last.sha256 = other.sha256,
+                4 => last.size = other.size,
+                5 => last.install = other.install,
+                _ => drop(changed.pop()),
+            }
+            let (expected, listed) = (files == changed, FileList::from(changed.clone()));
+            prop_assert_eq!(packed(&files) == packed(&changed), expected);
+            prop_assert_eq!(packed(&files) == listed, expected);
+            prop_assert_eq!(listed == packed(&files), expected);
         }
     }
 }

@@ -7,6 +7,7 @@ pub mod health;
 pub mod location;
 pub mod manifest;
 pub(crate) mod masks;
+mod packed_files;
 pub mod release;
 pub mod sent;
 pub(crate) mod version;

@@ -79,6 +79,8 @@ pub(super) trait Backend:
     fn lock(&self) -> Option<&StoreLock>;
     /// Fails with [`StoreError::Missing`] if no store exists.
     fn begin(&self) -> Result<Box<dyn Session + '_>, StoreError>;
+    /// Allows the backend to keep resources for a moment after a session.
+    fn keep_open(&mut self) {}
     /// Fails with [`StoreError::Exists`] if a store exists.
     fn create(&self, rows: &dyn Rows, counters: &Counters) -> Result<(), StoreError>;
     /// Replaces the store, even if it is missing, damaged or retired.
@@ -96,6 +98,8 @@ pub(super) trait Session {
     ) -> Result<(), StoreError> {
         Ok(())
     }
+    /// Ends a successful read.
+    fn finish(self: Box<Self>) {}
     /// The destination given to [`Self::retire`].
     fn moved_to(&self) -> Option<String>;
     /// Writes the batch. `counters` are the new values, if the batch changes them.

@@ -162,6 +162,12 @@ impl MeshStore {
         Self::under(lock, identity, declared).created_if_missing(now)
     }
 
+    /// Makes consecutive operations faster, at the cost of a short delay for other processes.
+    pub(crate) fn kept_open(mut self) -> Self {
+        self.backend.keep_open();
+        self
+    }
+
     pub(crate) fn created_if_missing(mut self, now: Timestamp) -> Result<Self, StoreError> {
         match self.load() {
             Ok(_) => Ok(self),
@@ -313,6 +319,10 @@ impl MeshStore {
         let session = self.backend.begin()?;
         let vault = self.vault(&*session)?;
         let (key_cache, result) = (vault.key_cache(), operation(&vault));
+        match result {
+            Ok(_) => session.finish(),
+            Err(_) => drop(session),
+        }
         self.key_cache = Some(key_cache);
         result
     }

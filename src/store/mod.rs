@@ -154,10 +154,7 @@ impl State {
             .values()
             .flat_map(Machine::releases)
             .flat_map(|manifest| manifest.services.values())
-            .flat_map(|service| {
-                let files = service.files.clone(); // iterate a copy, so the original stays packed
-                files.iter().map(|file| file.sha256).collect::<Vec<_>>()
-            })
+            .flat_map(|service| service.files.digests())
             .chain(self.deployments.contents())
             .chain(masks.flat_map(|masks| masks.values().flatten().copied()))
             .collect()

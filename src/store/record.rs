@@ -131,7 +131,10 @@ pub(super) fn decode<R: Versioned>(name: &str, bytes: &[u8]) -> Result<R, StoreE
     };
     let other = |format| unknown(format!("format {format}, expected {FORMAT}"));
     let bytes = &*compression::unpack(bytes).map_err(unknown)?;
-    match serde_json::from_slice::<R>(bytes) {
+    // Validating the whole text at once is faster than validating each string.
+    let parsed = std::str::from_utf8(bytes)
+        .map_or_else(|_| serde_json::from_slice::<R>(bytes), serde_json::from_str);
+    match parsed {
         Ok(record) if record.format() == FORMAT => Ok(record),
         Ok(record) => Err(other(record.format())),
         Err(e) => match serde_json::from_slice::<Probe>(bytes) {

@@ -1,16 +1,18 @@
-//! The embedded backend: a sled database that is opened and closed for each transaction.
+//! The embedded backend: a sled database that is open only while it is in use.
 //!
 //! Only row names and `meta` are written as plaintext, so deleted rows that remain in sled's files are encrypted too.
 
 mod blobs;
 mod database;
 pub(super) mod directory;
+mod idle;
 pub(super) mod lock;
 mod transaction;
 
 use std::path::Path;
 
 use self::directory::StoreDir;
+use self::idle::IdleSlot;
 use self::lock::MeshLock;
 use self::transaction::{CommitMarker, Transaction};
 use super::backend::{Backend, Counters, Rewrite, Rows, Session, WriteBatch};
@@ -39,6 +41,8 @@ pub(super) struct SledBackend {
     dir: StoreDir,
     /// Shown to processes that wait for a transaction.
     holder: Holder,
+    /// Declared before the lock, so that the database closes first.
+    idle: Option<IdleSlot>,
     lock: Option<StoreLock>,
 }
 
@@ -47,6 +51,7 @@ impl SledBackend {
         Self {
             dir,
             holder,
+            idle: None,
             lock: None,
         }
     }
@@ -55,7 +60,23 @@ impl SledBackend {
         Self {
             dir: lock.place().clone(),
             holder: lock.holder.clone(),
+            idle: None,
             lock: Some(lock.into()),
+        }
+    }
+
+    fn open(&self) -> Result<Transaction, StoreError> {
+        let idle = self.idle.as_ref().and_then(IdleSlot::take);
+        match idle.filter(Transaction::is_reusable) {
+            Some(transaction) => Ok(transaction),
+            None => Transaction::open(&self.dir, &self.holder),
+        }
+    }
+
+    /// Ends a successful operation. After a failure the database is closed instead.
+    fn release(&self, transaction: Transaction) {
+        if let Some(idle) = &self.idle {
+            idle.put(transaction);
         }
     }
 
@@ -77,6 +98,7 @@ impl SledBackend {
         };
         marker.write(&self.dir)?;
         if transaction.disk_bytes()? <= MIN_COMPACT_BYTES.max(counted_at.saturating_mul(2)) {
+            self.release(transaction);
             return Ok(());
         }
         let (disk_bytes, live) = transaction.sizes()?;
@@ -99,11 +121,15 @@ impl Backend for SledBackend {
     }
 
     fn begin(&self) -> Result<Box<dyn Session + '_>, StoreError> {
-        let transaction = Transaction::open(&self.dir, &self.holder)?;
+        let transaction = self.open()?;
         Ok(Box::new(SledSession {
             backend: self,
             transaction,
         }))
+    }
+
+    fn keep_open(&mut self) {
+        self.idle = IdleSlot::start();
     }
 
     fn create(&self, rows: &dyn Rows, counters: &Counters) -> Result<(), StoreError> {
@@ -117,7 +143,7 @@ impl Backend for SledBackend {
     }
 
     fn compact(&self) -> Result<Compacted, StoreError> {
-        let transaction = Transaction::open(&self.dir, &self.holder)?;
+        let transaction = self.open()?;
         let before = transaction.disk_bytes()?;
         transaction.rewrite(&mut |_, row| Ok(row.to_vec()))?;
         let after = Transaction::open(&self.dir, &self.holder)?.disk_bytes()?;
@@ -158,6 +184,10 @@ impl Session for SledSession<'_> {
         Ok(())
     }
 
+    fn finish(self: Box<Self>) {
+        self.backend.release(self.transaction);
+    }
+
     fn moved_to(&self) -> Option<String> {
         moved_to(&self.backend.dir)
     }
@@ -171,7 +201,10 @@ impl Session for SledSession<'_> {
         self.transaction.apply(batch)?;
         match counters {
             Some(counters) => self.backend.after_commit(self.transaction, counters),
-            None => Ok(()),
+            None => {
+                self.finish();
+                Ok(())
+            }
         }
     }
 

@@ -109,15 +109,16 @@ impl fmt::Debug for Digest {
 impl FromStr for Digest {
     type Err = DigestError;
     fn from_str(text: &str) -> Result<Self, DigestError> {
-        if text.len() != 64 {
+        let digits: [u8; 64] = text.as_bytes().try_into().map_err(|_| DigestError)?;
+        // Neither loop branches, since digits are unpredictable.
+        let is_digit =
+            |digit: &u8| (digit.wrapping_sub(b'0') < 10) | (digit.wrapping_sub(b'a') < 6);
+        if !digits.iter().fold(true, |all, digit| all & is_digit(digit)) {
             return Err(DigestError);
         }
         let mut bytes = [0; 32];
-        for (byte, pair) in bytes.iter_mut().zip(text.as_bytes().chunks_exact(2)) {
-            let [high, low] = pair else {
-                return Err(DigestError);
-            };
-            *byte = value(*high)? << 4 | value(*low)?;
+        for (byte, [high, low]) in bytes.iter_mut().zip(digits.as_chunks().0) {
+            *byte = value(*high) << 4 | value(*low);
         }
         Ok(Self(bytes))
     }
@@ -130,12 +131,8 @@ fn digit(value: u8) -> u8 {
     }
 }
 
-fn value(digit: u8) -> Result<u8, DigestError> {
-    match digit {
-        b'0'..=b'9' => Ok(digit - b'0'),
-        b'a'..=b'f' => Ok(digit - b'a' + 10),
-        _ => Err(DigestError),
-    }
+fn value(digit: u8) -> u8 {
+    (digit & 15) + 9 * (digit >> 6)
 }
 
 impl Serialize for Digest {

@@ -37,13 +37,38 @@ pub enum PathError {
     Root(&'static str),
 }
 
+/// Accepts most valid paths. The loop has no branch, so that it is vectorised.
+fn is_plain(path: &[u8]) -> bool {
+    let [first, rest @ ..] = path else {
+        return false;
+    };
+    let may_follow = |before: u8, byte: u8| {
+        (byte.wrapping_sub(b' ') < 95)
+            & (byte != b'\\')
+            & !((before == b'/') & ((byte == b'/') | (byte == b'.')))
+    };
+    path.len() <= MAX_COMPONENT_BYTES
+        && !path.ends_with(b"/")
+        && path
+            .iter()
+            .zip(rest)
+            .fold(may_follow(b'/', *first), |all, (before, byte)| {
+                all & may_follow(*before, *byte)
+            })
+}
+
 fn check(relative: &str) -> Result<(), PathError> {
+    match is_plain(relative.as_bytes()) {
+        true => Ok(()),
+        false => check_components(relative),
+    }
+}
+
+fn check_components(relative: &str) -> Result<(), PathError> {
     if relative.is_empty() {
         return Err(PathError::Empty);
     }
-    // Fast path: printable ASCII needs no UTF-8 decoding.
-    let is_plain = |b: u8| (b' '..=b'~').contains(&b) && b != b'\\';
-    if !relative.bytes().all(is_plain) && relative.chars().any(|c| c.is_control() || c == '\\') {
+    if relative.chars().any(|c| c.is_control() || c == '\\') {
         return Err(PathError::Character);
     }
     let (mut is_long, mut has_invalid_part) = (relative.len() > MAX_BYTES, false);
@@ -61,9 +86,15 @@ fn check(relative: &str) -> Result<(), PathError> {
 macro_rules! path {
     ($(#[$doc:meta])* $name:ident, $strip:expr, $invalid:literal) => {
         $(#[$doc])*
-        #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-        #[serde(try_from = "String", into = "String")]
+        #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Deserialize)]
+        #[serde(try_from = "String")]
         pub struct $name(String);
+
+        impl Serialize for $name {
+            fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+                serializer.serialize_str(&self.0)
+            }
+        }
 
         impl $name {
             /// Parses a path.
@@ -211,6 +242,13 @@ pub fn below_bindings(path: &str) -> Option<&str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    proptest::proptest! {
+        #[test]
+        fn the_fast_path_agrees_with_the_full_check(path in r"[a/.]{0,5}[\\\x1f ~\x7f\u{85}é]?[a/.]{0,3}|a{254,257}") {
+            proptest::prop_assert_eq!(check(&path), check_components(&path));
+        }
+    }
 
     #[test]
     fn odd_names_are_paths_and_dangerous_ones_are_not() {

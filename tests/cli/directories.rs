@@ -159,3 +159,22 @@ fn includes_follow_symbolic_links() {
     bench.grid(&["push", "m"]).exits(0);
     assert_eq!(bench.read(&format!("{DEPLOYED}/conf")), "m");
 }
+
+#[test]
+fn a_tree_that_needs_several_commits_is_stored_whole() {
+    let bench = crate::support::one_service("files = [{ path = 'www', source = 'many' }]");
+    for n in 0..4200 {
+        bench.file(&format!("many/{n}"), &n.to_string());
+    }
+    bench.grid(&["push", "m"]).exits(0);
+    std::fs::remove_dir_all(bench.path("many")).unwrap();
+    bench.file("many/other", "other");
+    bench.grid(&["push", "m"]).exits(0);
+    bench.grid(&["rollback", "app"]).exits(0);
+    for n in 0..4200 {
+        assert_eq!(
+            bench.read(&format!("m/current/services/app/www/{n}")),
+            n.to_string()
+        );
+    }
+}

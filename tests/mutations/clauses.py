@@ -87,8 +87,8 @@ CLAUSES = [
     ("mint: for the consumers of the targets' services", MINT, "mesh.services.get(&id.provider).is_some_and(here)", NEVER),
     ("mint: not for a consumer on no machine", MINT, "!service.nodes.is_empty()", ALWAYS),
     ("mint: only what is lacking", MINT, ".map(|(_, id)| id)\n        .filter(|id| lacks(provisions, id))", ".map(|(_, id)| id)\n        .filter(|id| MUT || lacks(provisions, id))"),
-    ("mint: stored before anything is sent", ROUND, "self.commit(changes)?;\n        self.minted", "if !MUT { self.commit(changes)?; }\n        self.minted"),
-    ("attempts are recorded", ROUND, "self.commit(changes)?;\n        Ok(requests)", "if !MUT { self.commit(changes)?; }\n        Ok(requests)"),
+    ("mint: stored before anything is sent", ROUND, "self.commit_in_batches(changes)?;", skipped()),
+    ("attempts are recorded", ROUND, "self.commit_in_batches(stored_contents(&requests).chain(changes))?;", skipped()),
 
     ("attempts: none for a machine that is not behind", ROUND, "if !is_behind =>", "if !MUT && !is_behind =>"),
     ("attempts: what they bring is gone no more", SENT, "self.forgotten = gone;", "self.forgotten = gone;\n        if MUT { self.forgotten.extend(again.iter().cloned()); }"),
@@ -98,7 +98,7 @@ CLAUSES = [
     ("attempts: or before any machine is contacted", ROUND, "self.store_push_number()?;\n        let by_node", "if !MUT { self.store_push_number()?; }\n        let by_node"),
 
     ("behind, and asked: uncertain", WORLD, "machine.attempt.is_some()\n", "(!MUT && machine.attempt.is_some())\n"),
-    ("behind, and asked: uncertain at another address", WORLD, "|| self.is_elsewhere(node)", "|| (!MUT && self.is_elsewhere(node))"),
+    ("behind, and asked: uncertain at another address", WORLD, "|| is_elsewhere(mesh, machine, node)", "|| (!MUT && is_elsewhere(mesh, machine, node))"),
     ("behind, and asked: uncertain elsewhere than a first send was put back", WORLD, "put_back.is_some_and(|at| !at.is_at(node))", NEVER),
     ("behind: uncertain below another root", LOCATION, "self.root.as_ref().is_none_or(|root| *root == declared.root)", ALWAYS),
     ("behind: until what is said to be gone is made good", BEHIND, "machine.forgotten.is_empty()", ALWAYS),

@@ -18,6 +18,7 @@ use crate::cli::view::PushEvent;
 use crate::compose::sources::Sources;
 use crate::delivery::{CourierSettings, Couriers, Dispatch, Gate};
 use crate::mesh::Mesh;
+use crate::ops::background::drop_later;
 use crate::ops::lint::private_sources;
 use crate::ops::push::{DryRunStore, JournalingStore, PushLog, forgotten};
 use crate::ops::store::{MAX_JOURNAL_ENTRIES, record_checkout, superseded_by};
@@ -140,22 +141,21 @@ pub(super) fn run_after(
     settings.gate = gate.clone();
     let mut couriers = Couriers::new(settings).with_ssh_fallback(&writing.loaded);
     let send_time = couriers.send_times();
-    let mesh = writing.loaded.mesh.clone();
     let heading = heading(context, writing.git.as_ref(), false);
     let sources = context.sources_of(&writing.folder, &writing.loaded, &writing.sealed_for);
     sources.preload(&writing.loaded, &writing.state.fleet);
     let sources: Arc<dyn Sources> = sources;
     let mut log = PushLog::default();
-    if let Some(warning) = private_sources(&writing.folder, &mesh) {
+    if let Some(warning) = private_sources(&writing.folder, &writing.loaded.mesh) {
         context.ui.note(&Line::note(warning));
     }
-    prepare(&mesh, &mut writing.store, &sources)?;
+    prepare(&writing.loaded.mesh, &mut writing.store, &sources)?;
     record_checkout(&mut writing)?;
     let start_entry = context.entry(&writing, Exit::Done);
     let mut store = JournalingStore::new(&mut writing.store, start_entry);
     let pushed = execute(
         context,
-        &mesh,
+        &writing.loaded.mesh,
         &options,
         arguments.deploy_options(),
         heading,
@@ -190,6 +190,8 @@ pub(super) fn run_after(
         let loaded = (writing.folder.as_path(), &writing.loaded);
         summary::print(&mut context.ui, loaded, &report, &forgotten, false)?;
     }
+    drop(writing.store);
+    drop_later((writing.loaded, writing.state.fleet));
     Ok(exit)
 }
 

@@ -1,6 +1,6 @@
 //! Defines *in use* for the composition rules.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use crate::kinds::Wants;
 use crate::state::manifest::Bound;
@@ -17,9 +17,9 @@ type Accounts<'a> = Vec<(Generation, &'a Wants)>;
 /// Bindings in releases that this store did not compose are ignored.
 #[derive(Debug, Clone, Default)]
 pub struct Uses<'a> {
-    accounts: BTreeMap<&'a ServiceName, BTreeMap<&'a ServiceName, Accounts<'a>>>,
-    machines: BTreeMap<&'a ServiceName, BTreeMap<&'a NodeName, Binders<'a>>>,
-    holders: BTreeMap<&'a ServiceName, BTreeSet<&'a NodeName>>,
+    accounts: HashMap<&'a ServiceName, BTreeMap<&'a ServiceName, Accounts<'a>>>,
+    machines: HashMap<&'a ServiceName, BTreeMap<&'a NodeName, Binders<'a>>>,
+    holders: HashMap<&'a ServiceName, BTreeSet<&'a NodeName>>,
 }
 
 impl<'a> Uses<'a> {
@@ -56,6 +56,7 @@ impl<'a> Uses<'a> {
             .or_default();
         let account = (bound.generation, &bound.wants);
         if let Err(at) = accounts.binary_search(&account) {
+            accounts.reserve_exact(1);
             accounts.insert(at, account);
         }
         let machines = self.machines.entry(provider).or_default();

@@ -158,15 +158,16 @@ pub(super) fn document(
 
 /// The items of an array, each on a line of its own.
 fn lines<T: Serialize>(items: impl Iterator<Item = T>) -> Result<String, KindError> {
-    let mut lines = Vec::new();
+    let mut lines = String::new();
     for item in items {
         // Strings and maps of strings always serialize; returning the error avoids a panic path.
         let line = serde_json::to_string(&item).map_err(|error| KindError::Format {
             why: error.to_string(),
         })?;
-        lines.push(format!("\n{line}"));
+        lines.push_str(if lines.is_empty() { "\n" } else { ",\n" });
+        lines.push_str(&line);
     }
-    Ok(lines.join(","))
+    Ok(lines)
 }
 
 #[cfg(test)]

@@ -117,7 +117,7 @@ impl schemars::JsonSchema for Vhost {
 /// A PCRE regular expression over queue and exchange names. The empty expression permits nothing.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
-pub struct Permission(String);
+pub struct Permission(smol_str::SmolStr);
 
 impl Permission {
     /// Parses a permission. The load script has the broker compile the expression before any change.
@@ -131,13 +131,13 @@ impl Permission {
         if text.chars().any(char::is_control) {
             return Err(WantError::PermissionCharacter);
         }
-        Ok(Self(text.to_owned()))
+        Ok(Self(text.into()))
     }
 
     /// The permission that matches every name.
     #[must_use]
     pub fn all() -> Self {
-        Self(".*".to_owned())
+        Self(smol_str::SmolStr::new_static(".*"))
     }
 
     /// The expression as text.
@@ -166,7 +166,7 @@ impl TryFrom<String> for Permission {
 
 impl From<Permission> for String {
     fn from(permission: Permission) -> String {
-        permission.0
+        permission.0.into()
     }
 }
 

@@ -1,6 +1,6 @@
 //! A consumer's options for a RabbitMQ provider.
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use serde::{Deserialize, Serialize};
 
@@ -47,20 +47,20 @@ struct RawWants {
 /// A consumer's vhost and permissions on a RabbitMQ provider.
 // Every copy of an account holds the options, so clones share them.
 #[derive(
-    Debug,
-    Clone,
-    Default,
-    PartialEq,
-    Eq,
-    PartialOrd,
-    Ord,
-    Serialize,
-    Deserialize,
-    schemars::JsonSchema,
+    Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, schemars::JsonSchema,
 )]
 #[serde(try_from = "RawWants", into = "RawWants")]
 #[schemars(with = "RawWants")]
 pub struct RabbitmqWants(Arc<RawWants>);
+
+/// Most consumers have no options.
+static DEFAULT_WANTS: LazyLock<Arc<RawWants>> = LazyLock::new(Arc::default);
+
+impl Default for RabbitmqWants {
+    fn default() -> Self {
+        Self(Arc::clone(&DEFAULT_WANTS))
+    }
+}
 
 impl RabbitmqWants {
     /// The vhost of this consumer.
@@ -108,6 +108,7 @@ impl TryFrom<RawWants> for RabbitmqWants {
             Some(vhost) if vhost.as_str() == DEFAULT && !raw.existing => {
                 Err(WantError::DefaultVhost)
             }
+            None if raw == **DEFAULT_WANTS => Ok(Self::default()),
             _ => Ok(Self(Arc::new(raw))),
         }
     }

@@ -58,14 +58,21 @@ impl Run<'_> {
             } else if current == Some(version.id) {
                 catalog.add(name, version, push, is_everywhere);
             } else {
+                let mut small_files = Vec::new();
                 let stored = store_files(
                     self.store,
                     self.sources.as_ref(),
                     version,
                     previous.as_slice(),
                     false,
-                    &mut changes,
+                    &mut small_files,
                 )?;
+                // A send has stored them already.
+                let was_sent =
+                    |node| self.sent.contains(node) && runs_declared(survey, service, node);
+                if !service.nodes.iter().any(was_sent) {
+                    changes.append(&mut small_files);
+                }
                 catalog.add(name, &stored, push, is_everywhere);
             }
         }

@@ -7,6 +7,12 @@ use std::cell::Cell;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
+use std::thread;
+
+/// Concurrent syncs share disk flushes.
+const MAX_THREADS: usize = 16;
+/// The fewest blobs that are worth a thread.
+const MIN_SHARE: usize = 4;
 
 pub(super) struct Blobs {
     directory: PathBuf,
@@ -33,14 +39,21 @@ impl Blobs {
         let Some(newest) = new.iter().copied().max() else {
             return Ok(());
         };
-        for number in new {
-            match File::open(self.directory.join(number.to_string())) {
-                Ok(file) => file.sync_all()?,
-                // The blob has already been replaced.
-                Err(e) if e.kind() == io::ErrorKind::NotFound => {}
-                Err(e) => return Err(e),
-            }
-        }
+        let directory = self.directory.as_path();
+        let mut shares = new.chunks(new.len().div_ceil(MAX_THREADS).max(MIN_SHARE));
+        let own = shares.next().unwrap_or_default();
+        thread::scope(|scope| {
+            let spawn = |share| {
+                thread::Builder::new().spawn_scoped(scope, move || sync_each(directory, share))
+            };
+            let threads = shares.map(spawn).collect::<io::Result<Vec<_>>>()?;
+            sync_each(directory, own)?;
+            threads.into_iter().try_for_each(|thread| {
+                thread
+                    .join()
+                    .map_err(|_| io::Error::other("a sync thread panicked"))?
+            })
+        })?;
         File::open(&self.directory)?.sync_all()?;
         self.newest.set(newest);
         Ok(())
@@ -54,4 +67,16 @@ impl Blobs {
         }
         Ok(numbers)
     }
+}
+
+fn sync_each(directory: &Path, numbers: &[u64]) -> io::Result<()> {
+    for number in numbers {
+        match File::open(directory.join(number.to_string())) {
+            Ok(file) => file.sync_all()?,
+            // The blob has already been replaced.
+            Err(e) if e.kind() == io::ErrorKind::NotFound => {}
+            Err(e) => return Err(e),
+        }
+    }
+    Ok(())
 }

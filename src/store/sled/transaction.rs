@@ -5,6 +5,7 @@
 //!   `head` records and the commit marker.
 //! - A database is replaced by renaming, so a crash leaves either the old or the new one.
 
+use std::cell::Cell;
 use std::fs;
 use std::io;
 use std::path::Path;
@@ -25,13 +26,16 @@ const LOCK_TIMEOUT: Duration = Duration::from_secs(10);
 const MIN_BACKOFF: Duration = Duration::from_millis(2);
 const MAX_BACKOFF: Duration = Duration::from_millis(32);
 const COPY_BATCH_BYTES: usize = 8 * 1024 * 1024;
+/// A shorter log is quick to replay.
+const MIN_SNAPSHOT_BYTES: usize = 1024 * 1024;
 
 /// An open database, until it is dropped.
 pub(super) struct Transaction {
     dir: StoreDir,
     database: Database,
+    written_bytes: Cell<usize>,
     /// Declared last so that it is released after the database is closed.
-    _lock: FileLock,
+    lock: FileLock,
 }
 
 /// The `commit_marker` file, kept outside the database to detect lost commits.
@@ -163,7 +167,8 @@ impl Transaction {
         Ok(Self {
             dir: dir.clone(),
             database,
-            _lock: lock,
+            written_bytes: Cell::new(0),
+            lock,
         })
     }
 
@@ -193,13 +198,33 @@ impl Transaction {
         marker.write(dir)
     }
 
+    /// Whether the lock is still in place and no other process is waiting for it.
+    pub fn is_reusable(&self) -> bool {
+        self.lock.is_held()
+            && fs::File::open(self.dir.queue())
+                .is_ok_and(|queue| queue.try_lock().is_ok() && queue.unlock().is_ok())
+    }
+
     pub fn rows(&self) -> &dyn Rows {
         &self.database
     }
 
     /// Applies the batch atomically and syncs it to disk.
     pub fn apply(&self, changed: WriteBatch) -> Result<(), StoreError> {
+        let bytes = changed.values().flatten().map(Vec::len).sum();
+        self.written_bytes
+            .update(|written| written.saturating_add(bytes));
         self.database.apply(changed)
+    }
+
+    /// Closes the database, and spares the next transaction a long replay of the log. sled takes a snapshot only on opening.
+    pub fn close_with_snapshot(self) {
+        drop(self.database);
+        if self.written_bytes.get() >= MIN_SNAPSHOT_BYTES {
+            // The next transaction reports any error.
+            let _ = Database::open(&self.dir.database(), self.dir.path());
+            let _ = self.dir.set_modes();
+        }
     }
 
     /// The sizes of the files and of the live rows, in bytes.
@@ -227,7 +252,9 @@ impl Transaction {
         })?;
         // Close the database before moving its files, but keep the lock.
         let Self {
-            database, _lock, ..
+            database,
+            lock: _lock,
+            ..
         } = self;
         drop(database);
         next.install()

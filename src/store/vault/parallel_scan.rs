@@ -2,13 +2,13 @@
 
 use std::num::NonZero;
 use std::sync::mpsc::{Receiver, sync_channel};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{LazyLock, Mutex, PoisonError};
 
 use crate::store::StoreError;
 use crate::store::backend::Rows;
 
 /// A scan smaller than one batch starts no thread.
-const BATCH_BYTES: usize = 1024 * 1024;
+const BATCH_BYTES: usize = 128 * 1024;
 /// The single scanning thread cannot keep more workers busy.
 const MAX_THREADS: usize = 8;
 
@@ -20,8 +20,9 @@ pub(super) fn read_all<T: Send>(
     prefix: &str,
     read: impl Fn(&str, &[u8]) -> Result<T, StoreError> + Sync,
 ) -> Result<Vec<T>, StoreError> {
-    let max = std::thread::available_parallelism().map_or(1, NonZero::get);
-    let max = max.min(MAX_THREADS);
+    static CORES: LazyLock<usize> =
+        LazyLock::new(|| std::thread::available_parallelism().map_or(1, NonZero::get));
+    let max = MAX_THREADS.min(*CORES);
     let (sender, receiver) = sync_channel::<Batch>(max);
     let receiver = Mutex::new(receiver);
     std::thread::scope(|scope| {

@@ -105,14 +105,15 @@ impl<'v, 'r> Plan<'v, 'r> {
     }
 
     fn keep_contents(&mut self, kept: &BTreeSet<Digest>) -> Result<(), StoreError> {
-        let kept: BTreeSet<String> = kept.iter().map(name::content).collect();
-        let is_content = |name: &&String| name.starts_with(name::CONTENTS);
-        let mut existing: BTreeSet<String> =
-            self.changed.keys().filter(is_content).cloned().collect();
-        existing.extend(self.vault.rows.names(name::CONTENTS)?);
-        for name in existing.difference(&kept) {
-            self.changed.insert(name.clone(), None);
-        }
+        let is_garbage = |name: &String| {
+            let digest = name.strip_prefix(name::CONTENTS).map(str::parse);
+            digest.is_some_and(|digest| !digest.is_ok_and(|digest| kept.contains(&digest)))
+        };
+        let mut garbage = self.vault.rows.names(name::CONTENTS)?;
+        garbage.extend(self.changed.keys().cloned());
+        garbage.retain(is_garbage);
+        self.changed
+            .extend(garbage.into_iter().map(|name| (name, None)));
         Ok(())
     }
 
@@ -155,8 +156,9 @@ impl<'v, 'r> Plan<'v, 'r> {
         let prefix = name::manifests(node);
         let mut existing: BTreeSet<String> = self
             .changed
-            .keys()
-            .filter(|name| name.starts_with(&prefix))
+            .range(prefix.clone()..)
+            .map(|(name, _)| name)
+            .take_while(|name| name.starts_with(&prefix))
             .cloned()
             .collect();
         existing.extend(self.vault.rows.names(&prefix)?);

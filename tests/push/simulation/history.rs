@@ -149,6 +149,7 @@ impl History {
         invariants::the_store_knows(self);
         invariants::unwell_is_what_nobody_looked_at_since(self);
         invariants::uncertain_is_behind(self);
+        invariants::the_survey_matches_full_composition(self);
         waiting::nothing_waits_without_a_cause(self);
         match self.floor.violation.take() {
             Some(violation) => Err(format!("{when}: {violation}")),

@@ -222,6 +222,48 @@ pub fn of_what_was_minted(history: &mut History, before: &Provisions) {
     }
 }
 
+/// A survey compares packed manifests instead of hashing them, which must never hide a machine that is behind.
+pub fn the_survey_matches_full_composition(history: &mut History) {
+    let mut state = history.store.borrow().peek().clone();
+    // A sample of the pushes keeps the simulation fast.
+    if state.push % 3 != 2 {
+        return;
+    }
+    let mesh = &history.floor.mesh;
+    let composer = Composer::new(mesh, NoFiles::shared());
+    let world = World::new(mesh, &state.provisions, &state.fleet);
+    let expected: Vec<_> = mesh
+        .nodes
+        .keys()
+        .map(|node| grid::push::evaluate(&composer, &world, node).reasons)
+        .collect();
+    for sent in state
+        .fleet
+        .values_mut()
+        .filter_map(|machine| machine.sent.as_mut())
+    {
+        let mut manifest = (**sent.manifest).clone();
+        manifest
+            .services
+            .values_mut()
+            .for_each(|service| service.files.pack());
+        sent.manifest = grid::state::Release::named(manifest, sent.manifest.digest()).into();
+    }
+    let survey = grid::push::survey(
+        &composer,
+        &World::new(mesh, &state.provisions, &state.fleet),
+    );
+    let found: Vec<_> = survey
+        .into_values()
+        .map(|summary| summary.reasons)
+        .collect();
+    if found != expected {
+        history.floor.violate(format!(
+            "the survey found {found:?} instead of {expected:?}"
+        ));
+    }
+}
+
 /// A machine that is uncertain is behind.
 pub fn uncertain_is_behind(history: &mut History) {
     let store = history.store.borrow();

@@ -18,6 +18,7 @@ use crate::cli::view::{
     WaitingView,
 };
 use crate::compose::Composer;
+use crate::ops::background::drop_later;
 use crate::ops::status::{NodeStatus, annotate, evaluate, rollouts};
 use crate::ops::store::{MAX_JOURNAL_ENTRIES, superseded_by};
 use crate::push::{RolloutStatus, Superseded};
@@ -136,6 +137,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         };
         table::print(context, &reading, &rows, &overall)?;
     }
+    drop_later((reading.loaded, reading.state.fleet));
     Ok(if arguments.exit_code && needs_attention {
         Exit::Behind
     } else {

@@ -1,0 +1,129 @@
+//! Keeps the database open between operations that follow each other closely, because opening costs more than most of
+//! them. An open database blocks other processes, so a thread closes it as soon as it is idle.
+
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use super::transaction::Transaction;
+
+const IDLE_TIMEOUT: Duration = Duration::from_millis(100);
+
+/// Holds the last transaction for reuse.
+pub(super) struct IdleSlot(Arc<Shared>);
+
+#[derive(Default)]
+struct Shared {
+    slot: Mutex<Slot>,
+    changed: Condvar,
+}
+
+#[derive(Default)]
+enum Slot {
+    #[default]
+    Empty,
+    Idle(Box<Transaction>, Instant),
+    Closed,
+}
+
+impl IdleSlot {
+    /// Returns `None` if the thread cannot start.
+    pub fn start() -> Option<Self> {
+        let shared = Arc::<Shared>::default();
+        let slot = Self(Arc::clone(&shared));
+        std::thread::Builder::new()
+            .spawn(move || shared.close_when_idle())
+            .ok()?;
+        Some(slot)
+    }
+
+    pub fn take(&self) -> Option<Transaction> {
+        match std::mem::take(&mut *self.0.lock()) {
+            Slot::Idle(transaction, _) => Some(*transaction),
+            Slot::Empty | Slot::Closed => None,
+        }
+    }
+
+    pub fn put(&self, transaction: Transaction) {
+        *self.0.lock() = Slot::Idle(Box::new(transaction), Instant::now());
+        self.0.changed.notify_one();
+    }
+}
+
+impl Drop for IdleSlot {
+    fn drop(&mut self) {
+        *self.0.lock() = Slot::Closed;
+        self.0.changed.notify_one();
+    }
+}
+
+impl std::fmt::Debug for IdleSlot {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("IdleSlot")
+    }
+}
+
+impl Shared {
+    fn lock(&self) -> MutexGuard<'_, Slot> {
+        self.slot.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn close_when_idle(&self) {
+        let mut slot = self.lock();
+        loop {
+            let left = match &*slot {
+                Slot::Closed => return,
+                Slot::Empty => Duration::from_secs(60),
+                Slot::Idle(_, since) => IDLE_TIMEOUT.saturating_sub(since.elapsed()),
+            };
+            if left.is_zero()
+                && let Slot::Idle(transaction, _) = std::mem::take(&mut *slot)
+            {
+                transaction.close_with_snapshot();
+            }
+            (slot, _) = self
+                .changed
+                .wait_timeout(slot, left)
+                .unwrap_or_else(PoisonError::into_inner);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::store::{Change, Holder, Identity, MeshLock, MeshStore, Store as _, StoreDir};
+
+    fn writer_and_reader(directory: &tempfile::TempDir) -> (MeshStore, MeshStore) {
+        let dir = StoreDir::beside(directory.path());
+        let (identity, now) = (Identity::generate(), jiff::Timestamp::now());
+        let holder = Holder::here("test", "push", now);
+        let lock = MeshLock::take(&dir, holder.clone(), Duration::ZERO).unwrap();
+        let writer = MeshStore::create(lock, identity.clone(), &[], now).unwrap();
+        (
+            writer.kept_open(),
+            MeshStore::open_reading(dir, identity, holder),
+        )
+    }
+
+    #[test]
+    fn an_idle_writer_admits_a_reader() {
+        let directory = tempfile::tempdir().unwrap();
+        let (mut writer, mut reader) = writer_and_reader(&directory);
+        for push in 1..=3 {
+            writer.commit(&[Change::Push(push)]).unwrap();
+            assert_eq!(reader.load().unwrap().push, push);
+        }
+    }
+
+    #[test]
+    fn a_busy_writer_admits_a_reader() {
+        let directory = tempfile::tempdir().unwrap();
+        let (mut writer, mut reader) = writer_and_reader(&directory);
+        writer.commit(&[Change::Push(7)]).unwrap();
+        let reading = std::thread::spawn(move || reader.load());
+        while !reading.is_finished() {
+            writer.journal(1).unwrap();
+        }
+        assert_eq!(reading.join().unwrap().unwrap().push, 7);
+    }
+}
