@@ -62,7 +62,7 @@ fn compare(machines: usize, files: usize, round_trip: Duration) {
     }
     let mut runs = vec![Vec::new(); tools.len()];
     let deadline = until(30);
-    for run in (0..=15).take_while(|run| *run <= 3 || Instant::now() < deadline) {
+    for run in (0..=15).take_while(|run| *run <= 5 || Instant::now() < deadline) {
         for file in 0..files {
             let mut bytes = [0; FILE_BYTES];
             rand::rng().fill_bytes(&mut bytes);

@@ -58,8 +58,12 @@ impl Fleet<'_> {
     }
 
     pub(crate) fn shell_loop(&self) -> Tool {
+        let (prepare, input) = match self.addresses.len() {
+            1 => ("", "tar -cf - -C files . |"),
+            _ => ("tar -cf files.tar -C files . &&", "exec <files.tar"),
+        };
         let command = format!(
-            "printf '%s\\n' {} | xargs -P {PARALLEL} -I% sh -c 'tar -cf - -C files . | ssh -q {} root@% \"{}\"'",
+            "{prepare} printf '%s\\n' {} | xargs -P {PARALLEL} -I% sh -c '{input} ssh -q {} root@% \"{}\"'",
             self.addresses.join(" "),
             self.ssh_options(),
             activation(&self.root("loop", "%"), "-")
@@ -97,13 +101,17 @@ impl Fleet<'_> {
     }
 
     pub(crate) fn ansible(&self) -> Tool {
-        let root = self.root("ansible", "{{inventory_hostname}}");
-        let archive = format!("{}.tar", root.display());
+        // A self-extracting archive needs no Python on the machine, unlike `copy` or `unarchive`.
+        let unpack = activation(&self.root("ansible", "$1"), "-");
+        self.operator.write(
+            "header.sh",
+            format!("#!/bin/sh\ntail -n +3 \"$0\" | ({unpack}); exit\n"),
+        );
         let playbook = serde_json::json!([{
             "hosts": "all",
             "gather_facts": false,
             "strategy": "free",
-            "tasks": [{"copy": {"src": "files.tar", "dest": archive}}, {"raw": activation(&root, &archive)}],
+            "tasks": [{"script": "files.run {{inventory_hostname}}"}],
         }]);
         self.operator.write("playbook.json", playbook.to_string());
         let config = format!(
@@ -115,7 +123,7 @@ impl Fleet<'_> {
         );
         self.operator.write("ansible.cfg", config);
         let command = format!(
-            "tar -cf files.tar -C files . && exec {:?} -i {}, playbook.json",
+            "tar -cf - -C files . | cat header.sh - >files.run && exec {:?} -i {}, playbook.json",
             python_program("ansible-playbook"),
             self.addresses.join(",")
         );
