@@ -265,6 +265,7 @@ impl Run<'_> {
             .map(|request| (request.target.node.name.clone(), request.clone()))
             .collect();
         let mut store_error: Option<StoreError> = None;
+        self.store.idle();
         couriers.send(requests, &mut |node, event| match event {
             DeliveryEvent::Progress(progress) => (self.emit)(Event::Progress {
                 node: node.clone(),
@@ -281,6 +282,7 @@ impl Run<'_> {
             DeliveryEvent::Lull => {
                 if store_error.is_none() {
                     store_error = self.record_all().err();
+                    self.store.idle();
                 }
                 // Start no new sends after a store write fails.
                 if store_error.is_some() {

@@ -81,6 +81,8 @@ pub(super) trait Backend:
     fn begin(&self) -> Result<Box<dyn Session + '_>, StoreError>;
     /// Allows the backend to keep resources for a moment after a session.
     fn keep_open(&mut self) {}
+    /// Starts freeing those resources now.
+    fn idle(&self) {}
     /// Fails with [`StoreError::Exists`] if a store exists.
     fn create(&self, rows: &dyn Rows, counters: &Counters) -> Result<(), StoreError>;
     /// Replaces the store, even if it is missing, damaged or retired.

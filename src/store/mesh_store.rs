@@ -447,6 +447,10 @@ impl Store for MeshStore {
         self.read(|vault| vault.journal(last))
     }
 
+    fn idle(&mut self) {
+        self.backend.idle();
+    }
+
     fn check_journal(&mut self) -> Result<Option<BrokenLink>, StoreError> {
         self.read(|vault| vault.check_journal())
     }

@@ -105,6 +105,9 @@ pub trait Store {
     /// # Errors
     /// Those of [`Store::load`].
     fn check_journal(&mut self) -> Result<Option<BrokenLink>, StoreError>;
+
+    /// Announces a wait, so that the store frees anything that blocks readers. The mesh lock stays held.
+    fn idle(&mut self) {}
 }
 
 /// Contents by digest.

@@ -132,6 +132,12 @@ impl Backend for SledBackend {
         self.idle = IdleSlot::start();
     }
 
+    fn idle(&self) {
+        if let Some(idle) = &self.idle {
+            idle.expire();
+        }
+    }
+
     fn create(&self, rows: &dyn Rows, counters: &Counters) -> Result<(), StoreError> {
         Transaction::create(&self.dir, &self.holder, rows)?;
         CommitMarker::of(counters).write(&self.dir)

@@ -63,6 +63,10 @@ impl Store for JournalingStore<'_> {
         self.store.journal(last)
     }
 
+    fn idle(&mut self) {
+        self.store.idle();
+    }
+
     fn check_journal(&mut self) -> Result<Option<BrokenLink>, StoreError> {
         self.store.check_journal()
     }

@@ -44,7 +44,15 @@ impl IdleSlot {
     }
 
     pub fn put(&self, transaction: Transaction) {
-        *self.0.lock() = Slot::Idle(Box::new(transaction), Instant::now());
+        *self.0.lock() = Slot::Idle(Box::new(transaction), Instant::now() + IDLE_TIMEOUT);
+        self.0.changed.notify_one();
+    }
+
+    /// Closes the database without delay, since the thread cannot do so once the process is suspended.
+    pub fn expire(&self) {
+        if let Slot::Idle(_, deadline) = &mut *self.0.lock() {
+            *deadline = Instant::now();
+        }
         self.0.changed.notify_one();
     }
 }
@@ -73,7 +81,7 @@ impl Shared {
             let left = match &*slot {
                 Slot::Closed => return,
                 Slot::Empty => Duration::from_secs(60),
-                Slot::Idle(_, since) => IDLE_TIMEOUT.saturating_sub(since.elapsed()),
+                Slot::Idle(_, deadline) => deadline.saturating_duration_since(Instant::now()),
             };
             if left.is_zero()
                 && let Slot::Idle(transaction, _) = std::mem::take(&mut *slot)
