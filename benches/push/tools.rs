@@ -85,12 +85,13 @@ impl Fleet<'_> {
             activation(&root, &archive)
         );
         self.operator.write("deploy.py", deploy);
+        self.operator
+            .write("inventory.py", format!("machines = {:?}", self.addresses));
         let command = format!(
             "tar -cf files.tar -C files . && exec {:?} -y --no-wait --parallel {PARALLEL} --ssh-user root --ssh-port {} \
-             --ssh-key ~/.ssh/id_ed25519 {} deploy.py",
+             --ssh-key ~/.ssh/id_ed25519 inventory.py deploy.py",
             python_program("pyinfra"),
-            self.port,
-            self.addresses.join(",")
+            self.port
         );
         Tool {
             name: "pyinfra",
