@@ -11,6 +11,7 @@ mod transaction;
 
 use std::path::Path;
 
+use self::database::Access;
 use self::directory::StoreDir;
 use self::idle::IdleSlot;
 use self::lock::MeshLock;
@@ -69,7 +70,10 @@ impl SledBackend {
         let idle = self.idle.as_ref().and_then(IdleSlot::take);
         match idle.filter(Transaction::is_reusable) {
             Some(transaction) => Ok(transaction),
-            None => Transaction::open(&self.dir, &self.holder),
+            None if self.lock.is_some() => {
+                Transaction::open(&self.dir, &self.holder, Access::Write)
+            }
+            None => Transaction::open(&self.dir, &self.holder, Access::Read),
         }
     }
 
@@ -152,7 +156,7 @@ impl Backend for SledBackend {
         let transaction = self.open()?;
         let before = transaction.disk_bytes()?;
         transaction.rewrite(&mut |_, row| Ok(row.to_vec()))?;
-        let after = Transaction::open(&self.dir, &self.holder)?.disk_bytes()?;
+        let after = self.open()?.disk_bytes()?;
         Ok(Compacted { before, after })
     }
 }

@@ -16,11 +16,26 @@ use crate::store::StoreError;
 use crate::store::backend::{RowVisitor, Rows, WriteBatch};
 use crate::store::error::damaged;
 
-/// Far below sled's default of 1 GiB, because each row is read only once before the database is closed.
-const CACHE_BYTES: u64 = 32 * 1024 * 1024;
 /// The timeout for sled's own file lock.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
+
+/// Selects the cache size. Both sizes are far below sled's default of 1 GiB.
+#[derive(Clone, Copy)]
+pub(super) enum Access {
+    /// Visits each row once.
+    Read,
+    Write,
+}
+
+impl Access {
+    fn cache_bytes(self) -> u64 {
+        match self {
+            Self::Read => 4 * 1024 * 1024,
+            Self::Write => 32 * 1024 * 1024,
+        }
+    }
+}
 
 pub(super) struct Database {
     /// `None` only during drop.
@@ -32,10 +47,10 @@ pub(super) struct Database {
 }
 
 impl Database {
-    pub fn open(directory: &Path, store: &Path) -> Result<Self, StoreError> {
+    pub fn open(directory: &Path, store: &Path, access: Access) -> Result<Self, StoreError> {
         let config = ::sled::Config::new()
             .path(directory)
-            .cache_capacity(CACHE_BYTES)
+            .cache_capacity(access.cache_bytes())
             .mode(::sled::Mode::LowSpace)
             .flush_every_ms(None)
             .use_compression(false);

@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 
-use super::database::Database;
+use super::database::{Access, Database};
 use super::directory::{self, StoreDir};
 use super::lock::{FileLock, LockAttempt, LockError};
 use crate::store::backend::{Counters, Rewrite, Rows, WriteBatch};
@@ -152,7 +152,7 @@ fn database_exists(dir: &StoreDir) -> Result<bool, StoreError> {
 
 impl Transaction {
     /// Opens the database of an existing store.
-    pub fn open(dir: &StoreDir, holder: &Holder) -> Result<Self, StoreError> {
+    pub fn open(dir: &StoreDir, holder: &Holder, access: Access) -> Result<Self, StoreError> {
         if !database_exists(dir)? {
             return Err(StoreError::Missing {
                 path: dir.path().to_owned(),
@@ -161,7 +161,7 @@ impl Transaction {
         let lock = lock(dir, holder)?;
         let cleaned = clean_up_replacement(dir).and_then(|()| remove_partial_snapshots(dir));
         cleaned.map_err(StoreError::io("failed to clean up", dir.path()))?;
-        let database = Database::open(&dir.database(), dir.path())?;
+        let database = Database::open(&dir.database(), dir.path(), access)?;
         dir.set_modes()
             .map_err(StoreError::io("failed to set permissions in", dir.path()))?;
         Ok(Self {
@@ -222,7 +222,7 @@ impl Transaction {
         drop(self.database);
         if self.written_bytes.get() >= MIN_SNAPSHOT_BYTES {
             // The next transaction reports any error.
-            let _ = Database::open(&self.dir.database(), self.dir.path());
+            let _ = Database::open(&self.dir.database(), self.dir.path(), Access::Read);
             let _ = self.dir.set_modes();
         }
     }
@@ -307,7 +307,7 @@ impl<'a> Replacement<'a> {
         }
         Ok(Replacement {
             dir,
-            database: Database::open(&path, dir.path())?,
+            database: Database::open(&path, dir.path(), Access::Write)?,
             pending: WriteBatch::new(),
             bytes: 0,
         })
