@@ -57,12 +57,12 @@ pub struct Reading {
 }
 
 impl Reading {
-    /// A missing store reads as empty.
-    pub(crate) fn of(
+    /// Loads the state. A missing store reads as empty.
+    pub(crate) fn load(
         folder: Utf8PathBuf,
         loaded: Loaded,
-        snapshot: Option<(State, MeshStore)>,
-    ) -> Self {
+        store: Option<MeshStore>,
+    ) -> Result<Self, StoreError> {
         let mut reading = Self {
             state: State::new(StoreId([0; 8]), Era(0)),
             has_store: false,
@@ -72,14 +72,17 @@ impl Reading {
             loaded,
             folder,
         };
-        if let Some((state, store)) = snapshot {
-            reading.state = state;
+        if let Some(mut store) = store {
+            reading.state = match store.load() {
+                Err(StoreError::Missing { .. }) => return Ok(reading),
+                result => result?,
+            };
             let declared = &reading.loaded.mesh.recipients;
             reading.has_store = true;
             reading.to_be_taken_out = store.to_be_taken_out(declared);
             reading.sealed_for = store.to_be_sealed_for(declared);
         }
-        reading
+        Ok(reading)
     }
 }
 

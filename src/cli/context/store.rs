@@ -10,11 +10,10 @@ use crate::cli::exit::{CommandError, Exit};
 use crate::cli::ui::Line;
 use crate::cli::who;
 use crate::mesh::{self, Loaded, Recipient};
-use crate::ops::background::overlap;
 use crate::ops::store::{Reading, Writing};
 use crate::push::Superseded;
 use crate::store::{
-    Change, Entry, Identity, MeshLock, MeshStore, Outcome, State, Store as _, StoreDir, StoreError,
+    Change, Entry, Identity, MeshLock, MeshStore, Outcome, Store as _, StoreDir, StoreError,
     StoreLocation, Touched,
 };
 use crate::types::NodeName;
@@ -25,29 +24,19 @@ impl Context {
     /// # Errors
     /// Fails if the declaration is invalid or the store cannot be read.
     pub fn reading(&self) -> Result<Reading, CommandError> {
-        let (folder, environment) = (self.folder()?, self.environment());
-        let (loaded, snapshot) = overlap(
-            || mesh::load_in(&folder, environment).map_err(|error| CommandError::from(error.all)),
-            || self.snapshot(&folder),
-        )?;
-        Ok(Reading::of(folder, loaded, snapshot))
-    }
-
-    /// Returns `None` if the store is missing.
-    fn snapshot(&self, folder: &Utf8Path) -> Result<Option<(State, MeshStore)>, CommandError> {
-        let location = self.location(folder)?;
-        let store = self.open_reading(folder, "read");
-        match store.and_then(|mut store| Ok((store.load()?, store))) {
-            Err(error) if is_missing(&error) => {
-                if location.is_etcd() {
-                    self.ui.stderr_printer()(&Line::note(format!(
-                        "no store found at {location}: if this mesh was pushed before, check the URL or import a backup"
-                    )));
-                }
-                Ok(None)
-            }
-            result => result.map(Some),
+        let (folder, loaded) = self.load()?;
+        let location = self.location_of(&folder, &loaded)?;
+        let store = match self.open_reading(&folder, "read") {
+            Ok(store) => Some(store),
+            Err(error) if is_missing(&error) => None,
+            Err(error) => return Err(error),
+        };
+        if store.is_none() && location.is_etcd() {
+            self.ui.stderr_printer()(&Line::note(format!(
+                "no store found at {location}: if this mesh was pushed before, check the URL or import a backup"
+            )));
         }
+        Ok(Reading::load(folder, loaded, store)?)
     }
 
     /// Opens the store read-only.
