@@ -131,6 +131,7 @@ fn digit(value: u8) -> u8 {
     }
 }
 
+/// The value of a valid digit. Only letters have bit 6 set, and `a` has the low bits 1.
 fn value(digit: u8) -> u8 {
     (digit & 15) + 9 * (digit >> 6)
 }

@@ -21,6 +21,7 @@ struct Shared {
 enum Slot {
     #[default]
     Empty,
+    /// An open database and the time at which it is closed.
     Idle(Box<Transaction>, Instant),
     Closed,
 }
