@@ -3,7 +3,8 @@
 
 use std::process::ExitCode;
 
-/// A push allocates many small texts from many threads, which glibc's allocator is slow at.
+/// A push allocates many small strings from many threads, which glibc's allocator is slow at.
+#[cfg(feature = "jemalloc")]
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
