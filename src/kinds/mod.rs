@@ -16,6 +16,7 @@ mod postgresql;
 pub mod rabbitmq;
 mod redis;
 mod tls;
+mod tls_profile;
 mod variables;
 
 pub use custom::{

@@ -9,7 +9,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::database::{AdminLogin, DatabaseKind, HashCache, SqlWants};
-use super::tls::{TlsProfile, rewrite_uri};
+use super::tls_profile::{TlsProfile, rewrite_uri};
 use super::{Account, Binding, Entry, KindError, ProviderKind as _, Wants};
 use crate::types::Command;
 

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
 use super::database::{AdminLogin, DatabaseKind, HashCache, SqlWants, bounded_name};
-use super::tls::{TlsProfile, rewrite_uri};
+use super::tls_profile::{TlsProfile, rewrite_uri};
 use super::{Account, Binding, Entry, KindError, ProviderKind as _, Wants};
 use crate::types::{Command, Salt};
 

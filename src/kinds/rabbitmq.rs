@@ -18,7 +18,7 @@ use super::kind::{
     Account, Binding, Endpoint, Entry, GrantList, KindError, Owner, ProviderKind, Script, Templates,
 };
 use super::percent::encode;
-use super::tls::{TlsProfile, rewrite_uri};
+use super::tls_profile::{TlsProfile, rewrite_uri};
 use super::variables;
 use crate::types::{Command, Secret, ServiceName};
 

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::database::{Access, AdminLogin, DatabaseKind, flag};
 use super::name::{NameError, all, text};
-use super::tls::{TlsProfile, rewrite_uri};
+use super::tls_profile::{TlsProfile, rewrite_uri};
 use super::variables::{self, Variables};
 use super::{Account, Binding, Entry, KindError, ProviderKind as _, Wants};
 use crate::types::{Command, Digest};

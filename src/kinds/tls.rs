@@ -7,17 +7,11 @@ use serde::Serialize;
 
 use super::kind::{
     Account, Binding, Connection, Endpoint, Entry, GrantList, KindError, Owner, ProviderKind,
-    Script, SettingError, Templates, Value,
+    Script, SettingError, Templates,
 };
+use super::tls_profile::TlsProfile;
 use super::{Provider, mysql, postgresql, rabbitmq, redis};
-use crate::types::{ReleasePath, Secret, SecretName, ServiceName};
-
-/// How a kind's connections differ under TLS.
-pub(super) struct TlsProfile {
-    pub default_port: u16,
-    /// Rewrites a plaintext binding, to which `certificates` has already been added if declared.
-    pub adapt: fn(&mut Binding),
-}
+use crate::types::{ReleasePath, SecretName, ServiceName};
 
 fn profile(kind: &str) -> Option<TlsProfile> {
     match kind {
@@ -26,19 +20,6 @@ fn profile(kind: &str) -> Option<TlsProfile> {
         "redis" => Some(redis::TLS),
         "mysql" => Some(mysql::TLS),
         _ => None,
-    }
-}
-
-/// Rewrites the `uri` entry and the variables that are set to it.
-pub(super) fn rewrite_uri(binding: &mut Binding, rewrite: fn(&str) -> String) {
-    let uri = binding.entries.iter().find(|entry| entry.name == "uri");
-    let Some(old) = uri.map(|entry| entry.value.clone()) else {
-        return;
-    };
-    for entry in binding.entries.iter_mut().chain(&mut binding.env) {
-        if entry.value == old {
-            entry.value = Value::Secret(Secret::new(rewrite(old.expose())));
-        }
     }
 }
 
