@@ -19,6 +19,7 @@ unmet() {
   rabbitmq) [ -x /usr/lib/rabbitmq/bin/rabbitmq-server ] || echo "rabbitmq-server is not installed" ;;
   postgresql) compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || echo "postgresql is not installed" ;;
   amqp-client) [ -x "$REPOSITORY/target/beds/client/bin/python" ] || echo "the Python AMQP client is not installed" ;;
+  bare) [ -e "$TOOLS/bare/.packages" ] || echo "the system of the bare machines is not installed" ;;
   conda:*) [ -e "$TOOLS/${1#*:}/.packages" ] || echo "${1#*:} (conda-forge) is not installed" ;;
   cargo:*) cargo "${1#*:}" --version >/dev/null 2>&1 || echo "cargo ${1#*:} is not installed" ;;
   /*) [ -e "$1" ] || echo "$1 is not installed" ;;

@@ -11,6 +11,8 @@
 #   seen TEXT                   says what the bed saw
 #   fail TEXT                   ends the bed
 #   within SECONDS CMD…         runs CMD until it holds
+#   is VALUE CMD…               whether CMD prints VALUE
+#   expect VALUE CMD…           ends the bed unless CMD prints VALUE
 
 set -euo pipefail
 BEDS=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
@@ -44,7 +46,7 @@ bed_close() {
   for broker in "${BROKERS[@]:-}"; do [ -z "$broker" ] || [ -L "$broker" ] || rabbitmq_stop "$broker"; done
   for pid in "$B"/sshd/*.pid "$B"/*.pid; do [ ! -s "$pid" ] || kill "$(cat "$pid")" 2>/dev/null; done
   jobs -p | xargs -r kill 2>/dev/null
-  for close in sites_close apart_close; do
+  for close in sites_close apart_close bare_close; do
     if declare -F "$close" >/dev/null; then "$close"; fi
   done
   if [ "${KEEP:-}" = 1 ]; then echo "kept: $B"; else rm -rf "$B"; fi
@@ -159,6 +161,17 @@ grid() {
 says() { grep -qF -- "$1" "$OUT" || fail "the output does not say: $1"; }
 matches() { grep -qE -- "$1" "$OUT" || fail "the output does not match: $1"; }
 silent() { ! grep -qF -- "$1" "$OUT" || fail "the output says: $1"; }
+is() {
+  local wanted=$1
+  shift
+  [ "$("$@" 2>/dev/null)" = "$wanted" ]
+}
+expect() {
+  local wanted=$1 found
+  shift
+  found=$("$@" 2>&1) || :
+  [ "$found" = "$wanted" ] || fail "$*: $found, not $wanted"
+}
 within() {
   local end=$((SECONDS + $1))
   shift

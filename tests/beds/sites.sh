@@ -14,8 +14,6 @@
 #   polls NAME PEER         how many polls of PEER succeeded since the daemon of NAME started
 #   failed_polls NAME       how many polls failed after their retries since the daemon of NAME started
 #   noted_failures NAME     how often the daemons of NAME noted in the journal that a peer cannot be polled any more
-#   is VALUE CMD…           whether CMD prints VALUE
-#   expect VALUE CMD…       it does, or the bed ends
 #
 # A machine is a set of namespaces: network, processes, mounts, host name, cgroups. Its /etc, /run, /var/lib and
 # /usr/local are its own; all else is this machine's. Its systemd knows the units below and no others, so that nothing
@@ -127,17 +125,6 @@ sites_close() {
   done
 }
 
-is() {
-  local wanted=$1
-  shift
-  [ "$("$@" 2>/dev/null)" = "$wanted" ]
-}
-expect() {
-  local wanted=$1 found
-  shift
-  found=$("$@" 2>&1) || :
-  [ "$found" = "$wanted" ] || fail "$*: $found, not $wanted"
-}
 systemd() { at "$1" systemctl show --property="$2" --value grid-site; }
 journal() { at "$1" journalctl --quiet --unit=grid-site --output=cat; }
 exits() {
