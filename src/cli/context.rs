@@ -233,7 +233,7 @@ impl Context {
         Ok(self.identity.find()?)
     }
 
-    /// Like [`Context::sources_of`], but loads the declaration again for its variables.
+    /// Like [`Context::sources_of`], but loads the declaration again for the settings that `mesh` lacks.
     #[must_use]
     pub fn sources(
         &self,
@@ -243,9 +243,7 @@ impl Context {
     ) -> Arc<FsSources> {
         let mut sources = self.file_sources(folder, mesh, sealed_for);
         if let Ok(loaded) = mesh::load_in(folder, self.environment()) {
-            sources = sources
-                .with_variables(loaded.variables())
-                .with_policies(loaded.policies);
+            sources = sources.with_settings_of(&loaded);
         }
         Arc::new(sources)
     }
@@ -259,11 +257,7 @@ impl Context {
         sealed_for: &[Recipient],
     ) -> Arc<FsSources> {
         let sources = self.file_sources(folder, &loaded.mesh, sealed_for);
-        Arc::new(
-            sources
-                .with_variables(loaded.variables())
-                .with_policies(Arc::clone(&loaded.policies)),
-        )
+        Arc::new(sources.with_settings_of(loaded))
     }
 
     fn file_sources(&self, folder: &Utf8Path, mesh: &Mesh, sealed_for: &[Recipient]) -> FsSources {

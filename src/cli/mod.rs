@@ -7,10 +7,12 @@ mod duration;
 mod environment;
 pub mod exit;
 pub mod git;
+mod help;
 mod hints;
 mod interrupt;
 mod mesh_dir;
 mod output;
+mod parser;
 mod passphrase;
 pub mod sources;
 #[cfg(debug_assertions)]
@@ -30,19 +32,16 @@ use exit::{CommandError, Exit};
 use hints::usage;
 use output::redact;
 pub use output::ui;
+use parser::Invocation;
 use ui::{Color, Ui};
 
-/// The parsed command line.
+/// A command line with the commands and global options of 0.1.0. [`run`] and [`tree`] also accept later ones.
 #[derive(Debug, Parser)]
 #[command(
     name = "grid",
     version,
     about,
-    long_about = "Deploys a mesh of machines: one push leaves it consistent.\n\n\
-        mesh.toml declares the machines, their services, and the accounts that consumers need on providers. \
-        `grid push NODE` deploys to NODE, then flushes (deploys to) every other machine that is behind, and lists \
-        each one. A consumer starts only after its account has been minted and its provider has granted it.",
-    after_help = "Run `grid try` for a local demo, or `grid init` to create a mesh.",
+    long_about = parser::LONG_ABOUT,
     subcommand_required = true,
     arg_required_else_help = true,
     disable_help_subcommand = true,
@@ -85,7 +84,7 @@ pub struct GlobalArgs {
 /// The clap command tree, for completions, man pages and tests.
 #[must_use]
 pub fn tree() -> clap::Command {
-    Cli::command()
+    help::group_commands(Invocation::command())
 }
 
 /// Runs grid. The first argument is the program name.
@@ -95,7 +94,7 @@ pub fn run(arguments: Vec<OsString>) -> Exit {
     }
     let command_line = command_line(&arguments);
     let matches = tree().try_get_matches_from(&arguments);
-    let parsed = matches.and_then(|matches| Ok((Cli::from_arg_matches(&matches)?, matches)));
+    let parsed = matches.and_then(|matches| Ok((Invocation::from_arg_matches(&matches)?, matches)));
     let (cli, matches) = match parsed {
         Ok(parsed) => parsed,
         Err(error) => {
@@ -120,7 +119,7 @@ pub fn run(arguments: Vec<OsString>) -> Exit {
     let mut context = Context::new(&cli.global, command_line);
     let result = environment::selected(&matches).and_then(|environment| {
         context.select_environment(environment);
-        commands::run(&mut context, cli.command)
+        cli.command.run(&mut context)
     });
     context.ui.hide_bars();
     match result {

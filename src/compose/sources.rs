@@ -6,8 +6,7 @@ use camino::{Utf8Path, Utf8PathBuf};
 use zeroize::Zeroizing;
 
 use crate::kinds::{KindError, TemplateError};
-use crate::mesh::DeployPolicies;
-use crate::mesh::Variables;
+use crate::mesh::{DeployPolicies, Extensions, Variables};
 use crate::types::{Digest, Secret, SecretName};
 
 /// A source that cannot be read.
@@ -91,6 +90,12 @@ pub trait Sources: Send + Sync {
 
     /// The `rollout` and `migrate` settings of the declaration's services.
     fn policies(&self) -> Arc<DeployPolicies> {
+        Arc::default()
+    }
+
+    /// The declaration's [`Loaded::extensions`](crate::mesh::Loaded::extensions). With the default, a push ignores keys
+    /// such as `persist`.
+    fn extensions(&self) -> Arc<Extensions> {
         Arc::default()
     }
 

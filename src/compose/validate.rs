@@ -378,6 +378,10 @@ impl Sources for PlaceholderSources {
         self.sources.place(path)
     }
 
+    fn extensions(&self) -> Arc<crate::mesh::Extensions> {
+        self.sources.extensions()
+    }
+
     fn variables(&self) -> Arc<crate::mesh::Variables> {
         self.sources.variables()
     }

@@ -4,6 +4,7 @@
 //! machine, which verifies, activates and rolls back releases. The `manifests` courier writes files for GitOps instead.
 
 mod courier;
+mod detail;
 mod dispatch;
 mod error;
 pub(crate) mod exec;
@@ -25,6 +26,7 @@ mod worker;
 pub use courier::{
     DeliveryEvent, Dispatch, Progress, QueryMode, QueryRequest, SendRequest, Target,
 };
+pub(crate) use detail::split_cause;
 pub use dispatch::Couriers;
 pub use error::fingerprint_command;
 pub use gate::Gate;

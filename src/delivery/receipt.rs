@@ -62,11 +62,6 @@ impl FailedStep {
     }
 }
 
-/// Matches the timeout message of `receive.sh`. Callers construct [`Failure`], so it cannot gain an error code field.
-const TIMEOUT_TEXT: &str = "timed out after ";
-/// The same message in 0.1.0, which callers may still put in a [`Failure`].
-const LEGACY_TIMEOUT_TEXT: &str = "it was not done within ";
-
 /// A failure with only a step and a cause.
 pub(super) fn failure(step: FailedStep, cause: impl Into<String>) -> Failure {
     Failure {
@@ -85,21 +80,12 @@ pub struct Failure {
     pub step: FailedStep,
     /// The service that the step belongs to, if any.
     pub service: Option<ServiceName>,
-    /// The cause, one line.
+    /// The cause, one line. To display it, use [`Failure::message`].
     pub cause: String,
     /// The last lines that the step printed; at most 20 of at most 500 characters.
     pub output: Vec<String>,
     /// A suggested fix.
     pub hint: Option<String>,
-}
-
-impl Failure {
-    /// Whether a service's command timed out.
-    #[must_use]
-    pub fn is_out_of_time(&self) -> bool {
-        self.service.is_some()
-            && (self.cause.contains(TIMEOUT_TEXT) || self.cause.contains(LEGACY_TIMEOUT_TEXT))
-    }
 }
 
 /// A send that the machine acknowledged.

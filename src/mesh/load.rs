@@ -10,6 +10,7 @@ use camino::{Utf8Path, Utf8PathBuf};
 
 use super::diagnostics::span::{At, Problem, Span};
 use super::diagnostics::{Diagnostic, DiagnosticKind, Diagnostics, Position};
+use super::model::extensions::Extensions;
 use super::model::variables::Variables;
 use super::model::{FileContent, Mesh, Recipient, SecretSource};
 use super::parse::headers::Section;
@@ -20,7 +21,8 @@ use super::parse::reader::read;
 use super::parse::source::{Sources, Texts};
 use super::parse::strings::Versions;
 use super::parse::{
-    consumption, misplaced_keys, provider_options, raw, service, signals, syntax, variables,
+    consumption, extensions, misplaced_keys, provider_options, raw, service, signals, syntax,
+    variables,
 };
 use super::validate;
 use super::validate::{sites, source_files};
@@ -55,6 +57,7 @@ pub struct Loaded {
     pub(crate) store: Option<EtcdUrl>,
     environment: Option<EnvironmentName>,
     variables: Arc<Variables>,
+    extensions: Arc<Extensions>,
     /// The display path and position of each `provides` key.
     provides: BTreeMap<ServiceName, (String, Option<Position>)>,
     /// The display path and position of each secret's `file` value.
@@ -72,6 +75,12 @@ impl Loaded {
     #[must_use]
     pub fn variables(&self) -> Arc<Variables> {
         Arc::clone(&self.variables)
+    }
+
+    /// The settings that are not part of [`Loaded::mesh`].
+    #[must_use]
+    pub fn extensions(&self) -> Arc<Extensions> {
+        Arc::clone(&self.extensions)
     }
 
     /// A diagnostic at a service's `provides`, for errors found after loading. The excerpt shows the file as it was
@@ -227,6 +236,7 @@ fn load_all(
     if parsed.complete {
         service::assign(&mut drafts, &machines, &mut problems);
         consumption::read_all(&mut drafts, &mut problems);
+        extensions::validate(&drafts, &mut problems);
         validate::admin_secrets(&drafts, &items.secrets, &mut problems);
         provider_options::check_secrets(&drafts, &items.secrets, &mut problems);
         sites::pins(&machines, &sources, &mut problems);
@@ -256,6 +266,13 @@ fn load_all(
         directory_files,
         environment: environment.cloned(),
         variables: Arc::new(variables),
+        extensions: Arc::new(Extensions {
+            services: drafts
+                .iter_mut()
+                .map(|(name, draft)| (name.clone(), std::mem::take(&mut draft.extensions)))
+                .collect(),
+            nodes: machines.extensions,
+        }),
         policies: std::sync::Arc::new(
             drafts
                 .iter()

@@ -5,6 +5,7 @@
 mod bare_name;
 mod missing_file;
 mod not_executable;
+mod persist;
 mod private_source;
 mod scripts;
 mod shell_expansion;
@@ -50,6 +51,7 @@ pub(crate) fn run(directory: &Utf8Path, loaded: &Loaded) -> Vec<String> {
             .flatten(),
     );
     notes.extend(private_sources(directory, mesh));
+    notes.extend(persist::unshared_data(loaded));
     notes.extend(unused_tags(loaded));
     let misspelt = misspelt(loaded);
     notes.extend(unassigned(mesh, &misspelt));

@@ -19,7 +19,7 @@ use zeroize::Zeroizing;
 
 use crate::compose::render::MAX_STORED_BYTES;
 use crate::compose::sources::{SourceError, SourceFile, Sources, escapes_directory};
-use crate::mesh::{DeployPolicies, SecretSource, Variables};
+use crate::mesh::{DeployPolicies, Extensions, Loaded, SecretSource, Variables};
 use crate::store::{Identity, IdentityError};
 use crate::types::{Digest, Secret, SecretName};
 
@@ -43,6 +43,7 @@ pub struct FsSources {
     on_stderr: StderrHandler,
     variables: Arc<Variables>,
     policies: Arc<DeployPolicies>,
+    extensions: Arc<Extensions>,
     cache: Mutex<Cache>,
 }
 
@@ -60,7 +61,25 @@ impl std::fmt::Debug for FsSources {
 }
 
 impl FsSources {
-    /// The sources of the declaration in `directory`.
+    /// The sources of the declaration that was loaded from `directory`, with all of its settings.
+    #[must_use]
+    pub fn for_declaration(
+        directory: Utf8PathBuf,
+        loaded: &Loaded,
+        identity: FindIdentity,
+    ) -> Self {
+        Self::new(directory, loaded.mesh.secrets.clone(), identity).with_settings_of(loaded)
+    }
+
+    /// Adopts every setting that a [`Mesh`](crate::mesh::Mesh) lacks.
+    pub(crate) fn with_settings_of(mut self, loaded: &Loaded) -> Self {
+        self.extensions = loaded.extensions();
+        self.with_variables(loaded.variables())
+            .with_policies(Arc::clone(&loaded.policies))
+    }
+
+    /// The files and secrets in `directory`, without variables, `rollout`, `migrate`, `persist` or later keys. Prefer
+    /// [`FsSources::for_declaration`].
     #[must_use]
     pub fn new(
         directory: Utf8PathBuf,
@@ -76,6 +95,7 @@ impl FsSources {
             on_stderr: Arc::new(|_, _| ()),
             variables: Arc::default(),
             policies: Arc::default(),
+            extensions: Arc::default(),
             cache: Mutex::new(Cache::default()),
         }
     }
@@ -240,6 +260,10 @@ impl Sources for FsSources {
 
     fn policies(&self) -> Arc<DeployPolicies> {
         Arc::clone(&self.policies)
+    }
+
+    fn extensions(&self) -> Arc<Extensions> {
+        Arc::clone(&self.extensions)
     }
 
     fn told_secrets(&self) -> Vec<Secret> {

@@ -271,7 +271,8 @@ impl Run<'_> {
 /// The failed step and its cause, like `check: command exited with 1`.
 fn describe(failure: &Failure) -> String {
     let step = serde_json::to_value(failure.step).unwrap_or_default();
-    format!("{}: {}", step.as_str().unwrap_or_default(), failure.cause)
+    let step = failure.exact_step().or(step.as_str()).unwrap_or_default();
+    format!("{step}: {}", failure.message())
 }
 
 /// `stored`, updated with the machines' acknowledgements and without unused versions.

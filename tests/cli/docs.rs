@@ -3,7 +3,6 @@
 
 use std::path::{Path, PathBuf};
 
-use clap::Parser as _;
 use grid::cli::commands::{Shell, man_pages};
 
 use crate::support::{Bench, normal};
@@ -243,7 +242,7 @@ fn documented_commands_parse() {
             });
             let arguments: Vec<String> = std::iter::once("grid".to_owned()).chain(words).collect();
             seen += 1;
-            if let Err(error) = grid::cli::Cli::try_parse_from(&arguments) {
+            if let Err(error) = grid::cli::tree().try_get_matches_from(&arguments) {
                 let shown = !error.use_stderr()
                     || error.kind() == clap::error::ErrorKind::MissingRequiredArgument;
                 // In running text a command may be named without its arguments.

@@ -1,6 +1,7 @@
 //! Loading and validation of declarations.
 
 mod arbitrary_input;
+mod extensions;
 mod files;
 mod folder;
 mod machines;

@@ -28,9 +28,9 @@ fn a_status_after_a_push_that_a_fence_refused_says_who_was_there_and_what_to_do(
     $ grid status --exit-code
     try  last push 1
     NODE      STATE   DETAILS
-    atlas     fenced  never sent; refused push 1: it holds a release from another store; its log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
-    borealis  fenced  never sent; refused push 1: it holds a release from another store; its log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
-    cygnus    fenced  never sent; refused push 1: it holds a release from another store; its log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
+    atlas     fenced  never sent; refused push 1: it holds a release from another store; its log | [WHEN] maria@lap3 grid 0.1.1 push --all: [SHORT] applied
+    borealis  fenced  never sent; refused push 1: it holds a release from another store; its log | [WHEN] maria@lap3 grid 0.1.1 push --all: [SHORT] applied
+    cygnus    fenced  never sent; refused push 1: it holds a release from another store; its log | [WHEN] maria@lap3 grid 0.1.1 push --all: [SHORT] applied
     3 machines: 3 fenced
     ! next: atlas, borealis, cygnus have a release from push 1 of store [STORE]: push from that store (set $GRID_STORE; a fresh clone has no store), or run `grid push atlas borealis cygnus --take-over` to replace the release and fence that store. If this mesh's `.grid` was lost, restore its backup or run `grid push --all --take-over`
     [exit 6]
@@ -43,7 +43,7 @@ fn a_status_after_a_push_that_a_fence_refused_says_who_was_there_and_what_to_do(
     $ grid status cygnus --probe
     try  last push 1
     NODE    STATE   DETAILS
-    cygnus  fenced  never sent; refused push 1: it holds a release from another store; its log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
+    cygnus  fenced  never sent; refused push 1: it holds a release from another store; its log | [WHEN] maria@lap3 grid 0.1.1 push --all: [SHORT] applied
     1 machine: 1 fenced
     ! next: cygnus has a release from push 1 of store [STORE]: push from that store (set $GRID_STORE; a fresh clone has no store), or run `grid push cygnus --take-over` to replace the release and fence that store. If this mesh's `.grid` was lost, restore its backup or run `grid push --all --take-over`
     ");
@@ -66,21 +66,21 @@ fn of_a_long_log_the_last_lines_are_shown_and_where_the_rest_is() {
     $ grid push cygnus
     try  push 1  maria@lap3
     round 0  cygnus    named    never sent                            fenced: the machine has a release from another store
-             machine log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
-             machine log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
-             machine log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
+             machine log | [WHEN] maria@lap3 grid 0.1.1 push --all: [SHORT] applied
+             machine log | [WHEN] maria@lap3 grid 0.1.1 push --all: [SHORT] applied
+             machine log | [WHEN] maria@lap3 grid 0.1.1 push --all: [SHORT] applied
              earlier entries are in [DIR]/mesh/machines/cygnus/grid/log on cygnus
              the machine is unchanged
     round 1  atlas     flushed  never sent                            fenced: the machine has a release from another store
-             machine log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
-             machine log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
-             machine log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
+             machine log | [WHEN] maria@lap3 grid 0.1.1 push --all: [SHORT] applied
+             machine log | [WHEN] maria@lap3 grid 0.1.1 push --all: [SHORT] applied
+             machine log | [WHEN] maria@lap3 grid 0.1.1 push --all: [SHORT] applied
              earlier entries are in [DIR]/mesh/machines/atlas/grid/log on atlas
              the machine is unchanged
     round 1  borealis  flushed  never sent                            fenced: the machine has a release from another store
-             machine log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
-             machine log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
-             machine log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
+             machine log | [WHEN] maria@lap3 grid 0.1.1 push --all: [SHORT] applied
+             machine log | [WHEN] maria@lap3 grid 0.1.1 push --all: [SHORT] applied
+             machine log | [WHEN] maria@lap3 grid 0.1.1 push --all: [SHORT] applied
              earlier entries are in [DIR]/mesh/machines/borealis/grid/log on borealis
              the machine is unchanged
     fenced: 0 machines sent, 3 failed, 0 already current
@@ -115,9 +115,9 @@ fn of_two_copies_of_a_store_that_both_rotate_the_second_is_fenced_and_closes_no_
     $ grid push --behind
     try  push 2  maria@lap3
     round 0  atlas     flushed  grants of accounts: +billing (generation 2)  fenced: the machine has a release from a later push (2) by another copy of this store
-             machine log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
-             machine log | [WHEN] maria@lap3 grid 0.1.0 push --behind: [SHORT] applied
-             machine log | [WHEN] maria@lap3 grid 0.1.0 push --behind: [SHORT] applied
+             machine log | [WHEN] maria@lap3 grid 0.1.1 push --all: [SHORT] applied
+             machine log | [WHEN] maria@lap3 grid 0.1.1 push --behind: [SHORT] applied
+             machine log | [WHEN] maria@lap3 grid 0.1.1 push --behind: [SHORT] applied
              the machine is unchanged
     fenced: 0 machines sent, 1 failed, 2 already current
     failed      atlas  fenced: the machine has a release from a later push (2) by another copy of this store

@@ -41,7 +41,7 @@ pub use completions::{Shell, completions};
 pub use man::pages as man_pages;
 pub(super) use trust::fingerprint_hint;
 
-/// A subcommand.
+/// A subcommand of 0.1.0.
 #[derive(Debug, Subcommand)]
 pub enum Command {
     /// Create a mesh declaration, and an identity if you have none
@@ -52,7 +52,7 @@ pub enum Command {
     Check(check::Arguments),
     /// Show how the next push changes files, with secrets masked
     Diff(diff::Arguments),
-    /// Send to machines, then flush every machine that is behind
+    /// Deploy to machines, then to every machine that is behind
     Push(push::Arguments),
     /// Show the rounds, files, grants and restarts of a push
     Plan(plan::Arguments),

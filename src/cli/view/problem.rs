@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::delivery::{FailedStep, Failure};
+use crate::delivery::{FailedStep, Failure, split_cause};
 use crate::push::{FenceOwner, Problem};
 use crate::types::ServiceName;
 
@@ -40,6 +40,8 @@ pub struct FailureView {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub service: Option<ServiceName>,
     /// The cause, one line.
+    #[serde(flatten, serialize_with = "Cause::serialize_split")]
+    #[schemars(with = "Cause")]
     pub cause: String,
     /// The last lines that the step printed.
     pub output: Vec<String>,
@@ -49,6 +51,25 @@ pub struct FailureView {
     /// Providers that kept their new grant list during the rollback.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub lists: BTreeSet<ServiceName>,
+}
+
+#[derive(serde::Serialize, schemars::JsonSchema)]
+struct Cause<'a> {
+    /// The cause, one line.
+    cause: &'a str,
+    /// The failed step, such as "build", if `step` is only the nearest one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    detail: Option<&'a str>,
+}
+
+impl Cause<'_> {
+    fn serialize_split<S: serde::Serializer>(
+        cause: &str,
+        serializer: S,
+    ) -> Result<S::Ok, S::Error> {
+        let (cause, detail) = split_cause(cause);
+        serde::Serialize::serialize(&Cause { cause, detail }, serializer)
+    }
 }
 
 /// The state found on a fenced machine.

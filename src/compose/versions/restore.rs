@@ -145,6 +145,10 @@ impl Sources for VersionSources {
         self.checkout.secret(name)
     }
 
+    fn extensions(&self) -> Arc<crate::mesh::Extensions> {
+        self.checkout.extensions()
+    }
+
     fn variables(&self) -> Arc<Variables> {
         Arc::clone(&self.variables)
     }

@@ -156,6 +156,10 @@ impl Sources for RecordingSources {
         self.sources.secret(name)
     }
 
+    fn extensions(&self) -> Arc<crate::mesh::Extensions> {
+        self.sources.extensions()
+    }
+
     fn variables(&self) -> Arc<Variables> {
         self.sources.variables()
     }

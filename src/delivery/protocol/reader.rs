@@ -8,6 +8,7 @@ use super::hints::{failure_hint, login_hint, removal_hint};
 use super::message::{ErrorCode, Message, sanitize};
 use super::parser::Parser;
 use crate::delivery::courier::Progress;
+use crate::delivery::detail;
 use crate::delivery::link::{Link, upload};
 use crate::delivery::receipt::{FailedStep, Failure, failure};
 use crate::delivery::redact::Secrets;
@@ -164,7 +165,7 @@ impl<'a> MessageReader<'a> {
                 .map(Vec::from)
                 .unwrap_or_default()
         });
-        let step = step_of(step);
+        let (step_name, step) = (step, step_of(step));
         let removed = service.as_ref().filter(|service| {
             let wanted = self.wanted;
             step == FailedStep::Load && wanted.is_some_and(|w| !w.services.contains_key(*service))
@@ -184,6 +185,7 @@ impl<'a> MessageReader<'a> {
             cause,
             output,
         }
+        .with_details(step_name, codes.contains(&ErrorCode::Timeout))
     }
 
     /// Describes a read error, with the exit status and standard error.
@@ -273,6 +275,6 @@ fn step_of(step: &str) -> FailedStep {
         "apply" => FailedStep::Apply,
         "check" => FailedStep::Check,
         "remove" => FailedStep::Remove,
-        _ => FailedStep::Receipt,
+        other => detail::nearest_step(other).unwrap_or(FailedStep::Receipt),
     }
 }

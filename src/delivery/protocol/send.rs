@@ -258,12 +258,11 @@ fn final_outcome(
 fn with_rollback(mut failure: Failure, rollback: Failure) -> Failure {
     let of = rollback
         .service
+        .as_ref()
         .map(|s| format!("{s}: "))
         .unwrap_or_default();
-    failure.cause = format!(
-        "{}; and the rollback failed: {of}{}",
-        failure.cause, rollback.cause
-    );
+    let cause = rollback.message();
+    failure.append_message(&format!("; and the rollback failed: {of}{cause}"));
     // The hint for `remove` is about unassigning a service, so it does not apply to rolling back a new one.
     let rollback_hint = rollback
         .hint

@@ -1,6 +1,7 @@
 //! The types of a validated declaration.
 
 pub(super) mod dependency_graph;
+pub(crate) mod extensions;
 pub(super) mod policy;
 pub(super) mod provider_options;
 pub(super) mod select;

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use camino::{Utf8Path, Utf8PathBuf};
 
+use super::extensions;
 use super::headers::{Section, explain_dotted_names};
 use super::input::{Table, parse_name};
 use super::items::Items;
@@ -11,6 +12,7 @@ use super::raw::{self, GatewayTls};
 use super::reader::read;
 use super::strings::{LocalPath, Pin};
 use crate::mesh::diagnostics::span::{At, Problem, Span};
+use crate::mesh::model::extensions::NodeExtensions;
 use crate::mesh::model::{Become, CourierKind, Hold, Location, Node, SiteFiles};
 use crate::types::{
     AbsolutePath, Digest, EndpointTls, GatewayEndpoint, MAX_PINS, MeshName, NodeName, PathError,
@@ -30,6 +32,7 @@ pub(crate) struct PathContext<'a> {
 pub(crate) struct Machines {
     /// The valid machines.
     pub nodes: BTreeMap<NodeName, Node>,
+    pub extensions: BTreeMap<NodeName, NodeExtensions>,
     /// The span of each machine's name, including invalid machines.
     pub declared: BTreeMap<NodeName, Span>,
     /// The span of each declared `address`.
@@ -53,6 +56,7 @@ impl Machines {
         // Collected in name order, so that the maps can be built in bulk.
         let (mut declared, mut nodes) = (Vec::new(), Vec::new());
         let (mut addresses, mut written_pins) = (Vec::new(), Vec::new());
+        let mut node_extensions = Vec::new();
         let mut held_by_default = BTreeSet::new();
         let mut without_courier = BTreeSet::new();
         let mut tagged: BTreeMap<Tag, Vec<NodeName>> = BTreeMap::new();
@@ -67,6 +71,7 @@ impl Machines {
                 held_by_default.insert(name.clone());
             }
             let raw = raw.with_defaults(&defaults);
+            node_extensions.push((name.clone(), extensions::node(&raw)));
             if raw.courier.is_none() {
                 without_courier.insert(name.clone());
             }
@@ -90,6 +95,7 @@ impl Machines {
         });
         Self {
             nodes: nodes.into_iter().collect(),
+            extensions: node_extensions.into_iter().collect(),
             declared: declared.into_iter().collect(),
             addresses: addresses.into_iter().collect(),
             pins: written_pins,

@@ -4,6 +4,7 @@ pub(super) mod consumption;
 mod deserializer;
 mod directory;
 pub(super) mod environment;
+pub(super) mod extensions;
 mod file;
 pub(super) mod headers;
 pub(super) mod input;

@@ -13,11 +13,12 @@ use super::raw::schema::{kind_with, required_keys};
 use super::read_error::{listed, missing_key, nearest_of_many, quoted};
 use super::reader::{read, read_table_with};
 use super::strings::{Limit, Machines as Named, MachinesRef};
-use super::{provider_tls, raw, service_signals};
+use super::{extensions, provider_tls, raw, service_signals};
 use crate::kinds;
 use crate::kinds::{ExecOptions, Provider};
 use crate::mesh::DeployPolicy;
 use crate::mesh::diagnostics::span::{At, Problem, Span};
+use crate::mesh::model::extensions::ServiceExtensions;
 use crate::mesh::model::{Limits, Move, Provides, Service};
 use crate::types::{NodeName, ReleasePath, ServiceName, Tag, nearest};
 
@@ -29,6 +30,7 @@ pub(crate) struct Draft<'a> {
     pub service: Service,
     /// `None` without `rollout` and `migrate`.
     pub policy: Option<DeployPolicy>,
+    pub extensions: ServiceExtensions,
     /// `None` if the value is not a table, which has been reported.
     pub table: Option<Table<'a>>,
     /// The span of the service name.
@@ -107,6 +109,7 @@ fn draft<'a>(
         table,
         span,
         policy: None,
+        extensions: ServiceExtensions::default(),
         named: Vec::new(),
         provides: None,
         kind_sources: Vec::new(),
@@ -116,6 +119,7 @@ fn draft<'a>(
     let Some(table) = table else { return draft };
     if let Some(raw) = read::<raw::Service>(table, problems) {
         draft.policy = policy(&raw, problems);
+        draft.extensions = extensions::service(&raw, problems);
         if let (Some(_), Some(nodes)) = (&raw.node, &raw.nodes) {
             problems.push(Problem::new(
                 nodes.span,

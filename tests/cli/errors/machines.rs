@@ -80,7 +80,7 @@ fn a_machine_that_was_renamed_is_told_apart_from_another_store() {
     $ grid push dorado
     try  push 2  maria@lap3
     round 0  dorado    named    never sent                            fenced: the machine has a release that this store sent to cygnus
-             machine log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
+             machine log | [WHEN] maria@lap3 grid 0.1.1 push --all: [SHORT] applied
              the machine is unchanged
     fenced: 0 machines sent, 1 failed, 2 already current, 1 undeclared
     failed      dorado  fenced: the machine has a release that this store sent to cygnus
@@ -96,7 +96,7 @@ fn a_machine_that_was_renamed_is_told_apart_from_another_store() {
     $ grid push dorado
     try  push 3  maria@lap3
     round 0  dorado    fenced: the machine has a release from an earlier push (1) by this store or a copy of it
-             machine log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
+             machine log | [WHEN] maria@lap3 grid 0.1.1 push --all: [SHORT] applied
              the machine is unchanged
     fenced: 0 machines sent, 1 failed, 2 already current
     failed      dorado  fenced: the machine has a release from an earlier push (1) by this store or a copy of it
@@ -130,8 +130,8 @@ fn a_copy_of_the_store_is_told_apart_and_so_is_a_machine_that_was_put_back() {
     $ grid push cygnus
     try  push 2  maria@lap3
     round 0  cygnus    named    1 file of notice changed              fenced: the machine has a release from a later push (2) by another copy of this store
-             machine log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
-             machine log | [WHEN] maria@lap3 grid 0.1.0 push cygnus: [SHORT] applied
+             machine log | [WHEN] maria@lap3 grid 0.1.1 push --all: [SHORT] applied
+             machine log | [WHEN] maria@lap3 grid 0.1.1 push cygnus: [SHORT] applied
              the machine is unchanged
     fenced: 0 machines sent, 1 failed, 2 already current
     failed      cygnus  fenced: the machine has a release from a later push (2) by another copy of this store
@@ -141,7 +141,7 @@ fn a_copy_of_the_store_is_told_apart_and_so_is_a_machine_that_was_put_back() {
     $ grid push cygnus
     try  push 3  maria@lap3
     round 0  cygnus    named    1 file of notice changed              fenced: the machine has a release from an earlier push (1) by this store or a copy of it
-             machine log | [WHEN] maria@lap3 grid 0.1.0 push --all: [SHORT] applied
+             machine log | [WHEN] maria@lap3 grid 0.1.1 push --all: [SHORT] applied
              the machine is unchanged
     fenced: 0 machines sent, 1 failed, 2 already current
     failed      cygnus  fenced: the machine has a release from an earlier push (1) by this store or a copy of it

@@ -31,7 +31,8 @@ fn a_command_that_hangs_is_ended_by_its_limit(shell: Shell) {
         .limit(1);
     let failure = bed.refused(&[hangs]);
     assert_eq!(failure.step, FailedStep::Test);
-    assert_eq!(failure.cause, "timed out after 1 s");
+    assert_eq!(failure.message(), "timed out after 1 s");
+    assert!(failure.is_out_of_time());
     assert_eq!(failure.output, ["waiting"]);
     // Each step ends alike, and what is there comes back.
     for (step, expected) in [

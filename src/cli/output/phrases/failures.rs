@@ -31,10 +31,11 @@ pub(crate) fn step(step: FailedStep) -> &'static str {
 
 /// `load of broker: exit status 1`.
 fn failure(failure: &Failure) -> String {
-    let cause = strip_errno(&failure.cause);
+    let cause = strip_errno(failure.message());
+    let step = failure.exact_step().unwrap_or(step(failure.step));
     match &failure.service {
-        Some(service) => format!("{} of {service}: {cause}", step(failure.step)),
-        None => format!("{}: {cause}", step(failure.step)),
+        Some(service) => format!("{step} of {service}: {cause}"),
+        None => format!("{step}: {cause}"),
     }
 }
 

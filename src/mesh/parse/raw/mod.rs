@@ -155,6 +155,9 @@ pub(crate) struct Node {
     pub courier: Option<CourierKind>,
     /// The output directory for `courier = "manifests"`, relative to the declaration.
     pub folder: Option<At<LocalPath>>,
+    /// The timeout for flushing written files to the machine's disks: whole seconds or minutes, up to one hour.
+    /// Default: "20s".
+    pub sync_timeout: Option<Limit>,
     /// The machine's tags. `@tag` selects all machines with that tag.
     pub tags: Option<Vec<Tag>>,
     /// Suspends deliveries to the machine. A reason, or `{ reason = "…", until = 2026-12-01 }`.
@@ -193,6 +196,7 @@ impl Node {
             become_root: or(self.become_root, &defaults.become_root),
             courier: or(self.courier, &defaults.courier),
             folder: self.folder,
+            sync_timeout: or(self.sync_timeout, &defaults.sync_timeout),
             tags: or(self.tags, &defaults.tags),
             hold: or(self.hold, &defaults.hold),
             pins: self.pins,
@@ -322,6 +326,18 @@ pub(crate) struct Service {
     pub migrate: Option<Command>,
     /// Delivers a new version in waves, and halts at the first failure. Default: all machines at once.
     pub rollout: Option<rollout::Rollout>,
+    /// A service whose versions this one follows: it changes only after that service's migration, and halts and rolls
+    /// back with it.
+    pub follows: Option<ServiceName>,
+    /// Paths in the service's directory that outlive versions, rollbacks and the service's removal, like
+    /// ["media/", "db.sqlite3"]. A trailing slash marks a directory.
+    #[serde(default)]
+    #[schemars(length(max = 64))]
+    pub persist: Vec<At<String>>,
+    /// Patterns of files that the service writes and can recreate, like ["tmp/", "*.pyc"]. They are never set aside.
+    #[serde(default)]
+    #[schemars(length(max = 64))]
+    pub caches: Vec<At<String>>,
     /// The command that makes the service load its new files.
     pub apply: Option<Command>,
     /// The health check command, retried until it succeeds or times out.

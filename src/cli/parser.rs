@@ -1,0 +1,47 @@
+//! The complete command line. Callers build and match [`Cli`](super::Cli), [`GlobalArgs`] and [`Command`], so later
+//! commands and global options are added here.
+
+use clap::{Parser, Subcommand};
+
+use super::commands::{self, Command};
+use super::context::Context;
+use super::{GlobalArgs, Result, environment};
+
+pub(super) const LONG_ABOUT: &str = "Deploys a mesh of machines: one push leaves it consistent.\n\n\
+    mesh.toml declares the machines, their services, and the accounts that consumers need on providers. \
+    `grid push NODE` deploys to NODE, then flushes (deploys to) every other machine that is behind, and lists \
+    each one. A consumer starts only after its account has been minted and its provider has granted it.";
+
+#[derive(Debug, Parser)]
+#[command(
+    name = "grid",
+    version,
+    about,
+    long_about = LONG_ABOUT,
+    after_help = "Run `grid try` for a local demo, or `grid init` to create a mesh.",
+    subcommand_required = true,
+    arg_required_else_help = true,
+    disable_help_subcommand = true,
+    max_term_width = 100,
+    arg = environment::argument()
+)]
+pub(super) struct Invocation {
+    #[command(flatten)]
+    pub global: GlobalArgs,
+    #[command(subcommand)]
+    pub command: AnyCommand,
+}
+
+#[derive(Debug, Subcommand)]
+pub(super) enum AnyCommand {
+    #[command(flatten)]
+    Released(Command),
+}
+
+impl AnyCommand {
+    pub fn run(self, context: &mut Context) -> Result {
+        match self {
+            Self::Released(command) => commands::run(context, command),
+        }
+    }
+}

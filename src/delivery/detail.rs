@@ -1,0 +1,108 @@
+//! Facts about a [`Failure`] for which it has no field.
+//!
+//! Callers build `Failure` and match on [`FailedStep`], so neither can grow. A detail travels as a tag at the end of the
+//! cause, such as ` [grid:timeout]`, which [`Failure::message`] removes.
+
+use super::receipt::{FailedStep, Failure};
+
+/// The receiver's steps that [`FailedStep`] lacks, each with the nearest released step.
+const STEPS: [(&str, FailedStep); 4] = [
+    ("setup", FailedStep::Test),
+    ("build", FailedStep::Test),
+    ("persist", FailedStep::Install),
+    ("sync", FailedStep::Switch),
+];
+
+const TAG_START: &str = " [grid:";
+const TIMEOUT: &str = "timeout";
+
+/// The released step that stands for the receiver's step `name`.
+pub(super) fn nearest_step(name: &str) -> Option<FailedStep> {
+    let known = STEPS.iter().find(|(known, _)| *known == name);
+    known.map(|(_, step)| *step)
+}
+
+/// Splits a cause into its message and its details.
+fn split(cause: &str) -> (&str, Vec<&str>) {
+    let (mut message, mut details) = (cause, Vec::new());
+    while let Some((rest, detail)) = (message.strip_suffix(']'))
+        .and_then(|open| open.rsplit_once(TAG_START))
+        .filter(|(_, detail)| *detail == TIMEOUT || nearest_step(detail).is_some())
+    {
+        message = rest;
+        details.push(detail);
+    }
+    (message, details)
+}
+
+/// Splits a cause into its message and the exact step, if [`FailedStep`] lacks that step.
+pub(crate) fn split_cause(cause: &str) -> (&str, Option<&str>) {
+    let (message, details) = split(cause);
+    (message, details.into_iter().find(|name| *name != TIMEOUT))
+}
+
+impl Failure {
+    /// The cause as shown to users, without the tags that grid appends for its own use.
+    #[must_use]
+    pub fn message(&self) -> &str {
+        split(&self.cause).0
+    }
+
+    /// The name of the failed step, such as `build`, if [`Failure::step`] is only the nearest one.
+    #[must_use]
+    pub fn exact_step(&self) -> Option<&str> {
+        split_cause(&self.cause).1
+    }
+
+    /// Whether a service's command timed out.
+    #[must_use]
+    pub fn is_out_of_time(&self) -> bool {
+        self.service.is_some() && split(&self.cause).1.contains(&TIMEOUT)
+    }
+
+    /// Records the receiver's name for the step, if [`FailedStep`] lacks it, and whether the step timed out.
+    pub(super) fn with_details(mut self, step: &str, timed_out: bool) -> Self {
+        let step = nearest_step(step).map(|_| step);
+        for detail in step.into_iter().chain(timed_out.then_some(TIMEOUT)) {
+            self.cause.push_str(&format!("{TAG_START}{detail}]"));
+        }
+        self
+    }
+
+    /// Appends `text` to the message, keeping the details.
+    pub(super) fn append_message(&mut self, text: &str) {
+        self.cause.insert_str(self.message().len(), text);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::compose::sample::name;
+    use crate::delivery::receipt::failure;
+
+    fn of_service(cause: &str) -> Failure {
+        Failure {
+            service: Some(name("web")),
+            ..failure(FailedStep::Test, cause)
+        }
+    }
+
+    #[test]
+    fn details_survive_an_appended_message() {
+        let mut failure = of_service("killed").with_details("build", true);
+        failure.append_message("; and more");
+        assert_eq!(failure.message(), "killed; and more");
+        assert_eq!(failure.exact_step(), Some("build"));
+        assert!(failure.is_out_of_time());
+    }
+
+    #[test]
+    fn the_wording_of_a_cause_is_no_detail() {
+        for cause in ["timed out after 3 s", "cannot write x [grid:other]"] {
+            let failure = of_service(cause).with_details("apply", false);
+            assert_eq!((failure.message(), failure.exact_step()), (cause, None));
+            assert!(!failure.is_out_of_time());
+        }
+    }
+}

@@ -1,0 +1,21 @@
+//! The entries of a service's `persist`.
+
+use std::fmt;
+
+use crate::types::ReleasePath;
+
+/// A path that outlives the versions of its service.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct PersistentPath {
+    /// Relative to the service's directory, without a trailing slash.
+    pub path: ReleasePath,
+    pub is_directory: bool,
+}
+
+/// As declared: a directory has a trailing slash.
+impl fmt::Display for PersistentPath {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let slash = if self.is_directory { "/" } else { "" };
+        write!(f, "{}{slash}", self.path.as_str())
+    }
+}
