@@ -2,6 +2,7 @@
 //!
 //! The rules choose each machine's services, bindings and grant lists, and [`render`] turns the result into files.
 
+mod authorities;
 pub mod environment;
 mod error;
 mod files;
@@ -14,6 +15,7 @@ pub mod rules;
 #[cfg(test)]
 pub(crate) mod sample;
 pub mod site;
+mod site_files;
 pub mod sources;
 pub(crate) mod swim;
 pub mod templates;

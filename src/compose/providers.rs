@@ -1,13 +1,14 @@
 //! Renders a site's `providers.toml`, and the CAs and credentials of the providers that the site scrapes.
 
 use super::files::Files;
-use super::site::path;
+use super::site_files::{file, path};
 use super::sources::{SourceError, Sources};
 use super::{ComposeError, World};
 use crate::mesh::{Mesh, Node, ProviderOptions, ScrapeAuth, Service, Signals};
 use crate::signals::providers::{
-    Backend, FILE, ProvidersFile, ScrapeOptions, SiteLocation, authorization,
+    Backend, ProvidersFile, ScrapeOptions, SiteLocation, authorization,
 };
+use crate::signals::site::{Map, WatchConfig};
 use crate::state::manifest::{Manifest, default_mode};
 use crate::types::{Digest, MachinePath, NodeName, ProviderName, ReleasePath};
 
@@ -118,16 +119,28 @@ pub(super) fn add_credentials(
     Ok(())
 }
 
-/// Whether `providers.toml` or a CA differs from the one in `sent`. Secrets are not fetched.
-pub(crate) fn is_changed(world: &World<'_>, node: &NodeName, sent: &Manifest) -> bool {
-    let sent = |name: &str| super::site::file(sent, name).map(|file| file.sha256);
-    let wanted = world
-        .shared()
-        .ok()
-        .and_then(|shared| shared.providers_digest());
-    sent(FILE) != wanted
-        || world.services_on(node).any(|service| {
-            let ca = options(service).and_then(|options| options.ca.as_ref());
-            sent(&ca_file(service)) != ca.map(|ca| Digest::of(ca.as_bytes()))
+/// Whether a provider's CA on `node` differs from the one in `sent`.
+pub(super) fn has_changed_ca(world: &World<'_>, node: &NodeName, sent: &Manifest) -> bool {
+    world.services_on(node).any(|service| {
+        let ca = options(service).and_then(|options| options.ca.as_ref());
+        let sent = file(sent, &ca_file(service)).map(|file| file.sha256);
+        sent != ca.map(|ca| Digest::of(ca.as_bytes()))
+    })
+}
+
+/// The signal settings of every provider in the mesh.
+pub(super) fn watches(world: &World<'_>) -> Vec<WatchConfig> {
+    let services = world.mesh.services.values();
+    let watched = services.filter_map(|service| {
+        let signals = service.signals.as_ref()?;
+        let maps = signals.maps.iter().cloned();
+        Some(WatchConfig {
+            provider: ProviderName::from(&service.name),
+            score: signals.score,
+            maps: maps
+                .map(|(signal, metric)| Map { signal, metric })
+                .collect(),
         })
+    });
+    watched.collect()
 }

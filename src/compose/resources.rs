@@ -11,9 +11,9 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::World;
+use super::authorities::authorities_pem;
 use super::rules::identities::{identity, lacks_identity, pins};
 use super::rules::swim_keys::KeyUsage;
-use super::site::authorities_pem;
 use crate::gossip::config::SECRET_ENTRIES;
 use crate::kube::network::{NetworkInput, SecretReference, TlsReferences, network};
 use crate::kube::secret::{Base64, DataKey, Notation, SecretData, SecretInput, SecretKind, secret};

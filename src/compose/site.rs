@@ -7,115 +7,72 @@ use std::sync::Arc;
 
 use zeroize::Zeroizing;
 
+pub use super::authorities::authorities_pem;
 use super::files::Files;
 use super::resources;
 use super::rules::identities::{authorities, identity, pins};
+pub use super::site_files::{Shared, file};
+use super::site_files::{SharedFile, path};
 use super::{ComposeError, World};
 use crate::gossip::config::{KEY_FILES, SETTINGS_FILE};
 use crate::kube::{secret::Notation, yaml};
-use crate::mesh::{Move, Node, SITE_SERVICE as SERVICE, Service, Signals};
+use crate::mesh::{Move, Node, Service, Signals};
 use crate::provision::{Identity, certificate};
 use crate::signals::providers;
-use crate::signals::site::{Map, Peer, Peers, Pins, Scrape, Site, WatchConfig};
+use crate::signals::site::{Peer, Peers, Pins, Scrape, Site};
 use crate::state::bundle::Content;
-use crate::state::manifest::{FileEntry, Manifest, SiteManifest, default_mode};
-use crate::types::{Digest, MachinePath, PeerHost, ProviderName, Secret, ServiceName};
+use crate::state::manifest::{Manifest, SiteManifest, default_mode};
+use crate::types::{Digest, MachinePath, NodeName, PeerHost, ProviderName, ServiceName};
 
 /// The name of the daemon's configuration file.
 pub const CONFIG: &str = "site.toml";
 // The daemon's default file names.
 pub use crate::signals::site::{AUTHORITIES, CERTIFICATE, KEY, PEERS};
 
-/// Finds a site file in `manifest` by name.
-#[must_use]
-pub fn file<'a>(manifest: &'a Manifest, name: &str) -> Option<&'a FileEntry> {
-    let service = manifest.services.get(SERVICE)?;
-    let path = path(name);
-    service.files.iter().find(|file| file.path.as_str() == path)
+/// The files common to all sites, which are rendered on first use.
+fn shared<'w>(world: &'w World<'_>) -> Result<&'w Shared, ComposeError> {
+    let shared = world.shared.get_or_init(|| render_shared(world));
+    shared.as_ref().map_err(Clone::clone)
 }
 
-#[derive(Debug)]
-struct SharedFile {
-    digest: Digest,
-    bytes: Arc<Zeroizing<Vec<u8>>>,
-}
-
-impl SharedFile {
-    fn of(text: String) -> Self {
-        let bytes = text.into_bytes();
-        Self {
-            digest: Digest::of(&bytes),
-            bytes: Arc::new(Zeroizing::new(bytes)),
-        }
-    }
-}
-
-/// The files and settings common to all sites.
-#[derive(Debug)]
-pub struct Shared {
-    peers: SharedFile,
-    authorities: SharedFile,
-    providers: Option<SharedFile>,
-    watches: Vec<WatchConfig>,
-    swim: Vec<(&'static str, Secret)>,
-    /// The highest serial that these files trust.
-    knows: u64,
-}
-
-impl Shared {
-    pub(super) fn providers_digest(&self) -> Option<Digest> {
-        self.providers.as_ref().map(|file| file.digest)
-    }
-
-    /// Fails if there are too many peers or pins, or a peer's host is invalid.
-    pub(super) fn of(world: &World<'_>) -> Result<Self, ComposeError> {
-        let authorities = authorities(world);
-        let mut knows = authorities.iter().map(|one| one.serial).max().unwrap_or(0);
-        let trust = world.mesh.signals.as_ref().map(|signals| signals.trust());
-        let by_pin = trust.unwrap_or_default() == crate::types::PeerTrust::Pin;
-        let mut peers = Vec::new();
-        for node in world.mesh.nodes.values() {
-            let failed = |why: String| ComposeError::Site {
-                node: node.name.to_string(),
-                why,
-            };
-            let (pins, serial) = pins(world, node);
-            if by_pin {
-                knows = knows.max(serial);
-            }
-            let pins = if by_pin { pins } else { Default::default() };
-            peers.push(Peer {
-                name: node.name.clone(),
-                host: PeerHost::new(node.host()).map_err(|e| failed(e.to_string()))?,
-                pins: Pins::new(pins).map_err(|e| failed(e.to_string()))?,
-            });
-        }
-        let all = |why: String| ComposeError::Site {
-            node: "every machine".to_owned(),
+/// Fails if there are too many peers or pins, or a peer's host is invalid.
+fn render_shared(world: &World<'_>) -> Result<Shared, ComposeError> {
+    let authorities = authorities(world);
+    let mut knows = authorities.iter().map(|one| one.serial).max().unwrap_or(0);
+    let trust = world.mesh.signals.as_ref().map(|signals| signals.trust());
+    let by_pin = trust.unwrap_or_default() == crate::types::PeerTrust::Pin;
+    let mut peers = Vec::new();
+    for node in world.mesh.nodes.values() {
+        let failed = |why: String| ComposeError::Site {
+            node: node.name.to_string(),
             why,
         };
-        let peers = Peers::new(peers).write().map_err(|e| all(e.to_string()))?;
-        let providers = super::providers::config(world.mesh).map(|file| file.write());
-        let providers = providers.transpose().map_err(|e| all(e.to_string()))?;
-        Ok(Self {
-            peers: SharedFile::of(peers),
-            authorities: SharedFile::of(authorities_pem(world)),
-            providers: providers.map(SharedFile::of),
-            watches: watches(world),
-            swim: super::swim::files(world).map_err(|e| all(e.to_string()))?,
-            knows,
-        })
+        let (pins, serial) = pins(world, node);
+        if by_pin {
+            knows = knows.max(serial);
+        }
+        let pins = if by_pin { pins } else { Default::default() };
+        peers.push(Peer {
+            name: node.name.clone(),
+            host: PeerHost::new(node.host()).map_err(|e| failed(e.to_string()))?,
+            pins: Pins::new(pins).map_err(|e| failed(e.to_string()))?,
+        });
     }
-}
-
-/// The PEM bundle of trusted CAs: the mesh's own, then those added by the declaration.
-#[must_use]
-pub fn authorities_pem(world: &World<'_>) -> String {
-    let own = authorities(world).into_iter();
-    let own = own.map(|one| certificate::pem(&one.certificate));
-    let signals = world.mesh.signals.iter();
-    let more = signals.map(|signals| signals.authorities.clone());
-    own.chain(more).collect()
+    let all = |why: String| ComposeError::Site {
+        node: "every machine".to_owned(),
+        why,
+    };
+    let peers = Peers::new(peers).write().map_err(|e| all(e.to_string()))?;
+    let providers = super::providers::config(world.mesh).map(|file| file.write());
+    let providers = providers.transpose().map_err(|e| all(e.to_string()))?;
+    Ok(Shared {
+        peers: SharedFile::of(peers),
+        authorities: SharedFile::of(authorities_pem(world)),
+        providers: providers.map(SharedFile::of),
+        watches: super::providers::watches(world),
+        swim: super::swim::files(world).map_err(|e| all(e.to_string()))?,
+        knows,
+    })
 }
 
 /// The desired state of a site daemon.
@@ -142,7 +99,7 @@ pub fn wanted(world: &World<'_>, node: &Node) -> Result<Option<DesiredSite>, Com
     let Some(identity) = sent_identity(world, node).filter(|_| node.is_observed()) else {
         return Ok(None);
     };
-    let shared = world.shared()?;
+    let shared = shared(world)?;
     Ok(Some(DesiredSite {
         config: config(world, node, signals)?,
         certificate: identity.map(Identity::pin),
@@ -156,7 +113,7 @@ pub fn wanted(world: &World<'_>, node: &Node) -> Result<Option<DesiredSite>, Com
 /// # Errors
 /// If the list fails to render.
 pub fn peers(world: &World<'_>) -> Result<Peers, ComposeError> {
-    let bytes = &world.shared()?.peers.bytes;
+    let bytes = &shared(world)?.peers.bytes;
     Peers::read(bytes).map_err(|e| ComposeError::Site {
         node: "every machine".to_owned(),
         why: e.to_string(),
@@ -194,7 +151,7 @@ pub(super) fn site(
         node: node.name.to_string(),
         why,
     };
-    let shared = world.shared()?;
+    let shared = shared(world)?;
     let required = [(PEERS, &shared.peers), (AUTHORITIES, &shared.authorities)];
     let optional = shared.providers.iter().map(|file| (providers::FILE, file));
     for (name, file) in required.into_iter().chain(optional) {
@@ -254,7 +211,7 @@ fn rendered(
     files.add(path("secrets.yaml"), 0o600, None, text.as_bytes(), None)?;
     Ok(SiteManifest {
         identity: identity.map(|identity| identity.number),
-        knows: world.shared()?.knows,
+        knows: shared(world)?.knows,
     })
 }
 
@@ -278,10 +235,19 @@ pub(crate) fn has_current_secrets(world: &World<'_>, node: &Node) -> bool {
         .is_ok_and(|text| written == Some(Digest::of(text.as_bytes())))
 }
 
+/// Whether `providers.toml` or a CA differs from the one in `sent`. Secrets are not fetched.
+pub(crate) fn has_changed_providers(world: &World<'_>, node: &NodeName, sent: &Manifest) -> bool {
+    let wanted = shared(world)
+        .ok()
+        .and_then(|shared| shared.providers.as_ref());
+    file(sent, providers::FILE).map(|file| file.sha256) != wanted.map(|file| file.digest)
+        || super::providers::has_changed_ca(world, node, sent)
+}
+
 /// Describes the differences between the SWIM files in `manifest` and the desired ones.
 pub(crate) fn swim_changes(world: &World<'_>, manifest: &Manifest) -> Vec<String> {
     let differs = |name: &str| {
-        let mut files = world.shared().into_iter().flat_map(|shared| &shared.swim);
+        let mut files = shared(world).into_iter().flat_map(|shared| &shared.swim);
         let wanted = files.find(|(file, _)| *file == name);
         wanted.map(|(_, text)| Digest::of(text.expose().as_bytes()))
             != file(manifest, name).map(|file| file.sha256)
@@ -307,7 +273,7 @@ fn config(world: &World<'_>, node: &Node, signals: &Signals) -> Result<Site, Com
         site.identity.certificate = MachinePath::At(files.certificate.clone());
         site.identity.key = MachinePath::At(files.key.clone());
     }
-    site.watches.clone_from(&world.shared()?.watches);
+    site.watches.clone_from(&shared(world)?.watches);
     for service in world.services_on(&node.name) {
         let Some(url) = &service.metrics else {
             continue;
@@ -318,23 +284,6 @@ fn config(world: &World<'_>, node: &Node, signals: &Signals) -> Result<Site, Com
         });
     }
     Ok(site)
-}
-
-/// The signal settings of every provider in the mesh.
-pub(super) fn watches(world: &World<'_>) -> Vec<WatchConfig> {
-    let services = world.mesh.services.values();
-    let watched = services.filter_map(|service| {
-        let signals = service.signals.as_ref()?;
-        let maps = signals.maps.iter().cloned();
-        Some(WatchConfig {
-            provider: ProviderName::from(&service.name),
-            score: signals.score,
-            maps: maps
-                .map(|(signal, metric)| Map { signal, metric })
-                .collect(),
-        })
-    });
-    watched.collect()
 }
 
 /// The built-in `site` service. An unobserved site has no commands.
@@ -360,10 +309,6 @@ pub(super) fn service(signals: &Signals, node: &Node, name: &ServiceName) -> Ser
         moves: Move::StopFirst,
         limits: signals.limits,
     }
-}
-
-pub(super) fn path(name: &str) -> String {
-    format!("services/{SERVICE}/{name}")
 }
 
 // Paths released in 0.1.0.

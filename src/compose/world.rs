@@ -7,7 +7,7 @@ use super::ComposeError;
 use super::rules::identities::Slowest;
 use super::rules::rollouts::{Goals, Waves};
 use super::rules::uses::Uses;
-use super::site::Shared;
+use super::site_files::Shared;
 use crate::mesh::{Mesh, Service};
 use crate::provision::{Identities, Provisions};
 use crate::state::deployment::Deployments;
@@ -38,7 +38,7 @@ pub struct World<'a> {
     pub(super) waves: Option<&'a Waves>,
     pub(super) goals: OnceLock<Goals>,
     slowest: OnceLock<Slowest>,
-    shared: OnceLock<Result<Shared, ComposeError>>,
+    pub(super) shared: OnceLock<Result<Shared, ComposeError>>,
 }
 
 impl<'a> World<'a> {
@@ -86,11 +86,6 @@ impl<'a> World<'a> {
 
     pub(super) fn slowest(&self) -> &Slowest {
         self.slowest.get_or_init(|| Slowest::of(self))
-    }
-
-    pub(super) fn shared(&self) -> Result<&Shared, ComposeError> {
-        let shared = self.shared.get_or_init(|| Shared::of(self));
-        shared.as_ref().map_err(Clone::clone)
     }
 
     /// The services that are assigned to a machine, in order of name.

@@ -253,7 +253,7 @@ fn compare(
             None => view.live.push("peer list".to_owned()),
         }
     }
-    if crate::compose::providers::is_changed(world, &view.node, manifest) {
+    if crate::compose::site::has_changed_providers(world, &view.node, manifest) {
         let signals = world.mesh.signals.as_ref();
         let agent = signals.and_then(|signals| signals.routing.as_ref()?.agent);
         match deployed.providers(manifest)? {

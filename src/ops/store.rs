@@ -3,6 +3,7 @@
 mod deployed;
 mod identity;
 mod stale_checkout;
+pub(crate) mod transfer;
 
 use camino::Utf8PathBuf;
 

@@ -11,7 +11,8 @@ use crate::cli::exit::{CommandError, Exit};
 use crate::cli::output::phrases::{bytes, count};
 use crate::cli::ui::Line;
 use crate::cli::view::StoreView;
-use crate::store::{Export, MeshStore, StoreDir, StoreError, StoreLocation, StoreSummary};
+use crate::ops::store::transfer::{self, TransferError};
+use crate::store::{Export, MeshStore, StoreDir, StoreLocation, StoreSummary};
 
 /// Arguments of `grid store`.
 #[derive(Debug, Args)]
@@ -118,15 +119,11 @@ fn import(
     force: bool,
 ) -> crate::cli::Result {
     let (export, summary) = Export::open(file, &context.identity()?, context.started)?;
-    let mut store = open(context, location, "store import")?;
-    if !force {
-        location.check_not_moved()?;
-    }
-    store.import(&export, force).map_err(|error| {
-        hint_if_exists(
-            error,
-            "the export may lack some of that store's data; to replace it anyway, add `--force`",
-        )
+    let open = |location: &StoreLocation| open(context, location, "store import");
+    let mut store = transfer::import(&export, location, force, open).map_err(|error| {
+        let hint =
+            "the export may lack some of that store's data; to replace it anyway, add `--force`";
+        transfer_error(error, location, hint)
     })?;
     context
         .journal(&mut store)
@@ -168,20 +165,10 @@ fn migrate(
                 .hint("start a URL with etcd:// or etcds://, and a directory with ./"),
         );
     }
-    from.require_store()?;
-    let mut source = open(context, from, "store migrate")?;
-    from.check_not_moved()?;
-    // The lock also recognizes another spelling of the same location.
-    if to
-        .running()
-        .is_some_and(|holder| holder == context.holder("store migrate"))
-    {
-        return Err(CommandError::usage(format!("the store is already at {to}")));
-    }
-    let mut destination = open(context, &to, "store migrate")?;
-    let summary = source
-        .migrate(&mut destination)
-        .map_err(|error| hint_if_exists(error, "choose an unused prefix or directory"))?;
+    let holder = context.holder("store migrate");
+    let open = |location: &StoreLocation| open(context, location, "store migrate");
+    let (mut destination, summary) = transfer::migrate(from, &to, &holder, open)
+        .map_err(|error| transfer_error(error, &to, "choose an unused prefix or directory"))?;
     context
         .journal(&mut destination)
         .map_err(|error| error.context("migrated, but failed to write the journal"))?;
@@ -198,10 +185,18 @@ fn migrate(
     Ok(Exit::Done)
 }
 
-fn hint_if_exists(error: StoreError, hint: &str) -> CommandError {
+fn transfer_error(
+    error: TransferError<CommandError>,
+    destination: &StoreLocation,
+    hint_if_occupied: &str,
+) -> CommandError {
     match error {
-        StoreError::Exists { .. } => CommandError::from(error).hint(hint),
-        other => other.into(),
+        TransferError::Open(error) => error,
+        TransferError::Occupied(error) => CommandError::from(error).hint(hint_if_occupied),
+        TransferError::SameLocation => {
+            CommandError::usage(format!("the store is already at {destination}"))
+        }
+        TransferError::Store(error) => error.into(),
     }
 }
 

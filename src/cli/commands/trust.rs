@@ -1,7 +1,6 @@
 //! `grid trust`: adds one verified host key to the mesh's `known_hosts`.
 
-use std::fs;
-use std::io::{self, Write as _};
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,8 +13,8 @@ use crate::cli::output::phrases;
 use crate::cli::view::{ChangeView, Changed};
 use crate::delivery::{CourierSettings, HostKey, Target, fingerprint_command, host_keys};
 use crate::mesh::{CourierKind, SelectError};
+use crate::ops::known_hosts;
 use crate::types::NodeName;
-use crate::types::atomic_file::StagedFile;
 
 /// Arguments of `grid trust`.
 #[derive(Debug, Args)]
@@ -84,7 +83,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         return Err(mismatch(&name, &offered));
     };
     let path = writing.folder.join("known_hosts");
-    write(&path, key).map_err(|error| write_error(&path, &error))?;
+    known_hosts::trust(&path, key).map_err(|error| write_error(&path, &error))?;
     let changed = Changed::Trusted {
         node: name,
         kind: key.kind.clone(),
@@ -175,30 +174,6 @@ fn write_error(path: &Utf8Path, error: &io::Error) -> CommandError {
     }
 }
 
-/// Replaces the machine's key of this type. The new line precedes all other keys, because a host's first entry decides
-/// the preferred key type, and its entries of other types, possibly under other names, may be obsolete.
-fn write(path: &Utf8Path, key: &HostKey) -> io::Result<()> {
-    let old = match fs::read_to_string(path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
-        read => read?,
-    };
-    let is_old = |line: &str| {
-        let mut words = line.split_whitespace();
-        words.next() == Some(&key.name) && words.next() == Some(&key.kind)
-    };
-    let mut lines: Vec<&str> = old.lines().filter(|line| !is_old(line)).collect();
-    let line = key.line();
-    let head = lines.iter().take_while(|line| line.starts_with('#'));
-    lines.insert(head.count(), &line);
-    let mut text = lines.join("\n");
-    text.push('\n');
-    let new = path.with_file_name(".known_hosts.new");
-    let (staged, mut file) = StagedFile::create(new.as_ref(), 0o666)?;
-    file.write_all(text.as_bytes())?;
-    file.sync_all()?;
-    staged.rename(path.as_ref())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -237,33 +212,8 @@ mod tests {
             fingerprint: String::new(),
             key: "AAAA".into(),
         };
-        let error = write(Utf8Path::from_path(dir.path()).unwrap(), &key).unwrap_err();
+        let error = known_hosts::trust(Utf8Path::from_path(dir.path()).unwrap(), &key).unwrap_err();
         let failure = write_error(Utf8Path::new("known_hosts"), &error);
         insta::assert_snapshot!(failure.hints.join("\n"), @"known_hosts is not a valid known_hosts file: move it aside and rerun this command");
-    }
-
-    #[test]
-    fn a_new_key_replaces_the_same_type_and_comes_first() {
-        let dir = tempfile::tempdir().unwrap();
-        let path = camino::Utf8PathBuf::from_path_buf(dir.path().join("known_hosts")).unwrap();
-        let key = |key: &str| HostKey {
-            name: "[atlas]:2222".into(),
-            kind: "ssh-ed25519".into(),
-            fingerprint: String::new(),
-            key: key.into(),
-        };
-        write(&path, &key("AAAA")).unwrap();
-        fs::write(
-            &path,
-            "# ours\natlas ssh-ed25519 BBBB\n[atlas]:2222 ssh-rsa CCCC\n[atlas]:2222 ssh-ed25519 AAAA\n",
-        )
-        .unwrap();
-        write(&path, &key("DDDD")).unwrap();
-        insta::assert_snapshot!(fs::read_to_string(&path).unwrap(), @r"
-        # ours
-        [atlas]:2222 ssh-ed25519 DDDD
-        atlas ssh-ed25519 BBBB
-        [atlas]:2222 ssh-rsa CCCC
-        ");
     }
 }

@@ -9,6 +9,7 @@ use super::waiting::WaitingView;
 use crate::compose::rules::identities::IdentityStatus;
 use crate::compose::rules::services::Kept;
 use crate::ops::status::NodeState;
+use crate::ops::status::probe::{CurrentLink, Finding};
 use crate::provision::ProvisionId;
 use crate::push::{FenceOwner, Reason, RolloutStatus};
 use crate::store::{Holder, Touch};
@@ -149,6 +150,33 @@ pub enum ProbeView {
     Empty,
     /// The machine could not be queried.
     Unreached(FailureView),
+}
+
+impl From<Finding> for ProbeView {
+    fn from(finding: Finding) -> Self {
+        match finding {
+            Finding::Known => Self::Known,
+            Finding::Busy => Self::Busy,
+            Finding::Empty => Self::Empty,
+            Finding::OtherToken { held, owner } => Self::OtherToken {
+                held: held.into(),
+                whose: owner,
+            },
+            Finding::Drifted {
+                current,
+                differing,
+                files,
+            } => Self::Drifted(DriftView {
+                current: current.map(|current| match current {
+                    CurrentLink::Missing => CurrentView::Gone,
+                    CurrentLink::Other(digest) => CurrentView::Other(digest),
+                    CurrentLink::Replaced(description) => CurrentView::Replaced(description),
+                }),
+                differing,
+                files,
+            }),
+        }
+    }
 }
 
 impl ProbeView {

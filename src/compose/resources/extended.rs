@@ -8,8 +8,7 @@ use serde_json::{Value, json};
 
 use super::{ResourceError, resources};
 use crate::compose::World;
-use crate::compose::providers::backend;
-use crate::compose::site::watches;
+use crate::compose::providers::{backend, watches};
 use crate::kube::catalog::{ANNOTATION, MAX_BYTES, ProviderCatalog};
 use crate::kube::provider::{ProviderInput, provider};
 use crate::kube::put;

@@ -7,7 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::compose::{World, site};
+use crate::compose::{World, site_files};
 use crate::gossip::Keyring;
 use crate::gossip::config::KEY_FILES;
 use crate::mesh::Node;
@@ -57,8 +57,11 @@ impl<'a> KeyUsage<'a> {
             let machine = world.machine(name);
             let sent = machine.sent.iter().map(|sent| &sent.manifest);
             for manifest in sent.chain(machine.attempt.iter().map(|attempt| &attempt.manifest)) {
-                let [current, next, _] =
-                    KEY_FILES.map(|file| numbers.get(&site::file(manifest, file)?.sha256).copied());
+                let [current, next, _] = KEY_FILES.map(|file| {
+                    numbers
+                        .get(&site_files::file(manifest, file)?.sha256)
+                        .copied()
+                });
                 if let Some(current) = current {
                     usage.add(name, current, next == Some(keys.newest()));
                 }

@@ -1,6 +1,7 @@
 //! Evaluates the status of each node from the declaration and the store, without contacting any machine.
 
 mod journal;
+pub(crate) mod probe;
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,31 +1,23 @@
-//! `grid evidence report`: a reporter for script-driven gateways. `evidence::reporter` decides what to send and in
-//! which order; this module adds retries and the state file.
+//! `grid evidence report`: a reporter for script-driven gateways, whose state is kept in a file.
 
 use std::path::PathBuf;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use clap::{ArgGroup, Args, ValueEnum};
-use rand::RngExt as _;
 
 use crate::cli::context::Context;
 use crate::cli::duration::parse_limit;
 use crate::cli::exit::{CommandError, Exit};
 use crate::cli::ui::{Line, TextStyle};
 use crate::cli::view::{ReportStatus, ReportView, ReportedView};
-use crate::evidence::reporter::{
-    Count, MAX_STATE_BYTES, Reporter, ReporterError, ResponseKind, StateError,
-};
+use crate::evidence::reporter::{Count, MAX_STATE_BYTES, Reporter, ReporterError, StateError};
 use crate::evidence::storage::{AtomicFile, Lock, StorageError};
-use crate::evidence::{AnyReplica, Epoch, Protocol, Report};
-use crate::site::{Endpoint, ReportResponse, SendError};
+use crate::evidence::{AnyReplica, Protocol};
+use crate::ops::reports::{Settlement, StopReason, send_all};
+use crate::site::Endpoint;
 use crate::store::SystemRandom;
 use crate::types::{PeerHost, SIGNALS_PORT};
 
-/// The site's own five-second timeout, plus the round trip.
-const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(7);
-/// The first retry delay. It doubles with each attempt, with 50% jitter.
-const INITIAL_BACKOFF: Duration = Duration::from_millis(250);
-const MAX_BACKOFF: Duration = Duration::from_secs(4);
 const STATE_MODE: u32 = 0o600;
 /// Long enough for another reporter with the same state file to finish sending.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(30);
@@ -148,28 +140,20 @@ impl From<ReporterError> for CommandError {
     }
 }
 
-/// The reason that some reports were not acknowledged.
-enum StopReason {
-    /// The report will be retried.
-    Waits(String),
-    /// The site rejected the report.
-    Refused(String),
-}
-
 pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
     let endpoint = arguments.endpoint()?;
-    let mut state = StateFile::open(arguments)?;
+    let (mut state, mut reporter) = StateFile::open(arguments)?;
     if arguments.new_process && state.written.is_some() {
-        state.reporter.start(&mut SystemRandom)?;
+        reporter.start(&mut SystemRandom)?;
     }
     if let Some(form) = arguments.protocol {
-        state.reporter.set_protocol(match form {
+        reporter.set_protocol(match form {
             HeaderForm::Standard => Protocol::Standard,
             HeaderForm::Legacy => Protocol::Legacy,
         });
     }
     if let Some(AnyReplica(replica)) = &arguments.replica {
-        if let Some(fixed) = state.reporter.fixed_replica()
+        if let Some(fixed) = reporter.fixed_replica()
             && fixed != replica
         {
             let message = format!("cannot rename replica {fixed} within its epoch");
@@ -177,141 +161,41 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
                 CommandError::usage(message).hint("pass --new-process to start a new epoch")
             );
         }
-        state.reporter.rename(replica.clone());
+        reporter.rename(replica.clone());
     }
     if let Some((count, clean)) = arguments.observed() {
-        state.reporter.observe(count, clean)?;
+        reporter.observe(count, clean)?;
     }
-    state.reporter.validate().map_err(|error| {
+    reporter.validate().map_err(|error| {
         CommandError::usage(format!(
             "invalid report for the selected --protocol: {error}"
         ))
     })?;
     let mut view = ReportView {
-        epoch: state.reporter.epoch(),
+        epoch: reporter.epoch(),
         reports: Vec::new(),
         why: None,
     };
-    let stopped = send_all(&endpoint, &mut state, arguments.timeout, &mut view)?;
+    let stopped = send_all(
+        &endpoint,
+        &mut reporter,
+        arguments.timeout,
+        |reporter| state.save(reporter),
+        |report, settlement| {
+            let status = match settlement {
+                Settlement::Acknowledged => ReportStatus::Acknowledged,
+                Settlement::GivenUp => ReportStatus::GivenUp,
+            };
+            view.reports.push(ReportedView::sent(report, status));
+        },
+    )?;
     view.reports.extend(
-        state
-            .reporter
+        reporter
             .waiting()
             .into_iter()
             .map(|waiting| ReportedView::waiting(&waiting)),
     );
     print_result(context, &mut view, stopped, arguments)
-}
-
-/// Sends pending reports in order, saving the state before each.
-fn send_all(
-    endpoint: &Endpoint,
-    state: &mut StateFile,
-    timeout: Duration,
-    view: &mut ReportView,
-) -> Result<Option<StopReason>, CommandError> {
-    let until = Instant::now() + timeout;
-    let mut skipped: Vec<Epoch> = Vec::new();
-    let mut stopped = None;
-    loop {
-        let report = state.reporter.next(&skipped);
-        state.save()?;
-        let Some(report) = report else {
-            return Ok(stopped);
-        };
-        let response = match send(endpoint, state.reporter.protocol(), &report, until) {
-            Ok(response) => response,
-            Err(why) => return Ok(Some(stopped.unwrap_or(StopReason::Waits(why.to_string())))),
-        };
-        let answer = match response.said.as_str() {
-            "" => response.status.to_string(),
-            body => format!("{} ({body})", response.status),
-        };
-        match response.meaning {
-            ResponseKind::Acknowledged => {
-                state.reporter.acknowledged(&report);
-                view.reports
-                    .push(ReportedView::sent(&report, ReportStatus::Acknowledged));
-            }
-            ResponseKind::Refused => {
-                stopped = Some(StopReason::Refused(format!(
-                    "the site rejected the report of epoch {}: {answer}",
-                    report.epoch()
-                )));
-                if state.reporter.refused(&report) {
-                    view.reports
-                        .push(ReportedView::sent(&report, ReportStatus::GivenUp));
-                } else {
-                    skipped.push(report.epoch());
-                }
-            }
-            // Epochs that the site already knows can still report.
-            ResponseKind::NoRoom => {
-                stopped.get_or_insert(StopReason::Waits(format!(
-                    "the site's ledger has no room for another process: {answer}"
-                )));
-                skipped.push(report.epoch());
-            }
-            ResponseKind::NotLocal => {
-                return Ok(Some(StopReason::Refused(format!(
-                    "the site accepts reports from its own certificate only: {answer}"
-                ))));
-            }
-            ResponseKind::Unsupported if response.status == 400 => {
-                return Ok(Some(StopReason::Waits(
-                    "the site daemon accepts only --protocol legacy".to_owned(),
-                )));
-            }
-            ResponseKind::Unsupported => {
-                return Ok(Some(StopReason::Waits(format!(
-                    "the site daemon is too old to accept reports: {answer}"
-                ))));
-            }
-            ResponseKind::NotEchoed => {
-                return Ok(Some(StopReason::Waits(
-                    "invalid acknowledgement: the response does not echo the report".to_owned(),
-                )));
-            }
-            ResponseKind::Unknown | ResponseKind::Strange => {
-                return Ok(Some(StopReason::Waits(format!(
-                    "the site did not acknowledge the report: {answer}"
-                ))));
-            }
-        }
-    }
-}
-
-/// Retries a report until there is a definite response or the deadline passes. If the last attempt timed out, returns
-/// the previous attempt's result, which is more informative.
-fn send(
-    endpoint: &Endpoint,
-    protocol: Protocol,
-    report: &Report,
-    until: Instant,
-) -> Result<ReportResponse, SendError> {
-    let mut backoff = INITIAL_BACKOFF;
-    let mut before = None;
-    loop {
-        let sent = endpoint.send_as(
-            protocol,
-            report,
-            until.min(Instant::now() + ATTEMPT_TIMEOUT),
-        );
-        let retryable = match &sent {
-            Ok(response) => response.meaning == ResponseKind::Unknown,
-            Err(error) => error.may_pass(),
-        };
-        let jittered = backoff.mul_f64(rand::rng().random_range(0.5..1.5));
-        if !retryable || Instant::now() + jittered >= until {
-            return match (sent, before) {
-                (Err(SendError::Late(_)), Some(before)) => before,
-                (sent, _) => sent,
-            };
-        }
-        before = Some(sent);
-        std::thread::sleep(jittered);
-        backoff = backoff.saturating_mul(2).min(MAX_BACKOFF);
-    }
 }
 
 fn print_result(
@@ -321,7 +205,7 @@ fn print_result(
     arguments: &Arguments,
 ) -> crate::cli::Result {
     view.why = stopped.as_ref().map(|stopped| match stopped {
-        StopReason::Waits(why) | StopReason::Refused(why) => why.clone(),
+        StopReason::Pending(why) | StopReason::Refused(why) => why.clone(),
     });
     if context.ui.json {
         context.ui.json(view, false)?;
@@ -338,7 +222,7 @@ fn print_result(
     let state = arguments.state.display();
     match stopped {
         None => Ok(Exit::Done),
-        Some(StopReason::Waits(why)) => Err(CommandError::new(
+        Some(StopReason::Pending(why)) => Err(CommandError::new(
             Exit::Incomplete,
             anyhow::anyhow!("{why}"),
         )
@@ -368,7 +252,6 @@ fn row(report: &ReportedView) -> Vec<Line> {
 
 /// The reporter's state file, locked for exclusive use.
 struct StateFile {
-    reporter: Reporter,
     file: AtomicFile,
     /// The state on disk. `None` before the first report.
     written: Option<Reporter>,
@@ -377,7 +260,7 @@ struct StateFile {
 
 impl StateFile {
     /// Locks and loads the state, or initializes it for the first report.
-    fn open(arguments: &Arguments) -> Result<Self, CommandError> {
+    fn open(arguments: &Arguments) -> Result<(Self, Reporter), CommandError> {
         let file = AtomicFile::new(&arguments.state, STATE_MODE, MAX_STATE_BYTES);
         let lock = Lock::take(&file, LOCK_TIMEOUT).map_err(|error| match error {
             error @ StorageError::Locked { .. } => CommandError::new(Exit::Locked, error).hint(
@@ -409,28 +292,27 @@ impl StateFile {
                 )));
             }
         };
-        Ok(Self {
-            reporter,
+        let state = Self {
             file,
             written,
             _lock: lock,
-        })
+        };
+        Ok((state, reporter))
     }
 
     /// Writes the state if it has changed.
-    fn save(&mut self) -> Result<(), CommandError> {
-        if self.written.as_ref() == Some(&self.reporter) {
+    fn save(&mut self, reporter: &Reporter) -> Result<(), CommandError> {
+        if self.written.as_ref() == Some(reporter) {
             return Ok(());
         }
-        let json = self
-            .reporter
+        let json = reporter
             .to_json()
             .map_err(|error| CommandError::new(Exit::Failed, error))?;
         self.file.replace(&json).map_err(|error| {
             CommandError::new(Exit::Failed, error)
                 .context("failed to save the state, so nothing more was sent")
         })?;
-        self.written = Some(self.reporter.clone());
+        self.written = Some(reporter.clone());
         Ok(())
     }
 }

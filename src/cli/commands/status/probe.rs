@@ -13,12 +13,12 @@ use crate::cli::output::phrases::count;
 use crate::cli::ui::Line;
 use crate::cli::view::{CurrentView, DriftView, MachineState, ProbeView};
 use crate::delivery::{
-    Answer, CourierSettings, Couriers, DeliveryEvent, Dispatch as _, Gate, ProbeResult, QueryMode,
-    QueryRequest, Secrets, Target,
+    Answer, CourierSettings, Couriers, DeliveryEvent, Dispatch as _, Gate, QueryMode, QueryRequest,
+    Secrets, Target,
 };
+use crate::ops::status::probe::classify;
 use crate::push::{FenceOwner, fence_owner};
-use crate::state::sent::Machine;
-use crate::types::{NodeName, Token};
+use crate::types::NodeName;
 
 /// Connection and idle timeout, on top of the time allowed for checksums.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -64,6 +64,7 @@ pub(super) fn probe(context: &mut Context, reading: &Reading, rows: &mut BTreeMa
                     let next = reading.state.push.saturating_add(1);
                     fence_owner(&reading.state, next, node, Some(held))
                 })
+                .into()
             }
         };
         if let Some(row) = rows.get_mut(node) {
@@ -73,47 +74,6 @@ pub(super) fn probe(context: &mut Context, reading: &Reading, rows: &mut BTreeMa
     for note in couriers.fallback_notes() {
         context.ui.chat(&Line::note(note));
     }
-}
-
-/// Compares a probe result with the machine's stored record.
-fn classify(
-    machine: &Machine,
-    result: ProbeResult,
-    owner_of: impl FnOnce(&Token) -> FenceOwner,
-) -> ProbeView {
-    let attempted = machine.attempt.as_ref().map(|attempt| attempt.token);
-    match result.token {
-        held if held == machine.token => {}
-        // The unresolved send finished or is in progress; only a push can resolve it.
-        held if held.is_some() && held == attempted => return ProbeView::Known,
-        // The node was moved back to a former location.
-        Some(held) if machine.took(&held) => return ProbeView::Known,
-        Some(held) => {
-            return ProbeView::OtherToken {
-                whose: owner_of(&held),
-                held: held.into(),
-            };
-        }
-        None => return ProbeView::Empty,
-    }
-    if result.busy {
-        return ProbeView::Busy;
-    }
-    let sent = machine.sent.as_ref().map(|sent| sent.manifest.digest());
-    let current = match (result.odd, result.current) {
-        (Some(description), _) => Some(CurrentView::Replaced(description)),
-        (None, current) if current == sent || machine.attempt.is_some() => None,
-        (None, Some(other)) => Some(CurrentView::Other(other)),
-        (None, None) => Some(CurrentView::Gone),
-    };
-    if current.is_none() && result.differing == 0 {
-        return ProbeView::Known;
-    }
-    ProbeView::Drifted(DriftView {
-        current,
-        differing: result.differing,
-        files: result.differs,
-    })
 }
 
 /// For an unobserved node, the probe inspects its local output directory.
@@ -168,7 +128,9 @@ fn describe_drift(drift: &DriftView) -> String {
 mod tests {
     use super::*;
     use crate::compose::sample::{Sample, with};
-    use crate::types::{Digest, Era, StoreId};
+    use crate::delivery::ProbeResult;
+    use crate::state::sent::Machine;
+    use crate::types::{Digest, Era, StoreId, Token};
 
     #[test]
     fn probe_results_are_compared_with_the_stored_record() {
@@ -177,7 +139,7 @@ mod tests {
             .sent("m1", vec![("broker", with(""))])
             .attempted("m1", vec![]);
         let describe = |machine: &Machine, result: ProbeResult| {
-            let view = classify(machine, result, |_| FenceOwner::OtherStore);
+            let view = ProbeView::from(classify(machine, result, |_| FenceOwner::OtherStore));
             format!("{} | {}", view.is_well(), describe_probe(&view, true))
         };
         let machine = &sample.fleet["m0"];
