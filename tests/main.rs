@@ -22,6 +22,7 @@ mod fault_index;
 mod fuzz_corpus;
 mod gossip;
 mod kinds;
+mod library;
 mod mesh;
 mod provision;
 mod push;

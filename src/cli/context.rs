@@ -97,6 +97,30 @@ impl Context {
         }
     }
 
+    /// A quiet context, in which `stop` takes the place of the signal handler.
+    pub(super) fn for_library(
+        directory: Utf8PathBuf,
+        identity: Option<Utf8PathBuf>,
+        stop: Arc<AtomicBool>,
+        typed: String,
+    ) -> Self {
+        let global = GlobalArgs {
+            mesh: Some(directory),
+            json: false,
+            verbose: 0,
+            quiet: true,
+            color: super::ui::Color::Auto,
+            yes: false,
+        };
+        let mut context = Self::new(&global, typed);
+        if let Some(file) = identity {
+            let prompt = context.ui.passphrase_prompt(&Gate::default());
+            context.identity = IdentityLoader::new(Some(file.into_string()), prompt);
+        }
+        context.interrupted = Some(stop);
+        context
+    }
+
     pub(super) fn select_environment(&mut self, environment: Option<EnvironmentName>) {
         self.ui.environment.clone_from(&environment);
         self.environment = environment;

@@ -1,4 +1,4 @@
-//! Evidence in the status of a `GridNetwork`, in the shape that the upstream operator uses.
+//! Evidence in the status of a `GridNetwork`, in the shape that the `praxis-proxy/grid` operator uses.
 
 mod condition;
 

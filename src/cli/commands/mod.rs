@@ -16,6 +16,7 @@ mod hold;
 mod identities;
 mod init;
 mod kept;
+mod library;
 mod man;
 mod plan;
 mod provisions;
@@ -38,6 +39,7 @@ use super::context::Context;
 use super::exit::CommandError;
 
 pub use completions::{Shell, completions};
+pub use library::Push;
 pub use man::pages as man_pages;
 pub(super) use trust::fingerprint_hint;
 

@@ -8,7 +8,7 @@ use camino::Utf8Path;
 use clap::Args;
 
 use super::renamed::refuse_renamed;
-use crate::cli::context::{Context, Reading, recipients, superseded_hint};
+use crate::cli::context::{Context, Reading, Writing, recipients, superseded_hint};
 use crate::cli::duration::{parse_limit, parse_wait};
 use crate::cli::exit::{CommandError, Exit};
 use crate::cli::output::narrator::{Heading, Narrator};
@@ -117,6 +117,26 @@ pub(super) fn run_after(
     if arguments.dry_run {
         return dry_run(context, arguments, prepare);
     }
+    let (mut writing, report) = push_locked(context, arguments, prepare, None)?;
+    let exit = Exit::of_push(&report);
+    // JSON callers may check only the exit code, so failures also go to stderr.
+    if !context.ui.json || exit != Exit::Done {
+        let forgotten = forgotten(&mut writing.store, MAX_JOURNAL_ENTRIES, &report)?;
+        let loaded = (writing.folder.as_path(), &writing.loaded);
+        summary::print(&mut context.ui, loaded, &report, &forgotten, false)?;
+    }
+    drop(writing.store);
+    drop_later((writing.loaded, writing.state.fleet));
+    Ok(exit)
+}
+
+/// Takes the lock, pushes and journals the result. A `listener` replaces the progress output.
+pub(super) fn push_locked(
+    context: &mut Context,
+    arguments: &Arguments,
+    prepare: Preparation<'_>,
+    listener: Option<&mut dyn FnMut(&Event)>,
+) -> Result<(Writing, Report), CommandError> {
     // Report an unknown name before waiting for the lock.
     let (directory, loaded) = context.load()?;
     named(context, &directory, &loaded.mesh, arguments)?;
@@ -167,6 +187,7 @@ pub(super) fn run_after(
             send_time: &send_time,
             log: &mut log,
         },
+        listener,
     );
     for note in couriers.fallback_notes() {
         context.ui.chat(&Line::note(note));
@@ -184,15 +205,7 @@ pub(super) fn run_after(
     {
         context.ui.note(&Line::note(note));
     }
-    // JSON callers may check only the exit code, so failures also go to stderr.
-    if !context.ui.json || exit != Exit::Done {
-        let forgotten = forgotten(&mut writing.store, MAX_JOURNAL_ENTRIES, &report)?;
-        let loaded = (writing.folder.as_path(), &writing.loaded);
-        summary::print(&mut context.ui, loaded, &report, &forgotten, false)?;
-    }
-    drop(writing.store);
-    drop_later((writing.loaded, writing.state.fleet));
-    Ok(exit)
+    Ok((writing, report))
 }
 
 fn refuse_superseded(superseded: Option<Superseded>) -> Result<(), CommandError> {
@@ -282,6 +295,7 @@ fn dry_run(
             send_time: &|_| None,
             log: &mut PushLog::default(),
         },
+        None,
     )?;
     if !context.ui.json {
         let forgotten = BTreeSet::new();
@@ -375,6 +389,7 @@ fn execute(
     deploy: DeployOptions,
     heading: Heading,
     io: PushIo<'_>,
+    listener: Option<&mut dyn FnMut(&Event)>,
 ) -> Result<Report, CommandError> {
     let send_time = io.send_time;
     let print_note = context.ui.stderr_printer();
@@ -406,6 +421,9 @@ fn execute(
             print_note(&Line::note(note.to_string()))
         })
     };
+    if let Some(listener) = listener {
+        return Ok(run(listener)?);
+    }
     if context.ui.json {
         let mut output_error: Option<CommandError> = None;
         let report = run(&mut |event| {

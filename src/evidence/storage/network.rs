@@ -14,7 +14,7 @@ use crate::evidence::network::{NetworkEvidence, ReportIds, conditions, is_ages_c
 use crate::evidence::{Document, Ledger};
 use crate::kube::client::describe;
 
-/// The upstream operator's manager for these fields, so that either program can take over from the other.
+/// The `praxis-proxy/grid` operator's manager for these fields, so that either program can take over from the other.
 const FIELD_MANAGER: &str = "grid-operator-gateway-signals";
 
 const READ: &str = "failed to read GridNetwork";
