@@ -10,6 +10,8 @@ pub mod git;
 mod help;
 mod hints;
 mod interrupt;
+#[doc(hidden)]
+pub mod memory;
 mod mesh_dir;
 mod output;
 mod parser;

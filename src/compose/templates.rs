@@ -40,7 +40,7 @@ pub struct SyntaxError {
 pub fn parse(source: &str) -> Result<(), SyntaxError> {
     let source = &*header::translate(source).map_err(|error| SyntaxError {
         line: error.line,
-        range: None,
+        range: error.range,
         why: error.cause,
     })?;
     let original = |range| header::original_range(source, &range).unwrap_or(range);
@@ -396,10 +396,8 @@ impl Templates {
             let detail = detail
                 .or_else(|| redact::type_mismatch(error))
                 .or_else(|| redact::include_failure(error, &source));
-            let why = match (
-                unprintable,
-                detail.or_else(|| redact::failing_expression(error, &source)),
-            ) {
+            let expression = redact::written_expression(error, &source);
+            let why = match (unprintable, detail.or(expression.as_deref())) {
                 (Some(unprintable), _) => unprintable,
                 (None, Some(more)) => format!("{}: {more}", error.kind()),
                 (None, None) => error.kind().to_string(),

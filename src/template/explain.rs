@@ -3,6 +3,9 @@
 use minijinja::value::ValueKind;
 use minijinja::{Error, ErrorKind, State, Value};
 
+use super::limits::{Limit, MAX_BYTES};
+use super::undefined::{Undefined, defined};
+
 const PERCENT_FORMAT: &str = r#"`%` does not format strings; use `"%s:%d" | format(a, b)`"#;
 const LIST_MUTATION: &str = "lists cannot be modified; use `{% set ns = namespace(all=[]) %}`, then \
                              `{% set ns.all = ns.all + [item] %}`";
@@ -23,12 +26,47 @@ pub(super) fn python_method(
     method: &str,
     arguments: &[Value],
 ) -> Result<Value, Error> {
+    match (value.kind(), method, arguments) {
+        // The default matters only if the key is absent.
+        (ValueKind::Map, "get", [key, default]) if default.is_undefined() => {
+            defined(state, key)?;
+            let found = value.get_item(key)?;
+            return Ok(if found.is_undefined() {
+                default.clone()
+            } else {
+                found
+            });
+        }
+        (ValueKind::Map, "get", _) => Undefined::Nested.check(state, arguments)?,
+        _ => Undefined::Refused.check(state, arguments)?,
+    }
+    if let ("format", Some(format)) = (method, value.as_str()) {
+        check_widths(format)?;
+    }
     match (value.kind(), method) {
         (ValueKind::Seq | ValueKind::Iterable, "append" | "extend" | "insert") => {
             Err(safe_error(LIST_MUTATION))
         }
         (ValueKind::Map, "update") => Err(safe_error(MAP_MUTATION)),
         _ => minijinja_contrib::pycompat::unknown_method_callback(state, value, method, arguments),
+    }
+}
+
+/// Bounds the padding of `str.format`, which the engine allocates before it charges for it.
+fn check_widths(format: &str) -> Result<(), Error> {
+    let format = format.replace("{{", "");
+    let fields = format.split('{').skip(1);
+    let specifications =
+        fields.filter_map(|field| Some(field.split_once('}')?.0.split_once(':')?.1));
+    let numbers = specifications.flat_map(|text| text.split(|c: char| !c.is_ascii_digit()));
+    let total = numbers
+        .filter(|number| !number.is_empty())
+        .fold(0, |total: usize, number| {
+            total.saturating_add(number.parse().unwrap_or(usize::MAX))
+        });
+    match total > MAX_BYTES {
+        true => Err(Limit::StringSize.into()),
+        false => Ok(()),
     }
 }
 

@@ -5,12 +5,13 @@ use std::fmt::Write as _;
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE};
 use minijinja::value::{Kwargs, Rest, ValueKind, ValueOrKwargs};
-use minijinja::{Environment, Error, ErrorKind, State, Value};
+use minijinja::{Error, ErrorKind, State, Value};
 use regex::RegexBuilder;
 
 use super::error::TemplateError;
 use super::explain::safe_error;
-use super::limits::{Limit, MAX_BYTES};
+use super::limits::{BYTES_PER_STEP, Limit, MAX_BYTES};
+use super::registry::Registry;
 use crate::types::{shell, yaml};
 
 type Filter = fn(&mut State<'_, '_>, &Value, &Kwargs) -> Result<Value, Error>;
@@ -45,14 +46,13 @@ const FILTERS: [(&str, &[&str], Filter); 9] = [
     ),
 ];
 
-const BYTES_PER_STEP: usize = 64;
 /// The steps charged for compiling a pattern.
 const REGEX_STEPS: u64 = 200;
 const MAX_INDENT: usize = 64;
 
-pub(super) fn register(engine: &mut Environment<'_>) {
+pub(super) fn register(registry: &mut Registry) {
     for (name, parameters, filter) in FILTERS {
-        engine.add_filter(
+        registry.add_filter(
             name,
             move |state: &mut State<'_, '_>, value: &Value, arguments: Rest<ValueOrKwargs>| {
                 let arguments = by_name(parameters, arguments.0)?;

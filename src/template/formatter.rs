@@ -56,9 +56,12 @@ pub(super) fn print(
 pub fn describe_unprintable(error: &Error, source: &str, show_keys: bool) -> Option<String> {
     let unprintable = std::error::Error::source(error)?.downcast_ref::<Unprintable>()?;
     let inner = |text: &'static [char]| move |c: char| text.contains(&c) || c.is_whitespace();
-    let expression = error
+    let written = error
         .range()
-        .and_then(|range| source.get(range))
+        .map(|range| super::guards::remove(source, &range));
+    let expression = written
+        .as_ref()
+        .and_then(|(source, range)| source.get(range.clone()))
         .map(|text| text.trim_matches(inner(&['{', '}', '-', '+'])))
         .filter(|text| !text.is_empty() && is_quotable(text));
     let subject = match expression {

@@ -1,4 +1,4 @@
-//! Bounds the values that a template accumulates in a namespace.
+//! Inserts checks into a template's source: of [operands](super::operands), and of the values accumulated in a namespace.
 //!
 //! `{% set ns.name = … %}` is the only way to carry a value from one loop iteration to the next. The step budget misses some of
 //! that growth: lists are concatenated lazily, and deep nesting is cheap to build but overflows the stack when dropped. minijinja
@@ -13,16 +13,32 @@ use minijinja::{Environment, Error, State, Value};
 
 use super::depth::tokens;
 use super::limits::{Limit, MAX_BYTES, MAX_ITEMS, MAX_VALUE_DEPTH};
+use super::operands::{self, Check};
+use super::undefined::{defined, fully_defined, searchable};
 
 /// A guard closes the `set` tag and takes over its closing delimiter, which preserves whitespace control.
 const GUARD_START: &str = " %}{#_within_limits#}{% if ";
 const GUARD_END: &str = " is _within_limits %}{% endif ";
 
+/// The start of the filter that follows an operand. A letter for the check completes the name.
+const OPERAND: &str = "|_operand_";
+
 /// Items inspected in each list or map. Inspecting all would make appending in a loop quadratic.
 const SAMPLE: usize = 8;
 
-/// Adds the test that guards call.
+/// Adds the test and the filters that guards call.
 pub(crate) fn register(engine: &mut Environment<'_>) {
+    for check in [Check::Defined, Check::Complete, Check::Searched] {
+        let name = operand_guard(check).replace(['|', ' '], "");
+        engine.add_filter(name, move |state: &State<'_, '_>, value: &Value| {
+            let checked = match check {
+                Check::Defined => defined(state, value),
+                Check::Complete => fully_defined(state, value),
+                Check::Searched => searchable(state, value),
+            };
+            checked.map(|()| value.clone())
+        });
+    }
     engine.add_test(
         "_within_limits",
         |state: &mut State<'_, '_>, value: &Value| check(state, value, 0).map(|()| true),
@@ -54,26 +70,39 @@ fn check(state: &State<'_, '_>, value: &Value, depth: usize) -> Result<(), Error
     Ok(())
 }
 
-/// Returns `source` with a guard after each assignment to a namespace.
+/// Ends with a space, since a keyword may follow the operand directly.
+fn operand_guard(check: Check) -> String {
+    let letter = match check {
+        Check::Defined => 'd',
+        Check::Complete => 'c',
+        Check::Searched => 's',
+    };
+    format!("{OPERAND}{letter} ")
+}
+
+/// Returns `source` with its guards.
 pub(super) fn insert(source: &str) -> Cow<'_, str> {
-    if !source.contains("set") {
-        return Cow::Borrowed(source);
-    }
-    let mut guarded = String::new();
-    let mut copied = 0;
+    let operands = operands::find(source).into_iter();
+    let mut guards: Vec<(usize, String)> = operands
+        .map(|(end, check)| (end, operand_guard(check)))
+        .collect();
     let mut tokens = tokens(source);
     while tokens.any(|(token, _)| matches!(token, Token::BlockStart)) {
-        if !matches!(tokens.next(), Some((Token::Ident("set"), _))) {
-            continue;
+        if matches!(tokens.next(), Some((Token::Ident("set"), _)))
+            && let Some((targets, end)) = assignment(&mut tokens)
+        {
+            let targets = targets.split(',').filter(|target| target.contains('.'));
+            guards.extend(targets.map(|target| (end, [GUARD_START, target, GUARD_END].concat())));
         }
-        let Some((targets, end)) = assignment(&mut tokens) else {
-            continue;
-        };
-        guarded.push_str(source.get(copied..end).unwrap_or(""));
-        copied = end;
-        for target in targets.split(',').filter(|target| target.contains('.')) {
-            guarded.extend([GUARD_START, target, GUARD_END]);
-        }
+    }
+    if guards.is_empty() {
+        return Cow::Borrowed(source);
+    }
+    guards.sort_by_key(|(at, _)| *at);
+    let (mut guarded, mut copied) = (String::new(), 0);
+    for (at, guard) in guards {
+        guarded.extend([source.get(copied..at).unwrap_or(""), &guard]);
+        copied = at;
     }
     guarded.push_str(source.get(copied..).unwrap_or(""));
     Cow::Owned(guarded)
@@ -102,19 +131,27 @@ fn assignment<'a>(
     }
 }
 
-/// Maps a byte range of a guarded source to the source as written.
-pub(crate) fn original_range(guarded: &str, range: &Range<usize>) -> Range<usize> {
+/// Returns a guarded source as it was written, and the place of `range` in it.
+pub(super) fn remove(guarded: &str, range: &Range<usize>) -> (String, Range<usize>) {
+    let operands = guarded
+        .match_indices(OPERAND)
+        .map(|(at, _)| at..at + OPERAND.len() + "d ".len());
+    let assignments = guarded
+        .match_indices(GUARD_START)
+        .filter_map(|(at, _)| Some(at..at + guarded.get(at..)?.find(GUARD_END)? + GUARD_END.len()));
+    let mut guards: Vec<Range<usize>> = operands.chain(assignments).collect();
+    guards.sort_by_key(|guard| guard.start);
+    let (mut source, mut copied) = (String::new(), 0);
+    for guard in &guards {
+        source.push_str(guarded.get(copied..guard.start).unwrap_or(""));
+        copied = guard.end;
+    }
+    source.push_str(guarded.get(copied..).unwrap_or(""));
     let original = |offset: usize| {
-        let guards = guarded
-            .get(..offset)
-            .unwrap_or("")
-            .split(GUARD_START)
-            .skip(1);
-        let inserted: usize = guards
-            .filter_map(|rest| rest.find(GUARD_END))
-            .map(|target| GUARD_START.len() + target + GUARD_END.len())
-            .sum();
-        offset.saturating_sub(inserted)
+        let before = guards
+            .iter()
+            .map(|guard| guard.end.min(offset).saturating_sub(guard.start));
+        offset.saturating_sub(before.sum())
     };
-    original(range.start)..original(range.end)
+    (source, original(range.start)..original(range.end))
 }

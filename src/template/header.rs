@@ -14,12 +14,30 @@ const PREFIX: &str = "#jinja2:";
 const TRANSLATED: &str = "{#_translated ";
 const OFFSET: &str = "{#_offset ";
 
-/// An invalid header, or a body that cannot be read with the header's syntax.
+/// An invalid header, or a body that cannot be read with its syntax.
 #[derive(Debug, thiserror::Error)]
 #[error("{cause}")]
 pub(crate) struct HeaderError {
     pub line: usize,
+    pub range: Option<Range<usize>>,
     pub cause: String,
+}
+
+/// Checks the delimiters of the part of `source` that starts at `base`.
+fn check_delimiters(source: &str, base: usize, syntax: &SyntaxConfig) -> Result<(), HeaderError> {
+    super::delimiters::check(source.get(base..).unwrap_or(""), syntax).map_err(|error| {
+        let range = base + error.range.start..base + error.range.end;
+        HeaderError {
+            line: source
+                .get(..range.start)
+                .unwrap_or("")
+                .matches('\n')
+                .count()
+                + 1,
+            range: Some(range),
+            cause: format!("syntax error: {}", error.cause),
+        }
+    })
 }
 
 struct Options {
@@ -82,20 +100,24 @@ fn parse(header: &str) -> Result<Options, String> {
 /// Returns `source` in the default syntax.
 pub(crate) fn translate(source: &str) -> Result<Cow<'_, str>, HeaderError> {
     let Some(rest) = source.trim_start_matches('\u{feff}').strip_prefix(PREFIX) else {
+        check_delimiters(source, 0, &SyntaxConfig::default())?;
         return Ok(Cow::Borrowed(source));
     };
     let (header, body) = rest.split_once('\n').unwrap_or((rest, ""));
     let options = parse(header).map_err(|cause| HeaderError {
         line: 1,
+        range: None,
         cause: format!("invalid `{PREFIX}` line: {cause}"),
     })?;
     let base = source.len() - body.len();
+    check_delimiters(source, base, &options.syntax)?;
     let newlines = trailing_newlines(body);
     let mut out = format!("{TRANSLATED}{newlines}#}}{{#\n#}}");
     let mut copied = 0;
     for token in tokenize(body, false, options.syntax) {
         let (token, span) = token.map_err(|error| HeaderError {
             line: error.line().unwrap_or(1) + 1,
+            range: None,
             cause: format!(
                 "{}: {}",
                 error.kind(),

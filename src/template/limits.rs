@@ -11,10 +11,11 @@ use minijinja::{Environment, Error, ErrorKind, Template, Value};
 use super::error::TemplateError;
 use super::explain::explain;
 use super::missing::innermost;
-use super::{depth, guards, header};
+use super::{depth, guards, header, memory};
 
-/// Steps that every rendering may take. A step is one instruction or 64 bytes of data, so this also bounds memory.
+/// Steps that every rendering may take. A step is one instruction or 64 bytes of data.
 const BASE_STEPS: u64 = 4_000_000;
+pub(super) const BYTES_PER_STEP: usize = 64;
 /// Further steps for each node, service or account in the context.
 const STEPS_PER_ITEM: u64 = 5_000;
 /// The largest output, and the largest string in a namespace.
@@ -48,6 +49,8 @@ pub(super) enum Limit {
     Branches,
     #[error("{EXCEEDED}: macros, includes or loops recurse too deeply")]
     Recursion,
+    #[error("{EXCEEDED}: rendering uses more than {} MiB of memory", memory::MAX_MEMORY >> 20)]
+    Memory,
 }
 
 impl From<Limit> for Error {
@@ -85,10 +88,12 @@ pub(crate) fn prepare<'a>(name: &str, source: &'a str) -> Result<Cow<'a, str>, E
     })
 }
 
-/// Renders a template within the output limit.
+/// Renders a template within the limits on output and memory.
 pub(crate) fn render(template: &Template<'_, '_>, context: Value) -> Result<String, Error> {
     let mut output = BoundedOutput::default();
-    let result = template.render_captured_to(context, &mut output);
+    let result = memory::bounded(template.name(), || {
+        template.render_captured_to(context, &mut output).map(drop)
+    });
     if output.overflowed {
         return Err(Limit::Output.into());
     }

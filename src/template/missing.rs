@@ -117,6 +117,7 @@ impl fmt::Display for UndefinedName {
             (NameKind::Filter | NameKind::Test, _) => {
                 write!(f, "; available: {}", self.there.join(", "))?
             }
+            (_, None) if self.there.is_empty() => {}
             _ if self.there.is_empty() => f.write_str("; it is empty")?,
             _ => write!(f, "; available: {}", list_names(&self.there))?,
         }
@@ -210,20 +211,34 @@ pub fn missing(
                 at,
             })
         }
-        None => {
-            NameKind::of(error).and_then(|sort| callables::missing(sort, error, &engine, &source))
-        }
+        None => match NameKind::of(error) {
+            Some(NameKind::Value) => named_by_engine(error, &source),
+            sort => sort.and_then(|sort| callables::missing(sort, error, &engine, &source)),
+        },
     };
     let Some(mut missing) = missing else {
         return Vec::new();
     };
-    missing.at = super::header::original_range(&source, &missing.at)
-        .unwrap_or_else(|| super::guards::original_range(&source, &missing.at));
+    let (source, at) = super::guards::remove(&source, &missing.at);
+    missing.at = super::header::original_range(&source, &at).unwrap_or(at);
     vec![LocatedName {
         template,
         line: error.line(),
         missing,
     }]
+}
+
+/// An undefined attribute of a value that the template built, whose lookups are not recorded.
+fn named_by_engine(error: &minijinja::Error, source: &str) -> Option<UndefinedName> {
+    let name = error.detail()?.split('`').nth(1)?;
+    let start = source.get(..error.range()?.end)?.rfind(name)?;
+    super::redact::is_quotable(name).then(|| UndefinedName {
+        sort: NameKind::Value,
+        of: None,
+        name: name.to_owned(),
+        there: Vec::new(),
+        at: start..start.saturating_add(name.len()),
+    })
 }
 
 /// Formats a path in template syntax, redacting keys that do not appear in `source`.

@@ -12,6 +12,13 @@ pub fn failing_expression<'a>(error: &minijinja::Error, source: &'a str) -> Opti
         .filter(|text| is_quotable(text))
 }
 
+/// Like [`failing_expression`], for a source that has guards.
+pub(crate) fn written_expression(error: &minijinja::Error, guarded: &str) -> Option<String> {
+    let (source, range) = super::guards::remove(guarded, &error.range()?);
+    let text = source.get(range)?;
+    (!text.is_empty() && is_quotable(text)).then(|| text.to_owned())
+}
+
 /// The error's detail, if it names only the types of an operator's operands.
 #[must_use]
 pub fn type_mismatch(error: &minijinja::Error) -> Option<&str> {

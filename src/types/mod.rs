@@ -12,6 +12,7 @@ mod generation;
 mod host;
 mod kubernetes;
 mod location;
+pub(crate) mod lookalike;
 mod metric;
 mod name;
 mod nearest;

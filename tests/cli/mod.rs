@@ -21,4 +21,5 @@ mod push_notes;
 mod schemas;
 mod screens;
 mod stale_checkouts;
+mod undefined;
 mod variables;

@@ -13,7 +13,7 @@ use crate::template::error::TemplateError;
 use crate::template::formatter::KeyLister;
 use crate::template::formatter::describe_unprintable;
 use crate::template::missing::missing;
-use crate::template::redact::{failing_expression, type_mismatch};
+use crate::template::redact::{type_mismatch, written_expression};
 use crate::template::undeclared::{self, Unknown};
 use crate::template::{depth, limits};
 use crate::types::Secret;
@@ -120,7 +120,7 @@ fn describe_syntax_error(error: &minijinja::Error) -> String {
 }
 
 fn describe_render_error(error: &minijinja::Error, source: &str) -> String {
-    match type_mismatch(error).or_else(|| failing_expression(error, source)) {
+    match type_mismatch(error).or(written_expression(error, source).as_deref()) {
         Some(more) => format!("{}: {more}", error.kind()),
         None => error.kind().to_string(),
     }

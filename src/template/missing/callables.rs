@@ -4,7 +4,7 @@
 
 use minijinja::{Environment, Error};
 
-use super::super::engine::{FILTERS, TESTS};
+use super::super::engine::{filter_names, test_names};
 use super::{NameKind, UndefinedName, words_in};
 
 /// The unknown filter, test or function that caused `error`.
@@ -29,8 +29,8 @@ pub(super) fn missing(
     let start = words_in(expression, name).next()?;
     let start = range.start.saturating_add(start);
     let there = match sort {
-        NameKind::Filter => FILTERS.map(str::to_owned).to_vec(),
-        NameKind::Test => TESTS.map(str::to_owned).to_vec(),
+        NameKind::Filter => filter_names(),
+        NameKind::Test => test_names(),
         _ => functions(engine, source),
     };
     Some(UndefinedName {

@@ -65,7 +65,19 @@ impl LookupLog {
             };
             uses_key(expression) || uses_key(named) && has_word(source, &lookup.key)
         };
-        let lookup = failures.iter().rev().find(is_cause)?;
+        // The engine does not know where an undefined result of `map` or `attr` came from.
+        let is_quoted = |lookup: &&FailedLookup| {
+            let mut places = words_in(source, &lookup.key).filter(|_| named.is_empty());
+            places.any(|at| {
+                source
+                    .get(at + lookup.key.len()..)
+                    .is_some_and(|after| after.starts_with(['"', '\'']))
+            })
+        };
+        let latest = || failures.iter().rev();
+        let lookup = latest()
+            .find(is_cause)
+            .or_else(|| latest().find(is_quoted))?;
         let at = match has_word(expression, &lookup.key) {
             true => at,
             false => last_before(source, at.start, &lookup.key).unwrap_or(at),

@@ -581,6 +581,52 @@ fn what_is_wrong_with_any_secret_is_told_by_the_check_also_behind_one() {
     "#);
 }
 
+#[test]
+fn a_stray_delimiter_is_reported_where_it_opens() {
+    let bench = three_machines();
+    bench.edit("source = \"notice.txt\"", "template = \"notice.j2\"");
+    for (line, message) in [
+        (
+            "n=${#a[@]}",
+            "notice.j2:2:4: syntax error: `{#` in the shell's",
+        ),
+        (
+            "n=${#a}\n{# a comment #}",
+            "notice.j2:2:4: syntax error: `{#` in the shell's",
+        ),
+        (
+            "{# a #} {# b",
+            "notice.j2:2:9: syntax error: `{#` starts a comment",
+        ),
+        (
+            "{% raw %}",
+            "notice.j2:2:1: syntax error: `{% raw %}` is missing",
+        ),
+        (
+            "a {{ node.name",
+            "notice.j2:2:3: syntax error: `{{` is never closed",
+        ),
+        (
+            "a {{ 'b }}",
+            "notice.j2:2:3: syntax error: `{{`, or a string",
+        ),
+        (
+            "{{ “a” }}",
+            "notice.j2:2:4: syntax error: U+201C is a curly quote",
+        ),
+    ] {
+        bench.file("notice.j2", &format!("first\n{line}\nthird\nlast\n"));
+        bench.grid(&["check"]).exits(3).prints(message);
+    }
+    bench.file(
+        "notice.j2",
+        "{% raw %}${#a[@]}{% endraw %} ${# a comment #}5\n",
+    );
+    bench.grid(&["push", "cygnus"]).exits(0);
+    let sent = bench.read("machines/cygnus/grid/current/services/notice/notice.txt");
+    assert_eq!(sent, "${#a[@]} $5\n");
+}
+
 /// Resource limits, in every place that takes a template.
 mod limits {
     use crate::support::{Bench, with_billing};
@@ -688,6 +734,26 @@ mod limits {
         assert_refused(&accumulate("[1]", "n.v + n.v"), "more than 1000000 items");
         for next in ["[n.v]", "{'a': n.v}", "n"] {
             assert_refused(&accumulate("1", next), "nested more than 100 levels");
+        }
+    }
+
+    #[test]
+    fn memory_is_limited() {
+        assert_refused_everywhere("{{ ([1] * 100000000) | tojson }}", "takes more than");
+        assert_refused_everywhere("{{ '{:9999999999}'.format(1) }}", "larger than 64 MiB");
+        assert_refused(
+            "{{ (['x' * 1000000] * 100000) | string }}",
+            "takes more than",
+        );
+        // The engine charges these only after it has allocated.
+        for source in [
+            "{{ (['x' * 1000000] * 100000) ~ '' }}",
+            "{% macro m(a) %}{{ m(a + a) }}{% endmacro %}{{ m([1]) }}",
+        ] {
+            assert_refused(
+                source,
+                "notice.j2: template limit exceeded: rendering uses more than 384 MiB",
+            );
         }
     }
 

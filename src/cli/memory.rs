@@ -1,0 +1,20 @@
+//! Ends the program when a template exhausts its memory.
+
+use std::io::Write as _;
+
+use signal_hook::consts::SIGABRT;
+use thresher::Thresher;
+
+use super::exit::Exit;
+use crate::template::memory;
+
+/// Enforces the memory limit of templates through the program's global allocator.
+pub fn limit_templates<A: Sync>(allocator: &'static Thresher<A>) {
+    let is_rendering = memory::enforce(allocator, |error| {
+        let _ = writeln!(std::io::stderr(), "error: {error}");
+        signal_hook::low_level::exit(Exit::Declaration as i32);
+    });
+    // If the system refuses an allocation before the limit is reached, Rust prints its size and aborts.
+    let status = Exit::Declaration as i32;
+    let _ = signal_hook::flag::register_conditional_shutdown(SIGABRT, status, is_rendering);
+}
