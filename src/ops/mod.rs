@@ -10,6 +10,7 @@ pub(crate) mod git;
 pub(crate) mod identities;
 pub(crate) mod known_hosts;
 pub(crate) mod lint;
+pub(crate) mod persist;
 pub(crate) mod push;
 pub(crate) mod ranking;
 pub(crate) mod reports;

@@ -15,6 +15,7 @@ mod generated_secrets;
 mod graph;
 mod hints;
 mod json_output;
+mod moved_data;
 mod operator_identity;
 mod push;
 mod push_notes;

@@ -10,9 +10,11 @@ use super::change::{commit, name};
 use crate::cli::context::Context;
 use crate::cli::exit::CommandError;
 use crate::cli::output::phrases::{list, short_list};
+use crate::cli::ui::Line;
 use crate::cli::view::Changed;
 use crate::mesh::{EditError, Mesh, Selector, set_nodes_in};
 use crate::ops::accounts;
+use crate::ops::persist::data_left_by;
 use crate::types::{NodeName, ServiceName, nearest};
 
 /// Arguments of `grid assign`.
@@ -70,6 +72,9 @@ pub(super) fn assign(context: &mut Context, arguments: &AssignArguments) -> crat
     let before = nodes_of(&writing.loaded.mesh, &service);
     let digest_before = writing.loaded.digest;
     writing.loaded = set_nodes_in(&writing.folder, context.environment(), &service, &selectors)?;
+    if let Some(warning) = data_left_by(&writing.loaded, &writing.state.fleet, &service) {
+        context.ui.note(&Line::note(warning));
+    }
     let mesh = &writing.loaded.mesh;
     let nodes = nodes_of(mesh, &service);
     let is_unchanged = writing.loaded.digest == digest_before;
@@ -101,6 +106,9 @@ pub(super) fn unassign(context: &mut Context, arguments: &UnassignArguments) -> 
     check_declared(&writing.loaded.mesh, &service)?;
     let nodes = nodes_of(&writing.loaded.mesh, &service);
     writing.loaded = set_nodes_in(&writing.folder, context.environment(), &service, &[])?;
+    if let Some(warning) = data_left_by(&writing.loaded, &writing.state.fleet, &service) {
+        context.ui.note(&Line::note(warning));
+    }
     let changed = vec![Changed::Unassigned { service, nodes }];
     commit(context, writing, Vec::new(), changed)
 }

@@ -20,6 +20,7 @@ use crate::delivery::{CourierSettings, Couriers, Dispatch, Gate};
 use crate::mesh::Mesh;
 use crate::ops::background::drop_later;
 use crate::ops::lint::private_sources;
+use crate::ops::persist::data_left_behind;
 use crate::ops::push::{DryRunStore, JournalingStore, PushLog, forgotten};
 use crate::ops::store::{MAX_JOURNAL_ENTRIES, record_checkout, superseded_by};
 use crate::push::{
@@ -169,6 +170,9 @@ pub(super) fn push_locked(
     if let Some(warning) = private_sources(&writing.folder, &writing.loaded.mesh) {
         context.ui.note(&Line::note(warning));
     }
+    for warning in data_left_behind(&writing.loaded, &writing.state.fleet) {
+        context.ui.note(&Line::note(warning));
+    }
     prepare(&writing.loaded.mesh, &mut writing.store, &sources)?;
     record_checkout(&mut writing)?;
     let start_entry = context.entry(&writing, Exit::Done);
@@ -246,6 +250,9 @@ pub(super) fn prepare_dry_run(
         )?)?;
     }
     recipients::note(context, &reading);
+    for warning in data_left_behind(&reading.loaded, &reading.state.fleet) {
+        context.ui.note(&Line::note(warning));
+    }
     if let Some(warning) = private_sources(&reading.folder, mesh) {
         context.ui.note(&Line::note(warning));
     }

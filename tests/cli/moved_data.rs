@@ -1,0 +1,61 @@
+//! The warning that persistent data stays behind when a service moves.
+
+use crate::support::{Bench, one_service};
+
+const SECOND_MACHINE: &str = "[nodes.n]\ncourier = 'local'\nroot = 'n'";
+
+fn deployed(keys: &str) -> Bench {
+    let bench = one_service(&format!("apply = ['true']\n{keys}\n{SECOND_MACHINE}"));
+    assert_no_warning(&bench, &["push", "--all"]);
+    bench
+}
+
+fn assert_no_warning(bench: &Bench, arguments: &[&str]) {
+    let output = bench.grid(arguments).exits(0).all();
+    assert!(!output.contains("stays behind"), "{output}");
+}
+
+#[test]
+fn moving_a_service_warns_until_it_has_moved() {
+    let bench = deployed("persist = ['media/', 'db.sqlite3']");
+    let warning = "the persistent data of app (db.sqlite3, media/) stays behind on m; grid does not copy it to n\n";
+    for arguments in [
+        &["assign", "app", "n"][..],
+        &["plan"],
+        &["plan", "--json"],
+        &["push", "--behind", "--dry-run"],
+        &["push", "--behind", "--quiet"],
+    ] {
+        bench.grid(arguments).exits(0).prints(warning);
+    }
+    assert_no_warning(&bench, &["push", "--all"]);
+    bench
+        .grid(&["unassign", "app"])
+        .exits(0)
+        .prints("stays behind on n\n");
+}
+
+#[test]
+fn adding_a_machine_or_moving_a_service_without_data_does_not_warn() {
+    let bench = deployed("persist = ['media/']");
+    assert_no_warning(&bench, &["assign", "app", "m", "n"]);
+    assert_no_warning(&bench, &["push", "--behind"]);
+    let bench = deployed("");
+    assert_no_warning(&bench, &["assign", "app", "n"]);
+    assert_no_warning(&bench, &["push", "--behind"]);
+}
+
+#[test]
+fn changing_a_root_or_replacing_a_machine_warns() {
+    let bench = deployed("persist = ['media/']");
+    bench.edit("root = \"m\"", "root = \"elsewhere\"");
+    bench
+        .grid(&["plan"])
+        .prints("stays behind on m (at ")
+        .prints("/mesh/m); grid does not copy it to m");
+    bench.edit("[nodes.m]", "[nodes.fresh]");
+    bench.edit("node = \"m\"", "node = \"fresh\"");
+    bench
+        .grid(&["plan"])
+        .prints("/mesh/m); grid does not copy it to fresh");
+}
