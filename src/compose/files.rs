@@ -7,11 +7,11 @@ use zeroize::Zeroizing;
 
 use super::ComposeError;
 use crate::kinds;
-use crate::mesh::Owner;
+use crate::mesh::{FilePath, Limits, Owner};
 use crate::state::bundle::Content;
-use crate::state::manifest::FileEntry;
+use crate::state::manifest::{FileEntry, StepSeconds};
 use crate::state::masks::Masks;
-use crate::types::{Digest, ReleasePath, ServiceName};
+use crate::types::{AbsolutePath, Digest, ReleasePath, ServiceName};
 
 /// The files of one service collected so far.
 pub(super) struct Files<'a> {
@@ -49,7 +49,7 @@ impl Files<'_> {
         mode: u16,
         owner: Option<&Owner>,
         bytes: &[u8],
-        install: Option<crate::types::AbsolutePath>,
+        install: Option<AbsolutePath>,
     ) -> Result<(), ComposeError> {
         let size = u64::try_from(bytes.len()).unwrap_or(u64::MAX);
         let content = || Content::Bytes(Arc::new(Zeroizing::new(bytes.to_vec())));
@@ -71,7 +71,7 @@ impl Files<'_> {
         owner: Option<&Owner>,
         (sha256, size): (Digest, u64),
         content: impl FnOnce() -> Content,
-        install: Option<crate::types::AbsolutePath>,
+        install: Option<AbsolutePath>,
     ) -> Result<(), ComposeError> {
         let path = ReleasePath::of(path).map_err(|(source, path)| ComposeError::Path {
             service: self.service.clone(),
@@ -121,5 +121,23 @@ impl Files<'_> {
             self.entries.shrink_to_fit();
         }
         std::mem::take(&mut self.entries)
+    }
+}
+
+/// A declared file's path in the release, and the absolute path at which it is also installed.
+pub(super) fn locate(service: &ServiceName, path: &FilePath) -> (String, Option<AbsolutePath>) {
+    match path {
+        FilePath::Release(path) => (format!("services/{service}/{path}"), None),
+        FilePath::Absolute(path) => (format!("installs/{service}{path}"), Some(path.clone())),
+    }
+}
+
+pub(super) fn seconds(limits: Limits) -> StepSeconds {
+    StepSeconds {
+        test: limits.test.as_secs(),
+        load: limits.load.as_secs(),
+        apply: limits.apply.as_secs(),
+        check: limits.check.as_secs(),
+        remove: limits.remove.as_secs(),
     }
 }

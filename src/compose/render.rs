@@ -15,12 +15,14 @@
 
 mod admin_password;
 mod adopted;
+mod versioned;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use self::versioned::VersionRenderers;
 use super::environment;
-use super::files::Files;
+use super::files::{Files, locate, seconds};
 use super::parts::Parts;
 use super::rules::closed_accounts::locked_out_services;
 use super::rules::kind_change;
@@ -29,15 +31,14 @@ use super::rules::services::{Outline, Placed, keep_until_wave, outline_with};
 use super::site;
 use super::sources::{Sources, list_template};
 use super::templates::Templates;
-use super::versions::VersionCache;
+use super::versions::DeclaredVersions;
 use super::{ComposeError, World};
 use crate::kinds::{self, Account, Provider};
-use crate::mesh::{FileContent, FilePath, Node, Service};
+use crate::mesh::{FileContent, Node, Service};
 use crate::provision::secrets;
 use crate::state::bundle::{Bundle, Content};
 use crate::state::manifest::{
-    Bound, FORMAT, FileEntry, Grants, Manifest, ServiceManifest, SiteManifest, Step, StepSeconds,
-    default_mode,
+    Bound, FORMAT, FileEntry, Grants, Manifest, ServiceManifest, SiteManifest, Step, default_mode,
 };
 use crate::state::masks::{self, Masks};
 use crate::state::{FileList, Release};
@@ -66,8 +67,9 @@ struct DeliveredSite {
 #[derive(Debug)]
 pub struct Composer {
     templates: Templates,
-    pub(super) sources: Arc<dyn Sources>,
-    pub(super) versions: VersionCache,
+    sources: Arc<dyn Sources>,
+    pub(crate) versions: DeclaredVersions,
+    renderers: VersionRenderers,
 }
 
 impl std::fmt::Debug for dyn Sources {
@@ -82,7 +84,8 @@ impl Composer {
     pub fn new(mesh: &crate::mesh::Mesh, sources: Arc<dyn Sources>) -> Self {
         Self {
             templates: Templates::new(mesh, Arc::clone(&sources)),
-            versions: VersionCache::default(),
+            versions: DeclaredVersions::new(Arc::clone(&sources)),
+            renderers: VersionRenderers::default(),
             sources,
         }
     }
@@ -269,7 +272,7 @@ impl Composer {
     }
 
     /// Renders a service from the declaration.
-    pub(super) fn declared(
+    fn declared(
         &self,
         world: &World<'_>,
         node: &Node,
@@ -698,26 +701,8 @@ impl Release {
     }
 }
 
-/// A declared file's path in the release, and the absolute path at which it is also installed.
-pub(super) fn locate(service: &ServiceName, path: &FilePath) -> (String, Option<AbsolutePath>) {
-    match path {
-        FilePath::Release(path) => (format!("services/{service}/{path}"), None),
-        FilePath::Absolute(path) => (format!("installs/{service}{path}"), Some(path.clone())),
-    }
-}
-
 fn run_line(command: &Command) -> String {
     format!("exec {}\n", command.to_shell())
-}
-
-pub(super) fn seconds(limits: crate::mesh::Limits) -> StepSeconds {
-    StepSeconds {
-        test: limits.test.as_secs(),
-        load: limits.load.as_secs(),
-        apply: limits.apply.as_secs(),
-        check: limits.check.as_secs(),
-        remove: limits.remove.as_secs(),
-    }
 }
 
 /// The previous roots of `node`, until the first delivery to its declared location.

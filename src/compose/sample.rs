@@ -299,7 +299,7 @@ impl Sample {
             parts.push(format!("{service}({how})[{grants}]"));
         }
         for (service, wait) in &outline.waits {
-            parts.push(format!("{service} waits for {}", whom(wait)));
+            parts.push(format!("{service} waits for {}", awaited(wait)));
         }
         for service in &outline.revoked {
             parts.push(format!("{service} is revoked"));
@@ -308,7 +308,7 @@ impl Sample {
     }
 }
 
-fn whom(wait: &Wait) -> String {
+fn awaited(wait: &Wait) -> String {
     match wait {
         Wait::Grant(providers) => providers
             .iter()

@@ -70,7 +70,7 @@ pub fn templates(mesh: &Mesh, sources: &Arc<dyn Sources>) -> TemplateReport {
     }
     let placeholders = Arc::new(PlaceholderSources {
         sources: Arc::clone(sources),
-        asked: AtomicBool::new(false),
+        has_read_secret: AtomicBool::new(false),
         is_number: AtomicBool::new(false),
     });
     let templates = Templates::new(mesh, placeholders.clone());
@@ -91,7 +91,7 @@ pub fn templates(mesh: &Mesh, sources: &Arc<dyn Sources>) -> TemplateReport {
 pub(super) fn render_with_placeholders(mesh: &Mesh, service: &Service, sources: Arc<dyn Sources>) {
     let placeholders = PlaceholderSources {
         sources,
-        asked: AtomicBool::new(false),
+        has_read_secret: AtomicBool::new(false),
         is_number: AtomicBool::new(false),
     };
     let templates = Templates::new(mesh, Arc::new(placeholders));
@@ -217,7 +217,7 @@ fn validate_files(
                 continue;
             }
             let render = |is_number: bool| {
-                placeholders.asked.store(false, Ordering::Relaxed);
+                placeholders.has_read_secret.store(false, Ordering::Relaxed);
                 placeholders.is_number.store(is_number, Ordering::Relaxed);
                 templates.render(
                     path.as_str(),
@@ -245,9 +245,12 @@ fn validate_files(
                     .for_each(|one| wrong.add(one));
                 continue;
             }
-            let is_asked = placeholders.asked.load(Ordering::Relaxed);
+            let has_read_secret = placeholders.has_read_secret.load(Ordering::Relaxed);
             let is_same = |other: &TemplateError| *other == error && !error.is_decoding();
-            if error.missing.is_some() || !is_asked || render(true).as_ref().is_err_and(is_same) {
+            if error.missing.is_some()
+                || !has_read_secret
+                || render(true).as_ref().is_err_and(is_same)
+            {
                 wrong.add(error);
             }
         }
@@ -356,7 +359,7 @@ fn account<'a>(
 struct PlaceholderSources {
     sources: Arc<dyn Sources>,
     /// Whether a secret was read.
-    asked: AtomicBool,
+    has_read_secret: AtomicBool,
     /// Whether to return a number, for templates that do arithmetic on a secret.
     is_number: AtomicBool,
 }
@@ -387,7 +390,7 @@ impl Sources for PlaceholderSources {
     }
 
     fn secret(&self, _: &SecretName) -> Result<Secret, SourceError> {
-        self.asked.store(true, Ordering::Relaxed);
+        self.has_read_secret.store(true, Ordering::Relaxed);
         let placeholder = match self.is_number.load(Ordering::Relaxed) {
             true => "7",
             false => PLACEHOLDER,

@@ -37,8 +37,8 @@ pub struct World<'a> {
     /// The open waves of a running push.
     pub(super) waves: Option<&'a Waves>,
     pub(super) goals: OnceLock<Goals>,
-    slowest: OnceLock<Slowest>,
     pub(super) shared: OnceLock<Result<Shared, ComposeError>>,
+    lowest_serials: OnceLock<Slowest>,
 }
 
 impl<'a> World<'a> {
@@ -61,7 +61,7 @@ impl<'a> World<'a> {
             deployments: &NO_DEPLOYMENTS,
             waves: None,
             goals: OnceLock::new(),
-            slowest: OnceLock::new(),
+            lowest_serials: OnceLock::new(),
             shared: OnceLock::new(),
         }
     }
@@ -84,8 +84,8 @@ impl<'a> World<'a> {
         self
     }
 
-    pub(super) fn slowest(&self) -> &Slowest {
-        self.slowest.get_or_init(|| Slowest::of(self))
+    pub(super) fn lowest_serials(&self) -> &Slowest {
+        self.lowest_serials.get_or_init(|| Slowest::of(self))
     }
 
     /// The services that are assigned to a machine, in order of name.

@@ -180,8 +180,9 @@ fn behind_reasons(
             rolled_back = machine.rolled_back == Some(release.digest());
             let all_waits = release.services.is_empty() && !outline.waits.is_empty();
             let (left, declared) = (machine.left(), world.mesh.nodes.get(node));
-            let is_back = declared.is_some_and(|node| left.iter().any(|one| one.at.is_at(node)));
-            reasons.extend(if is_back {
+            let is_at_former_location =
+                declared.is_some_and(|node| left.iter().any(|one| one.at.is_at(node)));
+            reasons.extend(if is_at_former_location {
                 // A machine back at a previous location is only uncertain until it is queried.
                 None
             } else if machine.attempt.is_none() && !left.is_empty() {

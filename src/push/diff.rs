@@ -354,9 +354,9 @@ fn compare(
         });
     }
     let bound: Vec<&ReleasePath> = rewritten(&old_files.bound, &new_files.bound).collect();
-    let so_far = found.len();
+    let count_before = found.len();
     bindings(name, old, new, &bound, found);
-    let is_rebound = found.len() > so_far;
+    let is_rebound = found.len() > count_before;
     let mut changed: Vec<&ReleasePath> = rewritten(&old_files.own, &new_files.own).collect();
     if !is_rebound {
         changed.extend(bound); // another grid version may render the environment file differently
@@ -556,13 +556,13 @@ pub(super) fn accounts(of: &Grants, without: &Grants) -> Vec<Account> {
             several.insert(&grant.consumer);
         }
     }
-    let without_it: BTreeSet<_> = without
+    let excluded: BTreeSet<_> = without
         .iter()
         .map(|grant| (&grant.consumer, grant.generation))
         .collect();
     let mut accounts: Vec<Account> = of
         .iter()
-        .filter(|grant| !without_it.contains(&(&grant.consumer, grant.generation)))
+        .filter(|grant| !excluded.contains(&(&grant.consumer, grant.generation)))
         .map(|grant| Account {
             consumer: grant.consumer.clone(),
             generation: grant.generation.number,

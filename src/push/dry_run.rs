@@ -26,13 +26,9 @@ impl Dispatch for DryRunDispatch {
         }
     }
 
-    fn ask(
-        &mut self,
-        questions: Vec<QueryRequest>,
-        hear: &mut dyn FnMut(&NodeName, DeliveryEvent),
-    ) {
-        for question in questions {
-            let node = &question.target.node.name;
+    fn ask(&mut self, queries: Vec<QueryRequest>, hear: &mut dyn FnMut(&NodeName, DeliveryEvent)) {
+        for query in queries {
+            let node = &query.target.node.name;
             hear(node, DeliveryEvent::Answered(Answer::KeptBack));
         }
     }

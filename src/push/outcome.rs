@@ -23,19 +23,19 @@ impl Run<'_> {
         }
         let external_consumer_notes = self.external_consumer_notes(node, &request.bundle);
         self.unrecorded.insert(node.clone());
-        let said_gone = self.said_gone.remove(node).unwrap_or_default();
+        let redelivered = self.redelivered.remove(node).unwrap_or_default();
         let machine = self.state.edit().fleet.entry(node.clone()).or_default();
         let problem = match outcome {
             Outcome::Applied(mut applied) => {
                 applied.notes.extend(external_consumer_notes);
                 let replaced = machine.token.filter(|_| request.take_over);
                 let left = untouched_by(request, machine);
-                let mut unwell = std::mem::take(&mut machine.unwell);
+                let mut failed_checks = std::mem::take(&mut machine.unwell);
                 acknowledge(machine, request);
-                unwell.leave(left.unverified.is_empty(), |service| {
+                failed_checks.leave(left.unverified.is_empty(), |service| {
                     left.unverified.contains(service) || left.untouched.contains(service)
                 });
-                machine.unwell = unwell;
+                machine.unwell = failed_checks;
                 self.sent.insert(node.clone());
                 self.leave_unverified(node, left.unverified);
                 self.drop_replaced_locations(node, replaced);
@@ -47,16 +47,16 @@ impl Run<'_> {
                 None
             }
             Outcome::KeptBack => {
-                not_received(machine, said_gone);
-                self.keep_back(node);
+                not_received(machine, redelivered);
+                self.record_skipped(node);
                 None
             }
             Outcome::NotReached(failure) => {
-                not_received(machine, said_gone);
+                not_received(machine, redelivered);
                 Some(Problem::NotReached(failure))
             }
             Outcome::Refused(failure) => {
-                not_received(machine, said_gone);
+                not_received(machine, redelivered);
                 Some(Problem::Refused(failure))
             }
             Outcome::RolledBack { failure, lists } => {
@@ -72,7 +72,7 @@ impl Run<'_> {
             }
             // Keep the attempt, so that status shows the machine as uncertain and the next push queries it.
             Outcome::Fenced { held, log } => {
-                refused(machine);
+                mark_refused(machine);
                 Some(self.fenced(node, held, log))
             }
         };
@@ -135,10 +135,11 @@ impl Run<'_> {
     /// After a takeover of `node`, drops other machines' previous locations whose release it `replaced`.
     fn drop_replaced_locations(&mut self, node: &NodeName, replaced: Option<Token>) {
         let Some(replaced) = replaced else { return };
-        let was_there =
+        let has_replaced_release =
             |machine: &Machine| machine.former.iter().any(|former| former.took(&replaced));
         let fleet = self.state.fleet.iter();
-        let others = fleet.filter(|(other, machine)| *other != node && was_there(machine));
+        let others =
+            fleet.filter(|(other, machine)| *other != node && has_replaced_release(machine));
         let others: Vec<NodeName> = others.map(|(other, _)| other.clone()).collect();
         for other in others {
             self.machine(&other)
@@ -149,16 +150,16 @@ impl Run<'_> {
 }
 
 /// Records that the fence rejected the attempt.
-pub(super) fn refused(machine: &mut Machine) {
+pub(super) fn mark_refused(machine: &mut Machine) {
     if let Some(attempt) = &mut machine.attempt {
         attempt.is_refused = true;
     }
 }
 
 /// Undoes `Machine::begin` for a send that did not arrive.
-fn not_received(machine: &mut Machine, said_gone: BTreeSet<ServiceName>) {
+fn not_received(machine: &mut Machine, redelivered: BTreeSet<ServiceName>) {
     machine.attempt = None;
-    machine.forgotten.extend(said_gone);
+    machine.forgotten.extend(redelivered);
 }
 
 fn acknowledge(machine: &mut Machine, request: &SendRequest) {

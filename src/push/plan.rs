@@ -65,12 +65,8 @@ impl Dispatch for PlanRecorder {
         DryRunDispatch.send(requests, hear);
     }
 
-    fn ask(
-        &mut self,
-        questions: Vec<QueryRequest>,
-        hear: &mut dyn FnMut(&NodeName, DeliveryEvent),
-    ) {
-        DryRunDispatch.ask(questions, hear);
+    fn ask(&mut self, queries: Vec<QueryRequest>, hear: &mut dyn FnMut(&NodeName, DeliveryEvent)) {
+        DryRunDispatch.ask(queries, hear);
     }
 }
 

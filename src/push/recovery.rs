@@ -20,10 +20,10 @@ use crate::types::{Digest, Generation, NodeName, RandomSource, SecretName, Servi
 const MAX_REPORTED_NUMBER: u32 = u32::MAX / 2;
 
 /// The generations on a grant list, by consumer.
-type Listed = BTreeMap<ServiceName, BTreeSet<Generation>>;
+type GenerationsByConsumer = BTreeMap<ServiceName, BTreeSet<Generation>>;
 
-fn by_consumer(grants: &Grants) -> Listed {
-    let mut listed = Listed::new();
+fn by_consumer(grants: &Grants) -> GenerationsByConsumer {
+    let mut listed = GenerationsByConsumer::new();
     for grant in grants {
         listed
             .entry(grant.consumer.clone())
@@ -35,7 +35,7 @@ fn by_consumer(grants: &Grants) -> Listed {
 
 /// The grant lists that the store recorded before the take-over, by provider and machine.
 #[derive(Default)]
-pub(super) struct RecordedLists(BTreeMap<ServiceName, BTreeMap<NodeName, Listed>>);
+pub(super) struct RecordedLists(BTreeMap<ServiceName, BTreeMap<NodeName, GenerationsByConsumer>>);
 
 impl RecordedLists {
     pub fn of(fleet: &Fleet) -> Self {

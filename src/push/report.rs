@@ -190,7 +190,7 @@ impl Report {
 pub(super) fn report(world: &World<'_>, survey: &Survey, options: &PushOptions) -> Report {
     let mut report = Report::default();
     let mut older = still_granted(world, options.today);
-    let mut shut_out = locked_out(world, options.today);
+    let mut closed = locked_out(world, options.today);
     for (node, evaluation) in survey {
         let declared = world.mesh.nodes.get(node);
         let machine = world.machine(node);
@@ -227,7 +227,7 @@ pub(super) fn report(world: &World<'_>, survey: &Survey, options: &PushOptions) 
                 uncertain: machine.attempt.is_some(),
                 owes: owes(world, node, evaluation),
                 older: older.remove(node).unwrap_or_default(),
-                shut_out: shut_out.remove(node).unwrap_or_default(),
+                shut_out: closed.remove(node).unwrap_or_default(),
                 nowhere: nowhere(world, node),
             };
             report.on_hold.insert(node.clone(), held);

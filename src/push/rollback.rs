@@ -107,7 +107,7 @@ pub fn roll_back(
         next.unmarked = Some(id);
     }
     let mut changes = Vec::new();
-    let declared = composer.declared_version(mesh, service, Some(&next))?;
+    let declared = composer.versions.get(mesh, service, Some(&next))?;
     if !next.versions.contains_key(&declared.id) {
         let known: Vec<&Version> = next.versions.values().map(Arc::as_ref).collect();
         let kept = store_files(

@@ -84,7 +84,8 @@ impl Run<'_> {
         };
         let declared = self
             .composer
-            .declared_version(self.mesh, service, previous.as_ref());
+            .versions
+            .get(self.mesh, service, previous.as_ref());
         let declared = declared.as_ref().unwrap_or(&goal.declared);
         let known: Vec<&Version> = previous
             .iter()
@@ -225,14 +226,14 @@ impl Run<'_> {
             let is_moving = wave.is_some_and(|wave| !wave.nodes.is_disjoint(targets));
             for node in service.nodes.intersection(targets) {
                 let machine = world.machine(node);
-                let may_run_it = match machine.sent {
+                let may_run_service = match machine.sent {
                     Some(_) => machine.holds(name).is_some(),
                     None => self.may_take_over(node),
                 };
-                let lacks_it = machine.holds_composed(name).is_none()
+                let lacks_service = machine.holds_composed(name).is_none()
                     && select(&world, goal, service, node).is_none();
                 // Two rollouts must not postpone each other's waves.
-                if lacks_it && (is_moving || may_run_it) && !self.is_in_wave(node) {
+                if lacks_service && (is_moving || may_run_service) && !self.is_in_wave(node) {
                     postponed.insert(node.clone());
                 }
             }

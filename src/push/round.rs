@@ -104,7 +104,7 @@ impl Run<'_> {
                     }
                 }
                 Ok(_) if !self.gate.admits(self.is_awaited(&node)) => {
-                    self.kept_back.insert(node);
+                    self.skipped.insert(node);
                 }
                 Ok(composition) => {
                     let summons = self.send_reason(&node);
@@ -130,13 +130,13 @@ impl Run<'_> {
             let token = self.draw_token();
             let request = self.request(&node, bundle, token)?;
             let machine = self.state.edit().fleet.entry(node.clone()).or_default();
-            let again = machine.begin(Attempt {
+            let redelivered = machine.begin(Attempt {
                 token,
                 manifest: Arc::clone(&request.bundle.manifest),
                 at: Some(Location::of(&request.target.node)),
                 is_refused: false,
             });
-            self.said_gone.insert(node.clone(), again);
+            self.redelivered.insert(node.clone(), redelivered);
             changes.push(Change::Machine(node, machine.clone()));
             requests.push(request);
         }
@@ -295,8 +295,8 @@ impl Run<'_> {
     }
 
     /// Records that the gate closed before the send to `node` started.
-    pub(super) fn keep_back(&mut self, node: &NodeName) {
-        self.kept_back.insert(node.clone());
+    pub(super) fn record_skipped(&mut self, node: &NodeName) {
+        self.skipped.insert(node.clone());
         (self.emit)(Event::KeptBack { node: node.clone() });
     }
 }

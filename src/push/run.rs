@@ -43,15 +43,15 @@ pub(super) struct Run<'a> {
     pub(super) round: usize,
     pub(super) failed: BTreeMap<NodeName, Problem>,
     pub(super) contacted: BTreeSet<NodeName>,
-    pub(super) mended: BTreeSet<NodeName>,
+    pub(super) repaired: BTreeSet<NodeName>,
     /// For each machine sent to, the services that no send of this push has verified.
     pub(super) unverified: BTreeMap<NodeName, BTreeSet<ServiceName>>,
     pub(super) sent: BTreeSet<NodeName>,
     pub(super) emptied: BTreeSet<NodeName>,
     /// Forgotten services that a send in progress delivers again.
-    pub(super) said_gone: BTreeMap<NodeName, BTreeSet<ServiceName>>,
+    pub(super) redelivered: BTreeMap<NodeName, BTreeSet<ServiceName>>,
     /// Machines skipped because the gate was closed.
-    pub(super) kept_back: BTreeSet<NodeName>,
+    pub(super) skipped: BTreeSet<NodeName>,
     /// The providers that a consumer waits for.
     pub(super) awaited: BTreeSet<ServiceName>,
     pub(super) minted: usize,
@@ -103,12 +103,12 @@ impl<'a> Run<'a> {
             round: 0,
             failed: BTreeMap::new(),
             contacted: BTreeSet::new(),
-            mended: BTreeSet::new(),
+            repaired: BTreeSet::new(),
             unverified: BTreeMap::new(),
             sent: BTreeSet::new(),
             emptied: BTreeSet::new(),
-            said_gone: BTreeMap::new(),
-            kept_back: BTreeSet::new(),
+            redelivered: BTreeMap::new(),
+            skipped: BTreeSet::new(),
             awaited: BTreeSet::new(),
             minted: 0,
             deploy,
@@ -120,8 +120,8 @@ impl<'a> Run<'a> {
 
     pub(super) fn max_flush_rounds(&self) -> usize {
         self.options.max_rounds.unwrap_or_else(|| {
-            let up_and_down = self.mesh.longest_chain().saturating_mul(2);
-            up_and_down.saturating_add(SPARE_ROUNDS)
+            let start_and_leave = self.mesh.longest_chain().saturating_mul(2);
+            start_and_leave.saturating_add(SPARE_ROUNDS)
         })
     }
 
@@ -237,11 +237,11 @@ impl<'a> Run<'a> {
         let mut behind = BTreeSet::new();
         for (node, evaluation) in candidates {
             awaited.extend(awaited_by(&evaluation.waits));
-            let is_asked_for = self.is_named(node) || self.options.named == Named::Behind;
-            let is_asked_for = is_asked_for || (self.deploy.resume && self.is_in_wave(node));
+            let is_requested = self.is_named(node) || self.options.named == Named::Behind;
+            let is_requested = is_requested || (self.deploy.resume && self.is_in_wave(node));
             if !self.failed.contains_key(node)
                 && evaluation.is_behind()
-                && (is_asked_for || !evaluation.is_rolled_back)
+                && (is_requested || !evaluation.is_rolled_back)
             {
                 behind.insert(node.clone());
             }
@@ -358,8 +358,8 @@ impl<'a> Run<'a> {
         let failed = report.failed.keys().cloned().collect();
         report.contacted = &self.contacted - &failed;
         // A skipped machine may have been sent to later, once a consumer waited for it.
-        report.kept_back = &(&self.kept_back - &self.sent) - &failed;
-        report.mended = &self.mended - &self.sent;
+        report.kept_back = &(&self.skipped - &self.sent) - &failed;
+        report.mended = &self.repaired - &self.sent;
         report.sent = self.sent;
         report.interrupted = self.gate.is_shut();
         if self.gate.is_shut() || self.gate.is_narrow() {

@@ -35,13 +35,13 @@ impl Run<'_> {
         };
         let mut notes = BTreeSet::new();
         let known = self.state.fleet.keys();
-        let asked: BTreeSet<NodeName> = known
+        let queried: BTreeSet<NodeName> = known
             .filter(|node| is_uncertain(self.mesh, &self.state.fleet, node))
             .chain(&taken_over)
             .filter(|node| !self.is_on_hold(node))
             .cloned()
             .collect();
-        let questions: Vec<QueryRequest> = asked
+        let queries: Vec<QueryRequest> = queried
             .iter()
             .filter_map(|node| self.target(node))
             .map(|target| QueryRequest {
@@ -50,17 +50,17 @@ impl Run<'_> {
                 manner: QueryMode::Settle,
             })
             .collect();
-        if questions.is_empty() {
+        if queries.is_empty() {
             return Ok(());
         }
         self.store_push_number()?;
-        for question in &questions {
+        for query in &queries {
             (self.emit)(Event::Asking {
-                node: question.target.node.name.clone(),
+                node: query.target.node.name.clone(),
             });
         }
         let mut store_error: Option<StoreError> = None;
-        couriers.ask(questions, &mut |node, event| match event {
+        couriers.ask(queries, &mut |node, event| match event {
             DeliveryEvent::Progress(progress) => (self.emit)(Event::Progress {
                 node: node.clone(),
                 progress,
@@ -146,8 +146,8 @@ impl Run<'_> {
 
     fn take_answer(&mut self, node: &NodeName, answer: Answer) {
         let is_uncertain = is_uncertain(self.mesh, &self.state.fleet, node);
-        let mut holding = match answer {
-            Answer::Holds(holding) => holding,
+        let mut remote = match answer {
+            Answer::Holds(remote) => remote,
             // The query was skipped, or the answer belongs to a probe.
             Answer::KeptBack | Answer::Seen(_) => return,
             Answer::Unknown(failure) => {
@@ -160,12 +160,12 @@ impl Run<'_> {
         };
         let known = self.state.fleet.get(node);
         // A machine without a token is new or wiped, so no other store owns it.
-        let ours = match &holding.token {
+        let has_own_token = match &remote.token {
             None => true,
             Some(held) => known.is_some_and(|known| known.took(held)),
         };
-        if !ours && !self.may_take_over(node) {
-            let problem = self.fenced(node, holding.token, holding.log);
+        if !has_own_token && !self.may_take_over(node) {
+            let problem = self.fenced(node, remote.token, remote.log);
             return self.fail(node, problem);
         }
         // Only declared machines are queried.
@@ -173,16 +173,16 @@ impl Run<'_> {
             return;
         };
         // Recover a damaged manifest from the store, if this store has it.
-        if let Some(damaged) = holding.damaged {
+        if let Some(damaged) = remote.damaged {
             let mut releases = known.into_iter().flat_map(Machine::releases);
-            holding.manifest = releases
+            remote.manifest = releases
                 .find(|release| release.digest() == damaged)
                 .cloned();
         }
-        let release = holding.manifest.as_ref().map(|release| release.digest());
+        let release = remote.manifest.as_ref().map(|release| release.digest());
         let is_foreign = release.is_some_and(|release| {
-            let held = holding.token.as_ref();
-            !ours || !known.is_some_and(|known| known.was_sent(held, &release))
+            let held = remote.token.as_ref();
+            !has_own_token || !known.is_some_and(|known| known.was_sent(held, &release))
         });
         let is_composed = |release: &Digest| known.is_some_and(|known| known.is_composed(release));
         let origin = Origin {
@@ -190,14 +190,14 @@ impl Run<'_> {
             is_hearsay: release.is_some_and(|release| !is_composed(&release)),
         };
         let is_elsewhere = known.is_some_and(|known| known.elsewhere(Some(declared)).is_some());
-        let elsewhere = is_elsewhere.then_some(holding.token.is_some());
+        let elsewhere = is_elsewhere.then_some(remote.token.is_some());
         let attempt = known.and_then(|known| known.attempt.as_ref());
         if let Some(attempt) = attempt.map(|attempt| Arc::clone(&attempt.manifest)) {
             self.reload_elsewhere(node, &attempt, &BTreeSet::new());
         }
-        let is_as_known = !is_uncertain && !is_foreign && holding.token.is_some();
-        settle(self.machine(node), holding, declared, origin);
-        if !is_as_known {
+        let matches_record = !is_uncertain && !is_foreign && remote.token.is_some();
+        settle(self.machine(node), remote, declared, origin);
+        if !matches_record {
             (self.emit)(Event::SettledAs {
                 node: node.clone(),
                 elsewhere,
@@ -230,18 +230,18 @@ struct Origin {
 }
 
 /// Replaces the recorded state with the machine's answer.
-fn settle(machine: &mut Machine, holding: RemoteState, declared: &Node, origin: Origin) {
-    let was_elsewhere = machine.asked_at(declared, holding.token.as_ref());
-    if let Some(manifest) = &holding.manifest
-        && (was_elsewhere || holding.token.is_none() || holding.damaged.is_some())
+fn settle(machine: &mut Machine, remote: RemoteState, declared: &Node, origin: Origin) {
+    let was_elsewhere = machine.asked_at(declared, remote.token.as_ref());
+    if let Some(manifest) = &remote.manifest
+        && (was_elsewhere || remote.token.is_none() || remote.damaged.is_some())
     {
         machine.put_again(manifest.services.keys());
     }
     machine.attempt = None;
-    machine.token = holding.token;
-    machine.sent = holding.manifest.map(|manifest| Sent {
+    machine.token = remote.token;
+    machine.sent = remote.manifest.map(|manifest| Sent {
         manifest,
-        lists: holding.lists,
+        lists: remote.lists,
         at: Location::of(declared),
         is_foreign: origin.is_foreign,
         is_hearsay: origin.is_hearsay,

@@ -140,7 +140,7 @@ pub fn superseded(
                     ours,
                 });
             }
-            Some(CommitRelation::Unpulled(made)) if made < last.started => {
+            Some(CommitRelation::Unpulled(committed)) if committed < last.started => {
                 let (theirs, ours) = (theirs.short(), commit.short());
                 return Some(Superseded::Unpulled {
                     later,
@@ -231,15 +231,15 @@ mod tests {
 
     /// Commits with the same letter are ordered by number, and others have diverged. `x` commits are unknown to git.
     /// `u1` was made at second 1 in an unpulled clone.
-    fn judged(pushes: &[&str], ours: &Origin) -> Option<String> {
+    fn message(pushes: &[&str], ours: &Origin) -> Option<String> {
         let hash = ours.commit.as_ref().map(|commit| commit.hash.clone());
         let relation = |theirs: &str| {
             let ours = hash.unwrap();
             if theirs.starts_with('x') || ours.starts_with('x') {
                 return None;
             }
-            if let Some(made) = ours.strip_prefix('u') {
-                return Some(CommitRelation::Unpulled(second(made.parse().unwrap())));
+            if let Some(committed) = ours.strip_prefix('u') {
+                return Some(CommitRelation::Unpulled(second(committed.parse().unwrap())));
             }
             Some(match ours[..1] == theirs[..1] {
                 false => CommitRelation::Apart,
@@ -254,49 +254,49 @@ mod tests {
     #[test]
     fn an_older_commit_than_the_one_that_was_pushed_last_is_superseded() {
         let pushes = ["1 A c1", "2 B c2"];
-        insta::assert_snapshot!(judged(&pushes, &origin("A", Some("c1"), 9)).unwrap(), @"push 2 of maria@lap3 deployed commit c2, which is newer than this checkout (c1): pushing would undo the later changes");
-        assert!(judged(&pushes, &origin("C", Some("c1+"), 9)).is_some());
-        assert_eq!(judged(&pushes, &origin("C", Some("c3"), 9)), None);
+        insta::assert_snapshot!(message(&pushes, &origin("A", Some("c1"), 9)).unwrap(), @"push 2 of maria@lap3 deployed commit c2, which is newer than this checkout (c1): pushing would undo the later changes");
+        assert!(message(&pushes, &origin("C", Some("c1+"), 9)).is_some());
+        assert_eq!(message(&pushes, &origin("C", Some("c3"), 9)), None);
         // A revert commit is allowed.
-        assert_eq!(judged(&pushes, &origin("A", Some("c3"), 9)), None);
-        assert_eq!(judged(&pushes, &origin("B", Some("c2"), 0)), None);
+        assert_eq!(message(&pushes, &origin("A", Some("c3"), 9)), None);
+        assert_eq!(message(&pushes, &origin("B", Some("c2"), 0)), None);
     }
 
     #[test]
     fn a_commit_that_was_pushed_before_another_one_is_superseded_where_git_cannot_tell() {
         let pushes = ["1 A x1", "2 B x2"];
-        insta::assert_snapshot!(judged(&pushes, &origin("A", Some("x1"), 9)).unwrap(), @"this declaration is an earlier version, and push 2 of maria@lap3 deployed a different one: pushing would undo the later changes");
-        assert!(judged(&["1 A a1", "2 B b1"], &origin("A", Some("a1"), 9)).is_some());
-        assert_eq!(judged(&pushes, &origin("A", Some("x3"), 9)), None);
-        assert_eq!(judged(&pushes, &origin("A", Some("x1+"), 9)), None);
+        insta::assert_snapshot!(message(&pushes, &origin("A", Some("x1"), 9)).unwrap(), @"this declaration is an earlier version, and push 2 of maria@lap3 deployed a different one: pushing would undo the later changes");
+        assert!(message(&["1 A a1", "2 B b1"], &origin("A", Some("a1"), 9)).is_some());
+        assert_eq!(message(&pushes, &origin("A", Some("x3"), 9)), None);
+        assert_eq!(message(&pushes, &origin("A", Some("x1+"), 9)), None);
     }
 
     #[test]
     fn a_clone_that_nobody_pulled_since_the_last_push_is_superseded() {
         let pushes = ["1 A c1", "2 B c2", "3 B c3"];
-        insta::assert_snapshot!(judged(&pushes, &origin("A", Some("u1"), 9)).unwrap(), @"push 3 of maria@lap3 deployed commit c3, which is missing from this checkout (u1): pushing could undo its changes");
-        assert_eq!(judged(&pushes, &origin("A", Some("u3"), 9)), None);
+        insta::assert_snapshot!(message(&pushes, &origin("A", Some("u1"), 9)).unwrap(), @"push 3 of maria@lap3 deployed commit c3, which is missing from this checkout (u1): pushing could undo its changes");
+        assert_eq!(message(&pushes, &origin("A", Some("u3"), 9)), None);
     }
 
     #[test]
     fn without_git_a_declaration_is_superseded_that_nobody_touched_since_another_one_was_pushed() {
         let pushes = ["1 A", "2 B"];
-        assert!(judged(&pushes, &origin("A", None, 0)).is_some());
+        assert!(message(&pushes, &origin("A", None, 0)).is_some());
         // A manual revert is allowed.
-        assert_eq!(judged(&pushes, &origin("A", None, 2)), None);
-        assert_eq!(judged(&pushes, &origin("B", None, 0)), None);
-        assert_eq!(judged(&pushes, &origin("C", None, 0)), None);
-        assert_eq!(judged(&["1 A", "- A"], &origin("A", None, 0)), None);
-        assert_eq!(judged(&[], &origin("A", None, 0)), None);
+        assert_eq!(message(&pushes, &origin("A", None, 2)), None);
+        assert_eq!(message(&pushes, &origin("B", None, 0)), None);
+        assert_eq!(message(&pushes, &origin("C", None, 0)), None);
+        assert_eq!(message(&["1 A", "- A"], &origin("A", None, 0)), None);
+        assert_eq!(message(&[], &origin("A", None, 0)), None);
         // So is discarding uncommitted changes that were pushed.
         let pushes = ["1 A c1", "2 B c1+"];
-        assert_eq!(judged(&pushes, &origin("A", Some("c1"), 2)), None);
+        assert_eq!(message(&pushes, &origin("A", Some("c1"), 2)), None);
     }
 
     #[test]
     fn an_older_grid_than_the_one_that_pushed_last_is_superseded() {
         let ours = origin("A", Some("c1"), 9);
-        insta::assert_snapshot!(judged(&["1 A c1 0.10.0"], &ours).unwrap(), @"push 1 of maria@lap3 was made with grid 0.10.0, and this is grid 0.2.0: pushing could undo changes made by the newer version");
-        assert_eq!(judged(&["1 A c1 0.1.9"], &ours), None);
+        insta::assert_snapshot!(message(&["1 A c1 0.10.0"], &ours).unwrap(), @"push 1 of maria@lap3 was made with grid 0.10.0, and this is grid 0.2.0: pushing could undo changes made by the newer version");
+        assert_eq!(message(&["1 A c1 0.1.9"], &ours), None);
     }
 }

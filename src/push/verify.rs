@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::event::Event;
-use super::outcome::{emptied, refused};
+use super::outcome::{emptied, mark_refused};
 use super::report::Problem;
 use super::run::Run;
 use super::{Named, PushError};
@@ -60,7 +60,7 @@ impl Run<'_> {
                 continue; // it failed, or the rounds ran out before it
             }
             if !self.gate.admits(false) {
-                self.kept_back.insert(node);
+                self.skipped.insert(node);
             } else if let Ok(composition) = evaluation.composition {
                 composed.push((node, composition.bundle));
             }
@@ -112,14 +112,14 @@ impl Run<'_> {
             Outcome::Applied(applied) => {
                 self.clear_failed_checks(node);
                 if applied.has_mended() {
-                    self.mended.insert(node.clone());
+                    self.repaired.insert(node.clone());
                 }
                 (self.emit)(Event::Contacted {
                     node: node.clone(),
                     applied,
                 });
             }
-            Outcome::KeptBack => self.keep_back(node),
+            Outcome::KeptBack => self.record_skipped(node),
             Outcome::NotReached(failure) => self.fail(node, Problem::NotReached(failure)),
             Outcome::Refused(failure) => {
                 let problem = match failure.step {
@@ -129,8 +129,8 @@ impl Run<'_> {
                     | FailedStep::Unpack => Problem::Refused(failure),
                     _ => {
                         let push = self.state.push;
-                        let unwell = &mut self.machine(node).unwell;
-                        unwell.found(failure.service.clone(), push);
+                        let failed_checks = &mut self.machine(node).unwell;
+                        failed_checks.found(failure.service.clone(), push);
                         Problem::Unwell(failure)
                     }
                 };
@@ -143,7 +143,7 @@ impl Run<'_> {
             }
             Outcome::Fenced { held, log } => {
                 self.mark_uncertain(node, request);
-                refused(self.machine(node));
+                mark_refused(self.machine(node));
                 let problem = self.fenced(node, held, log);
                 self.fail(node, problem);
             }

@@ -4,8 +4,8 @@
 //! Its manifest comes from the machine, which must gain nothing by forging it. The files are therefore only referenced
 //! and never supplied from the store, the bindings keep no account in use, and provider settings are the declared ones.
 
-use super::{Composer, seconds};
-use crate::compose::files::Files;
+use super::Composer;
+use crate::compose::files::{Files, seconds};
 use crate::compose::rules::provider_handover::account_endpoint;
 use crate::compose::{ComposeError, World};
 use crate::mesh::Service;

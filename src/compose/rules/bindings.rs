@@ -43,9 +43,9 @@ pub fn bind(
     });
     // Evaluated lazily because it unpacks the file list.
     let endpoint_unchanged = || {
-        let told = world.machine(node).holds_composed(&consumer.name);
+        let held = world.machine(node).holds_composed(&consumer.name);
         let endpoint = world.mesh.endpoint(provider);
-        told.zip(endpoint)
+        held.zip(endpoint)
             .is_some_and(|(held, endpoint)| held.is_told(&consumer.name, provider, &endpoint))
     };
     let bound = |grant: &Grant| Bound {

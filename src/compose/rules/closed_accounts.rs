@@ -22,22 +22,25 @@ pub fn locked_out_services(
         .chain(held)
         .flat_map(|release| {
             let digest = release.digest();
-            let found = of(world, release);
+            let found = with_closed_accounts(world, release);
             found.map(move |service| (digest, service.clone()))
         })
         .collect()
 }
 
-fn of<'a>(world: &'a World<'_>, manifest: &'a Manifest) -> impl Iterator<Item = &'a ServiceName> {
+fn with_closed_accounts<'a>(
+    world: &'a World<'_>,
+    manifest: &'a Manifest,
+) -> impl Iterator<Item = &'a ServiceName> {
     let is_closed = |provider: &ServiceName, consumer: &ServiceName, generation| {
         let provision = world.provisions.get(provider, consumer);
         provision.is_none_or(|provision| !provision.is_live(generation))
     };
-    let shut_out = manifest.services.iter().filter(move |(name, service)| {
+    let locked_out = manifest.services.iter().filter(move |(name, service)| {
         let mut bindings = service.bindings.iter();
         bindings.any(|(provider, bound)| is_closed(provider, name, bound.generation))
     });
-    shut_out.map(|(name, _)| name)
+    locked_out.map(|(name, _)| name)
 }
 
 // Paths released in 0.1.0.

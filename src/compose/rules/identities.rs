@@ -51,7 +51,7 @@ fn is_site(world: &World<'_>, node: &NodeName) -> bool {
 }
 
 /// Whether grid delivers site files to `node`, regardless of the origin of its identity.
-fn is_sent_a_site(world: &World<'_>, node: &NodeName) -> bool {
+fn receives_site(world: &World<'_>, node: &NodeName) -> bool {
     let declared = world.mesh.nodes.get(node);
     world.mesh.signals.is_some() && declared.is_some_and(|node| node.is_sent_a_site())
 }
@@ -59,8 +59,8 @@ fn is_sent_a_site(world: &World<'_>, node: &NodeName) -> bool {
 /// The highest serial that `node` trusts: 0 if uncertain, `None` if it is not a site yet.
 fn acknowledged(world: &World<'_>, node: &NodeName) -> Option<u64> {
     let machine = world.machine(node);
-    let is_one = possible(machine).any(|site| site.is_some());
-    is_one.then(|| trusted_serial(machine).unwrap_or(0))
+    let is_site = possible(machine).any(|site| site.is_some());
+    is_site.then(|| trusted_serial(machine).unwrap_or(0))
 }
 
 /// The two sites with the lowest acknowledged serials. Two suffice to check all peers of any site in constant time.
@@ -73,7 +73,7 @@ impl Slowest {
     pub fn of(world: &World<'_>) -> Self {
         let mut slowest = Self::default();
         let nodes = world.mesh.nodes.keys();
-        for node in nodes.filter(|node| is_sent_a_site(world, node)) {
+        for node in nodes.filter(|node| receives_site(world, node)) {
             let Some(serial) = acknowledged(world, node) else {
                 continue;
             };
@@ -91,7 +91,7 @@ impl Slowest {
     }
 
     /// Whether a site other than `site` has not acknowledged `serial`.
-    fn is_unaware(&self, site: &NodeName, serial: u64) -> bool {
+    fn has_peer_below(&self, site: &NodeName, serial: u64) -> bool {
         let mut others = self.0.iter().flatten().filter(|(_, node)| node != site);
         others.any(|(acknowledged, _)| *acknowledged < serial)
     }
@@ -101,7 +101,7 @@ impl Slowest {
 #[must_use]
 pub fn needs(world: &World<'_>, today: Date) -> Vec<(NodeName, Need)> {
     let sites = world.mesh.nodes.keys().filter(|node| is_site(world, node));
-    let least = known_to_all(world);
+    let least = lowest_trusted_serial(world);
     let known = |serial| serial <= least;
     sites
         .filter_map(|site| {
@@ -163,7 +163,7 @@ pub fn ca_renewal_blocker(world: &World<'_>) -> Option<CaRenewalBlocker> {
             unseen.insert(site.clone());
         }
     }
-    if known_to_all(world) < newest.serial {
+    if lowest_trusted_serial(world) < newest.serial {
         return Some(CaRenewalBlocker::UnderWay);
     }
     (!unseen.is_empty()).then_some(CaRenewalBlocker::Unseen(unseen))
@@ -176,9 +176,9 @@ pub fn lacks_identity(world: &World<'_>, node: &NodeName) -> bool {
 }
 
 /// The highest serial that every site has acknowledged. 0 until all of them are deployed.
-fn known_to_all(world: &World<'_>) -> u64 {
+fn lowest_trusted_serial(world: &World<'_>) -> u64 {
     let nodes = world.mesh.nodes.keys();
-    let sites = nodes.filter(|node| is_sent_a_site(world, node));
+    let sites = nodes.filter(|node| receives_site(world, node));
     let known = sites.map(|node| trusted_serial(world.machine(node)).unwrap_or(0));
     known.min().unwrap_or(0)
 }
@@ -200,11 +200,11 @@ fn required_serial(world: &World<'_>, identity: &Identity) -> u64 {
 fn is_blocked(world: &World<'_>, site: &NodeName, identity: &SiteIdentity) -> bool {
     let newest = identity.newest();
     let used = in_use(world.machine(site));
-    let is_free = used.is_empty() || used.contains(&newest.number) || newest.goes_on;
-    !is_free
+    let needs_no_peers = used.is_empty() || used.contains(&newest.number) || newest.goes_on;
+    !needs_no_peers
         && world
-            .slowest()
-            .is_unaware(site, required_serial(world, newest))
+            .lowest_serials()
+            .has_peer_below(site, required_serial(world, newest))
 }
 
 /// The status of a site's identity.
@@ -242,7 +242,7 @@ pub fn statuses(world: &World<'_>) -> BTreeMap<NodeName, IdentityStatus> {
     let sites = || world.mesh.nodes.keys().filter(|node| is_site(world, node));
     let nodes = world.mesh.nodes.keys();
     let mut known: Vec<(u64, &NodeName)> = nodes
-        .filter(|node| is_sent_a_site(world, node))
+        .filter(|node| receives_site(world, node))
         .filter_map(|node| Some((acknowledged(world, node)?, node)))
         .collect();
     known.sort_unstable();
@@ -345,10 +345,10 @@ pub fn pins(world: &World<'_>, node: &Node) -> (BTreeSet<Digest>, u64) {
         // The site presents a minted identity until it has switched to its own.
         let used = in_use(world.machine(&node.name)).into_iter();
         let mut pins = node.pins.clone();
-        let room = MAX_PINS.saturating_sub(pins.len());
+        let capacity = MAX_PINS.saturating_sub(pins.len());
         pins.extend(
             used.filter_map(|number| Some(identity.get(number)?.pin()))
-                .take(room),
+                .take(capacity),
         );
         return (pins, 0);
     }

@@ -104,12 +104,12 @@ pub fn continuing_providers(
         // Without a declared host, the accounts are local to the machine.
         state_unknown && service.declared_endpoint().is_some()
     });
-    let coming = world.services_on(node).chain(all);
-    let coming = coming.filter(|service| {
-        !has_revoked_account(world, service) && is_elsewhere_too(world, node, service)
+    let arriving = world.services_on(node).chain(all);
+    let arriving = arriving.filter(|service| {
+        !has_revoked_account(world, service) && is_on_another_machine(world, node, service)
     });
     let leaving = leaving.map(|(name, _)| name);
-    let names = leaving.chain(coming.map(|service| &service.name));
+    let names = leaving.chain(arriving.map(|service| &service.name));
     names.cloned().collect()
 }
 
@@ -137,7 +137,7 @@ fn continues_at(
 }
 
 /// Whether another machine is assigned this provider, or may have it at its declared endpoint.
-fn is_elsewhere_too(world: &World<'_>, node: &NodeName, service: &Service) -> bool {
+fn is_on_another_machine(world: &World<'_>, node: &NodeName, service: &Service) -> bool {
     let name = &service.name;
     let place = world.mesh.endpoint(name).map(AccountServer::from);
     place.is_some_and(|place| {

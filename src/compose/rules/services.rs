@@ -133,7 +133,7 @@ pub(crate) fn outline_with(world: &World<'_>, goals: &Goals, node: &NodeName) ->
     let mut todo: Vec<&Service> = world.services_on(node).collect();
     loop {
         let before = todo.len();
-        todo.retain(|service| !take(world, goals, service, node, &mut outline));
+        todo.retain(|service| !try_place(world, goals, service, node, &mut outline));
         if todo.len() == before {
             break;
         }
@@ -197,7 +197,7 @@ pub(crate) fn keep_until_wave(
 }
 
 /// Tries to add `service` to the outline. Returns false if it must wait.
-fn take(
+fn try_place(
     world: &World<'_>,
     goals: &Goals,
     service: &Service,

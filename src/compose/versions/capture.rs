@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::{template_inputs, variables};
-use crate::compose::render::seconds;
+use crate::compose::files::seconds;
 use crate::compose::sources::{SourceError, Sources};
 use crate::mesh::{FileContent, FileDeclaration, FileMode, FilePath, Mesh, Service};
 use crate::state::version::{Definition, Destination, Origin, Version, VersionFile};

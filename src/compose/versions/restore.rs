@@ -6,20 +6,20 @@ use std::time::Duration;
 use camino::{Utf8Path, Utf8PathBuf};
 
 use super::variables;
-use crate::compose::render::locate;
+use crate::compose::ComposeError;
+use crate::compose::files::locate;
 use crate::compose::sources::{SourceError, SourceFile, Sources};
-use crate::compose::{ComposeError, Composer};
 use crate::mesh::{
-    FileContent, FileDeclaration, FileMode, FilePath, Limits, Mesh, Owner, Service, Variables,
+    FileContent, FileDeclaration, FileMode, FilePath, Limits, Owner, Service, Variables,
 };
 use crate::state::manifest::{FileEntry, default_mode};
 use crate::state::version::{Definition, Destination, Origin, Version, VersionFile};
 use crate::types::{Digest, ReleasePath, Secret, SecretName};
 
 #[derive(Debug)]
-pub(super) struct Restored {
-    /// Renders with the version's templates and variables.
-    pub composer: Composer,
+pub(in crate::compose) struct Restored {
+    /// The checkout, with the version's templates and variables.
+    pub sources: Arc<dyn Sources>,
     pub service: Service,
     /// The files that the checkout no longer has. They are not in `service`.
     pub stored_files: Vec<FileEntry>,
@@ -27,7 +27,6 @@ pub(super) struct Restored {
 
 impl Restored {
     pub fn new(
-        mesh: &Mesh,
         declared: &Service,
         version: &Arc<Version>,
         checkout: &Arc<dyn Sources>,
@@ -51,7 +50,7 @@ impl Restored {
             checkout: Arc::clone(checkout),
         };
         Ok(Self {
-            composer: Composer::new(mesh, Arc::new(sources)),
+            sources: Arc::new(sources),
             service,
             stored_files,
         })

@@ -27,7 +27,7 @@ impl Run<'_> {
             .filter_map(|service| {
                 Some((
                     service,
-                    self.composer.declared_version(mesh, service, None).ok()?,
+                    self.composer.versions.get(mesh, service, None).ok()?,
                 ))
             })
             .collect();
@@ -44,6 +44,7 @@ impl Run<'_> {
             let previous = current.and_then(|id| previous.get(&id));
             let equivalent = previous.filter(|previous| {
                 self.composer
+                    .versions
                     .is_equivalent(mesh, service, previous, declared)
             });
             let version = equivalent.unwrap_or(declared);

@@ -1,0 +1,143 @@
+//! Renders the version of a service that rule 6 selects.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use super::Composer;
+use crate::compose::files::Files;
+use crate::compose::rules::rollouts::{Goal, Goals, Selected, select};
+use crate::compose::rules::services::{Outline, Placed};
+use crate::compose::versions::Restored;
+use crate::compose::{ComposeError, World};
+use crate::mesh::{Mesh, Node, Service};
+use crate::state::manifest::{Bound, Grants, ServiceManifest};
+use crate::state::version::Version;
+use crate::types::{Digest, NodeName, ServiceName};
+
+/// The renderers of the stored versions in use, by service and version.
+pub(super) type VersionRenderers =
+    Mutex<BTreeMap<(ServiceName, Digest), Result<Arc<VersionRenderer>, ComposeError>>>;
+
+/// A stored version, and a composer with its templates and variables.
+#[derive(Debug)]
+pub(super) struct VersionRenderer {
+    composer: Composer,
+    restored: Restored,
+}
+
+impl Composer {
+    /// The goals for rule 6. A service with an unreadable source has none, and rendering it reports the error.
+    pub(crate) fn goals<'w>(&self, world: &'w World<'_>) -> &'w Goals {
+        world.goals.get_or_init(|| {
+            let (policies, stored) = (self.sources.policies(), &world.deployments.services);
+            let rolled_back = stored.keys().filter(|name| !policies.contains_key(*name));
+            let goal = |name: &ServiceName| {
+                let service = world.mesh.services.get(name)?;
+                let declared = self
+                    .versions
+                    .get(world.mesh, service, stored.get(name))
+                    .ok()?;
+                Some((
+                    name.clone(),
+                    Goal::new(declared, policies.get(name).cloned(), stored.get(name)),
+                ))
+            };
+            policies
+                .keys()
+                .chain(rolled_back)
+                .filter_map(goal)
+                .collect()
+        })
+    }
+
+    /// Renders the version of `service` that rule 6 selects for `node`.
+    pub(super) fn selected_version(
+        &self,
+        world: &World<'_>,
+        node: &Node,
+        service: &Service,
+        bound: &BTreeMap<ServiceName, Bound>,
+        grants: Option<&Grants>,
+        files: &mut Files<'_>,
+    ) -> Result<ServiceManifest, ComposeError> {
+        if let Some(goal) = self.goals(world).get(&service.name)
+            && let Some(Selected { version, is_marked }) = select(world, goal, service, &node.name)
+        {
+            if is_marked {
+                add_policy_files(version, files)?;
+            }
+            if version.id != goal.declared.id {
+                let renderer = self.renderer(world.mesh, service, version)?;
+                let restored = &renderer.restored;
+                restored
+                    .stored_files
+                    .iter()
+                    .for_each(|file| files.keep(file.clone()));
+                return renderer.composer.declared(
+                    world,
+                    node,
+                    &restored.service,
+                    bound,
+                    grants,
+                    files,
+                );
+            }
+        }
+        self.declared(world, node, service, bound, grants, files)
+    }
+
+    fn renderer(
+        &self,
+        mesh: &Mesh,
+        service: &Service,
+        version: &Arc<Version>,
+    ) -> Result<Arc<VersionRenderer>, ComposeError> {
+        let mut cache = self
+            .renderers
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        let restore = || {
+            let restored = Restored::new(service, version, &self.sources)?;
+            let composer = Self::new(mesh, Arc::clone(&restored.sources));
+            Ok(Arc::new(VersionRenderer { composer, restored }))
+        };
+        cache
+            .entry((service.name.clone(), version.id))
+            .or_insert_with(restore)
+            .clone()
+    }
+
+    /// The services whose migration runs on `node`, with the timeout in seconds.
+    pub(super) fn migrations(
+        &self,
+        world: &World<'_>,
+        node: &NodeName,
+        outline: &Outline,
+    ) -> BTreeMap<ServiceName, u64> {
+        let timeout = |(name, placed): (&ServiceName, &Placed)| {
+            let wave = world.waves?.get(name)?;
+            let policy = self.goals(world).get(name)?.policy.as_ref()?;
+            let runs = wave.migrates
+                && wave.nodes.contains(node)
+                && matches!(placed, Placed::Declared { .. });
+            runs.then(|| (name.clone(), policy.migrate_timeout.as_secs()))
+        };
+        outline.services.iter().filter_map(timeout).collect()
+    }
+}
+
+/// Adds the version marker and the migration script.
+fn add_policy_files(version: &Version, files: &mut Files<'_>) -> Result<(), ComposeError> {
+    files.command(Version::MARKER, &version.id.to_string())?;
+    let Some(command) = &version.definition.migrate else {
+        return Ok(());
+    };
+    let environment = match version.definition.consumes.is_empty() {
+        true => String::new(),
+        false => format!("set -a\n[ ! -f {0}.env ] || . ./{0}.env\n", files.service),
+    };
+    files.command(
+        Version::MIGRATE,
+        &format!("{environment}exec {}\n", command.to_shell()),
+    )
+}
