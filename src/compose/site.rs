@@ -38,7 +38,7 @@ fn shared<'w>(world: &'w World<'_>) -> Result<&'w Shared, ComposeError> {
 /// Fails if there are too many peers or pins, or a peer's host is invalid.
 fn render_shared(world: &World<'_>) -> Result<Shared, ComposeError> {
     let authorities = authorities(world);
-    let mut knows = authorities.iter().map(|one| one.serial).max().unwrap_or(0);
+    let mut highest_serial = authorities.iter().map(|one| one.serial).max().unwrap_or(0);
     let trust = world.mesh.signals.as_ref().map(|signals| signals.trust());
     let by_pin = trust.unwrap_or_default() == crate::types::PeerTrust::Pin;
     let mut peers = Vec::new();
@@ -49,7 +49,7 @@ fn render_shared(world: &World<'_>) -> Result<Shared, ComposeError> {
         };
         let (pins, serial) = pins(world, node);
         if by_pin {
-            knows = knows.max(serial);
+            highest_serial = highest_serial.max(serial);
         }
         let pins = if by_pin { pins } else { Default::default() };
         peers.push(Peer {
@@ -71,7 +71,7 @@ fn render_shared(world: &World<'_>) -> Result<Shared, ComposeError> {
         providers: providers.map(SharedFile::of),
         watches: super::providers::watches(world),
         swim: super::swim::files(world).map_err(|e| all(e.to_string()))?,
-        knows,
+        highest_serial,
     })
 }
 
@@ -186,7 +186,7 @@ pub(super) fn site(
     }
     Ok(Some(SiteManifest {
         identity: identity.map(|identity| identity.number),
-        knows: shared.knows,
+        knows: shared.highest_serial,
     }))
 }
 
@@ -211,7 +211,7 @@ fn rendered(
     files.add(path("secrets.yaml"), 0o600, None, text.as_bytes(), None)?;
     Ok(SiteManifest {
         identity: identity.map(|identity| identity.number),
-        knows: shared(world)?.knows,
+        knows: shared(world)?.highest_serial,
     })
 }
 

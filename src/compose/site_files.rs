@@ -46,5 +46,5 @@ pub struct Shared {
     pub(super) watches: Vec<WatchConfig>,
     pub(super) swim: Vec<(&'static str, Secret)>,
     /// The highest serial that these files trust.
-    pub(super) knows: u64,
+    pub(super) highest_serial: u64,
 }

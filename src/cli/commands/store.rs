@@ -69,7 +69,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         Action::Export { file } => {
             let summary = context
                 .open_reading(&folder, "store export")?
-                .export(named(file)?)?;
+                .export(require_path(file)?)?;
             print(
                 context,
                 &format!("exported to {}", file.display()),
@@ -77,7 +77,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
                 summary,
             )
         }
-        Action::Import { file, force } => import(context, &location, named(file)?, *force),
+        Action::Import { file, force } => import(context, &location, require_path(file)?, *force),
         Action::Check => {
             let summary = context.open_reading(&folder, "store check")?.check()?;
             print(
@@ -92,7 +92,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     }
 }
 
-fn named(file: &Path) -> Result<&Path, CommandError> {
+fn require_path(file: &Path) -> Result<&Path, CommandError> {
     match file == Path::new("-") {
         true => Err(CommandError::usage("`-` is not supported: name a file")),
         false => Ok(file),

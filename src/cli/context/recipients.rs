@@ -11,7 +11,7 @@ fn names(recipients: &[Recipient]) -> String {
 }
 
 /// Reports removed recipients and how to rotate the secrets that they may still know.
-pub(super) fn taken_out(recipients: &[Recipient], mesh: &Mesh, state: &State) -> String {
+pub(super) fn removal_note(recipients: &[Recipient], mesh: &Mesh, state: &State) -> String {
     let names = names(recipients);
     let mut steps = Vec::new();
     if !state.provisions.is_empty() {
@@ -39,12 +39,12 @@ pub(super) fn taken_out(recipients: &[Recipient], mesh: &Mesh, state: &State) ->
 /// Prints the recipients that the next write will remove.
 pub(in crate::cli) fn note(context: &mut Context, reading: &Reading) {
     if !reading.to_be_taken_out.is_empty() {
-        let text = to_be_taken_out(&reading.to_be_taken_out);
+        let text = pending_removal_note(&reading.to_be_taken_out);
         context.ui.note(&Line::note(text));
     }
 }
 
-fn to_be_taken_out(recipients: &[Recipient]) -> String {
+fn pending_removal_note(recipients: &[Recipient]) -> String {
     format!(
         "{} can still decrypt the store without being in `recipients` in mesh.toml: the next push revokes that \
          access",

@@ -113,7 +113,7 @@ impl Context {
                 .iter()
                 .map(|one| format!("{} {}", one.name.trim(), one.key))
                 .collect();
-            let text = recipients::taken_out(taken_out, &writing.loaded.mesh, &writing.state);
+            let text = recipients::removal_note(taken_out, &writing.loaded.mesh, &writing.state);
             self.ui.note(&Line::note(text));
             writing.store.commit(&[Change::Journal(entry)])?;
         }
