@@ -1,6 +1,10 @@
 //! Every public item of the release de2d415. This file fails to compile if a released path disappears: never edit a path.
 #![allow(unused_imports, reason = "the imports are the check")]
 
+#[rustfmt::skip]
+#[path = "released_api/9ff5d30.rs"]
+mod release_9ff5d30;
+
 use grid::cli::commands::{Command as _, Shell as _, completions as _, man_pages as _};
 use grid::cli::context::{Context as _, Reading as _, Writing as _};
 use grid::cli::exit::{CommandError as _, Exit as _};
