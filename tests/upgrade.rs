@@ -1,4 +1,6 @@
-//! Data written by a released grid opens whole. `fixtures/upgrade/generate.sh` describes the fixture.
+//! Data written by a released grid opens whole. `fixtures/upgrade/generate.sh` describes the fixture of de2d415.
+
+mod deployments;
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -11,40 +13,45 @@ use crate::support::delivery::sshd::runs;
 use crate::support::site::until;
 use crate::support::{Bench, Seen, clock};
 
-/// The store records absolute roots, so the fixture works at this path only.
-const DIRECTORY: &str = "/tmp/grid-upgrade-fixture";
-const ARCHIVE: &str = concat!(
-    env!("CARGO_MANIFEST_DIR"),
-    "/tests/fixtures/upgrade/de2d415.tar.gz"
-);
 const SITE_CONFIG: &str = "machines/atlas/grid/current/services/site/site.toml";
 
 struct Fixture {
     bench: Bench,
     /// Sets the clock to a minute after the fixture was written, so that its certificates never expire.
     clock_offset: String,
+    /// The value of `GRID_STORE`.
+    store: String,
     daemon: Option<Child>,
     _lock: File,
 }
 
 impl Fixture {
     fn unpack() -> Self {
-        let lock_path = format!("{DIRECTORY}.lock");
+        Self::unpack_at("de2d415", "/tmp/grid-upgrade-fixture")
+    }
+
+    /// The store records absolute roots, so a fixture works only in the directory in which it was written.
+    fn unpack_at(release: &str, directory: &str) -> Self {
+        let repository = env!("CARGO_MANIFEST_DIR");
+        let archive = format!("{repository}/tests/fixtures/upgrade/{release}.tar.gz");
+        let lock_path = format!("{directory}.lock");
         // The file may belong to another user, and a lock needs only read access.
         let lock = File::open(&lock_path)
             .or_else(|_| File::create(&lock_path))
             .unwrap();
-        until("the fixture directory is free", || lock.try_lock().ok());
-        let _ = fs::remove_dir_all(DIRECTORY);
-        fs::create_dir(DIRECTORY).unwrap();
-        runs("tar", &["-xpzf", ARCHIVE, "-C", DIRECTORY]);
+        // Unbounded, because the tests of a fixture take turns. The runner ends a test that hangs.
+        lock.lock().unwrap();
+        let _ = fs::remove_dir_all(directory);
+        fs::create_dir(directory).unwrap();
+        runs("tar", &["-xpzf", &archive, "-C", directory]);
         let mut bench = Bench::bare();
-        bench.mesh = DIRECTORY.into();
+        bench.mesh = directory.into();
         let written: i64 = bench.read("expected/time").trim().parse().unwrap();
         let offset = written + 60 - jiff::Timestamp::now().as_second();
         Self {
             bench,
             clock_offset: format!("{offset:+}"),
+            store: String::new(),
             daemon: None,
             _lock: lock,
         }
@@ -54,6 +61,7 @@ impl Fixture {
         let mut command = self.bench.command(arguments);
         command
             .env("GRID_IDENTITY", self.bench.path("identity.txt"))
+            .env("GRID_STORE", &self.store)
             .env("FAKETIME_DONT_FAKE_MONOTONIC", "1")
             .envs(clock::off_by(&self.clock_offset));
         command
@@ -61,9 +69,12 @@ impl Fixture {
 
     #[track_caller]
     fn grid(&self, arguments: &[&str]) -> Seen {
-        self.bench
-            .seen(self.command(arguments).output().unwrap(), arguments)
-            .exits(0)
+        self.run(arguments).exits(0)
+    }
+
+    fn run(&self, arguments: &[&str]) -> Seen {
+        let output = self.command(arguments).output().unwrap();
+        self.bench.seen(output, arguments)
     }
 
     fn json(&self, arguments: &[&str]) -> Value {
@@ -76,8 +87,8 @@ impl Fixture {
 
     /// The files of every service on every machine: bindings, grant lists and site keys among them.
     fn service_files(&self) -> BTreeMap<PathBuf, String> {
-        let pattern = format!("{DIRECTORY}/machines/*/grid/current/services/**/*");
-        let files = glob::glob(&pattern)
+        let pattern = self.bench.path("machines/*/grid/current/services/**/*");
+        let files = glob::glob(pattern.to_str().unwrap())
             .unwrap()
             .flatten()
             .filter(|path| path.is_file());
@@ -93,7 +104,7 @@ impl Drop for Fixture {
             let _ = daemon.kill();
             let _ = daemon.wait();
         }
-        let _ = fs::remove_dir_all(DIRECTORY);
+        let _ = fs::remove_dir_all(&self.bench.mesh);
     }
 }
 

@@ -2,7 +2,7 @@
 
 mod ci_examples;
 mod contract;
-mod etcd;
+pub mod etcd;
 mod recipients;
 mod restore;
 mod sled;
