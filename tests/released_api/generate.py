@@ -302,7 +302,8 @@ def value(printer: Printer, path: str, item: Json, *outer: Json) -> str:
 def implementations(printer: Printer, path: str, item: Json) -> list[str]:
     """Implements a trait twice: with only its required items, and with all."""
     trait = item["inner"]["trait"]
-    required, provided = [], []
+    required: list[str] = []
+    provided: list[str] = []
     for member in map(printer.crate.index.__getitem__, trait["items"]):
         name, (kind, inner) = member["name"], variant(member["inner"])
         if kind == "assoc_type":
