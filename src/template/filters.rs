@@ -1,4 +1,12 @@
-//! Filters that templates written for Ansible expect.
+//! Filters and tests that templates written for Ansible expect.
+
+mod collections;
+mod comment;
+mod encodings;
+mod paths;
+mod patterns;
+mod scalars;
+mod versions;
 
 use std::fmt::Write as _;
 
@@ -6,18 +14,19 @@ use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE};
 use minijinja::value::{Kwargs, Rest, ValueKind, ValueOrKwargs};
 use minijinja::{Error, ErrorKind, State, Value};
-use regex::RegexBuilder;
 
 use super::error::TemplateError;
 use super::explain::safe_error;
 use super::limits::{BYTES_PER_STEP, Limit, MAX_BYTES};
-use super::registry::Registry;
+use super::registry::{Registry, Undefined};
 use crate::types::{shell, yaml};
 
 type Filter = fn(&mut State<'_, '_>, &Value, &Kwargs) -> Result<Value, Error>;
 
-/// Each filter with the names of its positional parameters.
-const FILTERS: [(&str, &[&str], Filter); 9] = [
+/// Filters or tests, with the names of their positional parameters. A last parameter `*` gets a list of the remaining ones.
+type Table = &'static [(&'static str, &'static [&'static str], Filter)];
+
+const FILTERS: Table = &[
     ("b64decode", &[], b64decode),
     ("b64encode", &[], b64encode),
     ("bool", &[], to_bool),
@@ -46,45 +55,77 @@ const FILTERS: [(&str, &[&str], Filter); 9] = [
     ),
 ];
 
-/// The steps charged for compiling a pattern.
-const REGEX_STEPS: u64 = 200;
 const MAX_INDENT: usize = 64;
 
 pub(super) fn register(registry: &mut Registry) {
-    for (name, parameters, filter) in FILTERS {
-        registry.add_filter(
-            name,
-            move |state: &mut State<'_, '_>, value: &Value, arguments: Rest<ValueOrKwargs>| {
-                let arguments = by_name(parameters, arguments.0)?;
-                let result = filter(state, defined(value)?, &arguments)?;
-                arguments.assert_all_used()?;
-                let bytes: usize = [value, &result]
-                    .iter()
-                    .filter_map(|v| v.as_str())
-                    .map(str::len)
-                    .sum();
-                state.consume_fuel((bytes / BYTES_PER_STEP) as u64)?;
-                Ok::<_, Error>(result)
-            },
-        );
+    let filters = [
+        FILTERS,
+        collections::FILTERS,
+        comment::FILTERS,
+        encodings::FILTERS,
+        paths::FILTERS,
+        patterns::FILTERS,
+        scalars::FILTERS,
+    ];
+    for &(name, parameters, filter) in filters.into_iter().flatten() {
+        registry.add_filter(name, callable(parameters, filter));
     }
+    let tests = [
+        collections::TESTS,
+        paths::TESTS,
+        patterns::TESTS,
+        scalars::TESTS,
+        versions::TESTS,
+    ];
+    for &(name, parameters, test) in tests.into_iter().flatten() {
+        registry.add_test(name, callable(parameters, test));
+    }
+    registry.add_filter_with(Undefined::Allowed, "ternary", scalars::ternary);
+    registry
+        .engine
+        .add_global("ansible_managed", "Managed by grid");
+}
+
+fn callable(
+    parameters: &'static [&'static str],
+    filter: Filter,
+) -> impl Fn(&mut State<'_, '_>, &Value, Rest<ValueOrKwargs>) -> Result<Value, Error> + Send + Sync
+{
+    move |state, value, arguments| {
+        let arguments = by_name(parameters, arguments.0)?;
+        let result = filter(state, defined(value)?, &arguments)?;
+        arguments.assert_all_used()?;
+        let texts = [value, &result].into_iter().filter_map(Value::as_str);
+        charge(state, texts.map(str::len).sum())?;
+        Ok(result)
+    }
+}
+
+/// Counts the processing of `bytes` towards the step limit.
+fn charge(state: &State<'_, '_>, bytes: usize) -> Result<(), Error> {
+    state.consume_fuel((bytes / BYTES_PER_STEP) as u64)
 }
 
 /// Names the positional arguments, since Python accepts each argument in either form.
 fn by_name(parameters: &[&str], arguments: Vec<ValueOrKwargs>) -> Result<Kwargs, Error> {
     let mut named: Vec<(String, Value)> = Vec::new();
-    let mut parameters = parameters.iter();
+    let mut rest = parameters.contains(&"*").then(Vec::new);
+    let mut parameters = parameters.iter().filter(|name| **name != "*");
     for argument in arguments {
         let argument = argument.into_value();
         if argument.is_kwargs() {
             for key in argument.try_iter()? {
                 named.push((key.to_string(), defined(&argument.get_item(&key)?)?.clone()));
             }
-        } else {
-            let name = parameters.next().ok_or(ErrorKind::TooManyArguments)?;
+        } else if let Some(name) = parameters.next() {
             named.push(((*name).to_owned(), defined(&argument)?.clone()));
+        } else {
+            rest.as_mut()
+                .ok_or(ErrorKind::TooManyArguments)?
+                .push(argument);
         }
     }
+    named.extend(rest.map(|rest| ("*".to_owned(), rest.into())));
     Ok(named.into_iter().collect())
 }
 
@@ -144,7 +185,9 @@ fn b64decode(_: &mut State<'_, '_>, value: &Value, arguments: &Kwargs) -> Result
 impl TemplateError {
     /// Whether a value could not be decoded, which is expected of a placeholder.
     pub(crate) fn is_decoding(&self) -> bool {
-        self.why.starts_with("`b64decode`")
+        ["`b64decode`", "`from_json`"]
+            .iter()
+            .any(|filter| self.why.starts_with(filter))
     }
 }
 
@@ -172,12 +215,7 @@ fn regex_replace(
     value: &Value,
     arguments: &Kwargs,
 ) -> Result<Value, Error> {
-    state.consume_fuel(REGEX_STEPS)?;
-    let regex = RegexBuilder::new(arguments.get("pattern")?)
-        .case_insensitive(flag(arguments, "ignorecase")?)
-        .multi_line(flag(arguments, "multiline")?)
-        .build()
-        .map_err(|_| safe_error("`regex_replace`: the pattern is invalid, too large, or uses look-around or a backreference"))?;
+    let regex = patterns::compile(state, arguments.get("pattern")?, arguments)?;
     let replacement = arguments.get::<Option<&str>>("replacement")?.unwrap_or("");
     let replacement = python_replacement(replacement, &regex).ok_or_else(|| {
         safe_error(r"`regex_replace`: the replacement has an unknown group or escape; write the first group as '\\1'")
@@ -311,6 +349,7 @@ fn to_yaml(state: &mut State<'_, '_>, value: &Value, arguments: &Kwargs) -> Resu
     for ignored in ["indent", "width"] {
         arguments.get::<Option<usize>>(ignored)?;
     }
+    arguments.get::<Option<bool>>("sort_keys")?;
     let flow = arguments.get::<Option<bool>>("default_flow_style")?;
     let value = serializable(state, value, true, 0)?;
     let json = state.apply_filter("tojson", &[value])?.to_string();

@@ -10,6 +10,9 @@ use minijinja::machinery::{Token, tokenize};
 use minijinja::syntax::SyntaxConfig;
 
 const PREFIX: &str = "#jinja2:";
+/// Appended to a template to give it the defaults of a `#jinja2:` line. As part of the text, the setting is stored with a
+/// version; at the end, it moves no position.
+pub(crate) const ANSIBLE_DEFAULTS: &str = "\n{# whitespace = \"ansible\" in [mesh] #}";
 /// Starts a translation, followed by the number of newlines that end the original.
 const TRANSLATED: &str = "{#_translated ";
 const OFFSET: &str = "{#_offset ";
@@ -99,11 +102,16 @@ fn parse(header: &str) -> Result<Options, String> {
 
 /// Returns `source` in the default syntax.
 pub(crate) fn translate(source: &str) -> Result<Cow<'_, str>, HeaderError> {
-    let Some(rest) = source.trim_start_matches('\u{feff}').strip_prefix(PREFIX) else {
-        check_delimiters(source, 0, &SyntaxConfig::default())?;
-        return Ok(Cow::Borrowed(source));
+    let marked = source.strip_suffix(ANSIBLE_DEFAULTS);
+    let source = marked.unwrap_or(source);
+    let (header, body) = match source.trim_start_matches('\u{feff}').strip_prefix(PREFIX) {
+        Some(rest) => rest.split_once('\n').unwrap_or((rest, "")),
+        None if marked.is_some() => ("", source),
+        None => {
+            check_delimiters(source, 0, &SyntaxConfig::default())?;
+            return Ok(Cow::Borrowed(source));
+        }
     };
-    let (header, body) = rest.split_once('\n').unwrap_or((rest, ""));
     let options = parse(header).map_err(|cause| HeaderError {
         line: 1,
         range: None,
@@ -112,11 +120,12 @@ pub(crate) fn translate(source: &str) -> Result<Cow<'_, str>, HeaderError> {
     let base = source.len() - body.len();
     check_delimiters(source, base, &options.syntax)?;
     let newlines = trailing_newlines(body);
-    let mut out = format!("{TRANSLATED}{newlines}#}}{{#\n#}}");
+    let header_end = if base > 0 { "\n" } else { "" };
+    let mut out = format!("{TRANSLATED}{newlines}#}}{{#{header_end}#}}");
     let mut copied = 0;
     for token in tokenize(body, false, options.syntax) {
         let (token, span) = token.map_err(|error| HeaderError {
-            line: error.line().unwrap_or(1) + 1,
+            line: error.line().unwrap_or(1) + header_end.len(),
             range: None,
             cause: format!(
                 "{}: {}",

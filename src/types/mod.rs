@@ -28,6 +28,7 @@ mod token;
 mod transport;
 mod url;
 pub(crate) mod yaml;
+pub(crate) mod yaml_reader;
 
 pub use address::is_special;
 pub use command::{Command, CommandError, interpreter_of};

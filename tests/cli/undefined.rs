@@ -3,7 +3,7 @@
 use crate::support::{Bench, one_service};
 
 /// The filters and tests whose purpose is to receive an undefined value.
-const EXEMPT: [&str; 4] = ["d", "default", "defined", "undefined"];
+const EXEMPT: [&str; 5] = ["d", "default", "defined", "ternary", "undefined"];
 /// `grid check` prints at most 100 template errors.
 const PER_CHECK: usize = 100;
 
