@@ -2,7 +2,7 @@
 
     passphrase.py ANSWER… -- COMMAND…
 
-Each time the command has printed "Passphrase of", the next answer is typed; `^C` types Ctrl-C. Prints all that the
+Each time the command has printed "Passphrase of" or "sudo password for", the next answer is typed; `^C` types Ctrl-C. Prints all that the
 terminal showed, then whether it echoes at the end, and exits as the command did.
 """
 
@@ -31,7 +31,8 @@ while True:
     if not part:
         break
     shown += part
-    while answered < shown.count(b"Passphrase of ") and shown.rstrip(b" ").endswith(b":"):
+    prompts = shown.count(b"Passphrase of ") + shown.count(b"sudo password for ")
+    while answered < prompts and shown.rstrip(b" ").endswith(b":"):
         if answered == len(answers):
             shown += b"\n[asked once more]\n"
             os.kill(pid, 9)

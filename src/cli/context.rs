@@ -1,5 +1,6 @@
 //! The state shared by all commands: output streams, mesh and store locations, and the operator's identity.
 
+mod couriers;
 mod in_progress;
 mod location;
 pub(super) mod recipients;
@@ -7,8 +8,8 @@ mod selection;
 mod store;
 
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, OnceLock};
 
 use camino::{Utf8Path, Utf8PathBuf};
 use jiff::Timestamp;
@@ -17,6 +18,7 @@ use super::exit::CommandError;
 use super::ui::{Line, TextStyle, Ui};
 use super::{GlobalArgs, interrupt, mesh_dir, who};
 use crate::delivery::Gate;
+use crate::delivery::sudo::SudoPasswords;
 use crate::mesh::{self, Loaded, Mesh, Recipient};
 use crate::ops::sources::FsSources;
 use crate::ops::store::IdentityLoader;
@@ -44,6 +46,7 @@ pub struct Context {
     store_dir: Option<PathBuf>,
     store: location::StoreAccess,
     identity: IdentityLoader,
+    sudo_passwords: OnceLock<Arc<SudoPasswords>>,
     interrupted: Option<Arc<AtomicBool>>,
     /// The sends in progress, shared with the signal handler.
     pub(super) under_way: InProgress,
@@ -91,6 +94,7 @@ impl Context {
             store_dir: store_from_env(),
             store: location::StoreAccess::default(),
             identity,
+            sudo_passwords: OnceLock::new(),
             environment: None,
             interrupted: None,
             under_way: InProgress::default(),

@@ -45,15 +45,22 @@ impl std::fmt::Debug for Terminal {
 
 impl AskPassphrase for Terminal {
     fn ask(&self, file: &Path, attempt: u32, until: Instant) -> Option<Secret> {
-        if self.gate.is_shut() {
-            return None;
-        }
         let again = if attempt > 1 { "Wrong. " } else { "" };
         let prompt = format!(
             "{again}Passphrase of {}: ",
             clean(&file.display().to_string())
         );
-        let read = with_bars_suspended(&self.bars, || read(&prompt, until));
+        self.prompt(&prompt, until)
+    }
+}
+
+impl Terminal {
+    /// The line entered after `prompt`; `None` if there is none by `until`.
+    pub(super) fn prompt(&self, prompt: &str, until: Instant) -> Option<Secret> {
+        if self.gate.is_shut() {
+            return None;
+        }
+        let read = with_bars_suspended(&self.bars, || read(prompt, until));
         match read {
             Ok(Input::Line(secret)) => Some(secret),
             Ok(Input::Cancelled) | Err(_) => None,

@@ -3,12 +3,13 @@
 //! Each machine is a job on tokio's blocking pool, which runs at most [`CourierSettings::parallel`] at a time. Jobs
 //! pass their events to the caller's thread over a channel.
 
-use std::sync::mpsc;
+use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant};
 
 use super::courier::{DeliveryEvent, Dispatch, Progress, QueryRequest, SendRequest};
 use super::receipt::{Answer, FailedStep, Failure, Outcome, failure};
 use super::settings::CourierSettings;
+use super::sudo::SudoPasswords;
 use super::worker::Worker;
 use crate::mesh::Loaded;
 use crate::types::NodeName;
@@ -35,6 +36,12 @@ impl Couriers {
     #[must_use]
     pub fn with_ssh_fallback(mut self, loaded: &Loaded) -> Self {
         self.0.allow_fallback(loaded.without_courier.clone());
+        self
+    }
+
+    /// Answers sudo's prompt on the machines that declare `become_password`.
+    pub(crate) fn with_sudo_passwords(mut self, passwords: Arc<SudoPasswords>) -> Self {
+        self.0.sudo_passwords = Some(passwords);
         self
     }
 

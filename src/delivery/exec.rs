@@ -1,9 +1,16 @@
 //! Runs an operator's command on several machines and streams its output line by line.
 
+mod input;
+mod terminal;
+
+use std::cell::RefCell;
 use std::io;
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
+use self::input::InputLink;
+pub(crate) use self::input::{Input, InputEvent, WindowSize};
+pub(crate) use self::terminal::Terminal;
 use super::courier::Target;
 use super::dispatch::Couriers;
 use super::link::{Link, upload};
@@ -11,6 +18,7 @@ use super::protocol::message::sanitize;
 use super::receipt::{FailedStep, Failure, failure};
 use super::remote::disconnected;
 use super::script::{Launch, READY};
+use super::worker::Worker;
 use crate::types::shell::quote;
 use crate::types::{Command, NodeName, ServiceName};
 
@@ -47,22 +55,32 @@ impl Couriers {
         request: &ExecRequest,
         on_event: &mut dyn FnMut(NodeName, ExecEvent),
     ) -> io::Result<()> {
+        let jobs = targets.into_iter().map(|target| (target, None));
+        self.exec_with_input(jobs.collect(), request, on_event)
+    }
+
+    /// Like [`Self::exec`], with an input for each target.
+    pub(crate) fn exec_with_input(
+        &self,
+        jobs: Vec<(Target, Option<Box<dyn Input>>)>,
+        request: &ExecRequest,
+        on_event: &mut dyn FnMut(NodeName, ExecEvent),
+    ) -> io::Result<()> {
         let pool = tokio::runtime::Builder::new_current_thread()
             .max_blocking_threads(self.worker().parallel().max(1))
             .build()?;
         let (sender, events) = mpsc::sync_channel(MAX_PENDING_LINES);
-        for target in targets {
+        for (target, input) in jobs {
             let (worker, request, sender) = (self.worker(), request.clone(), sender.clone());
             pool.spawn_blocking(move || {
                 let emit = |event| drop(sender.send((target.node.name.clone(), event)));
-                let launch = Launch {
-                    become_root: target.node.become_root,
-                    arguments: Vec::new(),
+                let job = Job {
+                    target: &target,
+                    request: &request,
+                    input,
+                    terminal: None,
                 };
-                let result = worker.with_link(&target, &launch, None, &mut |_| {}, |link, _| {
-                    stream(link, &target, &request, &emit)
-                });
-                emit(ExecEvent::Finished(result.flatten()));
+                emit(ExecEvent::Finished(job.run(&worker, &emit)));
             });
         }
         drop(sender);
@@ -71,71 +89,144 @@ impl Couriers {
         }
         Ok(())
     }
-}
 
-fn script(mark: &str, target: &Target, request: &ExecRequest) -> String {
-    format!(
-        "mark={mark} limit={} root={} service={}\n{}run {}",
-        request.timeout.as_secs().max(1),
-        quote(target.node.root.as_str()),
-        quote(request.service.as_ref().map_or("", ServiceName::as_str)),
-        include_str!("exec.sh"),
-        request.command.to_shell(),
-    )
-}
-
-fn stream(
-    link: &mut dyn Link,
-    target: &Target,
-    request: &ExecRequest,
-    emit: &dyn Fn(ExecEvent),
-) -> Result<u8, Failure> {
-    let mark = format!("grid-{:016x}", rand::random::<u64>());
-    let failed = |cause: String| failure(FailedStep::Receipt, cause);
-    let lost = |error: io::Error| failed(format!("connection lost: {error}"));
-    let mut lines = LineReader::default();
-    let mut started = Instant::now();
-    loop {
-        match lines.next(link, started + GRACE).map_err(lost)? {
-            None => return Err(disconnected(link, false)),
-            Some(line) if line == READY => {
-                started = Instant::now();
-                upload(link, &script(&mark, target, request), started + GRACE).map_err(lost)?;
+    /// Runs the command on a terminal of the machine, and returns its exit code.
+    pub(crate) fn exec_on_terminal(
+        &self,
+        target: &Target,
+        request: &ExecRequest,
+        input: Box<dyn Input>,
+        terminal: Terminal<'_>,
+    ) -> Result<u8, Failure> {
+        let job = Job {
+            target,
+            request,
+            input: Some(input),
+            terminal: Some(terminal),
+        };
+        // Lines arrive only if the terminal could not be created.
+        let lines = RefCell::new(Vec::new());
+        let result = job.run(&self.worker(), &|event| {
+            if let ExecEvent::Output { line, .. } = event {
+                lines.borrow_mut().push(sanitize(&line));
             }
-            Some(line) if line.starts_with(&mark) => break,
-            // Printed by the login's start-up files.
-            Some(_) => {}
+        });
+        match lines.into_inner() {
+            output if output.is_empty() || result == Ok(0) => result,
+            output => Err(Failure {
+                output,
+                ..failure(
+                    FailedStep::Start,
+                    "failed to start the command on a terminal",
+                )
+            }),
         }
     }
-    let deadline = started + request.timeout + GRACE;
-    while let Some(line) = lines.next(link, deadline).map_err(lost)? {
-        let (output, result) = line.split_once(&mark).unwrap_or((&line, ""));
-        if !output.is_empty() || result.is_empty() {
-            let (kept, dropped) = output.split_at(output.floor_char_boundary(MAX_LINE_BYTES));
-            emit(ExecEvent::Output {
-                line: kept.to_owned(),
-                truncated: !dropped.is_empty(),
-            });
-        }
-        if let Some(cause) = result.strip_prefix(" refused ") {
-            return Err(failure(FailedStep::Start, sanitize(cause)));
-        }
-        match result
-            .strip_prefix(" end ")
-            .and_then(|code| code.parse().ok())
-        {
-            // The exit codes of `timeout`, which a command can also return by itself.
-            Some(124 | 137 | 143) if started.elapsed() >= request.timeout => {
-                return Err(failed(format!(
-                    "timed out after {} s (--timeout)",
-                    request.timeout.as_secs()
-                )));
-            }
-            Some(code) => return Ok(code),
-            None => {}
-        }
+}
+
+/// The command on one machine.
+struct Job<'a, 't> {
+    target: &'a Target,
+    request: &'a ExecRequest,
+    input: Option<Box<dyn Input>>,
+    terminal: Option<Terminal<'t>>,
+}
+
+impl Job<'_, '_> {
+    fn run(mut self, worker: &Worker, emit: &dyn Fn(ExecEvent)) -> Result<u8, Failure> {
+        let launch = Launch {
+            become_root: self.target.node.become_root,
+            arguments: Vec::new(),
+        };
+        worker.with_link(self.target, &launch, None, &mut |_| {}, |link, _| {
+            self.stream(link, emit)
+        })?
     }
-    Err(disconnected(link, true))
+
+    fn script(&self, mark: &str) -> String {
+        let request = self.request;
+        let (function, words) = match (&self.terminal, &self.input) {
+            (Some(terminal), _) => ("run_on_terminal", terminal.wrap(mark, &request.command)),
+            (None, Some(_)) => ("run_with_input", request.command.to_shell()),
+            (None, None) => ("run", request.command.to_shell()),
+        };
+        format!(
+            "mark={mark} limit={} root={} service={}\n{}{function} {words}",
+            request.timeout.as_secs().max(1),
+            quote(self.target.node.root.as_str()),
+            quote(request.service.as_ref().map_or("", ServiceName::as_str)),
+            include_str!("exec.sh"),
+        )
+    }
+
+    fn stream(&mut self, link: &mut dyn Link, emit: &dyn Fn(ExecEvent)) -> Result<u8, Failure> {
+        // A terminal's output is held back while it could be the start of the mark, which no typed text resembles.
+        let mark = format!("\x1egrid-{:016x}", rand::random::<u64>());
+        let (script, timeout) = (self.script(&mark), self.request.timeout);
+        let input = self
+            .input
+            .as_mut()
+            .map(|input| &mut **input as &mut dyn Input);
+        let link = &mut InputLink::new(link, input);
+        let failed = |cause: String| failure(FailedStep::Receipt, cause);
+        let lost = |error: io::Error| failed(format!("connection lost: {error}"));
+        let mut lines = LineReader::default();
+        let mut started = Instant::now();
+        loop {
+            match lines.next(link, started + GRACE).map_err(lost)? {
+                None => return Err(disconnected(link, false)),
+                Some(line) if line == READY => {
+                    started = Instant::now();
+                    upload(link, &script, started + GRACE).map_err(lost)?;
+                }
+                Some(line) if line.starts_with(&mark) => break,
+                // Printed by the login's start-up files.
+                Some(_) => {}
+            }
+        }
+        let deadline = started + timeout + GRACE;
+        while let Some(line) = lines.next(link, deadline).map_err(lost)? {
+            let (output, result) = line.split_once(&mark).unwrap_or((&line, ""));
+            if !output.is_empty() || result.is_empty() {
+                let (kept, dropped) = output.split_at(output.floor_char_boundary(MAX_LINE_BYTES));
+                emit(ExecEvent::Output {
+                    line: kept.to_owned(),
+                    truncated: !dropped.is_empty(),
+                });
+            }
+            match (result.trim().split_once(' '), &mut self.terminal) {
+                (Some(("refused", cause)), _) => {
+                    return Err(failure(FailedStep::Start, sanitize(cause)));
+                }
+                (Some(("process", id)), terminal) => {
+                    link.write(format!("{id}\n").as_bytes(), deadline)
+                        .map_err(lost)?;
+                    if terminal.is_none() {
+                        link.start("");
+                    }
+                }
+                (Some(("terminal", device)), Some(terminal)) => {
+                    link.start(device);
+                    terminal
+                        .relay(link, &mut lines.pending, &mark, deadline)
+                        .map_err(lost)?;
+                }
+                (Some(("end", code)), _) => match code.parse() {
+                    // The exit codes of `timeout`, which a command can also return by itself.
+                    Ok(124 | 137 | 143) if started.elapsed() >= timeout => {
+                        return Err(failed(format!(
+                            "timed out after {} s (--timeout)",
+                            timeout.as_secs()
+                        )));
+                    }
+                    Ok(code) => return Ok(code),
+                    Err(_) => {}
+                },
+                _ => {}
+            }
+        }
+        Err(disconnected(link, true))
+    }
 }
 
 #[derive(Default)]

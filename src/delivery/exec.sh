@@ -1,4 +1,5 @@
-# Runs the command of `grid exec`. exec.rs sets $mark, $limit, $root and $service, and ends the script with a call to run.
+# Runs the command of `grid exec`. exec.rs sets $mark, $limit, $root and $service, and ends the script with a call to one
+# of the run functions.
 #
 # shellcheck shell=sh disable=SC2154
 PATH=${PATH:-/usr/bin:/bin}:/usr/local/bin:/usr/local/sbin:/usr/sbin:/sbin
@@ -8,13 +9,16 @@ refuse() {
 	exit 0
 }
 printf '\n%s begin\n' "$mark"
-variables=""
+variables="" launcher=""
 GRID_RELEASE=$root/current
 if [ "$service" ]; then
 	GRID_RELEASE=$root/current/services/$service
 	[ -d "$GRID_RELEASE" ] || refuse "$service is not deployed: $GRID_RELEASE was not found"
 	cd "$GRID_RELEASE" || refuse "cannot enter $GRID_RELEASE"
-	if [ -d bindings ]; then
+	if [ -f "$root/current/commands/$service/exec" ]; then
+		# It changes to the service's user and loads the environment.
+		launcher=$root/current/commands/$service/exec
+	elif [ -d bindings ]; then
 		export SERVICE_BINDING_ROOT="$GRID_RELEASE/bindings"
 		if [ -f "$service.env" ]; then
 			# The service's user may own this file, and must not be able to run commands as the login through it.
@@ -26,13 +30,16 @@ if [ "$service" ]; then
 	fi
 fi
 export GRID_RELEASE
-run() {
+# Replaces the shell with the command.
+start() {
+	[ -z "$launcher" ] || set -- sh "$launcher" "$@"
 	set -- timeout -k 5 "$limit" "$@"
-	(
-		set -a
-		eval "$variables"
-		exec "$@"
-	) </dev/null 2>&1 &
+	set -a
+	eval "$variables"
+	exec "$@"
+}
+run() {
+	start "$@" </dev/null 2>&1 &
 	command=$!
 	# Standard input ends when the controller disconnects.
 	exec 3<&0
@@ -42,4 +49,35 @@ run() {
 	code=$?
 	kill "$watcher"
 	printf '%s end %d\n' "$mark" "$code"
+}
+# Decodes the frames of exec/input.rs, which follow the command's process ID. A first line lets the command start.
+forward() {
+	read -r command && echo || return
+	while read -r frame a b c; do
+		case $frame in
+		# A failure means that the command has closed its input.
+		data) dd bs="$a" count=1 iflag=fullblock || cat >/dev/null ;;
+		end) exec >/dev/null ;;
+		resize) stty -F "$a" rows "$b" cols "$c" ;;
+		esac
+	done
+	# The controller has disconnected. The input stays open, so that the command cannot take it for complete.
+	kill "$command"
+	while kill -0 "$command"; do sleep 1; done
+}
+# The command stays in the foreground, since a background job ignores Ctrl-C.
+run_with_input() {
+	dd count=0 iflag=fullblock </dev/null 2>/dev/null || refuse "input requires dd with iflag=fullblock"
+	forward 2>/dev/null | {
+		(
+			printf '%s process ' "$mark"
+			sh -c 'echo $PPID'
+			read -r _ && start "$@"
+		) 2>&1
+		printf '%s end %d\n' "$mark" "$?"
+	}
+}
+run_on_terminal() {
+	command -v script >/dev/null || refuse "a terminal requires the program script, from util-linux"
+	run_with_input "$@"
 }

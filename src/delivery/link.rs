@@ -25,6 +25,12 @@ pub(super) trait Link {
     /// Writes all bytes. Returns [`io::ErrorKind::TimedOut`] after the deadline.
     fn write(&mut self, bytes: &[u8], deadline: Instant) -> io::Result<()>;
 
+    /// Writes as much as the script's input has room for, which may be nothing. Unlike [`Self::write`], it cannot deadlock
+    /// with a script that is printing.
+    fn write_some(&mut self, bytes: &[u8], deadline: Instant) -> io::Result<usize> {
+        self.write(bytes, deadline).map(|()| bytes.len())
+    }
+
     /// Waits for the exit status and describes it; `None` if it is unknown.
     fn exit_status(&mut self, deadline: Instant) -> Option<String>;
 

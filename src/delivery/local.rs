@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
-use rustix::net::{RecvFlags, recv};
+use rustix::net::{RecvFlags, SendFlags, recv, send};
 
 use super::courier::Target;
 use super::error::DeliveryError;
@@ -201,6 +201,13 @@ impl Link for Pipe {
             }
         }
         Ok(())
+    }
+
+    fn write_some(&mut self, bytes: &[u8], _: Instant) -> io::Result<usize> {
+        match send(&self.stream, bytes, SendFlags::DONTWAIT) {
+            Err(Errno::INTR | Errno::AGAIN) => Ok(0),
+            sent => Ok(sent?),
+        }
     }
 
     fn exit_status(&mut self, deadline: Instant) -> Option<String> {

@@ -21,6 +21,7 @@ mod script;
 mod settings;
 mod ssh;
 mod ssh_files;
+pub(crate) mod sudo;
 mod worker;
 
 pub use courier::{

@@ -15,7 +15,7 @@ pub(super) const READY: &str = "grid-ready";
 
 /// Reads a length and a script of that length, and runs the script. `head` may read ahead, so nothing more is written
 /// until the script asks for it. With `dd` as the fallback, the script can report a missing `head`.
-const LOADER: &str =
+pub(super) const LOADER: &str =
     r#"echo; echo grid-ready; read -r n && eval "$(head -c "$n" || dd bs=1 count="$n")""#;
 
 /// The receiving script, without comments and indentation.

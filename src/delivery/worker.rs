@@ -21,6 +21,7 @@ use super::receipt::{Answer, FailedStep, Failure, Outcome, failure};
 use super::script::Launch;
 use super::settings::CourierSettings;
 use super::ssh::{Fallback, HandshakeLimiter, Permit, Ssh};
+use super::sudo::{SudoLink, SudoPasswords};
 use crate::mesh::CourierKind;
 use crate::types::NodeName;
 
@@ -60,6 +61,7 @@ pub(super) struct Worker {
     fallback: Arc<Fallback>,
     handshakes: Arc<HandshakeLimiter>,
     pub times: SendTimes,
+    pub sudo_passwords: Option<Arc<SudoPasswords>>,
 }
 
 impl Worker {
@@ -76,6 +78,7 @@ impl Worker {
             fallback: Arc::default(),
             handshakes: Arc::default(),
             times: SendTimes::default(),
+            sudo_passwords: None,
         }
     }
 
@@ -152,6 +155,16 @@ impl Worker {
         on_progress: &mut dyn FnMut(Progress),
         mut exchange: impl FnMut(&mut dyn Link, &mut dyn FnMut(Progress)) -> T,
     ) -> Result<T, Failure> {
+        let (node, timeout) = (&target.node.name, self.settings.timeout);
+        let passwords = self.sudo_passwords.as_deref();
+        let passwords = passwords.filter(|passwords| passwords.is_declared(node));
+        if let Some(failure) = passwords.and_then(|passwords| passwords.earlier_failure(node)) {
+            return Err(failure);
+        }
+        let launch = &Launch {
+            become_root: launch.become_root.filter(|_| passwords.is_none()),
+            ..launch.clone()
+        };
         let mut attempt = 1;
         loop {
             let now = Instant::now();
@@ -165,11 +178,15 @@ impl Worker {
                         end,
                         permit: permit.take(),
                     };
-                    let result = exchange(&mut link, on_progress);
+                    let result = match passwords {
+                        None => Ok(exchange(&mut link, on_progress)),
+                        Some(passwords) => SudoLink::open(&mut link, node, passwords, timeout)
+                            .map(|mut link| exchange(&mut link, on_progress)),
+                    };
                     permit = link.permit.take();
                     match link.connect_failure() {
-                        Some(why) => (Ok(result), why),
-                        None => return Ok(result),
+                        Some(why) => (result, why),
+                        None => return result,
                     }
                 }
                 Err(error) if error.is_transient() => {
@@ -356,6 +373,10 @@ impl Link for DeadlineLink<'_> {
     fn write(&mut self, bytes: &[u8], deadline: Instant) -> io::Result<()> {
         let deadline = self.within(deadline);
         self.link.write(bytes, deadline)
+    }
+
+    fn write_some(&mut self, bytes: &[u8], deadline: Instant) -> io::Result<usize> {
+        self.link.write_some(bytes, self.within(deadline))
     }
 
     fn exit_status(&mut self, deadline: Instant) -> Option<String> {

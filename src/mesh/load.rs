@@ -24,6 +24,7 @@ use super::parse::{
     consumption, extensions, misplaced_keys, provider_options, raw, service, signals, syntax,
     variables,
 };
+use super::tree::PrivateFiles;
 use super::validate;
 use super::validate::{sites, source_files};
 use crate::types::{Digest, EnvironmentName, EtcdUrl, MeshName, NodeName, SecretName, ServiceName};
@@ -230,7 +231,8 @@ fn load_all(
     };
     let machines = Machines::read(&items, context, &mut problems);
     let variables = variables::read_all(&items, &machines, &sources, &mut problems);
-    let mut drafts = service::read_all(&items.services, &absolute, &mut problems);
+    let private = PrivateFiles::new(&absolute, secrets.values(), machines.nodes.values());
+    let mut drafts = service::read_all(&items.services, &absolute, &private, &mut problems);
     let signals = signals::read(&items, context, &machines, &mut problems);
     // After a syntax error, references into the unparsed part would be falsely reported as unknown.
     if parsed.complete {
@@ -267,6 +269,7 @@ fn load_all(
         environment: environment.cloned(),
         variables: Arc::new(variables),
         extensions: Arc::new(Extensions {
+            trims_blocks: settings.trims_blocks,
             services: drafts
                 .iter_mut()
                 .map(|(name, draft)| (name.clone(), std::mem::take(&mut draft.extensions)))
@@ -353,6 +356,7 @@ struct MeshSettings {
     grid: Option<At<Versions>>,
     store: Option<EtcdUrl>,
     recipients: Vec<Recipient>,
+    trims_blocks: bool,
 }
 
 impl MeshSettings {
@@ -414,6 +418,7 @@ impl MeshSettings {
             grid: raw.grid,
             store: raw.store.and_then(|store| store.0),
             recipients,
+            trims_blocks: raw.whitespace == Some(raw::Whitespace::Ansible),
         }
     }
 

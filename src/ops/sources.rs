@@ -21,6 +21,7 @@ use crate::compose::render::MAX_STORED_BYTES;
 use crate::compose::sources::{SourceError, SourceFile, Sources, escapes_directory};
 use crate::mesh::{DeployPolicies, Extensions, Loaded, SecretSource, Variables};
 use crate::store::{Identity, IdentityError};
+use crate::template::header::ANSIBLE_DEFAULTS;
 use crate::types::{Digest, Secret, SecretName};
 
 const MAX_TEMPLATE_BYTES: u64 = 4 * 1024 * 1024;
@@ -175,7 +176,10 @@ impl FsSources {
     }
 
     fn read_template(&self, path: &Utf8Path) -> Result<String, SourceError> {
-        let bytes = self.read_at_most(path, MAX_TEMPLATE_BYTES)?;
+        let mut bytes = self.read_at_most(path, MAX_TEMPLATE_BYTES)?;
+        if self.extensions.trims_blocks {
+            bytes.extend(ANSIBLE_DEFAULTS.as_bytes());
+        }
         String::from_utf8(bytes.to_vec()).map_err(|_| SourceError {
             what: path.to_string(),
             why: "template is not valid UTF-8".to_owned(),

@@ -1,5 +1,7 @@
 //! Templates written for Ansible.
 
+use std::collections::BTreeMap;
+
 use crate::support::Bench;
 
 /// Templates with the output of ansible-core 2.19.
@@ -179,4 +181,90 @@ fn check_accepts_decoding_a_secret_whose_value_it_does_not_read() {
     mesh(&["{{ secrets.key | b64decode }}"])
         .grid(&["check"])
         .exits(0);
+}
+
+/// The outputs in the fixture are those of ansible-core 2.19.
+#[test]
+fn common_filters_and_tests_give_ansibles_results() {
+    let fixture = include_str!("../fixtures/ansible-filters.json");
+    let cases: Vec<BTreeMap<String, String>> = serde_json::from_str(fixture).unwrap();
+    let bench = mesh(
+        &cases
+            .iter()
+            .map(|case| case["template"].as_str())
+            .collect::<Vec<_>>(),
+    );
+    bench.grid(&["check"]).exits(0);
+    bench.grid(&["push", "a"]).exits(0);
+    let rendered = cases
+        .iter()
+        .enumerate()
+        .map(|(n, case)| (bench.read(&format!("a/current/services/s/{n}")), case));
+    let different: Vec<_> = rendered
+        .filter(|(text, case)| *text != case["output"])
+        .collect();
+    assert!(different.is_empty(), "{different:#?}");
+}
+
+#[test]
+fn misused_filters_are_explained_without_their_input() {
+    for (expression, message) in [
+        ("typo | ternary(1, 2)", "`typo`"),
+        ("true | ternary(typo, 2)", "undefined"),
+        ("typo | mandatory", "`typo`"),
+        ("secrets.key | from_json", "not valid JSON"),
+        ("secrets.key is version('1', '>')", "has letters where"),
+        ("'1' is version('1', '=>')", "the operator must be"),
+        ("'a' is search(secrets.key)", "the pattern is invalid"),
+        ("secrets.key | hash('crc')", "the algorithm must be"),
+        ("secrets.key | combine({})", "takes a map"),
+        ("secrets.key | union([1])", "takes a list"),
+        ("secrets.key | human_to_bytes", "expected a size"),
+        ("range(9000) | product(range(9000))", "limit exceeded"),
+        (
+            "'a' | comment(prefix='#' * 99999, prefix_count=60000)",
+            "limit exceeded",
+        ),
+    ] {
+        let bench = mesh(&[&format!("{{{{ {expression} }}}}")]);
+        let error = bench
+            .grid(&["compose", "a"])
+            .exits(3)
+            .prints(message)
+            .stderr();
+        assert!(!error.contains("hunter2"), "{error}");
+    }
+}
+
+#[test]
+fn the_mesh_wide_whitespace_setting_covers_includes_and_belongs_to_a_version() {
+    let bench = mesh(&[
+        "{% for n in [1, 2] %}\n  {% if n > 1 %}\n{{ n }}\n  {% endif %}\n{% endfor %}\n{# note #}\n{% include 'part.j2' %}\nend {% if true %}x{% endif %}\n",
+        "#jinja2: trim_blocks: False\n{% if true %}\na{% endif %}\n",
+        "{{ ansible_managed | comment }}",
+    ]);
+    bench.file("part.j2", "{% if true %}\npart\n{% endif %}\nlast\n");
+    let rendered = |n: u8| bench.read(&format!("a/current/services/s/{n}"));
+    bench.grid(&["push", "a"]).exits(0);
+    let untrimmed = rendered(0);
+    bench.edit("name = 'm'", "name = 'm'\nwhitespace = 'ansible'");
+    bench.grid(&["push", "a"]).exits(0);
+    assert_eq!(
+        [0, 1, 2].map(rendered),
+        [
+            "    2\n  part\nlastend x\n",
+            "\na\n",
+            "#\n# Managed by grid\n#"
+        ]
+    );
+    bench.grid(&["rollback", "s"]).exits(0);
+    assert_eq!(rendered(0), untrimmed);
+    for (template, location) in [
+        ("{{ nod.name }}", "0.j2:1:4"),
+        ("{% if 1 %}\n {% bogus %}", "0.j2:2:5"),
+        ("\n{{ $ }}", "0.j2:2"),
+    ] {
+        bench.file("0.j2", template);
+        bench.grid(&["check"]).exits(3).prints(location);
+    }
 }

@@ -130,7 +130,7 @@ fn invalid_entries_are_explained() {
     for (keys, error) in [
         ("path = 'a', exclude = ['*']", "has no files to deliver"),
         ("path = 'a', exclude = ['[']", "invalid pattern"),
-        ("path = 'a', exclude = ['!run']", "negation"),
+        ("path = 'a', exclude = ['!']", "is empty"),
         ("path = ''", "cannot be empty"),
         ("path = '../a'", "'..'"),
         (

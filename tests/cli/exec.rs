@@ -15,7 +15,7 @@ fn with_variables() -> Bench {
     bench
 }
 
-fn wait_for(bench: &Bench, file: &str) {
+pub fn wait_for(bench: &Bench, file: &str) {
     let deadline = Instant::now() + Duration::from_secs(30);
     while !bench.path(file).exists() {
         assert!(Instant::now() < deadline, "{file} did not appear");

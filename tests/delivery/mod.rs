@@ -9,5 +9,6 @@ mod receive;
 mod receive_crash;
 mod ssh;
 mod ssh_config;
+mod sudo;
 mod unpacking;
 mod unreachable;

@@ -1,5 +1,8 @@
 //! `grid exec`.
 
+mod stdin;
+
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use clap::Args;
@@ -10,10 +13,13 @@ use crate::cli::exit::{CommandError, Exit};
 use crate::cli::output::phrases::{count, first_of};
 use crate::cli::ui::{Line, TextStyle, Ui};
 use crate::cli::view::exec::ExecView;
-use crate::delivery::exec::{ExecEvent, ExecRequest};
-use crate::delivery::{CourierSettings, Couriers, Gate, Secrets};
+use crate::delivery::exec::{ExecEvent, ExecRequest, Input, Terminal};
+use crate::delivery::{CourierSettings, Gate, Secrets, Target};
 use crate::ops::exec;
 use crate::types::{Command, NodeName};
+
+const TIMEOUT: Duration = Duration::from_secs(10 * 60);
+const TERMINAL_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// Arguments of `grid exec`.
 #[derive(Debug, Args)]
@@ -21,9 +27,11 @@ use crate::types::{Command, NodeName};
 #[command(after_help = "Examples:\n  \
         grid exec @web -- uptime                      on all machines with a tag\n  \
         grid exec --service app -- ls app             on the service's machines, in its directory\n  \
-        grid exec atlas -- sh -c 'dmesg | tail -3'    pipes and variables need a shell\n\n\
-        The command runs as the machine's login, or as root with `become`, also on machines that are on hold. It has no \
-        terminal and no input, and its standard error is merged into its output. Ctrl-C stops it. The exit status is 4 if \
+        grid exec atlas -- sh -c 'dmesg | tail -3'    pipes and variables need a shell\n  \
+        grid exec -i atlas -- psql shop < dump.sql    with input\n  \
+        grid exec -t atlas --service app -- bash      on a terminal\n\n\
+        The command runs as the machine's login, or as root with `become`, also on machines that are on hold. With \
+        --service it runs as the service's `user`, if there is one. Its standard error is merged into its output. Ctrl-C stops it. The exit status is 4 if \
         it fails on any machine.")]
 pub struct Arguments {
     /// Machine names or @TAG. Default with --service: the service's machines
@@ -32,15 +40,21 @@ pub struct Arguments {
     /// Run on every machine
     #[arg(long, conflicts_with_all = ["nodes", "service"])]
     all: bool,
-    /// Run in this service's directory, with the variables of its bindings
+    /// Run in this service's directory, with its `env` and the variables of its bindings
     #[arg(long, value_name = "SERVICE")]
     service: Option<String>,
     /// Maximum number of machines at a time
     #[arg(long, value_name = "N", default_value_t = 16, value_parser = clap::value_parser!(u16).range(1..=1024))]
     parallel: u16,
-    /// Stop the command after this time (90s, 10m)
-    #[arg(long, value_name = "TIME", default_value = "10m", value_parser = parse_limit)]
-    timeout: Duration,
+    /// Stop the command after this time (90s, 10m). Default: 10m, or 24h with --tty
+    #[arg(long, value_name = "TIME", value_parser = parse_limit)]
+    timeout: Option<Duration>,
+    /// Pass standard input to the command. Several machines each get a copy, of up to 64 MiB
+    #[arg(short, long)]
+    interactive: bool,
+    /// Run on a terminal, on one machine. Implies --interactive and --show-secrets
+    #[arg(short, long)]
+    tty: bool,
     /// Do not redact secrets from the output
     #[arg(long)]
     show_secrets: bool,
@@ -74,17 +88,36 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
             .map(|node| node.name.clone())
             .collect(),
     };
+    if arguments.tty {
+        check_terminal(context, &nodes)?;
+    } else if !arguments.interactive && stdin::is_piped() {
+        context.ui.note(&Line::note(
+            "standard input is ignored; pass -i to send it to the command",
+        ));
+    }
+    let default_timeout = if arguments.tty {
+        TERMINAL_TIMEOUT
+    } else {
+        TIMEOUT
+    };
     let request = ExecRequest {
         command: Command::new(arguments.command).map_err(CommandError::usage)?,
         service: service.map(|service| service.name.clone()),
-        timeout: arguments.timeout,
+        timeout: arguments.timeout.unwrap_or(default_timeout),
     };
     let (secrets, unreadable) = match arguments.show_secrets {
+        _ if arguments.tty => {
+            // A terminal is needed most while a push is stuck, and that push holds the lock.
+            if let Err(error) = record(context, "exec --tty") {
+                context.ui.note(&Line::note(format!(
+                    "the session is not recorded in the history: {}",
+                    error.cause
+                )));
+            }
+            (Secrets::default(), Vec::new())
+        }
         true => {
-            // Record the access in the journal, without the command, which may contain a secret.
-            context.begin("exec --show-secrets");
-            let mut writing = context.writing("exec --show-secrets", Duration::ZERO)?;
-            context.commit(&mut writing, Vec::new(), [])?;
+            record(context, "exec --show-secrets")?;
             (Secrets::default(), Vec::new())
         }
         false => {
@@ -100,7 +133,7 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
     let mut settings = CourierSettings::new(directory.clone());
     settings.parallel = usize::from(arguments.parallel);
     settings.passphrases = context.ui.passphrase_prompt(&Gate::default());
-    let couriers = Couriers::new(settings).with_ssh_fallback(&reading.loaded);
+    let couriers = context.couriers(settings, &reading.loaded);
 
     let width = nodes
         .iter()
@@ -116,11 +149,28 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
             printed = print(&mut context.ui, &view(node, event, &secrets), width);
         }
     };
-    couriers
-        .exec(exec::targets(mesh, &nodes), &request, &mut on_event)
-        .map_err(|error| {
-            CommandError::failed(format!("failed to start worker threads: {error}"))
-        })?;
+    match exec::targets(mesh, &nodes).as_slice() {
+        [target] if arguments.tty => {
+            let size = stdin::window_size();
+            let terminal = Terminal {
+                kind: std::env::var("TERM").unwrap_or_else(|_| "dumb".to_owned()),
+                size,
+                output: &mut std::io::stdout(),
+            };
+            let keyboard = Box::new(stdin::Keyboard::new(size));
+            let result = couriers.exec_on_terminal(target, &request, keyboard, terminal);
+            on_event(target.node.name.clone(), ExecEvent::Finished(result));
+        }
+        targets => couriers
+            .exec_with_input(
+                jobs(targets, arguments.interactive)?,
+                &request,
+                &mut on_event,
+            )
+            .map_err(|error| {
+                CommandError::failed(format!("failed to start worker threads: {error}"))
+            })?,
+    }
     printed?;
     if failed.is_empty() {
         return Ok(Exit::Done);
@@ -134,6 +184,49 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
         failed.len()
     )));
     Ok(Exit::Incomplete)
+}
+
+fn check_terminal(context: &Context, nodes: &BTreeSet<NodeName>) -> Result<(), CommandError> {
+    if context.ui.json {
+        return Err(CommandError::usage("--tty cannot be used with --json"));
+    }
+    if nodes.len() != 1 {
+        let names = first_of(nodes.iter().take(10), nodes.len());
+        return Err(CommandError::usage(format!(
+            "--tty needs one machine, but {} are selected: {names}",
+            nodes.len()
+        )));
+    }
+    Ok(())
+}
+
+/// Records access to secrets in the journal, without the command, which may contain one.
+fn record(context: &mut Context, entry: &str) -> Result<(), CommandError> {
+    context.begin(entry);
+    let mut writing = context.writing(entry, Duration::ZERO)?;
+    context.commit(&mut writing, Vec::new(), [])?;
+    Ok(())
+}
+
+type Job = (Target, Option<Box<dyn Input>>);
+
+/// Pairs each target with its input. Machines may start at different times, so several of them share a recording.
+fn jobs(targets: &[Target], has_input: bool) -> Result<Vec<Job>, CommandError> {
+    let recording = (has_input && targets.len() > 1)
+        .then(stdin::Recording::read)
+        .transpose();
+    let recording = recording
+        .map_err(|error| CommandError::failed(format!("failed to read standard input: {error}")))?;
+    let input = || -> Box<dyn Input> {
+        match &recording {
+            Some(recording) => Box::new(recording.clone()),
+            None => Box::new(stdin::Stream::default()),
+        }
+    };
+    Ok(targets
+        .iter()
+        .map(|target| (target.clone(), has_input.then(input)))
+        .collect())
 }
 
 fn view(node: NodeName, event: ExecEvent, secrets: &Secrets) -> ExecView {

@@ -16,7 +16,7 @@ use crate::cli::output::{phrases, summary};
 use crate::cli::ui::Line;
 use crate::cli::view::PushEvent;
 use crate::compose::sources::Sources;
-use crate::delivery::{CourierSettings, Couriers, Dispatch, Gate};
+use crate::delivery::{CourierSettings, Dispatch, Gate};
 use crate::mesh::Mesh;
 use crate::ops::background::drop_later;
 use crate::ops::lint::private_sources;
@@ -160,7 +160,7 @@ pub(super) fn push_locked(
     settings.limit = arguments.timeout;
     settings.passphrases = context.ui.passphrase_prompt(&gate);
     settings.gate = gate.clone();
-    let mut couriers = Couriers::new(settings).with_ssh_fallback(&writing.loaded);
+    let mut couriers = context.couriers(settings, &writing.loaded);
     let send_time = couriers.send_times();
     let heading = heading(context, writing.git.as_ref(), false);
     let sources = context.sources_of(&writing.folder, &writing.loaded, &writing.sealed_for);

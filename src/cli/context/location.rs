@@ -161,7 +161,8 @@ impl Context {
         }
         let mut settings = CourierSettings::new(folder.to_owned());
         settings.passphrases = self.ui.passphrase_prompt(&Gate::default());
-        let Some((node, token)) = deployed_machine(loaded, settings, self.today) else {
+        let couriers = |settings| self.couriers(settings, loaded);
+        let Some((node, token)) = deployed_machine(loaded, settings, couriers, self.today) else {
             return Ok(());
         };
         let error = anyhow::anyhow!(

@@ -316,6 +316,12 @@ impl Ui {
             .then(|| Arc::new(terminal) as Arc<dyn AskPassphrase>)
     }
 
+    /// The terminal for a password prompt, which works even if standard input is redirected.
+    pub(in crate::cli) fn terminal(&self) -> Option<Terminal> {
+        let terminal = Terminal::new(Arc::clone(&self.bars), Gate::default());
+        io::stderr().is_terminal().then_some(terminal)
+    }
+
     /// Asks a yes/no question. Returns `None` without a terminal.
     pub fn ask(&mut self, question: &str) -> Option<bool> {
         if !self.interactive {

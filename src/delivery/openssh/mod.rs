@@ -197,6 +197,10 @@ impl Link for OpenSshLink {
         self.pipe.write(bytes, deadline)
     }
 
+    fn write_some(&mut self, bytes: &[u8], deadline: Instant) -> io::Result<usize> {
+        self.pipe.write_some(bytes, deadline)
+    }
+
     fn exit_status(&mut self, deadline: Instant) -> Option<String> {
         self.pipe.exit_status(deadline)
     }

@@ -143,6 +143,14 @@ impl Connection {
         })
     }
 
+    /// Whether the last operation stopped in the middle of an outgoing packet.
+    pub(super) fn is_sending(&self) -> bool {
+        matches!(
+            self.session.block_directions(),
+            BlockDirections::Outbound | BlockDirections::Both
+        )
+    }
+
     /// Retries `step` while it would block, until `deadline`.
     pub(super) fn drive<T>(
         &self,

@@ -398,6 +398,20 @@ impl Link for SshLink {
         Ok(())
     }
 
+    fn write_some(&mut self, bytes: &[u8], deadline: Instant) -> io::Result<usize> {
+        // libssh2 must finish a partly sent packet before it sends another.
+        let (connection, channel) = (&self.connection, &mut self.channel);
+        if connection.is_sending() {
+            return Ok(0);
+        }
+        connection.drive_io(deadline, || match channel.write(bytes) {
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock && !connection.is_sending() => {
+                Ok(0)
+            }
+            written => written,
+        })
+    }
+
     fn exit_status(&mut self, deadline: Instant) -> Option<String> {
         let deadline = deadline.min(Instant::now() + CLOSE_TIMEOUT);
         let (connection, channel) = (&self.connection, &mut self.channel);

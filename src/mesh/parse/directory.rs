@@ -6,7 +6,7 @@ use super::file::{FileSpans, parse_destination, parse_source};
 use super::raw;
 use crate::mesh::diagnostics::span::{At, Problem};
 use crate::mesh::model::{FileContent, FileDeclaration, FileMode};
-use crate::mesh::tree::{self, Exclusion, FileKind, Tree};
+use crate::mesh::tree::{self, Exclusions, FileKind, Filter, PrivateFiles, Tree};
 
 /// The limit at an absolute path, where each file is backed up and replaced separately.
 const MAX_INSTALLED_FILES: usize = 1000;
@@ -45,9 +45,10 @@ impl<'a> DirectorySource<'a> {
     pub fn expand(
         &self,
         directory: &Utf8Path,
+        private: &PrivateFiles,
         problems: &mut Vec<Problem>,
     ) -> Option<Vec<FileDeclaration>> {
-        let tree = self.list(directory, problems)?;
+        let tree = self.list(directory, private, problems)?;
         let files = self.check(&tree).and_then(|()| {
             let files = tree.into_iter();
             files.map(|(path, kind)| self.file(&path, kind)).collect()
@@ -55,9 +56,16 @@ impl<'a> DirectorySource<'a> {
         files.map_err(|problem| problems.push(problem)).ok()
     }
 
-    fn list(&self, directory: &Utf8Path, problems: &mut Vec<Problem>) -> Option<Tree> {
+    fn list(
+        &self,
+        directory: &Utf8Path,
+        private: &PrivateFiles,
+        problems: &mut Vec<Problem>,
+    ) -> Option<Tree> {
         let (span, value) = (self.spans.content, self.source.to_owned());
-        parse_source(&At { span, value }, problems)?;
+        if value != "." {
+            parse_source(&At { span, value }, problems)?;
+        }
         let root = directory.join(self.source);
         if !root.is_dir() {
             let message = match root.exists() {
@@ -67,19 +75,21 @@ impl<'a> DirectorySource<'a> {
             problems.push(Problem::bare(span, message).recoverable());
             return None;
         }
-        let mut exclusions = Vec::new();
+        let mut exclusions = Exclusions::new();
         for pattern in &self.raw.exclude {
-            match Exclusion::parse(&pattern.value) {
-                Ok(exclusion) => exclusions.push(exclusion),
-                Err(cause) => problems.push(Problem::bare(
-                    pattern.span,
-                    format!("invalid pattern in `exclude`: {cause}"),
-                )),
+            if let Err(cause) = exclusions.add(&pattern.value) {
+                let message = format!("invalid pattern in `exclude`: {cause}");
+                problems.push(Problem::bare(pattern.span, message));
             }
         }
+        let filter = Filter {
+            exclusions,
+            uses_gitignore: self.raw.gitignore.as_ref().is_some_and(|flag| flag.value),
+            private,
+        };
         let problem =
             |message| Problem::new(span, message, "use `exclude` to skip files").recoverable();
-        tree::list(directory, self.source, &exclusions)
+        tree::list(directory, self.source, &filter)
             .map_err(|errors| problems.extend(errors.into_iter().map(problem)))
             .ok()
     }

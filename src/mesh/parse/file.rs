@@ -9,6 +9,7 @@ use super::raw;
 use super::reader::read;
 use crate::mesh::diagnostics::span::{At, Problem, Span};
 use crate::mesh::model::{FileContent, FileDeclaration, FilePath};
+use crate::mesh::tree::PrivateFiles;
 use crate::types::{AbsolutePath, PathError, ReleasePath};
 
 /// The spans of a file's destination and content source.
@@ -25,6 +26,7 @@ pub(crate) fn files(
     service: &str,
     input: Input<'_>,
     directory: &Utf8Path,
+    private: &PrivateFiles,
     problems: &mut Vec<Problem>,
 ) -> Vec<(FileDeclaration, FileSpans)> {
     let DeValue::Array(items) = input.value.get_ref() else {
@@ -51,7 +53,10 @@ pub(crate) fn files(
         };
         let Some(raw) = raw else { continue };
         if let Some(source) = DirectorySource::of(&raw, directory) {
-            let expanded = source.expand(directory, problems).into_iter().flatten();
+            let expanded = source
+                .expand(directory, private, problems)
+                .into_iter()
+                .flatten();
             files.extend(expanded.map(|file| (file, source.spans)));
             continue;
         }
@@ -59,6 +64,12 @@ pub(crate) fn files(
             problems.push(Problem::bare(
                 pattern.span,
                 "`exclude` requires a `source` that is a directory",
+            ));
+        }
+        if let (Some(flag), Some(_)) = (&raw.gitignore, &raw.path) {
+            problems.push(Problem::bare(
+                flag.span,
+                "`gitignore` requires a `source` that is a directory",
             ));
         }
         files.extend(file(raw, item.key, before, problems));

@@ -71,7 +71,7 @@ impl Machines {
                 held_by_default.insert(name.clone());
             }
             let raw = raw.with_defaults(&defaults);
-            node_extensions.push((name.clone(), extensions::node(&raw)));
+            node_extensions.push((name.clone(), extensions::node(&raw, items, problems)));
             if raw.courier.is_none() {
                 without_courier.insert(name.clone());
             }

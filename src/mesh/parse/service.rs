@@ -20,6 +20,7 @@ use crate::mesh::DeployPolicy;
 use crate::mesh::diagnostics::span::{At, Problem, Span};
 use crate::mesh::model::extensions::ServiceExtensions;
 use crate::mesh::model::{Limits, Move, Provides, Service};
+use crate::mesh::tree::PrivateFiles;
 use crate::types::{NodeName, ReleasePath, ServiceName, Tag, nearest};
 
 /// All services being parsed.
@@ -50,6 +51,7 @@ pub(crate) struct Draft<'a> {
 pub(crate) fn read_all<'a>(
     items: &BTreeMap<&'a str, Input<'a>>,
     directory: &Utf8Path,
+    private: &PrivateFiles,
     problems: &mut Vec<Problem>,
 ) -> Drafts<'a> {
     let mut drafts = Vec::with_capacity(items.len());
@@ -67,12 +69,12 @@ pub(crate) fn read_all<'a>(
             if let Some(table) = table {
                 // Parse under a placeholder name to report the remaining errors.
                 if let Ok(any) = ServiceName::new("service") {
-                    draft(any, input.key, Some(table), directory, problems);
+                    draft(any, input.key, Some(table), directory, private, problems);
                 }
             }
             continue;
         };
-        let draft = draft(name.clone(), input.key, table, directory, problems);
+        let draft = draft(name.clone(), input.key, table, directory, private, problems);
         drafts.push((name, draft));
     }
     let found = problems.get_mut(before..).unwrap_or_default();
@@ -87,6 +89,7 @@ fn draft<'a>(
     span: Span,
     table: Option<Table<'a>>,
     directory: &Utf8Path,
+    private: &PrivateFiles,
     problems: &mut Vec<Problem>,
 ) -> Draft<'a> {
     let mut draft = Draft {
@@ -154,7 +157,13 @@ fn draft<'a>(
         }
     }
     if let Some(input) = table.get("files") {
-        let files = files(draft.service.name.as_str(), input, directory, problems);
+        let files = files(
+            draft.service.name.as_str(),
+            input,
+            directory,
+            private,
+            problems,
+        );
         (draft.service.files, draft.files) = files.into_iter().unzip();
     }
     draft

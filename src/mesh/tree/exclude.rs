@@ -1,40 +1,137 @@
-//! The patterns of `exclude`, which follow `.gitignore` without negation.
+//! The patterns of `exclude` and of `.gitignore` files.
 
-use glob::{MatchOptions, Pattern};
+use std::collections::HashMap;
+use std::io::{self, Read as _};
+use std::path::{Path, PathBuf};
 
-pub(in crate::mesh) struct Exclusion {
-    pattern: Pattern,
-    /// Whether the pattern applies to the whole relative path instead of the file name.
-    is_anchored: bool,
-    directories_only: bool,
+use ignore::gitignore::{Gitignore, GitignoreBuilder};
+
+const MAX_GITIGNORE_BYTES: u64 = 1024 * 1024;
+
+/// The patterns of `exclude`. The last one that matches decides.
+pub(in crate::mesh) struct Exclusions(GitignoreBuilder);
+
+impl Exclusions {
+    pub fn new() -> Self {
+        let mut builder = GitignoreBuilder::new(".");
+        builder.allow_unclosed_class(false);
+        Self(builder)
+    }
+
+    pub fn add(&mut self, text: &str) -> Result<(), String> {
+        let (negation, pattern) = text.split_at(usize::from(text.starts_with('!')));
+        let relative = pattern.trim_start_matches("./").trim_start_matches('/');
+        if relative.is_empty() {
+            return Err("the pattern is empty".to_owned());
+        }
+        let prefix = match relative.len() < pattern.len() {
+            true => "/",
+            // A list has no comments.
+            false if pattern.starts_with('#') => "\\",
+            false => "",
+        };
+        let line = format!("{negation}{prefix}{}", escape_braces(relative));
+        match self.0.add_line(None, &line) {
+            Ok(_) => Ok(()),
+            Err(ignore::Error::Glob { err, .. }) => Err(err),
+            Err(error) => Err(error.to_string()),
+        }
+    }
 }
 
-impl Exclusion {
-    pub fn parse(text: &str) -> Result<Self, &'static str> {
-        if text.starts_with('!') {
-            return Err("negation with `!` is not supported");
+/// git matches braces literally, while the crate reads them as alternatives.
+fn escape_braces(pattern: &str) -> String {
+    let mut escaped = String::new();
+    let (mut in_class, mut is_escaped) = (false, false);
+    for c in pattern.chars() {
+        match c {
+            _ if is_escaped => {}
+            '[' | ']' => in_class = c == '[',
+            '{' | '}' if !in_class => escaped.push('\\'),
+            _ => {}
         }
-        let body = text.trim_end_matches('/');
-        let pattern = body.trim_start_matches("./").trim_start_matches('/');
-        if pattern.is_empty() {
-            return Err("the pattern is empty");
-        }
+        is_escaped = c == '\\' && !is_escaped;
+        escaped.push(c);
+    }
+    escaped
+}
+
+/// Decides which entries of a source to skip. `exclude` overrides `.gitignore` files, and a deeper file those above it.
+pub(super) struct Matcher<'a> {
+    exclusions: Gitignore,
+    root: &'a Path,
+    /// The highest directory whose `.gitignore` applies, if any does.
+    project: Option<&'a Path>,
+    gitignores: HashMap<PathBuf, Gitignore>,
+}
+
+impl<'a> Matcher<'a> {
+    pub fn new(
+        exclusions: &Exclusions,
+        root: &'a Path,
+        project: Option<&'a Path>,
+    ) -> Result<Self, String> {
         Ok(Self {
-            pattern: Pattern::new(pattern).map_err(|error| error.msg)?,
-            is_anchored: body.contains('/'),
-            directories_only: text.ends_with('/'),
+            exclusions: exclusions.0.build().map_err(|error| error.to_string())?,
+            root,
+            project,
+            gitignores: HashMap::new(),
         })
     }
 
-    pub(super) fn matches(&self, path: &str, is_directory: bool) -> bool {
-        let subject = match path.rsplit_once('/') {
-            Some((_, name)) if !self.is_anchored => name,
-            _ => path,
+    /// Fails if a `.gitignore` cannot be read, since skipping it could send private files.
+    pub fn skips(&mut self, path: &Path, is_directory: bool) -> Result<bool, String> {
+        let decide = |patterns: &Gitignore, base: &Path| {
+            let found = patterns.matched(path.strip_prefix(base).ok()?, is_directory);
+            (!found.is_none()).then(|| found.is_ignore())
         };
-        let options = MatchOptions {
-            require_literal_separator: true,
-            ..MatchOptions::new()
+        if let Some(is_skipped) = decide(&self.exclusions, self.root) {
+            return Ok(is_skipped);
+        }
+        let Some(project) = self.project else {
+            return Ok(false);
         };
-        (is_directory || !self.directories_only) && self.pattern.matches_with(subject, options)
+        let parents = path.ancestors().skip(1);
+        for parent in parents.take_while(|parent| parent.starts_with(project)) {
+            if !self.gitignores.contains_key(parent) {
+                let file = parent.join(".gitignore");
+                let patterns = read_gitignore(&file).map_err(|cause| {
+                    let file = file.strip_prefix(project).unwrap_or(&file);
+                    format!("failed to read {file:?}: {cause}")
+                })?;
+                self.gitignores.insert(parent.to_owned(), patterns);
+            }
+            let patterns = self.gitignores.get(parent);
+            if let Some(is_skipped) = patterns.and_then(|patterns| decide(patterns, parent)) {
+                return Ok(is_skipped);
+            }
+        }
+        Ok(false)
     }
+}
+
+fn read_gitignore(file: &Path) -> io::Result<Gitignore> {
+    match file.metadata() {
+        Ok(found) if found.len() > MAX_GITIGNORE_BYTES => {
+            let cause = format!("file exceeds the limit of {MAX_GITIGNORE_BYTES} bytes");
+            return Err(io::Error::other(cause));
+        }
+        Ok(found) if found.is_file() => {}
+        Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+        _ => return Ok(Gitignore::empty()),
+    }
+    let mut bytes = Vec::new();
+    let mut reader = std::fs::File::open(file)?.take(MAX_GITIGNORE_BYTES);
+    reader.read_to_end(&mut bytes)?;
+    // Windows PowerShell writes UTF-16, of which no pattern would match.
+    if bytes.starts_with(b"\xff\xfe") || bytes.starts_with(b"\xfe\xff") {
+        return Err(io::Error::other("the file is UTF-16; save it as UTF-8"));
+    }
+    let text = String::from_utf8_lossy(&bytes);
+    let mut builder = GitignoreBuilder::new(".");
+    for line in text.trim_start_matches('\u{feff}').lines() {
+        // As in git, an invalid pattern matches nothing.
+        let _ = builder.add_line(None, &escape_braces(line));
+    }
+    builder.build().map_err(io::Error::other)
 }

@@ -5,15 +5,18 @@
 
 mod exclude;
 mod links;
+mod private;
 
 use std::collections::BTreeMap;
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use camino::{Utf8Path, Utf8PathBuf};
 use walkdir::{DirEntry, WalkDir};
 
-pub(super) use self::exclude::Exclusion;
+pub(super) use self::exclude::Exclusions;
+use self::exclude::Matcher;
+pub(crate) use self::private::PrivateFiles;
 use crate::types::ReleasePath;
 
 /// The limit on files and directories in one tree, excluded ones apart.
@@ -30,22 +33,41 @@ pub(super) enum FileKind {
     Link(Utf8PathBuf),
 }
 
+/// The rules by which a source skips files.
+pub(super) struct Filter<'a> {
+    pub exclusions: Exclusions,
+    pub uses_gitignore: bool,
+    pub private: &'a PrivateFiles,
+}
+
 /// Lists `source`, which is relative to `directory`. Each error names a file.
 pub(super) fn list(
     directory: &Utf8Path,
     source: &str,
-    exclusions: &[Exclusion],
+    filter: &Filter<'_>,
 ) -> Result<Tree, Vec<String>> {
-    let root = directory.join(source);
+    let root: Utf8PathBuf = directory.join(source).components().collect();
     let below = |path: &Path| {
         let path = path.strip_prefix(&root).unwrap_or(path);
         path.to_string_lossy().into_owned()
     };
     let error = |path: &str, cause: &str| format!("{:?} {cause}", format!("{source}/{path}"));
+    let project = filter.uses_gitignore.then_some(directory.as_std_path());
+    let mut matcher = Matcher::new(&filter.exclusions, root.as_std_path(), project)
+        .map_err(|cause| vec![cause])?;
+    // A symbolic link can also lead to the declaration's directory, or above it.
+    let canonical = root.canonicalize().ok();
+    let around_declaration = canonical.filter(|root| filter.private.is_below(root));
+    let mut unread = None;
     let is_included = |entry: &DirEntry| {
-        let is_directory = entry.file_type().is_dir();
-        let matches = |rule: &Exclusion| rule.matches(&below(entry.path()), is_directory);
-        entry.file_name() != ".git" && !exclusions.iter().any(matches)
+        let skipped = matcher.skips(entry.path(), entry.file_type().is_dir());
+        let is_private = |root: &PathBuf| {
+            let path = root.join(below(entry.path()));
+            filter.private.contains(&path, entry)
+        };
+        entry.file_name() != ".git"
+            && skipped.map_err(|cause| unread = Some(cause)) == Ok(false)
+            && !around_declaration.as_ref().is_some_and(is_private)
     };
     let (mut tree, mut errors) = (Tree::new(), Vec::new());
     let walk = WalkDir::new(&root).min_depth(1).into_iter();
@@ -69,6 +91,7 @@ pub(super) fn list(
             }
         }
     }
+    errors.extend(unread);
     for (path, kind) in &tree {
         if let FileKind::Link(target) = kind
             && let Err(cause) = links::check(&tree, path)

@@ -21,6 +21,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 pub(crate) fn deployed_machine(
     loaded: &Loaded,
     mut settings: CourierSettings,
+    couriers: impl FnOnce(CourierSettings) -> Couriers,
     today: Date,
 ) -> Option<(NodeName, Token)> {
     let mesh = &loaded.mesh;
@@ -41,12 +42,10 @@ pub(crate) fn deployed_machine(
     settings.ask_waits = Duration::ZERO;
     settings.attempts = 1;
     let mut found = Vec::new();
-    Couriers::new(settings)
-        .with_ssh_fallback(loaded)
-        .ask(queries.collect(), &mut |node, event| {
-            if let DeliveryEvent::Answered(Answer::Seen(seen)) = event {
-                found.extend(seen.token.map(|token| (node.clone(), token)));
-            }
-        });
+    couriers(settings).ask(queries.collect(), &mut |node, event| {
+        if let DeliveryEvent::Answered(Answer::Seen(seen)) = event {
+            found.extend(seen.token.map(|token| (node.clone(), token)));
+        }
+    });
     found.into_iter().min_by(|one, other| one.0.cmp(&other.0))
 }

@@ -101,7 +101,7 @@ impl RemoteSite {
                 mesh: mesh.name.clone(),
                 node: Arc::new(node.clone()),
             },
-            couriers: Couriers::new(settings).with_ssh_fallback(loaded),
+            couriers: context.couriers(settings, loaded),
             file: evidence_in(state),
             program: signals.program().to_owned(),
             signals: signals.clone(),

@@ -57,7 +57,7 @@ impl RemoteOverlay {
                 mesh: reading.loaded.mesh.name.clone(),
                 node: Arc::new(node.clone()),
             },
-            couriers: Couriers::new(settings).with_ssh_fallback(&reading.loaded),
+            couriers: context.couriers(settings, &reading.loaded),
             file: format!("{state}/overlay.json"),
         })
     }

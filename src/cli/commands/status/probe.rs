@@ -13,8 +13,8 @@ use crate::cli::output::phrases::count;
 use crate::cli::ui::Line;
 use crate::cli::view::{CurrentView, DriftView, MachineState, ProbeView};
 use crate::delivery::{
-    Answer, CourierSettings, Couriers, DeliveryEvent, Dispatch as _, Gate, QueryMode, QueryRequest,
-    Secrets, Target,
+    Answer, CourierSettings, DeliveryEvent, Dispatch as _, Gate, QueryMode, QueryRequest, Secrets,
+    Target,
 };
 use crate::ops::status::probe::classify;
 use crate::push::{FenceOwner, fence_owner};
@@ -49,7 +49,7 @@ pub(super) fn probe(context: &mut Context, reading: &Reading, rows: &mut BTreeMa
     settings.ask_waits = Duration::ZERO;
     settings.attempts = 1;
     settings.passphrases = context.ui.passphrase_prompt(&Gate::default());
-    let mut couriers = Couriers::new(settings).with_ssh_fallback(&reading.loaded);
+    let mut couriers = context.couriers(settings, &reading.loaded);
     couriers.ask(questions, &mut |node, event| {
         let DeliveryEvent::Answered(answer) = event else {
             return;

@@ -141,8 +141,7 @@ pub(super) fn login_hint(output: &[String]) -> Option<&'static str> {
     output.iter().find_map(|line| {
         if sudo_needs_password(line) {
             Some(
-                "the login needs `NOPASSWD` in sudoers for `become = \"sudo\"`; or set `become = \"none\"` and give it write access to \
-                 the machine's `root`",
+                "set `become_password = \"prompt\"` for the machine, or give the login `NOPASSWD` in sudoers",
             )
         } else if line.starts_with("This account is") && line.contains("not available") {
             Some("the login's shell is `nologin`: give it a POSIX shell, or set another `user` for the machine")

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use self::caches::CachePattern;
 use self::persist::PersistentPath;
-use crate::types::{NodeName, ServiceName};
+use crate::types::{NodeName, SecretName, ServiceName};
 
 /// The settings of a declaration that are not part of [`Mesh`](super::Mesh). Opaque: pass it from
 /// [`Loaded::extensions`](crate::mesh::Loaded::extensions) to a push through its sources.
@@ -19,6 +19,8 @@ use crate::types::{NodeName, ServiceName};
 pub struct Extensions {
     pub(crate) services: BTreeMap<ServiceName, ServiceExtensions>,
     pub(crate) nodes: BTreeMap<NodeName, NodeExtensions>,
+    /// Whether template files get Ansible's whitespace handling.
+    pub(crate) trims_blocks: bool,
 }
 
 impl Extensions {
@@ -48,12 +50,22 @@ pub(crate) struct ServiceExtensions {
 pub(crate) struct NodeExtensions {
     /// The timeout of each flush of the machine's file systems, in whole seconds.
     pub sync_timeout: Duration,
+    /// Set only with `become = "sudo"`.
+    pub become_password: Option<BecomePassword>,
+}
+
+/// The source of a machine's sudo password.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum BecomePassword {
+    Prompt,
+    Secret(SecretName),
 }
 
 impl Default for NodeExtensions {
     fn default() -> Self {
         Self {
             sync_timeout: Duration::from_secs(20),
+            become_password: None,
         }
     }
 }

@@ -1,9 +1,11 @@
 //! Parses and validates the keys that are kept in [`Extensions`](crate::mesh::Extensions).
 
+mod become_password;
 mod caches;
 mod follows;
 mod persist;
 
+use super::items::Items;
 use super::raw;
 use super::service::{Draft, Drafts};
 use crate::mesh::diagnostics::span::{At, Problem, Span};
@@ -21,9 +23,14 @@ pub(crate) fn service(raw: &raw::Service, problems: &mut Vec<Problem>) -> Servic
 }
 
 /// `raw` includes the machine's defaults.
-pub(crate) fn node(raw: &raw::Node) -> NodeExtensions {
+pub(crate) fn node(
+    raw: &raw::Node,
+    items: &Items<'_>,
+    problems: &mut Vec<Problem>,
+) -> NodeExtensions {
     let default = NodeExtensions::default();
     NodeExtensions {
+        become_password: become_password::read(raw, items, problems),
         sync_timeout: (raw.sync_timeout.as_ref()).map_or(default.sync_timeout, |limit| limit.0),
     }
 }

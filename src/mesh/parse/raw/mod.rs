@@ -3,6 +3,7 @@
 //!
 //! Some required keys are `Option`s so that the parser can give a better error than serde when they are missing.
 
+mod become_password;
 mod rollout;
 pub(crate) mod schema;
 mod signals;
@@ -21,6 +22,7 @@ use crate::mesh::model::variables::Values;
 use crate::mesh::model::{CourierKind, Move};
 use crate::types::{Command, MeshName, NodeName, Region, SecretName, ServiceName, Tag, Zone};
 
+pub(crate) use become_password::BecomePassword;
 pub(crate) use signals::{
     Gateway, GatewayTls, Resources, Score, ScoreBy, ScrapeAuth, ServiceSignals, SignalMap, Signals,
     SiteFiles,
@@ -91,6 +93,18 @@ pub(crate) struct Mesh {
     /// Additional recipients that can decrypt the stored secrets.
     #[serde(default)]
     pub recipients: Vec<At<Recipient>>,
+    /// The whitespace handling of template files. Default: "keep".
+    pub whitespace: Option<Whitespace>,
+}
+
+/// The handling of whitespace around block tags.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Whitespace {
+    /// Keeps all whitespace.
+    Keep,
+    /// Removes the newline after a block tag, as Ansible does.
+    Ansible,
 }
 
 /// A recipient that can decrypt the stored secrets.
@@ -124,7 +138,7 @@ pub(crate) struct Secret {
 #[derive(Debug, Clone, Copy, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Become {
-    /// `sudo -n`.
+    /// `sudo`, without a password unless `become_password` is set.
     Sudo,
     /// No privilege escalation. Overrides `[defaults]`.
     None,
@@ -150,6 +164,8 @@ pub(crate) struct Node {
     /// The privilege escalation method on the machine. Default: "none".
     #[serde(rename = "become")]
     pub become_root: Option<Become>,
+    /// The password for sudo: "prompt", or `{ secret = "NAME" }`. Default: sudo must not require one.
+    pub become_password: Option<At<BecomePassword>>,
     /// The delivery method. "manifests" writes the site's resources to `folder` instead of connecting. By default grid
     /// uses its built-in SSH client, and the system `ssh` if the configuration or the server requires that.
     pub courier: Option<CourierKind>,
@@ -194,6 +210,7 @@ impl Node {
             identity: or(self.identity, &defaults.identity),
             root: or(self.root, &defaults.root),
             become_root: or(self.become_root, &defaults.become_root),
+            become_password: or(self.become_password, &defaults.become_password),
             courier: or(self.courier, &defaults.courier),
             folder: self.folder,
             sync_timeout: or(self.sync_timeout, &defaults.sync_timeout),
@@ -402,7 +419,7 @@ pub(crate) struct ConsumptionCommon {
     pub wait: Option<bool>,
 }
 
-/// A file of a service. Set exactly one of `template`, `source` and `content`.
+/// A file of a service. Set exactly one of `template`, `source`, `content`, `directory`, `link` and `absent`.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct File {
@@ -411,11 +428,14 @@ pub(crate) struct File {
     pub path: Option<At<String>>,
     /// A Jinja2 template, relative to the declaration.
     pub template: Option<At<String>>,
-    /// A file or directory to copy unchanged, relative to the declaration.
+    /// A file or directory to copy unchanged, relative to the declaration. "." is the declaration's directory, without
+    /// the declaration, stores, exports, keys and encrypted secrets.
     pub source: Option<At<String>>,
-    /// Patterns of files to skip in a directory source, as in .gitignore, like ["*.pyc", "/tests/"].
+    /// Patterns of files to skip in a directory source, as in .gitignore, like ["*.log", "!keep.log", "/tests/"].
     #[serde(default)]
     pub exclude: Vec<At<String>>,
+    /// Whether a directory source skips the files that the project's .gitignore files name. Default: false.
+    pub gitignore: Option<At<bool>>,
     /// The content, given inline.
     pub content: Option<At<String>>,
     /// The file mode, like "0640". Default: 0644; for a file that contains a secret, 0640 with an owner and 0600

@@ -1,0 +1,43 @@
+//! The value of `become_password`.
+
+use std::borrow::Cow;
+
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use serde::{Deserialize, Deserializer};
+
+use crate::mesh::extensions;
+use crate::types::SecretName;
+
+/// `None` for an invalid value. That may be the password itself, which serde's errors would quote.
+#[derive(Debug, Clone)]
+pub(crate) struct BecomePassword(pub Option<extensions::BecomePassword>);
+
+impl<'de> Deserialize<'de> for BecomePassword {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let value = serde_json::Value::deserialize(deserializer)?;
+        let table = value.as_object().filter(|table| table.len() == 1);
+        let secret = table.and_then(|table| SecretName::new(table.get("secret")?.as_str()?).ok());
+        let prompt = (value == "prompt").then_some(extensions::BecomePassword::Prompt);
+        Ok(Self(
+            prompt.or(secret.map(extensions::BecomePassword::Secret)),
+        ))
+    }
+}
+
+impl JsonSchema for BecomePassword {
+    fn schema_name() -> Cow<'static, str> {
+        "BecomePassword".into()
+    }
+
+    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
+        json_schema!({ "anyOf": [
+            { "const": "prompt" },
+            {
+                "type": "object",
+                "properties": { "secret": generator.subschema_for::<SecretName>() },
+                "required": ["secret"],
+                "additionalProperties": false,
+            },
+        ] })
+    }
+}

@@ -1,0 +1,108 @@
+//! The files that a source never delivers if it contains the declaration.
+//!
+//! Stores, exports and keys are recognized by content, because their paths depend on the operator and the environment.
+
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::io::Read as _;
+use std::path::{Path, PathBuf};
+
+use camino::Utf8Path;
+use walkdir::DirEntry;
+use zeroize::Zeroizing;
+
+use crate::mesh::model::{CourierKind, Node, SecretSource};
+
+/// Relative to the declaration's directory.
+const OWN_PATHS: [&str; 5] = [
+    ".grid",
+    "known_hosts",
+    "mesh.d",
+    "mesh.toml",
+    "schemas/mesh.schema.json",
+];
+/// The first bytes of an export, of an age file in both encodings, and of an SSH key.
+const HEADERS: [&[u8]; 4] = [
+    b"grid-store-export ",
+    b"age-encryption.org/",
+    b"-----BEGIN AGE ENCRYPTED FILE-----",
+    b"-----BEGIN OPENSSH PRIVATE KEY-----",
+];
+const IDENTITY_PREFIX: &[u8] = b"AGE-SECRET-KEY-";
+/// The start of the `.gitignore` with which a store's directory is created.
+const STORE_HEADER: &[u8] = b"# A store is backed up";
+/// The entries that identify a copy of a store, and the root of a local machine in any environment.
+const DIRECTORY_SIGNATURES: [[&str; 3]; 2] = [
+    ["db/conf", "lock", "witness"],
+    ["current/manifest.json", "lock", "releases"],
+];
+const HEAD_BYTES: u16 = 4096;
+
+/// The declaration's directory and the private paths that the declaration names.
+pub(crate) struct PrivateFiles {
+    directory: PathBuf,
+    paths: BTreeSet<PathBuf>,
+}
+
+impl PrivateFiles {
+    /// `directory` is canonical.
+    pub fn new<'a>(
+        directory: &Utf8Path,
+        secrets: impl Iterator<Item = &'a SecretSource>,
+        nodes: impl Iterator<Item = &'a Node>,
+    ) -> Self {
+        let mut declared = BTreeSet::from(OWN_PATHS);
+        declared.extend(secrets.filter_map(|secret| match secret {
+            SecretSource::AgeFile(path) => Some(path.as_str()),
+            _ => None,
+        }));
+        for node in nodes {
+            declared.extend(node.identity.as_deref().map(Utf8Path::as_str));
+            if matches!(node.courier, CourierKind::Local | CourierKind::Manifests) {
+                declared.insert(node.root.as_str());
+            }
+        }
+        let directory = directory.as_std_path();
+        let mut paths: BTreeSet<PathBuf> =
+            declared.iter().map(|path| directory.join(path)).collect();
+        let resolved = paths.iter().filter_map(|path| path.canonicalize().ok());
+        paths.extend(resolved.collect::<Vec<_>>());
+        let directory = directory.to_owned();
+        Self { directory, paths }
+    }
+
+    pub(super) fn is_below(&self, root: &Path) -> bool {
+        self.directory.starts_with(root)
+    }
+
+    /// `path` is the entry's path below the canonical source directory.
+    pub(super) fn contains(&self, path: &Path, entry: &DirEntry) -> bool {
+        let is_environment = path.extension().is_some_and(|end| end == "toml")
+            && path.parent() == Some(&self.directory.join("env"));
+        is_environment
+            || self.paths.contains(path)
+            || (entry.file_type().is_dir() && is_private_directory(path))
+            || (entry.file_type().is_file() && has_private_content(path))
+    }
+}
+
+fn is_private_directory(path: &Path) -> bool {
+    let has_all = |names: &[&str; 3]| names.iter().all(|name| path.join(name).exists());
+    let marker = path.join(".gitignore");
+    DIRECTORY_SIGNATURES.iter().any(has_all)
+        || (marker.is_file() && head(&marker).starts_with(STORE_HEADER))
+}
+
+fn has_private_content(path: &Path) -> bool {
+    let head = head(path);
+    let mut lines = head.split(|byte| *byte == b'\n');
+    HEADERS.iter().any(|header| head.starts_with(header))
+        || lines.any(|line| line.trim_ascii().starts_with(IDENTITY_PREFIX))
+}
+
+/// Empty for an unreadable file, which is reported when it is hashed.
+fn head(path: &Path) -> Zeroizing<Vec<u8>> {
+    let mut head = Zeroizing::new(Vec::with_capacity(usize::from(HEAD_BYTES)));
+    let _ = File::open(path).and_then(|file| file.take(HEAD_BYTES.into()).read_to_end(&mut head));
+    head
+}

@@ -1,0 +1,158 @@
+//! `source = "."`, `gitignore` and negated patterns.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::os::unix::fs::symlink;
+
+use crate::support::{Bench, one_service};
+
+fn project(keys: &str, files: &[&str]) -> Bench {
+    let bench = one_service(&format!("files = [{{ path = '.', {keys} }}]"));
+    files.iter().for_each(|path| bench.file(path, path));
+    bench
+}
+
+fn delivered(bench: &Bench) -> Vec<String> {
+    let root = bench.path("m/current/services/app/");
+    let files = walkdir::WalkDir::new(&root)
+        .into_iter()
+        .flatten()
+        .filter(|entry| !entry.file_type().is_dir());
+    let paths = files.map(|entry| {
+        entry
+            .path()
+            .strip_prefix(&root)
+            .unwrap()
+            .to_str()
+            .unwrap()
+            .to_owned()
+    });
+    BTreeSet::from_iter(paths).into_iter().collect()
+}
+
+#[test]
+fn the_project_is_sent_without_its_declaration_stores_exports_keys_and_secrets() {
+    let bench = project(
+        "source = '.', exclude = ['!*']",
+        &[
+            "app.py",
+            "env/settings.py",
+            "lib/mesh.toml",
+            "known_hosts",
+            "deploy-key",
+            "secrets/plain",
+        ],
+    );
+    bench.edit(
+        "[nodes.m]",
+        "[secrets.api]\nfile = 'secrets/plain'\n[nodes.m]\nidentity = 'deploy-key'",
+    );
+    bench.file("mesh.d/more.toml", "");
+    bench.file(
+        "env/staging.toml",
+        "mesh.name = 'staging'\nnodes.m.root = 'staging'",
+    );
+    bench.file("secrets/other.age", "age-encryption.org/v1\n-> X25519 a\n");
+    bench.copy("../config/grid/identity.txt", "lib/notes.txt");
+    bench.grid(&["init"]).exits(0);
+    let staging = ["--env", "staging", "push", "m"];
+    bench.grid_with(("GRID_STORE", "state"), &staging).exits(0);
+    bench.grid(&["push", "m"]).exits(0);
+    bench.grid(&["store", "export", "lib/backup"]).exits(0);
+    bench.copy(".grid", "old-store");
+    bench.grid(&["status", "--exit-code"]).exits(0);
+    bench.file("app.py", "second");
+    bench.grid(&["push", "m"]).exits(0);
+    assert_eq!(
+        delivered(&bench),
+        [".gitignore", "app.py", "env/settings.py", "lib/mesh.toml"]
+    );
+    bench.grid(&["rollback", "app"]).exits(0);
+    assert_eq!(bench.read("m/current/services/app/app.py"), "app.py");
+}
+
+#[test]
+fn a_link_to_the_declarations_directory_is_protected_too() {
+    let bench = project("source = 'all/', exclude = ['all']", &["app.py"]);
+    symlink(".", bench.path("all")).unwrap();
+    bench.grid(&["push", "m"]).exits(0);
+    bench.grid(&["push", "m"]).exits(0);
+    assert_eq!(delivered(&bench), ["app.py"]);
+}
+
+#[test]
+fn gitignore_files_select_the_same_files_as_in_git() {
+    require!("git");
+    let bench = project(
+        "source = '.', gitignore = true",
+        &[
+            "a.log",
+            "keep.log",
+            "top",
+            "lib/top",
+            "lib/b.log",
+            "lib/c.tmp",
+            "c.tmp",
+            "build/keep.log",
+            "lib/build",
+            "{a,b}",
+            "a",
+            "#hash",
+            "doc/x/y.pdf",
+            "doc/y.txt",
+            "[odd",
+        ],
+    );
+    bench.file(".gitignore", "\u{feff}*.log\r\n!keep.log\r\n# comment\n/top  \nbuild/\n{a,b}\n\\#hash\ndoc/**/*.pdf\n/mesh.toml\n/m\n");
+    bench.file("lib/.gitignore", "!b.log\n*.tmp\n");
+    // Neither of these belongs to the project.
+    bench.file("../.gitignore", "*.txt\n");
+    bench.file("../config/git/ignore", "a\n");
+    bench.grid(&["push", "m"]).exits(0);
+    let mut git = bench.around("sh");
+    git.args([
+        "-c",
+        "git init -q && git ls-files --others --exclude-per-directory=.gitignore",
+    ]);
+    let listed = String::from_utf8(git.output().unwrap().stdout).unwrap();
+    assert_eq!(delivered(&bench), listed.lines().collect::<Vec<_>>());
+    assert_eq!(listed.lines().count(), 10, "{listed}");
+    bench.file(".git/info/exclude", "a\n");
+    bench.grid(&["status", "--exit-code"]).exits(0);
+}
+
+#[test]
+fn exclude_overrides_gitignore_and_its_last_match_decides() {
+    let bench = project(
+        "source = 'app/', gitignore = true, exclude = ['!dist/', '*.md', '!README.md', './top', '#a#', '{x}']",
+        &[
+            "app/dist/main.js",
+            "app/.env",
+            "app/a.md",
+            "app/README.md",
+            "app/top",
+            "app/lib/top",
+            "app/#a#",
+            "app/{x}",
+            "app/x",
+        ],
+    );
+    bench.file(".gitignore", "dist/\n/app/.env\n");
+    bench.grid(&["push", "m"]).exits(0);
+    assert_eq!(
+        delivered(&bench),
+        ["README.md", "dist/main.js", "lib/top", "x"]
+    );
+}
+
+#[test]
+fn a_gitignore_that_cannot_be_used_is_an_error() {
+    let bench = project("source = '.', gitignore = true", &[".env", "app.py"]);
+    fs::write(bench.path(".gitignore"), b"\xff\xfe.\0e\0n\0v\0").unwrap();
+    bench.grid(&["check"]).exits(3).prints("save it as UTF-8");
+    bench.edit("path = '.', source = '.'", "path = 'a', source = 'app.py'");
+    bench
+        .grid(&["check"])
+        .exits(3)
+        .prints("`gitignore` requires");
+}
