@@ -91,7 +91,7 @@ pub fn tree() -> clap::Command {
 
 /// Runs grid. The first argument is the program name.
 pub fn run(arguments: Vec<OsString>) -> Exit {
-    if let Some(exit) = complete::answer(&arguments) {
+    if let Some(exit) = complete::answer(&arguments).or_else(|| passphrase::relay(&arguments)) {
         return exit;
     }
     let command_line = command_line(&arguments);

@@ -2,10 +2,12 @@
 //!
 //! Terminal settings are always restored. Ctrl-C is read as input and raised as SIGINT after restoring them.
 
+use std::collections::BTreeMap;
+use std::ffi::OsString;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read as _, Write as _};
-use std::path::Path;
-use std::sync::Arc;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
@@ -15,9 +17,10 @@ use rustix::termios::{
 };
 use zeroize::Zeroizing;
 
+use super::exit::Exit;
 use super::ui::clean;
 use crate::cli::output::progress::{SharedBars, with_bars_suspended};
-use crate::delivery::{AskPassphrase, Gate};
+use crate::delivery::{AskPassphrase, Gate, askpass_reply};
 use crate::types::Secret;
 
 /// The time to wait for the signal handler to run.
@@ -28,12 +31,18 @@ const MAX_PASSPHRASE_BYTES: usize = 1024;
 pub(super) struct Terminal {
     bars: Arc<SharedBars>,
     gate: Gate,
+    /// The answer to each attempt for each file. Every `ssh` process asks, and gets the same sequence.
+    answers: Mutex<BTreeMap<(PathBuf, u32), Option<Secret>>>,
 }
 
 impl Terminal {
     /// Prompts hide `bars`, and are skipped once `gate` is closed.
     pub(super) fn new(bars: Arc<SharedBars>, gate: Gate) -> Self {
-        Self { bars, gate }
+        Self {
+            bars,
+            gate,
+            answers: Mutex::default(),
+        }
     }
 }
 
@@ -43,8 +52,41 @@ impl std::fmt::Debug for Terminal {
     }
 }
 
+/// Prints the answer if the system's `ssh` started this process for a prompt, which is then its only argument.
+pub(super) fn relay(arguments: &[OsString]) -> Option<Exit> {
+    let [_, prompt] = arguments else { return None };
+    let reply = askpass_reply(&prompt.to_string_lossy())?;
+    let mut stdout = io::stdout();
+    let is_answered = !reply.is_empty()
+        && stdout
+            .write_all(&reply)
+            .and_then(|()| stdout.flush())
+            .is_ok();
+    Some(if is_answered {
+        Exit::Done
+    } else {
+        Exit::Failed
+    })
+}
+
 impl AskPassphrase for Terminal {
     fn ask(&self, file: &Path, attempt: u32, until: Instant) -> Option<Secret> {
+        let key = file.canonicalize().unwrap_or_else(|_| file.to_owned());
+        // Holding the lock allows one prompt at a time.
+        let mut answers = self.answers.lock().unwrap_or_else(PoisonError::into_inner);
+        let answer = answers.entry((key, attempt));
+        answer
+            .or_insert_with(|| self.prompt_for_key(file, attempt, until))
+            .clone()
+    }
+
+    fn askpass_program(&self) -> Option<PathBuf> {
+        std::env::current_exe().ok()
+    }
+}
+
+impl Terminal {
+    fn prompt_for_key(&self, file: &Path, attempt: u32, until: Instant) -> Option<Secret> {
         let again = if attempt > 1 { "Wrong. " } else { "" };
         let prompt = format!(
             "{again}Passphrase of {}: ",
@@ -52,9 +94,7 @@ impl AskPassphrase for Terminal {
         );
         self.prompt(&prompt, until)
     }
-}
 
-impl Terminal {
     /// The line entered after `prompt`; `None` if there is none by `until`.
     pub(super) fn prompt(&self, prompt: &str, until: Instant) -> Option<Secret> {
         if self.gate.is_shut() {

@@ -32,6 +32,7 @@ pub use dispatch::Couriers;
 pub use error::fingerprint_command;
 pub use gate::Gate;
 pub use manifests::NOT_OBSERVED;
+pub(crate) use openssh::askpass_reply;
 pub(crate) use protocol::plan::applied_services;
 pub use protocol::plan::{SkippedServices, skipped_services};
 pub use protocol::prepared::transfer_size;

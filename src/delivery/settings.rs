@@ -16,6 +16,11 @@ const QUERY_LOCK_TIMEOUT: Duration = Duration::from_secs(120);
 pub trait AskPassphrase: Send + Sync + std::fmt::Debug {
     /// The passphrase for `file`; `None` if none is entered by `until`. `attempt` starts at 1.
     fn ask(&self, file: &Path, attempt: u32, until: Instant) -> Option<Secret>;
+
+    /// The grid program that relays the prompts of the system's `ssh`. Without one, `ssh` runs without prompts.
+    fn askpass_program(&self) -> Option<std::path::PathBuf> {
+        None
+    }
 }
 
 /// Connection settings shared by all machines.

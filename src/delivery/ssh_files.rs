@@ -48,21 +48,32 @@ pub(super) fn inspect_key(path: &Path) -> KeyFile {
 
 /// Whether a PEM private key is encrypted. Older formats have a header; OpenSSH's names a cipher after the magic bytes.
 fn is_encrypted(text: &str) -> bool {
-    if text.contains("ENCRYPTED") {
-        return true;
+    text.contains("ENCRYPTED")
+        || openssh_body(text).is_some_and(|body| !body.starts_with(b"\0\0\0\x04none"))
+}
+
+/// The public key in a private key of OpenSSH's format, which leaves it unencrypted.
+pub(super) fn embedded_public_key(text: &str) -> Option<Vec<u8>> {
+    fn field(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
+        let (length, rest) = bytes.split_first_chunk()?;
+        rest.split_at_checked(usize::try_from(u32::from_be_bytes(*length)).ok()?)
     }
+    let body = openssh_body(text)?;
+    // The cipher, the KDF and its options, then the number of keys.
+    let rest = (0..3).try_fold(body.as_slice(), |rest, _| Some(field(rest)?.1))?;
+    Some(field(rest.get(4..)?)?.0.to_vec())
+}
+
+/// The decoded content of an OpenSSH private key, after its magic bytes.
+fn openssh_body(text: &str) -> Option<Vec<u8>> {
     let body: String = text
         .lines()
         .skip_while(|line| !line.starts_with("-----BEGIN OPENSSH"))
         .skip(1)
         .take_while(|line| !line.starts_with('-'))
         .collect();
-    let Ok(bytes) = STANDARD.decode(body) else {
-        return false;
-    };
-    bytes
-        .strip_prefix(b"openssh-key-v1\0")
-        .is_some_and(|rest| !rest.starts_with(b"\0\0\0\x04none"))
+    let bytes = STANDARD.decode(body).ok()?;
+    Some(bytes.strip_prefix(b"openssh-key-v1\0")?.to_vec())
 }
 
 #[cfg(test)]

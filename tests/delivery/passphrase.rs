@@ -186,3 +186,71 @@ fn nobody_waits_for_a_passphrase_that_clearing_evidence_asks_for() {
     child.wait().unwrap();
     assert_eq!(holder, None);
 }
+
+fn write_ssh_config(bench: &Bench, text: &str) {
+    bench.file("../home/.ssh/config", text);
+}
+
+#[test]
+fn the_system_ssh_asks_for_a_passphrase_once_for_all_machines() {
+    require!("root", "sshd", "python3");
+    let (_sshd, bench) = three();
+    write_ssh_config(&bench, "Match final all\n Ciphers aes256-ctr\n");
+    let seen = pushed(&bench, &["a", "b", "c"]).exits(4).prints("ssh-add");
+    assert_eq!(questions(&seen), 3, "{}", seen.all());
+    let seen = pushed(&bench, &["wrong", RIGHT])
+        .exits(0)
+        .prints("used the system ssh")
+        .prints("3 machines sent");
+    assert_eq!(questions(&seen), 2, "{}", seen.all());
+    assert!(!seen.stdout().contains(RIGHT), "{}", seen.all());
+    assert_eq!(std::fs::read_dir(bench.path("../tmp")).unwrap().count(), 0);
+}
+
+#[test]
+fn one_prompt_unlocks_a_key_for_a_jump_host_and_its_machines() {
+    require!("root", "sshd", "python3");
+    let (sshd, bench) = three();
+    let key = sshd.home().join(".ssh/id_ed25519");
+    let jump = format!(
+        "Host jump\n HostName 127.0.0.9\n Port {}\n User root\n IdentityFile {}\n",
+        sshd.port,
+        key.display()
+    );
+    for client in ["", "Match final all\n Ciphers aes256-ctr\n"] {
+        write_ssh_config(
+            &bench,
+            &format!("{jump}Host 127.0.0.2 127.0.0.3\n ProxyJump jump\n{client}"),
+        );
+        let seen = pushed(&bench, &[RIGHT]).exits(0);
+        assert_eq!(questions(&seen), 1, "{}", seen.all());
+    }
+}
+
+#[test]
+fn an_agent_s_key_is_found_without_a_public_key_file() {
+    require!("root", "sshd");
+    let (sshd, bench) = three();
+    let key = sshd.home().join(".ssh/id_ed25519");
+    std::fs::remove_file(key.with_extension("pub")).unwrap();
+    std::fs::copy(&key, bench.path("plain")).unwrap();
+    runs(
+        "ssh-keygen",
+        &[
+            "-qp",
+            "-P",
+            RIGHT,
+            "-N",
+            "",
+            "-f",
+            bench.path("plain").to_str().unwrap(),
+        ],
+    );
+    write_ssh_config(&bench, "IdentitiesOnly yes\n");
+    let mut agent = bench.around("ssh-agent");
+    let script = "ssh-add -q plain && exec \"$0\" push --all";
+    agent.args(["sh", "-c", script, env!("CARGO_BIN_EXE_grid")]);
+    bench
+        .seen(agent.output().unwrap(), &["push", "--all"])
+        .exits(0);
+}

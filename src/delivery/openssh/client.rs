@@ -3,14 +3,18 @@
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::Arc;
 use std::time::Instant;
 
+use super::askpass::Askpass;
 use super::home::Home;
+use super::jump::JumpHost;
 use super::temp_file::TempFile;
 use crate::delivery::error::DeliveryError;
 use crate::delivery::link::Link as _;
 use crate::delivery::local::start;
-use crate::delivery::settings::CourierSettings;
+use crate::delivery::settings::{AskPassphrase, CourierSettings};
+use crate::delivery::ssh_files::has_passphrase;
 
 /// The system-wide client configuration.
 pub(in crate::delivery) const SYSTEM_CONFIG: &str = "/etc/ssh/ssh_config";
@@ -19,9 +23,10 @@ const MAX_OUTPUT: usize = 256 * 1024;
 const USER_CONFIG: &str = "~/.ssh/config";
 /// The limit on jump hosts that are followed through the configuration, which may contain a loop.
 const MAX_JUMPS: usize = 8;
-/// No prompts, no shared connections, no new host keys, and errors are logged.
-const BATCH_OPTIONS: [&str; 10] = [
-    "BatchMode=yes",
+/// No passwords, no shared connections, no new host keys, and errors are logged.
+const BATCH_OPTIONS: [&str; 11] = [
+    "PasswordAuthentication=no",
+    "KbdInteractiveAuthentication=no",
     "StrictHostKeyChecking=yes",
     "UpdateHostKeys=no",
     "ControlMaster=no",
@@ -42,6 +47,9 @@ pub(in crate::delivery) struct Client {
     config: Option<PathBuf>,
     combined_config: Option<TempFile>,
     mesh_known_hosts: Option<String>,
+    prompt: Option<Arc<dyn AskPassphrase>>,
+    /// Present if a key on the way has a passphrase.
+    askpass: Option<Askpass>,
 }
 
 impl Client {
@@ -69,6 +77,8 @@ impl Client {
                 .ok()
                 .filter(|path| path.exists())
                 .map(String::from),
+            prompt: settings.passphrases.clone(),
+            askpass: None,
         })
     }
 
@@ -94,6 +104,10 @@ impl Client {
         for option in BATCH_OPTIONS {
             command.args(["-o", option]);
         }
+        match &self.askpass {
+            Some(askpass) => askpass.configure(&mut command),
+            None => _ = command.args(["-o", "BatchMode=yes"]),
+        }
         command
     }
 
@@ -108,37 +122,50 @@ impl Client {
         for option in self.overrides(&config) {
             self.arguments.push(format!("-o{option}").into());
         }
-        let blocks = self.jump_blocks(&config, deadline);
+        let (blocks, jump_keys) = self.jump_blocks(&config, deadline);
+        let keys = self.keys(&config);
+        // This keyword dates from OpenSSH 8.5. Earlier versions may ignore `$SSH_ASKPASS` or pass it a server's prompts.
+        if let (Some(prompt), Some(_)) = (&self.prompt, config.get("pubkeyacceptedalgorithms"))
+            && keys.iter().chain(&jump_keys).any(|key| has_passphrase(key))
+        {
+            self.askpass = Askpass::start(prompt);
+        }
         if !blocks.is_empty() {
             let original = self.home.original(USER_CONFIG);
             self.combined_config =
                 combine(&blocks, self.config.as_ref().unwrap_or(&original)).transpose()?;
         }
-        Ok(self.keys(&config))
+        Ok(keys)
     }
 
-    /// The overrides of each jump host as ssh_config text: jumps inherit `-F`, but not `-o`.
-    fn jump_blocks(&self, config: &EffectiveConfig, deadline: Instant) -> String {
+    /// Whether `ssh` has asked for a passphrase; `None` if it cannot.
+    pub(super) fn has_prompted(&self) -> Option<bool> {
+        self.askpass.as_ref().map(Askpass::was_asked)
+    }
+
+    /// The overrides of each jump host as ssh_config text: jumps inherit `-F`, but not `-o`. Also returns their keys.
+    fn jump_blocks(&self, config: &EffectiveConfig, deadline: Instant) -> (String, Vec<PathBuf>) {
+        let mut keys = Vec::new();
         let (mut blocks, mut pending) = (Vec::new(), config.jumps());
         for _ in 0..MAX_JUMPS {
             let Some(jump) = pending.pop() else { break };
-            let jump = jump.trim_start_matches("ssh://");
+            let jump = JumpHost::parse(&jump);
             let mut command = self.base_command(&["-G".into()]);
-            let Some(config) =
-                EffectiveConfig::read(command.arg(format!("ssh://{jump}")), deadline)
+            let Some(config) = EffectiveConfig::read(command.args(jump.destination()), deadline)
             else {
                 continue;
             };
             pending.extend(config.jumps());
+            keys.extend(self.keys(&config));
             let options = self.overrides(&config).join("\n");
             if !options.is_empty() {
                 blocks.push(format!(
                     "Match originalhost {}\n{options}\nHost *\n",
-                    quoted(jump_alias(jump))
+                    quoted(jump.host)
                 ));
             }
         }
-        blocks.concat()
+        (blocks.concat(), keys)
     }
 
     /// Options that keep standard input open and add the files of the mesh and of a relocated `$HOME`.
@@ -239,16 +266,6 @@ impl EffectiveConfig {
 /// Quotes one word of an option's value.
 pub(super) fn quoted(word: &str) -> String {
     format!("\"{}\"", word.replace('\\', "\\\\").replace('"', "\\\""))
-}
-
-/// The host in `[user@]host[:port]`.
-pub(in crate::delivery) fn jump_alias(jump: &str) -> &str {
-    let address = jump.rsplit('@').next().unwrap_or(jump);
-    let alias = match address.strip_prefix('[') {
-        Some(bracketed) => bracketed.split(']').next(),
-        None => address.split(':').next(),
-    };
-    alias.unwrap_or(address)
 }
 
 /// A file for `-F` with `prefix`, then the user's and the system's files; `None` if `Include` would expand the path.

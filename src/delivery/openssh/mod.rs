@@ -4,8 +4,10 @@
 //! Exit status 255 can come from `ssh` or from the remote command. `ssh` logs to a file (`-E`) that the machine cannot
 //! write to, so the failure counts as its own only if that log has a message.
 
+mod askpass;
 mod client;
 mod home;
+mod jump;
 mod temp_file;
 
 use std::ffi::OsString;
@@ -13,8 +15,10 @@ use std::io;
 use std::path::PathBuf;
 use std::time::Instant;
 
+pub(crate) use self::askpass::askpass_reply;
 use self::client::quoted;
-pub(super) use self::client::{Client, EffectiveConfig, SYSTEM_CONFIG, jump_alias};
+pub(super) use self::client::{Client, EffectiveConfig, SYSTEM_CONFIG};
+pub(super) use self::jump::JumpHost;
 use self::temp_file::TempFile;
 use super::courier::Target;
 use super::error::{AuthCause, DeliveryError, absent};
@@ -23,6 +27,7 @@ use super::local::{Pipe, start};
 use super::receipt::{FailedStep, Failure};
 use super::script::{Launch, MAX_COMMAND_BYTES};
 use super::settings::CourierSettings;
+use super::ssh::PROMPT_TIMEOUT;
 use super::ssh_files::has_passphrase;
 use crate::mesh::Node;
 
@@ -93,7 +98,7 @@ impl OpenSsh {
             identity: self.settings.identity_of(node),
             keys,
             has_output: false,
-            _client: client,
+            client,
         })
     }
 
@@ -169,10 +174,18 @@ struct OpenSshLink {
     keys: Vec<PathBuf>,
     /// Whether the remote command has written anything.
     has_output: bool,
-    _client: Client,
+    client: Client,
 }
 
 impl OpenSshLink {
+    /// The deadline with time for a passphrase prompt, if one may precede the first output.
+    fn after_prompt(&self, deadline: Instant) -> Instant {
+        match self.client.has_prompted() {
+            Some(_) if !self.has_output => deadline + PROMPT_TIMEOUT,
+            _ => deadline,
+        }
+    }
+
     /// A proxy reports on standard error, not in the log. Once the remote command runs, that stream is the machine's.
     fn proxy_messages(&self) -> String {
         match self.has_output {
@@ -184,7 +197,15 @@ impl OpenSshLink {
 
 impl Link for OpenSshLink {
     fn read(&mut self, buffer: &mut [u8], deadline: Instant) -> io::Result<usize> {
-        let count = self.pipe.read(buffer, deadline)?;
+        let count = match self.pipe.read(buffer, deadline) {
+            Err(error)
+                if error.kind() == io::ErrorKind::TimedOut
+                    && self.client.has_prompted() == Some(true) =>
+            {
+                self.pipe.read(buffer, self.after_prompt(deadline))?
+            }
+            result => result?,
+        };
         self.has_output |= count > 0;
         Ok(count)
     }
@@ -194,7 +215,7 @@ impl Link for OpenSshLink {
     }
 
     fn write(&mut self, bytes: &[u8], deadline: Instant) -> io::Result<()> {
-        self.pipe.write(bytes, deadline)
+        self.pipe.write(bytes, self.after_prompt(deadline))
     }
 
     fn write_some(&mut self, bytes: &[u8], deadline: Instant) -> io::Result<usize> {
@@ -219,9 +240,7 @@ impl Link for OpenSshLink {
             (FailedStep::Authenticate, _) => {
                 if let Some(file) = self.keys.iter().find(|file| has_passphrase(file)) {
                     cause = format!("{cause}; {} has a passphrase", file.display());
-                    hint = Some(
-                        "the system ssh runs without prompts, so load the key with `ssh-add` first",
-                    );
+                    hint = Some("load the key with `ssh-add` first");
                 }
             }
             (FailedStep::HostKey, _) if log.contains("host key is known for") => {

@@ -19,7 +19,7 @@ use super::connection::Connection;
 use super::host_key::kind_of;
 use super::route::Route;
 use crate::delivery::error::DeliveryError;
-use crate::delivery::ssh_files::read_limited;
+use crate::delivery::ssh_files::{embedded_public_key, read_limited};
 
 /// Servers disconnect before this many attempts (`MaxAuthTries`).
 const MAX_KEYS: usize = 20;
@@ -166,12 +166,15 @@ fn try_keys(
     Ok(false)
 }
 
-/// The public key blob from `FILE.pub`, or from `file` itself if only an agent has the private key.
+/// The public key blob from `FILE.pub`, or from `file` itself, which may be a public or a private key.
 pub(super) fn public(file: &Path) -> Option<Vec<u8>> {
     let mut beside = file.as_os_str().to_owned();
     beside.push(".pub");
     [Path::new(&beside), file].into_iter().find_map(|path| {
         let text = String::from_utf8(read_limited(path).ok()?).ok()?;
+        if let Some(blob) = embedded_public_key(&text) {
+            return Some(blob);
+        }
         let mut words = text.split_whitespace();
         let kind = words.next().filter(|kind| !kind.starts_with('-'));
         STANDARD.decode(kind.and(words.next())?).ok()

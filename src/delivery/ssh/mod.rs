@@ -38,6 +38,7 @@ use self::host_key::KnownHosts;
 pub use self::keyscan::{HostKey, host_keys};
 pub use self::match_blocks::match_blocks;
 use self::passphrase::Passphrases;
+pub(super) use self::passphrase::{MAX_ATTEMPTS, PROMPT_TIMEOUT};
 use self::route::Route;
 use self::setting::Proxy;
 use super::courier::Target;
@@ -89,7 +90,7 @@ impl Ssh {
     }
 
     /// A user certificate for which the system's `ssh` is preferable from the start: servers penalise failed logins.
-    /// With an encrypted key the built-in client goes first, since only it can prompt.
+    /// With an encrypted key the built-in client goes first, since an old `ssh` cannot prompt.
     pub(super) fn certificate(&self, target: &Target) -> Option<String> {
         let config = self.config().ok()?;
         let route = config::route(target, config, &self.settings).ok()?;

@@ -1,6 +1,6 @@
 //! Prompts for key passphrases, once per key file for all machines.
 //!
-//! Passphrases are passed only to libssh2, and are wiped from memory when the couriers are dropped.
+//! Passphrases are wiped from memory when the couriers are dropped.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -10,9 +10,9 @@ use std::time::{Duration, Instant};
 use crate::delivery::settings::AskPassphrase;
 use crate::types::Secret;
 
-const MAX_ATTEMPTS: u32 = 3;
+pub(in crate::delivery) const MAX_ATTEMPTS: u32 = 3;
 /// The time for all attempts. By default sshd disconnects after two minutes (`LoginGraceTime`).
-const PROMPT_TIMEOUT: Duration = Duration::from_secs(90);
+pub(in crate::delivery) const PROMPT_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// The result of trying an encrypted key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

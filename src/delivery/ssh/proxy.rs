@@ -17,7 +17,7 @@ use super::handshakes::FirstHop;
 use super::route::Route;
 use super::setting::Proxy;
 use crate::delivery::error::DeliveryError;
-use crate::delivery::openssh::{Client, jump_alias, summarize};
+use crate::delivery::openssh::{Client, JumpHost, summarize};
 use crate::delivery::settings::CourierSettings;
 
 const MAX_STDERR_BYTES: u64 = 4096;
@@ -120,10 +120,7 @@ pub(super) fn start(
 pub(super) fn first_hop(mut proxy: Proxy, config: &ConfigFiles) -> FirstHop {
     for _ in 0..MAX_HOPS {
         let Proxy::Jump(jumps) = &proxy else { break };
-        let first = jumps
-            .first()
-            .map_or("", |jump| jump.trim_start_matches("ssh://"));
-        let alias = jump_alias(first);
+        let alias = jumps.first().map_or("", |jump| JumpHost::parse(jump).host);
         let settings = config.of(alias);
         let Some(earlier) = settings.proxy() else {
             let name = settings.of("hostname").and_then(|name| name.word().ok());
@@ -158,12 +155,8 @@ fn jump(jumps: &[String], route: &Route) -> Result<Vec<OsString>, DeliveryError>
     if !before.is_empty() {
         arguments.extend(["-J", &before.join(",")].map(OsString::from));
     }
-    // `ssh` accepts a port in the destination only in URI form.
-    let last = match last.strip_prefix("ssh://") {
-        Some(_) => last.clone(),
-        None => format!("ssh://{last}"),
-    };
-    arguments.extend(["-W", &to, "--", &last].map(OsString::from));
+    arguments.extend(["-W", &to].map(OsString::from));
+    arguments.extend(JumpHost::parse(last).destination());
     Ok(arguments)
 }
 
@@ -194,7 +187,7 @@ mod tests {
         let jumps = |text: &str| -> Vec<String> { text.split(',').map(str::to_owned).collect() };
         let command = jump(&jumps("a,u@b:22"), &route()).unwrap();
         let words: Vec<_> = command.iter().map(|a| a.to_str().unwrap()).collect();
-        assert!(words.ends_with(&["-J", "a", "-W", "[fe80::1]:2222", "--", "ssh://u@b:22"]));
+        assert_eq!(words.join(" "), "-J a -W [fe80::1]:2222 -l u -p 22 -- b");
         assert!(jump(&jumps("a,-oProxyCommand=x"), &route()).is_err());
         assert!(jump(&jumps(""), &route()).is_err());
     }

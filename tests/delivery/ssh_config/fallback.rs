@@ -300,3 +300,40 @@ fn stdin_null_is_overridden() {
     require!("root", "sshd");
     assert_falls_back(&bed("", &format!("StdinNull yes\n{MATCH_FINAL}")), true);
 }
+
+#[test]
+fn a_jump_host_may_be_an_ipv6_address_or_any_alias() {
+    require!("root", "sshd");
+    let bed = bed("", "");
+    let port = bed.sshd.port;
+    let host_key = fs::read_to_string(server_file(&bed, "host_key.pub")).unwrap();
+    let known = fs::read_to_string(bed.sshd.known_hosts()).unwrap();
+    fs::write(
+        bed.sshd.known_hosts(),
+        format!("{known}[::1]:{port} {host_key}"),
+    )
+    .unwrap();
+    let hosts = bed
+        .leads("::1", "::1")
+        .replace(&format!("Port {port}"), "Port 1")
+        + &bed.leads("_gate+eu", "127.0.0.3");
+    let mut jumps = vec![
+        "_gate+eu".to_owned(),
+        format!("ssh://root@127.0.0.3:{port}"),
+    ];
+    if std::net::TcpListener::bind("[::1]:0").is_ok() {
+        jumps.extend([
+            format!("[::1]:{port}"),
+            format!("_gate+eu,root@[::1]:{port}"),
+        ]);
+    }
+    let hosts = hosts + &bed.leads("127.0.0.3", "127.0.0.3");
+    for jump in jumps {
+        configure(
+            &bed,
+            &format!("{hosts}Host atlas.invalid\n ProxyJump {jump}"),
+        );
+        assert!(ssh_connects(&bed), "{jump}");
+        bed.push("").exits(0);
+    }
+}
