@@ -11,6 +11,7 @@ use crate::mesh::{FilePath, Limits, Owner};
 use crate::state::bundle::Content;
 use crate::state::manifest::{FileEntry, StepSeconds};
 use crate::state::masks::Masks;
+use crate::state::persist;
 use crate::types::{AbsolutePath, Digest, ReleasePath, ServiceName};
 
 /// The files of one service collected so far.
@@ -112,6 +113,23 @@ impl Files<'_> {
     pub fn command(&mut self, name: &str, text: &str) -> Result<(), ComposeError> {
         let path = format!("commands/{}/{name}", self.service);
         self.add(path, 0o600, None, text.as_bytes(), None)
+    }
+
+    /// Adds the files for `persist` and `caches`. They come from the declaration, whichever version is rendered.
+    pub fn data_rules(
+        &mut self,
+        settings: &crate::mesh::extensions::ServiceExtensions,
+        service: &crate::mesh::Service,
+    ) -> Result<(), ComposeError> {
+        if !settings.persist.is_empty() {
+            let text = persist::render(&settings.persist, service.owner.as_ref());
+            self.command(persist::FILE, &text)?;
+        }
+        if !settings.caches.is_empty() {
+            let text = persist::render_caches(&settings.caches);
+            self.command(persist::CACHES_FILE, &text)?;
+        }
+        Ok(())
     }
 
     /// Takes the entries, sorted by path.

@@ -306,6 +306,7 @@ impl Composer {
             files.command(Step::Load.name(), &runs.of(load).0)?;
             files.command(Step::Verify.name(), &runs.of(check).0)?;
         }
+        files.data_rules(self.sources.extensions().service(&service.name), service)?;
         let held = world.machine(&node.name).holds_composed(&service.name);
         let former_provider = held.filter(|_| service.provides.is_none() && grants.is_some());
         if let (Some(held), Some(grants)) = (former_provider, grants) {

@@ -32,10 +32,11 @@ impl Couriers {
     }
 
     /// Lets machines that declare no `courier` use the system's `ssh` when the built-in client lacks a feature that
-    /// they need. Otherwise such a connection is refused.
+    /// they need. Otherwise such a connection is refused. Also applies each machine's `sync_timeout`.
     #[must_use]
     pub fn with_ssh_fallback(mut self, loaded: &Loaded) -> Self {
         self.0.allow_fallback(loaded.without_courier.clone());
+        self.0.extensions = loaded.extensions();
         self
     }
 
@@ -49,6 +50,13 @@ impl Couriers {
     #[must_use]
     pub fn fallback_notes(&self) -> Vec<String> {
         self.0.fallback_notes()
+    }
+
+    /// Calls `hook` between the preparation and the activation of each send.
+    #[must_use]
+    pub fn with_activation_hook(mut self, hook: std::sync::Arc<dyn super::ActivationHook>) -> Self {
+        self.0.activation = Some(hook);
+        self
     }
 
     /// Looks up the duration of a machine's latest send, without its wait in the queue, also while sends are running.

@@ -1,8 +1,9 @@
 //! Sends releases to machines and queries their state.
 //!
-//! [`Couriers`] handles machines in parallel. The `ssh`, `openssh` and `local` couriers run `receive.sh` on the
+//! [`Couriers`] handles machines in parallel. The `ssh`, `openssh` and `local` couriers run the script in `receive/` on the
 //! machine, which verifies, activates and rolls back releases. The `manifests` courier writes files for GitOps instead.
 
+mod activation;
 mod courier;
 mod detail;
 mod dispatch;
@@ -24,6 +25,7 @@ mod ssh_files;
 pub(crate) mod sudo;
 mod worker;
 
+pub use activation::ActivationHook;
 pub use courier::{
     DeliveryEvent, Dispatch, Progress, QueryMode, QueryRequest, SendRequest, Target,
 };

@@ -151,7 +151,7 @@ pub struct RemoteState {
     pub token: Option<Token>,
     /// The current release; `None` if it is missing or its manifest is corrupt.
     pub manifest: Option<Arc<Release>>,
-    /// The digest of the current release, if its manifest is corrupt.
+    /// The digest of the current release, if its manifest is corrupt or a rollback to it failed.
     pub damaged: Option<Digest>,
     /// Grant lists newer than the manifest's, kept from a send that was rolled back.
     pub lists: BTreeMap<ServiceName, Grants>,

@@ -18,10 +18,39 @@ pub(super) const READY: &str = "grid-ready";
 pub(super) const LOADER: &str =
     r#"echo; echo grid-ready; read -r n && eval "$(head -c "$n" || dd bs=1 count="$n")""#;
 
-/// The receiving script, without comments and indentation.
+/// The files of the receiver. Only the last one runs anything but assignments.
+const RECEIVER: &[&str] = &[
+    include_str!("receive/prelude.sh"),
+    include_str!("receive/messages.sh"),
+    include_str!("receive/disk.sh"),
+    include_str!("receive/lock.sh"),
+    include_str!("receive/commands.sh"),
+    include_str!("receive/plan.sh"),
+    include_str!("receive/verify.sh"),
+    include_str!("receive/transfer.sh"),
+    include_str!("receive/safe_paths.sh"),
+    include_str!("receive/directories.sh"),
+    include_str!("receive/swap.sh"),
+    include_str!("receive/persist.sh"),
+    include_str!("receive/set_aside.sh"),
+    include_str!("receive/prune.sh"),
+    include_str!("receive/permissions.sh"),
+    include_str!("receive/install.sh"),
+    include_str!("receive/services.sh"),
+    include_str!("receive/prepare.sh"),
+    include_str!("receive/activate.sh"),
+    include_str!("receive/rollback.sh"),
+    include_str!("receive/recover.sh"),
+    include_str!("receive/repair.sh"),
+    include_str!("receive/query.sh"),
+    include_str!("receive/main.sh"),
+];
+
+/// The receiver, without comments and indentation.
 pub(super) fn receive_script() -> &'static str {
     static STRIPPED: LazyLock<String> = LazyLock::new(|| {
-        let lines = include_str!("receive.sh").lines().map(str::trim_start);
+        let lines = RECEIVER.iter().flat_map(|file| file.lines());
+        let lines = lines.map(str::trim_start);
         let code = lines.filter(|line| !line.is_empty() && !line.starts_with('#'));
         code.collect::<Vec<_>>().join("\n")
     });
@@ -134,7 +163,7 @@ mod tests {
     fn the_script_has_no_trace_of_test_hooks() {
         assert!(!receive_script().contains("#@"));
         assert!(!receive_script().contains("GRID_TEST"));
-        assert!(include_str!("receive.sh").contains("#@ switched"));
+        assert!(RECEIVER.concat().contains("#@ switched"));
     }
 
     #[test]

@@ -10,12 +10,13 @@ use std::time::{Duration, Instant};
 
 use rand::RngExt as _;
 
-use super::courier::{Progress, QueryRequest, SendRequest, Target};
+use super::activation::ActivationHook;
+use super::courier::{Progress, QueryMode, QueryRequest, SendRequest, Target};
 use super::link::{Courier, Link};
 use super::local::Local;
 use super::manifests;
 use super::openssh::OpenSsh;
-use super::protocol::prepared::{self, PreparedSend};
+use super::protocol::prepared::{self, Exchange, PreparedSend};
 use super::protocol::{query, send};
 use super::receipt::{Answer, FailedStep, Failure, Outcome, failure};
 use super::script::Launch;
@@ -23,6 +24,7 @@ use super::settings::CourierSettings;
 use super::ssh::{Fallback, HandshakeLimiter, Permit, Ssh};
 use super::sudo::{SudoLink, SudoPasswords};
 use crate::mesh::CourierKind;
+use crate::mesh::extensions::Extensions;
 use crate::types::NodeName;
 
 /// The initial retry delay, which doubles with each attempt.
@@ -59,6 +61,8 @@ pub(super) struct Worker {
     openssh: Arc<OpenSsh>,
     local: Arc<Local>,
     fallback: Arc<Fallback>,
+    pub extensions: Arc<Extensions>,
+    pub activation: Option<Arc<dyn ActivationHook>>,
     handshakes: Arc<HandshakeLimiter>,
     pub times: SendTimes,
     pub sudo_passwords: Option<Arc<SudoPasswords>>,
@@ -76,6 +80,8 @@ impl Worker {
             }),
             settings: Arc::new(settings),
             fallback: Arc::default(),
+            extensions: Arc::default(),
+            activation: None,
             handshakes: Arc::default(),
             times: SendTimes::default(),
             sudo_passwords: None,
@@ -266,6 +272,15 @@ impl Worker {
         }
     }
 
+    fn exchange(&self, target: &Target, lock_wait: Duration) -> Exchange {
+        Exchange {
+            id: random_suffix(),
+            lock_wait,
+            sync_timeout: self.extensions.node(&target.node.name).sync_timeout,
+            pause: Duration::ZERO,
+        }
+    }
+
     fn send_until(
         &self,
         request: &SendRequest,
@@ -273,7 +288,13 @@ impl Worker {
         end: Option<Instant>,
         on_progress: &mut dyn FnMut(Progress),
     ) -> Outcome {
-        let prepared = match PreparedSend::new(request, &random_suffix(), SEND_LOCK_TIMEOUT) {
+        let hook = self.activation.as_deref();
+        let exchange = Exchange {
+            pause: hook.map_or(Duration::ZERO, |hook| hook.pause(request)),
+            ..self.exchange(&request.target, SEND_LOCK_TIMEOUT)
+        };
+        let on_prepared = || hook.map_or(Ok(()), |hook| hook.before_activation(request));
+        let prepared = match PreparedSend::new(request, &exchange) {
             Ok(prepared) => prepared,
             Err(failure) => return Outcome::NotReached(failure),
         };
@@ -285,7 +306,8 @@ impl Worker {
             end,
             on_progress,
             |link, on_progress| {
-                let outcome = send::send(link, request, &prepared, timeout, on_progress);
+                let outcome =
+                    send::send(link, request, &prepared, timeout, &on_prepared, on_progress);
                 match outcome {
                     Outcome::Refused(failure) if failure.step == FailedStep::Start => link
                         .transport_failure()
@@ -310,12 +332,15 @@ impl Worker {
             return manifests::ask(question);
         }
         let waits = self.settings.ask_waits;
-        let sender = super::protocol::message::sanitize(&self.settings.sender);
-        let launch = match prepared::question(question, &random_suffix(), &sender, waits) {
-            Ok(launch) => launch,
+        let exchange = self.exchange(&question.target, waits);
+        let (launch, script) = match prepared::query(question, &exchange, &self.settings.sender) {
+            Ok(prepared) => prepared,
             Err(failure) => return Answer::Unknown(failure),
         };
-        let waits = waits.saturating_add(prepared::hashing(&question.manner));
+        let waits = waits.saturating_add(match question.manner {
+            QueryMode::Settle => exchange.sync_timeout,
+            QueryMode::Look(_) => prepared::hashing(&question.manner),
+        });
         let (target, timeout) = (&question.target, self.settings.timeout);
         let end = self.end();
         let answer = self.connect(
@@ -325,7 +350,7 @@ impl Worker {
             end,
             on_progress,
             |link, on_progress| {
-                let answer = query::ask(link, question, timeout, waits, on_progress);
+                let answer = query::ask(link, question, &script, timeout, waits, on_progress);
                 match answer {
                     Answer::Unknown(failure) if failure.step == FailedStep::Start => {
                         Answer::Unknown(link.transport_failure().unwrap_or(failure))

@@ -177,7 +177,8 @@ impl Run<'_> {
             let mut releases = known.into_iter().flat_map(Machine::releases);
             remote.manifest = releases
                 .find(|release| release.digest() == damaged)
-                .cloned();
+                .cloned()
+                .or(remote.manifest);
         }
         let release = remote.manifest.as_ref().map(|release| release.digest());
         let is_foreign = release.is_some_and(|release| {

@@ -236,6 +236,12 @@ impl Manifest {
 }
 
 impl ServiceManifest {
+    /// The file `commands/<service>/<name>`.
+    pub(crate) fn command(&self, service: &ServiceName, name: &str) -> Option<&FileEntry> {
+        let path = format!("commands/{service}/{name}");
+        self.files.iter().find(|file| file.path.as_str() == path)
+    }
+
     /// The grant list file, `services/<service>/grants.<extension>`.
     #[must_use]
     pub fn grant_file(&self, service: &ServiceName) -> Option<&FileEntry> {

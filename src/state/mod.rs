@@ -8,6 +8,7 @@ pub mod location;
 pub mod manifest;
 pub(crate) mod masks;
 mod packed_files;
+pub(crate) mod persist;
 pub mod release;
 pub mod sent;
 pub(crate) mod version;

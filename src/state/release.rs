@@ -6,8 +6,8 @@ use std::sync::OnceLock;
 
 use super::manifest::{Manifest, is_default_mode};
 use super::masks::Masks;
-use crate::mesh::{FilePath, Mesh};
-use crate::types::{AbsolutePath, Digest, ServiceName};
+use crate::mesh::{FileContent, FilePath, Mesh};
+use crate::types::{AbsolutePath, Digest, ReleasePath, ServiceName};
 
 /// An immutable manifest and its digest. Dereferences to the manifest.
 #[derive(Debug, Clone)]
@@ -16,6 +16,8 @@ pub struct Release {
     digest: Digest,
     /// Installed paths with a declared `mode`. Marking these in the manifest would change its digest.
     declared_modes: BTreeSet<(AbsolutePath, u16)>,
+    /// The paths in service directories that are declared as templates.
+    templates: BTreeSet<String>,
     /// Applies to one send, so it is neither in the manifest nor stored.
     migrations: BTreeMap<ServiceName, u64>,
     masks: OnceLock<Masks>,
@@ -36,6 +38,7 @@ impl Release {
             manifest,
             digest,
             declared_modes: BTreeSet::new(),
+            templates: BTreeSet::new(),
             migrations: BTreeMap::new(),
             masks: OnceLock::new(),
         }
@@ -51,7 +54,7 @@ impl Release {
         self.masks.get_or_init(|| masks);
     }
 
-    /// Notes which installed files have a `mode` in `mesh`.
+    /// Notes which installed files have a `mode` in `mesh`, and which other files are templates.
     pub(crate) fn with_declared_modes(mut self, mesh: &Mesh) -> Self {
         let names = self.manifest.services.keys();
         self.declared_modes = names
@@ -62,7 +65,22 @@ impl Release {
                 _ => None,
             })
             .collect();
+        let services = (self.manifest.services.keys()).filter_map(|name| mesh.services.get(name));
+        for service in services {
+            for file in &service.files {
+                if let (FilePath::Release(path), FileContent::Template(_)) =
+                    (&file.path, &file.content)
+                {
+                    (self.templates).insert(format!("services/{}/{path}", service.name));
+                }
+            }
+        }
         self
+    }
+
+    /// Whether the file can change with a credential or with the rest of the mesh.
+    pub(crate) fn is_template(&self, path: &ReleasePath) -> bool {
+        self.templates.contains(path.as_str())
     }
 
     /// The installed paths that get exactly their mode, even if the file they replace has a stricter one.

@@ -31,6 +31,7 @@ const PLACES: &[(&str, bool)] = &[
     ("removed", true),
     ("before-applied", true),
     ("after-applied", true),
+    ("retired", true),
     ("ending", true),
 ];
 

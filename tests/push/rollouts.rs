@@ -1,4 +1,4 @@
-//! Rollouts, migrations, rollbacks and plans, through the command line and `receive.sh`.
+//! Rollouts, migrations, rollbacks and plans, through the command line and the receiver.
 
 use std::process::Stdio;
 use std::time::{Duration, Instant};

@@ -1,14 +1,14 @@
-//! The files of a release directory, and the batches in which the receiving script handles a large one.
+//! The files of a release directory, and the batches in which the receiving script handles them.
 
 use std::borrow::Cow;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
+use super::directories::{Changes, Origin, relative};
 use crate::state::manifest::{FileEntry, Manifest};
-use crate::types::ReleasePath;
 
-/// Smaller releases are faster without batches, each of which costs a few processes.
-const MIN_BATCHED_FILES: usize = 200;
+/// Up to this size, tar links the reused files. Above it their headers would be most of the archive.
+const MAX_SMALL_FILES: usize = 200;
 /// Half of the smallest limit that Linux puts on a command's arguments.
 const MAX_BATCH_BYTES: usize = 64 * 1024;
 
@@ -39,50 +39,53 @@ pub(super) fn on_disk(file: &FileEntry) -> impl Iterator<Item = DiskFile<'_>> {
     std::iter::once(own).chain(target)
 }
 
-/// The files of the release that a machine already has.
-pub(super) struct BaseFiles<'a>(HashMap<&'a ReleasePath, &'a FileEntry>);
-
-impl<'a> BaseFiles<'a> {
-    pub fn of(base: Option<&'a Manifest>) -> Self {
-        let files = base.into_iter().flat_map(Manifest::files);
-        Self(files.map(|file| (&file.path, file)).collect())
-    }
-
-    /// Whether `new` can be a hard link to the existing file.
-    pub fn has(&self, new: &FileEntry) -> bool {
-        self.0.get(&new.path).is_some_and(|old| {
-            (old.sha256, old.size, old.mode, &old.owner)
-                == (new.sha256, new.size, new.mode, &new.owner)
-        })
-    }
-}
-
-pub(super) fn is_batched(manifest: &Manifest) -> bool {
-    manifest.files().nth(MIN_BATCHED_FILES).is_some()
-}
-
-/// Groups the files by mode, owner and presence in `base`. A line has the tab-separated fields
-/// `MODE OWNER same|new PATH...`. Empty for a small release.
-pub(super) fn batches(manifest: &Manifest, base: Option<&Manifest>) -> String {
-    let mut text = String::new();
-    if !is_batched(manifest) {
-        return text;
-    }
-    let base = BaseFiles::of(base);
-    let mut groups: BTreeMap<_, Vec<Cow<'_, str>>> = BTreeMap::new();
-    for entry in manifest.files() {
-        let origin = if base.has(entry) { "same" } else { "new" };
-        for file in on_disk(entry) {
-            let key = (file.mode, file.owner.unwrap_or("-"), origin);
-            groups.entry(key).or_default().push(file.path);
+impl DiskFile<'_> {
+    /// The origin of this file, given that of its entry. A link's recorded target is not in the directory that is kept.
+    pub fn origin(&self, of_entry: Origin) -> Origin {
+        match of_entry {
+            Origin::Keep if self.path.starts_with("links/") => Origin::Link,
+            origin => origin,
         }
     }
-    for ((mode, owner, origin), paths) in groups {
+}
+
+pub(super) fn is_large(manifest: &Manifest) -> bool {
+    manifest.files().nth(MAX_SMALL_FILES).is_some()
+}
+
+/// Groups the files, so that one process handles each group. A line has the tab-separated fields
+/// `MODE OWNER SERVICE DELTA FULL PATH...`. `SERVICE` is set for files with an owner in that service's directory. `DELTA`
+/// and `FULL` give the origin in each archive: `send`, `link` (by the script), or `-` if there is nothing to do.
+pub(super) fn batches(manifest: &Manifest, changes: Option<&Changes<'_>>) -> String {
+    // In a small release, the delta archive has the links.
+    let links = if is_large(manifest) { "link" } else { "-" };
+    let mut groups: BTreeMap<_, Vec<Cow<'_, str>>> = BTreeMap::new();
+    for (name, service) in &manifest.services {
+        for entry in &service.files {
+            for file in on_disk(entry) {
+                let origins = changes.map_or(("-", "-"), |changes| {
+                    let delta = match file.origin(changes.origin_in_delta(name, entry)) {
+                        Origin::Send => "send",
+                        Origin::Link => links,
+                        Origin::Keep => "-",
+                    };
+                    let is_sent = changes.origin_in_full(entry) == Origin::Send;
+                    (delta, if is_sent { "send" } else { "link" })
+                });
+                let service = file.owner.and(relative(name, entry)).map(|_| name.as_str());
+                let key = (file.mode, file.owner, service, origins);
+                groups.entry(key).or_default().push(file.path);
+            }
+        }
+    }
+    let mut text = String::new();
+    for ((mode, owner, service, (delta, full)), paths) in groups {
+        let (owner, service) = (owner.unwrap_or("-"), service.unwrap_or("-"));
         let mut end = 0;
         for path in paths {
             if text.len() >= end {
                 end = text.len().saturating_add(MAX_BATCH_BYTES);
-                let _ = write!(text, "\n{mode:x}\t{owner}\t{origin}");
+                let _ = write!(text, "\n{mode:x}\t{owner}\t{service}\t{delta}\t{full}");
             }
             let _ = write!(text, "\t{path}");
         }

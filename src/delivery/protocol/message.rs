@@ -14,6 +14,8 @@ pub(super) enum FinalStatus {
     Refused,
     RolledBack,
     RollBackFailed,
+    /// A sync failed, or an earlier rollback is still incomplete.
+    Uncertain,
     Fenced,
     Answered,
 }
@@ -95,6 +97,10 @@ pub(super) enum Message {
     /// The machine is recovering from an interrupted send.
     Recovering,
     ArchiveKind(ArchiveKind),
+    /// The machine waits for the controller before it disturbs a service.
+    Prepared,
+    /// A rollback to the current release failed.
+    Broken,
     Step {
         step: String,
         service: Option<ServiceName>,
@@ -175,6 +181,8 @@ pub(super) fn message(line: &str) -> Option<Message> {
     let unless_none = |text: &str| (text != "-").then(|| sanitize(text));
     Some(match word {
         "settling" => Message::Recovering,
+        "prepared" if rest.is_empty() => Message::Prepared,
+        "broken" if rest.is_empty() => Message::Broken,
         "want" => Message::ArchiveKind(match rest {
             "delta" => ArchiveKind::Delta,
             "all" => ArchiveKind::All,
@@ -193,7 +201,12 @@ pub(super) fn message(line: &str) -> Option<Message> {
             let (name, line) = rest.split_once(' ')?;
             Message::Out {
                 service: service(name)?,
-                line: sanitize(line),
+                // A terminal shows only the text after a progress bar's last carriage return.
+                line: sanitize(
+                    line.rsplit('\r')
+                        .find(|part| !part.is_empty())
+                        .unwrap_or(""),
+                ),
             }
         }
         "mended" => Message::Repaired(sanitize(rest)),
@@ -232,6 +245,7 @@ pub(super) fn message(line: &str) -> Option<Message> {
             "refused" => FinalStatus::Refused,
             "rolled-back" => FinalStatus::RolledBack,
             "roll-back-failed" => FinalStatus::RollBackFailed,
+            "uncertain" => FinalStatus::Uncertain,
             "fenced" => FinalStatus::Fenced,
             "answered" => FinalStatus::Answered,
             _ => return None,

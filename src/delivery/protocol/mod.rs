@@ -1,5 +1,6 @@
-//! The controller's side of the exchange with `receive.sh`, over any courier.
+//! The controller's side of the exchange with the receiver, over any courier.
 
+mod directories;
 mod hints;
 mod layout;
 pub(super) mod message;
@@ -8,6 +9,7 @@ pub(super) mod plan;
 pub(super) mod prepared;
 pub(super) mod query;
 pub(super) mod reader;
+mod request;
 pub(super) mod send;
 mod tar;
 

@@ -17,6 +17,7 @@ use std::fmt::Write as _;
 use super::layout::{DiskFile, on_disk};
 use crate::mesh::Owner;
 use crate::state::manifest::{FileEntry, Manifest, ServiceManifest, Step};
+use crate::state::persist;
 use crate::state::version::Version;
 use crate::types::{Digest, ServiceName};
 
@@ -85,15 +86,6 @@ impl Plan {
             manifest,
         })
     }
-
-    /// The plan as the script caches it, which saves the script from reading the file. `...` replaces batched files.
-    pub(super) fn for_cache(&self, is_batched: bool) -> String {
-        let text = String::from_utf8_lossy(&self.plan);
-        let lines = text
-            .lines()
-            .filter(|line| !(is_batched && line.starts_with("F\t")));
-        Vec::from_iter(lines.chain(is_batched.then_some("..."))).join("\n")
-    }
 }
 
 fn owner_of(file: &FileEntry) -> Result<&str, PlanError> {
@@ -135,7 +127,7 @@ pub struct SkippedServices {
 }
 
 /// The services of `manifest` that a send skips when `base` is active. `is_loaded` returns whether a provider's grant
-/// list is reloaded even if unchanged.
+/// list is reloaded even if unchanged. This follows from the digests alone; only the receiver knows the order of steps.
 #[must_use]
 pub fn skipped_services(
     base: Option<&Manifest>,
@@ -149,14 +141,13 @@ pub fn skipped_services(
             continue; // a new service runs every step
         };
         let (before, now) = (step_digests(name, before), step_digests(name, service));
-        let has_list = now.has('l');
-        let applies = before.applies != now.applies;
-        let loads = has_list && (before.loads != now.loads || applies || is_loaded(name));
-        let checks = loads || applies || before.others != now.others;
-        if (has_list && !loads) || (now.has('c') && !checks) {
+        let reaches_provider = now.has('l') && is_loaded(name)
+            || (&before.loads, &before.applies) != (&now.loads, &now.applies);
+        let is_untouched = !reaches_provider && before.others == now.others;
+        if (now.has('l') && !reaches_provider) || (now.has('c') && is_untouched) {
             skipped.unverified.insert(name.clone());
         }
-        if !checks {
+        if is_untouched {
             skipped.untouched.insert(name.clone());
         }
     }
@@ -181,13 +172,7 @@ pub(crate) fn applied_services(base: &Manifest, manifest: &Manifest) -> Vec<Serv
 }
 
 fn step_digests(name: &ServiceName, service: &ServiceManifest) -> StepDigests {
-    let command = |step: Step| {
-        let path = step.path(name);
-        service
-            .files
-            .iter()
-            .find(move |file| file.path.as_str() == path)
-    };
+    let command = |step: Step| service.command(name, step.name());
     let list = service.grant_file(name);
     let steps: String = [
         (Step::Test, 't', true),
@@ -213,9 +198,18 @@ fn step_digests(name: &ServiceName, service: &ServiceManifest) -> StepDigests {
     for file in &service.files {
         let of = match file.path.as_str().strip_prefix(&commands_prefix) {
             Some("load" | "verify") => &mut loads,
-            Some("test" | "check" | "remove" | "empty" | Version::MARKER | Version::MIGRATE) => {
-                &mut others
-            }
+            Some(
+                "test"
+                | "check"
+                | "remove"
+                | "empty"
+                | "setup"
+                | "stop"
+                | Version::MARKER
+                | Version::MIGRATE
+                | persist::FILE
+                | persist::CACHES_FILE,
+            ) => &mut others,
             _ if list.is_some_and(|list| list.path == file.path) => &mut loads,
             _ => &mut applies,
         };

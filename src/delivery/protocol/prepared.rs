@@ -2,14 +2,17 @@
 
 use std::time::Duration;
 
-use super::layout::{batches, is_batched};
+use super::directories::Changes;
+use super::layout::batches;
+use super::message::ArchiveKind;
 use super::plan::Plan;
+use super::request::{Request, SendFields};
 use super::tar::Tar;
 use crate::delivery::courier::{QueryMode, QueryRequest, SendRequest};
 use crate::delivery::receipt::{FailedStep, Failure, failure};
-use crate::delivery::script::{Launch, quote, receive_script};
+use crate::delivery::script::Launch;
 use crate::state::manifest::Manifest;
-use crate::types::{AbsolutePath, Digest};
+use crate::types::Digest;
 
 /// The slowest accepted hashing speed on a machine, in bytes per second.
 const MIN_HASH_RATE: u64 = 8 * 1024 * 1024;
@@ -17,9 +20,42 @@ const MIN_HASH_RATE: u64 = 8 * 1024 * 1024;
 /// The directory for unpacking, relative to the machine's root.
 const UNPACK_DIR: &str = "run/new";
 
+/// The room for a rollback's own records, and the most that is added for installed files.
+const MIN_RESERVE_BYTES: u64 = 128 * 1024;
+const MAX_RESERVE_BYTES: u64 = 16 * 1024 * 1024;
+
+/// The time allowed for `setup` or `build`, whose timeout only the script states.
+const LONG_STEP_SECONDS: u64 = 2 * 3600;
+/// A send syncs for its token, its installed files, a rollback and its end.
+const SYNCS_PER_SEND: u32 = 4;
+
+/// The settings of one exchange with a machine.
+#[derive(Debug, Clone, Default)]
+pub(in crate::delivery) struct Exchange {
+    /// A random suffix for temporary files on the machine.
+    pub id: String,
+    pub lock_wait: Duration,
+    pub sync_timeout: Duration,
+    /// How long a prepared machine waits for the controller. Zero: it does not wait.
+    pub pause: Duration,
+}
+
+impl Exchange {
+    fn request(&self, mode: &'static str, sender: &str) -> Request {
+        Request {
+            mode,
+            id: self.id.clone(),
+            sender: sender.to_owned(),
+            lock_wait: self.lock_wait,
+            sync_timeout: self.sync_timeout,
+            ..Request::default()
+        }
+    }
+}
+
 pub(in crate::delivery) struct PreparedSend {
     launch: Launch,
-    /// The receiving script, after the values that may be too long for the command line.
+    /// The request and the receiver.
     pub(super) script: String,
     /// The archive of changed files.
     pub(super) delta: Tar,
@@ -29,93 +65,76 @@ pub(in crate::delivery) struct PreparedSend {
     pub(super) steps: Duration,
 }
 
+/// The time that the commands of `manifest` may take, in seconds.
+fn command_seconds(manifest: &Manifest) -> u64 {
+    let services = manifest.services.iter().flat_map(|(name, service)| {
+        let long = ["setup", "build"].map(|step| service.command(name, step));
+        let long = long.into_iter().flatten().map(|_| LONG_STEP_SECONDS);
+        let l = service.limits;
+        [360, l.test, l.load, l.load, l.apply, l.check, l.remove]
+            .into_iter()
+            .chain(long)
+    });
+    services.fold(0, u64::saturating_add)
+}
+
+fn texts<T: ToString>(items: impl IntoIterator<Item = T>) -> Vec<String> {
+    items.into_iter().map(|item| item.to_string()).collect()
+}
+
 impl PreparedSend {
-    /// `name` is a random suffix for temporary files on the machine. Fails on an invalid owner or path.
+    /// Fails on an invalid owner or path.
     pub(in crate::delivery) fn new(
         request: &SendRequest,
-        name: &str,
-        lock_wait: Duration,
+        exchange: &Exchange,
     ) -> Result<Self, Failure> {
         let refused = |cause: String| failure(FailedStep::Source, cause);
         let manifest = &request.bundle.manifest;
         let plan = Plan::of(manifest).map_err(|error| refused(error.to_string()))?;
         let base = request.base.as_deref();
-        let lay_out = |base| {
-            Tar::lay_out(&request.bundle, &plan, base, UNPACK_DIR)
+        let changes = Changes::new(&request.bundle, base);
+        let lay_out = |kind| {
+            Tar::lay_out(&request.bundle, &plan, &changes, kind, UNPACK_DIR)
                 .map_err(|error| refused(error.to_string()))
         };
-        let (delta, all) = (lay_out(base)?, lay_out(None)?);
-        let replaces: Vec<String> = request.replaces.iter().map(ToString::to_string).collect();
-        let or_none = |text: String| {
-            if text.is_empty() {
-                "-".to_owned()
-            } else {
-                text
-            }
+        let (delta, all) = (lay_out(ArchiveKind::Delta)?, lay_out(ArchiveKind::All)?);
+        let migrations = manifest.migrations().iter();
+        let fields = Request {
+            digest: Some(request.bundle.digest),
+            sums: Some(Digest::of(&plan.sums)),
+            batches: batches(manifest, Some(&changes)),
+            send: SendFields {
+                token: request.token.to_string(),
+                replaces: texts(&request.replaces),
+                take_over: request.take_over,
+                base: base.map(|base| base.digest()),
+                kept: texts(changes.kept.keys()),
+                changed: texts(changes.kept.values().flatten()),
+                closing: texts(changes.closing_providers()),
+                delta_size: delta.size,
+                full_size: all.size,
+                declared_modes: texts(manifest.declared_modes()),
+                migrations: texts(migrations.map(|(name, limit)| format!("{name}:{limit}"))),
+                has_owners: manifest.files().any(|file| file.owner.is_some()),
+                reserve: MIN_RESERVE_BYTES
+                    + changes.replaced_install_bytes().min(MAX_RESERVE_BYTES),
+                pause: exchange.pause,
+            },
+            ..exchange.request("send", &request.sender)
         };
-        let launch = Launch {
-            become_root: request.target.node.become_root,
-            arguments: vec![
-                "send".into(),
-                request.target.node.root.to_string(),
-                lock_wait.as_secs().to_string(),
-                name.to_owned(),
-                or_none(super::message::sanitize(&request.sender)),
-                request.token.to_string(),
-                or_none(replaces.join(",")),
-                u8::from(request.take_over).to_string(),
-                request.bundle.digest.to_string(),
-                Digest::of(&plan.sums).to_string(),
-                base.map_or_else(|| "-".to_owned(), |base| base.digest().to_string()),
-                delta.size.to_string(),
-                all.size.to_string(),
-            ],
-        };
-        let limits = |manifest: &Manifest| {
-            let of = |s: &crate::state::manifest::ServiceManifest| {
-                let l = &s.limits;
-                [l.test, l.load, l.load, l.apply, l.check, l.remove]
-                    .into_iter()
-                    .fold(60, u64::saturating_add)
-            };
-            manifest
-                .services
-                .values()
-                .map(of)
-                .fold(0, u64::saturating_add)
-        };
-        let base_limits = base.map_or(0, |base| limits(base));
-        let hashing = all.size / MIN_HASH_RATE;
         // Doubled to allow for a rollback.
-        let steps = limits(manifest)
-            .saturating_add(base_limits)
+        let seconds = command_seconds(manifest)
+            .saturating_add(base.map_or(0, |base| command_seconds(base)))
             .saturating_mul(2)
             .saturating_add(manifest.migrations().values().sum())
-            .saturating_add(hashing.saturating_mul(4));
-        let declared: Vec<&str> = manifest
-            .declared_modes()
-            .map(AbsolutePath::as_str)
-            .collect();
-        let declared = quote(&declared.join("\n"));
-        let batches = quote(&batches(manifest, base.map(|base| &**base)));
-        let migrations: Vec<String> = manifest
-            .apply_order()
-            .into_iter()
-            .filter_map(|name| Some(format!("{name}:{}", manifest.migrations().get(name)?)))
-            .collect();
-        let migrations = quote(&migrations.join(" "));
-        let has_owners = u8::from(manifest.files().any(|file| file.owner.is_some()));
-        let new_plan = quote(&plan.for_cache(is_batched(manifest)));
+            .saturating_add((all.size / MIN_HASH_RATE).saturating_mul(4));
+        let waits = exchange.sync_timeout.saturating_mul(SYNCS_PER_SEND) + exchange.pause;
         Ok(Self {
-            launch,
-            script: format!(
-                "declared_modes={declared} migrations={migrations} has_owners={has_owners}\n\
-                 new_plan={new_plan}\nbatches={batches}\n{}",
-                receive_script()
-            ),
+            launch: fields.launch(&request.target.node),
+            script: fields.script(&request.target.node),
             delta,
             all,
-            steps: Duration::from_secs(steps),
+            steps: Duration::from_secs(seconds).saturating_add(waits),
         })
     }
 
@@ -134,21 +153,19 @@ impl PreparedSend {
 /// # Errors
 /// Fails if a file has an invalid owner or a path that cannot be archived.
 pub fn transfer_size(request: &SendRequest) -> Result<(u64, u64), Failure> {
-    let prepared = PreparedSend::new(request, "none", Duration::ZERO)?;
+    let prepared = PreparedSend::new(request, &Exchange::default())?;
     Ok((prepared.delta.files, prepared.delta.content))
 }
 
-/// The command for a query. Fails if the expected release has an invalid owner.
-pub(in crate::delivery) fn question(
-    question: &QueryRequest,
-    name: &str,
+/// The command and the script for a query. Fails if the expected release has an invalid owner.
+pub(in crate::delivery) fn query(
+    query: &QueryRequest,
+    exchange: &Exchange,
     sender: &str,
-    wait: Duration,
-) -> Result<Launch, Failure> {
-    let node = &question.target.node;
-    let (mode, expected) = match &question.manner {
-        QueryMode::Settle => ("ask", Vec::new()),
-        QueryMode::Look(None) => ("peek", vec!["-".to_owned(); 2]),
+) -> Result<(Launch, String), Failure> {
+    let request = match &query.manner {
+        QueryMode::Settle => exchange.request("ask", sender),
+        QueryMode::Look(None) => exchange.request("peek", sender),
         QueryMode::Look(Some(release)) => {
             let plan = Plan::of(release).map_err(|error| {
                 failure(
@@ -156,31 +173,16 @@ pub(in crate::delivery) fn question(
                     format!("the last sent release: {error}"),
                 )
             })?;
-            let sums = Digest::of(&plan.sums).to_string();
-            ("peek", vec![release.digest().to_string(), sums])
+            Request {
+                digest: Some(release.digest()),
+                sums: Some(Digest::of(&plan.sums)),
+                batches: batches(release, None),
+                ..exchange.request("peek", sender)
+            }
         }
     };
-    let mut launch = Launch {
-        become_root: node.become_root,
-        arguments: vec![
-            mode.to_owned(),
-            node.root.to_string(),
-            wait.as_secs().to_string(),
-            name.to_owned(),
-            sender.to_owned(),
-        ],
-    };
-    launch.arguments.extend(expected);
-    Ok(launch)
-}
-
-/// The receiving script for a query.
-pub(super) fn query_script(manner: &QueryMode) -> String {
-    let batches = match manner {
-        QueryMode::Look(Some(release)) => batches(release, None),
-        _ => String::new(),
-    };
-    format!("batches={}\n{}", quote(&batches), receive_script())
+    let node = &query.target.node;
+    Ok((request.launch(node), request.script(node)))
 }
 
 /// The time allowed for verifying checksums during a query.

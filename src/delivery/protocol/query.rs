@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::message::{FinalStatus, FrameKind, Message};
-use super::prepared::query_script;
 use super::reader::{MessageReader, ReadError};
 use crate::delivery::courier::{Progress, QueryMode, QueryRequest};
 use crate::delivery::link::Link;
@@ -17,23 +16,23 @@ use crate::types::{Digest, ServiceName};
 pub(in crate::delivery) fn ask(
     link: &mut dyn Link,
     question: &QueryRequest,
+    script: &str,
     timeout: Duration,
     lock_wait: Duration,
     on_progress: &mut dyn FnMut(Progress),
 ) -> Answer {
     let idle_timeout = timeout.saturating_add(lock_wait);
     let end = Instant::now() + idle_timeout.saturating_mul(2);
-    let script = query_script(&question.manner);
     let mut reader = MessageReader::new(
         link,
-        &script,
+        script,
         idle_timeout,
         end,
         &question.secrets,
         on_progress,
     );
     let mut state = RemoteState::default();
-    let mut current = None;
+    let (mut current, mut is_broken) = (None, false);
     let is_probe = matches!(question.manner, QueryMode::Look(_));
     let mut probe = ProbeResult::default();
     let mut reported: Option<Failure> = None;
@@ -56,6 +55,10 @@ pub(in crate::delivery) fn ask(
             }
             Message::Current(digest) => {
                 current = digest;
+                Ok(())
+            }
+            Message::Broken => {
+                is_broken = true;
                 Ok(())
             }
             Message::Busy if is_probe => {
@@ -110,7 +113,7 @@ pub(in crate::delivery) fn ask(
                 return Answer::Seen(probe);
             }
             Message::End(FinalStatus::Answered) if reported.is_none() => {
-                state.damaged = current.filter(|_| state.manifest.is_none());
+                state.damaged = current.filter(|_| is_broken || state.manifest.is_none());
                 return Answer::Holds(state);
             }
             Message::End(_) => {

@@ -49,6 +49,8 @@ pub(super) struct MessageReader<'a> {
     /// The last output lines of each service. The key `None` holds other output, such as the login shell's.
     output: BTreeMap<Option<ServiceName>, VecDeque<String>>,
     begun: bool,
+    /// Whether the machine has begun to store the send's token, after which it may change services.
+    pub has_committed: bool,
     secrets: &'a Secrets,
     pub on_progress: &'a mut dyn FnMut(Progress),
     /// The manifest being sent; `None` for a query.
@@ -75,6 +77,7 @@ impl<'a> MessageReader<'a> {
             step: Duration::ZERO,
             output: BTreeMap::new(),
             begun: false,
+            has_committed: false,
             secrets,
             on_progress,
             wanted: None,
@@ -109,6 +112,7 @@ impl<'a> MessageReader<'a> {
                 } => {
                     let seconds = seconds.min(MAX_STEP_SECONDS).saturating_mul(2);
                     self.step = Duration::from_secs(seconds);
+                    self.has_committed |= step == "sync";
                     self.output.remove(&service);
                     (self.on_progress)(Progress::Step { step, service });
                 }

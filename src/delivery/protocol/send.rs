@@ -32,12 +32,13 @@ struct Received {
     log: Vec<String>,
 }
 
-/// Performs a send over an open link.
+/// Performs a send over an open link. A machine that was asked to pause is activated only if `on_prepared` succeeds.
 pub(in crate::delivery) fn send(
     link: &mut dyn Link,
     request: &SendRequest,
     prepared: &PreparedSend,
     timeout: Duration,
+    on_prepared: &dyn Fn() -> Result<(), String>,
     on_progress: &mut dyn FnMut(Progress),
 ) -> Outcome {
     let end = Instant::now() + prepared.steps + timeout.saturating_mul(4);
@@ -58,6 +59,7 @@ pub(in crate::delivery) fn send(
         .as_deref()
         .is_none_or(|base| base.digest() == request.bundle.digest);
     let mut wants = Vec::new();
+    let mut veto = None;
     loop {
         let message = match reader.next() {
             Ok(message) => message,
@@ -92,6 +94,16 @@ pub(in crate::delivery) fn send(
                         received.applied.files = received.applied.files.saturating_add(tar.files);
                         may_act = true;
                     }
+                    // A rollback asks for files too.
+                    Err(error) if reader.has_committed => {
+                        let cause = match error {
+                            TransferError::Source(cause) => cause,
+                            TransferError::Link { error, .. } => {
+                                format!("connection lost: {error}")
+                            }
+                        };
+                        return Outcome::Uncertain(failure(FailedStep::Receipt, cause));
+                    }
                     Err(TransferError::Source(cause)) => {
                         return Outcome::Refused(failure(FailedStep::Source, cause));
                     }
@@ -101,6 +113,12 @@ pub(in crate::delivery) fn send(
                         return stopped(&mut reader, response, &error, at_the_end);
                     }
                 }
+            }
+            Message::Prepared => {
+                veto = on_prepared().err();
+                let word = veto.as_ref().map_or("activate\n", |_| "abort\n");
+                // After a failed write, the next read reports how the script ended.
+                let _ = reader.link.write(word.as_bytes(), Instant::now() + timeout);
             }
             Message::Repaired(line) => received.applied.mended.push(line),
             Message::Note(line) => received.applied.notes.push(line),
@@ -115,7 +133,7 @@ pub(in crate::delivery) fn send(
                 service,
                 cause,
             } => {
-                let failure = reader.reported(&step, service, cause);
+                let failure = reader.reported(&step, service, veto.take().unwrap_or(cause));
                 received.failures.push(failure);
             }
             Message::Fenced(held) => received.fenced = Some(held),
@@ -234,10 +252,12 @@ fn final_outcome(
                 lists: received.kept,
             }
         }
-        (FinalStatus::RollBackFailed, Some(failure)) => Outcome::Uncertain(match second {
-            Some(rollback) => with_rollback(failure, rollback),
-            None => failure,
-        }),
+        (FinalStatus::RollBackFailed | FinalStatus::Uncertain, Some(failure)) => {
+            Outcome::Uncertain(match second {
+                Some(rollback) => with_rollback(failure, rollback),
+                None => failure,
+            })
+        }
         (FinalStatus::Fenced, None) => {
             let held = received.fenced?;
             let mut log = received.log;
@@ -338,7 +358,8 @@ mod tests {
             former_roots: BTreeSet::new(),
         };
         let plan = Plan::of(&bundle.manifest).unwrap();
-        Tar::lay_out(&bundle, &plan, None, "new").unwrap()
+        let changes = super::super::directories::Changes::new(&bundle, None);
+        Tar::lay_out(&bundle, &plan, &changes, ArchiveKind::All, "new").unwrap()
     }
 
     #[test]

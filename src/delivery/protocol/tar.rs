@@ -12,9 +12,10 @@ use camino::Utf8PathBuf;
 use tar::{Builder, EntryType, Header};
 use zeroize::Zeroizing;
 
-use super::layout::{BaseFiles, is_batched, on_disk};
+use super::directories::{Changes, Origin};
+use super::layout::{is_large, on_disk};
+use super::message::ArchiveKind;
 use super::plan::Plan;
-use crate::state::Release;
 use crate::state::bundle::{Bundle, Content};
 use crate::state::manifest::FileEntry;
 use crate::types::{AbsolutePath, Digest, Hasher, ServiceName};
@@ -72,12 +73,13 @@ pub(super) struct Tar {
 }
 
 impl Tar {
-    /// Lays out `bundle` under `into`, relative to the machine's root. Files that are identical in `base` become hard
-    /// links, and contents that the controller lacks are omitted. Fails if a path cannot be archived.
+    /// Lays out `bundle` under `into`, relative to the machine's root. In a delta, unchanged files become hard
+    /// links or stay in their directory. Contents that the controller lacks are omitted. Fails if a path cannot be archived.
     pub(super) fn lay_out(
         bundle: &Bundle,
         plan: &Plan,
-        base: Option<&Release>,
+        changes: &Changes<'_>,
+        kind: ArchiveKind,
         into: &str,
     ) -> io::Result<Self> {
         let mut tar = Self {
@@ -104,7 +106,10 @@ impl Tar {
         let former = bundle.former_roots.iter().map(AbsolutePath::as_str);
         let shut_out = bundle.shut_out.iter();
         let shut_out = shut_out.map(|(release, service)| format!("{release}/{service}"));
+        let base = changes.base().map(|base| base.digest().to_string());
+        let stale = base.as_deref().into_iter().chain(changes.stale_secrets());
         for (name, text) in [
+            (".stale-secrets", stale.collect::<Vec<_>>().join("\n")),
             (".goes-on", names(&bundle.goes_on)),
             (".said-gone", names(&bundle.said_gone)),
             (".shut-out", shut_out.collect::<Vec<_>>().join(" ")),
@@ -117,22 +122,27 @@ impl Tar {
                 tar.push(Part::Small(text.into_bytes()));
             }
         }
-        for service in bundle.manifest.services.keys() {
-            let path = format!("{into}/services/{service}/");
-            tar.header(EntryType::Directory, 0o755, 0, &path)?;
-        }
-        let held = BaseFiles::of(base.map(|base| &**base));
-        let is_batched = is_batched(&bundle.manifest);
-        for entry in bundle.manifest.files() {
-            match base.filter(|_| held.has(entry)) {
-                Some(_) if is_batched => {}
-                Some(base) => {
-                    for file in on_disk(entry) {
-                        let target = format!("releases/{}/{}", base.digest(), file.path);
-                        tar.link(EntryType::Link, &format!("{into}/{}", file.path), &target)?;
+        tar.header(EntryType::Directory, 0o755, 0, &format!("{into}/services/"))?;
+        let base = base.filter(|_| kind == ArchiveKind::Delta);
+        let is_large = is_large(&bundle.manifest);
+        for (name, service) in &bundle.manifest.services {
+            if base.is_none() || !changes.kept.contains_key(name) {
+                let path = format!("{into}/services/{name}/");
+                tar.header(EntryType::Directory, 0o755, 0, &path)?;
+            }
+            for entry in &service.files {
+                match (&base, changes.origin_in_delta(name, entry)) {
+                    (None, _) | (_, Origin::Send) => {
+                        tar.add(entry, bundle.contents.get(&entry.sha256), into)?;
                     }
+                    (Some(base), origin) if !is_large => {
+                        for file in on_disk(entry).filter(|f| f.origin(origin) == Origin::Link) {
+                            let target = format!("releases/{base}/{}", file.path);
+                            tar.link(EntryType::Link, &format!("{into}/{}", file.path), &target)?;
+                        }
+                    }
+                    (Some(_), Origin::Link | Origin::Keep) => {}
                 }
-                None => tar.add(entry, bundle.contents.get(&entry.sha256), into)?,
             }
         }
         Ok(tar)

@@ -1,6 +1,9 @@
 //! The receiving script, under three shells, over the courier `local`.
 
 mod commands;
+mod data;
+mod directories;
+mod exhaustion;
 mod failures;
 mod installing;
 mod permissions;
@@ -9,6 +12,7 @@ mod pruning;
 mod repair;
 mod sending;
 mod starting;
+mod steps;
 mod trees;
 
 use std::path::Path;
@@ -16,8 +20,11 @@ use std::path::Path;
 #[test]
 fn the_scripts_are_clean_under_shellcheck() {
     require!("shellcheck");
-    for script in ["src/delivery/receive.sh", "tests/beds/sshd.sh"] {
-        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(script);
+    let directory = tempfile::tempdir().unwrap();
+    let receiver = directory.path().join("receiver.sh");
+    std::fs::write(&receiver, crate::support::delivery::receiver_source()).unwrap();
+    let sshd = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/beds/sshd.sh");
+    for path in [receiver, sshd] {
         match std::process::Command::new("shellcheck")
             .args(["--shell=sh", "--severity=style"])
             .arg(path)

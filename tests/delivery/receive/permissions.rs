@@ -65,7 +65,7 @@ fn declared_permissions_win_and_a_wider_mode_is_not_kept() {
     for (keys, before, after) in [
         ("mode = '0644'", PRIVATE, (0o644, 4321, 4322)),
         ("owner = 'root'", PRIVATE, (0o600, 0, 0)),
-        ("", (0o4777, 0, 0), (0o644, 0, 0)),
+        ("", (0o4777, 0, 0), (0o755, 0, 0)),
         ("", (0o660, 0, 4322), (0o640, 0, 4322)),
     ] {
         let (bench, target) = installing(keys);

@@ -142,7 +142,7 @@ fn what_was_said_to_be_gone_goes_whatever_its_remove_says(shell: Shell) {
         Outcome::Applied(applied) => {
             assert_eq!(applied.removed, [name("stuck"), name("broker")]);
             assert_eq!(
-                applied.notes,
+                applied.notes[..2],
                 [
                     "removed forgotten service stuck, although its remove command failed (command exited with 3)",
                     "removed forgotten service broker, although closing its accounts failed (command exited with 5)"

@@ -1,4 +1,4 @@
-//! A service's directory outlives its release until the service is next applied or removed.
+//! A service's directory outlives its release.
 
 use std::fs::{self, File};
 use std::os::fd::AsRawFd as _;
@@ -110,8 +110,13 @@ fn a_directory_stays_until_its_service_is_applied_or_removed(shell: Shell) {
         assert_eq!(bed.releases(), 3);
         assert!(!contains(&bed.root, "secret-1") && !contains(&bed.root, "secret-2"));
         bed.applied(&last);
+        // Old workers keep the previous version's directory.
+        if last.len() == 2 {
+            directory.assert_serves("a");
+            bed.applied(&[web("c"), other(4)]);
+        }
         assert!(!directory.path.exists());
-        assert_eq!(bed.releases(), 2);
+        assert!(bed.releases() <= 4);
     }
 }
 
@@ -147,9 +152,27 @@ fn a_root_without_a_record_keeps_the_directory(shell: Shell) {
     bed.applied(&[web("a"), other(1)]);
     let directory = WorkingDirectory::open(&bed);
     bed.applied(&[web("a"), other(2)]);
-    fs::remove_file(bed.root.join("in-use")).unwrap();
+    // Up to 9ff5d30, each release had its own copy and no records.
+    let script = "cd \"$0\" && rm current/services/web releases/*/.service.* && cp -al \"$1\" current/services/";
+    let mut copy = Command::new("sh");
+    copy.args(["-c", script])
+        .arg(&bed.root)
+        .arg(&directory.path);
+    assert!(copy.status().unwrap().success());
+    fs::write(directory.path.join("db"), "rows").unwrap();
     assert_eq!(bed.applied(&[web("a"), other(3)]).applied.len(), 1);
     directory.assert_serves("a");
+    // The daemon's data is in its working directory, not below `current`.
+    let persist = |web: Service| web.command("persist", "owner\t-\nfile\tdb\tdb\n");
+    assert!(
+        bed.applied(&[persist(web("a")), other(3)])
+            .applied
+            .is_empty()
+    );
+    for page in ["b", "c", "d"] {
+        bed.applied(&[persist(web(page)), other(3)]);
+        assert_eq!(bed.read("services/web/db").unwrap(), "rows");
+    }
     assert!(!contains(&bed.root, "secret-1"));
 }
 

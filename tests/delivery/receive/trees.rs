@@ -42,6 +42,11 @@ fn only_changed_files_are_sent(shell: Shell) {
         assert_eq!(app.join("lib64").read_link().unwrap(), Path::new("lib"));
         assert!(app.join("dangling").is_symlink());
         assert!(!app.join("lib/file").exists() && !app.join("lib/cache").exists());
+        let kept = tree(size, "2").file("swapped/file", "x");
+        assert_eq!(
+            bed.applied(&[kept, service("other").file("a", "1")]).files,
+            1
+        );
     }
 }
 
@@ -53,7 +58,15 @@ fn drift_is_repaired(shell: Shell) {
         let redirect = || fs::remove_file(&link).and_then(|()| symlink("bin", &link));
         let chmod = || fs::set_permissions(&file, Permissions::from_mode(0o666));
         // An unchanged version repairs in place, and a new one must not inherit the damage.
-        let damage: [(&str, &dyn Fn() -> std::io::Result<()>); 4] = [
+        let block = || {
+            fs::remove_file(&file)?;
+            std::process::Command::new("mkfifo")
+                .arg(&file)
+                .status()
+                .map(drop)
+        };
+        let damage: [(&str, &dyn Fn() -> std::io::Result<()>); 5] = [
+            ("1", &block),
             ("1", &redirect),
             ("2", &chmod),
             ("3", &|| fs::write(&file, "edit")),

@@ -36,6 +36,16 @@ pub enum Shell {
     Busybox,
 }
 
+/// The files of the receiver, joined as grid joins them but with their comments.
+pub fn receiver_source() -> String {
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/delivery");
+    let list = fs::read_to_string(directory.join("script.rs")).unwrap();
+    let files = list.split('"').filter(|text| text.starts_with("receive/"));
+    files
+        .map(|file| fs::read_to_string(directory.join(file)).unwrap())
+        .collect()
+}
+
 pub fn name(text: &str) -> ServiceName {
     ServiceName::new(text).unwrap()
 }
@@ -280,6 +290,7 @@ pub struct Bed {
     pub become_root: Option<grid::mesh::Become>,
     /// Who logs in, where it is reached by ssh.
     pub user: String,
+    pub hook: Option<Arc<dyn grid::delivery::ActivationHook>>,
 }
 
 impl Bed {
@@ -304,6 +315,7 @@ impl Bed {
             openssh: false,
             become_root: None,
             user: "root".to_owned(),
+            hook: None,
         }
     }
 
@@ -367,10 +379,7 @@ impl Bed {
             Shell::Busybox => "/bin/busybox sh",
         };
         if let Some(stop) = self.stop {
-            let source = fs::read_to_string(
-                Path::new(env!("CARGO_MANIFEST_DIR")).join("src/delivery/receive.sh"),
-            )
-            .unwrap();
+            let source = receiver_source();
             let place = format!("#@ {stop}");
             assert!(
                 source.lines().any(|line| line.trim() == place),
@@ -388,8 +397,11 @@ impl Bed {
                 .collect();
             let file = self.dir.path().join("script");
             fs::write(&file, script).unwrap();
+            // In place of the loader: takes the request from the controller, and the receiver from the file.
             text.push_str(&format!(
-                "shift 3\nexec {shell} '{}' \"$@\"\n",
+                "echo; echo grid-ready; read -r size\n\
+                 /usr/bin/head -c \"$size\" | /bin/sed '1d; /^: end of request$/,$d' >'{0}.request'\n\
+                 exec {shell} -c '. \"$0.request\"; . \"$0\"' '{0}'\n",
                 file.display()
             ));
         } else {
@@ -409,7 +421,10 @@ impl Bed {
         if let Some((_, _, home)) = &self.ssh {
             settings.home = Some(home.clone());
         }
-        Couriers::new(settings)
+        match &self.hook {
+            Some(hook) => Couriers::new(settings).with_activation_hook(Arc::clone(hook)),
+            None => Couriers::new(settings),
+        }
     }
 
     pub fn target(&self) -> Target {
@@ -572,6 +587,9 @@ const TOOLS: &[&str] = &[
     "yes",
     "tr",
     "cut",
+    "sort",
+    "uniq",
+    "du",
     "cmp",
     "id",
     "su",

@@ -110,6 +110,7 @@ fn machine_hint(step: FailedStep, codes: &[ErrorCode], cause: &str) -> Option<&'
         Some(match code {
             ErrorCode::MissingTools => "install these programs on the machine, in the login's PATH",
             ErrorCode::MissingProc => "grid needs Linux's /proc on the machine: `mount -t proc proc /proc`",
+            ErrorCode::Timeout => "raise the machine's `sync_timeout` if its disk is slow",
             ErrorCode::Locked => "push again when that process has finished",
             ErrorCode::BadCurrent => "move it away on the machine, then run `grid push NODE` to reactivate the release",
             ErrorCode::Chown => {

@@ -1,0 +1,18 @@
+//! Lets the controller act between a machine's preparation and its activation.
+
+use std::time::Duration;
+
+use super::courier::SendRequest;
+
+/// Acts on a machine that has unpacked, verified, built and tested a release, and has not yet disturbed a service.
+pub trait ActivationHook: std::fmt::Debug + Send + Sync {
+    /// How long the machine waits for [`Self::before_activation`], in whole seconds. With zero, that method is not called
+    /// and the send needs no additional round trip.
+    fn pause(&self, request: &SendRequest) -> Duration;
+
+    /// Runs on the send's thread, before the activation or the first repair.
+    ///
+    /// # Errors
+    /// An error becomes the cause of a refused send.
+    fn before_activation(&self, request: &SendRequest) -> Result<(), String>;
+}

@@ -1,0 +1,210 @@
+//! Decides which services keep their directory on the machine, and where each file of a send comes from.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+
+use crate::state::Release;
+use crate::state::bundle::{Bundle, Content};
+use crate::state::manifest::{FileEntry, ServiceManifest};
+use crate::state::persist;
+use crate::types::{ReleasePath, ServiceName};
+
+/// The commands whose result is part of a service's directory.
+const DIRECTORY_COMMANDS: [&str; 2] = ["build", "user"];
+
+/// The origin of a file in one transfer.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Origin {
+    /// The archive.
+    Send,
+    /// A hard link to the current release.
+    Link,
+    /// The file stays in a directory that its service keeps.
+    Keep,
+}
+
+/// The path of `file` inside the directory of `service`, if it is there.
+pub(super) fn relative<'a>(service: &ServiceName, file: &'a FileEntry) -> Option<&'a str> {
+    let path = file.path.as_str().strip_prefix("services/")?;
+    path.strip_prefix(service.as_str())?.strip_prefix('/')
+}
+
+/// Whether a file was rendered from a secret.
+fn is_masked(release: &Release, file: &FileEntry) -> bool {
+    (release.masks()).is_some_and(|masks| masks.contains_key(&file.sha256))
+}
+
+/// Whether the file at `path` in a service's directory can change without the service's own files changing.
+fn is_generated(service: &ServiceName, manifest: &ServiceManifest, path: &str) -> bool {
+    let is_environment = |rest: &str| rest.starts_with('.') && rest.ends_with(".env");
+    path.starts_with("bindings/")
+        || (manifest.grants.is_some() && path.starts_with("grants."))
+        || (path.strip_prefix(service.as_str()))
+            .is_some_and(|rest| is_environment(rest) && !rest.contains('/'))
+}
+
+/// The differences between a bundle and the release that the machine is expected to have.
+pub(super) struct Changes<'a> {
+    bundle: &'a Bundle,
+    base: Option<&'a Release>,
+    base_files: HashMap<&'a ReleasePath, &'a FileEntry>,
+    /// The services that keep their directory, with the files that change or disappear in it.
+    pub kept: BTreeMap<&'a ServiceName, BTreeSet<&'a ReleasePath>>,
+    persistent: BTreeMap<&'a ServiceName, Vec<&'a str>>,
+}
+
+impl<'a> Changes<'a> {
+    pub fn new(bundle: &'a Bundle, base: Option<&'a Release>) -> Self {
+        let files = base.into_iter().flat_map(|base| base.files());
+        let mut changes = Self {
+            bundle,
+            base,
+            base_files: files.map(|file| (&file.path, file)).collect(),
+            kept: BTreeMap::new(),
+            persistent: BTreeMap::new(),
+        };
+        for (name, service) in &bundle.manifest.services {
+            let paths = changes.command(name, persist::FILE).map(persist::paths);
+            changes.persistent.insert(name, paths.unwrap_or_default());
+            if let Some(changed) = changes.changed_in_place(name, service) {
+                changes.kept.insert(name, changed);
+            }
+        }
+        changes
+    }
+
+    pub fn base(&self) -> Option<&'a Release> {
+        self.base
+    }
+
+    /// The text of a file in `commands/`, if the bundle has it.
+    fn command(&self, service: &ServiceName, name: &str) -> Option<&'a str> {
+        let file = self.bundle.manifest.services.get(service)?;
+        let file = file.command(service, name)?;
+        match self.bundle.contents.get(&file.sha256)? {
+            Content::Bytes(bytes) => std::str::from_utf8(bytes).ok(),
+            Content::Source(_) | Content::Kept => None,
+        }
+    }
+
+    fn is_unchanged(&self, file: &FileEntry) -> bool {
+        self.base_files.get(&file.path).is_some_and(|old| {
+            (old.sha256, old.size, old.mode, &old.owner)
+                == (file.sha256, file.size, file.mode, &file.owner)
+        })
+    }
+
+    /// The files that differ in a service's directory. `None` if the service needs a new directory.
+    fn changed_in_place(
+        &self,
+        name: &ServiceName,
+        new: &'a ServiceManifest,
+    ) -> Option<BTreeSet<&'a ReleasePath>> {
+        let (base, release) = (self.base?, &*self.bundle.manifest);
+        let old = base.services.get(name)?;
+        let is_same = |command| old.command(name, command) == new.command(name, command);
+        if !DIRECTORY_COMMANDS.into_iter().all(is_same) {
+            return None;
+        }
+        let paths: BTreeSet<&ReleasePath> = new.files.iter().map(|file| &file.path).collect();
+        let changed = new.files.iter().filter(|file| !self.is_unchanged(file));
+        let removed = old.files.iter().filter(|file| !paths.contains(&file.path));
+        let changed = changed.map(|file| (file, new, is_masked(release, file)));
+        let mut in_place = BTreeSet::new();
+        for (file, service, is_masked) in changed.chain(removed.map(|file| (file, old, false))) {
+            let Some(path) = relative(name, file) else {
+                continue;
+            };
+            if !(is_masked || release.is_template(&file.path) || is_generated(name, service, path))
+            {
+                return None;
+            }
+            if !self.is_initial_value(name, path) {
+                in_place.insert(&file.path);
+            }
+        }
+        Some(in_place)
+    }
+
+    fn is_initial_value(&self, service: &ServiceName, path: &str) -> bool {
+        let is_within = |persistent: &&str| {
+            let rest = path.strip_prefix(persistent);
+            rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+        };
+        (self.persistent.get(service)).is_some_and(|paths| paths.iter().any(is_within))
+    }
+
+    /// The origin of `file` in the full archive.
+    pub fn origin_in_full(&self, file: &FileEntry) -> Origin {
+        match self.bundle.contents.get(&file.sha256) {
+            Some(Content::Bytes(_) | Content::Source(_)) => Origin::Send,
+            Some(Content::Kept) | None => Origin::Link,
+        }
+    }
+
+    /// The origin of `file` of `service` in the delta archive.
+    pub fn origin_in_delta(&self, service: &ServiceName, file: &FileEntry) -> Origin {
+        match relative(service, file) {
+            _ if !self.is_unchanged(file) => self.origin_in_full(file),
+            Some(_) if self.kept.contains_key(service) => Origin::Keep,
+            // The machine's copy is the application's data.
+            Some(path) if self.is_initial_value(service, path) => self.origin_in_full(file),
+            _ => Origin::Link,
+        }
+    }
+
+    /// The files of the base release that may hold a secret and that the bundle replaces or lacks.
+    pub fn stale_secrets(&self) -> Vec<&'a str> {
+        let Some(base) = self.base else {
+            return Vec::new();
+        };
+        let files = self.bundle.manifest.files();
+        let staying: BTreeSet<_> = files.map(|file| (&file.path, file.sha256)).collect();
+        let mut stale = Vec::new();
+        for (name, service) in &base.services {
+            let may_be_secret = |file: &FileEntry| {
+                // Without masks, any file may have been rendered from a secret.
+                file.mode & 0o004 == 0 || is_masked(base, file) || base.masks().is_none()
+            };
+            let files = service.files.iter().filter(|file| {
+                relative(name, file).is_some()
+                    && !staying.contains(&(&file.path, file.sha256))
+                    && may_be_secret(file)
+                    && !relative(name, file).is_some_and(|path| self.is_initial_value(name, path))
+            });
+            stale.extend(files.map(|file| file.path.as_str()));
+        }
+        stale
+    }
+
+    /// The providers that close an account while another change, which could fail, is on its way.
+    pub fn closing_providers(&self) -> Vec<&'a ServiceName> {
+        let services = &self.bundle.manifest.services;
+        let old = |name| self.base.and_then(|base| base.services.get(name));
+        let has_other_change = |provider: &ServiceName| {
+            services.iter().any(|(name, service)| {
+                let list = service.grant_file(name).filter(|_| name == provider);
+                let mut files = service.files.iter().filter(|file| Some(*file) != list);
+                files.any(|file| !self.is_unchanged(file))
+            })
+        };
+        let closes = |(name, new): &(&'a ServiceName, &'a ServiceManifest)| {
+            let lists = old(*name).and_then(|old| old.grants.as_ref().zip(new.grants.as_ref()));
+            lists.is_some_and(|(old, new)| !old.is_subset(new))
+                && self.kept.contains_key(name)
+                && has_other_change(name)
+        };
+        let closing = services.iter().filter(closes);
+        closing.map(|(name, _)| name).collect()
+    }
+
+    /// The size of the installed files that a rollback would restore.
+    pub fn replaced_install_bytes(&self) -> u64 {
+        let installs = self.bundle.manifest.files();
+        let installs = installs.filter(|file| file.install.is_some());
+        let staying: BTreeSet<_> = installs.map(|file| (&file.path, file.sha256)).collect();
+        (self.base_files.values())
+            .filter(|file| file.install.is_some() && !staying.contains(&(&file.path, file.sha256)))
+            .map(|file| file.size.next_multiple_of(4096))
+            .fold(0, u64::saturating_add)
+    }
+}

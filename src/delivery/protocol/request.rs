@@ -1,0 +1,108 @@
+//! The named fields that precede the receiver. Each becomes the shell variable `request_NAME`.
+
+use std::fmt::Write as _;
+use std::time::Duration;
+
+use crate::delivery::script::{Launch, quote, receive_script};
+use crate::mesh::Node;
+use crate::types::Digest;
+
+/// Separates the fields from the receiver.
+const END: &str = ": end of request";
+
+/// A request to the receiver. A list has one item per line; service names are separated by spaces.
+#[derive(Default)]
+pub(super) struct Request {
+    /// `send`, `ask` or `peek`.
+    pub mode: &'static str,
+    /// A random suffix for temporary files.
+    pub id: String,
+    /// Identifies the controller in the lock and the log.
+    pub sender: String,
+    pub lock_wait: Duration,
+    pub sync_timeout: Duration,
+    /// The release to deliver or to verify.
+    pub digest: Option<Digest>,
+    /// The digest of its `sums` file.
+    pub sums: Option<Digest>,
+    /// Its files, as [`super::layout::batches`] groups them.
+    pub batches: String,
+    pub send: SendFields,
+}
+
+/// The fields that only a send uses.
+#[derive(Default)]
+pub(super) struct SendFields {
+    pub token: String,
+    /// The other tokens that the machine may hold.
+    pub replaces: Vec<String>,
+    pub take_over: bool,
+    /// The release that the delta archive and the next three fields assume.
+    pub base: Option<Digest>,
+    /// The services that keep their directory.
+    pub kept: Vec<String>,
+    /// The files that change or disappear in those directories.
+    pub changed: Vec<String>,
+    /// The providers that close an account before other services are prepared.
+    pub closing: Vec<String>,
+    pub delta_size: u64,
+    pub full_size: u64,
+    /// The installed paths with an explicit mode.
+    pub declared_modes: Vec<String>,
+    /// `SERVICE:TIMEOUT` for each migration that runs on this machine.
+    pub migrations: Vec<String>,
+    pub has_owners: bool,
+    /// The bytes to hold back for a rollback.
+    pub reserve: u64,
+    /// How long the prepared machine waits for the word `activate`. Zero: it does not wait.
+    pub pause: Duration,
+}
+
+impl Request {
+    /// The command that starts the receiver. Its arguments only identify the process.
+    pub fn launch(&self, node: &Node) -> Launch {
+        Launch {
+            become_root: node.become_root,
+            arguments: vec![self.mode.to_owned(), node.root.to_string()],
+        }
+    }
+
+    /// The fields, followed by the receiver.
+    pub fn script(&self, node: &Node) -> String {
+        let send = &self.send;
+        let release = |digest: Option<Digest>| digest.map_or("-".to_owned(), |d| d.to_string());
+        let seconds = |time: Duration| time.as_secs().to_string();
+        let sender = super::message::sanitize(&self.sender);
+        let sender = Some(sender).filter(|sender| !sender.is_empty());
+        let mut script = String::new();
+        for (name, value) in [
+            ("mode", self.mode.to_owned()),
+            ("root", node.root.to_string()),
+            ("id", self.id.clone()),
+            ("sender", sender.unwrap_or_else(|| "-".to_owned())),
+            ("lock_wait", seconds(self.lock_wait)),
+            ("sync_timeout", seconds(self.sync_timeout)),
+            ("digest", release(self.digest)),
+            ("sums", release(self.sums)),
+            ("batches", self.batches.clone()),
+            ("token", send.token.clone()),
+            ("replaces", send.replaces.join("\n")),
+            ("take_over", u8::from(send.take_over).to_string()),
+            ("base", release(send.base)),
+            ("kept", send.kept.join(" ")),
+            ("changed", send.changed.join("\n")),
+            ("closing", send.closing.join(" ")),
+            ("delta_size", send.delta_size.to_string()),
+            ("full_size", send.full_size.to_string()),
+            ("declared_modes", send.declared_modes.join("\n")),
+            ("migrations", send.migrations.join("\n")),
+            ("has_owners", u8::from(send.has_owners).to_string()),
+            ("reserve", send.reserve.to_string()),
+            ("pause", seconds(send.pause)),
+        ] {
+            let _ = writeln!(script, "request_{name}={}", quote(&value));
+        }
+        let _ = write!(script, "{END}\n{}", receive_script());
+        script
+    }
+}

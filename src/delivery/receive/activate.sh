@@ -1,0 +1,139 @@
+# Activates the prepared release $new.
+
+# Set if $old is not known to be fully active, so that unchanged services are applied too.
+applies_all=""
+
+# The last steps before any service is disturbed.
+commit() {
+	prepare_swaps 2>&6 || read_error || fail unpack - "failed to save the files that are replaced: $error" root-io || return
+	each_new_service mark_used
+	reserve_space
+	say "$new $old${nl}switch - the disk is full$nl$nl*$nl*" >"$scratch/undo"
+	store_token
+	#@ token
+}
+mark_used() {
+	locate_directory "$releases/$new" || return 0
+	! has "$fresh_services" "$svc" || true >"$record.time"
+	[ ! -s "$record.state" ] || true >"$record.state"
+}
+
+activate() {
+	switch_to "$new" || return 1
+	#@ switched
+	remove_replaced_services &&
+		install_new_files &&
+		each_new_service load_changed_list &&
+		each_new_service update_service &&
+		remove_old_services &&
+		inherit_backups &&
+		mark_applied
+}
+
+switch_to() {
+	announce switch - 0
+	if [ "$current_target" != "releases/$1" ]; then
+		redirect_swaps
+		{ ln -sfn "releases/$1" "$scratch/current" && mv -T -- "$scratch/current" "$root/current"; } 2>&6 || read_error ||
+			fail switch - "$error" || return
+	fi
+	current=$1 current_target=releases/$1
+	complete_swaps 2>&6 || read_error || fail switch - "failed to replace a file: $error" root-io
+}
+install_new_files() {
+	announce install - 20
+	[ "$applies_all$recovering" ] || back_up_originals || return 1
+	install_files "$new" "$new_installs" "$old_installs" || return 1
+	#@ installed
+	uninstall_files "$old_installs" "$new_installs" "$new_services"
+}
+
+# Whether the loaded grant list of $svc is not the new one.
+is_list_outdated() {
+	has_step l && ! has "$loaded_providers" "$svc" && { has "$changes" load || exists "$root/lists/$old/$svc"; }
+}
+# Running providers load first, so that no failed apply can block a revocation.
+load_changed_list() {
+	[ -z "$applies_all$recovering" ] && ! has "$changes" new && is_list_outdated || return 0
+	load_service "$new" && loaded_providers="$loaded_providers $svc"
+}
+update_service() {
+	local steps="" is_first_load=""
+	if [ "$applies_all" ] || has "$changes" apply; then
+		steps="apply check load"
+	elif has "$drifted_services" "$svc"; then
+		report_repair "$svc: one of its files had drifted"
+		steps="apply check load"
+	elif is_list_outdated; then
+		steps="check load"
+	elif has "$loaded_providers" "$svc" || has "$changes" check; then
+		steps=check
+	fi
+	! is_list_outdated || is_first_load=1
+	run_steps "$new" "$steps" || return 1
+	[ -z "$is_first_load" ] || loaded_providers="$loaded_providers $svc"
+	! has "$steps" apply || report "applied $svc"
+}
+
+# A service that arrives may be a renamed one, whose unit or port the old `remove` would take away.
+remove_replaced_services() {
+	local line
+	for line in $new_services; do
+		compare_service "$line" "$old_services"
+		! has "$changes" new || { remove_old_services before; return; }
+	done
+}
+removed_services=""
+remove_old_services() {
+	local line
+	reverse "$old_services"
+	for line in $reversed; do
+		parse_service "$line"
+		has_service "$new_services" "$svc" || has "$removed_services" "$svc" && continue
+		load_attempts="$load_attempts $svc" apply_attempts="$apply_attempts $svc" removed_services="$removed_services $svc"
+		close_accounts "$old" || ignore_if_forgotten "closing its accounts" || return 1
+		remove_service "$old" "$old_installs" "$new_installs" || return 1
+		report "removed $svc"
+		[ ! -d "$root/data/$svc" ] || note "the persistent data of $svc stays in $root/data/$svc"
+		[ ! -d "$root/cache/$svc" ] || discard "$root/cache/$svc"
+		[ ! -f "$root/setup/$svc" ] || discard "$root/setup/$svc"
+		revive_namesakes "$svc" "${1-}" || return 1
+	done
+}
+# Whether $svc and the removed service $1 have the same command $2.
+shares_command() {
+	[ -f "$releases/$old/commands/$1/$2" ] && [ -f "$releases/$new/commands/$svc/$2" ] &&
+		[ "$(cat "$releases/$old/commands/$1/$2")" = "$(cat "$releases/$new/commands/$svc/$2")" ]
+}
+# A renamed service can arrive in an earlier send than its old name leaves, as a provider does. Its `remove` command
+# then identifies it.
+revive_namesakes() {
+	local line
+	for line in $new_services; do
+		compare_service "$line" "$old_services"
+		[ "$2" = before ] && has "$changes" apply && continue
+		shares_command "$1" remove || continue
+		if has_step c; then passes_check "$new" quietly; else ! shares_command "$1" apply; fi && continue
+		report_repair "$svc: removing $1 may have stopped it"
+		run_steps "$new" "apply check load" || return 1
+		report "applied $svc"
+	done
+}
+
+# Marks the current release as fully active, once its installed files are on disk.
+mark_applied() {
+	#@ before-applied
+	[ -z "$unsynced" ] || require_sync
+	{ say "$request_sender" >"$releases/$current/.applied"; } 2>&6 || {
+		rm -f "$releases/$current/.applied"
+		read_error || write_failed "the .applied marker"
+		return
+	}
+	#@ after-applied
+	[ ! -f "$releases/$current/.broken" ] || rm -f "$releases/$current/.broken"
+}
+clean_up() {
+	delete_backups "$old_installs" "$new_installs"
+	[ ! -d "$releases/$current/view" ] || discard "$releases/$current/view"
+	prune_releases
+}

@@ -1,0 +1,125 @@
+# Runs the scripts of service $svc with a timeout, and forwards their output within a budget.
+
+output_used=0 retry_budget="" run_count=0
+
+# Forwards output until $end_marker or end of file: the first and last lines, within $1 bytes. If the budget is too
+# small, the last lines go to the file "held" instead. Then reports the size on descriptor 5 and keeps draining, so
+# that a background daemon neither blocks the send nor gets SIGPIPE. Runs in a subshell.
+#
+# Input is read in blocks, because "read" takes one byte at a time; an appended "." preserves trailing newlines. $text
+# holds pending lines. Input beyond 8 MiB is ignored. Avoid "%%" and "##" with "*" here: they take quadratic time.
+relay_output() {
+	local forwarded=0 received=0 complete="" room=$(($1 - 12000)) text=. selection=+1 block line count=0 kept_from
+	exec 4>&- 6>&-
+	[ "$room" -gt 0 ] || { room=0 && exec >"$scratch/held"; }
+	while [ $received -lt 8388608 ] && block=$(dd bs=65536 count=1 5>&- | tr "\000" "?" && echo .) && [ "$block" != . ]; do
+		text=${text%.}$block received=$((received + ${#block}))
+		case $selection$nl$text in
+		*"$nl$end_marker$nl"*) complete=1 && break ;;
+		+1"$nl"*"$nl"*) ;;
+		*) [ ${#text} -gt 49152 ] || continue ;;
+		esac
+		shorten_text
+		[ $selection = +1 ] || continue
+		set -- $text
+		while [ $# -gt 1 ] && [ $forwarded -lt $room ]; do forward_line "$1" && shift; done
+		[ $# -le 1 ] || selection=22
+		text="$*"
+	done
+	kept_from=$selection selection=+1
+	# Most commands print nothing, which needs no extra process.
+	if [ "$text" = "$nl$end_marker$nl." ]; then text=$end_marker.; else shorten_text; fi
+	set -- ${text%.}
+	while [ $kept_from = +1 ] && [ $# -gt 0 ] && [ "$1" != "$end_marker" ] && [ $forwarded -lt $room ]; do
+		forward_line "$1" && shift
+	done
+	for line; do
+		[ "$line" != "$end_marker" ] || break
+		count=$((count + 1))
+	done
+	[ $count -le 20 ] || {
+		say "out $svc [lines omitted]"
+		shift $((count - 20))
+	}
+	for line; do
+		[ "$line" != "$end_marker" ] || break
+		forward_line "$line"
+	done
+	[ "$complete" ] || say "out $svc [output truncated]"
+	[ $room -gt 0 ] || forwarded=0
+	say "$forwarded" >&5
+	exec cat >/dev/null 5>&-
+}
+# Truncates each line of $text, and keeps the lines that "tail -n $selection" selects.
+shorten_text() { text=$(say "$text" | tr -s "\n" | cut -b-501 | tail -n $selection); }
+forward_line() {
+	printf "out %s %.500s\n" "$svc" "$1"
+	forwarded=$((forwarded + ${#1} + 80))
+}
+
+# run_script SCRIPT TIMEOUT DIRECTORY [INPUT]. Sets $run_error and $run_code on failure. Total output stays below 1 MB:
+# after 700,000 bytes, only the last lines of failures are shown.
+run_script() {
+	local budget=$((${retry_budget:-700000} - output_used)) fifo started status size
+	[ "$budget" -lt 65536 ] || budget=65536
+	run_count=$((run_count + 1)) run_code=""
+	fifo=$scratch/output.$run_count
+	[ -p "$fifo" ] || mkfifo "$fifo" || { run_error="failed to create a FIFO in $scratch" && return 1; }
+	# Opening read-write never blocks. It stays open until the relay has answered, so that the relay finds a writer.
+	exec 4<>"$fifo"
+	relay_output "$budget" <"$fifo" &
+	read_clock
+	started=$now
+	(
+		trap - HUP PIPE
+		cd "$3" && GRID_RELEASE=$3 && export GRID_RELEASE && exec timeout -k 5 "$2" sh "$1"
+	) <"${4:-/dev/null}" >&4 2>&1 4>&- 5>&- 6>&-
+	status=$?
+	printf "\n%s\n" "$end_marker" >&4
+	read -r size <&5 || read -r size <&5 || size=0
+	exec 4>&-
+	output_used=$((output_used + size))
+	[ ! -s "$scratch/held" ] || mv -T "$scratch/held" "$scratch/withheld"
+	[ $status != 0 ] || {
+		[ ! -f "$scratch/withheld" ] || rm "$scratch/withheld"
+		return 0
+	}
+	# A command can also return timeout's exit codes by itself, so check the elapsed time.
+	read_clock
+	run_error="command exited with $status" run_code=exit-$status
+	case $status in 124 | 137 | 143) [ $((now - started)) -lt "$2" ] || run_error="timed out after $2 s" run_code=timeout ;; esac
+	[ "$retry_budget" ] || show_withheld_output
+	return 1
+}
+show_withheld_output() {
+	[ -f "$scratch/withheld" ] || return 0
+	[ $output_used -gt 950000 ] || cat "$scratch/withheld"
+	output_used=$((output_used + 12000))
+	rm "$scratch/withheld"
+}
+# Like run_script, but retries until success or timeout. All attempts share one command's output budget; beyond it, only
+# the last output is shown.
+retry_script() {
+	local retry_budget=$((output_used + 65536)) deadline pause=0.2 exit_error="" exit_code=""
+	[ $retry_budget -lt 700000 ] || retry_budget=700000
+	read_clock
+	deadline=$((now + $2))
+	while :; do
+		run_script "$1" $((deadline > now ? deadline - now : 1)) "$3" "${4-}" && return 0
+		# An earlier exit status is more informative than the final timeout.
+		[ "$run_code" = timeout ] || exit_error=$run_error exit_code=$run_code
+		read_clock
+		[ "$now" -lt "$deadline" ] || break
+		short_sleep $pause
+		read_clock
+		case $pause in 0.2) pause=0.5 ;; *) pause=1 ;; esac
+	done
+	run_error="still failing after $2 s; ${exit_error:-$run_error}" run_code=${exit_code:-$run_code}
+	show_withheld_output
+	return 1
+}
+# run_step STEP SCRIPT TIMEOUT DIRECTORY [INPUT]: announces and runs a step, and records its failure.
+run_step() {
+	announce "$1" "$svc" "$3"
+	run_script "$2" "$3" "$4" "${5-}" || fail "$1" "$svc" "$run_error" "$run_code"
+}

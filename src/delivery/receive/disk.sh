@@ -1,0 +1,92 @@
+# Durable writes, deferred deletion, and room for a rollback.
+
+# The directories outside the root with unsynced changes, and the paths to delete at the end.
+unsynced="" trash="" gnu_timeout="" token_stored=""
+
+# Removes the temporary file of a failed write, and fails.
+remove_temporary() {
+	rm -f -- "$1" 2>/dev/null
+	return 1
+}
+# Replaces the small file $1 with the line $2.
+write_atomically() { say "$2" >"$1.new" && mv -T -- "$1.new" "$1" || remove_temporary "$1.new"; }
+# Like write_atomically, but first syncs the content and all earlier writes.
+write_durably() { say "$2" >"$1.new" && require_sync && mv -T -- "$1.new" "$1" || remove_temporary "$1.new"; }
+write_failed() { fail switch - "$1 cannot be written: ${error:-unknown error}" root-io; }
+
+# Other implementations are applets or links to a multi-call binary.
+detect_gnu_timeout() {
+	local program
+	command -v timeout >&6 && read -r program <&6 || return 0
+	case $program in /*) [ -L "$program" ] || [ "$program" -ef "${program%/*}/head" ] || gnu_timeout=1 ;; esac
+}
+# sync cannot be killed, but GNU's timeout kills itself too. BusyBox's execs its command, so a shell does the waiting.
+run_sync() {
+	if [ "$gnu_timeout" ]; then
+		timeout -s KILL "$request_sync_timeout" sync "$@"
+	else
+		timeout "$request_sync_timeout" sh -c "sync \"\$@\" & wait \$!" sh "$@"
+	fi >/dev/null 2>&1
+}
+mark_unsynced() { has_line "$unsynced" "$1" || unsynced=$unsynced$1$nl; }
+# Syncs the file systems of the root and of $unsynced. Sets $sync_error on failure.
+sync_disks() {
+	local directory status=0
+	command -v sync >/dev/null || return 0
+	announce sync - "$request_sync_timeout"
+	set -- "$root"
+	for directory in $unsynced; do [ ! -r "$directory" ] || set -- "$@" "$directory"; done
+	run_sync -f "$@" || status=$?
+	# Plain sync reports no I/O errors, so it is only for a sync that lacks -f.
+	if [ $status = 1 ] && ! run_sync -f /proc; then
+		status=0
+		run_sync || status=$?
+	fi
+	case $status in
+	0) unsynced="" && return ;;
+	124 | 137 | 143) sync_error="sync timed out after $request_sync_timeout s" sync_codes=timeout ;;
+	*) sync_error="sync exited with $status" sync_codes="" ;;
+	esac
+	return 1
+}
+# After a failed sync the state on disk is unknown, and a rollback could not be made durable either.
+require_sync() { sync_disks || [ "$rolling_back" ] || stop_unsynced; }
+stop_unsynced() {
+	clear_failure
+	fail sync - "$sync_error" "$sync_codes"
+	report_failure
+	token_stored="" trash=""
+	finish uncertain
+}
+store_token() {
+	[ -z "$token_stored" ] || { require_sync && return; }
+	write_durably "$root/token" "$request_token" 2>&6 || read_error || write_failed "the token" || return 1
+	token_stored=1
+}
+
+discard() { trash=$trash$1$nl; }
+# Deletes $trash and the arguments.
+empty_trash() {
+	[ -z "$trash" ] || announce tidy - 60
+	[ -z "$trash$*" ] || rm -rf -- $trash "$@"
+	trash=""
+}
+
+# Holds back blocks and inodes, so that a rollback works even if the new version exhausts the file system.
+reserve_space() {
+	local index
+	for index in 0 1 2 3 4 5 6 7 8 9 a b c d e f; do true >"$scratch/reserve.$index"; done
+	printf "%${request_reserve}s" "" >"$scratch/reserve.0" || true >"$scratch/reserve.0"
+}
+release_space() {
+	set +f
+	rm -f "$scratch"/reserve.*
+	set -f
+}
+# Whether the root's file system has less than 1 MiB or 16 inodes left.
+is_exhausted() {
+	local IFS=" "
+	# shellcheck disable=SC2046 # four numbers
+	set -- $(stat -f -c "%a %S %d %c" "$root")
+	[ $# = 4 ] && { [ $(($1 * $2)) -lt 1048576 ] || { [ "$3" -lt 16 ] && [ "$4" -gt 0 ]; }; }
+}

@@ -1,0 +1,96 @@
+# The machine's lock. If the highest number in lock/ has no live owner, the process that links the next number holds it.
+
+lock_number=""
+
+unusable_root() { die start - "$root cannot be used: $1" "root-io ${2-}"; }
+# Sets $start_time to the start time of process $1; fails if the process is not alive.
+read_start_time() {
+	local IFS=" " status
+	start_time=""
+	[ -r "/proc/$1/stat" ] && read -r status <"/proc/$1/stat" || return 1
+	set -- ${status##*) }
+	start_time=${20-}
+	[ "${1-Z}" != Z ]
+}
+read_boot_id() {
+	read_line /proc/sys/kernel/random/boot_id
+	boot_id=${first_line:--}
+}
+find_highest_lock() {
+	local number
+	highest_lock=0
+	list_directory "$root/lock"
+	for number in $entries; do
+		number=${number##*/}
+		case $number in *[!0-9]*) ;; *) [ "$number" -le "$highest_lock" ] || highest_lock=$number ;; esac
+	done
+}
+# Whether a live process ($holder_pid, $holder) has the lock.
+is_locked() {
+	local started="" booted=""
+	holder_pid="" holder=""
+	find_highest_lock
+	[ "$highest_lock" = 0 ] || IFS=" " read -r holder_pid started booted holder <"$root/lock/$highest_lock"
+	[ "$holder_pid" ] && [ "$booted" = "$boot_id" ] && read_start_time "$holder_pid" && [ "$start_time" = "$started" ]
+}
+claim_lock() { say "$2" >"$root/lock/new.$$" && ln "$root/lock/new.$$" "$root/lock/$1"; }
+# A step that fails is repeated in a subshell, to capture its error.
+acquire_lock() {
+	local identity deadline number
+	[ -d "$root/lock" ] && [ -d "$releases" ] || error=$(mkdir -p "$root/lock" "$releases" 2>&1) || unusable_root "$error"
+	read_boot_id
+	read_start_time $$
+	identity="$$ $start_time $boot_id $request_sender"
+	read_clock
+	deadline=$((now + request_lock_wait))
+	while :; do
+		if is_locked; then
+			read_clock
+			[ "$now" -lt "$deadline" ] || die lock - "locked by process $holder_pid: $holder" locked
+			short_sleep 0.2
+			continue
+		fi
+		number=$((highest_lock + 1))
+		claim_lock $number "$identity" || error=$(claim_lock $number "$identity" 2>&1) || {
+			exists "$root/lock/$number" || die lock - "$root/lock cannot be written: ${error:-unknown error}" root-io
+			continue
+		}
+		find_highest_lock
+		[ "$highest_lock" = $number ] && break
+		rm -f "$root/lock/$number"
+	done
+	lock_number=$number
+	started_at=$(date -u "+%Y-%m-%dT%H:%M:%SZ %Y%m%dT%H%M%SZ")
+	run_name=${started_at#* }-$number started_at=${started_at% *}
+}
+release_lock() {
+	[ -z "$lock_number" ] || true >"$root/lock/$lock_number"
+	lock_number=""
+}
+
+# Deletes the leftovers of interrupted runs; finish deletes this run's. de2d415 unpacked into releases/.new-NAME.
+delete_leftovers() {
+	local path
+	# A send that was killed during an install left its temporary file outside the root.
+	read_line "$scratch/temporary"
+	case ${first_line##*/} in .grid-*) rm -f -- "$first_line" ;; esac
+	set +f
+	for path in "$root"/lock/* "$releases"/.new-* "$releases"/.old-* "$scratch"; do
+		case ${path#"$root/lock/"} in "$lock_number" | "$((lock_number - 1))" | "new.$$") continue ;; esac
+		! exists "$path" || discard "$path"
+	done
+	set -f
+	empty_trash
+}
+make_scratch() { mkdir -m 700 "$@" && mkfifo "$scratch/size" "$scratch/error" "$scratch/output.1"; }
+# Descriptor 5 carries the size of a command's output, and 6 the errors that read_error reads.
+open_scratch() {
+	delete_leftovers
+	set -- "$scratch"
+	[ "$request_mode" != send ] || set -- "$scratch" "$staging"
+	make_scratch "$@" || error=$({ rm -rf "$scratch" && make_scratch "$@"; } 2>&1) || unusable_root "$error"
+	exec 5<>"$scratch/size" 6<>"$scratch/error"
+	detect_gnu_timeout
+	read_line /proc/sys/kernel/random/uuid
+	end_marker=${first_line:-$request_id$$}
+}

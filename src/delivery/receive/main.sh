@@ -1,0 +1,135 @@
+# The entry points.
+
+send() {
+	lock_root
+	check_fence
+	recover
+	restore_current_link
+	if [ "$current" = "$request_digest" ]; then
+		repair_release || refuse
+	else
+		prepare && await_controller && commit || abandon
+		activate || roll_back_and_finish
+	fi
+	clean_up
+	# A resend replaced another store's release, so the unchanged services still need verifying.
+	[ "$new" = "$old" ] || ! has_line "$request_replaces" "$request_token" || repair_release verified || refuse
+	report_set_aside
+	finish applied
+}
+
+# Reports the deployed state, once it is on disk.
+ask() {
+	held_token=- current=-
+	if [ -d "$root" ]; then
+		lock_root
+		recover
+		require_valid_state
+		require_sync
+	fi
+	report_state
+	finish answered
+}
+
+# Verifies the requested release without locking, recovering or writing.
+peek() {
+	local before
+	read_state
+	before="$held_token $current $invalid_current" drift=""
+	require_writable_root
+	require_readable "$root/token"
+	[ "$current" = - ] || [ "$current" != "$request_digest" ] || find_all_drift
+	read_state
+	read_boot_id
+	if is_locked || [ "$before" != "$held_token $current $invalid_current" ]; then
+		drift="" invalid_current=""
+		say busy
+	fi
+	say "token $held_token"
+	say "current $current"
+	[ -z "$invalid_current" ] || say "odd $invalid_current"
+	report_drift
+	finish answered
+}
+
+require_tools() {
+	local tool missing="" codes
+	for tool in tar sha256sum mv ln rm rmdir cp cat head tail mkdir chmod chown stat timeout mkfifo dd date wc readlink sleep cut tr \
+		sort uniq du; do
+		command -v $tool || missing="$missing $tool"
+	done >/dev/null
+	codes=${missing:+missing-tools}
+	[ -r /proc/uptime ] && [ -r "/proc/$$/stat" ] || missing="$missing /proc" codes="$codes missing-proc"
+	[ -z "$missing" ] || die start - "this machine lacks:$missing" "$codes"
+}
+lock_root() {
+	acquire_lock
+	open_scratch
+	require_valid_state
+}
+check_fence() {
+	has_line "${request_replaces:--}$nl$request_token" "$held_token" && return
+	[ "$request_take_over" = 1 ] || {
+		say "fenced $held_token"
+		report_log
+		finish fenced
+	}
+	[ "$held_token" = - ] || note "took over the machine (--take-over)"
+}
+# The release may still be active although its link was deleted or redirected outside grid.
+restore_current_link() {
+	[ "$request_take_over" = 0 ] && [ "$request_base" = "$request_digest" ] && [ "$current" != "$request_digest" ] &&
+		[ -f "$releases/$request_digest/.applied" ] && [ ! -f "$releases/$request_digest/.pruned" ] || return 0
+	switch_to "$request_digest" || refuse
+	report_repair "current did not point to the sent release"
+}
+
+# --- endings
+
+finish() {
+	local status="$1"
+	[ "$request_mode" != send ] || append_log "$request_digest" "$status"
+	# Clean up before the slow sync, so that a kill during it leaves no scratch files.
+	[ -z "$lock_number" ] || empty_trash "$scratch" "$root/lock/new.$$" "$root/lock/$((lock_number - 1))"
+	#@ ending
+	[ -z "$token_stored" ] || sync_disks || {
+		clear_failure
+		fail sync - "$sync_error" "$sync_codes"
+		report_failure
+		status=uncertain
+	}
+	release_lock
+	say "end $status"
+	exit 0
+}
+refuse() {
+	report_failure
+	finish refused
+}
+die() {
+	clear_failure
+	fail "$@"
+	refuse
+}
+# Ends a send that failed before its switch. Accounts that it closed stay closed.
+abandon() {
+	report_failure
+	discard_new_release
+	[ "$closed_early" ] || finish refused
+	kept_lists=$loaded_providers
+	report_kept_lists
+	finish rolled-back
+}
+roll_back_and_finish() {
+	report_failure
+	roll_back && finish rolled-back
+	report_failure
+	finish roll-back-failed
+}
+
+trap "" HUP PIPE
+# The leading newline ends any partial line from a start-up file.
+printf "\ngrid-receive 1\n"
+exec 2>/dev/null
+require_tools
+case $request_mode in send | ask | peek) "$request_mode" ;; esac

@@ -1,0 +1,69 @@
+# Messages to the controller, failures, and the machine's log.
+
+failure_step="" failure_service=- failure_text="" failure_codes="" last_heartbeat=0 repair_count=0 recovering=""
+
+say() { printf "%s\n" "$1"; }
+note() { printf "note %.1000s\n" "$1"; }
+# Announces step $1 of service $2, which may be silent for $3 seconds.
+announce() {
+	say "step $1 $2 $3"
+	read_clock
+	last_heartbeat=$now
+}
+heartbeat() {
+	read_clock
+	[ $((now - last_heartbeat)) -lt 5 ] || announce "$1" - 20
+}
+# Reports a result of this send, not of the recovery from an earlier one. A controller that has disconnected is no error.
+report() { [ "$recovering" ] || say "$1" || :; }
+report_repair() {
+	repair_count=$((repair_count + 1))
+	[ $repair_count -gt 100 ] || printf "mended %.1000s\n" "$1"
+}
+
+# Records the first failure, and fails: STEP SERVICE CAUSE [CODES].
+fail() {
+	[ "$failure_step" ] || {
+		failure_step=$1 failure_service=$2 failure_codes=${4-}
+		failure_text=$(printf "%.1000s" "${3%%"$nl"*}")
+	}
+	return 1
+}
+clear_failure() { failure_step="" failure_service=- failure_text="" failure_codes=""; }
+report_failure() {
+	local IFS=" " code
+	# Shells and tar do not reliably name a full disk, so the file system is asked.
+	if has "$failure_codes" root-io; then
+		case $(stat -f -c "%a %b" "$root") in "0 "[1-9]*) say "code disk-full" ;; esac
+	fi
+	for code in $failure_codes; do say "code $code"; done
+	say "fail ${failure_step:-start} $failure_service $failure_text"
+}
+# Reads the first line of error output on descriptor 6 into $error, and fails. This avoids a subshell, but the output
+# must fit in the pipe's buffer.
+read_error() {
+	local line
+	echo >&6
+	read -r error <&6
+	[ -z "$error" ] || while read -r line <&6 && [ "$line" ]; do :; done
+	return 1
+}
+
+# Appends release $1 and its result $2 to the log.
+append_log() {
+	local size
+	[ "$lock_number" ] || return 0
+	# Rotate at 1 MiB. To save a process, only ten runs in a hundred check the size.
+	case $lock_number in
+	*0?) size=$(wc -c <"$root/log") && [ "$size" -gt 1048576 ] && mv -T "$root/log" "$root/log.1" ;;
+	esac
+	umask 077
+	printf "%s %s: %s %s\n" "$started_at" "$request_sender" "$1" \
+		"$2${failure_step:+ ($failure_step $failure_service $failure_text)}" >>"$root/log"
+	umask 022
+}
+report_log() {
+	local line
+	[ -f "$root/log" ] || return 0
+	for line in $(tail -n 20 "$root/log"); do printf "log %.1000s\n" "$line"; done
+}

@@ -1,0 +1,164 @@
+# Prepares a release while the current one keeps serving. Apart from closing accounts, a failure changes no service.
+
+closed_early=""
+
+prepare() {
+	select_previous_release
+	receive_release &&
+		each_new_service prepare_directory &&
+		place &&
+		each_new_service build_service &&
+		each_new_service test_service &&
+		record_permissions &&
+		each_new_service migrate_service
+}
+
+# Calls function $1 for each service of $new, with its $changes.
+each_new_service() {
+	local service_line
+	for service_line in $new_services; do
+		compare_service "$service_line" "$old_services"
+		"$1" || return 1
+	done
+}
+
+select_previous_release() {
+	applies_all=""
+	select_old "$current" || [ "$old" = - ] || {
+		# After a rollback to it, the next send must repair and reapply it.
+		mark_broken
+		note "the previous release is damaged: its obsolete services and files are not removed"
+	}
+	[ "$old" = - ] || [ -f "$releases/$old/.applied" ] || applies_all=1
+}
+
+receive_release() {
+	if [ "$request_base" != - ] && [ "$request_base" = "$current" ]; then
+		stage delta && return
+		[ -z "$failure_step" ] || return 1
+	fi
+	stage all || fail_verification "after a full transfer,"
+}
+# Stages and verifies the release from the archive $1. The owners may only exist after `setup`.
+stage() {
+	drift=plan
+	receive_archive "$1" && select_new "$request_digest" "$staging" || return 1
+	attach_kept_directories 2>&6 || read_error || fail unpack - "$error" root-io || return
+	announce verify - 0
+	find_content_drift "$staging" "$staging"
+	drop_exempt_drift "$staging" "$staging"
+	select_changed_files
+	add_swaps || return 1
+	each_new_service close_accounts_early && each_new_service set_up_service || return 1
+	[ "$request_has_owners" = 0 ] || set_owners || return 1
+	announce verify - 0
+	add_attribute_drift "$staging"
+	drop_exempt_drift "$staging" "$staging"
+	#@ verified
+	add_swaps
+}
+
+# Loads a grant list that closes an account before any step that could fail or take long. A failure is left to the
+# regular load.
+close_accounts_early() {
+	local relative="${svc_list#services/"$svc"/}" status=0
+	has "$request_closing" "$svc" && [ "$request_base" = "$old" ] && [ -z "$applies_all" ] && ! has "$closed_early" "$svc" &&
+		[ -f "$staging/swap/$svc_list" ] || return 0
+	store_token || return 1
+	closed_early="$closed_early $svc" list=$staging/swap/$svc_list list_commands=$staging/commands/$svc
+	select_workdir "$old" active
+	# The provider may read the file instead of its input.
+	link_out "$workdir" "$relative" "$scratch/old-list" && link_into "$workdir" "$relative" "$list" && load_list && keep_list "$staging" || status=1
+	[ ! -f "$scratch/old-list" ] || move_into "$workdir" "$relative" "$scratch/old-list"
+	if [ $status = 0 ]; then
+		report "loaded $svc"
+		loaded_providers="$loaded_providers $svc"
+	else
+		select_list "$old"
+		load_list
+		clear_failure
+	fi
+}
+
+# Sets $script_timeout from the second line of script $1.
+read_script_timeout() {
+	{ read -r _ && read -r script_timeout; } <"$1"
+	script_timeout=${script_timeout#"# timeout "}
+	case $script_timeout in "" | *[!0-9]*) script_timeout=1800 ;; esac
+}
+# Runs `setup` unless the same script has succeeded on this machine.
+set_up_service() {
+	local script="$staging/commands/$svc/setup" hash script_timeout="" workdir="$staging/services/$svc"
+	[ -f "$script" ] || return 0
+	hash=$(sha256sum <"$script")
+	read_line "$root/setup/$svc"
+	[ "$first_line" != "$hash" ] || return 0
+	read_script_timeout "$script"
+	run_step setup "$script" "$script_timeout" "$workdir" || return 1
+	{ make_private "$root/setup" && write_durably "$root/setup/$svc" "$hash"; } 2>&6 || read_error || write_failed "the record of setup"
+}
+
+prepare_directory() {
+	prepare_data 2>&6 || read_error || fail_persist || return
+	has "$kept_services" "$svc" || finish_staged_directory 2>&6 || read_error || fail unpack "$svc" "$error" root-io
+}
+place() {
+	place_release 2>&6 || read_error || {
+		true >"$scratch/a" && ! mv -T -- "$scratch/a" "$scratch/b" &&
+			fail start - "the mv of this machine has no -T, or cannot rename below $root: $error"
+		fail unpack - "$error" root-io
+		return
+	}
+	#@ placed
+	each_new_service link_reused_directory
+}
+link_reused_directory() {
+	has "$reused_services" "$svc" && locate_directory "$releases/$new" && ! is_live "$directory" || return 0
+	each_persistent "$releases/$new" link_path 2>&6 || read_error || fail_persist
+}
+
+# Runs `build` once per directory.
+build_service() {
+	local script="$releases/$new/commands/$svc/build" script_timeout="" path status=0
+	[ -f "$script" ] && locate_directory "$releases/$new" && [ ! -s "$record.built" ] || return 0
+	read_user "$releases/$new"
+	GRID_CACHE=$root/cache/$svc
+	{ mkdir -p "$GRID_CACHE" && { [ -z "$user" ] || chown_to_user "$GRID_CACHE"; }; } 2>&6 || read_error ||
+		fail build "$svc" "failed to create the cache directory: $error" root-io || return
+	read_script_timeout "$script"
+	export GRID_CACHE
+	run_step build "$script" "$script_timeout" "$directory" || status=1
+	unset GRID_CACHE
+	[ $status = 0 ] || return 1
+	announce verify - 0
+	find_content_drift "$releases/$new" "$releases/$new"
+	add_attribute_drift "$releases/$new"
+	{
+		for path in $drift; do case $path in "services/$svc/"*) say "${path#services/"$svc"/}" ;; esac done >"$record.rewritten" &&
+			say built >"$record.built"
+	} 2>&6 || read_error || write_failed "the record of the build"
+}
+# Runs script $1 with timeout $2 on the incoming files.
+run_incoming() {
+	select_incoming_workdir 2>&6 || read_error || fail unpack "$svc" "$error" root-io || return
+	run_step "$1" "$releases/$new/commands/$svc/$1" "$2" "$workdir"
+}
+test_service() {
+	has_step t && { [ "$applies_all" ] || has "$changes" apply || has "$changes" check; } || return 0
+	run_incoming test "$svc_test_timeout"
+}
+migrate_service() {
+	local migration
+	#@ tested
+	for migration in $request_migrations; do
+		[ "${migration%:*}" != "$svc" ] || { run_incoming migrate "${migration#*:}" && note "ran the migration of $svc"; } || return 1
+	done
+}
+
+# Lets the controller act before services are disturbed, if it asked to.
+await_controller() {
+	[ "$request_pause" != 0 ] || return 0
+	say prepared
+	[ "$(timeout "$request_pause" head -n 1)" = activate ] || fail switch - "the controller did not confirm the activation" || return
+	request_pause=0
+}

@@ -1,0 +1,76 @@
+# Verifies, checks and repairs a release that is already current.
+
+# $1 is "verified" if the release's files were just verified.
+repair_release() {
+	applies_all="" loaded_providers="" drifted_services="" kept_services="" fresh_services=""
+	[ -f "$releases/$current/.applied" ] || applies_all=1
+	[ "${1-}" = verified ] || repair_files || return 1
+	select_new "$current"
+	select_old "$current"
+	each_new_service build_service && repair_installed_files && each_new_service repair_service && store_token || return 1
+	[ -z "$applies_all" ] || mark_applied
+}
+repair_files() {
+	announce verify - 0
+	select_new "$current" && each_new_service restore_directory
+	find_drift "$releases/$current" "$releases/$current"
+	[ "$drift" ] || return 0
+	receive_archive all && select_new "$current" "$staging" && set_owners || return 1
+	find_content_drift "$staging" "$staging"
+	drop_exempt_drift "$releases/$current" "$staging"
+	[ -z "$drift" ] || fail_verification "after the transfer to $root," || return
+	each_new_service restore_directory
+	find_drift "$releases/$current" "$staging"
+	await_controller && replace_drifted_files
+}
+# Recreates the directory of $svc if it was deleted, and the links to its data.
+restore_directory() {
+	if ! locate_directory "$releases/$current"; then
+		select_directory "$releases/$current"
+		rm -f "$directory" "$record.built" "$record.rewritten" "$record.files" "$record.time"
+		mkdir -p "$directory"
+		read_user "$releases/$current"
+		[ -z "$user" ] || chown_to_user "$directory"
+	fi
+	each_persistent "$releases/$current" restore_link
+}
+restore_link() { link_if_missing "$directory"; }
+# Replaces the files in $drift with those in the staging directory. Those in $modified are set aside first.
+replace_drifted_files() {
+	local path svc relative release="$releases/$current"
+	for path in $drift; do
+		heartbeat verify
+		svc=${path#*/} && relative=${svc#*/} svc=${svc%%/*}
+		case $path in
+		services/*)
+			{ ! has_line "$modified" "$path" || set_aside_file "$release/services/$svc" "$relative"; } &&
+				move_into "$release/services/$svc" "$relative" "$staging/$path"
+			;;
+		*)
+			{ ! is_directory "$release/$path" || rm -rf "${release:?}/$path"; } && relative=$release/$path && mkdir -p "${relative%/*}" &&
+				mv -fT -- "$staging/$path" "$release/$path"
+			;;
+		esac 2>&6 || read_error || fail verify - "failed to restore $path: $error" root-io || return
+		report_repair "$path had drifted"
+		case $path in services/* | commands/* | installs/*) drifted_services="$drifted_services $svc" ;; esac
+	done
+}
+repair_installed_files() {
+	local path
+	[ ! -f "$releases/$current/.permissions" ] || record_permissions || return 1
+	install_files "$current" "$new_installs" "$new_installs" || return 1
+	for path in $install_drift; do report_repair "installed file $path had drifted"; done
+}
+repair_service() {
+	local steps=verify
+	if [ "$applies_all" ]; then
+		steps="apply check load"
+	elif has "$drifted_services" "$svc"; then
+		steps="apply check verify"
+	elif ! passes_check "$current" quietly; then
+		report_repair "$svc: its check failed ($run_error)"
+		steps="apply check verify"
+	fi
+	has "$steps" apply || { run_steps "$current" "$steps"; return; }
+	await_controller && run_steps "$current" "$steps" && report "applied $svc"
+}

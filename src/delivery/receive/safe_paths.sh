@@ -1,0 +1,52 @@
+# Changes below a service's directory. The service's user may replace any entry there with a link at any time, so these
+# functions enter a directory, confirm its location, and then use only plain names. Each runs in a subshell.
+
+# Enters the parent directory of the relative path $2 below directory $1, and sets $name to the rest. With $3 "create",
+# missing directories are created; with "replace", entries in their way are also set aside.
+enter() {
+	local part expected entered=""
+	name=$2
+	cd -P -- "$1" || return 1
+	while [ "${name#*/}" != "$name" ]; do
+		part=${name%%/*} name=${name#*/}
+		expected=$PWD/$part
+		if ! is_directory "./$part"; then
+			[ "${3-}" != replace ] || ! exists "./$part" || displace "$part" "$entered$part" || return 1
+			[ "${3-}" ] && mkdir "./$part" || return 1
+			[ -O . ] || chown -h "$(stat -c %u:%g .)" "./$part"
+		fi
+		cd -P "./$part" && [ "$(readlink /proc/self/cwd)" = "$expected" ] || return 1
+		entered=$entered$part/
+	done
+}
+# Renames file $3 to the relative path $2 below directory $1.
+move_into() (
+	enter "$1" "$2" replace && { ! is_directory "./$name" || displace "$name" "$2"; } && mv -fT -- "$3" "./$name"
+)
+# Like move_into, but keeps file $3.
+link_into() {
+	! [ "$3" -ef "$1/$2" ] || [ -L "$1/$2" ] || return 0
+	ln -f -- "$3" "$scratch/file" && move_into "$1" "$2" "$scratch/file"
+}
+# Makes the relative path $2 below directory $1 a symbolic link to $3.
+symlink_into() { ln -sfT -- "$3" "$scratch/link" && move_into "$1" "$2" "$scratch/link"; }
+# Links the file at the relative path $2 below directory $1, if there is one, to $3.
+link_out() (
+	enter "$1" "$2" && exists "./$name" && ! is_directory "./$name" || exit 0
+	ln -f -- "./$name" "$3" || cp -pP -- "./$name" "$3"
+)
+# Removes the file at the relative path $2 below directory $1, and the directories that this empties.
+remove_from() (
+	enter "$1" "$2" || exit 0
+	rm -f -- "./$name" || exit 1
+	case $2 in */*) cd -P -- "$1" && rmdir -p -- "${2%/*}" 2>/dev/null ;; esac
+	exit 0
+)
+# Prints the subdirectories of directory $1, at any depth.
+print_directories() {
+	local entry
+	set +f
+	set -- "$1"/.[!.]*/ "$1"/..?*/ "$1"/*/
+	set -f
+	for entry; do ! is_directory "${entry%/}" || { say "${entry%/}" && print_directories "${entry%/}"; }; done
+}

@@ -1,0 +1,135 @@
+# The steps of service $svc. An argument names the release whose commands run.
+
+# The services whose load or apply has started, and the providers whose new grant list is loaded.
+load_attempts="" apply_attempts="" loaded_providers=""
+
+# Runs those of the steps $2 that $svc has. Activation, rollback and repair differ only in the steps that they select.
+# The list is loaded last, since a new provider must start first, and a restart may lose its accounts.
+run_steps() {
+	local step status=0
+	for step in apply check verify load; do
+		has "$2" $step || continue
+		"${step}_service" "$1" && continue
+		# A rollback still restores the grant list.
+		[ "$rolling_back" ] || return 1
+		status=1
+		has "$2" load || break
+		load_service "$1"
+		break
+	done
+	return $status
+}
+
+apply_service() {
+	local other="$old" status=0 is_unused=""
+	[ "$1" = "$new" ] || other=$new
+	[ "$rolling_back" ] || apply_attempts="$apply_attempts $svc"
+	hand_over_data "$other" "$1" && stop_processes "$other" "$1" || return 1
+	# The files of a first apply belong to the deployment, unless the running version has already written through "current".
+	if [ "$1" = "$new" ] && has "$fresh_services" "$svc" && locate_directory "$releases/$1"; then has_new_files || is_unused=1; fi
+	if has_step a; then
+		select_workdir "$1" active
+		#@ apply
+		run_step apply "$releases/$1/commands/$svc/apply" "$svc_apply_timeout" "$workdir" || status=1
+		#@ applied
+	fi
+	[ -z "$is_unused" ] || { locate_directory "$releases/$1" && record_deployed_state; }
+	return $status
+}
+# Stops the processes that release $1 generated, if release $2 has none to replace them.
+stop_processes() {
+	[ -f "$releases/$1/commands/$svc/stop" ] && [ ! -f "$releases/$2/commands/$svc/stop" ] || return 0
+	select_workdir "$2" active
+	run_step apply "$releases/$1/commands/$svc/stop" "$svc_remove_timeout" "$workdir"
+}
+# Runs the check until it passes or times out.
+passes_check() {
+	has_step c || return 0
+	if is_listed shut-out "$1/$svc"; then
+		[ "${2-}" = quietly ] || report "note skipped the check of $svc: one of its accounts is closed"
+		return 0
+	fi
+	announce check "$svc" "$svc_check_timeout"
+	select_workdir "$1" active
+	retry_script "$releases/$1/commands/$svc/check" "$svc_check_timeout" "$workdir"
+}
+check_service() { passes_check "$1" || fail check "$svc" "$run_error" "$run_code"; }
+
+# Sets $list and $list_commands to the grant list in force with release $1, and the directory of its scripts.
+select_list() {
+	list=$releases/$1/$svc_list list_commands=$releases/$1/commands/$svc
+	[ ! -f "$root/lists/$1/$svc/list" ] || list=$root/lists/$1/$svc/list list_commands=$root/lists/$1/$svc
+}
+# Loads and verifies $list, in $workdir.
+load_list() {
+	#@ load
+	run_step load "$list_commands/load" "$svc_load_timeout" "$workdir" "$list" || return 1
+	#@ loaded
+	[ -f "$list_commands/verify" ] || return 0
+	announce read-back "$svc" "$svc_load_timeout"
+	retry_script "$list_commands/verify" "$svc_load_timeout" "$workdir" "$list" ||
+		fail check "$svc" "the grant list was loaded, but verification failed: $run_error" "read-back $run_code"
+}
+load_service() {
+	has_step l || return 0
+	[ "$rolling_back" ] || load_attempts="$load_attempts $svc"
+	select_list "$1"
+	select_workdir "$1" active
+	load_list || { [ -z "$rolling_back" ] || failed_providers="$failed_providers $svc"; return 1; }
+	[ ! -f "$root/lists/$1/$svc/unknown" ] || rm -f "$root/lists/$1/$svc/unknown"
+	[ "$rolling_back" ] || has "$loaded_providers" "$svc" || report "loaded $svc"
+}
+# Loads the grant list only if the provider differs from it.
+verify_service() {
+	has_step l || return 0
+	select_list "$1"
+	if [ ! -f "$root/lists/$1/$svc/unknown" ]; then
+		[ -f "$list_commands/verify" ] || return 0
+		announce read-back "$svc" "$svc_load_timeout"
+		select_workdir "$1" active
+		run_script "$list_commands/verify" "$svc_load_timeout" "$workdir" "$list" && return
+	fi
+	report_repair "$svc: its accounts differed from its grant list"
+	load_service "$1"
+}
+# Saves the new grant list of $svc, from release directory $1, for use with $old.
+keep_list() {
+	local source="$1/$svc_list" kept="$root/lists/$old/$svc"
+	[ ! -f "$1/swap/$svc_list" ] || source=$1/swap/$svc_list
+	set -- "$1/commands/$svc/load" "$1/manifest.json" "$1/commands/$svc/verify"
+	[ -f "$3" ] || set -- "$1" "$2"
+	rm -rf "$scratch/list"
+	mkdir -m 700 "$scratch/list" && ln "$source" "$scratch/list/list" && ln "$@" "$scratch/list/" &&
+		make_private "$root/lists" && mkdir -p "${kept%/*}" && rm -rf "$kept" && mv -T "$scratch/list" "$kept"
+}
+
+# Closes the provider's accounts, unless they remain in use.
+close_accounts() {
+	list_commands=$releases/$1/commands/$svc
+	list=$list_commands/empty
+	has_step l && [ -f "$list" ] || return 0
+	if is_listed goes-on "$svc"; then
+		note "$svc is still provided at the same host: its accounts stay open"
+	else
+		select_workdir "$1"
+		load_list
+	fi
+}
+# Runs the remove command, and uninstalls the files that the install lines $2 have and $3 lack.
+remove_service() {
+	if has_step r; then
+		select_workdir "$1"
+		#@ remove
+		run_step remove "$releases/$1/commands/$svc/remove" "$svc_remove_timeout" "$workdir" || ignore_if_forgotten "its remove command" || return 1
+		#@ removed
+	elif has_step a; then
+		note "$svc has no remove command: its processes may still be running"
+	fi
+	uninstall_files "$2" "$3" "S$tab$svc$tab"
+}
+# Ignores the failure of step $1 for a forgotten service.
+ignore_if_forgotten() {
+	is_listed said-gone "$svc" && [ "$failure_service" = "$svc" ] || return 1
+	note "removed forgotten service $svc, although $1 failed ($failure_text)"
+	clear_failure
+}

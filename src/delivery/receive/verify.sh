@@ -1,0 +1,129 @@
+# Compares a release with its checksums, modes and owners.
+
+# Sets $login_owner to the numeric owner and group of $1.
+read_login_owner() { login_owner=$(stat -c %u:%g "$1"); }
+# Completes the declared owner $1 into $full_owner.
+resolve_owner() {
+	case $1 in -) full_owner=$login_owner ;; *:*) full_owner=$1 ;; *) full_owner=$1:${login_owner#*:} ;; esac
+}
+# Prints the paths that differ from their argument, which is "MODE OWNER PATH".
+print_wrong_attributes() {
+	local line paths="" actual
+	for line; do paths=$paths${line#* * }$nl; done
+	actual=$nl$(stat -c "%f %U:%G %n$nl%f %u:%g %n$nl%f %U:%g %n$nl%f %u:%G %n" -- $paths)$nl
+	for line; do case $actual in *"$nl$line$nl"*) ;; *) say "${line#* * }" ;; esac done
+}
+# Prints the paths that the output $1 of "sha256sum -c" names as failed.
+print_failed_sums() {
+	local line
+	for line in $1; do case $line in *": OK") ;; *) line=${line#./} && say "${line%: FAILED*}" ;; esac done
+}
+
+# Calls function $1 with the paths of each batch (protocol/layout.rs), after setting the batch_* fields.
+each_batch() {
+	local batch_action="$1" batch
+	for batch in $request_batches; do
+		IFS=$tab
+		set -- $batch
+		IFS=$nl batch_mode=$1 batch_owner=$2 batch_service=$3 batch_in_delta=$4 batch_in_full=$5
+		shift 5
+		"$batch_action" "$@" || return 1
+	done
+}
+# Whether the symbolic link $1 has its recorded target. Only a dangling link needs a process.
+has_recorded_target() {
+	read_line "links/$1"
+	[ "$1" -ef "${1%/*}/$first_line" ] || [ "$(readlink "$1")" = "$first_line" ]
+}
+# Adds the files of a batch to $expected. Name lookups are slow, so one file stands for a large, uniform batch.
+expect_batch() {
+	local path first all
+	resolve_owner "$batch_owner"
+	[ "$batch_mode" != a1ff ] || for path; do has_recorded_target "$path" || say "$path"; done
+	if [ $# -gt 20 ] && all=$(stat -c "%f %u:%g" -- "$@"); then
+		first=$(stat -c "%f %u:%g" -- "$1")
+		# The two orders are equal only if every line is the first.
+		[ "$first$nl$all" = "$all$nl$first" ] && [ -z "$(print_wrong_attributes "$batch_mode $full_owner $1")" ] && return
+	fi
+	for path; do expected="$expected$batch_mode $full_owner $path$nl"; done
+}
+
+print_special_files() {
+	local path
+	for path; do [ -f "$path" ] || [ -d "$path" ] || [ ! -e "$path" ] || say "$path"; done
+}
+# Checks the working directory against the sums file $1. Reading a FIFO or a device in place of a file would never end.
+check_sums() {
+	local special line
+	special=$(each_batch print_special_files)
+	[ "$special" ] || { printf "%s  ./sums\n" "$request_sums" | sha256sum -c - "$1"; return; }
+	for line in $(cat "$1"); do has_line "$special" "${line#*  ./}" || say "$line"; done | sha256sum -c
+	for line in $special; do say "$line: FAILED"; done
+	return 1
+}
+# Sets $drift to the files in directory $1 that are missing or differ from the sums of the requested release, which are
+# in directory $2. $modified keeps this list.
+find_content_drift() {
+	local output
+	drift=""
+	output=$(cd "$1" && check_sums "$2/sums") || {
+		drift=$(print_failed_sums "$output")
+		drift=${drift:-sums}$nl
+	}
+	modified=$drift
+}
+# Adds the files in directory $1 whose mode, owner or link target differs from the requested release to $drift.
+add_attribute_drift() {
+	local path
+	for path in $(
+		expected=""
+		cd "$1" && read_login_owner . && each_batch expect_batch && in_chunks print_wrong_attributes "$expected" || say sums
+	); do
+		has_line "$drift" "$path" || drift=$drift$path$nl
+	done
+}
+# Removes the files that may differ from $drift: persistent paths, and files that a build rewrote. The services are in
+# release directory $1, and their declarations in $2.
+drop_exempt_drift() {
+	local path all="$drift" svc=- exempt=""
+	drift=""
+	for path in $all; do
+		case $path in
+		services/"$svc"/*) ;;
+		services/*/*) svc=${path#services/} && svc=${svc%%/*} && exempt=$(print_exempt "$1" "$2") ;;
+		*) drift=$drift$path$nl && continue ;;
+		esac
+		is_within "$exempt" "${path#services/"$svc"/}" || drift=$drift$path$nl
+	done
+}
+print_exempt() {
+	each_persistent "$2" print_persistent
+	! locate_directory "$1" || [ ! -s "$record.rewritten" ] || cat "$record.rewritten"
+}
+# Whether the list $1 has the relative path $2 or one of its parent directories.
+is_within() {
+	local path="$2"
+	until has_line "$1" "$path"; do
+		case $path in */*) path=${path%/*} ;; *) return 1 ;; esac
+	done
+}
+# Sets $drift to the files of release directory $1 that need a repair. $2 has an intact copy of its metadata.
+find_drift() {
+	find_content_drift "$1" "$2"
+	add_attribute_drift "$1"
+	drop_exempt_drift "$1" "$2"
+}
+
+# Prints those of the files $3, relative to directory $1, that have no matching line in the sums file $2.
+print_modified() {
+	local path files=""
+	for path in $3; do ! is_file "$1/$path" || files=$files./$path$nl; done
+	[ -z "$files" ] || {
+		(cd "$1" && in_chunks sha256sum "$files")
+		cat "$2" "$2"
+	} | select_lines -u | cut -b69-
+}
+fail_verification() {
+	stat -c %f "$root" >/dev/null || fail start - "this machine lacks: stat with -c" missing-tools
+	fail verify - "$1 ${drift%%"$nl"*} is modified or missing"
+}

@@ -1,0 +1,307 @@
+//! Persistent paths, and files that are set aside.
+
+use std::fs;
+use std::io::{BufRead as _, BufReader};
+use std::os::unix::fs::MetadataExt as _;
+use std::process::{Command, Stdio};
+
+use super::directories::{files_with, mesh};
+use crate::support::Bench;
+use crate::support::delivery::{Bed, Service, Shell, service};
+
+crate::under_every_shell!(
+    continuous_writer_loses_nothing,
+    written_files_are_set_aside_once,
+    file_renamed_over_its_link_is_adopted,
+    delivered_file_is_only_the_initial_value,
+    persisting_a_parent_or_a_child_keeps_the_data,
+);
+
+const APP: &str = "[services.app]\nnode = 'atlas'\napply = ['sh', '-c', 'echo x >>../../../../applies; echo css >built.css']\n\
+                   files = [{ path = 'code', content = 'v1' }, { path = 'db.sqlite3', content = 'empty' }]\n";
+const DIRECTORY: &str = "machine/current/services/app";
+
+fn deploy(bench: &Bench, from: &str, to: &str) -> String {
+    bench.edit(from, to);
+    bench.grid(&["push", "atlas"]).exits(0).all()
+}
+
+fn set_aside(bench: &Bench, text: &str) -> Vec<String> {
+    files_with(&bench.path("machine/set-aside"), text)
+}
+
+#[test]
+fn upload_without_persist_is_set_aside_and_named_once() {
+    let bench = mesh(&format!("{APP}caches = ['tmp/', '*.bak']\n"));
+    bench.grid(&["push", "atlas"]).exits(0);
+    bench.file(&format!("{DIRECTORY}/media/photo.jpg"), "photo");
+    for cache in ["lib/__pycache__/a.pyc", "tmp/a", "lib/a.bak"] {
+        bench.file(&format!("{DIRECTORY}/{cache}"), "cached");
+    }
+    let output = deploy(&bench, "v1", "v2");
+    assert!(output.contains("set aside media/photo.jpg of"), "{output}");
+    let output = deploy(&bench, "v2", "v3");
+    assert!(!output.contains("set aside"), "{output}");
+    assert_eq!(set_aside(&bench, "photo").len(), 1);
+    assert!(set_aside(&bench, "cached").is_empty() && set_aside(&bench, "css").is_empty());
+    let private = fs::metadata(bench.path("machine/set-aside")).unwrap();
+    assert_eq!(private.mode() & 0o777, 0o700);
+}
+
+#[test]
+fn modified_file_is_set_aside_by_a_deploy_a_repair_and_a_removal() {
+    for (from, to) in [("v1", "v2"), ("v1", "v1"), ("node = 'atlas'", "")] {
+        let bench = mesh(APP);
+        bench.grid(&["push", "atlas"]).exits(0);
+        bench.file(&format!("{DIRECTORY}/db.sqlite3"), "a row");
+        let output = deploy(&bench, from, to);
+        assert!(output.contains("set aside"), "{output}");
+        assert!(output.contains("db.sqlite3"), "{output}");
+        assert_eq!(set_aside(&bench, "a row").len(), 1, "{to}");
+    }
+}
+
+#[test]
+fn modified_installed_file_is_set_aside() {
+    let mut bed = Bed::new(Shell::Dash);
+    let target = bed.state().join("conf");
+    let app = |text| [service("app").install(&target, text)];
+    bed.applied(&app("1"));
+    assert!(bed.applied(&app("2")).notes.is_empty());
+    for (edit, next) in [("first edit", &app("3")[..]), ("second edit", &[])] {
+        fs::write(&target, edit).unwrap();
+        assert_eq!(bed.applied(next).notes.len(), 1);
+        assert_eq!(files_with(&bed.root.join("set-aside"), edit).len(), 1);
+    }
+}
+
+#[test]
+fn persist_adopts_data_without_a_restart_and_outlives_the_service() {
+    let bench = mesh(APP);
+    bench.grid(&["push", "atlas"]).exits(0);
+    bench.file(&format!("{DIRECTORY}/media/photo.jpg"), "photo");
+    bench.file(&format!("{DIRECTORY}/db.sqlite3"), "a row");
+    let persist = "persist = ['media/', 'db.sqlite3']\napply =";
+    deploy(&bench, "apply =", persist);
+    assert_eq!(bench.read("machine/applies"), "x\n");
+    let assert_kept = |directory: &str| {
+        assert_eq!(bench.read(&format!("{directory}/media/photo.jpg")), "photo");
+        assert_eq!(bench.read(&format!("{directory}/db.sqlite3")), "a row");
+    };
+    for (from, to) in [("v1", "v2"), ("v2", "v3"), ("v3", "v4"), ("v4", "v4")] {
+        deploy(&bench, from, to);
+        assert_kept(DIRECTORY);
+        bench.grid(&["status", "--probe", "--exit-code"]).exits(0);
+    }
+    bench.grid(&["rollback", "app"]).exits(0);
+    assert_kept(DIRECTORY);
+    let output = deploy(&bench, "node = 'atlas'", "#unassigned");
+    assert!(output.contains("data of app stays in"), "{output}");
+    assert_kept("machine/data/app");
+    deploy(&bench, "#unassigned", "node = 'atlas'");
+    assert_kept(DIRECTORY);
+    assert!(!bench.path("machine/set-aside").exists());
+}
+
+#[test]
+fn owner_can_create_a_journal_beside_a_persistent_database() {
+    require!("root");
+    for adopts in [false, true] {
+        let persist = "persist = ['media/', 'db.sqlite3']\napply =";
+        let bench = mesh(&format!("{APP}owner = 'daemon'\n"));
+        if adopts {
+            bench.grid(&["push", "atlas"]).exits(0);
+        }
+        deploy(&bench, "apply =", persist);
+        let real = |path| fs::canonicalize(bench.path(DIRECTORY).join(path)).unwrap();
+        let database = real("db.sqlite3");
+        for path in [&database, database.parent().unwrap(), &real("media")] {
+            assert_eq!(fs::metadata(path).unwrap().uid(), 1, "{path:?}");
+        }
+    }
+}
+
+/// Adds the file that `persist` renders. A trailing slash marks a directory.
+fn persisting(service: Service, paths: &[&str]) -> Service {
+    let lines = paths.iter().map(|path| {
+        let kind = if path.ends_with('/') {
+            "directory"
+        } else {
+            "file"
+        };
+        let path = path.trim_end_matches('/');
+        format!("{kind}\t{}\t{path}\n", path.replace('/', "%2F"))
+    });
+    service.command(
+        "persist",
+        format!("owner\t-\n{}", lines.collect::<String>()),
+    )
+}
+
+fn app(code: &str) -> Service {
+    service("app").file("code", code).command("apply", "true")
+}
+
+/// Commits rows over a lasting and a fresh connection, and writes files, until its input ends.
+const WRITER: &str = r#"
+import os, select, sqlite3, sys
+os.chdir(sys.argv[1])
+path = sys.argv[1] + "/db.sqlite3"
+lasting = sqlite3.connect("db.sqlite3", timeout=60)
+lasting.execute("pragma journal_mode=wal")
+lasting.execute("create table rows (n)")
+os.mkdir("media")
+n = 0
+print("ready", flush=True)
+while not select.select([sys.stdin], [], [], 0.01)[0]:
+    fresh = sqlite3.connect(path, timeout=60)
+    for connection in lasting, fresh:
+        connection.execute("pragma synchronous=off")
+        connection.execute("insert into rows values (?)", (n,))
+        connection.commit()
+    fresh.close()
+    with open(f"{sys.argv[1]}/media/{n}", "w") as file:
+        file.write("photo")
+    n += 1
+reader = sqlite3.connect(path)
+rows = reader.execute("select count(*) from rows").fetchone()[0]
+print(n > 0, rows - 2 * n, len(os.listdir(sys.argv[1] + "/media")) - n, reader.execute("pragma integrity_check").fetchone()[0])
+"#;
+
+fn continuous_writer_loses_nothing(shell: Shell) {
+    require!("python3");
+    let mut bed = Bed::new(shell);
+    bed.applied(&[app("first")]);
+    let mut writer = Command::new("python3")
+        .args(["-c", WRITER])
+        .arg(bed.current().join("services/app"))
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let mut lines = BufReader::new(writer.stdout.take().unwrap()).lines();
+    assert_eq!(lines.next().unwrap().unwrap(), "ready");
+    let release = |code: &str, neighbour: &str| {
+        vec![
+            persisting(app(code), &["db.sqlite3", "media/"]),
+            service("other")
+                .file("a", neighbour)
+                .command("apply", "true"),
+        ]
+    };
+    let failing = |code: &str| {
+        let mut services = release(code, "2");
+        services.push(service("zulu").command("apply", "false"));
+        services
+    };
+    let crash = |bed: &mut Bed, place, services: &[Service]| {
+        bed.stop = Some(place);
+        bed.send(services);
+        bed.stop = None;
+        let state = bed.ask();
+        (bed.held, bed.base) = (state.token, state.manifest);
+    };
+    crash(&mut bed, "adopted", &release("first", "1"));
+    for (code, neighbour) in [("first", "1"), ("2", "1"), ("2", "2"), ("first", "1")] {
+        bed.applied(&release(code, neighbour));
+    }
+    bed.rolled_back(&failing("3"));
+    let all = crate::support::requirements::exhaustive();
+    let places = "unpacked verified placed tested token switched installed apply applied before-applied after-applied retired ending";
+    for place in places.split(' ').step_by(if all { 1 } else { 4 }) {
+        crash(&mut bed, place, &release(place, "2"));
+    }
+    for place in ["undo", "back-left", "back-switched", "back-applied"] {
+        crash(&mut bed, place, &failing(place));
+    }
+    bed.applied(&release("last", "3"));
+    drop(writer.stdin.take());
+    assert_eq!(lines.next().unwrap().unwrap(), "True 0 0 ok");
+    assert!(writer.wait().unwrap().success());
+    assert!(!bed.root.join("set-aside").exists());
+}
+
+fn written_files_are_set_aside_once(shell: Shell) {
+    let mut bed = Bed::new(shell);
+    let app = |code| app(code).file("seed", "delivered").file("lib/same", "same");
+    bed.applied(&[app("1")]);
+    let directory = fs::canonicalize(bed.current().join("services/app")).unwrap();
+    fs::create_dir(directory.join("odd")).unwrap();
+    for (name, text) in [
+        ("-a *b", "upload-1"),
+        ("odd/line\nbreak", "upload-2"),
+        ("seed", "upload-3"),
+    ] {
+        fs::write(directory.join(name), text).unwrap();
+    }
+    // A moved file keeps its old time.
+    fs::write(directory.join("lib/moved"), "upload-4").unwrap();
+    let moved = fs::File::open(directory.join("lib/moved")).unwrap();
+    moved.set_modified(std::time::UNIX_EPOCH).unwrap();
+    assert_eq!(bed.applied(&[app("2")]).notes.len(), 1);
+    // An old worker writes after the deployment.
+    fs::write(directory.join("late"), "upload-5").unwrap();
+    let notes = bed.applied(&[app("3")]).notes;
+    assert!(notes[0].starts_with("set aside late of app"), "{notes:?}");
+    assert!(!directory.exists());
+    for number in 1..=5 {
+        let found = files_with(&bed.root.join("set-aside"), &format!("upload-{number}"));
+        assert!(!found.is_empty(), "{number}");
+    }
+    assert_eq!(files_with(&bed.root.join("set-aside"), "same"), [""; 0]);
+}
+
+fn file_renamed_over_its_link_is_adopted(shell: Shell) {
+    let mut bed = Bed::new(shell);
+    let app = |code| persisting(service("app").file("code", code), &["state.json"]);
+    let write = |text| format!("echo {text} >next && mv next state.json");
+    bed.applied(&[app("1").command("apply", write("one"))]);
+    for code in ["2", "3", "4"] {
+        bed.applied(&[app(code)]);
+        assert_eq!(bed.read("services/app/state.json").unwrap(), "one\n");
+    }
+    bed.rolled_back(&[app("5").command("apply", format!("{}; false", write("two")))]);
+    assert_eq!(bed.read("services/app/state.json").unwrap(), "two\n");
+    bed.applied(&[app("6")]);
+    assert_eq!(bed.read("services/app/state.json").unwrap(), "two\n");
+}
+
+fn delivered_file_is_only_the_initial_value(shell: Shell) {
+    let mut bed = Bed::new(shell);
+    let app = |text: &str| {
+        let app = app("1").file("db", text).file("media/logo", text);
+        [persisting(
+            app.file(&format!("media/{text}/new"), text),
+            &["db", "media/"],
+        )]
+    };
+    bed.applied(&app("first"));
+    fs::write(bed.current().join("services/app/db"), "rows").unwrap();
+    assert!(!bed.applied(&app("first")).has_mended());
+    bed.applied(&app("second"));
+    for (path, text) in [
+        ("db", "rows"),
+        ("media/logo", "first"),
+        ("media/second/new", "second"),
+    ] {
+        assert_eq!(bed.read(&format!("services/app/{path}")).unwrap(), text);
+    }
+}
+
+fn persisting_a_parent_or_a_child_keeps_the_data(shell: Shell) {
+    for (before, after) in [("var/", "var/db/"), ("var/db/", "var/")] {
+        let mut bed = Bed::new(shell);
+        bed.applied(&[persisting(app("1"), &[before])]);
+        let directory = bed.current().join("services/app/var/db");
+        fs::create_dir_all(&directory).unwrap();
+        fs::write(directory.join("rows"), "rows").unwrap();
+        for code in ["2", "3", "4"] {
+            bed.applied(&[persisting(app(code), &[after])]);
+            assert_eq!(
+                bed.read("services/app/var/db/rows").unwrap(),
+                "rows",
+                "{after}"
+            );
+        }
+    }
+}
