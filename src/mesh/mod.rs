@@ -18,7 +18,6 @@ pub use edit::{EditError, set_hold, set_nodes};
 pub(crate) use edit::{set_hold_in, set_nodes_in};
 pub use init::starter;
 pub use load::{LoadError, Loaded, load, load_again, load_in, load_to_check, this_version};
-#[allow(unused_imports, reason = "the users of these settings follow")]
 pub(crate) use model::extensions;
 pub use model::extensions::Extensions;
 pub use model::policy::{DeployPolicies, DeployPolicy, WaveSize};

@@ -1,6 +1,5 @@
 //! The declared settings for which [`Service`](super::Service) and [`Node`](super::Node) have no field. Callers build
 //! those types, so they cannot gain one.
-#![allow(dead_code, reason = "the users of these settings follow")]
 
 pub(crate) mod caches;
 pub(crate) mod persist;
