@@ -3,6 +3,7 @@
 mod couriers;
 mod in_progress;
 mod location;
+mod queries;
 pub(super) mod recipients;
 mod selection;
 mod store;

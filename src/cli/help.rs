@@ -9,7 +9,15 @@ const GROUPS: [(&str, &[&str]); 7] = [
     ("Inspecting", &["status", "history", "compose", "graph"]),
     (
         "Machines and services",
-        &["assign", "unassign", "hold", "unhold", "exec", "forget"],
+        &[
+            "assign",
+            "unassign",
+            "hold",
+            "unhold",
+            "exec",
+            "set-aside",
+            "forget",
+        ],
     ),
     (
         "Accounts and secrets",

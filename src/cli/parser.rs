@@ -36,12 +36,15 @@ pub(super) struct Invocation {
 pub(super) enum AnyCommand {
     #[command(flatten)]
     Released(Command),
+    /// List or delete the files that pushes set aside
+    SetAside(commands::set_aside::Arguments),
 }
 
 impl AnyCommand {
     pub fn run(self, context: &mut Context) -> Result {
         match self {
             Self::Released(command) => commands::run(context, command),
+            Self::SetAside(arguments) => commands::set_aside::run(context, &arguments),
         }
     }
 }

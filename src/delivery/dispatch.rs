@@ -7,6 +7,7 @@ use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant};
 
 use super::courier::{DeliveryEvent, Dispatch, Progress, QueryRequest, SendRequest};
+use super::inspect::{Inspection, ProbeDetails};
 use super::receipt::{Answer, FailedStep, Failure, Outcome, failure};
 use super::settings::CourierSettings;
 use super::sudo::SudoPasswords;
@@ -70,7 +71,7 @@ impl Couriers {
     }
 
     /// Runs `job` for each task and forwards the events.
-    fn run<T: Send + 'static>(
+    pub(super) fn run<T: Send + 'static>(
         &self,
         tasks: Vec<T>,
         name: fn(&T) -> &NodeName,
@@ -206,7 +207,14 @@ impl Dispatch for Couriers {
             questions,
             |question| &question.target.node.name,
             |failure| DeliveryEvent::Answered(Answer::Unknown(failure)),
-            |worker, question, on_event| DeliveryEvent::Answered(worker.ask(question, on_event)),
+            |worker, question, on_event| {
+                DeliveryEvent::Answered(worker.ask(
+                    question,
+                    &Inspection::None,
+                    &mut ProbeDetails::default(),
+                    on_event,
+                ))
+            },
             on_event,
         );
     }

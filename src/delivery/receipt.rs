@@ -63,7 +63,7 @@ impl FailedStep {
 }
 
 /// A failure with only a step and a cause.
-pub(super) fn failure(step: FailedStep, cause: impl Into<String>) -> Failure {
+pub(crate) fn failure(step: FailedStep, cause: impl Into<String>) -> Failure {
     Failure {
         step,
         service: None,

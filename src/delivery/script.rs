@@ -43,6 +43,7 @@ const RECEIVER: &[&str] = &[
     include_str!("receive/recover.sh"),
     include_str!("receive/repair.sh"),
     include_str!("receive/query.sh"),
+    include_str!("receive/inspect.sh"),
     include_str!("receive/main.sh"),
 ];
 

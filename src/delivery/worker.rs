@@ -12,6 +12,7 @@ use rand::RngExt as _;
 
 use super::activation::ActivationHook;
 use super::courier::{Progress, QueryMode, QueryRequest, SendRequest, Target};
+use super::inspect::{Inspection, ProbeDetails};
 use super::link::{Courier, Link};
 use super::local::Local;
 use super::manifests;
@@ -322,6 +323,8 @@ impl Worker {
     pub(super) fn ask(
         &self,
         question: &QueryRequest,
+        inspection: &Inspection,
+        details: &mut ProbeDetails,
         on_progress: &mut dyn FnMut(Progress),
     ) -> Answer {
         let permit = self.queue(&question.target);
@@ -333,13 +336,16 @@ impl Worker {
         }
         let waits = self.settings.ask_waits;
         let exchange = self.exchange(&question.target, waits);
-        let (launch, script) = match prepared::query(question, &exchange, &self.settings.sender) {
-            Ok(prepared) => prepared,
-            Err(failure) => return Answer::Unknown(failure),
-        };
+        let (launch, script) =
+            match prepared::query(question, inspection, &exchange, &self.settings.sender) {
+                Ok(prepared) => prepared,
+                Err(failure) => return Answer::Unknown(failure),
+            };
         let waits = waits.saturating_add(match question.manner {
             QueryMode::Settle => exchange.sync_timeout,
-            QueryMode::Look(_) => prepared::hashing(&question.manner),
+            QueryMode::Look(_) => {
+                prepared::hashing(&question.manner).saturating_add(inspection.extra_time())
+            }
         });
         let (target, timeout) = (&question.target, self.settings.timeout);
         let end = self.end();
@@ -350,7 +356,15 @@ impl Worker {
             end,
             on_progress,
             |link, on_progress| {
-                let answer = query::ask(link, question, &script, timeout, waits, on_progress);
+                let answer = query::ask(
+                    link,
+                    question,
+                    &script,
+                    timeout,
+                    waits,
+                    details,
+                    on_progress,
+                );
                 match answer {
                     Answer::Unknown(failure) if failure.step == FailedStep::Start => {
                         Answer::Unknown(link.transport_failure().unwrap_or(failure))

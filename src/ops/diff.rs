@@ -1,5 +1,8 @@
 //! Compares a machine's next release with the last one sent, without revealing secrets.
 
+mod edit_masking;
+pub(crate) mod remote;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,7 +35,7 @@ pub(crate) struct FileDiff {
     /// The file as last sent. Absent for an added file.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub old: Option<Attributes>,
-    /// The file in the next release. Absent for a removed file.
+    /// The file in the next release or, with `--remote`, on the machine. Absent for a removed file.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub new: Option<Attributes>,
     /// The hunks of a unified diff, with secrets masked. Empty if the content is unchanged or withheld.
@@ -67,6 +70,12 @@ pub(crate) enum Withheld {
     TooLarge,
     /// The store has no masked copy of the sent file.
     NotRecorded,
+    /// The path on the machine is a directory, FIFO, socket or device.
+    NotAFile,
+    /// A parent directory on the machine is a symbolic link that a user other than root could have made.
+    BehindLink,
+    /// The machine did not read the file: it reads at most 100, and none that is replaced meanwhile.
+    NotRead,
 }
 
 /// One version of a file.
@@ -232,11 +241,14 @@ fn hunks(pair: Pair<'_>, contents: &Contents, secrets: &[Secret]) -> Result<Stri
     if old == new {
         return Err(Withheld::OnlySecrets);
     }
-    let (old, new) = (old.unwrap_or_default(), new.unwrap_or_default());
+    Ok(unified(&old.unwrap_or_default(), &new.unwrap_or_default()))
+}
+
+fn unified(old: &str, new: &str) -> String {
     let diff = TextDiff::configure()
         .timeout(DIFF_TIMEOUT)
-        .diff_lines(old.as_str(), new.as_str());
-    Ok(diff.unified_diff().to_string())
+        .diff_lines(old, new);
+    diff.unified_diff().to_string()
 }
 
 fn text(side: Side<'_>, contents: &Contents, secrets: &[Secret]) -> Result<String, Withheld> {

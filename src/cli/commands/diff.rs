@@ -1,5 +1,7 @@
 //! `grid diff`: shows how the next push changes the files of machines.
 
+mod remote;
+
 use std::collections::BTreeSet;
 
 use clap::Args;
@@ -17,8 +19,10 @@ use crate::types::NodeName;
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  \
         grid diff                      all machines\n  \
-        grid diff @web --exit-code     exit with 6 if one of these machines differs\n\n\
-        Compares the declaration with the last release sent, without contacting any machine. Secrets are masked, and \
+        grid diff @web --exit-code     exit with 6 if one of these machines differs\n  \
+        grid diff --remote             edits made on the machines since their last push\n\n\
+        Compares the declaration with the last release sent, without contacting any machine. --remote compares that \
+        release with the machine's files instead, changes nothing, and exits with 4 if a machine fails. Secrets are masked, and \
         private files that cannot be masked are listed without their content.")]
 pub struct Arguments {
     /// Machine names or @TAG. Default: all machines
@@ -27,16 +31,23 @@ pub struct Arguments {
     /// Exit with 6 if there are differences
     #[arg(long)]
     exit_code: bool,
+    /// Show the edits made on the machines, which a push would replace
+    #[arg(long)]
+    remote: bool,
 }
 
 pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
     let reading = context.reading()?;
     let mesh = &reading.loaded.mesh;
     let nodes = match arguments.nodes.is_empty() {
+        _ if arguments.remote => context.machines_to_query(&reading, &arguments.nodes)?,
         true => mesh.nodes.keys().cloned().collect(),
         false => context.choose(&reading.folder, mesh, &arguments.nodes)?,
     };
-    let view = compare(context, &reading, nodes)?;
+    let view = match arguments.remote {
+        true => remote::compare(context, &reading, &nodes)?,
+        false => compare(context, &reading, nodes)?,
+    };
     if context.ui.json {
         context.ui.json(&view, false)?;
     } else if view.machines.is_empty() {
@@ -53,7 +64,15 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
             }
         }
     }
+    let mut is_complete = true;
+    for machine in &view.machines {
+        if let Some(failure) = &machine.failure {
+            context.ui.machine_failure(&machine.node, failure);
+            is_complete = false;
+        }
+    }
     Ok(match arguments.exit_code && !view.machines.is_empty() {
+        _ if !is_complete => Exit::Incomplete,
         true => Exit::Behind,
         false => Exit::Done,
     })
@@ -113,7 +132,12 @@ fn compare(
             .get(&node)
             .and_then(|node| node.hold_in_force(context.today));
         notes.extend(hold.map(|hold| format!("on hold: {}", phrases::hold(hold))));
-        machines.push(MachineDiff { node, files, notes });
+        machines.push(MachineDiff {
+            node,
+            files,
+            notes,
+            failure: None,
+        });
     }
     Ok(DiffView { machines })
 }

@@ -24,6 +24,7 @@ mod push;
 mod renamed;
 mod rollback;
 mod secrets;
+pub(super) mod set_aside;
 mod signals;
 mod site;
 mod status;

@@ -14,7 +14,7 @@ use crate::store::Store as _;
 use crate::types::NodeName;
 
 /// The commands that accept several machine arguments.
-const MULTI_NODE_COMMANDS: [&str; 4] = ["push", "status", "assign", "diff"];
+const MULTI_NODE_COMMANDS: [&str; 5] = ["push", "status", "assign", "diff", "set-aside"];
 
 /// Whether a name or tag is `all` or a glob, neither of which is supported.
 fn is_wildcard(name: &str) -> bool {
@@ -165,7 +165,7 @@ impl Context {
     fn wildcard_hint(&self, name: &str) -> String {
         let all = if self.command_is(name, &["push"]) {
             "use `grid push --all` for all machines; "
-        } else if self.command_is(name, &["status", "diff"]) {
+        } else if self.command_is(name, &["status", "diff", "set-aside"]) {
             "omit the name to select all machines; "
         } else {
             ""

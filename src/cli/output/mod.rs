@@ -7,6 +7,7 @@ pub(super) mod phrases;
 pub(super) mod progress;
 pub(super) mod redact;
 pub(super) mod rollouts;
+pub(super) mod set_aside;
 pub(super) mod summary;
 pub mod ui;
 pub(super) mod unified_diff;

@@ -71,6 +71,9 @@ const fn reason(withheld: Withheld) -> &'static str {
         Withheld::OnlySecrets => "only secret values differ",
         Withheld::Binary => "binary file",
         Withheld::TooLarge => "larger than 64 KiB",
+        Withheld::NotAFile => "not a regular file",
+        Withheld::BehindLink => "a parent directory is a symbolic link that is not safe to follow",
+        Withheld::NotRead => "more than 100 files differ, or the file changed while it was read",
         Withheld::NotRecorded => {
             "the store has no masked copy of the sent file; the next push records one"
         }

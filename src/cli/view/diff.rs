@@ -1,12 +1,13 @@
 //! The result of `grid diff`.
 
+use super::FailureView;
 use crate::ops::diff::FileDiff;
 use crate::types::NodeName;
 
-/// The differences between the next releases and the last ones sent.
+/// The differences between the last releases sent and the next ones or, with `--remote`, the machines' files.
 #[derive(Debug, serde::Serialize, schemars::JsonSchema)]
 pub(crate) struct DiffView {
-    /// The selected machines that differ, in order of name.
+    /// The selected machines that differ or could not be compared, in order of name.
     pub machines: Vec<MachineDiff>,
 }
 
@@ -19,4 +20,7 @@ pub(crate) struct MachineDiff {
     pub files: Vec<FileDiff>,
     /// Reasons for which a push may do more or less than the files show.
     pub notes: Vec<String>,
+    /// With `--remote`: the reason that the machine was not compared.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failure: Option<FailureView>,
 }

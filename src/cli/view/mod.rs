@@ -13,6 +13,7 @@ pub(super) mod plan;
 mod problem;
 mod provisions;
 mod push;
+pub(crate) mod set_aside;
 mod signals;
 mod status;
 mod store;
@@ -32,6 +33,7 @@ pub use problem::{FailureView, FenceView, ProblemView};
 pub use provisions::{GenerationView, ProvisionView, ProvisionsView};
 pub use push::{AppliedView, PushEvent};
 pub use signals::{SignalView, SignalsView, SiteDiffView, SiteEffect, SitesDiffView};
+pub(crate) use status::StatusOutput;
 pub use status::{
     AuthorityView, CurrentView, DriftView, FencedView, LastPushView, MachineState, MachineView,
     ProbeView, StatusView,
@@ -77,6 +79,7 @@ pub fn schemas() -> Vec<(&'static str, schemars::Schema)> {
         ("plan", output_schema::<plan::PlanView>()),
         ("provisions", output_schema::<ProvisionsView>()),
         ("push", output_schema::<PushEvent>()),
+        ("set-aside", output_schema::<set_aside::SetAsideView>()),
         ("signals", output_schema::<SignalsView>()),
         ("signals-diff", output_schema::<SitesDiffView>()),
         (
@@ -84,7 +87,7 @@ pub fn schemas() -> Vec<(&'static str, schemars::Schema)> {
             output_schema::<crate::ops::ranking::TopView>(),
         ),
         ("site-status", output_schema::<crate::site::SiteStatus>()),
-        ("status", output_schema::<StatusView>()),
+        ("status", output_schema::<StatusOutput>()),
         ("store", output_schema::<StoreView>()),
     ]
 }

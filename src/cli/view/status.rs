@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::civil::Date;
 
 use super::problem::FailureView;
+use super::set_aside::MachineSetAside;
 use super::waiting::WaitingView;
 use crate::compose::rules::identities::IdentityStatus;
 use crate::compose::rules::services::Kept;
@@ -14,6 +15,17 @@ use crate::provision::ProvisionId;
 use crate::push::{FenceOwner, Reason, RolloutStatus};
 use crate::store::{Holder, Touch};
 use crate::types::{Digest, MeshName, NodeName, ServiceName, Token};
+
+/// The status of a mesh according to its store and, with `--probe`, its machines.
+#[derive(Debug, serde::Serialize, schemars::JsonSchema)]
+#[schemars(rename = "StatusView")]
+pub(crate) struct StatusOutput {
+    #[serde(flatten)]
+    pub status: StatusView,
+    /// With `--probe`: the machines that have set-aside files.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub set_aside: BTreeMap<NodeName, MachineSetAside>,
+}
 
 /// The status of a mesh according to its store.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]

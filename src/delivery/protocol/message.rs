@@ -32,6 +32,8 @@ pub(super) enum ArchiveKind {
 pub(super) enum FrameKind {
     Manifest,
     List(ServiceName),
+    /// A part of [`ProbeDetails`](crate::delivery::inspect::ProbeDetails).
+    Detail,
 }
 
 /// An observed fact about a failure. Hints depend on these codes, never on the wording of the script's messages.
@@ -164,6 +166,7 @@ pub(super) fn frame(rest: &str) -> Option<(FrameKind, usize)> {
     let (kind, service, size) = (words.next()?, words.next()?, words.next()?);
     let framed = match (kind, service) {
         ("manifest", "-") => FrameKind::Manifest,
+        ("detail", "-") => FrameKind::Detail,
         ("list", service) => FrameKind::List(ServiceName::new(service).ok()?),
         _ => return None,
     };

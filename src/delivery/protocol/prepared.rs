@@ -9,6 +9,7 @@ use super::plan::Plan;
 use super::request::{Request, SendFields};
 use super::tar::Tar;
 use crate::delivery::courier::{QueryMode, QueryRequest, SendRequest};
+use crate::delivery::inspect::Inspection;
 use crate::delivery::receipt::{FailedStep, Failure, failure};
 use crate::delivery::script::Launch;
 use crate::state::manifest::Manifest;
@@ -160,10 +161,11 @@ pub fn transfer_size(request: &SendRequest) -> Result<(u64, u64), Failure> {
 /// The command and the script for a query. Fails if the expected release has an invalid owner.
 pub(in crate::delivery) fn query(
     query: &QueryRequest,
+    inspection: &Inspection,
     exchange: &Exchange,
     sender: &str,
 ) -> Result<(Launch, String), Failure> {
-    let request = match &query.manner {
+    let mut request = match &query.manner {
         QueryMode::Settle => exchange.request("ask", sender),
         QueryMode::Look(None) => exchange.request("peek", sender),
         QueryMode::Look(Some(release)) => {
@@ -181,6 +183,7 @@ pub(in crate::delivery) fn query(
             }
         }
     };
+    request.inspection = inspection.fields();
     let node = &query.target.node;
     Ok((request.launch(node), request.script(node)))
 }

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use super::message::{FinalStatus, FrameKind, Message};
 use super::reader::{MessageReader, ReadError};
 use crate::delivery::courier::{Progress, QueryMode, QueryRequest};
+use crate::delivery::inspect::ProbeDetails;
 use crate::delivery::link::Link;
 use crate::delivery::receipt::{Answer, FailedStep, Failure, ProbeResult, RemoteState, failure};
 use crate::state::Release;
@@ -19,6 +20,7 @@ pub(in crate::delivery) fn ask(
     script: &str,
     timeout: Duration,
     lock_wait: Duration,
+    details: &mut ProbeDetails,
     on_progress: &mut dyn FnMut(Progress),
 ) -> Answer {
     let idle_timeout = timeout.saturating_add(lock_wait);
@@ -92,6 +94,9 @@ pub(in crate::delivery) fn ask(
                     .insert(provider.clone(), list(&bytes, &provider));
                 Ok(())
             }
+            Message::Frame(FrameKind::Detail, bytes) if is_probe => details
+                .record(&bytes)
+                .ok_or_else(|| "invalid frame from the machine".to_owned()),
             Message::Log(line) => {
                 state.log.push(line);
                 Ok(())

@@ -27,6 +27,8 @@ pub(super) struct Request {
     pub sums: Option<Digest>,
     /// Its files, as [`super::layout::batches`] groups them.
     pub batches: String,
+    /// The further work of a probe, and the list that limits it.
+    pub inspection: (&'static str, Vec<String>),
     pub send: SendFields,
 }
 
@@ -85,6 +87,8 @@ impl Request {
             ("digest", release(self.digest)),
             ("sums", release(self.sums)),
             ("batches", self.batches.clone()),
+            ("inspection", self.inspection.0.to_owned()),
+            ("subjects", self.inspection.1.join("\n")),
             ("token", send.token.clone()),
             ("replaces", send.replaces.join("\n")),
             ("take_over", u8::from(send.take_over).to_string()),

@@ -26,7 +26,9 @@ find_install_drift() {
 	read_permissions "$1"
 	for line in $2; do
 		parse_effective_install "$line"
-		sums="$sums$file_hash  $file_path$nl" expected="$expected$file_mode $file_owner $file_path$nl"
+		# Anything but a regular file is not opened, and has the wrong mode.
+		! is_file "$file_path" || sums="$sums$file_hash  $file_path$nl"
+		expected="$expected$file_mode $file_owner $file_path$nl"
 	done
 	output=$(printf %s "$sums" | sha256sum -c) || install_drift=$(print_failed_sums "$output")$nl
 	for path in $(in_chunks print_wrong_attributes "$expected"); do

@@ -31,7 +31,7 @@ ask() {
 	finish answered
 }
 
-# Verifies the requested release without locking, recovering or writing.
+# Verifies the requested release without recovering. Only the removal of set-aside files locks or writes.
 peek() {
 	local before
 	read_state
@@ -39,6 +39,7 @@ peek() {
 	require_writable_root
 	require_readable "$root/token"
 	[ "$current" = - ] || [ "$current" != "$request_digest" ] || find_all_drift
+	inspect
 	read_state
 	read_boot_id
 	if is_locked || [ "$before" != "$held_token $current $invalid_current" ]; then

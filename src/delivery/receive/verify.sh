@@ -48,16 +48,31 @@ expect_batch() {
 	for path; do expected="$expected$batch_mode $full_owner $path$nl"; done
 }
 
+# Whether path $1, or one of its parents below the directory of its service, is a symbolic link.
+is_linked() {
+	local path="$1"
+	until [ -L "$path" ]; do
+		case $path in services/*/*/*) path=${path%/*} ;; *) return 1 ;; esac
+	done
+}
+# Prints the files of a batch that must not be opened. With $refuses_links, so are those that a link leads to.
 print_special_files() {
 	local path
-	for path; do [ -f "$path" ] || [ -d "$path" ] || [ ! -e "$path" ] || say "$path"; done
+	[ "$batch_mode" != a1ff ] || return 0
+	for path; do
+		if [ "${refuses_links-}" ] && is_linked "$path"; then
+			say "$path"
+		else
+			[ -f "$path" ] || [ -d "$path" ] || [ ! -e "$path" ] || say "$path"
+		fi
+	done
 }
 # Checks the working directory against the sums file $1. Reading a FIFO or a device in place of a file would never end.
 check_sums() {
 	local special line
 	special=$(each_batch print_special_files)
 	[ "$special" ] || { printf "%s  ./sums\n" "$request_sums" | sha256sum -c - "$1"; return; }
-	for line in $(cat "$1"); do has_line "$special" "${line#*  ./}" || say "$line"; done | sha256sum -c
+	for line in "$request_sums  ./sums" $(cat "$1"); do has_line "$special" "${line#*  ./}" || say "$line"; done | sha256sum -c
 	for line in $special; do say "$line: FAILED"; done
 	return 1
 }
@@ -109,6 +124,7 @@ is_within() {
 }
 # Sets $drift to the files of release directory $1 that need a repair. $2 has an intact copy of its metadata.
 find_drift() {
+	local refuses_links=1
 	find_content_drift "$1" "$2"
 	add_attribute_drift "$1"
 	drop_exempt_drift "$1" "$2"

@@ -145,6 +145,11 @@ pub(super) fn hints(
             "`grid push {arguments}` repairs the drift on {names}"
         ));
     }
+    if rows.values().any(|row| row.set_aside.is_some()) {
+        hints.push(
+            "`grid set-aside` lists the set-aside files, and `--remove` deletes them".to_owned(),
+        );
+    }
     let mut held = rows
         .iter()
         .filter(|(_, row)| row.state == MachineState::OnHold);

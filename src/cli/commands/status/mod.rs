@@ -13,9 +13,10 @@ use crate::cli::context::{Context, Reading, recipients};
 use crate::cli::exit::{CommandError, Exit};
 use crate::cli::output::phrases;
 use crate::cli::ui::Line;
+use crate::cli::view::set_aside::MachineSetAside;
 use crate::cli::view::{
-    AuthorityView, FencedView, LastPushView, MachineState, MachineView, ProbeView, StatusView,
-    WaitingView,
+    AuthorityView, FencedView, LastPushView, MachineState, MachineView, ProbeView, StatusOutput,
+    StatusView, WaitingView,
 };
 use crate::compose::Composer;
 use crate::ops::background::drop_later;
@@ -25,6 +26,7 @@ use crate::push::{RolloutStatus, Superseded};
 use crate::state::health::FailedChecks;
 use crate::store::Holder;
 use crate::types::{NodeName, ServiceName};
+pub(super) use probe::describe_probe;
 
 /// Arguments of `grid status`.
 #[derive(Debug, Args)]
@@ -44,7 +46,7 @@ pub struct Arguments {
     /// or revocation
     #[arg(long)]
     exit_code: bool,
-    /// Connect to each machine and check its files for drift
+    /// Connect to each machine to check its files for drift and list set-aside files
     #[arg(long)]
     probe: bool,
 }
@@ -53,6 +55,7 @@ struct Row {
     state: MachineState,
     status: NodeStatus,
     probe: Option<ProbeView>,
+    set_aside: Option<MachineSetAside>,
 }
 
 struct MeshStatus {
@@ -71,6 +74,7 @@ impl Row {
             state,
             status,
             probe: None,
+            set_aside: None,
         }
     }
 
@@ -124,10 +128,18 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         context.ui.note(&Line::note(found.to_string()));
     }
     if context.ui.json {
+        let set_aside = rows.iter_mut();
+        let set_aside = set_aside
+            .filter_map(|(node, row)| Some((node.clone(), row.set_aside.take()?)))
+            .collect();
         let mut view = view(&reading, context.today, rows);
         view.running = running;
         view.rollouts = rollouts;
-        context.ui.json(&view, false)?;
+        let output = StatusOutput {
+            status: view,
+            set_aside,
+        };
+        context.ui.json(&output, false)?;
     } else {
         let overall = MeshStatus {
             running,

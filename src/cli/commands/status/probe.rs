@@ -4,61 +4,36 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use super::Row;
 use crate::cli::context::{Context, Reading};
 use crate::cli::output::phrases;
 use crate::cli::output::phrases::count;
-use crate::cli::ui::Line;
+use crate::cli::view::set_aside::MachineSetAside;
 use crate::cli::view::{CurrentView, DriftView, MachineState, ProbeView};
-use crate::delivery::{
-    Answer, CourierSettings, DeliveryEvent, Dispatch as _, Gate, QueryMode, QueryRequest, Secrets,
-    Target,
-};
+use crate::delivery::inspect::Inspection;
 use crate::ops::status::probe::classify;
 use crate::push::{FenceOwner, fence_owner};
 use crate::types::NodeName;
 
-/// Connection and idle timeout, on top of the time allowed for checksums.
-const TIMEOUT: Duration = Duration::from_secs(30);
 const MAX_LISTED_FILES: usize = 3;
 
 /// Probes the machines that are not on hold.
 pub(super) fn probe(context: &mut Context, reading: &Reading, rows: &mut BTreeMap<NodeName, Row>) {
-    let mesh = &reading.loaded.mesh;
     let expected = |node: &NodeName| {
         let machine = reading.state.fleet.get(node)?;
         Some(Arc::clone(&machine.sent.as_ref()?.manifest))
     };
-    let questions = rows
+    let probes: Vec<_> = rows
         .iter()
         .filter(|(_, row)| row.state != MachineState::OnHold)
-        .filter_map(|(node, _)| mesh.nodes.get(node))
-        .map(|node| QueryRequest {
-            manner: QueryMode::Look(expected(&node.name)),
-            target: Target {
-                mesh: mesh.name.clone(),
-                node: Arc::new(node.clone()),
-            },
-            secrets: Secrets::default(),
-        })
+        .map(|(node, _)| (node.clone(), expected(node), Inspection::Status))
         .collect();
-    let mut settings = CourierSettings::new(reading.folder.clone());
-    settings.timeout = TIMEOUT;
-    settings.ask_waits = Duration::ZERO;
-    settings.attempts = 1;
-    settings.passphrases = context.ui.passphrase_prompt(&Gate::default());
-    let mut couriers = context.couriers(settings, &reading.loaded);
-    couriers.ask(questions, &mut |node, event| {
-        let DeliveryEvent::Answered(answer) = event else {
-            return;
-        };
-        let found = match answer {
-            // A probe never produces these answers.
-            Answer::KeptBack | Answer::Holds(_) => return,
-            Answer::Unknown(failure) => ProbeView::Unreached(failure.into()),
-            Answer::Seen(result) => {
+    let declaration = (reading.folder.as_path(), &reading.loaded);
+    context.probe(declaration, probes, &mut |node, result, mut details| {
+        let found = match result {
+            Err(failure) => ProbeView::Unreached(failure.into()),
+            Ok(result) => {
                 let machine = reading.state.fleet.get(node).cloned().unwrap_or_default();
                 classify(&machine, result, |held| {
                     let next = reading.state.push.saturating_add(1);
@@ -69,15 +44,13 @@ pub(super) fn probe(context: &mut Context, reading: &Reading, rows: &mut BTreeMa
         };
         if let Some(row) = rows.get_mut(node) {
             row.probe = Some(found);
+            row.set_aside = MachineSetAside::take(&mut details);
         }
     });
-    for note in couriers.fallback_notes() {
-        context.ui.chat(&Line::note(note));
-    }
 }
 
 /// For an unobserved node, the probe inspects its local output directory.
-pub(super) fn describe_probe(probe: &ProbeView, is_observed: bool) -> String {
+pub(in crate::cli) fn describe_probe(probe: &ProbeView, is_observed: bool) -> String {
     match probe {
         ProbeView::Known if !is_observed => "output directory is intact".to_owned(),
         ProbeView::Known => "reachable".to_owned(),

@@ -13,7 +13,7 @@ use crate::cli::context::{Context, Reading, superseded_hint};
 use crate::cli::exit::CommandError;
 use crate::cli::output::phrases;
 use crate::cli::output::phrases::count;
-use crate::cli::output::rollouts;
+use crate::cli::output::{rollouts, set_aside};
 use crate::cli::ui::{Line, TextStyle, clean};
 use crate::cli::view::{MachineState, ProbeView};
 use crate::compose::rules::identities::needs_authority;
@@ -102,6 +102,7 @@ fn details(reading: &Reading, node: &NodeName, row: &Row, today: Date, verbose: 
     };
     let probe = row.probe.as_ref().filter(|probe| !is_duplicate(probe));
     details.extend(probe.map(|probe| describe_probe(probe, is_observed)));
+    details.extend(row.set_aside.as_ref().map(set_aside::summary));
     if let Some(location) = previous_location(reading, node) {
         details.push(format!("last reached at {location}"));
     }
