@@ -14,6 +14,7 @@ pub mod resources;
 pub mod rules;
 #[cfg(test)]
 pub(crate) mod sample;
+pub(crate) mod schedule;
 pub mod site;
 mod site_files;
 pub mod sources;

@@ -25,16 +25,16 @@ use super::environment;
 use super::files::{Files, locate, seconds};
 use super::parts::Parts;
 use super::rules::closed_accounts::locked_out_services;
-use super::rules::kind_change;
 use super::rules::provider_handover::{account_endpoint, continuing_providers};
 use super::rules::services::{Outline, Placed, keep_until_wave, outline_with};
+use super::rules::{kind_change, leaders};
 use super::site;
 use super::sources::{Sources, list_template};
 use super::templates::Templates;
 use super::versions::DeclaredVersions;
 use super::{ComposeError, World};
 use crate::kinds::{self, Account, Provider};
-use crate::mesh::{FileContent, Node, Service};
+use crate::mesh::{DeployPolicies, FileContent, Node, Service};
 use crate::provision::secrets;
 use crate::state::bundle::{Bundle, Content};
 use crate::state::manifest::{
@@ -70,6 +70,8 @@ pub struct Composer {
     sources: Arc<dyn Sources>,
     pub(crate) versions: DeclaredVersions,
     renderers: VersionRenderers,
+    /// Includes the policies that `follows` implies.
+    pub(crate) policies: Arc<DeployPolicies>,
 }
 
 impl std::fmt::Debug for dyn Sources {
@@ -86,6 +88,7 @@ impl Composer {
             templates: Templates::new(mesh, Arc::clone(&sources)),
             versions: DeclaredVersions::new(Arc::clone(&sources)),
             renderers: VersionRenderers::default(),
+            policies: leaders::policies(sources.policies(), &sources.extensions()),
             sources,
         }
     }
@@ -209,7 +212,9 @@ impl Composer {
         });
         for (name, times) in &world.machine(node).again {
             if let Some(service) = services.get_mut(name) {
-                service.again = *times;
+                let held = world.machine(node).holds(name);
+                let held = held.filter(|_| world.is_deferred(name, node));
+                service.again = held.map_or(*times, |held| held.again);
             }
         }
         for (name, times) in &world.machine(node).reloads {

@@ -114,6 +114,11 @@ pub fn escapes_directory(path: &Utf8Path) -> bool {
         .all(|part| matches!(part, Normal(_) | CurDir))
 }
 
+/// `path` in a form that compares equal to its other spellings.
+pub(crate) fn normalize(path: &Utf8Path) -> &Utf8Path {
+    path.strip_prefix(".").unwrap_or(path)
+}
+
 /// A loader for grant list templates.
 pub(super) fn list_template(
     sources: &dyn Sources,

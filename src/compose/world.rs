@@ -5,14 +5,15 @@ use std::sync::{LazyLock, OnceLock};
 
 use super::ComposeError;
 use super::rules::identities::Slowest;
-use super::rules::rollouts::{Goals, Waves};
+use super::rules::rollouts::Goals;
 use super::rules::uses::Uses;
+use super::schedule::Schedule;
 use super::site_files::Shared;
 use crate::mesh::{Mesh, Service};
 use crate::provision::{Identities, Provisions};
 use crate::state::deployment::Deployments;
 use crate::state::sent::{Fleet, Machine};
-use crate::types::NodeName;
+use crate::types::{NodeName, ServiceName};
 
 static UNKNOWN: Machine = Machine::unknown();
 static NO_DEPLOYMENTS: LazyLock<Deployments> = LazyLock::new(Deployments::default);
@@ -34,8 +35,8 @@ pub struct World<'a> {
     /// The services assigned to each machine, sorted by name.
     assigned: BTreeMap<&'a NodeName, Vec<&'a Service>>,
     pub(crate) deployments: &'a Deployments,
-    /// The open waves of a running push.
-    pub(super) waves: Option<&'a Waves>,
+    /// `None` outside a push.
+    pub(crate) schedule: Option<&'a Schedule>,
     pub(super) goals: OnceLock<Goals>,
     pub(super) shared: OnceLock<Result<Shared, ComposeError>>,
     lowest_serials: OnceLock<Slowest>,
@@ -59,7 +60,7 @@ impl<'a> World<'a> {
             identities: &NONE,
             assigned,
             deployments: &NO_DEPLOYMENTS,
-            waves: None,
+            schedule: None,
             goals: OnceLock::new(),
             lowest_serials: OnceLock::new(),
             shared: OnceLock::new(),
@@ -78,10 +79,15 @@ impl<'a> World<'a> {
         self
     }
 
-    /// Limits new versions to the machines in `waves`.
-    pub(crate) fn with_waves(mut self, waves: &'a Waves) -> Self {
-        self.waves = Some(waves);
+    pub(crate) fn with_schedule(mut self, schedule: &'a Schedule) -> Self {
+        self.schedule = Some(schedule);
         self
+    }
+
+    /// Whether `node` keeps `service` as it is, because its restart belongs to a later wave.
+    pub(super) fn is_deferred(&self, service: &ServiceName, node: &NodeName) -> bool {
+        self.schedule
+            .is_some_and(|schedule| schedule.is_deferred(service, node))
     }
 
     pub(super) fn lowest_serials(&self) -> &Slowest {

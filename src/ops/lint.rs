@@ -3,6 +3,7 @@
 //! `grid check` prints all notes. A push prints those of services whose commands failed.
 
 mod bare_name;
+mod follows;
 mod missing_file;
 mod not_executable;
 mod persist;
@@ -51,6 +52,7 @@ pub(crate) fn run(directory: &Utf8Path, loaded: &Loaded) -> Vec<String> {
             .flatten(),
     );
     notes.extend(private_sources(directory, mesh));
+    notes.extend(follows::missing(loaded));
     notes.extend(persist::unshared_data(loaded));
     notes.extend(unused_tags(loaded));
     let misspelt = misspelt(loaded);

@@ -102,12 +102,20 @@ const PARALLEL_THRESHOLD: usize = 64;
 #[must_use]
 pub fn survey(composer: &Composer, world: &World<'_>) -> Survey {
     let nodes: Vec<&NodeName> = world.mesh.nodes.keys().collect();
-    let entry = |node: &&NodeName| ((*node).clone(), summarize(composer, world, node));
+    map_nodes(&nodes, |node| summarize(composer, world, node))
+}
+
+/// Evaluates each of `nodes`, in parallel if they are many.
+pub(super) fn map_nodes<T: Send>(
+    nodes: &[&NodeName],
+    evaluate: impl Fn(&NodeName) -> T + Sync,
+) -> BTreeMap<NodeName, T> {
+    let entry = |node: &&NodeName| ((*node).clone(), evaluate(node));
     if nodes.len() < PARALLEL_THRESHOLD {
         return nodes.iter().map(entry).collect();
     }
-    let seen: Vec<(NodeName, NodeSummary)> = nodes.par_iter().map(entry).collect();
-    seen.into_iter().collect()
+    let entries: Vec<(NodeName, T)> = nodes.par_iter().map(entry).collect();
+    entries.into_iter().collect()
 }
 
 fn summarize(composer: &Composer, world: &World<'_>, node: &NodeName) -> NodeSummary {

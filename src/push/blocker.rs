@@ -57,7 +57,14 @@ pub fn blockers(
         .iter()
         .filter_map(|node| {
             let admitted = acknowledged_on(world, provider, node).zip(wanted.as_ref());
-            if admitted.is_some_and(|(admitted, wanted)| admitted.contains(wanted)) {
+            let mut awaited = world
+                .schedule
+                .into_iter()
+                .flat_map(|schedule| schedule.files_awaited_by(consumer));
+            let lacks_files =
+                awaited.any(|files| files.provider == *provider && files.provider_node == *node);
+            if !lacks_files && admitted.is_some_and(|(admitted, wanted)| admitted.contains(wanted))
+            {
                 return None;
             }
             let machine = world.machine(node);

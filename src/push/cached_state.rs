@@ -10,6 +10,8 @@ use crate::store::State;
 pub(super) struct CachedState {
     state: State,
     survey: Option<Arc<Survey>>,
+    /// Whether the push's schedule was computed from this state.
+    pub is_scheduled: bool,
 }
 
 impl CachedState {
@@ -17,12 +19,14 @@ impl CachedState {
         Self {
             state,
             survey: None,
+            is_scheduled: false,
         }
     }
 
-    /// Borrows the state mutably and invalidates the survey.
+    /// Borrows the state mutably and invalidates the survey and the schedule.
     pub fn edit(&mut self) -> &mut State {
         self.survey = None;
+        self.is_scheduled = false;
         &mut self.state
     }
 

@@ -14,13 +14,16 @@ mod held_credentials;
 mod identities;
 mod outcome;
 pub(crate) mod plan;
+mod provider_files;
 mod recovery;
 mod report;
+mod restarts;
 mod rollback;
 mod rollout_status;
 mod rollouts;
 mod round;
 mod run;
+mod scheduling;
 mod settle;
 mod superseded;
 mod verify;
@@ -38,12 +41,14 @@ pub use fence::{FenceOwner, fence_owner};
 pub use held_credentials::{locked_out, pending_lockouts, still_granted};
 pub use report::{Problem, Report, Verdict, Waiting, owes};
 pub use rollback::{RollbackError, roll_back};
-pub use rollout_status::RolloutStatus;
+pub(crate) use rollback::{roll_back_services, with_followers};
 pub(crate) use rollout_status::rollout_statuses;
+pub use rollout_status::{HeldService, RolloutStatus};
 pub use superseded::{CommitRelation, Origin, Superseded, superseded};
 pub(crate) use superseded::{History, Repository, compare_checkout, superseded_copy};
 pub use versions::retained_contents;
 
+pub use crate::compose::rules::rollouts::LeaderState;
 use crate::compose::sources::Sources;
 use crate::delivery::{Dispatch, Gate};
 use crate::mesh::Mesh;
@@ -176,7 +181,11 @@ pub(crate) fn push_with_notes(
             targets = run.next_targets()?; // a machine found empty is now behind
         }
         // Every wave updates or fails a machine, so waves need no limit.
-        let cost = usize::from(!targets.iter().any(|node| run.is_in_wave(node)));
+        let mut cost = usize::from(!targets.iter().any(|node| run.schedule.is_in_wave(node)));
+        if std::mem::take(&mut run.has_released) {
+            // The released service may be the first of a chain of consumers.
+            (cost, rounds_left) = (0, run.max_flush_rounds());
+        }
         if targets.is_empty() || rounds_left < cost || run.is_stopped() {
             break;
         }

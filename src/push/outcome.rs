@@ -21,6 +21,15 @@ impl Run<'_> {
             let bundle = &request.bundle;
             self.reload_elsewhere(node, &bundle.manifest, &bundle.goes_on);
         }
+        if let Some(base) = &request.base
+            && !matches!(
+                outcome,
+                Outcome::KeptBack | Outcome::Fenced { held: None, .. }
+            )
+        {
+            let has_failed = !matches!(outcome, Outcome::Applied(_));
+            self.record_restarts(base, &request.bundle.manifest, has_failed);
+        }
         let external_consumer_notes = self.external_consumer_notes(node, &request.bundle);
         self.unrecorded.insert(node.clone());
         let redelivered = self.redelivered.remove(node).unwrap_or_default();
@@ -77,7 +86,7 @@ impl Run<'_> {
             }
         };
         if let Some(problem) = problem {
-            self.halt_rollouts(node, &problem);
+            self.halt_rollouts(&request.bundle.manifest, &problem);
             self.fail(node, problem);
         }
     }

@@ -106,7 +106,7 @@ pub struct Report {
     pub left_behind: BTreeMap<NodeName, Vec<String>>,
     /// The services that may still run at those locations.
     pub left_running: BTreeMap<NodeName, BTreeSet<ServiceName>>,
-    /// Machines skipped after an interrupt or too many failures.
+    /// Machines skipped after an interrupt, too many failures, or a failed repair in an earlier wave.
     pub kept_back: BTreeSet<NodeName>,
     /// Whether the push was interrupted.
     pub interrupted: bool,
@@ -165,12 +165,13 @@ impl Report {
             return Verdict::Fenced;
         }
         let held = |held: &Held| held.named || !held.owes.is_empty();
+        let is_blocked = |rollout: &RolloutStatus| {
+            let is_held = rollout.held.is_some() && !rollout.remaining.is_empty();
+            rollout.halted.is_some() || (is_held && self.out_of_rounds.is_empty())
+        };
         if !self.failed.is_empty()
             || !self.rolled_back.is_empty()
-            || self
-                .rollouts
-                .values()
-                .any(|rollout| rollout.halted.is_some())
+            || self.rollouts.values().any(is_blocked)
             || self.on_hold.values().any(held)
         {
             return Verdict::Incomplete;

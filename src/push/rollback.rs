@@ -1,18 +1,20 @@
 //! Makes a retained version the target of a service. The next push delivers it.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use camino::Utf8PathBuf;
 
 use super::versions::{Catalog, CatalogEntry, store_files};
 use crate::compose::render::MAX_STORED_BYTES;
+use crate::compose::rules::leaders::leaders;
 use crate::compose::rules::rollouts::missing_provider;
 use crate::compose::sources::{SourceError, Sources};
 use crate::compose::{ComposeError, Composer};
-use crate::mesh::{Mesh, Service};
+use crate::mesh::{Extensions, Mesh, Service};
 use crate::state::deployment::{Deployment, DeploymentUpdate, Rollback};
 use crate::state::version::Version;
-use crate::store::{Change, Store, StoreError};
+use crate::store::{Change, State, Store, StoreError};
 use crate::types::ServiceName;
 
 /// Why a rollback was refused.
@@ -62,11 +64,12 @@ fn describe_missing(push: Option<u64>, kept: &[u64]) -> String {
     }
 }
 
-/// Rolls `service` back to its version at push `to`, or else to the one before the version last pushed. The rollback
-/// stays in force until the declared version changes. The caller must hold the mesh lock.
+/// Rolls `service` back to its version at push `to`, or else to the one before the version last pushed. Its followers
+/// return to the versions that they had at that push. The rollback stays in force until the declared version changes.
+/// The caller must hold the mesh lock.
 ///
 /// # Errors
-/// See [`RollbackError`]. The service's target is then unchanged.
+/// See [`RollbackError`]. All targets are then unchanged.
 pub fn roll_back(
     mesh: &Mesh,
     service: &Service,
@@ -74,73 +77,185 @@ pub fn roll_back(
     store: &mut dyn Store,
     sources: &Arc<dyn Sources>,
 ) -> Result<(), RollbackError> {
-    let name = &service.name;
-    let mut state = store.load()?;
-    let next_push = state.push.saturating_add(1);
-    let mut catalog = Catalog::load(store, &state)?;
-    let stored = state.deployments.services.get(name);
-    let entries = catalog.entries(name);
-    let not_kept = || RollbackError::NotKept {
-        push: to,
-        kept: entries.iter().map(|entry| entry.since).collect(),
-    };
-    let entry = match to {
-        Some(push) => entries
-            .iter()
-            .rfind(|entry| (entry.since..entry.until.unwrap_or(next_push)).contains(&push)),
-        None => previous(entries, stored),
-    };
-    let entry = entry.ok_or_else(not_kept)?;
-    let (id, version) = Catalog::versions(store, [entry])?
-        .pop_first()
-        .ok_or_else(not_kept)?;
-    check_available(&version, service, sources.as_ref())?;
+    match roll_back_services(mesh, &[service], to, store, sources) {
+        Ok(_) => Ok(()),
+        Err((_, error)) => Err(error),
+    }
+}
 
-    let composer = Composer::new(mesh, Arc::clone(sources));
-    let has_policy = sources.policies().contains_key(name);
-    let mut next = Deployment {
-        stable: Some(id),
-        is_migrated: true,
-        ..Deployment::start(Arc::new(version), next_push, stored)
+/// Like [`roll_back`], for all of `named` or none. Returns the followers that stay as they are, because they had no
+/// version at their leader's push. An error comes with the service that caused it, if any.
+pub(crate) fn roll_back_services<'a>(
+    mesh: &'a Mesh,
+    named: &[&Service],
+    to: Option<u64>,
+    store: &mut dyn Store,
+    sources: &Arc<dyn Sources>,
+) -> Result<Vec<&'a ServiceName>, (Option<&'a ServiceName>, RollbackError)> {
+    let store_error = |error: StoreError| (None, error.into());
+    let state = store.load().map_err(store_error)?;
+    let mut batch = RollbackBatch {
+        mesh,
+        sources: sources.as_ref(),
+        composer: Composer::new(mesh, Arc::clone(sources)),
+        catalog: Catalog::load(store, &state).map_err(store_error)?,
+        state,
+        store,
+        update: DeploymentUpdate::default(),
+        changes: Vec::new(),
     };
-    if !has_policy {
-        next.unmarked = Some(id);
+    let extensions = sources.extensions();
+    let services = with_followers(mesh, &extensions, named);
+    let mut pushes: BTreeMap<&ServiceName, u64> = BTreeMap::new();
+    let mut unchanged = Vec::new();
+    for service in &services {
+        let name = &service.name;
+        let is_named = named.iter().any(|other| other.name == *name);
+        let leader_push = leaders(&extensions, name).find_map(|leader| pushes.get(leader).copied());
+        let followed = leader_push.and_then(|push| {
+            let mut entries = batch.catalog.entries(name).iter();
+            entries.rfind(|entry| entry.since <= push).cloned()
+        });
+        let follows_leader = followed.is_some();
+        let entry = match followed {
+            Some(entry) => Ok(entry),
+            None if is_named => batch.entry(name, to),
+            None if batch.catalog.is_full(name) => Err(batch.not_kept(name, leader_push)),
+            None => {
+                unchanged.push(name);
+                continue;
+            }
+        };
+        let entry = entry.map_err(|error| (Some(name), error))?;
+        pushes.insert(name, leader_push.or(to).unwrap_or(entry.since));
+        batch
+            .add(service, &entry, follows_leader)
+            .map_err(|error| (Some(name), error))?;
     }
-    let mut changes = Vec::new();
-    let declared = composer.versions.get(mesh, service, Some(&next))?;
-    if !next.versions.contains_key(&declared.id) {
-        let known: Vec<&Version> = next.versions.values().map(Arc::as_ref).collect();
-        let kept = store_files(
-            store,
-            sources.as_ref(),
-            &declared,
-            &known,
-            has_policy,
-            &mut changes,
-        )?;
-        next.versions.insert(declared.id, Arc::new(kept));
-    }
-    let since = entry.since;
-    next.rollback = (declared.id != id).then_some(Rollback {
-        to: since,
-        declared: declared.id,
+    batch.commit(&services)?;
+    Ok(unchanged)
+}
+
+/// The `named` services and their followers, leaders first.
+pub(crate) fn with_followers<'a>(
+    mesh: &'a Mesh,
+    extensions: &Extensions,
+    named: &[&Service],
+) -> Vec<&'a Service> {
+    let is_named = |name: &ServiceName| named.iter().any(|service| service.name == *name);
+    let mut services: Vec<&Service> = mesh.services.values().collect();
+    services.retain(|service| {
+        is_named(&service.name) || leaders(extensions, &service.name).any(is_named)
     });
-    catalog.undo_after(name, id, since);
-    catalog.supersede(name, id, next_push);
-    let update = DeploymentUpdate {
-        services: [(name.clone(), Some(next))].into(),
-        catalog: catalog.save(&mut changes),
-    };
+    services.sort_by_key(|service| leaders(extensions, &service.name).count());
+    services
+}
 
-    state.deployments.apply(&update);
-    let world = state.world(mesh);
-    for node in &service.nodes {
-        composer
-            .release(&world, node)
-            .map_err(|error| RollbackError::Compose(Box::new(error)))?;
+/// Rollbacks that are committed together.
+struct RollbackBatch<'a> {
+    mesh: &'a Mesh,
+    sources: &'a dyn Sources,
+    composer: Composer,
+    store: &'a mut dyn Store,
+    state: State,
+    catalog: Catalog,
+    update: DeploymentUpdate,
+    changes: Vec<Change>,
+}
+
+impl RollbackBatch<'_> {
+    fn next_push(&self) -> u64 {
+        self.state.push.saturating_add(1)
     }
-    changes.push(Change::Deployments(update));
-    Ok(store.commit(&changes)?)
+
+    fn not_kept(&self, name: &ServiceName, push: Option<u64>) -> RollbackError {
+        let entries = self.catalog.entries(name).iter();
+        RollbackError::NotKept {
+            push,
+            kept: entries.map(|entry| entry.since).collect(),
+        }
+    }
+
+    /// The version of push `to`, or else the previous one.
+    fn entry(&self, name: &ServiceName, to: Option<u64>) -> Result<CatalogEntry, RollbackError> {
+        let entries = self.catalog.entries(name);
+        let entry = match to {
+            Some(push) => entries.iter().rfind(|entry| {
+                (entry.since..entry.until.unwrap_or(self.next_push())).contains(&push)
+            }),
+            None => previous(entries, self.state.deployments.services.get(name)),
+        };
+        entry.cloned().ok_or_else(|| self.not_kept(name, to))
+    }
+
+    fn add(
+        &mut self,
+        service: &Service,
+        entry: &CatalogEntry,
+        follows_leader: bool,
+    ) -> Result<(), RollbackError> {
+        let (name, next_push) = (&service.name, self.next_push());
+        let found = Catalog::versions(self.store, [entry])?.pop_first();
+        let (id, version) = found.ok_or_else(|| self.not_kept(name, Some(entry.since)))?;
+        check_available(&version, service, self.sources)?;
+        let has_policy = self.composer.policies.contains_key(name);
+        let stored = self.state.deployments.services.get(name);
+        let mut next = Deployment {
+            stable: Some(id),
+            is_migrated: true,
+            ..Deployment::start(Arc::new(version), next_push, stored)
+        };
+        if !has_policy {
+            next.unmarked = Some(id);
+        }
+        let declared = self
+            .composer
+            .versions
+            .get(self.mesh, service, Some(&next))?;
+        if !next.versions.contains_key(&declared.id) {
+            let known: Vec<&Version> = next.versions.values().map(Arc::as_ref).collect();
+            let kept = store_files(
+                self.store,
+                self.sources,
+                &declared,
+                &known,
+                has_policy,
+                &mut self.changes,
+            )?;
+            next.versions.insert(declared.id, Arc::new(kept));
+        }
+        next.rollback = (declared.id != id).then_some(Rollback {
+            to: entry.since,
+            declared: declared.id,
+            follows_leader,
+        });
+        self.catalog.undo_after(name, id, entry.since);
+        self.catalog.supersede(name, id, next_push);
+        self.update.services.insert(name.clone(), Some(next));
+        Ok(())
+    }
+
+    /// Commits the rollbacks, if the machines of `services` compose with them.
+    fn commit<'m>(
+        mut self,
+        services: &[&'m Service],
+    ) -> Result<(), (Option<&'m ServiceName>, RollbackError)> {
+        self.update.catalog = self.catalog.save(&mut self.changes);
+        self.state.deployments.apply(&self.update);
+        let world = self.state.world(self.mesh);
+        for service in services {
+            for node in &service.nodes {
+                let composed = self.composer.release(&world, node);
+                composed.map_err(|error| {
+                    (Some(&service.name), RollbackError::Compose(Box::new(error)))
+                })?;
+            }
+        }
+        self.changes.push(Change::Deployments(self.update));
+        self.store
+            .commit(&self.changes)
+            .map_err(|error| (None, error.into()))
+    }
 }
 
 /// The newest entry before the version that was last pushed, except those that a rollback undid.

@@ -1,17 +1,19 @@
-//! Keeps the inputs of rule 6 up to date during a push: the stored deployments and the open waves.
+//! Keeps the stored deployments up to date during a push.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::report::Problem;
+use super::restarts::inputs;
 use super::run::Run;
 use super::versions::{Catalog, store_files};
 use crate::compose::World;
-use crate::compose::rules::rollouts::{Goal, Waves, identify, select, updated};
-use crate::compose::rules::waves::{open_wave, reachable};
+use crate::compose::rules::rollouts::{Goal, identify, select, updated};
+use crate::compose::rules::waves::reachable;
 use crate::delivery::Failure;
 use crate::mesh::Service;
-use crate::state::deployment::{Deployment, Halt};
+use crate::state::deployment::{Deployment, Halt, RestartHalt};
+use crate::state::manifest::Manifest;
 use crate::state::version::Version;
 use crate::store::{Change, StoreError};
 use crate::types::{Digest, NodeName, ServiceName};
@@ -19,45 +21,51 @@ use crate::types::{Digest, NodeName, ServiceName};
 impl Run<'_> {
     /// Starts a rollout for each changed version, ends superseded rollbacks and, on request, lifts halts.
     pub(super) fn start_rollouts(&mut self) -> Result<(), StoreError> {
-        if self.sources.policies().is_empty() && self.state.deployments.services.is_empty() {
-            return Ok(());
+        if self.composer.policies.is_empty() && self.state.deployments.services.is_empty() {
+            return self.update_schedule();
         }
         // The previous push may have been killed after its last wave.
         self.record_progress()?;
         let mesh = self.mesh;
-        let goals = self.composer.goals(&self.world()).clone();
         let mut catalog = Catalog::load(self.store, &self.state)?;
         let mut changes = Vec::new();
-        let names: BTreeSet<ServiceName> = goals
-            .keys()
-            .chain(self.state.deployments.services.keys())
+        let undeclared = self.state.deployments.services.keys();
+        let undeclared: Vec<ServiceName> = undeclared
+            .filter(|name| !mesh.services.contains_key(*name))
             .cloned()
             .collect();
-        for name in &names {
+        for name in &undeclared {
+            self.set_deployment(name, None);
+        }
+        let goals = self.composer.goals(&self.world()).clone();
+        for (name, goal) in &goals {
             let Some(service) = mesh.services.get(name) else {
-                self.set_deployment(name, None);
-                continue;
-            };
-            let Some(goal) = goals.get(name) else {
                 continue;
             };
             let stored = self.state.deployments.services.get(name);
-            let mut next = match stored.filter(|stored| stored.declared() == goal.declared.id) {
-                Some(stored) if goal.policy.is_some() || stored.rollback.is_some() => {
+            if let Some(rollback) = stored
+                .and_then(|stored| stored.rollback)
+                .filter(|_| !goal.is_started)
+            {
+                self.ended_rollbacks.insert(name.clone(), rollback.to);
+            }
+            let mut next = match stored.filter(|_| goal.is_started) {
+                Some(stored) if goal.needs_deployment() || stored.rollback.is_some() => {
                     Some(stored.clone())
                 }
-                None if goal.policy.is_some() => {
+                None if goal.needs_deployment() => {
                     Some(self.new_deployment(service, goal, &mut catalog, &mut changes)?)
                 }
                 _ => None,
             };
             if let Some(next) = next.as_mut().filter(|_| self.deploy.resume) {
                 next.halt = None;
+                next.restart_halt = None;
             }
             self.set_deployment(name, next);
         }
         self.commit_catalog(catalog, changes)?;
-        self.open_waves()
+        self.update_schedule()
     }
 
     fn new_deployment(
@@ -68,11 +76,15 @@ impl Run<'_> {
         changes: &mut Vec<Change>,
     ) -> Result<Deployment, StoreError> {
         let (name, push) = (&service.name, self.state.push);
+        let has_policy = goal.policy.is_some();
         let previous = match self.state.deployments.services.get(name) {
             Some(stored) => Some(stored.clone()),
-            // The service just got its policy, so its machines run the catalog's current version.
             None => {
-                let entry = catalog.current(name).filter(|entry| entry.is_everywhere);
+                let entry = match has_policy {
+                    // The service just got its policy, so its machines run the catalog's current version.
+                    true => catalog.current(name).filter(|entry| entry.is_everywhere),
+                    false => catalog.last_running(name, goal.declared.id),
+                };
                 Catalog::versions(self.store, entry)?
                     .pop_first()
                     .map(|(id, version)| Deployment {
@@ -97,43 +109,38 @@ impl Run<'_> {
             self.sources.as_ref(),
             declared,
             &known,
-            true,
+            has_policy,
             changes,
         )?;
-        catalog.supersede(name, target.id, push);
+        if has_policy {
+            catalog.supersede(name, target.id, push);
+        }
         Ok(Deployment::start(Arc::new(target), push, previous.as_ref()))
     }
 
-    /// Recomputes the open waves from the acknowledged releases.
-    pub(super) fn open_waves(&mut self) -> Result<(), StoreError> {
-        if self.state.deployments.services.is_empty() {
-            return Ok(());
-        }
-        self.record_progress()?;
-        let closed = Waves::new();
-        let world = self.state.world(self.mesh).with_waves(&closed);
+    /// Drops the deployments that existed only to hold a service, and notes which services are no longer held.
+    pub(super) fn release_held_services(&mut self) {
+        let world = self.world();
         let goals = self.composer.goals(&world);
-        let wave = |name: &ServiceName| {
-            let service = self.mesh.services.get(name)?;
-            let wave = open_wave(
-                &world,
-                goals,
-                service,
-                |node| self.is_named(node),
-                self.options.today,
-            )?;
-            Some((name.clone(), wave))
+        let is_unused = |(name, stored): &(&ServiceName, &Deployment)| {
+            stored.rollback.is_none()
+                && goals
+                    .get(*name)
+                    .is_some_and(|goal| !goal.needs_deployment())
         };
-        let waves: Waves = goals.keys().filter_map(wave).collect();
-        if waves != self.waves {
-            self.waves = waves;
-            self.state.edit(); // invalidates the survey
+        let unused = world.deployments.services.iter().filter(is_unused);
+        let unused: Vec<ServiceName> = unused.map(|(name, _)| name.clone()).collect();
+        let held = goals.iter().filter(|(_, goal)| goal.held.is_some());
+        let held: BTreeSet<ServiceName> = held.map(|(name, _)| name.clone()).collect();
+        self.has_released |= !self.held.is_subset(&held);
+        self.held = held;
+        for name in &unused {
+            self.set_deployment(name, None);
         }
-        Ok(())
     }
 
     /// Stores the progress of each deployment, and adds completed versions to the catalog.
-    fn record_progress(&mut self) -> Result<(), StoreError> {
+    pub(super) fn record_progress(&mut self) -> Result<(), StoreError> {
         let world = self.world();
         let (mut changed, mut completed) = (Vec::new(), Vec::new());
         for (name, stored) in &self.state.deployments.services {
@@ -163,8 +170,8 @@ impl Run<'_> {
         self.commit_catalog(catalog, Vec::new())
     }
 
-    /// Halts the rollouts whose wave `node` failed. The failure of another service only ends them for this push.
-    pub(super) fn halt_rollouts(&mut self, node: &NodeName, problem: &Problem) {
+    /// Halts the rollouts whose wave included the failed release `sent`. The failure of another service only ends them for this push.
+    pub(super) fn halt_rollouts(&mut self, sent: &Manifest, problem: &Problem) {
         let (Problem::NotReached(failure)
         | Problem::Refused(failure)
         | Problem::Uncertain(failure)
@@ -172,36 +179,53 @@ impl Run<'_> {
         else {
             return;
         };
-        let policies = self.sources.policies();
-        let mut changed = Vec::new();
-        for (name, wave) in self
+        let node = &sent.node;
+        let halt = Halt {
+            push: self.state.push,
+            node: node.clone(),
+            cause: describe(failure),
+        };
+        let is_at_fault =
+            |name: &ServiceName| failure.service.as_ref().is_none_or(|failed| failed == name);
+        let waves = self
+            .schedule
             .waves
             .iter()
-            .filter(|(_, wave)| wave.nodes.contains(node))
-        {
-            let Some(mut next) = self.state.deployments.services.get(name).cloned() else {
-                continue;
-            };
-            // A machine activates a release, and so can roll it back, only after its migrations.
-            next.is_migrated |= matches!(problem, Problem::RolledBack { .. });
-            let has_waves = policies
-                .get(name)
-                .is_some_and(|policy| !policy.waves.is_empty());
-            if (has_waves || wave.migrates)
-                && failure.service.as_ref().is_none_or(|failed| failed == name)
-            {
-                next.halt.get_or_insert_with(|| Halt {
-                    push: self.state.push,
-                    node: node.clone(),
-                    cause: describe(failure),
-                });
-                // The halt makes the machine current again, and verifying it would replace the failure in the journal.
-                self.contacted.insert(node.clone());
-            }
-            changed.push((name.clone(), next));
+            .filter(|(_, wave)| wave.nodes.contains(node));
+        let waves: Vec<_> = waves
+            .map(|(name, wave)| (name.clone(), wave.migrates))
+            .collect();
+        let mut is_halted = false;
+        for (name, migrates) in waves {
+            let halts = (self.has_rollout(&name) || migrates) && is_at_fault(&name);
+            is_halted |= halts;
+            self.edit_deployment(&name, |deployment| {
+                // A machine activates a release, and so can roll it back, only after its migrations.
+                deployment.is_migrated |= matches!(problem, Problem::RolledBack { .. });
+                if halts {
+                    deployment.halt.get_or_insert_with(|| halt.clone());
+                }
+            });
         }
-        for (name, next) in changed {
-            self.set_deployment(&name, Some(next));
+        for (name, service) in sent.services.iter().filter(|(name, _)| is_at_fault(name)) {
+            if self
+                .schedule
+                .restarts
+                .get(name)
+                .is_some_and(|wave| wave.nodes.contains(node))
+            {
+                is_halted = true;
+                self.edit_deployment(name, |deployment| {
+                    deployment.restart_halt.get_or_insert_with(|| RestartHalt {
+                        halt: halt.clone(),
+                        inputs: inputs(name, service),
+                    });
+                });
+            }
+        }
+        if is_halted {
+            // The halt makes the machine current again, and verifying it would replace the failure in the journal.
+            self.contacted.insert(node.clone());
         }
     }
 
@@ -214,16 +238,22 @@ impl Run<'_> {
         let world = self.world();
         let mut postponed = BTreeSet::new();
         for (name, goal) in self.composer.goals(&world) {
-            let wave = self.waves.get(name);
+            let wave = self.schedule.waves.get(name);
             let Some(service) = self
                 .mesh
                 .services
                 .get(name)
-                .filter(|_| wave.is_some() || goal.is_halted)
+                .filter(|_| wave.is_some() || goal.is_halted || goal.held.is_some())
             else {
                 continue;
             };
-            let is_moving = wave.is_some_and(|wave| !wave.nodes.is_disjoint(targets));
+            let leader_wave = goal
+                .held
+                .as_ref()
+                .and_then(|held| self.schedule.waves.get(&held.leader));
+            let is_moving = wave
+                .or(leader_wave)
+                .is_some_and(|wave| !wave.nodes.is_disjoint(targets));
             for node in service.nodes.intersection(targets) {
                 let machine = world.machine(node);
                 let may_run_service = match machine.sent {
@@ -232,8 +262,10 @@ impl Run<'_> {
                 };
                 let lacks_service = machine.holds_composed(name).is_none()
                     && select(&world, goal, service, node).is_none();
-                // Two rollouts must not postpone each other's waves.
-                if lacks_service && (is_moving || may_run_service) && !self.is_in_wave(node) {
+                // Two rollouts must not postpone each other's waves, nor a follower its leader's provider.
+                let is_needed = self.schedule.is_in_version_wave(node)
+                    || (goal.held.is_some() && leader_wave.is_none() && self.is_awaited(node));
+                if lacks_service && (is_moving || may_run_service) && !is_needed {
                     postponed.insert(node.clone());
                 }
             }
@@ -241,8 +273,16 @@ impl Run<'_> {
         targets.retain(|node| !postponed.contains(node));
     }
 
-    pub(super) fn is_in_wave(&self, node: &NodeName) -> bool {
-        self.waves.values().any(|wave| wave.nodes.contains(node))
+    /// Changes a service's deployment, if it has one. The next commit includes the change.
+    pub(super) fn edit_deployment(
+        &mut self,
+        name: &ServiceName,
+        edit: impl FnOnce(&mut Deployment),
+    ) {
+        if let Some(mut deployment) = self.state.deployments.services.get(name).cloned() {
+            edit(&mut deployment);
+            self.set_deployment(name, Some(deployment));
+        }
     }
 
     /// Replaces or removes a service's deployment. The next commit includes the change.

@@ -73,7 +73,7 @@ impl Run<'_> {
             });
         }
         // A new account can make a machine ready for its wave.
-        Ok(self.open_waves()?)
+        Ok(self.update_schedule()?)
     }
 
     /// Composes all targets, and records an attempt for each that is behind.

@@ -8,9 +8,10 @@ use super::cached_state::CachedState;
 use super::event::Event;
 use super::fence::fence_owner;
 use super::report::{Problem, Report, report};
+use super::restarts::RestartProgress;
 use super::{DeployOptions, Named, Ports, PushError, PushOptions};
-use crate::compose::rules::rollouts::Waves;
 use crate::compose::rules::services::Wait;
+use crate::compose::schedule::Schedule;
 use crate::compose::sources::Sources;
 use crate::compose::{Composer, World};
 use crate::delivery::{Dispatch, Gate, Secrets, Target};
@@ -50,13 +51,24 @@ pub(super) struct Run<'a> {
     pub(super) emptied: BTreeSet<NodeName>,
     /// Forgotten services that a send in progress delivers again.
     pub(super) redelivered: BTreeMap<NodeName, BTreeSet<ServiceName>>,
-    /// Machines skipped because the gate was closed.
+    /// Machines skipped because the gate was closed, or because an earlier wave of repairs failed.
     pub(super) skipped: BTreeSet<NodeName>,
     /// The providers that a consumer waits for.
     pub(super) awaited: BTreeSet<ServiceName>,
     pub(super) minted: usize,
     pub(super) deploy: DeployOptions,
-    pub(super) waves: Waves,
+    pub(super) schedule: Schedule,
+    pub(super) restarts: BTreeMap<ServiceName, RestartProgress>,
+    /// For each service with `rollout`, the number of machines verified.
+    pub(super) verified: BTreeMap<ServiceName, usize>,
+    /// The services whose repair failed. With `rollout`, their other machines are not verified.
+    pub(super) failed_repairs: BTreeSet<ServiceName>,
+    /// The services that rule 7 holds.
+    pub(super) held: BTreeSet<ServiceName>,
+    /// Whether a service has stopped being held since the last round.
+    pub(super) has_released: bool,
+    /// The rollbacks that this push ended, each with the push that it had returned to.
+    pub(super) ended_rollbacks: BTreeMap<ServiceName, u64>,
     /// Uncommitted changes to rollouts.
     pub(super) deployment_update: DeploymentUpdate,
 }
@@ -112,7 +124,13 @@ impl<'a> Run<'a> {
             awaited: BTreeSet::new(),
             minted: 0,
             deploy,
-            waves: Waves::new(),
+            schedule: Schedule::default(),
+            restarts: BTreeMap::new(),
+            verified: BTreeMap::new(),
+            failed_repairs: BTreeSet::new(),
+            held: BTreeSet::new(),
+            has_released: false,
+            ended_rollbacks: BTreeMap::new(),
             deployment_update: DeploymentUpdate::default(),
         };
         Ok((run, couriers))
@@ -130,7 +148,7 @@ impl<'a> Run<'a> {
     }
 
     pub(super) fn world(&self) -> World<'_> {
-        self.state.world(self.mesh).with_waves(&self.waves)
+        self.state.world(self.mesh).with_schedule(&self.schedule)
     }
 
     /// Whether the push was interrupted.
@@ -218,7 +236,7 @@ impl<'a> Run<'a> {
 
     /// Opens the next waves and returns the machines to send to.
     pub(super) fn next_targets(&mut self) -> Result<BTreeSet<NodeName>, StoreError> {
-        self.open_waves()?;
+        self.update_schedule()?;
         let mut targets = self.behind_now();
         self.postpone(&mut targets);
         Ok(targets)
@@ -238,7 +256,8 @@ impl<'a> Run<'a> {
         for (node, evaluation) in candidates {
             awaited.extend(awaited_by(&evaluation.waits));
             let is_requested = self.is_named(node) || self.options.named == Named::Behind;
-            let is_requested = is_requested || (self.deploy.resume && self.is_in_wave(node));
+            let is_requested =
+                is_requested || (self.deploy.resume && self.schedule.is_in_wave(node));
             if !self.failed.contains_key(node)
                 && evaluation.is_behind()
                 && (is_requested || !evaluation.is_rolled_back)
@@ -256,7 +275,7 @@ impl<'a> Run<'a> {
     fn survey(&mut self) -> Arc<Survey> {
         let (mesh, composer) = (self.mesh, &self.composer);
         self.state.survey(|state| {
-            let world = state.world(mesh).with_waves(&self.waves);
+            let world = state.world(mesh).with_schedule(&self.schedule);
             survey(composer, &world)
         })
     }
@@ -335,10 +354,7 @@ impl<'a> Run<'a> {
         let survey = self.survey();
         self.record_versions(&survey)?;
         let mut report = report(&self.world(), &survey, self.options);
-        if !self.state.deployments.services.is_empty() {
-            report.rollouts =
-                super::rollout_statuses(&self.composer, &self.world(), self.options.today);
-        }
+        report.rollouts = self.rollout_statuses();
         report.push = self.state.push;
         report.rounds = self.round;
         report.minted = self.minted;

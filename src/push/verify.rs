@@ -1,7 +1,8 @@
 //! Verifies named machines: checks their files, grant lists and services, and repairs drift. A send verifies all files
 //! but checks only the services that changed, so a machine is skipped only if this push's sends covered everything.
 //!
-//! Providers come first, so that a consumer is not reapplied just because its provider lost its grant list.
+//! Providers come first, so that a consumer is not reapplied just because its provider lost its grant list. A repair may
+//! run `apply`, so the machines of a service with `rollout` are verified in its waves.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -66,26 +67,83 @@ impl Run<'_> {
             }
         }
         self.load_kept_contents(&mut composed)?;
-        let waves = providers_first(
+        let groups = providers_first(
             composed
                 .iter()
                 .map(|(node, bundle)| (node.clone(), Arc::clone(&bundle.manifest)))
                 .collect(),
         );
         let mut composed: BTreeMap<NodeName, Bundle> = composed.into_iter().collect();
-        for wave in waves {
-            let mut requests = Vec::new();
-            for node in wave {
-                let known = self.state.fleet.get(&node);
-                let token = known.and_then(|machine| machine.token);
-                if let (Some(bundle), Some(token)) = (composed.remove(&node), token) {
-                    requests.push(self.request(&node, bundle, token)?);
+        for mut group in groups {
+            while !group.is_empty() {
+                let mut requests = Vec::new();
+                for node in self.take_repair_wave(&mut group, &composed) {
+                    let known = self.state.fleet.get(&node);
+                    let token = known.and_then(|machine| machine.token);
+                    if let (Some(bundle), Some(token)) = (composed.remove(&node), token) {
+                        requests.push(self.request(&node, bundle, token)?);
+                    }
+                    self.contacted.insert(node);
                 }
-                self.contacted.insert(node);
+                self.dispatch(requests, couriers, Self::record_verification)?;
             }
-            self.dispatch(requests, couriers, Self::record_verification)?;
         }
         Ok(())
+    }
+
+    /// Takes the machines of `group` that fit into the next wave of each of their services. Skips the machines of a
+    /// service whose repair has failed.
+    fn take_repair_wave(
+        &mut self,
+        group: &mut BTreeSet<NodeName>,
+        bundles: &BTreeMap<NodeName, Bundle>,
+    ) -> Vec<NodeName> {
+        let mut wave = Vec::new();
+        let mut places: BTreeMap<&ServiceName, usize> = BTreeMap::new();
+        for node in std::mem::take(group) {
+            let services = bundles
+                .get(&node)
+                .into_iter()
+                .flat_map(|bundle| bundle.manifest.services.keys());
+            let services: Vec<&ServiceName> =
+                services.filter(|name| self.has_rollout(name)).collect();
+            if services
+                .iter()
+                .any(|name| self.failed_repairs.contains(*name))
+            {
+                self.skipped.insert(node);
+            } else if services.iter().any(|name| places.get(name) == Some(&0)) {
+                group.insert(node);
+            } else {
+                for name in services {
+                    let verified = self.verified.get(name).copied().unwrap_or(0);
+                    let left = places
+                        .entry(name)
+                        .or_insert_with(|| self.wave_size(name, verified));
+                    *left = left.saturating_sub(1);
+                    self.verified
+                        .insert(name.clone(), verified.saturating_add(1));
+                }
+                wave.push(node);
+            }
+        }
+        wave
+    }
+
+    /// Notes the services that a failed verification may have left stopped.
+    fn record_failed_repairs(&mut self, request: &SendRequest, outcome: &Outcome) {
+        match outcome {
+            Outcome::Refused(failure)
+                if matches!(failure.step, FailedStep::Apply | FailedStep::Check) =>
+            {
+                self.failed_repairs.extend(failure.service.clone());
+            }
+            Outcome::Uncertain(_) | Outcome::RolledBack { .. } => {
+                self.failed_repairs
+                    .extend(request.bundle.manifest.services.keys().cloned());
+            }
+            _ => {}
+        }
     }
 
     /// Clears the machine's failed checks, avoiding a store write if there are none.
@@ -108,6 +166,7 @@ impl Run<'_> {
 
     /// Records the outcome of a verification.
     fn record_verification(&mut self, node: &NodeName, request: &SendRequest, outcome: Outcome) {
+        self.record_failed_repairs(request, &outcome);
         match outcome {
             Outcome::Applied(applied) => {
                 self.clear_failed_checks(node);

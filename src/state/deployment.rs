@@ -13,7 +13,7 @@ use crate::types::{Digest, NodeName, ServiceName};
 /// The rollouts, rollbacks and retained versions of a mesh.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Deployments {
-    /// The services that have a deploy policy or are rolled back.
+    /// The services that have a deploy policy, are rolled back, or share a source with an unfinished version.
     pub(crate) services: BTreeMap<ServiceName, Deployment>,
     /// The list of every service's retained versions. Composition does not need it, so it is loaded on demand.
     pub(crate) catalog: Chunks,
@@ -74,6 +74,9 @@ pub(crate) struct Deployment {
     /// The version that the service had before it got a deploy policy. Its releases have no marker.
     pub unmarked: Option<Digest>,
     pub halt: Option<Halt>,
+    /// The failure that halted the restarts for an input outside the version, such as a secret.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restart_halt: Option<RestartHalt>,
     pub rollback: Option<Rollback>,
     /// The versions named above, and those that a machine may have.
     pub versions: BTreeMap<Digest, Arc<Version>>,
@@ -96,6 +99,7 @@ impl Deployment {
             stable,
             unmarked: previous.and_then(|previous| previous.unmarked),
             halt: None,
+            restart_halt: None,
             rollback: None,
             versions,
         }
@@ -120,10 +124,20 @@ pub struct Halt {
     pub cause: String,
 }
 
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct RestartHalt {
+    pub halt: Halt,
+    /// The digest of the service's files in the failed send. The halt ends when that machine's files change.
+    pub inputs: Digest,
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Rollback {
     /// The push that first delivered the target.
     pub to: u64,
     /// The declared version that the rollback overrides.
     pub declared: Digest,
+    /// Whether the service was rolled back with the one that it follows. Both rollbacks then end together.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub follows_leader: bool,
 }

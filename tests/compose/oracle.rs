@@ -111,6 +111,7 @@ fn declaration(told: &Told) -> Declared {
             .collect(),
         start_first: s.moves == "start-first",
         version: s.ver,
+        has_shared_source: false,
     });
     let hold = |(name, machine): (&String, &ToldMachine)| machine.hold.then(|| index(name));
     Declared {

@@ -89,7 +89,7 @@ fn build(bench: &Bench, number: u32) {
     bench.file("part.j2", &format!("part{number}"));
 }
 
-fn push(bench: &Bench) -> Seen {
+pub fn push(bench: &Bench) -> Seen {
     bench.grid(&["push", "--behind"])
 }
 
@@ -113,12 +113,12 @@ fn assert_runs(bench: &Bench, node: &str, number: u32, colour: &str) {
 }
 
 #[track_caller]
-fn assert_prints(seen: Seen, code: i32, text: &str) {
+pub fn assert_prints(seen: Seen, code: i32, text: &str) {
     let all = seen.exits(code).all();
     assert!(all.contains(text), "{all}");
 }
 
-fn document(bench: &Bench, arguments: &[&str]) -> Value {
+pub fn document(bench: &Bench, arguments: &[&str]) -> Value {
     let seen = bench.grid(&[arguments, &["--json"]].concat());
     let document = serde_json::from_slice(seen.raw()).unwrap();
     schema::hold(arguments[0], std::slice::from_ref(&document));
@@ -126,7 +126,7 @@ fn document(bench: &Bench, arguments: &[&str]) -> Value {
 }
 
 /// The machines of each round of a `--json` push.
-fn rounds(seen: &Seen) -> Vec<String> {
+pub fn rounds(seen: &Seen) -> Vec<String> {
     let mut sends = events(seen);
     schema::hold("push", &sends);
     sends.retain(|event| event["event"] == "sending");
@@ -345,7 +345,9 @@ fn a_rollback_restores_deleted_sources_with_current_credentials_until_the_versio
         );
 
         bench.edit("\"blue\"", "\"green\"");
-        push(&bench).exits(0);
+        for command in [&["status"][..], &["diff"], &["plan"], &["push", "--behind"]] {
+            assert_prints(bench.grid(command), 0, "the rollback of app to push 1 ends");
+        }
         assert_eq!(file(&bench, "web4", "conf"), "green");
         assert_eq!(document(&bench, &["status"])["rollouts"], Value::Null);
     }

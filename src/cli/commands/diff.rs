@@ -8,7 +8,7 @@ use clap::Args;
 
 use crate::cli::context::{Context, Reading};
 use crate::cli::exit::{CommandError, Exit};
-use crate::cli::output::{phrases, unified_diff};
+use crate::cli::output::{self, phrases, unified_diff};
 use crate::cli::ui::Line;
 use crate::cli::view::diff::{DiffView, MachineDiff};
 use crate::compose::Composer;
@@ -93,6 +93,7 @@ fn compare(
     let (before, after) = (state.world(mesh), pushed.world(mesh));
     let composer = Composer::new(mesh, sources);
     let rollouts = status::rollouts(&composer, mesh, &pushed, context.today);
+    let rollouts_before = status::rollouts(&composer, mesh, state, context.today);
     let mut machines = Vec::new();
     for node in nodes {
         let next = composer.compose(&after, &node).map_err(|error| {
@@ -111,13 +112,7 @@ fn compare(
         let mut notes: Vec<String> = waits
             .map(|(service, wait)| phrases::wait(mesh, service, wait))
             .collect();
-        for (service, rollout) in &rollouts {
-            if rollout.halted.is_some() && rollout.remaining.contains(&node) {
-                notes.push(format!(
-                    "the new version of {service} is not shown, because its rollout is halted"
-                ));
-            }
-        }
+        notes.extend(output::rollouts::diff_notes(&rollouts, &node));
         if before.is_uncertain(&node) {
             notes.push("the machine may not have the release that was last sent".to_owned());
         }
@@ -127,6 +122,11 @@ fn compare(
         if files.is_empty() && notes.is_empty() {
             continue;
         }
+        notes.extend(output::rollouts::ending_rollbacks(
+            mesh,
+            &rollouts_before,
+            &node,
+        ));
         let hold = mesh
             .nodes
             .get(&node)

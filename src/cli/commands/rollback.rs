@@ -1,4 +1,4 @@
-//! `grid rollback`: selects an earlier version of a service and pushes.
+//! `grid rollback`: selects an earlier version of services and pushes.
 
 use std::time::Duration;
 
@@ -8,8 +8,9 @@ use super::push;
 use crate::cli::context::Context;
 use crate::cli::duration::parse_wait;
 use crate::cli::exit::CommandError;
+use crate::cli::ui::Line;
 use crate::mesh::{Mesh, Service};
-use crate::push::{RollbackError, roll_back};
+use crate::push::{RollbackError, roll_back_services, with_followers};
 use crate::types::{ServiceName, nearest};
 
 /// Arguments of `grid rollback`.
@@ -17,15 +18,16 @@ use crate::types::{ServiceName, nearest};
 #[command(after_help = "Examples:\n  \
         grid rollback app              the version before the one last pushed\n  \
         grid rollback app --to 41      the version of push 41 in `grid history`\n  \
+        grid rollback app api          both services, or neither if one is refused\n  \
         grid rollback app --dry-run    preview without changing anything\n\n\
         Delivers the earlier files, templates, variables and commands with current credentials, in the service's waves \
         and without running `migrate`. The last five versions are kept. The rollback stays in force until the declared \
-        version changes.\n\n\
+        version changes. A service that `follows` a named one returns to the version that it had at the same push.\n\n\
         Like every push, it also flushes all machines that are behind. Output and exit codes are those of `grid push`.")]
 pub struct Arguments {
-    /// The service to roll back
-    #[arg(value_name = "SERVICE")]
-    service: String,
+    /// The services to roll back
+    #[arg(value_name = "SERVICE", required = true)]
+    service: Vec<String>,
     /// Return to the version of this push. Default: the previous version
     #[arg(long, value_name = "PUSH")]
     to: Option<u64>,
@@ -42,7 +44,9 @@ pub struct Arguments {
 
 pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
     let (_, loaded) = context.load()?;
-    let nodes = service(&loaded.mesh, &arguments.service)?.nodes.iter();
+    let named = services(&loaded.mesh, arguments)?;
+    let affected = with_followers(&loaded.mesh, &loaded.extensions(), &named);
+    let nodes = affected.iter().flat_map(|service| &service.nodes);
     let nodes = nodes.filter_map(|node| loaded.mesh.nodes.get(node));
     let nodes = nodes.filter(|node| node.hold_in_force(context.today).is_none());
     let push_arguments = push::Arguments {
@@ -53,13 +57,49 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         wait: arguments.wait,
         ..push::Arguments::default()
     };
+    let print_note = context.ui.stderr_printer();
     push::run_after(context, &push_arguments, &|mesh, store, sources| {
-        let service = service(mesh, &arguments.service)?;
-        roll_back(mesh, service, arguments.to, store, sources).map_err(|error| match error {
-            RollbackError::Store(error) => error.into(),
-            error => CommandError::usage(format!("cannot roll back {}: {error}", service.name)),
-        })
+        let named = services(mesh, arguments)?;
+        let unchanged = roll_back_services(mesh, &named, arguments.to, store, sources).map_err(
+            |(service, error)| match (service, error) {
+                (_, RollbackError::Store(error)) => error.into(),
+                (Some(service), error) => refusal(service, &error, arguments),
+                (None, error) => CommandError::usage(format!("cannot roll back: {error}")),
+            },
+        )?;
+        for follower in unchanged {
+            print_note(&Line::note(format!(
+                "{follower} is not rolled back: it had no version at the push that its leader returns to"
+            )));
+        }
+        Ok(())
     })
+}
+
+fn refusal(service: &ServiceName, error: &RollbackError, arguments: &Arguments) -> CommandError {
+    if arguments
+        .service
+        .iter()
+        .any(|name| name == service.as_str())
+    {
+        return CommandError::usage(format!("cannot roll back {service}: {error}"));
+    }
+    let named = arguments.service.join(" ");
+    let refusal = CommandError::usage(format!("cannot roll back the follower {service}: {error}"));
+    match (error, arguments.to) {
+        (RollbackError::NotKept { .. }, None) => refusal.hint(format!(
+            "`grid rollback {named} {service}` returns {service} to its own previous version instead"
+        )),
+        _ => refusal,
+    }
+}
+
+fn services<'a>(mesh: &'a Mesh, arguments: &Arguments) -> Result<Vec<&'a Service>, CommandError> {
+    arguments
+        .service
+        .iter()
+        .map(|name| service(mesh, name))
+        .collect()
 }
 
 fn service<'a>(mesh: &'a Mesh, name: &str) -> Result<&'a Service, CommandError> {

@@ -1,52 +1,171 @@
-//! The lines and hints on rollouts and rollbacks that `push` and `status` share.
+//! The lines and hints on rollouts and rollbacks that `push`, `plan`, `status` and `diff` share.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::phrases::short_list;
 use super::ui::{Line, TextStyle};
-use crate::push::RolloutStatus;
-use crate::types::ServiceName;
+use crate::mesh::Mesh;
+use crate::push::{HeldService, LeaderState, RolloutStatus};
+use crate::state::deployment::Halt;
+use crate::types::{NodeName, ServiceName};
 
 pub(crate) fn lines(rollouts: &BTreeMap<ServiceName, RolloutStatus>) -> Vec<Line> {
     let mut lines = Vec::new();
     for (service, status) in rollouts {
-        if let Some(to) = status.rolled_back_to {
-            let line = Line::new().look(TextStyle::Warn, format!("{service} is rolled back"));
-            lines.push(line.plain(format!(
-                " to the version of push {to}, until its declared version changes"
-            )));
-        }
-        let remaining = match status.remaining.is_empty() {
-            true => String::new(),
-            false => format!("; not updated: {}", short_list(&status.remaining)),
+        let mut line = |style, subject: String, detail: String| {
+            lines.push(Line::new().look(style, subject).plain(detail));
         };
-        if let Some(halt) = &status.halted {
-            let line = Line::new().look(TextStyle::Bad, format!("rollout of {service} halted"));
-            lines.push(line.plain(format!(
-                " at {} in push {} ({}){remaining}",
-                halt.node, halt.push, halt.cause
-            )));
-        } else if !remaining.is_empty() {
-            lines.push(
-                Line::new()
-                    .look(
-                        TextStyle::Warn,
-                        format!("rollout of {service} is unfinished"),
-                    )
-                    .plain(remaining),
+        if let Some(to) = status.ends_rollback_to {
+            line(TextStyle::Warn, rollback_ends(service, to), String::new());
+        }
+        if let Some(to) = status.rolled_back_to {
+            let detail =
+                format!(" to the version of push {to}, until its declared version changes");
+            line(TextStyle::Warn, format!("{service} is rolled back"), detail);
+        }
+        let not_updated = match &status.held {
+            Some(held) => suffix("not updated", &held.nodes),
+            None => suffix("not updated", &(&status.remaining - &status.updated)),
+        };
+        if let Some(halt) = status.version_halt() {
+            line(
+                TextStyle::Bad,
+                format!("rollout of {service} halted"),
+                failure(halt) + &not_updated,
+            );
+        } else if let Some(held) = &status.held {
+            line(
+                TextStyle::Warn,
+                format!("{service} is held"),
+                format!(": {}{not_updated}", held_cause(held)),
+            );
+        } else if !not_updated.is_empty() {
+            line(
+                TextStyle::Warn,
+                format!("rollout of {service} is unfinished"),
+                not_updated,
+            );
+        }
+        let not_restarted = suffix("not restarted", &status.pending_restarts);
+        if let Some(halt) = &status.restart_halt {
+            line(
+                TextStyle::Bad,
+                format!("restart of {service} halted"),
+                failure(halt) + &not_restarted,
+            );
+        } else if !not_restarted.is_empty() {
+            line(
+                TextStyle::Warn,
+                format!("restart of {service} is unfinished"),
+                not_restarted,
             );
         }
     }
     lines
 }
 
+/// The notes for the diff of `node`, on the rollbacks of its services that the next push ends.
+pub(crate) fn ending_rollbacks(
+    mesh: &Mesh,
+    rollouts: &BTreeMap<ServiceName, RolloutStatus>,
+    node: &NodeName,
+) -> Vec<String> {
+    let note = |(name, status): (&ServiceName, &RolloutStatus)| {
+        let to = status.ends_rollback_to?;
+        mesh.services
+            .get(name)?
+            .nodes
+            .contains(node)
+            .then(|| rollback_ends(name, to))
+    };
+    rollouts.iter().filter_map(note).collect()
+}
+
+fn rollback_ends(service: &ServiceName, to: u64) -> String {
+    format!(
+        "the rollback of {service} to push {to} ends: the declaration changed, so its declared version is delivered, \
+         including any rolled-back changes"
+    )
+}
+
+/// The notes for the diff of `node`, on the changes that a push does not deliver.
+pub(crate) fn diff_notes(
+    rollouts: &BTreeMap<ServiceName, RolloutStatus>,
+    node: &NodeName,
+) -> Vec<String> {
+    let mut notes = Vec::new();
+    for (service, status) in rollouts {
+        let not_shown = format!("the new version of {service} is not shown, because");
+        if status.version_halt().is_some()
+            && status.remaining.contains(node)
+            && !status.updated.contains(node)
+        {
+            notes.push(format!("{not_shown} its rollout is halted"));
+        } else if let Some(held) = status
+            .held
+            .as_ref()
+            .filter(|held| held.nodes.contains(node))
+        {
+            notes.push(format!("{not_shown} {}", held_cause(held)));
+        }
+        if status.restart_halt.is_some() && status.pending_restarts.contains(node) {
+            notes.push(format!(
+                "a push does not change {service} here, because its restart is halted"
+            ));
+        }
+    }
+    notes
+}
+
+fn held_cause(held: &HeldService) -> String {
+    let leader = &held.leader;
+    let state = match held.state {
+        LeaderState::Unfinished => "whose rollout is unfinished",
+        LeaderState::Halted => "whose rollout is halted",
+        LeaderState::RolledBack => "which is rolled back",
+    };
+    match &held.shared_source {
+        Some(path) => format!("it shares the changed source {path} with {leader}, {state}"),
+        None => format!("it follows {leader}, {state}"),
+    }
+}
+
+fn failure(halt: &Halt) -> String {
+    format!(" at {} in push {} ({})", halt.node, halt.push, halt.cause)
+}
+
+fn suffix(label: &str, nodes: &BTreeSet<NodeName>) -> String {
+    match nodes.is_empty() {
+        true => String::new(),
+        false => format!("; {label}: {}", short_list(nodes)),
+    }
+}
+
 pub(crate) fn hints(
     rollouts: &BTreeMap<ServiceName, RolloutStatus>,
 ) -> impl Iterator<Item = String> {
-    let halted = rollouts
-        .iter()
-        .filter(|(_, status)| status.halted.is_some());
-    halted.map(|(service, _)| {
-        format!("push a fixed version of {service}, retry with `grid push --resume`, or run `grid rollback {service}`")
-    })
+    let mut hints = Vec::new();
+    for (service, status) in rollouts {
+        if status.version_halt().is_some() {
+            hints.push(format!(
+                "push a fixed version of {service}, retry with `grid push --resume`, or run `grid rollback {service}`"
+            ));
+        }
+        if status.restart_halt.is_some() {
+            hints.push(format!(
+                "correct the change that restarts {service} and push again, or retry with `grid push --resume`"
+            ));
+        }
+        let held = status
+            .held
+            .as_ref()
+            .filter(|_| !status.remaining.is_empty());
+        if let Some(held) = held.filter(|held| held.state == LeaderState::RolledBack) {
+            hints.push(format!(
+                "push a changed version of {} to release {service}",
+                held.leader
+            ));
+        }
+    }
+    hints.into_iter()
 }

@@ -185,6 +185,13 @@ fn already_current(report: &Report) -> usize {
 fn kept_back(report: &Report) -> &'static str {
     if report.interrupted {
         "; skipped because the push was interrupted"
+    } else if report
+        .kept_back
+        .iter()
+        .all(|node| !report.behind.contains_key(node))
+        && !report.failed_current.is_empty()
+    {
+        "; skipped because another machine failed its verification"
     } else {
         "; skipped because --max-failures was reached"
     }

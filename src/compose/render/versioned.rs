@@ -1,15 +1,16 @@
 //! Renders the version of a service that rule 6 selects.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use super::Composer;
-use crate::compose::files::Files;
-use crate::compose::rules::rollouts::{Goal, Goals, Selected, select};
+use crate::compose::files::{Files, locate};
+use crate::compose::rules::leaders;
+use crate::compose::rules::rollouts::{Goals, Selected, select};
 use crate::compose::rules::services::{Outline, Placed};
 use crate::compose::versions::Restored;
 use crate::compose::{ComposeError, World};
-use crate::mesh::{Mesh, Node, Service};
+use crate::mesh::{FileContent, Mesh, Node, Service};
 use crate::state::manifest::{Bound, Grants, ServiceManifest};
 use crate::state::version::Version;
 use crate::types::{Digest, NodeName, ServiceName};
@@ -26,27 +27,18 @@ pub(super) struct VersionRenderer {
 }
 
 impl Composer {
-    /// The goals for rule 6. A service with an unreadable source has none, and rendering it reports the error.
+    /// The goals for rules 6 and 7. A service with an unreadable source has none, and rendering it reports the error.
     pub(crate) fn goals<'w>(&self, world: &'w World<'_>) -> &'w Goals {
         world.goals.get_or_init(|| {
-            let (policies, stored) = (self.sources.policies(), &world.deployments.services);
-            let rolled_back = stored.keys().filter(|name| !policies.contains_key(*name));
-            let goal = |name: &ServiceName| {
-                let service = world.mesh.services.get(name)?;
-                let declared = self
-                    .versions
-                    .get(world.mesh, service, stored.get(name))
-                    .ok()?;
-                Some((
-                    name.clone(),
-                    Goal::new(declared, policies.get(name).cloned(), stored.get(name)),
-                ))
-            };
-            policies
-                .keys()
-                .chain(rolled_back)
-                .filter_map(goal)
-                .collect()
+            leaders::goals(
+                world,
+                &self.policies,
+                &self.sources.extensions(),
+                &|service| {
+                    let stored = world.deployments.services.get(&service.name);
+                    self.versions.get(world.mesh, service, stored).ok()
+                },
+            )
         })
     }
 
@@ -107,6 +99,19 @@ impl Composer {
             .clone()
     }
 
+    /// The release paths of the templated files of `service`, if any of its templates mentions `mesh`.
+    pub(crate) fn rendered_from_mesh(&self, mesh: &Mesh, service: &Service) -> BTreeSet<String> {
+        let version = self.versions.get(mesh, service, None);
+        let reads_mesh = version
+            .is_ok_and(|version| version.templates.values().any(|text| text.contains("mesh")));
+        let files = service.files.iter();
+        let templated =
+            files.filter(|file| reads_mesh && matches!(file.content, FileContent::Template(_)));
+        templated
+            .map(|file| locate(&service.name, &file.path).0)
+            .collect()
+    }
+
     /// The services whose migration runs on `node`, with the timeout in seconds.
     pub(super) fn migrations(
         &self,
@@ -115,7 +120,7 @@ impl Composer {
         outline: &Outline,
     ) -> BTreeMap<ServiceName, u64> {
         let timeout = |(name, placed): (&ServiceName, &Placed)| {
-            let wave = world.waves?.get(name)?;
+            let wave = world.schedule?.waves.get(name)?;
             let policy = self.goals(world).get(name)?.policy.as_ref()?;
             let runs = wave.migrates
                 && wave.nodes.contains(node)

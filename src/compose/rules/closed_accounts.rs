@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use crate::compose::World;
 use crate::state::Release;
-use crate::state::manifest::Manifest;
+use crate::state::manifest::{Manifest, ServiceManifest};
 use crate::types::{Digest, NodeName, ServiceName};
 
 /// The services with a closed account in `release` and in every release that `node` may have.
@@ -32,15 +32,22 @@ fn with_closed_accounts<'a>(
     world: &'a World<'_>,
     manifest: &'a Manifest,
 ) -> impl Iterator<Item = &'a ServiceName> {
-    let is_closed = |provider: &ServiceName, consumer: &ServiceName, generation| {
-        let provision = world.provisions.get(provider, consumer);
-        provision.is_none_or(|provision| !provision.is_live(generation))
-    };
-    let locked_out = manifest.services.iter().filter(move |(name, service)| {
-        let mut bindings = service.bindings.iter();
-        bindings.any(|(provider, bound)| is_closed(provider, name, bound.generation))
-    });
-    locked_out.map(|(name, _)| name)
+    let services = manifest.services.iter();
+    services
+        .filter(|(name, service)| has_closed_account(world, name, service))
+        .map(|(name, _)| name)
+}
+
+/// Whether `service` is bound to a closed account.
+pub(crate) fn has_closed_account(
+    world: &World<'_>,
+    name: &ServiceName,
+    service: &ServiceManifest,
+) -> bool {
+    service.bindings.iter().any(|(provider, bound)| {
+        let provision = world.provisions.get(provider, name);
+        provision.is_none_or(|provision| !provision.is_live(bound.generation))
+    })
 }
 
 // Paths released in 0.1.0.

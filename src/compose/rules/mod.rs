@@ -1,11 +1,12 @@
 //! The composition rules, described in `docs/architecture.md`: [`grants`] (rule 1), [`bindings`] (rule 2),
-//! [`services`] (rules 3 to 5) and `rollouts` (rule 6).
+//! [`services`] (rules 3 to 5), `rollouts` (rule 6) and `leaders` (rule 7).
 
 pub mod bindings;
 pub mod closed_accounts;
 pub mod grants;
 pub mod identities;
 pub mod kind_change;
+pub(crate) mod leaders;
 mod outline;
 pub mod provider_handover;
 pub(crate) mod rollouts;

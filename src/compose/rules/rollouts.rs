@@ -7,25 +7,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use camino::Utf8PathBuf;
+
 use crate::compose::World;
+use crate::compose::sources::normalize;
 use crate::mesh::{DeployPolicy, Service};
 use crate::state::deployment::Deployment;
 use crate::state::manifest::ServiceManifest;
 use crate::state::version::{Origin, Version};
 use crate::types::{Digest, NodeName, ServiceName};
 
-/// The goals of the services that have a deploy policy or a stored deployment.
+/// The goals of the services that have or need a stored deployment.
 pub(crate) type Goals = BTreeMap<ServiceName, Goal>;
-
-/// The open wave of each rollout.
-pub(crate) type Waves = BTreeMap<ServiceName, Wave>;
-
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Wave {
-    pub nodes: BTreeSet<NodeName>,
-    /// Whether the wave's only machine runs the migration.
-    pub migrates: bool,
-}
 
 /// The version that a service should reach.
 #[derive(Debug, Clone)]
@@ -33,24 +26,67 @@ pub(crate) struct Goal {
     pub declared: Arc<Version>,
     pub target: Arc<Version>,
     pub policy: Option<DeployPolicy>,
+    /// Whether the stored deployment still applies. Otherwise the next push starts another.
+    pub is_started: bool,
     pub is_halted: bool,
+    /// Whether the target shares a changed source with an unfinished or rolled-back version of another service.
+    pub shares_change: bool,
+    /// Set by rule 7, if the service must keep its version.
+    pub held: Option<Held>,
 }
 
 impl Goal {
+    /// `stored` must be a deployment of the `declared` version.
     pub fn new(
         declared: Arc<Version>,
         policy: Option<DeployPolicy>,
         stored: Option<&Deployment>,
     ) -> Self {
-        let in_force = stored.filter(|stored| stored.declared() == declared.id);
-        let target = in_force.and_then(|stored| stored.versions.get(&stored.target));
+        let target = stored.and_then(|stored| stored.versions.get(&stored.target));
         Self {
             target: Arc::clone(target.unwrap_or(&declared)),
-            is_halted: policy.is_some() && in_force.is_some_and(|stored| stored.halt.is_some()),
+            is_started: stored.is_some(),
+            is_halted: policy.is_some() && stored.is_some_and(|stored| stored.halt.is_some()),
+            shares_change: false,
+            held: None,
             declared,
             policy,
         }
     }
+
+    /// Whether the service needs a stored deployment even without a rollback.
+    pub fn needs_deployment(&self) -> bool {
+        self.policy.is_some() || self.shares_change
+    }
+
+    /// The policy, if it has waves.
+    pub fn rollout(&self) -> Option<&DeployPolicy> {
+        self.policy
+            .as_ref()
+            .filter(|policy| !policy.waves.is_empty())
+    }
+}
+
+/// The reason that a service keeps its version because of another service, its *leader*.
+#[derive(Debug, Clone)]
+pub(crate) struct Held {
+    pub leader: ServiceName,
+    pub state: LeaderState,
+    /// The changed sources and templates that both deliver. Empty if the service `follows` the leader.
+    pub shared: BTreeSet<Utf8PathBuf>,
+}
+
+/// The state of a version that holds other services.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum LeaderState {
+    /// The version has yet to reach every machine that is not on hold.
+    Unfinished,
+    /// The version's migration or rollout failed.
+    Halted,
+    /// A rollback overrides the version.
+    RolledBack,
 }
 
 /// A version on a machine.
@@ -74,21 +110,26 @@ pub(crate) fn select<'a>(
         is_marked: goal.policy.is_some(),
     };
     // Outside a push there are no waves, and composition gives the state after the last one.
-    let is_in_wave = world.waves.is_none_or(|waves| {
-        waves
+    let is_in_wave = world.schedule.is_none_or(|schedule| {
+        schedule
+            .waves
             .get(name)
             .is_some_and(|wave| wave.nodes.contains(node))
     });
-    if goal.policy.is_none() || (is_in_wave && !goal.is_halted) {
+    let gets_target = match &goal.held {
+        None => goal.policy.is_none() || (is_in_wave && !goal.is_halted),
+        Some(held) => is_exempt(world, goal, held, service, node),
+    };
+    if gets_target {
         return Some(target);
     }
     let stored = world.deployments.services.get(name)?;
     let current = match world.machine(node).holds(name) {
         // A take-over closes the accounts that another store minted, so new ones cannot wait for the machine's wave.
         // The reported marker only chooses among the stored versions.
-        Some(manifest) => held(world, name, node).or_else(|| {
-            identify(stored, name, manifest)
-                .filter(|found| found.is_marked && !service.consumes.is_empty())
+        Some(manifest) => acknowledged(world, name, node).or_else(|| {
+            let cannot_wait = !service.consumes.is_empty() || goal.held.is_some();
+            identify(stored, name, manifest).filter(|found| found.is_marked && cannot_wait)
         })?,
         None => Selected {
             version: stored.versions.get(&stored.stable?)?,
@@ -103,6 +144,37 @@ pub(crate) fn select<'a>(
     }
 }
 
+/// Whether a held service gets its target on `node` anyway: the machine has the shared change already, or another
+/// store delivered the service, which a release cannot keep and would otherwise remove.
+fn is_exempt(
+    world: &World<'_>,
+    goal: &Goal,
+    held: &Held,
+    service: &Service,
+    node: &NodeName,
+) -> bool {
+    let machine = world.machine(node);
+    if machine.holds_reported(&service.name).is_some() {
+        let wave = world
+            .schedule
+            .and_then(|schedule| schedule.waves.get(&held.leader));
+        let is_sent_with_leader = wave.is_some_and(|wave| wave.nodes.contains(node));
+        return goal.policy.is_none() || (is_sent_with_leader && service.consumes.is_empty());
+    }
+    let Some(manifest) = machine
+        .holds(&service.name)
+        .filter(|_| goal.policy.is_none())
+    else {
+        return false;
+    };
+    let present: BTreeSet<Digest> = manifest.files.digests().into_iter().collect();
+    let sources = goal.target.sources();
+    let mut shared = sources
+        .filter(|(path, ..)| held.shared.contains(normalize(path)))
+        .peekable();
+    shared.peek().is_some() && shared.all(|(_, digest, _)| present.contains(&digest))
+}
+
 /// A provider that `version` needs and `service` no longer consumes. No binding can be composed for it.
 pub(crate) fn missing_provider<'a>(
     version: &'a Version,
@@ -113,7 +185,11 @@ pub(crate) fn missing_provider<'a>(
 }
 
 /// The version that `node` last acknowledged, if it is known.
-fn held<'a>(world: &World<'a>, name: &ServiceName, node: &NodeName) -> Option<Selected<'a>> {
+fn acknowledged<'a>(
+    world: &World<'a>,
+    name: &ServiceName,
+    node: &NodeName,
+) -> Option<Selected<'a>> {
     let stored = world.deployments.services.get(name)?;
     identify(stored, name, world.machine(node).holds_composed(name)?)
 }
@@ -121,7 +197,7 @@ fn held<'a>(world: &World<'a>, name: &ServiceName, node: &NodeName) -> Option<Se
 /// The machines of `service` that have acknowledged `version`.
 pub(crate) fn updated(world: &World<'_>, service: &Service, version: Digest) -> BTreeSet<NodeName> {
     let is_updated = |node: &&NodeName| {
-        held(world, &service.name, node).is_some_and(|held| held.version.id == version)
+        acknowledged(world, &service.name, node).is_some_and(|held| held.version.id == version)
     };
     service.nodes.iter().filter(is_updated).cloned().collect()
 }

@@ -113,6 +113,13 @@ fn start(
             }
         }
     }
+    let awaited_files = world
+        .schedule
+        .into_iter()
+        .flat_map(|schedule| schedule.files_awaited_by(&service.name));
+    for files in awaited_files.filter(|files| files.consumer_nodes.contains(node)) {
+        missing.insert(files.provider.clone());
+    }
     if !missing.is_empty() {
         return Err(Wait::Grant(missing));
     }
@@ -158,7 +165,7 @@ pub(crate) fn outline_with(world: &World<'_>, goals: &Goals, node: &NodeName) ->
     outline
 }
 
-/// Rule 6: reduces `placed` to the bindings of the version selected for `node`.
+/// Rule 6: reduces `placed` to the bindings of the version selected for `node`, or keeps the service until its wave.
 fn for_version(
     world: &World<'_>,
     goals: &Goals,
@@ -166,6 +173,9 @@ fn for_version(
     node: &NodeName,
     mut placed: Placed,
 ) -> Option<Placed> {
+    if world.is_deferred(&service.name, node) {
+        return kept(world, &service.name, node);
+    }
     if let (Some(goal), Placed::Declared { bindings, .. }) = (goals.get(&service.name), &mut placed)
     {
         let Some(selected) = select(world, goal, service, node) else {

@@ -6,15 +6,16 @@ use jiff::civil::Date;
 
 use super::bindings::{acknowledged_on, bind};
 use super::outline::Outline;
-use super::rollouts::{Goals, Wave, identify, select, updated};
+use super::rollouts::{Goals, identify, select, updated};
 use super::services::outline_with;
 use crate::compose::World;
+use crate::compose::schedule::Wave;
 use crate::mesh::Service;
 use crate::state::manifest::Grant;
 use crate::types::NodeName;
 
 /// The open wave of `service`, if any. Machines that wait or are on hold are passed over, and named ones come first.
-/// `world` must have an empty set of waves.
+/// The schedule of `world` must have no waves.
 pub(crate) fn open_wave(
     world: &World<'_>,
     goals: &Goals,
@@ -23,7 +24,9 @@ pub(crate) fn open_wave(
     today: Date,
 ) -> Option<Wave> {
     let name = &service.name;
-    let goal = goals.get(name).filter(|goal| !goal.is_halted)?;
+    let goal = goals
+        .get(name)
+        .filter(|goal| !goal.is_halted && goal.held.is_none())?;
     let policy = goal.policy.as_ref()?;
     let migrates = policy.migrate.is_some() && !world.deployments.services.get(name)?.is_migrated;
     let size = match migrates {

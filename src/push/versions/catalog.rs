@@ -79,6 +79,19 @@ impl Catalog {
             .filter(|entry| entry.until.is_none())
     }
 
+    /// The last version that some machine may run instead of `declared`, or `declared` if it is everywhere.
+    pub fn last_running(&self, service: &ServiceName, declared: Digest) -> Option<&CatalogEntry> {
+        let mut entries = self.entries(service).iter();
+        entries.rfind(|entry| !entry.is_undone && (entry.is_everywhere || entry.id != declared))
+    }
+
+    /// Whether the service has as many versions as are kept, so that older ones may have been dropped.
+    pub fn is_full(&self, service: &ServiceName) -> bool {
+        let entries = self.entries(service);
+        let ids: BTreeSet<Digest> = entries.iter().map(|entry| entry.id).collect();
+        ids.len() >= MAX_VERSIONS || entries.len() >= MAX_ENTRIES
+    }
+
     /// Records that `push` delivers `version`, which ends the period of any other.
     pub fn supersede(&mut self, service: &ServiceName, version: Digest, push: u64) {
         let last = self

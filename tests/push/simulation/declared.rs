@@ -106,6 +106,7 @@ pub struct DeclaredService {
     pub consumes: BTreeMap<usize, Consumes>,
     pub start_first: bool,
     pub version: u32,
+    pub has_shared_source: bool,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -145,6 +146,7 @@ impl Declared {
                 consumes,
                 start_first: s.start_first,
                 version: 0,
+                has_shared_source: false,
             }
         });
         Self {
@@ -230,18 +232,27 @@ impl Declared {
                 };
                 (service(*provider), consumption)
             });
+        let file = |path, content| FileDeclaration {
+            path: FilePath::Release(ReleasePath::new(path).unwrap()),
+            content,
+            mode: None,
+            owner: None,
+        };
+        let mut files = vec![file(
+            "version",
+            FileContent::Inline(format!("s{index} {}", s.version)),
+        )];
+        files.extend(
+            s.has_shared_source
+                .then(|| file("shared", FileContent::Source("shared".into()))),
+        );
         Service {
             name: service(index),
             nodes: s.machines.iter().map(|index| machine(*index)).collect(),
             provides: s.provides.then_some(provides),
             consumes: consumes.collect(),
             owner: None,
-            files: vec![FileDeclaration {
-                path: FilePath::Release(ReleasePath::new("version").unwrap()),
-                content: FileContent::Inline(format!("s{index} {}", s.version)),
-                mode: None,
-                owner: None,
-            }],
+            files,
             test: None,
             apply: Some(Command::new(vec!["true".to_owned()]).unwrap()),
             check: None,

@@ -256,9 +256,23 @@ impl History {
             }
             Op::Rollback(s, ago) => rollouts::request_rollback(self, &service(s % count), *ago),
             Op::Resume => self.rollouts.options.resume = true,
+            Op::Follow(follower, leader) => {
+                self.rollouts
+                    .leaders
+                    .declared
+                    .insert(service(follower % count), service(leader % count));
+            }
+            Op::Share(s) => self.declared.services[s % count].has_shared_source = true,
+            Op::EditShared => {
+                self.rollouts.shared_source += 1;
+                for service in &mut self.declared.services {
+                    service.version += u32::from(service.has_shared_source);
+                }
+            }
             Op::Drift(m) => self.drift(&machine(m % machines)),
         }
         self.floor.mesh = self.declared.mesh();
+        self.rollouts.leaders.update(&self.floor.mesh);
     }
 
     fn turn_consumption(&mut self, c: usize, p: usize) {

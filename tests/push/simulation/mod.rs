@@ -12,10 +12,12 @@ mod eye;
 mod floor;
 mod history;
 mod invariants;
+mod leaders;
 mod machine;
 pub mod plan;
 mod progress;
 mod reports;
+mod restarts;
 mod rollouts;
 mod waiting;
 
@@ -101,7 +103,7 @@ fn one_push_leaves_the_mesh_consistent_in_every_history() {
 #[test]
 fn the_invariants_hold_with_rollouts_and_rollbacks() {
     simulate(
-        || plan::plan_with_rollouts().boxed(),
+        || plan::plan_with_leaders().boxed(),
         by_tier(
             20,
             100,

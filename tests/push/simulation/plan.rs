@@ -76,6 +76,12 @@ pub enum Op {
     Rollback(usize, Option<u64>),
     /// The next push has `--resume`.
     Resume,
+    /// A service follows another, whenever that forms no cycle.
+    Follow(usize, usize),
+    /// A service delivers the shared source.
+    Share(usize),
+    /// The shared source changes.
+    EditShared,
 }
 
 /// How an uncertain machine is out of reach.
@@ -391,6 +397,33 @@ pub fn plan_with_rollouts() -> impl Strategy<Value = Plan> {
             plan.ops
                 .extend(is_deployed.then(|| push_of(Whom::Behind, Vec::new(), 0)));
             plan.ops.extend(events.into_iter().flatten());
+            plan
+        })
+}
+
+/// A history with rollouts, in which services also follow each other and share a source.
+pub fn plan_with_leaders() -> impl Strategy<Value = Plan> {
+    let index = || 0..6_usize;
+    let relation = prop_oneof![
+        (index(), index()).prop_map(|(follower, leader)| Op::Follow(follower, leader)),
+        index().prop_map(Op::Share),
+    ];
+    let edit = prop_oneof![
+        Just(vec![Op::EditShared]),
+        Just((0..3).map(Op::Edit).collect()),
+        index().prop_map(|n| vec![Op::Rotate(n)]),
+    ];
+    (
+        plan_with_rollouts(),
+        vec(relation, 0..6),
+        vec((0..40_usize, edit), 0..5),
+    )
+        .prop_map(|(mut plan, relations, edits)| {
+            for (at, edit) in edits {
+                let at = at % plan.ops.len();
+                plan.ops.splice(at..at, edit);
+            }
+            plan.ops.splice(0..0, relations);
             plan
         })
 }

@@ -26,6 +26,7 @@ pub fn history(machines: usize, services: &[(&[usize], &[usize])]) -> History {
             .collect(),
         start_first: false,
         version: 0,
+        has_shared_source: false,
     });
     let declared = Declared {
         machines,

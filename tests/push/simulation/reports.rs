@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use grid::compose::Composer;
 use grid::mesh::Mesh;
-use grid::push::{Report, Verdict};
+use grid::push::{LeaderState, Report, Verdict};
 use grid::state::manifest::{Bound, Grant, Grants};
 use grid::store::State as Stored;
 use grid::types::{NodeName, ServiceName};
@@ -128,6 +128,19 @@ fn done(
         let Some(machine) = history.floor.machines.get(node) else {
             continue;
         };
+        let sent = known
+            .and_then(|known| known.sent.as_ref())
+            .map(|sent| &sent.manifest);
+        let recorded = sent
+            .map(|release| release.services.clone())
+            .unwrap_or_default();
+        if machine.unfinished.is_some()
+            || machine.release.as_ref() != sent
+            || machine.running != recorded
+            || machine.token != known.and_then(|known| known.token)
+        {
+            wrong.push(format!("{node} does not match its record"));
+        }
         for (provider, loaded) in &machine.loaded {
             let drifted = history
                 .floor
@@ -333,7 +346,7 @@ pub fn repaired(history: &History, report: &Report) -> Result<(), String> {
     };
     for (service, rollout) in &report.rollouts {
         if rollout.halted.is_some()
-            || !rollout.remaining.is_empty() && can_start(&eye, service, &mut BTreeSet::new())
+            || !rollout.remaining.is_empty() && can_finish(&eye, report, service)
         {
             return Err(format!(
                 "after the repair the rollout of {service} is unfinished: {rollout:?}"
@@ -342,7 +355,7 @@ pub fn repaired(history: &History, report: &Report) -> Result<(), String> {
     }
     for (node, waiting) in &report.waiting {
         for (service, waits) in waiting {
-            if can_start(&eye, service, &mut BTreeSet::new()) {
+            if can_finish(&eye, report, service) {
                 return Err(format!(
                     "after the repair {service} on {node} waits: {:?}",
                     waits.wait
@@ -351,6 +364,37 @@ pub fn repaired(history: &History, report: &Report) -> Result<(), String> {
         }
     }
     Ok(())
+}
+
+/// Whether a service can start, and no leader holds it or its providers for a lasting reason.
+fn can_finish(eye: &Eye<'_>, report: &Report, service: &ServiceName) -> bool {
+    let (mut seen, mut pending) = (BTreeSet::new(), vec![service]);
+    while let Some(name) = pending.pop() {
+        let declared = &eye.mesh.services[name];
+        if !can_start(eye, name, &mut BTreeSet::new()) {
+            return false;
+        }
+        let held = report
+            .rollouts
+            .get(name)
+            .and_then(|status| status.held.as_ref());
+        if held.is_some_and(|held| {
+            held.state == LeaderState::RolledBack
+                || eye.mesh.services[&held.leader].nodes.is_empty()
+                || eye.is_taken_away(&held.leader)
+        }) {
+            return false;
+        }
+        let providers = declared
+            .consumes
+            .iter()
+            .filter(|(_, consumption)| consumption.wait);
+        let awaited = providers
+            .map(|(name, _)| name)
+            .chain(held.map(|held| &held.leader));
+        pending.extend(awaited.filter(|name| seen.insert(*name)));
+    }
+    true
 }
 
 /// Whether everything that a service waits for is there to be had.

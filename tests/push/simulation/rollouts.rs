@@ -8,7 +8,7 @@ use std::sync::Arc;
 use camino::Utf8Path;
 use grid::compose::sources::{SourceError, SourceFile, Sources};
 use grid::delivery::{DeliveryEvent, Dispatch, Outcome, QueryRequest, SendRequest};
-use grid::mesh::{DeployPolicies, DeployPolicy, FileContent, Mesh, WaveSize};
+use grid::mesh::{DeployPolicies, DeployPolicy, Extensions, FileContent, Mesh, WaveSize};
 use grid::push::{DeployOptions, Report, RollbackError, Verdict, retained_contents, roll_back};
 use grid::state::manifest::ServiceManifest;
 use grid::store::{Change, Store};
@@ -17,6 +17,8 @@ use grid::types::{Command, Digest, NodeName, Secret, SecretName, ServiceName};
 use super::courier::Courier;
 use super::declared::NoFiles;
 use super::history::History;
+use super::leaders::Leaders;
+use super::restarts;
 
 /// The situations that the histories with rollouts must reach.
 pub const TO_SEE: &[&str] = &[
@@ -32,6 +34,13 @@ pub const TO_SEE: &[&str] = &[
     "rollback delivered",
     "rebound during a rollback",
     "controller died during a rollout",
+    "rebound in a wave",
+    "restart that cannot wait",
+    "restart halted",
+    "verification in a wave",
+    "follower changed after a migration",
+    "follower held",
+    "held by a shared source",
 ];
 
 /// The wave sizes to choose from. The first means no `rollout`.
@@ -43,6 +52,11 @@ type Declaration = (Digest, Vec<ServiceName>, bool);
 #[derive(Default)]
 pub struct Model {
     pub options: DeployOptions,
+    pub leaders: Leaders,
+    /// The content of the shared source.
+    pub shared_source: u32,
+    /// The versions that have been sent to a machine.
+    delivered: BTreeSet<Digest>,
     /// The wave sizes of each service, and whether it migrates.
     policies: BTreeMap<ServiceName, (&'static [usize], bool)>,
     /// The versions declared at each push number. Pushes that store nothing share a number.
@@ -57,20 +71,32 @@ pub struct Model {
     failed: BTreeSet<ServiceName>,
 }
 
-struct WithPolicies(Arc<DeployPolicies>);
+struct WithPolicies {
+    policies: Arc<DeployPolicies>,
+    extensions: Arc<Extensions>,
+    shared_source: u32,
+}
 
 impl Sources for WithPolicies {
     fn template(&self, path: &Utf8Path) -> Result<String, SourceError> {
         NoFiles.template(path)
     }
-    fn file(&self, path: &Utf8Path) -> Result<SourceFile, SourceError> {
-        NoFiles.file(path)
+    fn file(&self, _: &Utf8Path) -> Result<SourceFile, SourceError> {
+        let bytes = self.shared_source.to_le_bytes();
+        Ok(SourceFile {
+            digest: Digest::of(&bytes),
+            size: 4,
+            bytes: Some(Arc::new(bytes.to_vec().into())),
+        })
     }
     fn secret(&self, name: &SecretName) -> Result<Secret, SourceError> {
         NoFiles.secret(name)
     }
     fn policies(&self) -> Arc<DeployPolicies> {
-        Arc::clone(&self.0)
+        Arc::clone(&self.policies)
+    }
+    fn extensions(&self) -> Arc<Extensions> {
+        Arc::clone(&self.extensions)
     }
 }
 
@@ -104,7 +130,11 @@ impl Model {
             policy.migrate = migrates.then(|| Command::new(vec!["true".to_owned()]).unwrap());
             (name.clone(), policy)
         });
-        Arc::new(WithPolicies(Arc::new(policies.collect())))
+        Arc::new(WithPolicies {
+            policies: Arc::new(policies.collect()),
+            extensions: self.leaders.extensions(),
+            shared_source: self.shared_source,
+        })
     }
 
     fn declaration(&self, mesh: &Mesh, name: &ServiceName) -> Option<Declaration> {
@@ -132,8 +162,12 @@ pub fn request_rollback(history: &mut History, name: &ServiceName, pushes_ago: O
     let model = &mut history.rollouts;
     match roll_back(&mesh, service, to, &mut *store, &model.sources()) {
         Ok(()) => {
-            model.halts.remove(name);
-            model.rollbacks.remove(name);
+            for other in mesh.services.keys() {
+                if other == name || model.leaders.of(other).any(|leader| leader == name) {
+                    model.halts.remove(other);
+                    model.rollbacks.remove(other);
+                }
+            }
         }
         Err(RollbackError::NotKept { .. } | RollbackError::MissingProvider(_))
             if *store.peek() == before =>
@@ -163,6 +197,17 @@ pub fn before_push(history: &mut History, mesh: &Mesh) {
     model
         .rollbacks
         .retain(|name, then| declared.get(name) == Some(then));
+    // A follower's rollback may end with its leader's.
+    for name in mesh.services.keys() {
+        if model
+            .leaders
+            .of(name)
+            .any(|leader| !model.rollbacks.contains_key(leader))
+            && model.rollbacks.remove(name).is_some()
+        {
+            model.halts.remove(name);
+        }
+    }
     if model.options.resume && !std::mem::take(&mut model.halts).is_empty() {
         history.floor.coverage.saw("resumed");
     }
@@ -238,7 +283,17 @@ pub fn after_push(history: &mut History, mesh: &Mesh, report: Option<&Report>) {
         if model.halts.contains_key(name) {
             floor.coverage.saw("halt outlasts a push");
         }
-        if status.is_some_and(|status| status.halted.is_some()) {
+        let held = status.and_then(|status| status.held.as_ref());
+        if let Some(held) = held {
+            floor.coverage.saw(match held.shared_source {
+                Some(_) => "held by a shared source",
+                None => "follower held",
+            });
+        }
+        if status.is_some_and(|status| status.restart_halt.is_some()) {
+            floor.coverage.saw("restart halted");
+        }
+        if status.is_some_and(|status| status.version_halt().is_some()) {
             floor.coverage.saw("halted");
             model.halts.insert(name.clone(), declared.clone());
             if report.verdict() == Verdict::Done {
@@ -263,6 +318,9 @@ pub fn after_push(history: &mut History, mesh: &Mesh, report: Option<&Report>) {
                 continue;
             };
             let running = version_of(name, running);
+            if held.is_some_and(|held| held.nodes.contains(node)) {
+                continue;
+            }
             if !is_target(running) {
                 floor.violate(format!("done, but {node} runs the wrong version of {name}"));
             } else if running != declared.0 {
@@ -283,10 +341,33 @@ pub struct Observer<'a, 'c> {
 }
 
 impl Observer<'_, '_> {
+    /// A follower's new version must come in a round after the migration of each leader's declared version.
+    fn check_followers(&mut self, requests: &[SendRequest]) {
+        let (model, floor) = (&mut *self.model, &mut *self.courier.floor);
+        for request in requests {
+            for (name, service) in &request.bundle.manifest.services {
+                let is_new = model.delivered.insert(version_of(name, service));
+                for leader in model.leaders.of(name).filter(|_| is_new) {
+                    let (version, _, migrates) = model.declaration(&floor.mesh, leader).unwrap();
+                    if migrates && !model.migrated.contains(&version) {
+                        floor.violate(format!("{name} is ahead of the migration of {leader}"));
+                    } else if model.halts.contains_key(leader) || model.failed.contains(leader) {
+                        floor.violate(format!("{name} changes although {leader} is halted"));
+                    } else if migrates {
+                        floor.coverage.saw("follower changed after a migration");
+                    }
+                }
+            }
+        }
+    }
+
     /// Returns the machines that the round moves to another version of `name` under a rollout.
     fn check_round(&mut self, name: &ServiceName, requests: &[SendRequest]) -> BTreeSet<NodeName> {
         let (model, floor) = (&mut *self.model, &mut *self.courier.floor);
         let (waves, migrates) = model.policies.get(name).copied().unwrap_or_default();
+        if let Some(largest) = waves.iter().max() {
+            restarts::check_round(floor, name, *largest, requests);
+        }
         let (mut updated, mut migrations) = (BTreeSet::new(), 0);
         for request in requests {
             let (node, release) = (&request.target.node.name, &request.bundle.manifest);
@@ -349,6 +430,7 @@ impl Dispatch for Observer<'_, '_> {
         if !self.model.options.keeps_all_versions {
             return self.courier.send(requests, hear);
         }
+        self.check_followers(&requests);
         let names: Vec<ServiceName> = self.courier.floor.mesh.services.keys().cloned().collect();
         let waves: Vec<_> = names
             .iter()

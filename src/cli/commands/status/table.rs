@@ -22,7 +22,7 @@ use crate::ops::push::previous_name;
 use crate::ops::status::{Fenced, LastPush};
 use crate::push::Reason;
 use crate::state::health::FailedChecks;
-use crate::store::{Holder, Touch};
+use crate::store::Touch;
 use crate::types::NodeName;
 
 fn details(reading: &Reading, node: &NodeName, row: &Row, today: Date, verbose: bool) -> String {
@@ -275,7 +275,7 @@ pub(super) fn print(
     for hint in hints(reading, rows, &overall.forgotten) {
         context.ui.hint(&hint);
     }
-    if let Some(hint) = push_hint(rows, overall.running.as_ref()) {
+    if let Some(hint) = push_hint(rows, overall) {
         context.ui.hint(hint);
         // A fresh clone has no store, and machines deployed from another store would refuse its push.
         if !reading.has_store && reading.git.is_some() {
@@ -287,10 +287,19 @@ pub(super) fn print(
     Ok(())
 }
 
-fn push_hint(rows: &BTreeMap<NodeName, Row>, running: Option<&Holder>) -> Option<&'static str> {
+fn push_hint(rows: &BTreeMap<NodeName, Row>, overall: &MeshStatus) -> Option<&'static str> {
+    // A halted restart has its own hint.
+    let is_halted = |node| {
+        overall
+            .rollouts
+            .values()
+            .any(|rollout| rollout.pending_restarts.contains(node))
+    };
     // A push cannot fix fenced or uncomposable machines. Waiting machines follow their providers.
     let sendable: Vec<MachineState> = rows
-        .values()
+        .iter()
+        .filter(|(node, _)| !is_halted(*node))
+        .map(|(_, row)| row)
         .filter(|row| row.status.fenced.is_none() && row.status.remedy.is_none())
         .map(|row| row.state)
         .filter(|state| state.is_to_be_mended() && *state != MachineState::Waits)
@@ -302,7 +311,7 @@ fn push_hint(rows: &BTreeMap<NodeName, Row>, running: Option<&Holder>) -> Option
         .iter()
         .all(|state| *state == MachineState::RolledBack);
     let is_waited_for = rows.values().any(|row| row.state == MachineState::Waits);
-    Some(match running {
+    Some(match &overall.running {
         // A second push would fail on the lock, and the running one may cover these machines.
         Some(holder) if holder.is_a_push() => {
             "a push is running: check again afterwards, or queue another with `grid push --behind --wait`"

@@ -22,18 +22,44 @@ pub(super) fn validate(drafts: &Drafts<'_>, problems: &mut Vec<Problem>) {
         let message = format!("unknown service {unknown}");
         problems.push(Problem::new(span_of(draft, "follows"), message, hint));
     }
-    let edges = drafts.iter();
-    let graph = Graph::new(edges.map(|(name, draft)| (name, draft.extensions.follows.iter())));
+    // A follower starts after its leader, so the leader cannot wait for an account of the follower.
+    let graph = Graph::new(drafts.iter().map(|(name, draft)| {
+        let awaited = draft
+            .service
+            .consumes
+            .iter()
+            .filter(|(_, consumption)| consumption.wait);
+        (
+            name,
+            awaited
+                .map(|(provider, _)| provider)
+                .chain(&draft.extensions.follows),
+        )
+    }));
     for cycle in graph.cycles() {
-        let Some(first) = cycle.first().and_then(|name| drafts.get(*name)) else {
-            continue;
+        let names: Vec<&ServiceName> = cycle.iter().chain(cycle.first()).copied().collect();
+        let followers: Vec<_> = (cycle.iter().zip(names.iter().skip(1)))
+            .filter_map(|(name, next)| {
+                drafts
+                    .get(*name)
+                    .filter(|draft| draft.extensions.follows.as_ref() == Some(*next))
+            })
+            .collect();
+        let Some(first) = followers.first() else {
+            continue; // reported as a dependency cycle
         };
-        let names = cycle.iter().chain(cycle.first());
-        let names: Vec<&str> = names.map(|name| name.as_str()).collect();
-        problems.push(Problem::new(
-            span_of(first, "follows"),
-            format!("`follows` forms a cycle: {}", names.join(" -> ")),
-            "remove `follows` from the service that migrates",
-        ));
+        let names: Vec<&str> = names.iter().map(|name| name.as_str()).collect();
+        let (keys, hint) = match followers.len() == cycle.len() {
+            true => (
+                "`follows` forms",
+                "remove `follows` from the service that migrates",
+            ),
+            false => (
+                "`follows` and `consumes` form",
+                "remove `follows`, or consume the follower with `wait = false`",
+            ),
+        };
+        let message = format!("{keys} a cycle: {}", names.join(" -> "));
+        problems.push(Problem::new(span_of(first, "follows"), message, hint));
     }
 }

@@ -1,0 +1,61 @@
+//! The limits that a running push puts on composition. The push recomputes them before each round.
+//!
+//! Without a schedule, composition gives the state after the last round.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::types::{NodeName, ServiceName};
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Schedule {
+    /// The open wave of each rollout. Only its machines change version.
+    pub waves: BTreeMap<ServiceName, Wave>,
+    /// The pending restarts of each service with `rollout`, other than those for a new version.
+    pub restarts: BTreeMap<ServiceName, RestartWave>,
+    /// By consumer: the provider files that its new machines wait for.
+    pub awaited_files: BTreeMap<ServiceName, Vec<AwaitedFiles>>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Wave {
+    pub nodes: BTreeSet<NodeName>,
+    /// Whether the wave's only machine runs the migration.
+    pub migrates: bool,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct RestartWave {
+    /// The machines that restart the service in this round.
+    pub nodes: BTreeSet<NodeName>,
+    /// The machines that keep the service as it is until their wave.
+    pub deferred: BTreeSet<NodeName>,
+}
+
+/// Undelivered files of a provider that name new machines of a consumer.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct AwaitedFiles {
+    pub provider: ServiceName,
+    /// The provider's machine that lacks the files.
+    pub provider_node: NodeName,
+    pub consumer_nodes: BTreeSet<NodeName>,
+}
+
+impl Schedule {
+    pub fn is_in_version_wave(&self, node: &NodeName) -> bool {
+        self.waves.values().any(|wave| wave.nodes.contains(node))
+    }
+
+    pub fn is_in_wave(&self, node: &NodeName) -> bool {
+        self.is_in_version_wave(node)
+            || self.restarts.values().any(|wave| wave.nodes.contains(node))
+    }
+
+    pub fn is_deferred(&self, service: &ServiceName, node: &NodeName) -> bool {
+        let wave = self.restarts.get(service);
+        wave.is_some_and(|wave| wave.deferred.contains(node))
+    }
+
+    pub fn files_awaited_by(&self, consumer: &ServiceName) -> &[AwaitedFiles] {
+        self.awaited_files.get(consumer).map_or(&[], Vec::as_slice)
+    }
+}

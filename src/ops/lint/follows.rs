@@ -1,0 +1,59 @@
+//! Suggests `follows` for services that share a source with a migrating one.
+
+use std::collections::BTreeSet;
+
+use camino::Utf8Path;
+
+use crate::compose::rules::leaders::leaders;
+use crate::compose::sources::normalize;
+use crate::mesh::{FileContent, Loaded, Mesh, Service};
+use crate::types::ServiceName;
+
+pub(super) fn missing(loaded: &Loaded) -> Vec<String> {
+    let (mesh, extensions) = (&loaded.mesh, loaded.extensions());
+    let migrates = |service: &&Service| {
+        let policy = loaded.policies.get(&service.name);
+        policy.is_some_and(|policy| policy.migrate.is_some())
+    };
+    let mut notes = Vec::new();
+    for leader in mesh.services.values().filter(migrates) {
+        let shared: BTreeSet<&Utf8Path> = sources(leader).collect();
+        // Following a service that waits for this one would be a cycle.
+        let mut excluded = providers(mesh, leader);
+        excluded.extend(leaders(&extensions, &leader.name));
+        for service in mesh.services.values().filter(|service| !migrates(service)) {
+            let name = &service.name;
+            if extensions.service(name).follows.is_none()
+                && !excluded.contains(name)
+                && let Some(path) = sources(service).find(|path| shared.contains(path))
+            {
+                notes.push(format!(
+                    "{name} shares the source {path} with {0}, which has `migrate`: add `follows = \"{0}\"` to \
+                     {name}, so that all its changes wait for the migration and it rolls back with {0}",
+                    leader.name
+                ));
+            }
+        }
+    }
+    notes
+}
+
+fn sources(service: &Service) -> impl Iterator<Item = &Utf8Path> {
+    service.files.iter().filter_map(|file| match &file.content {
+        FileContent::Source(path) => Some(normalize(path)),
+        FileContent::Inline(_) | FileContent::Template(_) => None,
+    })
+}
+
+/// The providers that `service` waits for, directly or not.
+fn providers<'a>(mesh: &'a Mesh, service: &'a Service) -> BTreeSet<&'a ServiceName> {
+    let (mut found, mut pending) = (BTreeSet::new(), vec![service]);
+    while let Some(next) = pending.pop() {
+        for (name, consumption) in &next.consumes {
+            if consumption.wait && found.insert(name) {
+                pending.extend(mesh.services.get(name));
+            }
+        }
+    }
+    found
+}
