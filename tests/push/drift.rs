@@ -141,6 +141,7 @@ fn files_that_were_edited_or_removed_by_hand_are_told_and_a_push_puts_them_back(
              services/notice/more.txt had drifted
              services/notice/notice.txt had drifted
              installed file [MACHINE]/etc/notice had drifted
+             set aside the modified file notice.txt of notice in [MACHINE]/root/set-aside/notice/[RUN]
     done: 0 machines sent, 0 failed, 0 already current, 1 repaired
     ");
     assert_eq!(

@@ -290,8 +290,8 @@ fn a_secret_stands_nowhere_but_where_it_must_on_both_sides_of_ssh() {
     theirs.add_tree(&folder);
     let commands = std::fs::read(&two.commands).unwrap();
     assert!(holds(&commands, "grid-ready") && holds(&commands, "SSH_CONNECTION="));
-    let release = std::fs::canonicalize(folder.join("borealis/a/b/c/current")).unwrap();
-    let app = release.join("services/billing");
+    let app = folder.join("borealis/a/b/c/current/services/billing");
+    let app = std::fs::canonicalize(app).unwrap();
     let may = |name: &str| app.join(name).display().to_string();
     let expected = BTreeSet::from([
         folder.join("admin-secret").display().to_string(),
@@ -300,10 +300,7 @@ fn a_secret_stands_nowhere_but_where_it_must_on_both_sides_of_ssh() {
         may("billing.env"),
         may("bindings/accounts/uri"),
     ]);
-    let mut left = theirs.with(&secrets);
-    // The release before is kept, to be rolled back to.
-    let releases = folder.join("borealis/a/b/c/releases").display().to_string();
-    left.retain(|name| !name.starts_with(&releases) || name.starts_with(release.to_str().unwrap()));
+    let left = theirs.with(&secrets);
     assert!(left.is_subset(&expected), "on a machine: {left:?}");
     for must in ["app.conf", "bindings/accounts/password"] {
         assert!(

@@ -315,6 +315,18 @@ fn words(line: &str) -> String {
 
 fn name(word: &str, before: &str) -> String {
     let digits = |text: &str| !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit());
+    // The directory of set-aside files, such as 20260101T120000Z-7.
+    if word.len() > 17
+        && word
+            .split(['T', 'Z', '-'])
+            .filter(|part| digits(part))
+            .count()
+            == 3
+        && word.contains("Z-")
+        && !word.contains(':')
+    {
+        return "[RUN]".to_owned();
+    }
     let bare = word.trim_end_matches([':', '.']);
     let rest = &word[bare.len()..];
     let hex = bare.bytes().all(|b| matches!(b, b'0'..=b'9' | b'a'..=b'f'));

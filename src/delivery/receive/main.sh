@@ -47,6 +47,8 @@ peek() {
 		say busy
 	fi
 	say "token $held_token"
+	# A link to an earlier release is reported as such, although only its service directories remain.
+	[ "$invalid_current" ] || [ ! -f "$root/current/.pruned" ] || current=${current_target#releases/}
 	say "current $current"
 	[ -z "$invalid_current" ] || say "odd $invalid_current"
 	report_drift
@@ -79,9 +81,10 @@ check_fence() {
 }
 # The release may still be active although its link was deleted or redirected outside grid.
 restore_current_link() {
-	[ "$request_take_over" = 0 ] && [ "$request_base" = "$request_digest" ] && [ "$current" != "$request_digest" ] &&
-		[ -f "$releases/$request_digest/.applied" ] && [ ! -f "$releases/$request_digest/.pruned" ] || return 0
-	switch_to "$request_digest" || refuse
+	[ "$request_take_over" = 0 ] && [ "$current" != "$request_base" ] &&
+		[ -f "$releases/$request_base/.applied" ] && [ ! -f "$releases/$request_base/.pruned" ] || return 0
+	[ "$current" = - ] || [ "$request_base" = "$request_digest" ] || return 0
+	switch_to "$request_base" || refuse
 	report_repair "current did not point to the sent release"
 }
 

@@ -2,8 +2,8 @@
 
 # Sets $held_token and $current. $invalid_current describes a "current" that grid did not make.
 read_state() {
-	read_line "$root/token"
-	held_token=${first_line:--} current=- current_target="" invalid_current=""
+	held_token=- current=- current_target="" invalid_current=""
+	[ ! -f "$root/token" ] || read -r held_token <"$root/token"
 	if [ -L "$root/current" ]; then
 		# The link usually points to the expected release, which can be checked without a process. A resend does not
 		# rewrite the link, so it must read the real target.

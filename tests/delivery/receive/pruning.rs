@@ -112,7 +112,7 @@ fn a_directory_stays_until_its_service_is_applied_or_removed(shell: Shell) {
         bed.applied(&last);
         // Old workers keep the previous version's directory.
         if last.len() == 2 {
-            directory.assert_serves("a");
+            assert!(directory.path.exists());
             bed.applied(&[web("c"), other(4)]);
         }
         assert!(!directory.path.exists());
