@@ -6,6 +6,7 @@
 mod diagnostics;
 mod edit;
 mod init;
+pub(crate) mod inventory;
 mod load;
 mod model;
 mod parse;

@@ -11,8 +11,10 @@ use crate::cli::context::Context;
 use crate::cli::exit::{CommandError, Exit};
 use crate::cli::mesh_dir;
 use crate::cli::mesh_dir::UNSET;
+use crate::cli::output::phrases::{count, first_of};
 use crate::cli::ui::Line;
 use crate::cli::who;
+use crate::mesh::inventory::{self, Converted};
 use crate::mesh::starter;
 use crate::store::{Identity, IdentityError, write_new};
 use crate::types::MeshName;
@@ -21,7 +23,9 @@ use crate::types::MeshName;
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  \
         grid init\n  \
-        grid init ops/mesh --name prod\n\n\
+        grid init ops/mesh --name prod\n  \
+        grid init --inventory hosts.ini\n  \
+        ansible-inventory -i aws_ec2.yml --list | grid init --inventory -\n\n\
         Writes an example mesh.toml, its JSON Schema for your editor, and a .gitignore. If you have no identity (the \
         private key that decrypts the store), creates one in ~/.config/grid/identity.txt, readable only by you: back \
         it up. Existing files are never overwritten.")]
@@ -32,7 +36,13 @@ pub struct Arguments {
     /// The mesh name. Default: the directory name
     #[arg(long)]
     name: Option<String>,
+    /// Convert this Ansible inventory into mesh.d/inventory.toml: INI, YAML or the output of `ansible-inventory --list`
+    #[arg(long, value_name = "FILE", value_hint = clap::ValueHint::FilePath)]
+    inventory: Option<Utf8PathBuf>,
 }
+
+const INVENTORY_FILE: &str = "mesh.d/inventory.toml";
+const MAX_LISTED_RENAMES: usize = 10;
 
 pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Result {
     let mesh = mesh_name(&arguments)?;
@@ -54,7 +64,18 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
         "." => Utf8PathBuf::new(),
         _ => arguments.dir.clone(),
     };
-    for (path, content) in starter(&mesh) {
+    let converted = arguments
+        .inventory
+        .as_deref()
+        .map(|file| convert(file, &dir, &mesh));
+    let converted = converted.transpose()?;
+    let mut files = starter(&mesh);
+    files.extend(
+        converted
+            .iter()
+            .map(|converted| (INVENTORY_FILE, converted.toml.clone())),
+    );
+    for (path, content) in files {
         let path = dir.join(path);
         if let Some(directory) = path
             .parent()
@@ -75,6 +96,9 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
     let (line, new_key) = identity(context)?;
     lines.push(line);
     context.ui.results(&lines)?;
+    if let Some(converted) = &converted {
+        report(context, converted)?;
+    }
     if mesh_dir::identity().is_some_and(|path| mesh_dir::is_temporary(&path)) {
         context.ui.note(&Line::note(
             "this identity is in a temporary directory: if it is deleted, the store cannot be decrypted",
@@ -105,13 +129,49 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
         return Ok(Exit::Done);
     }
     context.ui.hint(&format!(
-        "add your machines to {}, then validate it with `grid check`",
+        "add your {} to {}, then validate it with `grid check`",
+        if converted.is_some() {
+            "services"
+        } else {
+            "machines"
+        },
         dir.join("mesh.toml")
     ));
     context.ui.hint(
         "`grid status --probe` tests the connection to each machine; `grid push --all` deploys to all of them",
     );
     Ok(Exit::Done)
+}
+
+/// Converts the inventory before anything is written.
+fn convert(file: &Utf8Path, dir: &Utf8Path, mesh: &MeshName) -> Result<Converted, CommandError> {
+    let converted =
+        inventory::convert(file, mesh).map_err(|error| CommandError::usage(error.to_string()))?;
+    let target = dir.join(INVENTORY_FILE);
+    if target.exists() {
+        return Err(CommandError::usage(format!("{target} already exists"))
+            .hint("move it aside to convert the inventory again"));
+    }
+    Ok(converted)
+}
+
+fn report(context: &mut Context, converted: &Converted) -> Result<(), CommandError> {
+    let (machines, tags) = (
+        count(converted.machines, "machine"),
+        count(converted.tags, "tag"),
+    );
+    context.ui.result(&Line::of(format!(
+        "converted the inventory: {machines}, {tags}"
+    )))?;
+    let renamed = &converted.renamed;
+    if !renamed.is_empty() {
+        let names = first_of(renamed.iter().take(MAX_LISTED_RENAMES), renamed.len());
+        context.ui.note(&Line::note(format!("renamed {names}")));
+    }
+    for item in &converted.skipped {
+        context.ui.note(&Line::note(format!("skipped {item}")));
+    }
+    Ok(())
 }
 
 fn write_error(path: &Utf8Path, error: &io::Error) -> CommandError {

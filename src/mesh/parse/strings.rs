@@ -240,7 +240,7 @@ fn user(text: &str) -> Result<UserName, String> {
     })
 }
 
-fn host(text: &str) -> Result<String, String> {
+pub(crate) fn host(text: &str) -> Result<String, String> {
     if text.is_empty() {
         return Err("must not be empty; omit the key to use the default".into());
     }
@@ -281,7 +281,7 @@ fn host(text: &str) -> Result<String, String> {
     Ok(text.to_owned())
 }
 
-fn login(text: &str) -> Result<String, String> {
+pub(crate) fn login(text: &str) -> Result<String, String> {
     if text.is_empty() || text.len() > MAX_LOGIN_LEN {
         return Err(format!(
             "a user name must be 1 to {MAX_LOGIN_LEN} characters"
