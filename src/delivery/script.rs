@@ -36,6 +36,7 @@ const RECEIVER: &[&str] = &[
     include_str!("receive/prune.sh"),
     include_str!("receive/permissions.sh"),
     include_str!("receive/install.sh"),
+    include_str!("receive/entries.sh"),
     include_str!("receive/services.sh"),
     include_str!("receive/prepare.sh"),
     include_str!("receive/activate.sh"),

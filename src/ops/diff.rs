@@ -48,7 +48,7 @@ pub(crate) struct FileDiff {
 /// A file's metadata. The size and digest are omitted, because they would help to guess a secret.
 #[derive(Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub(crate) struct Attributes {
-    /// The permission bits in octal. Absent for a symbolic link, whose content is its target.
+    /// The permission bits in octal, "directory" with any declared bits, or "must be absent". Omitted for a symbolic link, whose content is its target.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub mode: Option<String>,
     /// The declared owner.
@@ -106,14 +106,20 @@ impl Side<'_> {
             .get(&file.sha256)
         {
             Some(masked) => masked.ok_or(Withheld::Secret),
-            None if file.mode & 0o004 == 0 => Err(Withheld::Secret),
+            None if file.mode & 0o004 == 0 && file.size > 0 => Err(Withheld::Secret),
             None => Ok(file.sha256),
         }
     }
 
     fn attributes(self) -> Attributes {
         Attributes {
-            mode: (!self.file.is_link()).then(|| format!("{:04o}", self.file.mode)),
+            mode: match self.file.mode & 0o7777 {
+                _ if self.file.is_link() => None,
+                _ if self.file.is_absent() => Some("must be absent".to_owned()),
+                0 if self.file.is_directory() => Some("directory".to_owned()),
+                bits if self.file.is_directory() => Some(format!("directory {bits:04o}")),
+                bits => Some(format!("{bits:04o}")),
+            },
             owner: self.file.owner.clone(),
         }
     }

@@ -17,7 +17,8 @@ use crate::types::{AbsolutePath, Digest, ReleasePath};
 pub struct FileEntry {
     /// The path relative to the release directory.
     pub path: ReleasePath,
-    /// Permission bits. Octal 120777 marks a symbolic link, whose content is its target.
+    /// Permission bits. Octal 120777 marks a symbolic link, whose content is its target. 40000 plus the
+    /// permission bits, if declared, marks a directory, and 160000 a path at which no file may exist.
     pub mode: u16,
     /// `user` or `user:group`. Default: the user that receives the release.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -36,6 +37,14 @@ impl FileEntry {
     #[must_use]
     pub fn is_link(&self) -> bool {
         self.mode == FileMode::SYMLINK.bits()
+    }
+
+    pub(crate) fn is_directory(&self) -> bool {
+        FileMode::from_entry(self.mode).is_some_and(FileMode::is_directory)
+    }
+
+    pub(crate) fn is_absent(&self) -> bool {
+        self.mode == FileMode::ABSENT.bits()
     }
 }
 

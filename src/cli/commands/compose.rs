@@ -187,6 +187,13 @@ fn write(
     let mut written = 0_usize;
     for file in bundle.manifest.files() {
         let path = out.join(file.path.as_str());
+        if file.is_absent() {
+            continue;
+        }
+        if file.is_directory() {
+            create_dir(&path)?;
+            continue;
+        }
         if let Some(parent) = path.parent() {
             create_dir(parent)?;
         }

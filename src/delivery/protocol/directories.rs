@@ -167,6 +167,7 @@ impl<'a> Changes<'a> {
             };
             let files = service.files.iter().filter(|file| {
                 relative(name, file).is_some()
+                    && !file.is_directory()
                     && !staying.contains(&(&file.path, file.sha256))
                     && may_be_secret(file)
                     && !relative(name, file).is_some_and(|path| self.is_initial_value(name, path))

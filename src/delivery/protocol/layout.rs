@@ -22,7 +22,7 @@ pub(super) struct DiskFile<'a> {
 }
 
 /// The files for a manifest entry. `sha256sum` cannot verify a symbolic link, so its target is also written to a regular
-/// file under `links/`.
+/// file under `links/`. A directory and an absent file are only lines of the plan.
 pub(super) fn on_disk(file: &FileEntry) -> impl Iterator<Item = DiskFile<'_>> {
     let own = DiskFile {
         path: file.path.as_str().into(),
@@ -36,7 +36,8 @@ pub(super) fn on_disk(file: &FileEntry) -> impl Iterator<Item = DiskFile<'_>> {
         owner: None,
         is_link: false,
     });
-    std::iter::once(own).chain(target)
+    let has_content = !file.is_directory() && !file.is_absent();
+    has_content.then_some(own).into_iter().chain(target)
 }
 
 impl DiskFile<'_> {

@@ -4,12 +4,14 @@
 //! plan 1
 //! S name steps list loads applies others test load apply check remove
 //! F mode owner service path
+//! D mode owner - service path
 //! I mode owner hash service install path
 //! ```
 //!
 //! Services are listed in apply order. `steps` has one letter per defined command (`tlvacr`). `loads`, `applies` and
 //! `others` are digests of the inputs to the load, apply and check steps; a step is skipped if its inputs are
-//! unchanged. `mode` has the format of `stat -c %f`. A missing value is `-`. No value contains a tab or a newline.
+//! unchanged. `mode` has the format of `stat -c %f`. A directory has the type `c`, without
+//! permission bits if none are declared, and an absent file `e`. A missing value is `-`. No value contains a tab or a newline.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -73,6 +75,8 @@ impl Plan {
                         installs,
                         "I\t{mode}\t{owner}\t{hash}\t{name}\t{install}\t{path}"
                     );
+                } else if file.is_directory() {
+                    let _ = writeln!(installs, "D\t{mode}\t{owner}\t-\t{name}\t{path}");
                 }
             }
         }

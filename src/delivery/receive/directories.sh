@@ -77,8 +77,10 @@ finish_staged_directory() {
 		announce unpack - 300
 		cp -a "$staged" "$scratch/copy" && rm -rf "$staged" && mv -T "$scratch/copy" "$staged" || return 1
 	fi
+	stage_directories create || return 1
 	read_user "$staging"
-	[ -z "$user" ] || in_chunks chown_to_user "$staged$nl$(print_directories "$staged")"
+	[ -z "$user" ] || in_chunks chown_to_user "$staged$nl$(print_directories "$staged")" || return 1
+	stage_directories own
 }
 
 # Moves the staged release to releases/$new.

@@ -9,6 +9,7 @@ parse_install() {
 # Like parse_install, with the owner completed and with $permissions applied.
 parse_effective_install() {
 	parse_install "$1"
+	is_entry && return
 	resolve_owner "$file_owner"
 	file_owner=$full_owner
 	find_kept_permissions || return 0
@@ -26,11 +27,15 @@ find_install_drift() {
 	read_permissions "$1"
 	for line in $2; do
 		parse_effective_install "$line"
+		if is_entry; then
+			entry_matches "$1" || install_drift=$install_drift$file_path$nl
+			continue
+		fi
 		# Anything but a regular file is not opened, and has the wrong mode.
 		! is_file "$file_path" || sums="$sums$file_hash  $file_path$nl"
 		expected="$expected$file_mode $file_owner $file_path$nl"
 	done
-	output=$(printf %s "$sums" | sha256sum -c) || install_drift=$(print_failed_sums "$output")$nl
+	[ -z "$sums" ] || output=$(printf %s "$sums" | sha256sum -c) || install_drift=$install_drift$(print_failed_sums "$output")$nl
 	for path in $(in_chunks print_wrong_attributes "$expected"); do
 		has_line "$install_drift" "$path" || install_drift=$install_drift$path$nl
 	done
@@ -42,6 +47,7 @@ back_up_originals() {
 		parse_install "$line"
 		installs_path "$old_installs" "$file_path" && continue
 		! exists "$root/saved$file_path" || rm -f -- "$root/saved$file_path"
+		[ ! -d "$root/saved$file_path" ] || { rm -f -- "$root/saved$file_path/.grid-directory" && rmdir -- "$root/saved$file_path"; }
 		back_up "$file_path" || return 1
 	done
 }
@@ -65,7 +71,9 @@ install_files() {
 		else
 			back_up "$file_path" || return 1
 		fi
-		install_file "$releases/$1/./$file_source" || return 1
+		# The path was declared as a directory until now.
+		! is_directory "$file_path" || installs_type "$2" c || ! installs_type "$3" c || rmdir -- "$file_path"
+		if is_entry; then install_entry "$releases/$1/./$file_source" "$3"; else install_file "$releases/$1/./$file_source"; fi || return 1
 	done
 }
 # Sets aside the installed file $1 if it differs from its line in $2. An interrupted send leaves either version.
@@ -91,6 +99,7 @@ refuse_user_links() {
 # a directory at $1, which is removed once empty.
 clear_path() {
 	local other
+	case $file_mode in c???) ! is_directory "$1" || return 0 ;; esac
 	[ ! -d "${1%/*}/" ] || [ -d "$1" ] || return 0
 	for other in $2; do
 		other=${other#I"$tab"*"$tab"*"$tab"*"$tab"*"$tab"}
@@ -183,10 +192,16 @@ uninstall_file() {
 }
 # Uninstalls the files that the install lines $1 have and $2 lack, of the services in the service lines $3.
 uninstall_files() {
-	local line
+	local line directories=""
 	for line in $1; do
 		parse_install "$line"
 		has_service "$3" "$file_service" && ! installs_path "$2" "$file_path" || continue
+		case $file_mode in
+		c???) directories=$line$nl$directories && continue ;;
+		# A file that has appeared since is not grid's.
+		e???) ! exists "$file_path" || continue ;;
+		esac
 		set_aside_edit "$file_path" "$1" && uninstall_file "$file_path" || return 1
 	done
+	for line in $directories; do parse_install "$line" && uninstall_directory || return 1; done
 }

@@ -41,6 +41,7 @@ record_permissions() {
 	for line in $new_installs; do
 		heartbeat verify
 		parse_install "$line"
+		is_entry && continue
 		if installs_path "$old_installs" "$file_path"; then find_kept_permissions; else read_existing_permissions; fi
 		[ "$file_owner" = - ] || kept_owner=-
 		! has_line "$request_declared_modes" "$file_path" || kept_mode=-

@@ -1,11 +1,11 @@
 # Reads plans; protocol/plan.rs has the format. A send moves from release $old to release $new, and "-" is no release.
 
-new=- new_services="" new_installs="" old=- old_services="" old_installs="" svc=-
+new=- new_directories="" new_services="" new_installs="" old=- old_services="" old_installs="" svc=-
 
-# Sets $plan_services and $plan_installs to those lines of the plan in directory $1. Fails if the plan is damaged.
+# Sets $plan_services, $plan_directories and $plan_installs to those lines of the plan in directory $1. Fails if the plan is damaged.
 read_plan() {
 	local text="" line count=0
-	plan_services="" plan_installs=""
+	plan_services="" plan_installs="" plan_directories=""
 	[ -f "$1/plan" ] || return 1
 	# "read" is faster than cat only for short input.
 	{
@@ -16,6 +16,7 @@ read_plan() {
 	for line in $text; do
 		case $line in
 		"S$tab"*) plan_services=$plan_services$line$nl ;;
+		"D$tab"*) plan_directories=$plan_directories$line$nl ;;
 		"I$tab"*) plan_installs=$plan_installs$line$nl ;;
 		esac
 	done
@@ -23,7 +24,7 @@ read_plan() {
 # Both fail if the plan is damaged. $2 is the directory of a release that is not in place yet.
 select_new() {
 	new=$1 new_services="" new_installs=""
-	read_plan "${2:-$releases/$1}" && new_services=$plan_services new_installs=$plan_installs
+	read_plan "${2:-$releases/$1}" && new_services=$plan_services new_installs=$plan_installs new_directories=$plan_directories
 }
 select_old() {
 	old=$1 old_services="" old_installs=""

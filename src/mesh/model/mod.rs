@@ -393,13 +393,26 @@ pub enum FileContent {
     Inline(String),
 }
 
-/// Permission bits, at most 0o7777, or [`FileMode::SYMLINK`].
+/// Permission bits, at most 0o7777, or the mark of a link, a directory or an absent file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct FileMode(u16);
 
 impl FileMode {
-    /// Marks a symbolic link from a directory source. The content of such a file is the link's target.
+    /// Marks a symbolic link. The content of such a file is the link's target.
     pub const SYMLINK: Self = Self(0o120_777);
+
+    /// Marks a path at which no file may exist. These are the type bits of a whiteout.
+    pub(crate) const ABSENT: Self = Self(0o160_000);
+    const DIRECTORY: u16 = 0o040_000;
+
+    /// Marks a directory. Without `permissions`, a new one gets 0755 and an existing one keeps its own.
+    pub(crate) fn directory(permissions: Option<Self>) -> Self {
+        Self(Self::DIRECTORY | permissions.map_or(0, Self::bits))
+    }
+
+    pub(crate) fn is_directory(self) -> bool {
+        self.0 & !0o7777 == Self::DIRECTORY
+    }
 
     /// `None` if `bits` exceeds 0o7777.
     #[must_use]
@@ -407,10 +420,12 @@ impl FileMode {
         (bits <= 0o7777).then_some(Self(bits))
     }
 
-    /// The mode of a manifest entry, which may be a symbolic link.
+    /// The mode of a manifest entry, which need not be a regular file.
     #[must_use]
     pub fn from_entry(bits: u16) -> Option<Self> {
-        Self::new(bits).or((bits == Self::SYMLINK.0).then_some(Self::SYMLINK))
+        let mode = Self(bits);
+        let is_special = mode.is_directory() || [Self::SYMLINK, Self::ABSENT].contains(&mode);
+        Self::new(bits).or(is_special.then_some(mode))
     }
 
     /// The bits.

@@ -5,8 +5,8 @@ use toml::de::DeValue;
 
 use super::directory::DirectorySource;
 use super::input::Input;
-use super::raw;
 use super::reader::read;
+use super::{raw, special_file};
 use crate::mesh::diagnostics::span::{At, Problem, Span};
 use crate::mesh::model::{FileContent, FileDeclaration, FilePath};
 use crate::mesh::tree::PrivateFiles;
@@ -52,6 +52,10 @@ pub(crate) fn files(
             }
         };
         let Some(raw) = raw else { continue };
+        if let Some(entry) = special_file::parse(&raw, item.key) {
+            files.extend(entry.map_err(|problem| problems.push(problem)));
+            continue;
+        }
         if let Some(source) = DirectorySource::of(&raw, directory) {
             let expanded = source
                 .expand(directory, private, problems)

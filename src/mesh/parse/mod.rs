@@ -21,6 +21,7 @@ pub(super) mod service;
 mod service_signals;
 pub(super) mod signals;
 pub(super) mod source;
+mod special_file;
 pub(super) mod strings;
 pub(super) mod syntax;
 mod syntax_hints;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use crate::mesh::diagnostics::span::{Problem, Span};
-use crate::mesh::model::{CourierKind, FilePath};
+use crate::mesh::model::{CourierKind, FileDeclaration, FileMode, FilePath};
 use crate::mesh::parse::machine::Machines;
 use crate::mesh::parse::service::{Draft, Drafts};
 use crate::mesh::parse::source::Sources;
@@ -47,10 +47,11 @@ pub(crate) fn within_service(
             }
         }
     }
+    let directories = draft.service.files.iter().filter(|file| is_directory(file));
+    let directories: BTreeSet<&str> = directories.map(|file| text(&file.path)).collect();
     for (path, span) in &seen {
-        if let Some((directory, first)) =
-            ancestors(path).find_map(|directory| seen.get_key_value(directory))
-        {
+        let mut parents = ancestors(path).filter(|parent| !directories.contains(parent));
+        if let Some((directory, first)) = parents.find_map(|parent| seen.get_key_value(parent)) {
             problems.push(Problem::new(
                 *span,
                 format!("{directory} cannot be both a file and a parent directory of {path}"),
@@ -58,6 +59,10 @@ pub(crate) fn within_service(
             ));
         }
     }
+}
+
+fn is_directory(file: &FileDeclaration) -> bool {
+    file.mode.is_some_and(FileMode::is_directory)
 }
 
 fn text(path: &FilePath) -> &str {
@@ -125,6 +130,7 @@ fn file_system<'a>(machines: &Machines, name: &'a NodeName) -> Option<&'a NodeNa
 struct Installer<'a> {
     draft: &'a Draft<'a>,
     span: Span,
+    is_directory: bool,
 }
 
 /// The service that installs a path on each file system.
@@ -156,6 +162,7 @@ pub(crate) fn between_services(
                 installed.entry(path.as_str()).or_default().push(Installer {
                     draft,
                     span: spans.path,
+                    is_directory: is_directory(file),
                 });
             }
         }
@@ -164,7 +171,9 @@ pub(crate) fn between_services(
     let mut known: HashMap<&str, Holders<'_>> = HashMap::new();
     for (path, installers) in &installed {
         let shared = (installers.len() > 1).then_some(*path);
-        let directories = ancestors(path).filter(|directory| installed.contains_key(directory));
+        let has_file = |all: &Vec<Installer<'_>>| all.iter().any(|one| !one.is_directory);
+        let directories =
+            ancestors(path).filter(|parent| installed.get(parent).is_some_and(has_file));
         for other in shared.into_iter().chain(directories) {
             let holders = known.entry(other).or_insert_with(|| {
                 let installers = installed.get(other).map_or(&[][..], Vec::as_slice);

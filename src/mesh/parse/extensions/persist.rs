@@ -119,7 +119,12 @@ fn conflict(draft: &Draft<'_>, entry: &PersistentPath) -> Option<(String, String
             return None;
         };
         let (is_same, delivered) = (*path == entry.path, path.as_str());
-        if file.mode == Some(FileMode::SYMLINK) && (is_same || is_inside(&entry.path, path)) {
+        if file.mode.is_some_and(FileMode::is_directory) {
+            let cause = format!("{delivered} is also declared with `directory = true`");
+            let hint = "remove that entry; `persist` creates its directories".to_owned();
+            (is_same || is_inside(path, &entry.path)).then_some((cause, hint))
+        } else if file.mode == Some(FileMode::SYMLINK) && (is_same || is_inside(&entry.path, path))
+        {
             let cause = format!("{delivered} is delivered as a symbolic link");
             Some((
                 cause,

@@ -436,6 +436,12 @@ pub(crate) struct File {
     pub exclude: Vec<At<String>>,
     /// Whether a directory source skips the files that the project's .gitignore files name. Default: false.
     pub gitignore: Option<At<bool>>,
+    /// Makes `path` a directory.
+    pub directory: Option<At<bool>>,
+    /// Makes `path` a symbolic link to this target.
+    pub link: Option<At<String>>,
+    /// Removes the file or link at an absolute `path`. It is restored when this entry is removed.
+    pub absent: Option<At<bool>>,
     /// The content, given inline.
     pub content: Option<At<String>>,
     /// The file mode, like "0640". Default: 0644; for a file that contains a secret, 0640 with an owner and 0600
