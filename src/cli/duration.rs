@@ -21,6 +21,24 @@ pub(super) fn parse_wait(text: &str) -> Result<Duration, String> {
     Ok(wait)
 }
 
+/// Parses an age such as `30d`, `4w` or `12h`. A bare number is refused, because it could mean days or seconds.
+pub(super) fn parse_age(text: &str) -> Result<Duration, String> {
+    const UNITS: [(char, u64); 5] = [
+        ('s', 1),
+        ('m', 60),
+        ('h', 3600),
+        ('d', 86_400),
+        ('w', 604_800),
+    ];
+    let seconds = UNITS.iter().find_map(|&(unit, factor)| {
+        let number: u32 = text.strip_suffix(unit)?.parse().ok()?;
+        u64::from(number).checked_mul(factor)
+    });
+    seconds.map(Duration::from_secs).ok_or_else(|| {
+        "expected a number with the unit s, m (minutes), h, d or w, such as 30d".to_owned()
+    })
+}
+
 /// The hint for `--wait 10m`, where the duration is parsed as a machine name.
 pub(super) fn wait_syntax_hint<'a>(mut words: impl Iterator<Item = &'a str>) -> Option<String> {
     words.find(|word| *word == "--wait")?;

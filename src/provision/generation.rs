@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
+use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::secrets::GeneratedSecrets;
@@ -92,6 +93,8 @@ pub struct Provision {
     pub by_hand: bool,
     older: Vec<Credential>,
     newest: Credential,
+    /// When the newest generation was minted. Version 0.1.0 did not record it.
+    pub(crate) minted: Option<Timestamp>,
 }
 
 impl Provision {
@@ -102,6 +105,7 @@ impl Provision {
             by_hand,
             older: Vec::new(),
             newest: Credential::draw(1, era, rng),
+            minted: None,
         }
     }
 
@@ -114,6 +118,7 @@ impl Provision {
             by_hand,
             older: generations,
             newest,
+            minted: None,
         })
     }
 
@@ -148,11 +153,19 @@ impl Provision {
         self.newest.state == State::Revoked
     }
 
+    /// Whether the newest generation may have been minted at or before `time`. Without a date, it counts as being as old
+    /// as its store.
+    pub(crate) fn is_minted_by(&self, time: Timestamp) -> bool {
+        let era = i64::try_from(self.newest.generation.era.0).unwrap_or(i64::MAX);
+        self.minted.map_or(era, Timestamp::as_second) <= time.as_second()
+    }
+
     /// Mints a new generation without changing the older ones.
     fn renew(&mut self, era: Era, rng: &mut dyn RandomSource) {
         let number = self.newest.generation.number.saturating_add(1);
         let next = Credential::draw(number, era, rng);
         self.older.push(std::mem::replace(&mut self.newest, next));
+        self.minted = None;
     }
 
     fn close(&mut self, state: State) {
@@ -237,6 +250,19 @@ impl Provisions {
             .get_mut(&id.provider)
             .and_then(|consumers| Arc::make_mut(consumers).get_mut(&id.consumer))
             .ok_or_else(|| ProvisionError::Absent(id.clone()))
+    }
+
+    /// Records that the newest generations of these accounts were minted at `time`.
+    pub(crate) fn date<'a>(
+        &mut self,
+        ids: impl IntoIterator<Item = &'a ProvisionId>,
+        time: Timestamp,
+    ) {
+        for id in ids {
+            if let Ok(provision) = self.get_mut(id) {
+                provision.minted = Some(time);
+            }
+        }
     }
 
     /// Mints an account if it is missing or revoked (`grid issue`). A declared account lasts as long as it is declared.

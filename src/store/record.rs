@@ -233,6 +233,9 @@ pub(super) struct ProvisionRecord {
     pub by_hand: bool,
     /// Oldest first; at least one.
     pub generations: Vec<CredentialRecord>,
+    /// When the newest generation was minted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub minted: Option<Timestamp>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -249,6 +252,7 @@ impl From<&Provision> for ProvisionRecord {
         Self {
             format: FORMAT,
             by_hand: provision.by_hand,
+            minted: provision.minted,
             generations: provision
                 .generations()
                 .map(|credential| CredentialRecord {
@@ -275,7 +279,9 @@ impl ProvisionRecord {
                 salt: Salt(credential.salt),
             })
             .collect();
-        Provision::from_stored(self.by_hand, credentials)
+        let mut provision = Provision::from_stored(self.by_hand, credentials)?;
+        provision.minted = self.minted;
+        Some(provision)
     }
 }
 

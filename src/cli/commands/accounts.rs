@@ -6,9 +6,11 @@ use clap::Args;
 
 use super::change::commit;
 use crate::cli::context::Context;
+use crate::cli::duration::parse_age;
 use crate::cli::exit::CommandError;
 use crate::cli::hints::mesh::issue_command;
 use crate::cli::output::phrases::short_list;
+use crate::cli::ui::Line;
 use crate::cli::view::{Changed, ConsumerRelation};
 use crate::mesh::Mesh;
 use crate::ops::accounts::{self, select::AccountError};
@@ -46,12 +48,13 @@ pub struct RevokeArguments {
 /// Arguments of `grid rotate`.
 #[derive(Debug, Args)]
 #[command(
-    override_usage = "grid rotate [OPTIONS] <PROVIDER/CONSUMER>...\n       grid rotate [OPTIONS] --all\n       grid rotate [OPTIONS] --secret <NAME>\n       grid rotate [OPTIONS] --site <NODE>\n       grid rotate [OPTIONS] --ca\n       grid rotate [OPTIONS] --swim"
+    override_usage = "grid rotate [OPTIONS] <PROVIDER/CONSUMER>...\n       grid rotate [OPTIONS] --all\n       grid rotate [OPTIONS] --older-than <AGE> [PROVIDER/CONSUMER]...\n       grid rotate [OPTIONS] --secret <NAME>\n       grid rotate [OPTIONS] --site <NODE>\n       grid rotate [OPTIONS] --ca\n       grid rotate [OPTIONS] --swim"
 )]
 #[command(after_help = "Examples:\n  \
         grid rotate broker/billing             a new secret, with no failed logins\n  \
         grid rotate 'broker/*' '*/report'      all accounts on one provider, and all of one consumer\n  \
         grid rotate broker/billing --cut       invalidate the old secret first\n  \
+        grid rotate --older-than 30d           for a scheduled job: only accounts of that age\n  \
         grid rotate --site atlas               a site's identity; its peers are updated first\n\n\
         Mints a new generation. The next push adds it on the provider, switches the consumer to it, and then removes the \
         old one. With --cut the old one is removed first. A consumer outside the mesh cannot acknowledge the switch, so \
@@ -59,7 +62,7 @@ pub struct RevokeArguments {
 pub struct RotateArguments {
     /// Accounts: PROVIDER/CONSUMER, or a pattern like 'broker/*'
     #[arg(
-        required_unless_present_any = ["all", "swim", "secret", "site", "ca"],
+        required_unless_present_any = ["all", "older_than", "swim", "secret", "site", "ca"],
         conflicts_with_all = ["all", "swim", "applied", "secret", "site", "ca"],
         value_name = "PROVIDER/CONSUMER"
     )]
@@ -67,6 +70,9 @@ pub struct RotateArguments {
     /// Rotate all accounts that are not revoked
     #[arg(long)]
     all: bool,
+    /// Rotate only accounts of at least this age, such as 30d; skips outside consumers unless they are named
+    #[arg(long, value_name = "AGE", value_parser = parse_age, conflicts_with_all = ["secret", "site", "ca", "swim", "applied"])]
+    older_than: Option<Duration>,
     /// Close older generations before the consumer has the new one
     #[arg(long)]
     cut: bool,
@@ -166,9 +172,20 @@ pub(super) fn rotate(context: &mut Context, arguments: &RotateArguments) -> crat
     }
     let mut writing = context.writing("rotate", Duration::ZERO)?;
     let (mesh, state) = (&writing.loaded.mesh, &mut writing.state);
-    // clap allows an empty account list here only with --all.
-    let outcomes = accounts::rotate(mesh, state, &arguments.accounts, arguments.cut)
-        .map_err(|error| usage_error(mesh, error))?;
+    // clap allows an empty account list here only with --all or --older-than.
+    let outcomes = accounts::rotate(
+        mesh,
+        state,
+        &arguments.accounts,
+        arguments.cut,
+        arguments.older_than,
+    )
+    .map_err(|error| usage_error(mesh, error))?;
+    if outcomes.is_empty() && arguments.older_than.is_some() {
+        context
+            .ui
+            .note(&Line::note("no account is due for rotation"));
+    }
     let changes = accounts::changes(state, outcomes.iter().map(|(id, _)| id));
     let rotated = |(id, unused): (ProvisionId, bool)| Changed::Rotated {
         generation: accounts::generation(state, &id),

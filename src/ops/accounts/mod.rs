@@ -4,6 +4,9 @@ pub(crate) mod inspect;
 pub(crate) mod select;
 
 use std::collections::BTreeSet;
+use std::time::Duration;
+
+use jiff::Timestamp;
 
 use self::select::{AccountError, check_issuable, check_plausible, select};
 use crate::compose::rules::uses::Uses;
@@ -51,6 +54,7 @@ pub(crate) fn mint_for(
     let wanted = provision::wanted_by(mesh, &state.provisions, nodes).into_iter();
     let wanted: Vec<_> = wanted.filter(|id| id.consumer == *service).collect();
     provision::mint(&mut state.provisions, &wanted, state.era, &mut SystemRandom);
+    state.provisions.date(&wanted, Timestamp::now());
     wanted
 }
 
@@ -74,6 +78,9 @@ pub(crate) fn issue(
     let issue = |id| {
         let provisions = &mut state.provisions;
         let issued = provisions.issue(mesh, &id, state.era, &mut SystemRandom);
+        if issued == Issued::Minted {
+            provisions.date([&id], Timestamp::now());
+        }
         (id, issued)
     };
     Ok(ids.into_iter().map(issue).collect())
@@ -92,12 +99,13 @@ pub(crate) fn revoke(mesh: &Mesh, state: &mut State, patterns: &[String]) -> Out
 }
 
 /// Rotates accounts, or all of them if `patterns` is empty. Returns for each whether it was issued manually and is
-/// used by no machine.
+/// used by no machine. With `min_age`, younger accounts are skipped, and so are those manual ones unless they are named.
 pub(crate) fn rotate(
     mesh: &Mesh,
     state: &mut State,
     patterns: &[String],
     cut: bool,
+    min_age: Option<Duration>,
 ) -> Outcomes<bool> {
     let known = existing(&state.provisions);
     let mut ids = match patterns {
@@ -107,12 +115,25 @@ pub(crate) fn rotate(
     // Wildcards skip revoked accounts. Naming one explicitly fails below.
     ids.retain(|id| !is_revoked(state, id) || patterns.contains(&id.to_string()));
     let uses = Uses::of(&state.fleet);
-    let provisions = &mut state.provisions;
-    let rotate = |id: ProvisionId| {
+    let is_unused = |provisions: &Provisions, id: &ProvisionId| {
         let provision = provisions.get(&id.provider, &id.consumer);
-        let unused = provision.is_some_and(|provision| provision.by_hand)
-            && uses.accounts(&id.provider, &id.consumer).next().is_none();
+        provision.is_some_and(|provision| provision.by_hand)
+            && uses.accounts(&id.provider, &id.consumer).next().is_none()
+    };
+    let (provisions, now) = (&mut state.provisions, Timestamp::now());
+    if let Some(min_age) = min_age {
+        let cutoff = now.checked_sub(min_age).unwrap_or(Timestamp::MIN);
+        ids.retain(|id| {
+            let provision = provisions.get(&id.provider, &id.consumer);
+            // A scheduled rotation would lock out a consumer to which no push delivers the new secret.
+            provision.is_none_or(|provision| provision.is_minted_by(cutoff))
+                && (!is_unused(provisions, id) || patterns.contains(&id.to_string()))
+        });
+    }
+    let rotate = |id: ProvisionId| {
+        let unused = is_unused(provisions, &id);
         provisions.rotate(&id, cut, state.era, &mut SystemRandom)?;
+        provisions.date([&id], now);
         Ok((id, unused))
     };
     ids.into_iter().map(rotate).collect()
