@@ -15,6 +15,7 @@
 
 mod admin_password;
 mod adopted;
+mod connection;
 mod versioned;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -286,7 +287,7 @@ impl Composer {
         grants: Option<&Grants>,
         files: &mut Files<'_>,
     ) -> Result<ServiceManifest, ComposeError> {
-        let bindings = self.bindings(world, service, bound, files)?;
+        let bindings = self.bindings(world, node, service, bound, files)?;
         self.own_files(world, node, service, &bindings, files)?;
         if let (Some(provides), Some(grants)) = (&service.provides, grants) {
             let provider = &provides.provider;
@@ -301,13 +302,8 @@ impl Composer {
             };
             let kind = provides.provider.kind();
             let runs = &provides.runs;
-            let endpoint = provides
-                .declared_endpoint()
-                .unwrap_or_else(|| kinds::Endpoint {
-                    host: node.host().to_owned(),
-                    port: provides.port,
-                });
-            let [load, check] = kind.scripts(owner, kinds::Connection::new(endpoint));
+            let connection = connection::of_provider(world, node, service, provides);
+            let [load, check] = kind.scripts(owner, connection);
             files.command(Step::Load.name(), &runs.of(load).0)?;
             files.command(Step::Verify.name(), &runs.of(check).0)?;
         }
@@ -357,6 +353,7 @@ impl Composer {
     fn bindings(
         &self,
         world: &World<'_>,
+        node: &Node,
         service: &Service,
         bound: &BTreeMap<ServiceName, Bound>,
         files: &mut Files<'_>,
@@ -392,7 +389,10 @@ impl Composer {
             let binding = provides
                 .provider
                 .kind()
-                .binding(&endpoint, &account)
+                .binding_for(
+                    connection::of_consumer(endpoint, node, &service.name, provider),
+                    &account,
+                )
                 .map_err(|source| files.kind_error(source))?;
             files.entries.reserve(binding.entries.len());
             for entry in &binding.entries {

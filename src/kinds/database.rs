@@ -4,12 +4,14 @@
 //! validated name or a hash, so none can contain a space or a quote.
 
 mod admin;
+pub(super) mod clients;
 mod hash_cache;
+pub(super) mod replica;
+pub(super) mod url;
 mod wants;
 
-pub(super) use admin::AdminLogin;
+pub(super) use admin::{AdminLogin, AdminUser};
 pub(super) use hash_cache::HashCache;
-pub(super) use wants::Access;
 pub use wants::SqlWants;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,7 +25,7 @@ use crate::types::{Command, Digest, Secret, SecretName, shell};
 
 /// A server that is administered through its command-line client.
 pub(super) trait DatabaseKind {
-    /// The name in the declaration, the binding's `type` and the URI scheme.
+    /// The name in the declaration, and the binding's `type`.
     const NAME: &'static str;
     const PORT: u16;
     const MAX_USERNAME_BYTES: usize;
@@ -35,17 +37,18 @@ pub(super) trait DatabaseKind {
     fn admin(&self) -> Option<&AdminLogin>;
 
     /// Additional shell variables for [`Self::SCRIPT`].
-    fn script_variables(&self) -> Vec<(&'static str, &'static str)>;
+    fn script_variables(&self, owner: Owner<'_>, to: &Connection) -> Vec<(&'static str, String)>;
 
     /// The rows of the grant list, in any order.
     fn rows(&self, accounts: &[Account<'_>]) -> Result<Vec<String>, KindError>;
 
-    /// Completes a binding from the common entries and a URI without a path.
+    /// Completes a binding from the common entries and `USER:PASSWORD@HOST:PORT`.
     fn bind(
         &self,
         account: &Account<'_>,
         entries: Vec<Entry>,
-        uri: &str,
+        authority: &str,
+        to: &Connection,
     ) -> Result<Binding, KindError>;
 
     /// The error for an account with the options of another kind.
@@ -70,26 +73,30 @@ pub(super) fn bounded_name(stem: &str, suffix: &str, max_bytes: usize) -> String
 }
 
 /// A boolean as a shell variable.
-pub(super) fn flag(value: bool) -> &'static str {
-    if value { "1" } else { "" }
+pub(super) fn flag(value: bool) -> String {
+    if value { "1" } else { "" }.to_owned()
+}
+
+/// The port to which the scripts connect.
+pub(super) fn admin_port(admin: Option<&AdminLogin>, to: &Connection) -> u16 {
+    admin.and_then(AdminLogin::port).unwrap_or(to.endpoint.port)
 }
 
 fn script<K: DatabaseKind>(kind: &K, owner: Owner<'_>, to: &Connection, mode: &str) -> Script {
     let admin = kind.admin();
     let host = admin.map(|admin| admin.host().unwrap_or(&to.endpoint.host));
-    let port = admin.and_then(AdminLogin::port).unwrap_or(to.endpoint.port);
-    let (mark, port) = (owner.mark(), port.to_string());
+    let tls = admin.and_then(AdminLogin::tls).unwrap_or(to.tls);
     let client = kind.client().map(Command::to_shell).unwrap_or_default();
     let mut variables = vec![
-        ("mode", mode),
-        ("mark", &mark),
-        ("admin", admin.map_or("", AdminLogin::user)),
-        ("host", host.unwrap_or("127.0.0.1")),
-        ("port", &port),
-        ("tls", flag(to.tls)),
-        ("ca", to.ca.as_deref().unwrap_or("")),
+        ("mode", mode.to_owned()),
+        ("mark", owner.mark()),
+        ("admin", admin.map_or("", AdminLogin::user).to_owned()),
+        ("host", host.unwrap_or("127.0.0.1").to_owned()),
+        ("port", admin_port(admin, to).to_string()),
+        ("tls", flag(tls)),
+        ("ca", to.ca.clone().unwrap_or_default()),
     ];
-    variables.extend(kind.script_variables());
+    variables.extend(kind.script_variables(owner, to));
     let assignments: String = variables
         .iter()
         .map(|(name, value)| format!("{name}={}\n", shell::quote(value)))
@@ -161,14 +168,18 @@ impl<K: DatabaseKind> ProviderKind for K {
     }
 
     fn binding(&self, endpoint: &Endpoint, account: &Account<'_>) -> Result<Binding, KindError> {
+        self.binding_for(Connection::new(endpoint.clone()), account)
+    }
+
+    fn binding_for(&self, to: Connection, account: &Account<'_>) -> Result<Binding, KindError> {
+        let endpoint = &to.endpoint;
         let (username, password) = (self.username(account), account.secret.expose());
-        let uri = Secret::new(format!(
-            "{}://{username}:{}@{}",
-            K::NAME,
+        let authority = Secret::new(format!(
+            "{username}:{}@{}",
             encode(password),
             endpoint.authority()
         ));
-        let entries = vec![
+        let mut entries = vec![
             Entry::plain("type", K::NAME),
             Entry::plain("provider", K::NAME),
             Entry::plain("host", endpoint.host.as_str()),
@@ -176,6 +187,7 @@ impl<K: DatabaseKind> ProviderKind for K {
             Entry::plain("username", username),
             Entry::secret("password", password),
         ];
-        self.bind(account, entries, uri.expose())
+        entries.extend(to.certificates());
+        self.bind(account, entries, authority.expose(), &to)
     }
 }

@@ -98,6 +98,10 @@ pub struct Connection {
     pub tls: bool,
     /// The declared CA certificates, in PEM format.
     pub ca: Option<String>,
+    /// For a binding: its absolute directory on the consumer's machine, if known.
+    pub(crate) directory: Option<String>,
+    /// For scripts: the configuration files that grid delivers to the provider's machine, by path or file name.
+    pub(crate) delivered: Vec<String>,
 }
 
 impl Connection {
@@ -108,7 +112,14 @@ impl Connection {
             endpoint,
             tls: false,
             ca: None,
+            directory: None,
+            delivered: Vec::new(),
         }
+    }
+
+    /// The `certificates` entry, if a CA is declared.
+    pub(super) fn certificates(&self) -> Option<Entry> {
+        Some(Entry::plain("certificates", self.ca.as_deref()?))
     }
 }
 
@@ -227,6 +238,11 @@ pub trait ProviderKind {
     /// The default port. `None` if the declaration must set one.
     fn default_port(&self) -> Option<u16>;
 
+    /// The default port with `tls = true`.
+    fn default_tls_port(&self) -> Option<u16> {
+        self.default_port()
+    }
+
     /// The files that the settings refer to, relative to the declaration.
     fn sources(&self) -> Vec<&ReleasePath> {
         Vec::new()
@@ -291,4 +307,16 @@ pub trait ProviderKind {
     /// # Errors
     /// If a value cannot be rendered.
     fn binding(&self, endpoint: &Endpoint, account: &Account<'_>) -> Result<Binding, KindError>;
+
+    /// Like [`Self::binding`], for a connection that may use TLS.
+    ///
+    /// # Errors
+    /// If a value cannot be rendered.
+    fn binding_for(
+        &self,
+        connection: Connection,
+        account: &Account<'_>,
+    ) -> Result<Binding, KindError> {
+        self.binding(&connection.endpoint, account)
+    }
 }

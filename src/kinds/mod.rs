@@ -15,8 +15,8 @@ mod percent;
 mod postgresql;
 pub mod rabbitmq;
 mod redis;
+mod report;
 mod tls;
-mod tls_profile;
 mod variables;
 
 pub use custom::{
@@ -34,6 +34,7 @@ pub use name::NameError;
 pub use postgresql::Postgresql;
 pub use rabbitmq::{Permission, Rabbitmq, RabbitmqWants, Vhost, WantError};
 pub use redis::{Redis, RedisWants};
+pub(crate) use report::{FailedAccounts, LoadReport};
 pub use tls::TlsProvider;
 pub(crate) use tls::{CaBundle, supports_tls};
 
@@ -133,6 +134,16 @@ kinds! {
     "redis" => Redis, RedisWants;
     /// A MySQL or MariaDB server. Each consumer gets a user and a database.
     "mysql" => Mysql, SqlWants;
+}
+
+impl Provider {
+    /// Whether servers at different addresses may share their accounts, through replication or a cluster.
+    pub(crate) fn may_replicate_accounts(&self) -> bool {
+        matches!(
+            self,
+            Self::Mysql(_) | Self::Postgresql(_) | Self::Rabbitmq(_)
+        )
+    }
 }
 
 // Paths released in 0.1.0.

@@ -8,20 +8,10 @@ mod password;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::database::{AdminLogin, DatabaseKind, HashCache, SqlWants};
-use super::tls_profile::{TlsProfile, rewrite_uri};
-use super::{Account, Binding, Entry, KindError, ProviderKind as _, Wants};
-use crate::types::Command;
-
-pub(super) const TLS: TlsProfile = TlsProfile {
-    default_port: Mysql::PORT,
-    adapt: |binding| {
-        rewrite_uri(binding, |uri| format!("{uri}?ssl-mode=VERIFY_IDENTITY"));
-        binding
-            .entries
-            .push(Entry::plain("ssl-mode", "VERIFY_IDENTITY"));
-    },
-};
+use super::database::replica::{self, Replica};
+use super::database::{AdminLogin, DatabaseKind, HashCache, SqlWants, admin_port, clients, flag};
+use super::{Account, Binding, Connection, Entry, KindError, Owner, ProviderKind as _, Wants};
+use crate::types::{Command, Digest};
 
 static SHA2_HASHES: HashCache = HashCache::new(password::caching_sha2);
 
@@ -36,6 +26,12 @@ pub struct Mysql {
     /// A login that can create users and grant privileges, for a managed server.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     admin: Option<AdminLogin>,
+    /// Read replicas, as `HOST` or `HOST:PORT`. Closing an account also ends its sessions there.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    replicas: Vec<Replica>,
+    /// With `tls`, new accounts accept only TLS connections. Set to false if a proxy ends TLS. Default: true.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    require_tls: Option<bool>,
 }
 
 fn wants<'a>(account: &Account<'a>) -> Result<&'a SqlWants, KindError> {
@@ -59,8 +55,18 @@ impl DatabaseKind for Mysql {
         self.admin.as_ref()
     }
 
-    fn script_variables(&self) -> Vec<(&'static str, &'static str)> {
-        vec![("plan_awk", include_str!("mysql/plan.awk"))]
+    fn script_variables(&self, owner: Owner<'_>, to: &Connection) -> Vec<(&'static str, String)> {
+        let port = admin_port(self.admin.as_ref(), to);
+        let endpoint = format!("{} {}", owner.mark(), to.endpoint.authority());
+        vec![
+            ("replicas", replica::script_words(&self.replicas, port)),
+            (
+                "require_tls",
+                flag(to.tls && self.require_tls.unwrap_or(true)),
+            ),
+            ("endpoint", Digest::of(endpoint.as_bytes()).to_string()),
+            ("plan_awk", include_str!("mysql/plan.awk").to_owned()),
+        ]
     }
 
     /// A row has both hashes, because the servers have no password plugin in common.
@@ -77,9 +83,19 @@ impl DatabaseKind for Mysql {
     fn bind(
         &self,
         account: &Account<'_>,
-        entries: Vec<Entry>,
-        uri: &str,
+        mut entries: Vec<Entry>,
+        authority: &str,
+        to: &Connection,
     ) -> Result<Binding, KindError> {
-        wants(account)?.bind(account, entries, uri)
+        let wants = wants(account)?;
+        if wants.extensions().is_some() {
+            return Err(KindError::Value {
+                consumer: account.consumer.clone(),
+                what: "the option `extensions`",
+                why: "only PostgreSQL has extensions".to_owned(),
+            });
+        }
+        entries.extend(to.tls.then(|| Entry::plain("ssl-mode", "VERIFY_IDENTITY")));
+        wants.bind(account, entries, authority, to, clients::mysql)
     }
 }

@@ -13,6 +13,12 @@ pub(super) fn encode(text: &str) -> String {
     std::borrow::Cow::from(utf8_percent_encode(text, ENCODED)).into_owned()
 }
 
+/// Encodes the value of a query parameter. Slashes stay, so that paths remain readable.
+pub(super) fn encode_parameter(text: &str) -> String {
+    const IN_QUERY: &AsciiSet = &ENCODED.remove(b'/');
+    std::borrow::Cow::from(utf8_percent_encode(text, IN_QUERY)).into_owned()
+}
+
 #[cfg(test)]
 mod tests {
     use super::encode;

@@ -12,18 +12,13 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
-use super::database::{AdminLogin, DatabaseKind, HashCache, SqlWants, bounded_name};
-use super::tls_profile::{TlsProfile, rewrite_uri};
-use super::{Account, Binding, Entry, KindError, ProviderKind as _, Wants};
-use crate::types::{Command, Salt};
-
-pub(super) const TLS: TlsProfile = TlsProfile {
-    default_port: Postgresql::PORT,
-    adapt: |binding| {
-        rewrite_uri(binding, |uri| format!("{uri}?sslmode=verify-full"));
-        binding.entries.push(Entry::plain("sslmode", "verify-full"));
-    },
+use super::database::replica::{self, Replica};
+use super::database::{
+    AdminLogin, AdminUser, DatabaseKind, HashCache, SqlWants, admin_port, bounded_name, clients,
+    flag,
 };
+use super::{Account, Binding, Connection, Entry, KindError, Owner, ProviderKind as _, Wants};
+use crate::types::{Command, Salt};
 
 /// 4096: the server's default, and the minimum that RFC 7677 recommends.
 const ITERATIONS: NonZeroU32 = NonZeroU32::MIN.saturating_add(4095);
@@ -41,6 +36,15 @@ pub struct Postgresql {
     /// A login with CREATEROLE and CREATEDB, for a managed server.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     admin: Option<AdminLogin>,
+    /// Read replicas, as `HOST` or `HOST:PORT`. Closing an account also ends its sessions there.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    replicas: Vec<Replica>,
+    /// With `tls`, warn if the server accepts connections without it. Set to false if a proxy ends TLS. Default: true.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    require_tls: Option<bool>,
+    /// The role with which a pooler runs its `auth_query`. It may connect to every consumer's database.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pooler: Option<AdminUser>,
 }
 
 fn wants<'a>(account: &Account<'a>) -> Result<&'a SqlWants, KindError> {
@@ -64,11 +68,37 @@ impl DatabaseKind for Postgresql {
         self.admin.as_ref()
     }
 
-    fn script_variables(&self) -> Vec<(&'static str, &'static str)> {
+    fn script_variables(&self, _: Owner<'_>, to: &Connection) -> Vec<(&'static str, String)> {
+        let port = admin_port(self.admin.as_ref(), to);
+        let pooler = self.pooler.as_ref().map_or("", AdminUser::as_str);
         vec![
-            ("session_sql", include_str!("postgresql/session.sql")),
-            ("accounts_sql", include_str!("postgresql/accounts.sql")),
-            ("objects_sql", include_str!("postgresql/objects.sql")),
+            ("replicas", replica::script_words(&self.replicas, port)),
+            (
+                "require_tls",
+                flag(to.tls && self.require_tls.unwrap_or(true)),
+            ),
+            ("pooler", pooler.to_owned()),
+            (
+                "session_sql",
+                include_str!("postgresql/session.sql").to_owned(),
+            ),
+            ("close_sql", include_str!("postgresql/close.sql").to_owned()),
+            (
+                "accounts_sql",
+                include_str!("postgresql/accounts.sql").to_owned(),
+            ),
+            (
+                "warnings_sql",
+                include_str!("postgresql/warnings.sql").to_owned(),
+            ),
+            (
+                "objects_sql",
+                include_str!("postgresql/objects.sql").to_owned(),
+            ),
+            (
+                "replica_sql",
+                include_str!("postgresql/replica.sql").to_owned(),
+            ),
         ]
     }
 
@@ -79,7 +109,11 @@ impl DatabaseKind for Postgresql {
             let [writer, reader] =
                 ["write", "read"].map(|role| bounded_name(&stem, role, Self::MAX_USERNAME_BYTES));
             let (user, fields) = (self.username(account), wants.fields(account));
-            Ok(format!("{user} {fields} {writer} {reader} {verifier}"))
+            let row = format!("{user} {fields} {writer} {reader} {verifier}");
+            Ok(match wants.extensions() {
+                Some(extensions) => format!("{row} {extensions}"),
+                None => row,
+            })
         };
         let verifiers = VERIFIERS.hashes(accounts);
         accounts.iter().zip(verifiers).map(row).collect()
@@ -88,10 +122,12 @@ impl DatabaseKind for Postgresql {
     fn bind(
         &self,
         account: &Account<'_>,
-        entries: Vec<Entry>,
-        uri: &str,
+        mut entries: Vec<Entry>,
+        authority: &str,
+        to: &Connection,
     ) -> Result<Binding, KindError> {
-        wants(account)?.bind(account, entries, uri)
+        entries.extend(to.tls.then(|| Entry::plain("sslmode", "verify-full")));
+        wants(account)?.bind(account, entries, authority, to, clients::postgresql)
     }
 }
 

@@ -15,10 +15,10 @@ use serde::{Deserialize, Serialize};
 
 use super::Wants;
 use super::kind::{
-    Account, Binding, Endpoint, Entry, GrantList, KindError, Owner, ProviderKind, Script, Templates,
+    Account, Binding, Connection, Endpoint, Entry, GrantList, KindError, Owner, ProviderKind,
+    Script, Templates,
 };
 use super::percent::encode;
-use super::tls_profile::{TlsProfile, rewrite_uri};
 use super::variables;
 use crate::types::{Command, Secret, ServiceName};
 
@@ -26,11 +26,8 @@ use crate::types::{Command, Secret, ServiceName};
 const NAME: &str = "rabbitmq";
 /// AMQP 0-9-1 without TLS (IANA).
 const PORT: u16 = 5672;
-/// AMQP over TLS has its own port (IANA) and URI scheme.
-pub(super) const TLS: TlsProfile = TlsProfile {
-    default_port: 5671,
-    adapt: |binding| rewrite_uri(binding, |uri| uri.replacen("amqp:", "amqps:", 1)),
-};
+/// AMQP over TLS (IANA).
+const TLS_PORT: u16 = 5671;
 /// The program that runs when the declaration names none.
 const RABBITMQCTL: &str = "rabbitmqctl";
 
@@ -90,6 +87,10 @@ impl ProviderKind for Rabbitmq {
         Some(PORT)
     }
 
+    fn default_tls_port(&self) -> Option<u16> {
+        Some(TLS_PORT)
+    }
+
     fn diagnose(&self, provider: &ServiceName, output: &[String]) -> Option<String> {
         hints::diagnose(provider, output)
     }
@@ -119,17 +120,27 @@ impl ProviderKind for Rabbitmq {
     }
 
     fn binding(&self, endpoint: &Endpoint, account: &Account<'_>) -> Result<Binding, KindError> {
+        self.binding_for(Connection::new(endpoint.clone()), account)
+    }
+
+    fn binding_for(
+        &self,
+        connection: Connection,
+        account: &Account<'_>,
+    ) -> Result<Binding, KindError> {
+        let endpoint = &connection.endpoint;
+        let scheme = if connection.tls { "amqps" } else { "amqp" };
         let vhost = wants(account)?.vhost(account.consumer);
         let username = account.username();
         let password = account.secret.expose();
         let uri = format!(
-            "amqp://{}:{}@{}/{}",
+            "{scheme}://{}:{}@{}/{}",
             encode(&username),
             encode(password),
             endpoint.authority(),
             encode(vhost)
         );
-        let binding = Binding {
+        let mut binding = Binding {
             entries: vec![
                 Entry::plain("type", NAME),
                 Entry::plain("provider", NAME),
@@ -142,6 +153,7 @@ impl ProviderKind for Rabbitmq {
             ],
             env: vec![Entry::secret("AMQP_URL", uri)],
         };
+        binding.entries.extend(connection.certificates());
         variables::apply(binding, wants(account)?.env(), account)
     }
 }

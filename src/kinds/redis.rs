@@ -3,26 +3,21 @@
 //! The mark is a selector that permits no command. Users are changed one by one, because `ACL LOAD` disconnects every
 //! client on Redis 7.0.
 
+mod clients;
+
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::database::{Access, AdminLogin, DatabaseKind, flag};
+use self::clients::{Keys, RedisClient};
+use super::database::url::{Query, Scheme, UrlForm};
+use super::database::{AdminLogin, DatabaseKind, flag};
 use super::name::{NameError, all, text};
-use super::tls_profile::{TlsProfile, rewrite_uri};
 use super::variables::{self, Variables};
-use super::{Account, Binding, Entry, KindError, ProviderKind as _, Wants};
-use crate::types::{Command, Digest};
-
-pub(super) const TLS: TlsProfile = TlsProfile {
-    default_port: Redis::PORT,
-    adapt: |binding| {
-        rewrite_uri(binding, |uri| uri.replacen("redis:", "rediss:", 1));
-        binding.entries.push(Entry::plain("ssl", "true"));
-    },
-};
+use super::{Account, Binding, Connection, Entry, KindError, Owner, ProviderKind as _, Wants};
+use crate::types::{Command, Digest, MeshName};
 
 const READ_RULES: &str = "-@all +@read +@connection +@transaction +@pubsub -publish -spublish";
 /// Denies the commands that ignore key patterns. Client libraries send INFO when they connect.
@@ -44,6 +39,20 @@ text!(
     "a command must be a name such as \"scan\" or \"config|get\"",
     |text| all(text, 64, |b| b.is_ascii_alphanumeric() || b"_.|-".contains(&b))
 );
+
+/// A consumer's access to its data.
+#[derive(
+    Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
+#[serde(rename_all = "lowercase")]
+#[schemars(rename = "DataAccess")]
+enum Access {
+    /// Read only.
+    Read,
+    /// Read and write.
+    #[default]
+    Write,
+}
 
 /// The settings of a Redis or Valkey provider.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -84,6 +93,15 @@ struct Options {
     /// Environment variables, each set to a binding entry. Default: `{ REDIS_URL = "uri", REDIS_PREFIX = "prefix" }`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     env: Option<Variables>,
+    /// The client library, which selects the form of the URL and further keys and channels. With `prefix`, it adds no keys.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    client: Option<RedisClient>,
+    /// Replaces the scheme of the URL.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    scheme: Option<Scheme>,
+    /// Sets query parameters of the URL. `""` removes one, and `{ca}` stands for the file of the trusted CAs.
+    #[serde(default, skip_serializing_if = "Query::is_empty")]
+    query: Query,
 }
 
 /// A consumer's key prefix and access on a Redis or Valkey provider.
@@ -92,6 +110,14 @@ struct Options {
 )]
 #[serde(transparent)]
 pub struct RedisWants(#[schemars(with = "Options")] Arc<Options>);
+
+impl RedisWants {
+    /// Describes the keys and channels that `client` opens beyond the consumer's prefix.
+    pub(crate) fn shared(&self, mesh: &MeshName) -> Option<String> {
+        let profile = self.0.client?.profile();
+        profile.shared(self.0.client_keys(), mesh.as_str())
+    }
+}
 
 impl Options {
     fn of<'a>(account: &Account<'a>) -> Result<&'a Self, KindError> {
@@ -107,6 +133,29 @@ impl Options {
             // Keys cannot carry a mark, so the mesh's name keeps two meshes on one server apart.
             None => format!("{}:{}:", account.owner.mesh, account.consumer),
         }
+    }
+
+    /// A consumer that declares a prefix also configures its client to use it.
+    fn client_keys(&self) -> Keys {
+        let client = self.client.filter(|_| self.prefix.is_none());
+        client.map_or(Keys::None, |client| client.profile().keys)
+    }
+
+    /// The grant list field `PATTERN`, or `KEY,KEY...|CHANNEL,CHANNEL...`.
+    fn patterns(&self, account: &Account<'_>) -> String {
+        let own = format!("{}*", self.prefix(account));
+        let mut keys = self.client_keys().patterns(account.owner.mesh.as_str());
+        let channels = match self.client.and_then(|client| client.profile().channels) {
+            // The server rejects other patterns beside `*`, and drops duplicates.
+            Some(shared) if shared == "*" || shared == own => shared.to_owned(),
+            Some(shared) if own != "*" => format!("{own},{shared}"),
+            _ => own.clone(),
+        };
+        if keys.is_empty() && channels == own {
+            return own;
+        }
+        keys.insert(0, own);
+        format!("{}|{channels}", keys.join(","))
     }
 
     fn command_rules(&self) -> String {
@@ -137,11 +186,12 @@ impl DatabaseKind for Redis {
         self.admin.as_ref()
     }
 
-    fn script_variables(&self) -> Vec<(&'static str, &'static str)> {
+    fn script_variables(&self, _: Owner<'_>, to: &Connection) -> Vec<(&'static str, String)> {
         vec![
             ("persist", flag(self.persist.unwrap_or(true))),
             ("replicas", flag(self.replicas)),
-            ("plan_awk", include_str!("redis/plan.awk")),
+            ("delivered", to.delivered.join("\n")),
+            ("plan_awk", include_str!("redis/plan.awk").to_owned()),
         ]
     }
 
@@ -149,10 +199,10 @@ impl DatabaseKind for Redis {
         let row = |account: &Account<'_>| {
             let options = Options::of(account)?;
             Ok(format!(
-                "{} {} {}* {}",
+                "{} {} {} {}",
                 self.username(account),
                 Digest::of(account.secret.expose().as_bytes()),
-                options.prefix(account),
+                options.patterns(account),
                 options.command_rules()
             ))
         };
@@ -163,16 +213,27 @@ impl DatabaseKind for Redis {
         &self,
         account: &Account<'_>,
         mut entries: Vec<Entry>,
-        uri: &str,
+        authority: &str,
+        to: &Connection,
     ) -> Result<Binding, KindError> {
         let options = Options::of(account)?;
-        let prefix = options.prefix(account);
+        let mut trust = Vec::new();
+        let mut form = UrlForm::new(if to.tls { "rediss" } else { "redis" });
+        if let Some(client) = options.client.filter(|_| to.tls) {
+            form = client.profile().verify(form, &mut trust, to);
+        }
+        let form = form.customized(options.scheme.as_ref(), &options.query, to);
+        let (prefix, uri) = (options.prefix(account), form.render(authority));
         entries.push(Entry::plain("prefix", prefix.as_str()));
-        entries.push(Entry::secret("uri", uri));
+        entries.push(Entry::secret("uri", uri.as_str()));
+        entries.extend(to.tls.then(|| Entry::plain("ssl", "true")));
         let env = vec![
             Entry::secret("REDIS_URL", uri),
             Entry::plain("REDIS_PREFIX", prefix),
         ];
-        variables::apply(Binding { entries, env }, options.env.as_ref(), account)
+        let mut binding =
+            variables::apply(Binding { entries, env }, options.env.as_ref(), account)?;
+        binding.env.extend(trust);
+        Ok(binding)
     }
 }

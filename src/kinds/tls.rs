@@ -1,31 +1,19 @@
 //! TLS between consumers and a provider: `tls` and `ca` in `provides`.
 //!
-//! TLS changes the bindings, the default port and the connection of the scripts. A kind supports it by adding a
-//! [`TlsProfile`] to [`profile`]; parsing, the schema and the `certificates` entry are shared.
+//! TLS changes the default port, and the [`Connection`] from which a kind renders its bindings and scripts.
 
 use serde::Serialize;
 
+use super::Provider;
 use super::kind::{
-    Account, Binding, Connection, Endpoint, Entry, GrantList, KindError, Owner, ProviderKind,
-    Script, SettingError, Templates,
+    Account, Binding, Connection, Endpoint, GrantList, KindError, Owner, ProviderKind, Script,
+    SettingError, Templates,
 };
-use super::tls_profile::TlsProfile;
-use super::{Provider, mysql, postgresql, rabbitmq, redis};
 use crate::types::{ReleasePath, SecretName, ServiceName};
-
-fn profile(kind: &str) -> Option<TlsProfile> {
-    match kind {
-        "rabbitmq" => Some(rabbitmq::TLS),
-        "postgresql" => Some(postgresql::TLS),
-        "redis" => Some(redis::TLS),
-        "mysql" => Some(mysql::TLS),
-        _ => None,
-    }
-}
 
 /// Whether the kind accepts `tls` and `ca`.
 pub(crate) fn supports_tls(kind: &str) -> bool {
-    profile(kind).is_some()
+    matches!(kind, "rabbitmq" | "postgresql" | "redis" | "mysql")
 }
 
 /// PEM text with one or more X.509 certificates and no other blocks.
@@ -89,6 +77,14 @@ impl TlsProvider {
     pub fn inner(&self) -> &Provider {
         &self.inner
     }
+
+    fn secure(&self, connection: Connection) -> Connection {
+        Connection {
+            tls: true,
+            ca: self.ca.as_ref().map(|CaBundle(text)| text.clone()),
+            ..connection
+        }
+    }
 }
 
 impl Provider {
@@ -109,7 +105,7 @@ impl Provider {
 
 impl ProviderKind for TlsProvider {
     fn default_port(&self) -> Option<u16> {
-        profile(self.inner.name()).map(|profile| profile.default_port)
+        self.inner.kind().default_tls_port()
     }
 
     fn sources(&self) -> Vec<&ReleasePath> {
@@ -141,10 +137,8 @@ impl ProviderKind for TlsProvider {
         self.inner.kind().check(owner)
     }
 
-    fn scripts(&self, owner: Owner<'_>, mut connection: Connection) -> [Script; 2] {
-        connection.tls = true;
-        connection.ca = self.ca.as_ref().map(|CaBundle(text)| text.clone());
-        self.inner.kind().scripts(owner, connection)
+    fn scripts(&self, owner: Owner<'_>, connection: Connection) -> [Script; 2] {
+        self.inner.kind().scripts(owner, self.secure(connection))
     }
 
     fn admin_secret(&self) -> Option<&SecretName> {
@@ -156,17 +150,15 @@ impl ProviderKind for TlsProvider {
     }
 
     fn binding(&self, endpoint: &Endpoint, account: &Account<'_>) -> Result<Binding, KindError> {
-        let kind = self.inner.name();
-        let profile = profile(kind).ok_or_else(|| KindError::Value {
-            consumer: account.consumer.clone(),
-            what: "the binding",
-            why: format!("the kind {kind} does not support TLS"),
-        })?;
-        let mut binding = self.inner.kind().binding(endpoint, account)?;
-        if let Some(CaBundle(text)) = &self.ca {
-            binding.entries.push(Entry::plain("certificates", text));
-        }
-        (profile.adapt)(&mut binding);
-        Ok(binding)
+        self.binding_for(Connection::new(endpoint.clone()), account)
+    }
+
+    fn binding_for(
+        &self,
+        connection: Connection,
+        account: &Account<'_>,
+    ) -> Result<Binding, KindError> {
+        let connection = self.secure(connection);
+        self.inner.kind().binding_for(connection, account)
     }
 }

@@ -3,6 +3,7 @@
 //! `grid check` prints all notes. A push prints those of services whose commands failed.
 
 mod bare_name;
+mod clients;
 mod follows;
 mod missing_file;
 mod not_executable;
@@ -54,6 +55,7 @@ pub(crate) fn run(directory: &Utf8Path, loaded: &Loaded) -> Vec<String> {
     notes.extend(private_sources(directory, mesh));
     notes.extend(follows::missing(loaded));
     notes.extend(persist::unshared_data(loaded));
+    notes.extend(clients::run(mesh));
     notes.extend(unused_tags(loaded));
     let misspelt = misspelt(loaded);
     notes.extend(unassigned(mesh, &misspelt));

@@ -84,6 +84,32 @@ fn check_rejects_invalid_settings_and_options() {
             "env = { URL = 'url' }",
             "URL must name one of the binding entries",
         ),
+        ("kind = 'mysql'", "client = 'asyncpg'", "node-mysql2"),
+        ("kind = 'postgresql'", "client = 'celery'", "node-postgres"),
+        (
+            "kind = 'mysql'",
+            "extensions = ['citext']",
+            "only PostgreSQL",
+        ),
+        (
+            "kind = 'postgresql'",
+            "extensions = ['a;b']",
+            "an extension name must",
+        ),
+        ("kind = 'mysql'", "scheme = 'mysql2://'", "a scheme must"),
+        (
+            "kind = 'redis'",
+            "query = { 'a&b' = 1 }",
+            "a query parameter name must",
+        ),
+        ("kind = 'redis'", "access = 'backup'", "write"),
+        ("kind = 'mysql', replicas = ['::1']", "", "a replica must"),
+        ("kind = 'mysql', replicas = ['a:0']", "", "a replica must"),
+        (
+            "kind = 'postgresql', replicas = ['-h']",
+            "",
+            "a replica must",
+        ),
         ("kind = 'redis'", "prefix = 'a*'", "a key prefix must"),
         (
             "kind = 'redis'",
@@ -179,5 +205,93 @@ fn the_schema_lists_common_and_kind_options_in_one_object() {
             kind["$ref"].is_null() && kind["properties"]["wait"].is_object(),
             "{kind}"
         );
+    }
+}
+
+#[test]
+fn the_client_scheme_and_query_select_the_url() {
+    let key = rcgen::KeyPair::generate().unwrap();
+    let ca = rcgen::CertificateParams::default()
+        .self_signed(&key)
+        .unwrap();
+    for (provides, options, expected) in [
+        (
+            "kind = 'mysql'",
+            "client = 'activerecord'",
+            "mysql2://@[::1]:3306/shop",
+        ),
+        (
+            "kind = 'postgresql', tls = true",
+            "client = 'psql'",
+            "postgresql://@[::1]:5432/shop?sslmode=verify-full&sslrootcert=/etc/ssl/certs/ca-certificates.crt",
+        ),
+        (
+            "kind = 'postgresql', tls = true, ca = 'ca.pem'",
+            "client = 'node-postgres'",
+            "postgresql://@[::1]:5432/shop?sslmode=verify-full&sslrootcert=CA",
+        ),
+        (
+            "kind = 'postgresql', tls = true, ca = 'ca.pem'",
+            "scheme = 'postgresql+pg8000', query = { sslmode = '', root = '{ca}', app = 'a&b=c d', pool = 5 }",
+            "postgresql+pg8000://@[::1]:5432/shop?app=a%26b%3Dc%20d&pool=5&root=CA",
+        ),
+        (
+            "kind = 'redis', tls = true, ca = 'ca.pem'",
+            "client = 'rq', query = { db = 2 }",
+            "rediss://@[::1]:6379?ssl_cert_reqs=required&ssl_check_hostname=true&ssl_ca_certs=CA&db=2",
+        ),
+    ] {
+        let bench = mesh(provides, options);
+        bench.file("ca.pem", &ca.pem());
+        bench.grid(&["push", "--all"]).exits(0);
+        let password = delivered(&bench, "shop/bindings/db/password");
+        let path = bench.path("machines/atlas/current/services/shop/bindings/db/certificates");
+        assert_eq!(
+            delivered(&bench, "shop/bindings/db/uri"),
+            expected
+                .replace("CA", path.to_str().unwrap())
+                .replace('@', &format!("prod.shop.1:{password}@"))
+        );
+    }
+}
+
+#[test]
+fn a_redis_client_adds_its_keys_and_check_names_them() {
+    for (options, patterns, note) in [
+        ("", "prod:shop:*", None),
+        ("client = 'ioredis'", "prod:shop:*", None),
+        (
+            "client = 'rq'",
+            "prod:shop:*,rq:*|prod:shop:*,rq:*",
+            Some("the keys `rq:*` and the channels `rq:*`"),
+        ),
+        (
+            "client = 'rq', prefix = ''",
+            "*",
+            Some("the channels `rq:*`"),
+        ),
+        (
+            "client = 'celery', prefix = 'a:'",
+            "a:*|*",
+            Some("all channels"),
+        ),
+        (
+            "client = 'sidekiq'",
+            "prod:shop:*,[^p]*,p[^r]*,p,pr[^o]*,pr,pro[^d]*,pro,prod[^:]*,prod|prod:shop:*",
+            Some("all keys that do not start with `prod:`"),
+        ),
+    ] {
+        let bench = mesh("kind = 'redis'", options);
+        let output = bench.grid(&["check"]).exits(0).all();
+        match note {
+            Some(note) => assert!(
+                output.contains(&format!("gives shop access to {note} on db")),
+                "{output}"
+            ),
+            None => assert!(!output.contains("access to"), "{output}"),
+        }
+        bench.grid(&["push", "--all"]).exits(0);
+        let list = delivered(&bench, "db/grants.txt");
+        assert_eq!(list.split(' ').nth(2), Some(patterns));
     }
 }

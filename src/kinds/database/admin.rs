@@ -37,6 +37,9 @@ pub(crate) struct AdminLogin {
     /// The port. Default: the port that consumers connect to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     port: Option<NonZeroU16>,
+    /// Set to false for a server behind a proxy that ends TLS. Default: the provider's `tls`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    tls: Option<bool>,
 }
 
 impl AdminLogin {
@@ -50,6 +53,10 @@ impl AdminLogin {
 
     pub(super) fn host(&self) -> Option<&str> {
         self.host.as_ref().map(AdminHost::as_str)
+    }
+
+    pub(super) fn tls(&self) -> Option<bool> {
+        self.tls
     }
 
     pub(super) fn port(&self) -> Option<u16> {

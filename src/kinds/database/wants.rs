@@ -1,13 +1,16 @@
 //! A consumer's options for an SQL server.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::clients::SqlClient;
+use super::url::{Query, Scheme, UrlForm};
 use crate::kinds::name::{NameError, all, text};
 use crate::kinds::variables::{self, Variables};
-use crate::kinds::{Account, Binding, Entry, KindError};
+use crate::kinds::{Account, Binding, Connection, Entry, KindError};
 
 text!(
     /// A database name that needs no escaping in a URI or a quoted identifier.
@@ -17,19 +20,28 @@ text!(
     |text| all(text, 63, |b| b.is_ascii_alphanumeric() || b"_.-".contains(&b))
         && text.starts_with(|c: char| c.is_ascii_alphanumeric())
 );
+text!(
+    /// The name of a PostgreSQL extension.
+    ExtensionName,
+    "^[A-Za-z0-9][A-Za-z0-9_.-]{0,62}$",
+    "an extension name must be 1 to 63 letters, digits, underscores, dots and hyphens, starting with a letter or digit",
+    |text| DatabaseName::new(text).is_ok()
+);
 
-/// A consumer's access to its data.
+/// A consumer's access to its database.
 #[derive(
     Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "lowercase")]
-#[schemars(rename = "DataAccess")]
-pub(crate) enum Access {
+#[schemars(rename = "SqlAccess")]
+enum Access {
     /// Read only.
     Read,
     /// Read, write and change the schema.
     #[default]
     Write,
+    /// Read, and dump every object, including the triggers, routines and events of MySQL.
+    Backup,
 }
 
 /// A consumer's options for an SQL server.
@@ -51,6 +63,18 @@ struct Options {
     /// Environment variables, each set to a binding entry. Default: `{ DATABASE_URL = "uri" }`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     env: Option<Variables>,
+    /// The client library, which selects the form of the URL.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    client: Option<SqlClient>,
+    /// Replaces the scheme of the URL.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    scheme: Option<Scheme>,
+    /// Sets query parameters of the URL. `""` removes one, and `{ca}` stands for the file of the trusted CAs.
+    #[serde(default, skip_serializing_if = "Query::is_empty")]
+    query: Query,
+    /// PostgreSQL extensions to create in the database.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    extensions: BTreeSet<ExtensionName>,
 }
 
 /// A consumer's database and access on an SQL server.
@@ -66,24 +90,45 @@ impl SqlWants {
         declared.map_or(account.consumer.as_str(), DatabaseName::as_str)
     }
 
-    /// The grant list fields `DATABASE read|write existing|own`.
+    /// The grant list fields `DATABASE read|write|backup existing|own`.
     pub(crate) fn fields(&self, account: &Account<'_>) -> String {
         let access = match self.0.access {
             Access::Read => "read",
             Access::Write => "write",
+            Access::Backup => "backup",
         };
         let origin = if self.0.existing { "existing" } else { "own" };
         format!("{} {access} {origin}", self.database(account))
     }
 
+    /// Whether the client cannot verify that a certificate belongs to an IP address.
+    pub(crate) fn needs_host_name(&self) -> bool {
+        self.0.client == Some(SqlClient::NodeMysql2)
+    }
+
+    /// The extensions, separated by commas.
+    pub(crate) fn extensions(&self) -> Option<String> {
+        let names = Vec::from_iter(self.0.extensions.iter().map(ExtensionName::as_str));
+        (!names.is_empty()).then(|| names.join(","))
+    }
+
+    /// Completes a binding. `form` is the kind's table of clients.
     pub(crate) fn bind(
         &self,
         account: &Account<'_>,
         mut entries: Vec<Entry>,
-        uri: &str,
+        authority: &str,
+        to: &Connection,
+        form: fn(Option<SqlClient>, &Connection) -> Result<UrlForm, &'static str>,
     ) -> Result<Binding, KindError> {
+        let form = form(self.0.client, to).map_err(|valid| KindError::Value {
+            consumer: account.consumer.clone(),
+            what: "the option `client`",
+            why: format!("this kind of server needs {valid}"),
+        })?;
+        let form = form.customized(self.0.scheme.as_ref(), &self.0.query, to);
         let database = self.database(account);
-        let uri = format!("{uri}/{database}");
+        let uri = form.render(&format!("{authority}/{database}"));
         entries.push(Entry::plain("database", database));
         entries.push(Entry::secret("uri", uri.as_str()));
         let env = vec![Entry::secret("DATABASE_URL", uri)];

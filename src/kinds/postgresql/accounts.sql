@@ -1,12 +1,17 @@
--- Makes roles and databases match the table "list". Prints "TASK DATABASE WRITER READER" for each run of objects.sql.
+-- Creates the roles and databases of the table "listed". Prints "failed USER MESSAGE" for each failure, and
+-- "TASK DATABASE WRITER READER EXTENSIONS" for each run of objects.sql.
 
--- Catalog statistics are stale after a large load, and would lead to quadratic joins.
-SET enable_nestloop = off;
+-- After a failure, its account or database is left alone.
+CREATE TEMP VIEW list AS
+SELECT * FROM listed
+WHERE login NOT IN (SELECT login FROM failures WHERE login IS NOT NULL) AND db NOT IN (SELECT db FROM failures WHERE db IS NOT NULL);
 
 CREATE TEMP VIEW databases AS
-SELECT db, writer, reader, bool_or(origin = 'existing') AS existing,
-  bool_or(access = 'read') AS has_readers, bool_or(access = 'write') AS has_writers
+SELECT db, writer, reader, bool_or(origin = 'existing') AS existing, string_agg(DISTINCT extensions, ',') AS extensions,
+  bool_or(access <> 'write') AS has_readers, bool_or(access = 'write') AS has_writers
 FROM list GROUP BY db, writer, reader;
+
+CREATE TEMP VIEW missing_databases AS SELECT * FROM databases WHERE db NOT IN (SELECT datname FROM pg_database);
 
 CREATE TEMP VIEW logins AS
 SELECT DISTINCT login, verifier, left(encode(sha256(convert_to(verifier, 'UTF8')), 'hex'), 16) AS fingerprint FROM list;
@@ -14,22 +19,16 @@ SELECT DISTINCT login, verifier, left(encode(sha256(convert_to(verifier, 'UTF8')
 CREATE TEMP VIEW groups AS
 SELECT writer AS name, 'write' AS access, db FROM list UNION SELECT reader, 'read', db FROM list;
 
-CREATE TEMP VIEW wanted_memberships AS
-SELECT DISTINCT login, CASE access WHEN 'write' THEN writer ELSE reader END AS parent FROM list;
+CREATE TEMP VIEW unmarked AS SELECT rolname AS name FROM pg_roles EXCEPT SELECT rolname FROM marked;
 
-CREATE TEMP VIEW memberships AS
-SELECT pg_get_userbyid(member) AS login, pg_get_userbyid(roleid) AS parent FROM pg_auth_members;
+INSERT INTO failures (login, db, message)
+SELECT login, db, format('account %s exists and was not created by %s', name, :'mark')
+FROM (SELECT login AS name, login, NULL::name AS db FROM listed UNION SELECT name, NULL, db FROM groups) wanted
+JOIN unmarked USING (name);
 
-CREATE TEMP VIEW closed AS
-SELECT * FROM marked WHERE purpose = 'login' AND NOT EXISTS (SELECT FROM list WHERE login = rolname);
-
--- Conflicts are found before any change.
-SELECT pg_temp.refuse(format('account %s exists and was not created by %s', name, :'mark'))
-FROM ((SELECT login AS name FROM list UNION SELECT name FROM groups)
-  INTERSECT SELECT rolname FROM pg_roles EXCEPT SELECT rolname FROM marked) conflicts;
-
-SELECT pg_temp.refuse(problem) FROM (
-  SELECT CASE
+INSERT INTO failures (db, message)
+SELECT * FROM (
+  SELECT db, CASE
     WHEN existing AND datname IS NULL THEN format('database %s has `existing = true` but does not exist', db)
     WHEN pg_get_userbyid(datdba) = writer OR datname IS NULL THEN NULL
     WHEN NOT existing THEN
@@ -40,62 +39,41 @@ SELECT pg_temp.refuse(problem) FROM (
   FROM databases LEFT JOIN pg_database ON datname = db
 ) problems WHERE problem IS NOT NULL;
 
--- Access is removed first, so that a later error cannot block a revocation.
-CREATE TEMP TABLE stale AS
-SELECT memberships.* FROM memberships JOIN logins USING (login) EXCEPT SELECT * FROM wanted_memberships;
-
--- An open session keeps its role and database after a REVOKE. A null database stands for all.
-CREATE TEMP TABLE evicted AS
-SELECT rolname AS login, NULL::name AS db FROM closed
-UNION ALL (SELECT login, detail::name FROM stale JOIN marked ON rolname = parent
-  EXCEPT SELECT login, db FROM list WHERE access = 'write');
-
-CREATE TEMP VIEW evicted_sessions AS
-SELECT pid, login FROM pg_stat_activity JOIN evicted ON usename = login AND (db IS NULL OR db = datname);
-
--- Without superuser rights, only a member can end the sessions of a role or reassign its objects.
-INSERT INTO changes (summary, statement)
-SELECT DISTINCT 'restrict account ' || login, format('GRANT %I TO CURRENT_USER', login)
-FROM evicted WHERE NOT pg_has_role(login, 'USAGE')
-UNION ALL
-SELECT 'close account ' || rolname, format('ALTER ROLE %I NOLOGIN PASSWORD NULL', rolname) FROM closed WHERE rolcanlogin
-UNION ALL
-SELECT format('revoke %s from %s', parent, login), format('REVOKE %I FROM %I', parent, login) FROM stale;
-
--- One statement, which the server completes even if the client is killed.
-DO $$
-BEGIN
-  CALL pg_temp.apply();
-  COMMIT;
-  FOR attempt IN 1..500 LOOP
-    PERFORM pg_stat_clear_snapshot();
-    INSERT INTO changes (summary, statement)
-    SELECT 'end a session of ' || login, format('SELECT pg_terminate_backend(%s)', pid) FROM evicted_sessions;
-    IF NOT FOUND THEN RETURN; END IF;
-    CALL pg_temp.apply();
-    PERFORM pg_sleep(0.02);
-  END LOOP;
-  RAISE 'sessions of % did not end within 10 s', (SELECT min(login::text) FROM evicted_sessions);
-END $$;
-
-INSERT INTO changes (summary, statement)
-SELECT 'drop account ' || rolname, format('DROP ROLE %I', rolname)
-FROM closed WHERE oid NOT IN (SELECT refobjid FROM pg_shdepend WHERE refclassid = 'pg_authid'::regclass)
-UNION ALL
-SELECT 'create role ' || name,
+INSERT INTO changes (db, summary, statement)
+SELECT db, 'create role ' || name,
   format('CREATE ROLE %1$I; COMMENT ON ROLE %1$I IS %2$L', name, concat_ws(' ', :'mark', access, db))
 FROM groups WHERE name NOT IN (SELECT rolname FROM pg_roles);
 CALL pg_temp.apply();
 
-INSERT INTO changes (summary, statement)
-SELECT 'join role ' || writer, format('GRANT %I TO CURRENT_USER', writer)
-FROM databases WHERE NOT pg_has_role(writer, 'USAGE');
+INSERT INTO changes (db, summary, statement)
+SELECT db, 'join role ' || writer, format('GRANT %I TO CURRENT_USER', writer)
+FROM databases WHERE NOT pg_has_role(writer, 'USAGE')
+UNION ALL
+SELECT db, 'create database ' || db, NULL FROM missing_databases WHERE NOT :'loading';
 CALL pg_temp.apply();
 
+-- The server would wait 5 s for these sessions once for each database.
+CREATE TEMP VIEW template_sessions AS
+SELECT pid, usename FROM pg_stat_activity WHERE datname = :'template' AND usename IS NOT NULL AND pid <> pg_backend_pid();
+DO $$
+BEGIN
+  FOR attempt IN 1..50 LOOP
+    IF NOT EXISTS (SELECT FROM missing_databases, template_sessions) THEN RETURN; END IF;
+    PERFORM pg_sleep(0.1), pg_stat_clear_snapshot();
+  END LOOP;
+  INSERT INTO failures (db, message)
+  SELECT db, format('failed to create database %s: session %s of %s is connected to template1', db, pid, usename)
+  FROM missing_databases, template_sessions;
+END $$;
+
 -- CREATE DATABASE cannot run in a procedure. Connections are allowed once PUBLIC has lost its access.
-SELECT CASE WHEN :'loading' THEN format('CREATE DATABASE %I OWNER %I ALLOW_CONNECTIONS false', db, writer)
-  ELSE format('SELECT pg_temp.refuse(%L)', format('database %s does not exist', db)) END
-FROM databases WHERE db NOT IN (SELECT datname FROM pg_database) \gexec
+\set ON_ERROR_STOP 0
+SELECT format('CREATE DATABASE %I OWNER %I ALLOW_CONNECTIONS false TEMPLATE %I ENCODING %s LC_COLLATE %L LC_CTYPE %L',
+  db, writer, :'template', encoding, datcollate, datctype)
+FROM missing_databases, pg_database WHERE datname = 'template1' \gexec
+\set ON_ERROR_STOP 1
+INSERT INTO failures (db, message)
+SELECT db, format('failed to create database %s: %s', db, :'LAST_ERROR_MESSAGE') FROM missing_databases;
 
 -- Only a superuser can read verifiers. Other admins rely on the fingerprint.
 \if :superuser
@@ -104,13 +82,14 @@ CREATE TEMP VIEW verifiers AS SELECT rolname AS login, rolpassword AS stored FRO
 CREATE TEMP VIEW verifiers AS SELECT login, verifier AS stored FROM logins;
 \endif
 
-INSERT INTO changes (summary, statement)
-SELECT 'restrict database ' || db,
+INSERT INTO changes (db, summary, statement)
+SELECT db, 'restrict database ' || db,
   format('REVOKE ALL ON DATABASE %1$I FROM PUBLIC; ALTER DATABASE %1$I ALLOW_CONNECTIONS true', db)
 FROM databases JOIN pg_database d ON datname = db
-WHERE pg_get_userbyid(datdba) = writer AND has_database_privilege('public', d.oid, 'CONNECT')
-UNION ALL
-SELECT format('%s account %s', verb, login),
+WHERE pg_get_userbyid(datdba) = writer AND has_database_privilege('public', d.oid, 'CONNECT');
+
+INSERT INTO changes (login, summary, statement)
+SELECT login, format('%s account %s', verb, login),
   format('%1$s ROLE %2$I LOGIN INHERIT PASSWORD %3$L %4$s; COMMENT ON ROLE %2$I IS %5$L',
     verb, login, verifier, corrections, concat_ws(' ', :'mark', 'login', fingerprint))
 FROM logins LEFT JOIN marked ON rolname = login LEFT JOIN verifiers USING (login),
@@ -122,14 +101,26 @@ FROM logins LEFT JOIN marked ON rolname = login LEFT JOIN verifiers USING (login
     CASE WHEN rolbypassrls THEN 'NOBYPASSRLS' END,
     CASE WHEN rolvaliduntil < 'infinity' THEN $$VALID UNTIL 'infinity'$$ END) AS corrections) derived
 WHERE (rolcanlogin AND rolinherit AND detail = fingerprint AND stored = verifier AND corrections = '') IS NOT TRUE;
+CALL pg_temp.apply();
 
-INSERT INTO changes (summary, statement)
-SELECT format('grant %s to %s', parent, min(login::text)),
+INSERT INTO changes (db, summary, statement)
+SELECT db, format('grant %s to %s', parent, min(login::text)),
   format('GRANT %I TO %s', parent, string_agg(quote_ident(login), ', '))
-FROM (SELECT * FROM wanted_memberships EXCEPT SELECT * FROM memberships) missing GROUP BY parent;
+FROM (SELECT DISTINCT login, db, CASE access WHEN 'write' THEN writer ELSE reader END AS parent FROM list) wanted
+WHERE (login, parent) NOT IN (SELECT * FROM memberships) GROUP BY db, parent;
 
-INSERT INTO changes (summary, statement)
-SELECT 'set the session role of ' || login,
+-- A pooler runs its auth_query in the database that the client asks for.
+INSERT INTO failures (message)
+SELECT format('the pooler''s role %s does not exist', :'pooler')
+WHERE :'pooler' <> '' AND :'pooler' NOT IN (SELECT rolname FROM pg_roles) AND EXISTS (SELECT FROM listed);
+
+INSERT INTO changes (db, summary, statement)
+SELECT db, format('let %s connect to database %s', rolname, db), format('GRANT CONNECT ON DATABASE %I TO %I', db, rolname)
+FROM databases JOIN pg_database d ON datname = db, pg_roles r
+WHERE rolname = :'pooler' AND NOT has_database_privilege(r.oid, d.oid, 'CONNECT');
+
+INSERT INTO changes (login, summary, statement)
+SELECT login, 'set the session role of ' || login,
   format('ALTER ROLE %I IN DATABASE %I SET role = %s', login, db, coalesce(quote_literal(writer), 'DEFAULT'))
 FROM (SELECT DISTINCT login, db, writer FROM list WHERE access = 'write') wanted
 FULL JOIN (
@@ -140,9 +131,13 @@ FULL JOIN (
 WHERE role IS DISTINCT FROM writer AND login IN (SELECT login FROM list);
 CALL pg_temp.apply();
 
-SELECT DISTINCT 'reassign', datname, owner.rolname, '-'
+SELECT DISTINCT 'reassign', datname, owner.rolname, '-', '-'
 FROM closed JOIN pg_shdepend ON refobjid = closed.oid JOIN pg_database d ON d.oid = dbid
 JOIN marked owner ON owner.purpose = 'write' AND owner.detail = datname;
 
-SELECT 'grant', db, CASE WHEN has_writers THEN writer ELSE '-' END, CASE WHEN has_readers THEN reader ELSE '-' END
-FROM databases WHERE existing OR has_readers;
+SELECT 'grant', db, CASE WHEN has_writers AND (existing OR has_readers) THEN writer ELSE '-' END,
+  CASE WHEN has_readers THEN reader ELSE '-' END, extensions
+FROM databases WHERE existing OR has_readers OR extensions <> '-';
+
+SELECT 'failed', coalesce(failures.login, listed.login, '-'), translate(message, E'\n', ' ')
+FROM failures LEFT JOIN listed USING (db) ORDER BY position, 2;

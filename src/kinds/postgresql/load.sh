@@ -1,8 +1,10 @@
 # shellcheck shell=sh disable=SC2154
 export PGCONNECT_TIMEOUT=10 PGAPPNAME=grid
+on_socket=
 if [ $# = 0 ]; then
 	find_client psql
 	set -- "$program" -p "$port"
+	[ "$admin" ] || on_socket=1
 	# Peer authentication admits the user postgres, but not root.
 	if [ -z "$admin${PGUSER:-}" ] && [ "$(id -u)" = 0 ] && group=$(id -g postgres 2>/dev/null); then
 		cd / || exit
@@ -20,24 +22,94 @@ if [ "$admin" ]; then
 		export PGSSLMODE=verify-full PGSSLROOTCERT="$ca_file"
 	fi
 fi
-set -- "$@" -XqtAw -F ' ' -v ON_ERROR_STOP=1 -v SHOW_CONTEXT=never -v mark="$mark" -v mode="$mode"
+# A later -d selects another database.
+set -- "$@" -XqtAw -F ' ' -d "${PGDATABASE:-postgres}" -v ON_ERROR_STOP=1 -v SHOW_CONTEXT=never -v mark="$mark" -v mode="$mode"
 
-# Sets $databases to the output of accounts.sql. The list is sent as COPY data, which the server does not log.
-reconcile_accounts() {
-	databases=$(printf '%s\n' "$session_sql" \
-		'CREATE TEMP TABLE list (login name, db name, access text, origin text, writer name, reader name, verifier text);' \
-		"COPY list FROM STDIN (DELIMITER ' ');" ${rows:+"$rows"} '\.' "$accounts_sql" '\echo end' |
-		"$@" -d "${PGDATABASE:-postgres}") || exit
-	case $databases in *end) ;; *) fail "psql ran no statements; \`client\` must forward standard input" ;; esac
+# A pooler in transaction mode would hand the lock and the temporary tables to other clients. It shows as a session
+# that changes its backend, or as a setting that outlives its session.
+probe() {
+	backend='SELECT pg_backend_pid();'
+	answer=$(printf '%s\n' "$backend $backend $backend" "SELECT 'port', current_setting('port');" \
+		"SELECT 'busy' FROM pg_stat_activity WHERE datname = 'template1' AND usename IS NOT NULL AND pid <> pg_backend_pid();" \
+		"SET grid.probe = 'set';" | "$@") || exit
+	[ "$answer" ] || fail "psql ran no statements; \`client\` must forward standard input"
+	[ -z "$on_socket" ] || [ "$(tagged port "$answer")" != "$port" ] || return 0
+	inherited=$(echo "SELECT current_setting('grid.probe', true); RESET grid.probe;" | "$@") || exit
+	[ "$inherited" ] || printf '%s\n' "$answer" | awk 'NR == 1 { first = $0 } NR <= 3 && $0 != first { moved = 1 } END { exit !moved }' ||
+		return 0
+	fail "the connection passes through a pooler in transaction mode, but loading accounts needs a session;" \
+		"connect to the server itself with \`host\` and \`port\` in \`admin\`, or with \`client\`"
 }
 
+# A session on template1 blocks CREATE DATABASE. template0 is equivalent unless objects were added to template1.
+choose_template() {
+	template=template1
+	case $mode$answer in load*busy*) ;; *) return 0 ;; esac
+	added=$(echo 'SELECT count(*) FROM pg_depend WHERE objid >= 16384 OR refobjid >= 16384;' \
+		'SELECT count(*) FROM pg_namespace WHERE oid >= 16384; SELECT count(*) FROM pg_default_acl;' | "$@" -d template1 2>/dev/null)
+	case $added in '' | *[1-9]*) ;; *) template=template0 ;; esac
+}
+
+# Sets $tasks to the output of accounts.sql. The list is sent as COPY data, which the server does not log.
+reconcile_accounts() {
+	tasks=$(printf '%s\n' "$session_sql" \
+		'CREATE TEMP TABLE listed (login name, db name, access text, origin text, writer name, reader name, verifier text, extensions text);' \
+		"COPY listed FROM STDIN (DELIMITER ' ');" ${rows:+"$rows"} '\.' "$close_sql" "$accounts_sql" "$warnings_sql" '\echo end' |
+		"$@" -v template="$template" -v pooler="$pooler" -v require_tls="$require_tls" -v replicas="$replicas" -v dropping="$dropping") || exit
+	case $tasks in *end) ;; *) fail "psql stopped before the last statement" ;; esac
+}
+
+# Sets $dropping if every replica has ended the sessions. Until then the closed roles stay, so that a later load retries.
+evict_from_replicas() {
+	dropping=true
+	for replica in $replicas; do
+		error=$(printf '%s\n' "SET grid.evicted = $evicted;" "$replica_sql" | "$@" -h "${replica%/*}" -p "${replica#*/}" 2>&1) && continue
+		dropping=false
+		add_failures "- sessions of $(tagged evicting "$tasks") may still be open on the replica ${replica%/*}: $(first_line "$error")"
+	done
+}
+
+first_line() { printf '%s\n' "$1" | awk 'NF { print; exit }'; }
+
+# Runs objects.sql for each task, and prints a failure for each account of a database in which it fails.
+reconcile_objects() {
+	printf '%s\n' "$tasks" | while read -r task database writer reader extensions; do
+		case $task in grant | reassign) ;; *) continue ;; esac
+		# The owner may have made the database read-only by default.
+		output=$(printf '%s\n' 'SET default_transaction_read_only = off;' "$session_sql" "$objects_sql" |
+			"$@" -d "$database" -v task="$task" -v writer="$writer" -v reader="$reader" -v extensions="$extensions" 2>&1) || {
+			[ "$mode" = load ] || fail "database $database: $output"
+			output="error $(first_line "$output")"
+		}
+		[ "$output" ] || continue
+		printf '%s\n' "$output"
+		error=$(first_line "$(tagged error "$output")")
+		[ "$error" ] || continue
+		users=-
+		[ "$task" = reassign ] || users=$(printf '%s\n' "$rows" | awk -v database="$database" '$2 "" == database "" { print $1 }')
+		for user in $users; do printf '%s\n' "failed $user database $database: $error"; done
+	done
+}
+
+# A row ends with its extensions only if it has any.
+rows=$(printf '%s\n' "$rows" | awk 'NF { print $0 (NF == 7 ? " -" : "") }')
+probe "$@"
+choose_template "$@"
+dropping=true
+[ "$mode" = check ] || [ -z "$replicas" ] || dropping=false
 reconcile_accounts "$@"
-printf '%s\n' "$databases" | while read -r task database writer reader; do
-	case $task in grant | reassign) ;; *) continue ;; esac
-	# One database that is read-only by default must not fail the load for all the others.
-	printf '%s\n' 'SET default_transaction_read_only = off;' "$session_sql" "$objects_sql" |
-		"$@" -d "$database" -v task="$task" -v writer="$writer" -v reader="$reader" ||
-		fail "failed to $mode the privileges in database $database"
-done || exit
+collect "$tasks"
+evicted='' again=''
+if [ "$dropping" = false ] && evicted=$(tagged evicted "$tasks") && [ "$evicted" ]; then
+	evict_from_replicas "$@"
+	again=$dropping
+fi
+results=$(reconcile_objects "$@") || exit
+collect "$results"
 # Closed roles can be dropped once they own nothing.
-case $databases in *"reassign "*) reconcile_accounts "$@" ;; esac
+case $tasks in *"reassign "*) again=true ;; esac
+if [ "$again" = true ]; then
+	reconcile_accounts "$@"
+	add_failures "$(tagged failed "$tasks")"
+fi
+finish

@@ -1,4 +1,5 @@
 -- Runs in one database. "writer" and "reader" are its permanent roles, or "-" if no account needs the role.
+-- Prints "error MESSAGE" for each change that failed.
 SELECT :'task' = 'reassign' AS reassigning \gset
 \if :reassigning
 
@@ -9,6 +10,18 @@ FROM marked WHERE purpose = 'login' AND NOT rolcanlogin AND oid IN (
   SELECT refobjid FROM pg_shdepend JOIN pg_database d ON d.oid = dbid WHERE datname = current_database());
 
 \else
+
+CREATE TEMP VIEW extensions AS
+SELECT DISTINCT name FROM unnest(string_to_array(:'extensions', ',')) name
+WHERE name <> '-' AND name NOT IN (SELECT extname FROM pg_extension);
+
+-- With CASCADE, an extension that requires its own schema ignores SCHEMA.
+INSERT INTO changes (summary, statement)
+SELECT 'create extension ' || name, format('CREATE EXTENSION IF NOT EXISTS %I SCHEMA public CASCADE', name) FROM extensions;
+
+SELECT 'note', 'the extension pg_stat_statements works only after it is added to shared_preload_libraries'
+FROM extensions WHERE name = 'pg_stat_statements' AND current_setting('pg_stat_statements.max', true) IS NULL;
+CALL pg_temp.apply();
 
 CREATE TEMP VIEW wanted AS
 SELECT r.oid AS grantee, type, unnest(privileges::text[]) AS privilege FROM (VALUES
@@ -64,3 +77,4 @@ GROUP BY type, name, grantee;
 
 \endif
 CALL pg_temp.apply();
+SELECT 'error', translate(message, E'\n', ' ') FROM failures ORDER BY position;

@@ -17,9 +17,11 @@ SELECT r.*, split_part(description, ' ', 2) AS purpose, split_part(description, 
 FROM pg_roles r JOIN pg_shdescription ON objoid = r.oid AND classoid = 'pg_authid'::regclass
 WHERE split_part(description, ' ', 1) = :'mark';
 
-CREATE TEMP TABLE changes (position serial, summary text, statement text);
+-- A change or failure concerns one login, all logins of one database, or neither.
+CREATE TEMP TABLE changes (position serial, login name, db name, summary text, statement text);
+CREATE TEMP TABLE failures (position serial, login name, db name, message text);
 
--- Applies the queued changes, each one atomically. In a check, any change is an error.
+-- Applies the queued changes, each one atomically, and records those that fail. In a check, any change is an error.
 CREATE PROCEDURE pg_temp.apply() LANGUAGE plpgsql AS $$
 DECLARE
   change record;
@@ -30,17 +32,15 @@ BEGIN
     END IF;
     BEGIN
       EXECUTE change.statement;
-    EXCEPTION WHEN OTHERS OR query_canceled THEN
+    EXCEPTION
       -- The context of the original error would put the statement, with its verifier, in the server log.
-      RAISE 'failed to %: %', change.summary, SQLERRM;
+      WHEN query_canceled THEN RAISE 'failed to %: %', change.summary, SQLERRM;
+      WHEN OTHERS THEN
+        INSERT INTO failures (login, db, message)
+        VALUES (change.login, change.db, format('failed to %s: %s', change.summary, SQLERRM));
     END;
     -- Each change holds locks, and the lock table is small.
     IF change.position % 50 = 0 THEN COMMIT; END IF;
   END LOOP;
   DELETE FROM changes;
-END $$;
-
-CREATE FUNCTION pg_temp.refuse(message text) RETURNS void LANGUAGE plpgsql AS $$
-BEGIN
-  RAISE '%', message;
 END $$;

@@ -3,9 +3,10 @@
 # A generated prelude defines `mode`, `mark` (the ownership tag), `ctl` (runs rabbitmqctl) and `ctl_stdin`
 # (runs a rabbitmqctl command that reads standard input).
 #
-# - Before any change, the script fails if a listed user or vhost exists without the tag, or if a vhost
+# - Users that left the list are deleted first, so that no other error can block a revocation. Only they lose
+#   their connections.
+# - The script then fails without another change if a listed user or vhost exists without the tag, or if a vhost
 #   declared with `existing = true` is missing.
-# - Users are created and updated before any is deleted. Only deleted users lose their connections.
 # - An existing vhost is never modified or deleted.
 # - A second run writes nothing, and a run after a timeout completes the remaining work.
 # - Password hashes appear in no argument and no output.
@@ -139,6 +140,13 @@ give_up() {
 	exit 1
 }
 
+# Reports the conflicts in $1 and exits. The last line tells grid that the closed accounts stay closed.
+refuse() {
+	log_error "$1"
+	echo 'grid-failed: * no account was created or updated' >&2
+	exit 1
+}
+
 # Generates the Erlang expression for `eval`, which prints messages and then a verdict.
 expression() {
 	cat <<EOF
@@ -228,12 +236,15 @@ Plan = fun () ->
             maps:is_key([U], Users), not maps:is_key(K, Permissions)],
     {Refused, Changes}
 end,
+Close = fun (Changes) ->
+    [rabbit_auth_backend_internal:delete_user(U, <<"grid">>) || Mode =:= load, {gone, U, _} <- Changes]
+end,
 Load = fun (Changes) ->
+    Close(Changes),
     Of = fun (Kind) -> lists:usort([W || {K, W, _} <- Changes, K =:= Kind]) end,
     Import = #{<<"users">> => Of(user), <<"vhosts">> => Of(vhost), <<"permissions">> => Of(permission)},
     case rabbit_definitions:import_raw(iolist_to_binary(rabbit_json:encode(Import))) of
         ok ->
-            [rabbit_auth_backend_internal:delete_user(U, <<"grid">>) || U <- Of(gone)],
             [rabbit_auth_backend_internal:clear_permissions(U, V, <<"grid">>) || [U, V] <- Of(stale)],
             case Plan() of
                 {[], []} ->
@@ -259,7 +270,8 @@ Verdict = try
                 {[], []} ->
                     Say({"the broker matches the grant list", []}),
                     done;
-                {[_ | _] = Refused, _} ->
+                {[_ | _] = Refused, Changes} ->
+                    Close(Changes),
                     [Say(Line) || Line <- Refused],
                     refused;
                 {[], Changes} when Mode =:= load -> Load(Changes);
@@ -292,9 +304,7 @@ if [ "${GRID_RABBITMQ:-}" != public ]; then
 		exit 0
 		;;
 	refused)
-		log_error "$says"
-		echo 'nothing was changed' >&2
-		exit 1
+		refuse "$says"
 		;;
 	differs | failed)
 		log_error "$says"
@@ -479,11 +489,12 @@ retry ctl -q await_startup </dev/null
 [ "$status" -eq 0 ] || give_up
 want=$(emit "$list" | flatten)
 plan
-if [ -n "$refused" ]; then
-	log_error "$refused"
-	echo 'nothing was changed' >&2
-	exit 1
-fi
+[ "$mode" = check ] || [ -z "$gone" ] || while IFS= read -r user; do
+	change delete_user "$user"
+done <<EOF
+$gone
+EOF
+[ -z "$refused" ] || refuse "$refused"
 if [ -z "$changes" ]; then
 	echo 'the broker matches the grant list'
 	exit 0
@@ -502,11 +513,6 @@ if [ -n "$written$new_vhosts$set" ]; then
 		exit 1
 	}
 fi
-[ -z "$gone" ] || while IFS= read -r user; do
-	change delete_user "$user"
-done <<EOF
-$gone
-EOF
 [ -z "$stale" ] || while IFS= read -r pair; do
 	change clear_permissions "--vhost=$(emit "${pair#*"$sep"}" | tr "$backslash$quote" '\\"')" "${pair%%"$sep"*}"
 done <<EOF

@@ -1,10 +1,11 @@
-# Compares the grant list with the server. Input: rows of "USER HASH PATTERN RULE...", "end", and the ACL LIST reply.
+# Compares the grant list with the server. Input: rows of "USER HASH PATTERNS RULE...", "end", and the ACL LIST reply.
+# PATTERNS is one pattern for both keys and channels, or "KEY,KEY...|CHANNEL,CHANNEL...".
 #
 # Each server version prints command rules in its own form. A disabled reference user, named after the mark, has one
 # selector for each set of rules and so provides the form to compare with. It has the key "unsaved" during a load.
 #
-# The step "begin" prints the command that writes the reference user, "accounts" prints the commands for the accounts,
-# and "check" fails on any difference.
+# The step "begin" prints the commands that write the reference user and close accounts, "accounts" prints the commands
+# for the listed accounts, and "check" fails on any difference. The last two also print "failed USER MESSAGE" lines.
 
 function fail(message) {
 	print message
@@ -23,11 +24,32 @@ function permissions(line) {
 	return line
 }
 
+function access(patterns,    parts) {
+	if (split(patterns, parts, "|") == 1) parts[2] = parts[1]
+	gsub(/,/, " ~", parts[1])
+	gsub(/,/, " \\&", parts[2])
+	return "~" parts[1] " &" parts[2]
+}
+
+# Whether the server accepted every set of rules of the user.
+function has_valid_rules(user,    row) {
+	for (row = 1; row <= rows[user]; row++)
+		if (!(rule_set[user, row] in printed)) return 0
+	return 1
+}
+
+# Whether an unmarked user has the name and the default prefix of an account of this mesh.
+function has_lost_mark(user,    parts, mesh) {
+	split(mark, mesh, ".")
+	return split(user, parts, ".") == 3 && parts[1] == mesh[2] && parts[3] ~ /^[0-9]+$/ && foreign[user] ~ /^on / &&
+		index(foreign[user], " ~" parts[1] ":" parts[2] ":* ") && !index(foreign[user], "(~grid.")
+}
+
 # A user has a second row, which becomes a selector, while its options change.
 function describe(user, rules,    row, text, part) {
 	text = "on #" hash[user]
 	for (row = 1; row <= rows[user]; row++) {
-		part = "~" pattern[user, row] " &" pattern[user, row] " " rules[rule_set[user, row]]
+		part = access(pattern[user, row]) " " rules[rule_set[user, row]]
 		text = text " " (row == 1 ? part : "(" part ")")
 	}
 	return text " " tag
@@ -57,7 +79,7 @@ $0 == "end" { listed = 1; next }
 $1 == "user" {
 	text = permissions($0)
 	if (!index(text, tag)) {
-		foreign[$2] = 1
+		foreign[$2] = text
 		next
 	}
 	marked++
@@ -66,21 +88,29 @@ $1 == "user" {
 }
 
 END {
-	for (user in foreign)
-		if (user in hash || (user == mark && sets + marked)) fail("account " user " exists and was not created by " mark)
-	if (!sets && !marked) exit
-
+	if (mark in foreign && sets + marked) fail("account " mark " exists and was not created by " mark)
 	if (step == "begin") {
-		text = ""
-		for (set = 1; set <= sets; set++) text = text "(~rules " declared[set] ") "
-		print set_user(mark, "off ~unsaved " text tag)
+		if (sets + marked) print set_user(mark, "off ~unsaved " tag)
+		for (user in actual)
+			if (!(user in hash)) print "ACL DELUSER " user
+		# One command for each set, so that an unknown command name fails only the accounts that declare it.
+		for (set = 1; set <= sets; set++) print "ACL SETUSER " mark " (resetchannels ~rules." set " " declared[set] ")"
 		exit
 	}
 	if (step == "check" && reference ~ /~unsaved/) fail("the last load did not save the accounts")
-	split(reference, selectors, /\(~rules /)
-	for (set = 1; set <= sets; set++) printed[set] = substr(selectors[set + 1], 1, index(selectors[set + 1], ")") - 1)
+	for (n = split(reference, selectors, /\(~rules\./); n > 1; n--) {
+		text = substr(selectors[n], 1, index(selectors[n], ")") - 1)
+		printed[substr(text, 1, index(text, " ") - 1)] = substr(text, index(text, " ") + 1)
+	}
 	for (user in actual)
 		if (!(user in hash)) change(user, "ACL DELUSER " user)
-	for (user in hash)
-		if (actual[user] != describe(user, printed)) change(user, set_user(user, describe(user, declared)))
+	for (user in hash) {
+		if (user in foreign) report = report "failed " user " account " user " exists and was not created by " mark "\n"
+		else if (!has_valid_rules(user)) report = report "failed " user " the server rejected the permissions of " user ": " ENVIRON["cause"] "\n"
+		else if (actual[user] != describe(user, printed)) change(user, set_user(user, describe(user, declared)))
+	}
+	for (user in foreign)
+		if (!(user in hash) && has_lost_mark(user))
+			report = report "failed " user " account " user " may still be open: it has lost its mark; delete or disable it\n"
+	printf "%s", report
 }

@@ -28,3 +28,56 @@ adopt_database() {
   idle
   seen "another owner's database was refused, then adopted"
 }
+
+recreated_database() {
+  CONSUMERS['notes']=
+  push
+  admin 'DROP DATABASE notes; CREATE DATABASE notes'
+  [ "$KIND" != mysql ] || admin "DELETE FROM _grid.marks WHERE name = 'notes'"
+  open_session shop
+  grid 0 revoke db/shop
+  push 4
+  says 'database notes exists and was not created by grid.bed.db'
+  within 10 disconnected shop
+  refused "$LOGIN_FAILED" put shop forbidden 3
+  is_known
+  unset 'CONSUMERS[notes]'
+  grid 0 issue db/shop
+  push
+  seen "a database that was recreated by hand did not keep another account open"
+}
+
+# Runs a command against the second server, with the consumers' bindings pointed at it.
+on_replica() { SERVER=$B/replica PORT=$((PORT + 1)) "$@"; }
+replica_session() {
+  remember shop
+  sed -i "s/\b$PORT\b/$((PORT + 1))/" "$B/bound/old/port" "$B/bound/old/uri"
+  within 20 get old first >/dev/null 2>&1
+  on_replica open_session old
+  grid 0 rotate db/shop --cut
+}
+replica_sessions() {
+  start_replica
+  replica_session
+  push
+  says "sessions of $(entry old username) may still be open on a replica"
+
+  local SETTINGS="$SETTINGS, replicas = [\"127.0.0.1:$((PORT + 1))\"]"
+  replica_session
+  push
+  silent 'may still be open'
+  within 10 on_replica disconnected old
+
+  pause_replica
+  replica_session
+  push 4
+  says "sessions of $(entry old username) may still be open on the replica 127.0.0.1"
+  is_known
+  on_replica open_session old
+  resume_replica
+  push
+  within 10 on_replica disconnected old
+  idle
+  server_stop "$B/replica"
+  seen "a cut ended the session on a declared replica; an undeclared or lagging replica was named"
+}

@@ -180,7 +180,7 @@ impl Bed<'_> {
         self.holds(entries);
     }
 
-    /// The load refuses and changes nothing; the check refuses the same.
+    /// The load refuses and, with no user to close, changes nothing; the check refuses the same.
     #[track_caller]
     pub fn refuses(&self, entries: &[Entry<'_>], says: &str) {
         let before = self.broker.definitions();
@@ -194,7 +194,7 @@ impl Bed<'_> {
             );
             assert_eq!(
                 said(&output),
-                format!("{says}\nnothing was changed\n"),
+                format!("{says}\ngrid-failed: * no account was created or updated\n"),
                 "{}",
                 self.way.name
             );

@@ -268,6 +268,13 @@ fn what_was_made_by_hand_is_refused_by_name_or_taken_as_it_is(bed: &Bed<'_>) {
     let tags = ["set_user_tags", &foreign, "monitoring"];
     bed.broker.by_hand(&tags);
     bed.broker.by_hand(&["add_vhost", cron]);
+    // The conflict does not keep the unlisted user open.
+    assert_eq!(bed.load(&[second, (cron, 1, "")]).status.code(), Some(1));
+    assert!(
+        !bed.broker
+            .by_hand(&["list_users"])
+            .contains(&user(bed, other))
+    );
     bed.refuses(
         &[second, (cron, 1, "")],
         &format!(
@@ -284,7 +291,7 @@ fn what_was_made_by_hand_is_refused_by_name_or_taken_as_it_is(bed: &Bed<'_>) {
     let default: Entry<'_> = (cron, 2, "existing = true\nvhost = '/'");
     bed.loads(
         &[second, other, taken, default],
-        "users: 2 written, 0 deleted; vhosts: 0 created; permissions: 2 set, 0 cleared",
+        "users: 3 written, 0 deleted; vhosts: 0 created; permissions: 3 set, 0 cleared",
     );
     bed.round_trip(taken);
     bed.round_trip(default);

@@ -202,7 +202,7 @@ fn a_broker_that_answers_later_is_told_too() {
         "echo 'grid-says: user a exists but is not tagged b'; echo grid-verdict: refused; exit 0";
     let answer = format!("[ $calls -lt 2 ] || {{ {refusal}; }}\n{NOT_RUNNING}");
     each_load(answering(&answer), |said, _| {
-        assert!(said.ends_with("retrying\nthe broker is now reachable\nuser a exists but is not tagged b\nnothing was changed\n"), "{said}");
+        assert!(said.ends_with("retrying\nthe broker is now reachable\nuser a exists but is not tagged b\ngrid-failed: * no account was created or updated\n"), "{said}");
     });
 }
 

@@ -1,0 +1,69 @@
+-- Removes the access that the table "listed" does not grant. Runs first, so that no other error can block a revocation.
+
+-- Catalog statistics are stale after a large load, and would lead to quadratic joins.
+SET enable_nestloop = off;
+
+CREATE TEMP VIEW memberships AS
+SELECT pg_get_userbyid(member) AS login, pg_get_userbyid(roleid) AS parent FROM pg_auth_members;
+
+CREATE TEMP VIEW closed AS
+SELECT * FROM marked WHERE purpose = 'login' AND NOT EXISTS (SELECT FROM listed WHERE login = rolname);
+
+CREATE TEMP TABLE closing AS SELECT rolname AS login FROM closed WHERE rolcanlogin;
+
+CREATE TEMP TABLE stale AS
+SELECT memberships.* FROM memberships JOIN listed USING (login) JOIN marked ON rolname = login
+EXCEPT SELECT login, CASE access WHEN 'write' THEN writer ELSE reader END FROM listed;
+
+-- An open session keeps its role and database after a REVOKE. A null database stands for all.
+CREATE TEMP TABLE evicted AS
+SELECT rolname AS login, NULL::name AS db FROM closed
+UNION ALL (SELECT login, detail::name FROM stale LEFT JOIN marked ON rolname = parent
+  EXCEPT SELECT login, db FROM listed WHERE access = 'write');
+
+CREATE TEMP VIEW evicted_sessions AS
+SELECT pid, login FROM pg_stat_activity JOIN evicted ON usename = login AND (db IS NULL OR db = datname)
+WHERE login NOT IN (SELECT login FROM failures WHERE message LIKE 'failed to end %');
+
+-- Without superuser rights, only a member can end the sessions of a role or reassign its objects.
+INSERT INTO changes (login, summary, statement)
+SELECT login, 'close account ' || login, format('ALTER ROLE %I NOLOGIN PASSWORD NULL', login) FROM closing
+UNION ALL
+SELECT login, format('revoke %s from %s', parent, login), format('REVOKE %I FROM %I', parent, login) FROM stale
+UNION ALL
+SELECT DISTINCT login, 'restrict account ' || login, format('GRANT %I TO CURRENT_USER', login)
+FROM evicted WHERE NOT pg_has_role(login, 'USAGE');
+
+-- One statement, which the server completes even if the client is killed.
+DO $$
+BEGIN
+  CALL pg_temp.apply();
+  COMMIT;
+  FOR attempt IN 1..500 LOOP
+    PERFORM pg_stat_clear_snapshot();
+    INSERT INTO changes (login, summary, statement)
+    SELECT login, format('end session %s of %s', pid, login), format('SELECT pg_terminate_backend(%s)', pid) FROM evicted_sessions;
+    IF NOT FOUND THEN RETURN; END IF;
+    CALL pg_temp.apply();
+    PERFORM pg_sleep(0.02);
+  END LOOP;
+  INSERT INTO failures (login, message)
+  SELECT login, format('session %s of %s did not end within 10 s', pid, login) FROM evicted_sessions;
+END $$;
+
+-- The input of replica.sql, and its subject for messages.
+SELECT 'evicted', quote_literal(json_agg(json_build_array(login, db))::jsonb) FROM evicted HAVING count(*) > 0;
+SELECT 'evicting', left(string_agg(DISTINCT login, ', '), 200) FROM evicted HAVING count(*) > 0;
+
+INSERT INTO changes (login, summary, statement)
+SELECT rolname, 'drop account ' || rolname, format('DROP ROLE %I', rolname) FROM closed
+WHERE :'dropping' AND NOT EXISTS (SELECT FROM failures WHERE login = rolname)
+  AND oid NOT IN (SELECT refobjid FROM pg_shdepend WHERE refclassid = 'pg_authid'::regclass);
+
+-- An account without its mark is not changed, but the operator must learn that it was not closed.
+INSERT INTO failures (login, message)
+SELECT DISTINCT login, format('account %s may still be open: it has lost its mark; drop the role, or restore its comment %L',
+  login, :'mark' || ' login')
+FROM memberships JOIN marked ON marked.rolname = parent JOIN pg_roles r ON r.rolname = login
+WHERE r.rolcanlogin AND login ~ '\.\d+$' AND starts_with(login, left(split_part(:'mark', '.', 2) || '.', 40))
+  AND login NOT IN (SELECT login FROM listed) AND coalesce(shobj_description(r.oid, 'pg_authid'), '') NOT LIKE 'grid.%';

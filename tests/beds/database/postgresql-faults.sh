@@ -1,0 +1,134 @@
+# shellcheck shell=bash disable=SC2034
+# The PostgreSQL cases of database-faults.sh.
+KIND_CASES='recreated_database busy_template replica_sessions backup'
+[ "$MANAGED" ] || KIND_CASES+=' extensions pooler'
+
+remove_mark() { admin "COMMENT ON ROLE \"$1\" IS NULL"; }
+program() { echo "$(dirname "$(readlink "$SERVER/bin/psql")")/$1"; }
+
+start_replica() {
+  install -d -o postgres "$B/replica"
+  cp -a "$SERVER/bin" "$B/replica/"
+  "${AS_POSTGRES[@]}" "$(program pg_basebackup)" -h "$SERVER" -p "$PORT" -D "$B/replica/data" -R -N -c fast
+  on_replica start
+}
+# Waits for the current generation, which the replica must have.
+pause_replica() {
+  within 20 has_role "$(entry shop username)"
+  sleep 0.5
+  on_replica admin 'SELECT pg_wal_replay_pause()' >/dev/null
+}
+has_role() { [ "$(on_replica admin "SELECT 1 FROM pg_roles WHERE rolname = '$1'")" ]; }
+resume_replica() { on_replica admin 'SELECT pg_wal_replay_resume()' >/dev/null; }
+
+template_sessions() { [ "$(admin "SELECT count(*) FROM pg_stat_activity WHERE datname = 'template1' AND wait_event = 'PgSleep'")" = "$1" ]; }
+busy_template() {
+  { admin 'SELECT pg_sleep(900)' -d template1 || :; } >/dev/null 2>&1 &
+  within 20 template_sessions 1
+  CONSUMERS['plain']=
+  push
+  put plain row 1
+  admin 'CREATE TABLE t_seed AS SELECT 5 AS n; GRANT SELECT ON t_seed TO PUBLIC' -d template1
+  CONSUMERS['seeded']=
+  push 4
+  matches 'failed to create database seeded: session [0-9]+ of postgres is connected to template1'
+  admin "SELECT pg_terminate_backend(pid, 5000) FROM pg_stat_activity WHERE datname = 'template1'" >/dev/null
+  push
+  returns 5 get seeded seed
+  admin 'DROP TABLE t_seed' -d template1
+  unset 'CONSUMERS[plain]' 'CONSUMERS[seeded]'
+  seen "a session on template1 blocked nothing, or was named if template0 lacks its objects"
+}
+
+# The commands of docs/providers.md.
+dump() { PGSSLROOTCERT=$B/bound/$1/certificates "$(program pg_dump)" -Fc -f "$B/dump" "$(entry "$1" uri)"; }
+restore() {
+  "$(program pg_restore)" -l "$B/dump" | grep -v ' EXTENSION ' >"$B/contents"
+  PGSSLROOTCERT=$B/bound/$1/certificates "$(program pg_restore)" -L "$B/contents" --clean --if-exists --no-owner --no-acl \
+    --single-transaction -d "$(entry "$1" uri)" "$B/dump"
+}
+backup() {
+  CONSUMERS+=([ledger]='extensions = ["citext"]' [dumper]='database = "ledger", access = "backup"' [copy]='extensions = ["citext"]')
+  push
+  client ledger "CREATE SCHEMA extra; CREATE TABLE extra.t (id serial, n int, name citext); CREATE VIEW t_view AS SELECT max(n) AS n FROM extra.t;
+    CREATE FUNCTION double() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.n := NEW.n * 2; RETURN NEW; END';
+    CREATE TRIGGER doubling BEFORE INSERT ON extra.t FOR EACH ROW EXECUTE FUNCTION double();
+    CREATE PROCEDURE add(n int) LANGUAGE sql AS 'INSERT INTO extra.t (n) VALUES (n)'; CALL add(1)"
+  grid 0 rotate db/ledger db/dumper
+  push
+  dump dumper
+  refused "$DENIED" client dumper 'DELETE FROM extra.t'
+  grid 0 rotate db/ledger
+  push
+  for target in ledger copy; do
+    restore "$target"
+    returns 2 get "$target" view
+    client "$target" 'CALL add(21)'
+    returns 42 get "$target" view
+  done
+  returns 42 get dumper view
+
+  client ledger "ALTER TABLE extra.t ENABLE ROW LEVEL SECURITY; SELECT lo_from_bytea(4711, 'large')" >/dev/null
+  refused 'permission denied|row-level security' dump dumper
+  grid 0 rotate db/ledger
+  push
+  dump ledger
+  restore copy
+  returns 'large|2' client copy "SELECT encode(lo_get(4711), 'escape'), count(*) FROM extra.t"
+  unset 'CONSUMERS[ledger]' 'CONSUMERS[dumper]' 'CONSUMERS[copy]'
+  seen "dumped and restored across rotations: trigger, procedure, view, extension, large object and row security"
+}
+
+extensions() {
+  CONSUMERS['stats']='extensions = ["pg_stat_statements", "earthdistance"]'
+  push
+  says 'shared_preload_libraries'
+  server_stop "$SERVER"
+  postgresql_start "$SERVER" "$PORT" -c fsync=off -c shared_preload_libraries=pg_stat_statements
+  returns t client stats 'SELECT count(*) >= 0 AND earth() > 0 FROM pg_stat_statements'
+  admin 'DROP EXTENSION pg_stat_statements' -d stats
+  repairs
+  CONSUMERS['stats']='extensions = ["no_such_thing"]'
+  push 4
+  says 'database stats: failed to create extension no_such_thing'
+  is_known
+  unset 'CONSUMERS[stats]'
+  push
+  seen "extensions were created and repaired; an unknown one was named"
+}
+
+start_pooler() { # MODE
+  [ ! -e "$B/pooler.pid" ] || server_stop "$B/pooler"
+  mkdir -p "$B/pooler"
+  printf '"operator" "%s"\n"bouncer" "bouncer"\n' "${ADMIN_PASSWORD//\"/\"\"}" >"$B/pooler/users"
+  printf '%s\n' '[databases]' "* = host=127.0.0.1 port=$PORT auth_user=bouncer" '[pgbouncer]' 'listen_addr = 127.0.0.1' \
+    "listen_port = $((PORT + 2))" 'unix_socket_dir =' 'auth_type = scram-sha-256' "auth_file = $B/pooler/users" "pool_mode = $1" \
+    "auth_query = SELECT * FROM public.lookup(\$1)" "server_round_robin = ${2:-0}" >"$B/pooler/ini"
+  server_launch "$B/pooler" "${AS_POSTGRES[@]}" pgbouncer "$B/pooler/ini"
+  server_await "$B/pooler" env PGPASSWORD=bouncer "$SERVER/bin/psql" -h 127.0.0.1 -p $((PORT + 2)) -U bouncer -d postgres -c 'SELECT 1'
+}
+pooler() {
+  admin "CREATE USER bouncer PASSWORD 'bouncer'; ALTER ROLE operator SUPERUSER"
+  admin "CREATE FUNCTION lookup(name, OUT name, OUT text) SECURITY DEFINER LANGUAGE sql
+    AS 'SELECT usename, passwd FROM pg_catalog.pg_shadow WHERE usename = \$1';
+    REVOKE ALL ON FUNCTION lookup FROM PUBLIC; GRANT EXECUTE ON FUNCTION lookup TO bouncer" -d template1
+  local SETTINGS through=", admin = { user = \"operator\", secret = \"admin\", port = $((PORT + 2)) }"
+  start_pooler transaction
+  CONSUMERS['pooled']=
+  SETTINGS=$through push 4
+  says 'pooler in transaction mode'
+  returns 0 admin "SELECT (SELECT count(*) FROM pg_locks WHERE locktype = 'advisory') + (SELECT count(*) FROM pg_class WHERE relpersistence = 't')"
+  start_pooler session
+  SETTINGS=$through push
+
+  start_pooler transaction
+  SETTINGS=', pooler = "bouncer"'
+  for _ in before after; do
+    push
+    returns 1 connect pooled "$(entry pooled uri | sed "s/:$PORT/:$((PORT + 2))/")" 'SELECT 1'
+    grid 0 rotate db/pooled
+  done
+  server_stop "$B/pooler"
+  unset 'CONSUMERS[pooled]'
+  seen "PgBouncer: an admin was refused in transaction mode and worked in session mode; auth_query found each generation"
+}
