@@ -3,7 +3,8 @@
 //! Callers build `Failure` and match on [`FailedStep`], so neither can grow. A detail travels as a tag at the end of the
 //! cause, such as ` [grid:timeout]`, which [`Failure::message`] removes.
 
-use super::receipt::{FailedStep, Failure};
+use super::receipt::{FailedStep, Failure, failure};
+use crate::types::ServiceName;
 
 /// The receiver's steps that [`FailedStep`] lacks, each with the nearest released step.
 const STEPS: [(&str, FailedStep); 4] = [
@@ -15,6 +16,7 @@ const STEPS: [(&str, FailedStep); 4] = [
 
 const TAG_START: &str = " [grid:";
 const TIMEOUT: &str = "timeout";
+const PARTIAL: &str = "partial";
 
 /// The released step that stands for the receiver's step `name`.
 pub(super) fn nearest_step(name: &str) -> Option<FailedStep> {
@@ -27,7 +29,7 @@ fn split(cause: &str) -> (&str, Vec<&str>) {
     let (mut message, mut details) = (cause, Vec::new());
     while let Some((rest, detail)) = (message.strip_suffix(']'))
         .and_then(|open| open.rsplit_once(TAG_START))
-        .filter(|(_, detail)| *detail == TIMEOUT || nearest_step(detail).is_some())
+        .filter(|(_, detail)| [TIMEOUT, PARTIAL].contains(detail) || nearest_step(detail).is_some())
     {
         message = rest;
         details.push(detail);
@@ -38,7 +40,12 @@ fn split(cause: &str) -> (&str, Vec<&str>) {
 /// Splits a cause into its message and the exact step, if [`FailedStep`] lacks that step.
 pub(crate) fn split_cause(cause: &str) -> (&str, Option<&str>) {
     let (message, details) = split(cause);
-    (message, details.into_iter().find(|name| *name != TIMEOUT))
+    (
+        message,
+        details
+            .into_iter()
+            .find(|name| nearest_step(name).is_some()),
+    )
 }
 
 impl Failure {
@@ -60,6 +67,19 @@ impl Failure {
         self.service.is_some() && split(&self.cause).1.contains(&TIMEOUT)
     }
 
+    /// The failure of a grant list that is loaded except for some accounts.
+    pub(crate) fn partial_load(provider: ServiceName) -> Self {
+        let cause = format!("some accounts could not be loaded or closed{TAG_START}{PARTIAL}]");
+        Self {
+            service: Some(provider),
+            ..failure(FailedStep::Load, cause)
+        }
+    }
+
+    pub(crate) fn is_partial_load(&self) -> bool {
+        split(&self.cause).1.contains(&PARTIAL)
+    }
+
     /// Records the receiver's name for the step, if [`FailedStep`] lacks it, and whether the step timed out.
     pub(super) fn with_details(mut self, step: &str, timed_out: bool) -> Self {
         let step = nearest_step(step).map(|_| step);
@@ -79,7 +99,6 @@ impl Failure {
 mod tests {
     use super::*;
     use crate::compose::sample::name;
-    use crate::delivery::receipt::failure;
 
     fn of_service(cause: &str) -> Failure {
         Failure {

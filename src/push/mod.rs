@@ -12,6 +12,8 @@ mod event;
 mod fence;
 mod held_credentials;
 mod identities;
+mod load_reports;
+mod open_accounts;
 mod outcome;
 pub(crate) mod plan;
 mod provider_files;
@@ -91,6 +93,8 @@ pub struct DeployOptions {
     pub resume: bool,
     /// Also retain versions of the services without `rollout` or `migrate`, so that they can be rolled back.
     pub keeps_all_versions: bool,
+    /// The date of new accounts, for `grid rotate --older-than`. Default: the start of [`PushOptions::today`] in UTC.
+    pub now: Option<jiff::Timestamp>,
 }
 
 /// The I/O and randomness that a push depends on.
@@ -150,17 +154,17 @@ pub fn push_with(
     push_with_notes(mesh, options, deploy, ports, &|_| {})
 }
 
-/// Like [`push_with`], and passes the findings of a take-over to `note` before anything is sent.
+/// Like [`push_with`], and passes to `note` the findings of a take-over, and at the end the accounts left open.
 pub(crate) fn push_with_notes(
     mesh: &Mesh,
     options: &PushOptions,
     deploy: DeployOptions,
     ports: Ports<'_>,
-    note: &dyn Fn(&recovery::RecoveryNote),
+    note: &dyn Fn(&dyn std::fmt::Display),
 ) -> Result<Report, PushError> {
     let (mut run, couriers) = Run::begin(mesh, options, deploy, ports)?;
     run.mint_secrets()?;
-    run.settle(couriers, note)?;
+    run.settle(couriers, &|found| note(found))?;
     run.mint_identities()?;
     run.start_rollouts()?;
     let mut targets = run.first_targets();
@@ -193,6 +197,14 @@ pub(crate) fn push_with_notes(
         run.next_round();
     }
     run.verify_named(couriers)?;
+    run.fail_partial_loads();
+    let world = run.world();
+    for node in run.state.fleet.keys() {
+        for accounts in open_accounts::open_accounts(&world, node) {
+            note(&accounts);
+        }
+    }
+    drop(world);
     run.finish(&targets)
 }
 

@@ -8,6 +8,7 @@ use super::report::Problem;
 use super::run::Run;
 use crate::compose::rules::provider_handover::{closes, may_be_shared};
 use crate::delivery::{Outcome, SendRequest, SkippedServices, skipped_services};
+use crate::kinds::Provider;
 use crate::state::bundle::Bundle;
 use crate::state::location::Location;
 use crate::state::manifest::Manifest;
@@ -102,7 +103,13 @@ impl Run<'_> {
         let known = self.state.fleet.get(node);
         let closed = known.map(|machine| closes(machine, wanted, continuing));
         let closed = closed.into_iter().flatten();
-        let shared = closed.filter(|(_, held)| may_be_shared(held));
+        let shared = closed.filter(|(_, held)| {
+            may_be_shared(held)
+                || held
+                    .provides
+                    .as_ref()
+                    .is_some_and(Provider::may_replicate_accounts)
+        });
         let shared: BTreeSet<ServiceName> = shared.map(|(name, _)| name.clone()).collect();
         for provider in shared {
             let fleet = self.state.fleet.iter();

@@ -52,6 +52,10 @@ impl Run<'_> {
         }
         let state = self.state.edit();
         provision::mint(&mut state.provisions, &wanted, state.era, self.random);
+        let midnight = jiff::tz::Offset::UTC.to_timestamp(self.options.today.into());
+        if let Some(now) = self.deploy.now.or(midnight.ok()) {
+            state.provisions.date(&wanted, now);
+        }
         let changes: Vec<Change> = wanted
             .iter()
             .filter_map(|id| {
@@ -267,16 +271,20 @@ impl Run<'_> {
         let mut store_error: Option<StoreError> = None;
         self.store.idle();
         couriers.send(requests, &mut |node, event| match event {
-            DeliveryEvent::Progress(progress) => (self.emit)(Event::Progress {
-                node: node.clone(),
-                progress,
-            }),
+            DeliveryEvent::Progress(progress) => {
+                let reports = self.load_reports.entry(node.clone()).or_default();
+                reports.observe(&progress);
+                (self.emit)(Event::Progress {
+                    node: node.clone(),
+                    progress,
+                });
+            }
             DeliveryEvent::Settled(outcome) => {
                 let Some(request) = by_node.get(node) else {
                     return;
                 };
                 if store_error.is_none() {
-                    record(self, node, request, outcome);
+                    self.record_with_loads(node, request, outcome, record);
                 }
             }
             DeliveryEvent::Lull => {

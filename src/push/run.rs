@@ -7,6 +7,7 @@ use super::behind::{Survey, survey};
 use super::cached_state::CachedState;
 use super::event::Event;
 use super::fence::fence_owner;
+use super::load_reports::LoadReports;
 use super::report::{Problem, Report, report};
 use super::restarts::RestartProgress;
 use super::{DeployOptions, Named, Ports, PushError, PushOptions};
@@ -56,6 +57,7 @@ pub(super) struct Run<'a> {
     /// The providers that a consumer waits for.
     pub(super) awaited: BTreeSet<ServiceName>,
     pub(super) minted: usize,
+    pub(super) load_reports: BTreeMap<NodeName, LoadReports>,
     pub(super) deploy: DeployOptions,
     pub(super) schedule: Schedule,
     pub(super) restarts: BTreeMap<ServiceName, RestartProgress>,
@@ -123,6 +125,7 @@ impl<'a> Run<'a> {
             skipped: BTreeSet::new(),
             awaited: BTreeSet::new(),
             minted: 0,
+            load_reports: BTreeMap::new(),
             deploy,
             schedule: Schedule::default(),
             restarts: BTreeMap::new(),
@@ -260,6 +263,7 @@ impl<'a> Run<'a> {
                 is_requested || (self.deploy.resume && self.schedule.is_in_wave(node));
             if !self.failed.contains_key(node)
                 && evaluation.is_behind()
+                && !self.is_stalled(node)
                 && (is_requested || !evaluation.is_rolled_back)
             {
                 behind.insert(node.clone());

@@ -93,6 +93,7 @@ impl Arguments {
         DeployOptions {
             resume: self.resume,
             keeps_all_versions: true,
+            now: Some(jiff::Timestamp::now()),
         }
     }
 }

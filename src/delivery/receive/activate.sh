@@ -70,7 +70,7 @@ update_service() {
 		steps=check
 	fi
 	! is_list_outdated || is_first_load=1
-	run_steps "$new" "$steps" || return 1
+	require_loaded_accounts && run_steps "$new" "$steps" || return 1
 	[ -z "$is_first_load" ] || loaded_providers="$loaded_providers $svc"
 	! has "$steps" apply || report "applied $svc"
 }

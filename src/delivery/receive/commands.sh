@@ -53,6 +53,7 @@ relay_output() {
 # Truncates each line of $text, and keeps the lines that "tail -n $selection" selects.
 shorten_text() { text=$(say "$text" | tr -s "\n" | cut -b-501 | tail -n $selection); }
 forward_line() {
+	record_failed_account "$1"
 	printf "out %s %.500s\n" "$svc" "$1"
 	forwarded=$((forwarded + ${#1} + 80))
 }

@@ -68,7 +68,8 @@ close_accounts_early() {
 	closed_early="$closed_early $svc" list=$staging/swap/$svc_list list_commands=$staging/commands/$svc
 	select_workdir "$old" active
 	# The provider may read the file instead of its input.
-	link_out "$workdir" "$relative" "$scratch/old-list" && link_into "$workdir" "$relative" "$list" && load_list && keep_list "$staging" || status=1
+	link_out "$workdir" "$relative" "$scratch/old-list" && link_into "$workdir" "$relative" "$list" && load_list &&
+		record_load "$new" && keep_list "$staging" || status=1
 	[ ! -f "$scratch/old-list" ] || move_into "$workdir" "$relative" "$scratch/old-list"
 	if [ $status = 0 ]; then
 		report "loaded $svc"

@@ -63,9 +63,9 @@ select_list() {
 # Loads and verifies $list, in $workdir.
 load_list() {
 	#@ load
-	run_step load "$list_commands/load" "$svc_load_timeout" "$workdir" "$list" || return 1
+	run_load || return 1
 	#@ loaded
-	[ -f "$list_commands/verify" ] || return 0
+	[ -f "$list_commands/verify" ] && ! is_partly_loaded || return 0
 	announce read-back "$svc" "$svc_load_timeout"
 	retry_script "$list_commands/verify" "$svc_load_timeout" "$workdir" "$list" ||
 		fail check "$svc" "the grant list was loaded, but verification failed: $run_error" "read-back $run_code"
@@ -76,7 +76,7 @@ load_service() {
 	select_list "$1"
 	select_workdir "$1" active
 	load_list || { [ -z "$rolling_back" ] || failed_providers="$failed_providers $svc"; return 1; }
-	[ ! -f "$root/lists/$1/$svc/unknown" ] || rm -f "$root/lists/$1/$svc/unknown"
+	record_load "$1" || return 1
 	[ "$rolling_back" ] || has "$loaded_providers" "$svc" || report "loaded $svc"
 }
 # Loads the grant list only if the provider differs from it.
@@ -98,6 +98,7 @@ keep_list() {
 	[ ! -f "$1/swap/$svc_list" ] || source=$1/swap/$svc_list
 	set -- "$1/commands/$svc/load" "$1/manifest.json" "$1/commands/$svc/verify"
 	[ -f "$3" ] || set -- "$1" "$2"
+	[ ! -f "$root/lists/$new/$svc/unknown" ] || set -- "$@" "$root/lists/$new/$svc/unknown"
 	rm -rf "$scratch/list"
 	mkdir -m 700 "$scratch/list" && ln "$source" "$scratch/list/list" && ln "$@" "$scratch/list/" &&
 		make_private "$root/lists" && mkdir -p "${kept%/*}" && rm -rf "$kept" && mv -T "$scratch/list" "$kept"

@@ -1,0 +1,46 @@
+# A load script that fails for only some accounts names them in lines "grid-failed: USER MESSAGE", where "*" stands for
+# all. Its list then counts as loaded, so that no rollback reopens an account and other services continue. The list is
+# also marked "unknown", so that the next send loads it again and no query acknowledges it.
+
+# The relay calls this for each line of output.
+record_failed_account() {
+	case $1 in "grid-failed: "*) set -- "${1#grid-failed: }" && say "${1%% *}" >>"$scratch/reported" ;; esac
+}
+# Runs the load script on $list. After a partial load, the file failed.$svc has the users.
+run_load() {
+	[ ! -f "$scratch/reported" ] && ! is_partly_loaded || rm -f "$scratch/reported" "$scratch/failed.$svc"
+	announce load "$svc" "$svc_load_timeout"
+	run_script "$list_commands/load" "$svc_load_timeout" "$workdir" "$list" && return
+	# A provider that leaves has no later load to close the remaining accounts.
+	[ "$run_code" = exit-1 ] && [ -f "$scratch/reported" ] && [ "$list" != "$list_commands/empty" ] &&
+		mv -T "$scratch/reported" "$scratch/failed.$svc" || fail load "$svc" "$run_error" "$run_code"
+}
+is_partly_loaded() { [ -f "$scratch/failed.$svc" ]; }
+
+# Records whether the list of $svc in release $1 is fully loaded.
+record_load() {
+	local marker="$root/lists/$1/$svc/unknown"
+	if ! is_partly_loaded; then
+		[ ! -f "$marker" ] || { rm -f "$marker" && rmdir "${marker%/*}"; }
+		return 0
+	fi
+	{ make_private "$root/lists" && mkdir -p "${marker%/*}" && true >"$marker"; } 2>&6 || read_error ||
+		write_failed "the record of a partial load"
+}
+
+# Fails if $svc would switch to an account that its provider on this machine failed to load.
+require_loaded_accounts() {
+	local IFS=" " provider binding users
+	for provider in $loaded_providers; do
+		binding=services/$svc/bindings/$provider
+		[ -f "$scratch/failed.$provider" ] && [ -f "$releases/$new/$binding/username" ] || continue
+		users=$(cat "$scratch/failed.$provider")
+		has_line "$users" "*" || has_line "$users" "$(cat "$releases/$new/$binding/username")" || continue
+		is_unchanged "$binding/username" && is_unchanged "$binding/uri" ||
+			fail load "$provider" "the account of $svc could not be loaded" || return
+	done
+}
+# Whether $old has the same file $1 as $new. The two may share a directory, so only the checksums tell.
+is_unchanged() {
+	[ ! -f "$releases/$new/$1" ] || has_line "$(cat "$releases/$old/sums")" "$(cd "$releases/$new" && sha256sum "./$1")"
+}

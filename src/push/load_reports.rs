@@ -1,0 +1,271 @@
+//! Grant lists that loaded except for some accounts, and the warnings of load scripts.
+//!
+//! The machine activates its release after such a load, so that one account blocks no other service. The failed
+//! accounts are not acknowledged, the machine stays behind, and the push fails once the remaining rounds have run.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::report::Problem;
+use super::run::Run;
+use crate::delivery::{Failure, MAX_OUTPUT_LINES, Outcome, Progress, SendRequest};
+use crate::kinds::{Account, FailedAccounts, LoadReport, Owner};
+use crate::state::manifest::{Grant, Grants, Step};
+use crate::types::{NodeName, ServiceName};
+
+/// Limits the notes and failures that are kept for one machine.
+const MAX_REPORTS: usize = 100;
+
+/// The output of a provider's last load.
+#[derive(Debug, Default)]
+struct Load {
+    is_running: bool,
+    /// The last lines, without their prefixes.
+    output: Vec<String>,
+    all_failed: bool,
+    failed_users: BTreeSet<String>,
+}
+
+impl Load {
+    fn is_partial(&self) -> bool {
+        self.all_failed || !self.failed_users.is_empty()
+    }
+
+    fn push_line(&mut self, line: &str) {
+        // Accounts that share a database share its error.
+        if self.output.last().is_none_or(|last| last != line) {
+            self.output.push(line.to_owned());
+        }
+        if self.output.len() > MAX_OUTPUT_LINES {
+            self.output.remove(0);
+        }
+    }
+}
+
+/// What the load scripts of one machine reported in this push.
+#[derive(Debug, Default)]
+pub(super) struct LoadReports {
+    /// The loads of the send in progress.
+    loads: BTreeMap<ServiceName, Load>,
+    /// Every note so far, of which the first `shown` were passed on. Several rounds may repeat a note.
+    notes: Vec<String>,
+    shown: usize,
+    /// The partial loads of the last send, if its release is active.
+    failure: Option<Failure>,
+}
+
+impl LoadReports {
+    pub(super) fn observe(&mut self, progress: &Progress) {
+        match progress {
+            Progress::Step { step, service } => {
+                self.loads
+                    .values_mut()
+                    .for_each(|load| load.is_running = false);
+                if let Some(service) = service.as_ref().filter(|_| step == Step::Load.name()) {
+                    let load = Load {
+                        is_running: true,
+                        ..Load::default()
+                    };
+                    self.loads.insert(service.clone(), load);
+                }
+            }
+            Progress::Output { service, line } => self.observe_line(service, line),
+            Progress::Retrying { .. } | Progress::Sent { .. } => {}
+        }
+    }
+
+    fn observe_line(&mut self, service: &ServiceName, line: &str) {
+        let load = self.loads.get_mut(service).filter(|load| load.is_running);
+        match (LoadReport::parse(line), load) {
+            (LoadReport::Note(text), _) => {
+                let note = format!("{service}: {text}");
+                if self.notes.len() < MAX_REPORTS && !self.notes.contains(&note) {
+                    self.notes.push(note);
+                }
+            }
+            (LoadReport::Failed(accounts, text), Some(load)) => {
+                load.push_line(text);
+                match accounts {
+                    FailedAccounts::Named(user) if load.failed_users.len() < MAX_REPORTS => {
+                        load.failed_users.insert(user.to_owned());
+                    }
+                    _ => load.all_failed = true,
+                }
+            }
+            (LoadReport::Text(text), Some(load)) => load.push_line(text),
+            (_, None) => {}
+        }
+    }
+
+    /// Adds the new notes to an outcome. A failed send also shows the output of its partial loads.
+    fn annotate(&mut self, outcome: &mut Outcome, partial: &BTreeMap<ServiceName, Load>) {
+        let notes = self.notes.iter().skip(self.shown).cloned();
+        match outcome {
+            Outcome::Applied(applied) => applied.notes.extend(notes),
+            Outcome::Refused(failure)
+            | Outcome::RolledBack { failure, .. }
+            | Outcome::Uncertain(failure) => {
+                let lines = std::mem::take(&mut failure.output);
+                failure.output.extend(lines.iter().filter_map(|line| {
+                    match LoadReport::parse(line) {
+                        LoadReport::Failed(_, text) | LoadReport::Text(text) => {
+                            Some(text.to_owned())
+                        }
+                        LoadReport::Note(_) => None,
+                    }
+                }));
+                let errors = partial
+                    .values()
+                    .flat_map(|load| load.output.iter().cloned());
+                let room = MAX_OUTPUT_LINES.saturating_sub(failure.output.len());
+                let new = errors
+                    .chain(notes)
+                    .filter(|line| !failure.output.contains(line));
+                let new = Vec::from_iter(new.take(room.max(MAX_OUTPUT_LINES / 4)));
+                failure.output.extend(new);
+                let excess = failure.output.len().saturating_sub(MAX_OUTPUT_LINES);
+                failure.output.drain(..excess);
+            }
+            Outcome::KeptBack | Outcome::NotReached(_) | Outcome::Fenced { .. } => return,
+        }
+        self.shown = self.notes.len();
+    }
+}
+
+impl Run<'_> {
+    /// Passes an outcome to `record`, then withdraws the acknowledgement of the accounts that failed to load.
+    pub(super) fn record_with_loads(
+        &mut self,
+        node: &NodeName,
+        request: &SendRequest,
+        mut outcome: Outcome,
+        record: fn(&mut Self, &NodeName, &SendRequest, Outcome),
+    ) {
+        let reports = self.load_reports.entry(node.clone()).or_default();
+        let mut partial = std::mem::take(&mut reports.loads);
+        partial.retain(|_, load| load.is_partial());
+        reports.annotate(&mut outcome, &partial);
+        if matches!(outcome, Outcome::Applied(_)) {
+            reports.failure = partial_failure(&partial, request);
+        } else if !matches!(outcome, Outcome::RolledBack { .. }) {
+            partial.clear();
+        }
+        let before: Vec<Grants> = partial
+            .keys()
+            .map(|provider| self.acknowledged(node, provider))
+            .collect();
+        record(self, node, request, outcome);
+        for ((provider, load), before) in partial.iter().zip(before) {
+            let mut grants = self.acknowledged(node, provider);
+            // An account that was loaded earlier stays usable, so its consumer need not wait.
+            grants.retain(|grant| {
+                before.contains(grant) || !self.has_failed(request, provider, grant, load)
+            });
+            let sent = self.machine(node).sent.as_mut();
+            if let Some(sent) = sent.filter(|sent| sent.grants(provider).is_some()) {
+                sent.lists.insert(provider.clone(), grants);
+            }
+        }
+    }
+
+    fn acknowledged(&self, node: &NodeName, provider: &ServiceName) -> Grants {
+        let grants = self
+            .state
+            .fleet
+            .get(node)
+            .and_then(|machine| machine.admits(provider));
+        grants
+            .into_iter()
+            .flat_map(|grants| grants.iter().cloned())
+            .collect()
+    }
+
+    fn has_failed(
+        &self,
+        request: &SendRequest,
+        provider: &ServiceName,
+        grant: &Grant,
+        load: &Load,
+    ) -> bool {
+        let username = || {
+            let provides = request
+                .bundle
+                .manifest
+                .services
+                .get(provider)?
+                .provides
+                .as_ref()?;
+            let provision = self.state.provisions.get(provider, &grant.consumer)?;
+            let credential = provision.get(grant.generation)?;
+            Some(provides.kind().username(&Account {
+                owner: Owner {
+                    mesh: &self.mesh.name,
+                    provider,
+                },
+                consumer: &grant.consumer,
+                generation: grant.generation,
+                secret: &credential.secret,
+                salt: credential.salt,
+                wants: &grant.wants,
+            }))
+        };
+        load.all_failed || username().is_none_or(|name| load.failed_users.contains(&name))
+    }
+
+    /// Whether `node` is behind only because of a partial load in this push, which another send would repeat.
+    pub(super) fn is_stalled(&self, node: &NodeName) -> bool {
+        if self
+            .load_reports
+            .get(node)
+            .is_none_or(|reports| reports.failure.is_none())
+        {
+            return false;
+        }
+        let sent = self
+            .state
+            .fleet
+            .get(node)
+            .and_then(|machine| machine.sent.as_ref());
+        let composed = self.composer.release(&self.world(), node).ok();
+        sent.zip(composed)
+            .is_some_and(|(sent, (release, _))| sent.manifest.digest() == release.digest())
+    }
+
+    /// Fails the machines whose last send left a list partly loaded.
+    pub(super) fn fail_partial_loads(&mut self) {
+        for (node, reports) in std::mem::take(&mut self.load_reports) {
+            if let Some(failure) = reports.failure.filter(|_| !self.failed.contains_key(&node)) {
+                self.fail(&node, Problem::Unwell(failure));
+            }
+        }
+    }
+}
+
+/// One failure for all partial loads of a send, attributed to the first provider.
+fn partial_failure(
+    partial: &BTreeMap<ServiceName, Load>,
+    request: &SendRequest,
+) -> Option<Failure> {
+    let (first, load) = partial.first_key_value()?;
+    let provides = request
+        .bundle
+        .manifest
+        .services
+        .get(first)
+        .and_then(|service| service.provides.as_ref());
+    let share = (MAX_OUTPUT_LINES / partial.len()).max(1);
+    let output = partial.iter().flat_map(|(provider, load)| {
+        let lines = load
+            .output
+            .iter()
+            .skip(load.output.len().saturating_sub(share));
+        lines.map(move |line| match provider == first {
+            true => line.clone(),
+            false => format!("{provider}: {line}"),
+        })
+    });
+    Some(Failure {
+        output: output.collect(),
+        hint: provides.and_then(|provides| provides.kind().diagnose(first, &load.output)),
+        ..Failure::partial_load(first.clone())
+    })
+}
