@@ -54,6 +54,7 @@ remove_stale_secrets() {
 prune_directory() {
 	local sums
 	if ! has_service "$active_services" "$svc"; then
+		[ ! "$directory" -ef "$releases/$replaced/services/$svc" ] || adopt_last_writes "$replaced" || return 1
 		delete_directory
 	elif [ "$replaced" != - ] && ! is_live "$releases/$replaced/services/$svc" && ! is_twin_of_live "$1"; then
 		# This send gave the service another directory.

@@ -264,6 +264,10 @@ fn file_renamed_over_its_link_is_adopted(shell: Shell) {
     assert_eq!(bed.read("services/app/state.json").unwrap(), "two\n");
     bed.applied(&[app("6")]);
     assert_eq!(bed.read("services/app/state.json").unwrap(), "two\n");
+    bed.applied(&[app("7").command("apply", write("three"))]);
+    bed.applied(&[]);
+    bed.applied(&[app("8")]);
+    assert_eq!(bed.read("services/app/state.json").unwrap(), "three\n");
 }
 
 fn delivered_file_is_only_the_initial_value(shell: Shell) {
