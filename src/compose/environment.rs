@@ -78,12 +78,14 @@ pub fn write(
         .sum();
     let mut text = Zeroizing::new(String::with_capacity(length));
     for (name, (_, value)) in lines {
-        text.push_str(&name);
-        text.push('=');
-        text.push_str(&value);
-        text.push('\n');
+        text.extend([&name, "=", &value, "\n"]);
     }
     Ok(Some(text))
+}
+
+/// Adds a variable, which overrides an earlier one of the same name.
+pub(super) fn append(text: &mut String, name: &str, value: &str) {
+    text.extend([name, "=", &quote(value), "\n"]);
 }
 
 /// Prefixes `name` with its provider. The result never starts with a digit: a shell would run such a line as a command

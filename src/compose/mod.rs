@@ -2,6 +2,7 @@
 //!
 //! The rules choose each machine's services, bindings and grant lists, and [`render`] turns the result into files.
 
+mod application;
 mod authorities;
 pub mod environment;
 mod error;

@@ -9,12 +9,14 @@
 //! services/<provider>/grants.<extension>          the grant list
 //! installs/<service>/<path>                       files installed at an absolute path
 //! commands/<service>/<step>                       step scripts
+//! commands/<service>/{setup,build,user,exec,stop}  only with the keys that need them
 //! commands/<service>/version                      the version's id, with `rollout` or `migrate`
 //! commands/<provider>/empty                       the empty grant list, loaded on removal
 //! ```
 
 mod admin_password;
 mod adopted;
+mod application;
 mod connection;
 mod versioned;
 
@@ -22,7 +24,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use self::versioned::VersionRenderers;
-use super::environment;
 use super::files::{Files, locate, seconds};
 use super::parts::Parts;
 use super::rules::closed_accounts::locked_out_services;
@@ -43,7 +44,7 @@ use crate::state::manifest::{
 };
 use crate::state::masks::{self, Masks};
 use crate::state::{FileList, Release};
-use crate::types::{AbsolutePath, Command, Digest, NodeName, ServiceName};
+use crate::types::{AbsolutePath, Digest, NodeName, ServiceName};
 
 /// The size of the largest file whose content the store keeps.
 pub const MAX_STORED_BYTES: u64 = 64 * 1024;
@@ -289,6 +290,7 @@ impl Composer {
     ) -> Result<ServiceManifest, ComposeError> {
         let bindings = self.bindings(world, node, service, bound, files)?;
         self.own_files(world, node, service, &bindings, files)?;
+        self.generated_files(world, node, service, &bindings, files)?;
         if let (Some(provides), Some(grants)) = (&service.provides, grants) {
             let provider = &provides.provider;
             kind_change::refuse_list(world, &node.name, &service.name, provider, grants)?;
@@ -312,16 +314,6 @@ impl Composer {
         let former_provider = held.filter(|_| service.provides.is_none() && grants.is_some());
         if let (Some(held), Some(grants)) = (former_provider, grants) {
             self.last_provision(world, held, &service.name, grants, files)?;
-        }
-        for (step, command) in [
-            (Step::Test, &service.test),
-            (Step::Apply, &service.apply),
-            (Step::Check, &service.check),
-            (Step::Remove, &service.remove),
-        ] {
-            if let Some(command) = command {
-                files.command(step.name(), &run_line(command))?;
-            }
         }
         Ok(ServiceManifest {
             bindings: bound.clone(),
@@ -349,7 +341,7 @@ impl Composer {
         })
     }
 
-    /// Renders a consumer's bindings and environment file.
+    /// Renders a consumer's bindings.
     fn bindings(
         &self,
         world: &World<'_>,
@@ -416,15 +408,6 @@ impl Composer {
                 )?;
             }
             all.insert(provider.clone(), binding);
-        }
-        let environment = environment::write(&all).map_err(|source| ComposeError::Environment {
-            service: service.name.clone(),
-            source,
-        })?;
-        if let Some(text) = environment {
-            let path = format!("services/{0}/{0}.env", service.name);
-            let mode = default_mode(true, service.owner.as_ref());
-            files.add(path, mode, service.owner.as_ref(), text.as_bytes(), None)?;
         }
         Ok(all)
     }
@@ -705,10 +688,6 @@ impl Release {
         let digest = Digest::of(&canonical);
         Ok(Self::named(manifest, digest))
     }
-}
-
-fn run_line(command: &Command) -> String {
-    format!("exec {}\n", command.to_shell())
 }
 
 /// The previous roots of `node`, until the first delivery to its declared location.

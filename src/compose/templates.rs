@@ -255,8 +255,11 @@ impl Templates {
         limits::set_budget(&mut engine, mesh.nodes.len() + mesh.services.len());
         let loader = Arc::clone(&sources);
         let declared: BTreeSet<String> = mesh.templates().map(ToString::to_string).collect();
+        let extensions = sources.extensions();
         engine.set_loader(move |name| {
-            let read = if declared.contains(name) {
+            let read = if let Some(text) = extensions.inline_template(name) {
+                Ok(text.to_owned())
+            } else if declared.contains(name) {
                 loader.template(name.into())
             } else {
                 loader.included(name.into())

@@ -191,6 +191,12 @@ fn validate_files(
     placeholders: &PlaceholderSources,
     wrong: &mut ErrorSet,
 ) {
+    let extensions = placeholders.extensions();
+    let inline = extensions
+        .service(&service.name)
+        .application
+        .templates(&service.name);
+    let inline: Vec<Utf8PathBuf> = inline.map(|(name, _)| name.into()).collect();
     let paths: BTreeSet<&Utf8Path> = service
         .files
         .iter()
@@ -198,6 +204,7 @@ fn validate_files(
             FileContent::Template(path) => Some(path.as_path()),
             FileContent::Source(_) | FileContent::Inline(_) => None,
         })
+        .chain(inline.iter().map(Utf8PathBuf::as_path))
         .collect();
     if paths.is_empty() {
         return;

@@ -66,11 +66,20 @@ pub(crate) fn run(directory: &Utf8Path, loaded: &Loaded) -> Vec<String> {
 /// The notes on a service's commands and files, grouped by lint.
 fn lint_service(directory: &Utf8Path, loaded: &Loaded, service: &Service) -> [Vec<String>; 8] {
     let [line_endings, placeholders] = scripts::run(directory, service);
+    let extensions = loaded.extensions();
+    let settings = extensions.service(&service.name);
+    let mut all = commands(service);
+    let more = settings.commands();
+    all.extend(more.map(|(key, command)| (key, service.name.to_string(), command)));
     [
         not_rendered(loaded, service),
-        templated_commands(service),
-        shell_syntax(&commands(service)),
-        missing_file::run(service),
+        templated_commands(&all),
+        shell_syntax(&all),
+        // A build creates files that the declaration does not list.
+        match settings.application.build {
+            Some(_) => Vec::new(),
+            None => missing_file::run(service),
+        },
         bare_name::run(service),
         not_executable::run(service),
         line_endings,
@@ -237,9 +246,8 @@ fn is_script_with_arguments(argument: &&String) -> bool {
 }
 
 /// Commands that contain template expressions, which are not rendered.
-fn templated_commands(service: &Service) -> Vec<String> {
-    let commands = commands(service).into_iter();
-    let templated = commands.filter(|(_, _, command)| {
+fn templated_commands(commands: &[DeclaredCommand<'_>]) -> Vec<String> {
+    let templated = commands.iter().filter(|(_, _, command)| {
         command
             .words()
             .iter()

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::manifest::StepSeconds;
 use crate::mesh::Variables;
+use crate::mesh::extensions::application::Application;
 use crate::types::{AbsolutePath, Command, Digest, ReleasePath, ServiceName};
 
 /// Data of any size in the store, as the digests of its consecutive chunks.
@@ -41,6 +42,8 @@ pub(crate) struct Definition {
     pub check: Option<Command>,
     pub remove: Option<Command>,
     pub limits: StepSeconds,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub application: Option<Application>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

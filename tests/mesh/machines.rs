@@ -327,7 +327,7 @@ PORT = "80"
     mesh.toml:12:15: unknown key `environment`
       12 | [services.web.environment]
          |               ^^^^^^^^^^^
-         = deliver an environment file with `files`; any variables from providers are in `{release}/NAME.env`
+         = use `env = { NAME = "value" }` for environment variables
     "#);
 }
 

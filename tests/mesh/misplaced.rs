@@ -166,9 +166,9 @@ username = "maria"
 [services.notice]
 name = "notice"
 timeout = "5s"
-env = { A = "1" }
+environment = { A = "1" }
 depends_on = ["broker"]
-user = "maria"
+group = "maria"
 files = [{ name = "a", text = "", group = "a" }, { path = "b", src = "b" }]
 provides = { kind = "rabbitmq", user = "a" }
 "#;
@@ -208,19 +208,19 @@ provides = { kind = "rabbitmq", user = "a" }
          | ^^^^^^^
          = use `limits` for timeouts, like `limits = { check = "2m" }`
 
-    mesh.toml:17:1: unknown key `env`
-      17 | env = { A = "1" }
-         | ^^^
-         = deliver an environment file with `files`; any variables from providers are in `{release}/NAME.env`
+    mesh.toml:17:1: unknown key `environment`
+      17 | environment = { A = "1" }
+         | ^^^^^^^^^^^
+         = use `env = { NAME = "value" }` for environment variables
 
     mesh.toml:18:1: unknown key `depends_on`
       18 | depends_on = ["broker"]
          | ^^^^^^^^^^
          = use `consumes = ["broker"]` to depend on a provider
 
-    mesh.toml:19:1: unknown key `user`
-      19 | user = "maria"
-         | ^^^^
+    mesh.toml:19:1: unknown key `group`
+      19 | group = "maria"
+         | ^^^^^
          = use `owner = "user:group"` to set file ownership
 
     mesh.toml:20:12: unknown key `name`

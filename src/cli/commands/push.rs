@@ -400,6 +400,7 @@ fn execute(
     listener: Option<&mut dyn FnMut(&Event)>,
 ) -> Result<Report, CommandError> {
     let send_time = io.send_time;
+    let extensions = io.sources.extensions();
     let print_note = context.ui.stderr_printer();
     let in_progress = context.under_way.clone();
     let run = |print: &mut dyn FnMut(&Event)| {
@@ -448,7 +449,7 @@ fn execute(
         })?;
         return output_error.map_or(Ok(report), Err);
     }
-    let mut narrator = Narrator::new(&mut context.ui, mesh, heading, send_time);
+    let mut narrator = Narrator::new(&mut context.ui, mesh, &extensions, heading, send_time);
     #[cfg(debug_assertions)]
     let stop_after = crate::cli::stop_after::StopAfter::default();
     let report = run(&mut |event| {

@@ -8,7 +8,7 @@ use super::progress::{Bars, message};
 use super::ui::{Line, TextStyle, Ui};
 use crate::cli::exit::CommandError;
 use crate::delivery::{Applied, Progress};
-use crate::mesh::{Mesh, Service};
+use crate::mesh::{Extensions, Mesh, Service};
 use crate::push::{Event, Problem, Reason, SendReason};
 use crate::types::{NodeName, ServiceName};
 
@@ -31,6 +31,7 @@ pub(crate) struct Heading {
 pub(crate) struct Narrator<'a> {
     ui: &'a mut Ui,
     mesh: &'a Mesh,
+    extensions: &'a Extensions,
     heading: Heading,
     columns: Columns,
     bars: Bars,
@@ -56,6 +57,7 @@ impl<'a> Narrator<'a> {
     pub fn new(
         ui: &'a mut Ui,
         mesh: &'a Mesh,
+        extensions: &'a Extensions,
         heading: Heading,
         send_time: &'a dyn Fn(&NodeName) -> Option<Duration>,
     ) -> Self {
@@ -64,6 +66,7 @@ impl<'a> Narrator<'a> {
         Self {
             ui,
             mesh,
+            extensions,
             heading,
             columns,
             bars,
@@ -383,10 +386,10 @@ impl<'a> Narrator<'a> {
             self.mesh.services.get(name).is_some_and(what)
         };
         // No command ran for a service without `apply`.
-        let ran = applied
-            .applied
-            .iter()
-            .filter(|name| has(name, |service| service.apply.is_some()));
+        let ran = applied.applied.iter().filter(|name| {
+            has(name, |service| service.apply.is_some())
+                || self.extensions.service(name).generates_apply()
+        });
         let mut touched = applied.loaded.iter().chain(&applied.applied);
         let mut steps = vec![begin.to_owned()];
         let mut step = |what: &str, names: String| {
@@ -397,7 +400,10 @@ impl<'a> Narrator<'a> {
         step("loaded", phrases::list(&applied.loaded));
         step("applied", phrases::list(ran));
         step("removed", phrases::list(&applied.removed));
-        if touched.any(|name| has(name, |service| service.check.is_some())) {
+        if touched.any(|name| {
+            has(name, |service| service.check.is_some())
+                || self.extensions.service(name).generates_check()
+        }) {
             steps.push("check ok".to_owned());
         }
         steps

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use super::Composer;
+use crate::compose::application::Context;
 use crate::compose::files::{Files, locate};
 use crate::compose::rules::leaders;
 use crate::compose::rules::rollouts::{Goals, Selected, select};
@@ -137,6 +138,19 @@ fn add_policy_files(version: &Version, files: &mut Files<'_>) -> Result<(), Comp
     let Some(command) = &version.definition.migrate else {
         return Ok(());
     };
+    if let Some(application) = version
+        .definition
+        .application
+        .as_ref()
+        .filter(|keys| keys.has_context())
+    {
+        let context = Context {
+            service: files.service,
+            application,
+            is_consumer: !version.definition.consumes.is_empty(),
+        };
+        return files.command(Version::MIGRATE, &context.command(command));
+    }
     let environment = match version.definition.consumes.is_empty() {
         true => String::new(),
         false => format!("set -a\n[ ! -f {0}.env ] || . ./{0}.env\n", files.service),

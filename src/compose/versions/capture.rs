@@ -19,6 +19,11 @@ pub(super) fn capture(
         .files
         .iter()
         .map(|file| capture_file(file, sources.as_ref()));
+    let application = sources
+        .extensions()
+        .service(&service.name)
+        .application
+        .clone();
     let definition = Definition {
         files: files.collect::<Result<_, _>>()?,
         owner: service
@@ -35,6 +40,7 @@ pub(super) fn capture(
         check: service.check.clone(),
         remove: service.remove.clone(),
         limits: seconds(service.limits),
+        application: (application != Default::default()).then_some(application),
     };
     let templates = template_inputs::templates(mesh, service, sources)?;
     let variable_names = template_inputs::variable_names(templates.values());

@@ -44,7 +44,11 @@ impl Restored {
                 _ => service.files.push(file),
             }
         }
+        let mut extensions = checkout.extensions().as_ref().clone();
+        let settings = extensions.services.entry(service.name.clone()).or_default();
+        settings.application = version.definition.application.clone().unwrap_or_default();
         let sources = VersionSources {
+            extensions: Arc::new(extensions),
             variables: Arc::new(variables::restore(version, &checkout.variables())),
             version: Arc::clone(version),
             checkout: Arc::clone(checkout),
@@ -114,10 +118,11 @@ fn entry(
     })
 }
 
-/// The checkout, with a version's templates and variables in place of the declared ones.
+/// The checkout, with a version's templates, variables and application in place of the declared ones.
 struct VersionSources {
     version: Arc<Version>,
     variables: Arc<Variables>,
+    extensions: Arc<crate::mesh::Extensions>,
     checkout: Arc<dyn Sources>,
 }
 
@@ -145,7 +150,7 @@ impl Sources for VersionSources {
     }
 
     fn extensions(&self) -> Arc<crate::mesh::Extensions> {
-        self.checkout.extensions()
+        Arc::clone(&self.extensions)
     }
 
     fn variables(&self) -> Arc<Variables> {

@@ -20,7 +20,12 @@ pub(super) fn templates(
     service: &Service,
     sources: &Arc<dyn Sources>,
 ) -> Result<Texts, SourceError> {
-    let mut pending = Vec::new();
+    let extensions = sources.extensions();
+    let inline = extensions
+        .service(&service.name)
+        .application
+        .templates(&service.name);
+    let mut pending = Vec::from_iter(inline.map(|(name, text)| (name.into(), text.to_owned())));
     for file in &service.files {
         if let FileContent::Template(path) = &file.content {
             pending.push((path.clone(), sources.template(path)?));

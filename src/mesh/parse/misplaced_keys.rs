@@ -186,6 +186,10 @@ fn hint_for(
     let Some((name, table)) = service else {
         return synonym_hint(current, key).or_else(|| unrelated_table_hint(input, Some(current)));
     };
+    // In these tables, the service's own `user` is not the likely meaning.
+    if key == "user" && matches!(current, TableKind::Provides | TableKind::File) {
+        return synonym_hint(current, key);
+    }
     let has = |kind: &TableKind| *kind != current && kind.has(key, Some(table));
     if current == TableKind::Provides && !has(&TableKind::Service) && kind_with(key).is_some() {
         return None; // Already reported as a key of another provider kind.
@@ -284,8 +288,8 @@ const SYNONYMS: [(TableKind, &[&str], &str); 15] = [
     ),
     (
         TableKind::Service,
-        &["env", "environment"],
-        "deliver an environment file with `files`; any variables from providers are in `{release}/NAME.env`",
+        &["environment"],
+        "use `env = { NAME = \"value\" }` for environment variables",
     ),
     (
         TableKind::Service,
@@ -294,7 +298,7 @@ const SYNONYMS: [(TableKind, &[&str], &str); 15] = [
     ),
     (
         TableKind::Service,
-        &["group", "user"],
+        &["group"],
         "use `owner = \"user:group\"` to set file ownership",
     ),
     (

@@ -9,6 +9,7 @@ use super::file::{FileSpans, files};
 use super::headers::{Section, explain_dotted_names};
 use super::input::{Input, Table, parse_name};
 use super::machine::Machines;
+use super::raw::application::OrTable;
 use super::raw::schema::{kind_with, required_keys};
 use super::read_error::{listed, missing_key, nearest_of_many, quoted};
 use super::reader::{read, read_table_with};
@@ -19,7 +20,7 @@ use crate::kinds::{ExecOptions, Provider};
 use crate::mesh::DeployPolicy;
 use crate::mesh::diagnostics::span::{At, Problem, Span};
 use crate::mesh::model::extensions::ServiceExtensions;
-use crate::mesh::model::{Limits, Move, Provides, Service};
+use crate::mesh::model::{Limits, Move, Owner, Provides, Service};
 use crate::mesh::tree::PrivateFiles;
 use crate::types::{NodeName, ReleasePath, ServiceName, Tag, nearest};
 
@@ -120,6 +121,7 @@ fn draft<'a>(
         consumes: BTreeMap::new(),
     };
     let Some(table) = table else { return draft };
+    let mut listen = None;
     if let Some(raw) = read::<raw::Service>(table, problems) {
         draft.policy = policy(&raw, problems);
         draft.extensions = extensions::service(&raw, problems);
@@ -134,10 +136,15 @@ fn draft<'a>(
         draft.named.extend(raw.node.map(|node| ("node", node)));
         draft.named.extend(nodes.map(|node| ("nodes", node)));
         let service = &mut draft.service;
-        service.owner = raw.owner.map(|owner| owner.0);
+        let user = raw.user.and_then(|user| Owner::parse(user.0.as_str()));
+        service.owner = raw.owner.map(|owner| owner.0).or(user);
+        listen = raw.listen;
         service.test = raw.test;
         service.apply = raw.apply;
-        service.check = raw.check;
+        service.check = match raw.check {
+            Some(OrTable::Short(command)) => Some(command),
+            _ => None,
+        };
         service.remove = raw.remove;
         service.metrics = raw.metrics.map(|metrics| metrics.0);
         service.signals = raw
@@ -166,6 +173,8 @@ fn draft<'a>(
         );
         (draft.service.files, draft.files) = files.into_iter().unzip();
     }
+    draft.extensions.setup.listener =
+        extensions::setup::listener(&draft, listen.as_ref(), problems);
     draft
 }
 

@@ -354,7 +354,7 @@ fn owner(text: &str) -> Result<Owner, String> {
     })
 }
 
-fn variable(text: &str) -> Result<String, String> {
+pub(super) fn variable(text: &str) -> Result<String, String> {
     let head = text
         .bytes()
         .next()

@@ -91,6 +91,8 @@ fn is_only_scraped(draft: &Draft<'_>) -> bool {
         && service.consumes.is_empty()
         && service.files.is_empty()
         && draft.policy.is_none()
+        && draft.extensions.application == Default::default()
+        && draft.extensions.setup == Default::default()
         && commands.iter().all(|command| command.is_none())
 }
 
@@ -259,7 +261,11 @@ fn misspelt_release(draft: &Draft<'_>, problems: &mut Vec<Problem>) {
         ("check", service.check.as_ref()),
         ("remove", service.remove.as_ref()),
     ];
-    let own = own.map(|(key, command)| (key, command, draft.table, draft.span));
+    let more = draft.extensions.commands();
+    let own = (own
+        .into_iter()
+        .chain(more.map(|(key, command)| (key, Some(command)))))
+    .map(|(key, command)| (key, command, draft.table, draft.span));
     let provides = service.provides.as_ref().map(|provides| &provides.provider);
     let of_kind = match (provides, draft.provides) {
         (Some(provider), Some(span)) => {
@@ -272,7 +278,7 @@ fn misspelt_release(draft: &Draft<'_>, problems: &mut Vec<Problem>) {
         }
         _ => Vec::new(),
     };
-    for (key, command, table, fallback) in own.into_iter().chain(of_kind) {
+    for (key, command, table, fallback) in own.chain(of_kind) {
         let span = table.and_then(|table| table.get(key));
         let span = span.map_or(fallback, |command| command.key);
         let words = command

@@ -1,20 +1,24 @@
 //! The declared settings for which [`Service`](super::Service) and [`Node`](super::Node) have no field. Callers build
 //! those types, so they cannot gain one.
 
+pub(crate) mod application;
 pub(crate) mod caches;
 pub(crate) mod persist;
+pub(crate) mod setup;
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 use std::time::Duration;
 
+use self::application::Application;
 use self::caches::CachePattern;
 use self::persist::PersistentPath;
+use self::setup::Setup;
 use crate::types::{NodeName, SecretName, ServiceName};
 
 /// The settings of a declaration that are not part of [`Mesh`](super::Mesh). Opaque: pass it from
 /// [`Loaded::extensions`](crate::mesh::Loaded::extensions) to a push through its sources.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub struct Extensions {
     pub(crate) services: BTreeMap<ServiceName, ServiceExtensions>,
     pub(crate) nodes: BTreeMap<NodeName, NodeExtensions>,
@@ -29,6 +33,14 @@ impl Extensions {
         self.services.get(name).unwrap_or(&DEFAULT)
     }
 
+    /// The text of a template that is a value in the declaration. See [`application::InlineKey`].
+    pub(crate) fn inline_template(&self, name: &str) -> Option<&str> {
+        let (service, _) = name.strip_prefix("services.")?.split_once('.')?;
+        let (service, settings) = self.services.get_key_value(service)?;
+        let mut templates = settings.application.templates(service);
+        templates.find_map(|(other, text)| (other == name).then_some(text))
+    }
+
     /// The settings of a machine, or the defaults if it is not declared.
     pub(crate) fn node(&self, name: &NodeName) -> &NodeExtensions {
         static DEFAULT: LazyLock<NodeExtensions> = LazyLock::new(NodeExtensions::default);
@@ -38,11 +50,39 @@ impl Extensions {
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct ServiceExtensions {
+    pub application: Application,
+    pub setup: Setup,
     /// Sorted. No path is inside another.
     pub persist: Vec<PersistentPath>,
     pub caches: Vec<CachePattern>,
     /// A declared service. Following these never leads to a cycle.
     pub follows: Option<ServiceName>,
+}
+
+impl ServiceExtensions {
+    /// The commands of `setup`, `build` and `run`, each with its key.
+    pub fn commands(&self) -> impl Iterator<Item = (&'static str, &crate::types::Command)> {
+        let setup = self.setup.commands.iter();
+        let build = self
+            .application
+            .build
+            .iter()
+            .flat_map(|build| &build.commands);
+        let run = self.application.run.values();
+        (setup.map(|command| ("setup", command)))
+            .chain(build.map(|command| ("build", command)))
+            .chain(run.map(|process| ("run", &process.command)))
+    }
+
+    /// Whether the service has an `apply` script even without that key.
+    pub fn generates_apply(&self) -> bool {
+        !self.application.run.is_empty() || self.setup.listener.is_some()
+    }
+
+    /// Whether the service has a `check` script even without a command.
+    pub fn generates_check(&self) -> bool {
+        self.generates_apply() || self.application.http_check.is_some()
+    }
 }
 
 #[derive(Debug, Clone)]

@@ -1,9 +1,11 @@
 //! Parses and validates the keys that are kept in [`Extensions`](crate::mesh::Extensions).
 
+mod application;
 mod become_password;
 mod caches;
 mod follows;
 mod persist;
+pub(super) mod setup;
 
 use super::items::Items;
 use super::raw;
@@ -16,6 +18,8 @@ const MAX_ENTRIES: usize = 64;
 
 pub(crate) fn service(raw: &raw::Service, problems: &mut Vec<Problem>) -> ServiceExtensions {
     ServiceExtensions {
+        application: application::read(raw, problems),
+        setup: setup::read(raw, problems),
         persist: persist::read(limited("persist", &raw.persist, problems), problems),
         caches: caches::read(limited("caches", &raw.caches, problems), problems),
         follows: raw.follows.clone(),
@@ -38,6 +42,7 @@ pub(crate) fn node(
 /// The checks that need a service's files or other services.
 pub(crate) fn validate(drafts: &Drafts<'_>, problems: &mut Vec<Problem>) {
     for draft in drafts.values() {
+        application::validate(draft, problems);
         persist::validate(draft, problems);
     }
     follows::validate(drafts, problems);

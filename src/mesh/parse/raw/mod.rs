@@ -3,6 +3,7 @@
 //!
 //! Some required keys are `Option`s so that the parser can give a better error than serde when they are missing.
 
+pub(crate) mod application;
 mod become_password;
 mod rollout;
 pub(crate) mod schema;
@@ -13,11 +14,13 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
+use self::application::{Commands, HttpCheck, Listen, OrTable, Process, Scalar};
 use super::strings::{
     AgeKey, Day, Host, Limit, LocalPath, Login, Machines, Metrics, Mode, OwnerAndGroup, Pin,
     Reason, Store, User, Variable, Versions,
 };
 use crate::mesh::diagnostics::span::At;
+use crate::mesh::model::extensions::application::ProcessName;
 use crate::mesh::model::variables::Values;
 use crate::mesh::model::{CourierKind, Move};
 use crate::types::{Command, MeshName, NodeName, Region, SecretName, ServiceName, Tag, Zone};
@@ -327,6 +330,28 @@ pub(crate) struct Service {
     #[schemars(with = "Option<schema::Consumes>")]
     #[expect(dead_code, reason = "read on its own: its keys depend on the kind")]
     consumes: Deferred,
+    /// Packages to install with the machine's package manager if they are missing. None is upgraded or removed.
+    #[serde(default)]
+    pub packages: Vec<At<String>>,
+    /// The user that builds and runs the service, and the default `owner`. It is created if it is missing.
+    pub user: Option<User>,
+    /// A command, or a list of commands, that prepares the machine after `packages` and `user`. It runs as the login,
+    /// and again only when it changes.
+    pub setup: Option<Commands>,
+    /// Whether grid opens a database server to its consumers. Default: true if `packages` includes the server and the
+    /// service has no `apply`.
+    pub listen: Option<OrTable<bool, Listen>>,
+    /// Environment variables for the service's commands and processes. A string may be a template.
+    #[serde(default)]
+    #[schemars(with = "Option<BTreeMap<String, Scalar>>")]
+    pub env: BTreeMap<String, At<Scalar>>,
+    /// A command, or a list of commands, that runs on each machine in a new version's directory, before `test` and
+    /// `migrate`.
+    pub build: Option<Commands>,
+    /// The processes that systemd runs, by name: a command, or a table.
+    #[serde(default)]
+    #[schemars(with = "Option<BTreeMap<ProcessName, OrTable<Command, Process>>>")]
+    pub run: BTreeMap<ProcessName, At<OrTable<Command, Process>>>,
     /// The owner of the bindings and the default owner of the files, as `user` or `user:group`. By default, files that
     /// contain secrets are readable only by their owner and group.
     pub owner: Option<OwnerAndGroup>,
@@ -357,8 +382,8 @@ pub(crate) struct Service {
     pub caches: Vec<At<String>>,
     /// The command that makes the service load its new files.
     pub apply: Option<Command>,
-    /// The health check command, retried until it succeeds or times out.
-    pub check: Option<Command>,
+    /// The health check, retried until it succeeds or times out: a command, or `{ http = "URL" }`.
+    pub check: Option<OrTable<Command, HttpCheck>>,
     /// Runs when the service is removed from a machine.
     pub remove: Option<Command>,
     /// The metrics URL that the machine's site daemon scrapes, like "http://127.0.0.1:15692/metrics".
@@ -456,6 +481,10 @@ pub(crate) struct File {
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Limits {
+    /// The timeout for `packages` and `setup` together. Default: "30m".
+    pub setup: Option<Limit>,
+    /// The timeout for `build`. Default: "30m".
+    pub build: Option<Limit>,
     /// The timeout for `test`. Default: "30s".
     pub test: Option<Limit>,
     /// The timeout for `migrate`. Default: "10m".

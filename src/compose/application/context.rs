@@ -1,0 +1,82 @@
+//! The user and the environment in which an application's commands and processes run.
+
+use super::{Script, exec, sequence};
+use crate::mesh::extensions::application::{Application, Steps};
+use crate::types::{Command, Digest, ServiceName, shell};
+
+pub(in crate::compose) struct Context<'a> {
+    pub service: &'a ServiceName,
+    pub application: &'a Application,
+    pub is_consumer: bool,
+}
+
+impl Context<'_> {
+    /// Whether the service uses any of the keys that give its commands a context.
+    pub fn is_active(&self) -> bool {
+        self.application.has_context()
+    }
+
+    /// Shell commands, each ending in `; `, that export the environment. They run as the user, who owns the file and
+    /// could otherwise make root read another one.
+    pub(super) fn exports(&self) -> String {
+        let file = format!("\"$GRID_RELEASE/{}.env\"", self.service);
+        let mut commands = Vec::new();
+        if let Some(user) = &self.application.user {
+            commands.push(format!("[ -w \"$HOME\" ] || HOME=/home/{user}"));
+        }
+        if self.is_consumer {
+            commands.push("export SERVICE_BINDING_ROOT=\"$GRID_RELEASE/bindings\"".to_owned());
+        }
+        if !self.application.env.is_empty() {
+            commands.push(format!("set -a; . {file}; set +a"));
+        } else if self.is_consumer {
+            // A binding need not have variables.
+            commands.push(format!(
+                "set -a; ! [ -e {file} -o -L {file} ] || . {file}; set +a"
+            ));
+        }
+        commands
+            .iter()
+            .flat_map(|command| [command, "; "])
+            .collect()
+    }
+
+    /// Ends `script` by running `body` in the context, with the script's arguments.
+    pub(super) fn enter(&self, body: &str, script: &mut Script) {
+        let body = self.exports() + body;
+        match &self.application.user {
+            Some(user) => script
+                .set("user", user)
+                .include(include_str!("become.sh"))
+                .line(format!("become sh -c {} grid \"$@\"", shell::quote(&body))),
+            None => script.line(body),
+        };
+    }
+
+    fn script(&self, body: &str) -> Script {
+        let mut script = Script::default();
+        self.enter(body, &mut script);
+        script
+    }
+
+    pub fn command(&self, command: &Command) -> String {
+        self.script(&exec(command)).finish()
+    }
+
+    /// The script through which `grid exec --service` runs its arguments.
+    pub fn launcher(&self) -> String {
+        self.script("exec \"$@\"").finish()
+    }
+
+    /// A build can bake `env` and templates into its output, so the script changes with `inputs`.
+    pub fn build(&self, build: &Steps, inputs: Digest) -> String {
+        // Paths that a build records must be those of the final directory.
+        let body = format!(
+            "cd -P . || exit\nGRID_RELEASE=$PWD\n{}",
+            sequence(&build.commands)
+        );
+        let mut script = self.script(&body);
+        script.line(format!("# inputs {}", inputs.short()));
+        script.finish_with_timeout(build.timeout_seconds)
+    }
+}

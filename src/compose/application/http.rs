@@ -1,0 +1,67 @@
+//! The script of `check.http`.
+
+use std::collections::BTreeMap;
+
+use super::Script;
+use crate::mesh::extensions::application::HttpCheck;
+use crate::types::{ScrapeUrl, shell};
+
+/// A check with its templates rendered.
+pub(in crate::compose) struct HttpRequest<'a> {
+    pub check: &'a HttpCheck,
+    pub url: ScrapeUrl,
+    /// The names are in lower case.
+    pub headers: BTreeMap<&'a str, String>,
+}
+
+impl HttpRequest<'_> {
+    /// With `has_units`, a failure also shows the processes' journal.
+    pub(super) fn check(&self, has_units: bool, script: &mut Script) {
+        let (url, contains) = (&self.url, self.check.contains.as_deref());
+        let (authority, path) = (url.authority(), url.path());
+        let scheme = if url.is_https() { "https" } else { "http" };
+        let host = self.headers.get("host").unwrap_or(&authority);
+        let mut headers = vec![format!("Host: {host}")];
+        let others = self.headers.iter().filter(|(name, _)| **name != "host");
+        headers.extend(others.map(|(name, value)| format!("{name}: {value}")));
+        // HTTP/1.0 has no chunks, which could split the text.
+        let (version, amount) = match contains {
+            Some(_) => ("1.0", "-c 1048576"),
+            None => ("1.1", "-n 1"),
+        };
+        let request = match url.is_https() {
+            true => String::new(),
+            false => format!(
+                "GET {path} HTTP/{version}\r\n{}\r\nConnection: close\r\n\r\n",
+                headers.join("\r\n")
+            ),
+        };
+        let statuses: Vec<String> = self.check.statuses.iter().map(u16::to_string).collect();
+        let accepted = match statuses.is_empty() {
+            true => "2..".to_owned(),
+            false => statuses.join("|"),
+        };
+        let options = headers
+            .iter()
+            .map(|header| format!(" --header {}", shell::quote(header)));
+        let journal = match has_units {
+            true => "for unit in $daemons; do show_journal \"$unit\"; done; ",
+            false => "",
+        };
+        script
+            .set("url", &url.to_string())
+            .set("named_url", &format!("{scheme}://{host}{path}"))
+            .set("authority", &authority)
+            .set("host", url.host())
+            .set("port", &url.port().to_string())
+            .set("request", &request)
+            .set("amount", amount)
+            .set("accepted", &accepted)
+            .set("contains", contains.unwrap_or_default())
+            .include(include_str!("http.sh"))
+            .line(format!(
+                "check_http{} || {{ {journal}fail \"$problem\"; }}",
+                String::from_iter(options)
+            ));
+    }
+}

@@ -1,0 +1,29 @@
+# shellcheck shell=sh disable=SC2154,SC2016,SC2034
+# Prints the response to a GET of $url, from its status line on. The arguments are the headers, as options for curl and
+# wget. A bare Debian machine has neither of them, so bash sends $request where it can.
+fetch() {
+	if [ "$request" ] && installed bash; then
+		timeout 10 bash --norc -c 'exec 3<>"/dev/tcp/$1/$2" && printf %s "$3" >&3 && head $4 <&3' connect "$host" "$port" "$request" "$amount"
+	elif installed curl; then
+		curl --disable --silent --show-error --include --globoff --noproxy '*' --max-time 10 --connect-to "::$authority" "$@" "$named_url" | head -c 1048576
+	elif [ "$request" ] && installed wget; then
+		http_proxy="" timeout 10 wget -q -S -O - "$@" "$url" 2>&1 | head -c 1048576
+	else
+		echo "add curl to \`packages\`"
+	fi 2>&1
+}
+
+# Sets $problem and fails, unless the status matches the regular expression $accepted and the response has $contains.
+check_http() {
+	response=$(fetch "$@" | tr -d '\000\r')
+	status=$(printf '%s\n' "$response" | sed -n 's|^ *HTTP/[0-9.]* \([2-9][0-9][0-9]\).*|\1|p' | head -n 1)
+	if [ -z "$status" ]; then
+		problem="no HTTP response from $url: $(printf '%s\n' "${response:-timeout or closed connection}" | head -n 1 | cut -c-200)"
+	elif ! echo "$status" | grep -Eqx "$accepted"; then
+		problem="$url answered with status $status"
+	else
+		case $response in *"$contains"*) return 0 ;; esac
+		problem="the response from $url does not contain \"$contains\""
+	fi
+	return 1
+}

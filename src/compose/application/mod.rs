@@ -1,0 +1,177 @@
+//! Expands `packages`, `user`, `setup`, `build`, `env`, `run`, `check.http` and `listen` into scripts and unit files.
+//!
+//! The generated text enters release digests, so a change to it restarts users' services. The comments of the `.sh`
+//! files are not part of it.
+
+mod context;
+mod http;
+mod listener;
+mod setup;
+mod units;
+
+pub(super) use self::context::Context;
+pub(super) use self::http::HttpRequest;
+pub(super) use self::listener::OpenServer;
+pub(super) use self::setup::script as setup_script;
+pub(super) use self::units::Units;
+use crate::mesh::Service;
+use crate::state::manifest::Step;
+use crate::types::{Command, shell};
+
+/// A shell script under construction, which starts with the functions of `prelude.sh`.
+#[derive(Debug, Default)]
+struct Script(String);
+
+impl Script {
+    fn line(&mut self, line: impl AsRef<str>) -> &mut Self {
+        self.0.push_str(line.as_ref());
+        self.0.push('\n');
+        self
+    }
+
+    fn set(&mut self, variable: &str, value: &str) -> &mut Self {
+        self.line(format!("{variable}={}", shell::quote(value)))
+    }
+
+    fn include(&mut self, source: &str) -> &mut Self {
+        let lines = source.lines().map(str::trim_start);
+        for line in lines.filter(|line| !line.is_empty() && !line.starts_with('#')) {
+            self.line(line);
+        }
+        self
+    }
+
+    fn finish(&self) -> String {
+        let mut script = Self::default();
+        script.include(include_str!("prelude.sh"));
+        script.0 + &self.0
+    }
+
+    /// Starts with the lines from which the machine reads the timeout.
+    fn finish_with_timeout(&self, seconds: Option<u64>) -> String {
+        let timeout = seconds.map(|seconds| format!("# timeout {seconds}\n"));
+        format!(
+            "#!/bin/sh\n{}{}",
+            timeout.unwrap_or_default(),
+            self.finish()
+        )
+    }
+}
+
+/// Runs `commands` in order, announcing each, and exits at the first failure.
+fn sequence(commands: &[Command]) -> String {
+    let lines = commands.iter().map(|command| {
+        let title = shell::quote(&command.words().join(" "));
+        format!(
+            "printf '+ %.200s\\n' {title}\n({}) || exit\n",
+            exec(command)
+        )
+    });
+    lines.collect()
+}
+
+fn exec(command: &Command) -> String {
+    format!("exec {}", command.to_shell())
+}
+
+/// Everything that contributes to the commands of one service on one machine.
+pub(super) struct Commands<'a> {
+    pub service: &'a Service,
+    pub context: &'a Context<'a>,
+    pub units: Option<&'a Units<'a>>,
+    pub request: Option<&'a HttpRequest<'a>>,
+    pub server: Option<&'a OpenServer<'a>>,
+}
+
+impl Commands<'_> {
+    /// The script of each step that has one.
+    pub fn scripts(&self) -> impl Iterator<Item = (Step, String)> {
+        let scripts = [
+            (Step::Test, self.test()),
+            (Step::Apply, self.apply()),
+            (Step::Check, self.check()),
+            (Step::Remove, self.remove()),
+        ];
+        let scripts = scripts.into_iter();
+        scripts.filter_map(|(step, script)| Some((step, script?)))
+    }
+
+    fn test(&self) -> Option<String> {
+        let mut script = Script::default();
+        if let Some(units) = self.units {
+            units.test(&mut script);
+        }
+        self.end_in_context(script, self.service.test.as_ref())
+    }
+
+    /// The declared command runs first, so that it can make way for the processes.
+    fn apply(&self) -> Option<String> {
+        let declared = self.service.apply.as_ref();
+        if self.units.is_none() && self.server.is_none() {
+            return declared.map(|command| exec(command) + "\n");
+        }
+        let mut script = Script::default();
+        if let Some(command) = declared {
+            script.line(format!("({}) || exit", exec(command)));
+        }
+        if let Some(server) = self.server {
+            server.call("open_server", &mut script);
+        }
+        if let Some(units) = self.units {
+            let has_check = self.request.is_some() || self.service.check.is_some();
+            units.apply(has_check, &mut script);
+        }
+        Some(script.finish())
+    }
+
+    fn check(&self) -> Option<String> {
+        let mut script = Script::default();
+        if let Some(server) = self.server {
+            server.call("check_server", &mut script);
+        }
+        if let Some(units) = self.units {
+            units.check(&mut script);
+        }
+        if let Some(request) = self.request {
+            request.check(self.units.is_some(), &mut script);
+        }
+        self.end_in_context(script, self.service.check.as_ref())
+    }
+
+    fn remove(&self) -> Option<String> {
+        let mut script = Script::default();
+        if let Some(units) = self.units {
+            units.stop(&mut script);
+        }
+        if let Some(server) = self.server {
+            server.call("close_server", &mut script);
+        }
+        end(script, self.service.remove.as_ref())
+    }
+
+    /// The script that stops the processes when the next version has no `run`, and so no `apply` that would.
+    pub fn stop(&self) -> Option<String> {
+        let mut script = Script::default();
+        self.units?.stop(&mut script);
+        Some(script.finish())
+    }
+
+    fn end_in_context(&self, mut script: Script, command: Option<&Command>) -> Option<String> {
+        match command {
+            Some(command) if self.context.is_active() => {
+                self.context.enter(&exec(command), &mut script);
+                Some(script.finish())
+            }
+            _ => end(script, command),
+        }
+    }
+}
+
+/// Ends `script` with a declared command. On its own, the command has the form that released versions gave it.
+fn end(mut script: Script, command: Option<&Command>) -> Option<String> {
+    match (script.0.is_empty(), command.map(exec)) {
+        (true, line) => line.map(|line| line + "\n"),
+        (false, Some(line)) => Some(script.line(line).finish()),
+        (false, None) => Some(script.finish()),
+    }
+}

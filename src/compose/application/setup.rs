@@ -1,0 +1,54 @@
+//! The script that installs packages, creates the user and runs `setup`.
+
+use super::{Script, sequence};
+use crate::mesh::Service;
+use crate::mesh::extensions::setup::Setup;
+use crate::state::manifest::FileEntry;
+
+/// Debian creates the first cluster in the system's locale. Without one, its databases get the encoding SQL_ASCII.
+const DEFAULT_LOCALE: &str = "[ ! -f /etc/debian_version ] || [ -d /etc/postgresql ] || [ \"$(id -u)\" != 0 ] || \
+     grep -Eqs '^(LANG|LC_ALL|LC_CTYPE)=' /etc/default/locale /etc/environment || echo LANG=C.UTF-8 >>/etc/default/locale";
+
+/// `files` are the service's own files. The machine runs the script whenever its text changes.
+pub(in crate::compose) fn script(
+    service: &Service,
+    setup: &Setup,
+    user: Option<&str>,
+    files: &[FileEntry],
+) -> Option<String> {
+    let mut script = Script::default();
+    if !setup.packages.is_empty() {
+        let provider = service
+            .provides
+            .as_ref()
+            .map(|provides| provides.provider.name());
+        if provider == Some("postgresql") {
+            script.line(DEFAULT_LOCALE);
+        }
+        script
+            .include(include_str!("packages.sh"))
+            .line(format!("install_packages {}", setup.packages.join(" ")));
+    }
+    // After the packages, which may bring the user.
+    if let Some(user) = user {
+        script
+            .include(include_str!("user.sh"))
+            .line(format!("create_user {user}"));
+    }
+    if !setup.commands.is_empty() {
+        script.line(sequence(&setup.commands));
+    }
+    // An edit to a delivered file that a command names is a change to the command.
+    for word in setup.commands.iter().flat_map(|command| command.words()) {
+        let relative = word
+            .trim_start_matches("{release}/")
+            .trim_start_matches("./");
+        let path = format!("services/{}/{relative}", service.name);
+        let named = files.iter().find(|file| file.path.as_str() == path);
+        // The digest of a private file would help to guess its secrets.
+        if let Some(file) = named.filter(|file| file.mode & 0o004 != 0) {
+            script.line(format!("# file {}", file.sha256.short()));
+        }
+    }
+    (!script.0.is_empty()).then(|| script.finish_with_timeout(setup.timeout_seconds))
+}

@@ -1,0 +1,238 @@
+//! The systemd units of `run`, and the scripts that control them.
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+
+use super::{Context, Script, exec};
+use crate::mesh::extensions::application::{
+    Process, ProcessName, SocketAddress, UnitSection, unit_prefix,
+};
+use crate::mesh::{Node, Service};
+use crate::types::{MeshName, shell};
+
+/// Protects the system without getting in the way of an ordinary application, which writes where its user may.
+const HARDENING: &str = "\
+NoNewPrivileges=yes
+ProtectSystem=full
+ProtectControlGroups=yes
+ProtectKernelModules=yes
+ProtectKernelTunables=yes
+RestrictSUIDSGID=yes
+LockPersonality=yes
+";
+
+/// The processes of one service on one machine.
+pub(in crate::compose) struct Units<'a> {
+    pub mesh: &'a MeshName,
+    pub node: &'a Node,
+    pub service: &'a Service,
+    pub context: &'a Context<'a>,
+    pub sockets: BTreeMap<&'a ProcessName, SocketAddress>,
+}
+
+impl Units<'_> {
+    /// The name and text of each unit file.
+    pub fn files(&self) -> Vec<(String, String)> {
+        let processes = self.processes();
+        processes
+            .flat_map(|(name, process)| self.files_of(name, process))
+            .collect()
+    }
+
+    fn processes(&self) -> impl Iterator<Item = (&ProcessName, &Process)> {
+        self.context.application.run.iter()
+    }
+
+    fn prefix(&self) -> String {
+        unit_prefix(self.mesh, &self.service.name)
+    }
+
+    fn unit(&self, process: &ProcessName, kind: &str) -> String {
+        format!("{}{process}.{kind}", self.prefix())
+    }
+
+    /// The calendar event, if this machine has the process's timer.
+    fn calendar<'p>(&self, process: &'p Process) -> Option<&'p str> {
+        let schedule = process.schedule.as_ref()?;
+        let is_here = schedule.is_everywhere || self.service.nodes.first() == Some(&self.node.name);
+        is_here.then_some(schedule.calendar.as_str())
+    }
+
+    fn files_of(&self, name: &ProcessName, process: &Process) -> Vec<(String, String)> {
+        let head = format!(
+            "[Unit]\nDescription={name} of {} in the mesh {}\n",
+            self.service.name, self.mesh
+        );
+        let mut files = vec![(
+            self.unit(name, "service"),
+            head.clone() + &self.service_unit(name, process),
+        )];
+        if let Some(address) = self.sockets.get(name) {
+            let text = format!(
+                "{head}\n[Socket]\n{}ExecStartPost=/bin/cp /etc/systemd/system/%n /run/%n\n{}\n\
+                 [Install]\nWantedBy=sockets.target\n",
+                self.listen(address),
+                directives(process, UnitSection::Socket),
+            );
+            files.push((self.unit(name, "socket"), text));
+        }
+        if let Some(calendar) = self.calendar(process) {
+            let text = format!(
+                "{head}\n[Timer]\nOnCalendar={calendar}\nAccuracySec=1s\nPersistent=yes\n{}\n\
+                 [Install]\nWantedBy=timers.target\n",
+                directives(process, UnitSection::Timer),
+            );
+            files.push((self.unit(name, "timer"), text));
+        }
+        files
+    }
+
+    fn listen(&self, address: &SocketAddress) -> String {
+        match address {
+            SocketAddress::Port(port) if self.node.host().contains(':') => {
+                format!("ListenStream=[::]:{port}\nBindIPv6Only=both\n")
+            }
+            // A dual-stack socket would show IPv4 clients as ::ffff:A.B.C.D, which lists of trusted proxies miss.
+            SocketAddress::Port(port) => format!("ListenStream=0.0.0.0:{port}\n"),
+            // At boot, sockets start before the machine has its addresses.
+            SocketAddress::Ip(address) => format!("ListenStream={address}\nFreeBind=yes\n"),
+            SocketAddress::Unix(path) => format!("ListenStream={path}\n"),
+        }
+    }
+
+    /// The service unit, after its description.
+    fn service_unit(&self, name: &ProcessName, process: &Process) -> String {
+        let root = self.node.root.as_str();
+        let directory = format!("{root}/current/services/{}", self.service.name);
+        let is_daemon = process.schedule.is_none();
+        let mut text =
+            "Wants=network-online.target\nAfter=network-online.target\nStartLimitIntervalSec=0\n"
+                .to_owned();
+        if self.sockets.contains_key(name) {
+            let _ = writeln!(text, "Requires={0}\nAfter={0}", self.unit(name, "socket"));
+        }
+        text += &directives(process, UnitSection::Unit);
+        text += "\n[Service]\n";
+        text += match is_daemon {
+            true => "Type=exec\nRestart=always\nRestartSec=2\n",
+            false => "Type=oneshot\n",
+        };
+        if let Some(user) = &self.context.application.user {
+            let _ = writeln!(text, "User={user}");
+        }
+        let command = self.context.exports() + &exec(&process.command);
+        let _ = writeln!(text, "WorkingDirectory={}", directory.replace('%', "%%"));
+        let _ = writeln!(
+            text,
+            "Environment={}",
+            quote(&format!("GRID_RELEASE={directory}"))
+        );
+        let _ = writeln!(
+            text,
+            "ExecStart=/bin/sh -c {}",
+            quote(&command).replace('$', "$$")
+        );
+        let _ = writeln!(text, "SyslogIdentifier={}.{name}", self.service.name);
+        // Only the main process gets SIGTERM, so that it can let its workers finish. The wait fits the timeout of `apply`.
+        text += "KillMode=mixed\nTimeoutStopSec=30\n";
+        text += HARDENING;
+        if !["/tmp/", "/var/tmp/"]
+            .iter()
+            .any(|hidden| directory.starts_with(hidden))
+        {
+            text += "PrivateTmp=yes\n";
+        }
+        text += &directives(process, UnitSection::Service);
+        if is_daemon {
+            text += "\n[Install]\nWantedBy=multi-user.target\n";
+        }
+        text
+    }
+
+    /// The units of one kind whose processes match, separated by spaces.
+    fn list(&self, kind: &str, matches: impl Fn(&Process) -> bool) -> String {
+        let processes = self.processes().filter(|(_, process)| matches(process));
+        Vec::from_iter(processes.map(|(name, _)| self.unit(name, kind))).join(" ")
+    }
+
+    fn include(&self, script: &mut Script) {
+        script
+            .set("prefix", &self.prefix())
+            .set(
+                "daemons",
+                &self.list("service", |process| process.schedule.is_none()),
+            )
+            .set(
+                "jobs",
+                &self.list("service", |process| process.schedule.is_some()),
+            )
+            .set(
+                "sockets",
+                &self.list("socket", |process| process.socket.is_some()),
+            )
+            .set(
+                "timers",
+                &self.list("timer", |process| self.calendar(process).is_some()),
+            )
+            .include(include_str!("systemd.sh"));
+    }
+
+    pub(super) fn test(&self, script: &mut Script) {
+        script.include(include_str!("preflight.sh"));
+        for (name, process) in self.processes() {
+            if let Some(schedule) = &process.schedule {
+                script.line(format!(
+                    "test_schedule {name} {}",
+                    shell::quote(&schedule.calendar)
+                ));
+            }
+            if !process.directives.is_empty() {
+                for (unit, text) in self.files_of(name, process) {
+                    script.line(format!("test_directives {unit} {}", shell::quote(&text)));
+                }
+            }
+        }
+    }
+
+    /// With `has_check`, the check vouches for the processes that have a socket, which traffic would keep busy.
+    pub(super) fn apply(&self, has_check: bool, script: &mut Script) {
+        self.include(script);
+        let unchecked = self.list("service", |process| !has_check || process.socket.is_none());
+        script
+            .set("unchecked", &unchecked)
+            .line("restart_all")
+            .line("watch_start");
+    }
+
+    pub(super) fn check(&self, script: &mut Script) {
+        self.include(script);
+        script.line("check_units");
+    }
+
+    pub(super) fn stop(&self, script: &mut Script) {
+        script
+            .set("prefix", &self.prefix())
+            .line("daemons= jobs= sockets= timers=")
+            .include(include_str!("systemd.sh"))
+            .line("stop_others");
+    }
+}
+
+fn directives(process: &Process, section: UnitSection) -> String {
+    let lines = process.directives.get(&section).into_iter().flatten();
+    lines.flat_map(|line| [line, "\n"]).collect()
+}
+
+/// Quotes one word of a unit file, as in systemd.syntax(7), and escapes specifiers.
+fn quote(word: &str) -> String {
+    let mut quoted = String::from('"');
+    for byte in word.bytes() {
+        match byte {
+            b'"' | b'\\' => quoted.extend(['\\', char::from(byte)]),
+            b'%' => quoted.push_str("%%"),
+            b' '..=b'~' => quoted.push(char::from(byte)),
+            _ => _ = write!(quoted, "\\x{byte:02x}"),
+        }
+    }
+    quoted + "\""
+}

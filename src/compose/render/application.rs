@@ -1,0 +1,289 @@
+//! Renders a service's environment file, units and commands.
+
+use std::collections::BTreeMap;
+
+use zeroize::Zeroizing;
+
+use super::Composer;
+use crate::compose::application::{
+    Commands, Context, HttpRequest, OpenServer, Units, setup_script,
+};
+use crate::compose::files::{Files, locate};
+use crate::compose::templates::Rendered;
+use crate::compose::{ComposeError, World, environment};
+use crate::kinds::{Binding, TemplateError};
+use crate::mesh::extensions::application::{
+    Application, HttpCheck, InlineKey, SocketAddress, is_template,
+};
+use crate::mesh::{FileContent, FilePath, Node, Service};
+use crate::provision::secrets;
+use crate::state::manifest::default_mode;
+use crate::types::{AbsolutePath, Digest, ServiceName};
+
+/// Renders the values of one service on one machine.
+struct Renderer<'a> {
+    composer: &'a Composer,
+    world: &'a World<'a>,
+    node: &'a Node,
+    service: &'a Service,
+    bindings: &'a BTreeMap<ServiceName, Binding>,
+}
+
+impl Composer {
+    /// Adds the files that grid generates for a service. Its own files must be in `files` already.
+    pub(super) fn generated_files(
+        &self,
+        world: &World<'_>,
+        node: &Node,
+        service: &Service,
+        bindings: &BTreeMap<ServiceName, Binding>,
+        files: &mut Files<'_>,
+    ) -> Result<(), ComposeError> {
+        let extensions = self.sources.extensions();
+        let settings = extensions.service(&service.name);
+        let (application, setup) = (&settings.application, &settings.setup);
+        let renderer = Renderer {
+            composer: self,
+            world,
+            node,
+            service,
+            bindings,
+        };
+        let context = Context {
+            service: &service.name,
+            application,
+            is_consumer: !service.consumes.is_empty(),
+        };
+        let user = application.user.as_deref();
+        renderer.environment_file(application, files)?;
+        let units = renderer.units(&context, files)?;
+        let request = application
+            .http_check
+            .as_ref()
+            .map(|check| renderer.request(check));
+        let request = request.transpose()?;
+        let listener = setup.listener.as_ref();
+        let server = listener.and_then(|listener| OpenServer::new(world, node, service, listener));
+        if let Some((name, text)) = server.as_ref().and_then(OpenServer::file) {
+            let path = format!("services/{}/{name}", service.name);
+            files.add(path, 0o644, None, text.as_bytes(), None)?;
+        }
+        let commands = Commands {
+            service,
+            context: &context,
+            units: units.as_ref(),
+            request: request.as_ref(),
+            server: server.as_ref(),
+        };
+        let build = match &application.build {
+            Some(build) => Some(context.build(build, renderer.build_inputs(application)?)),
+            None => None,
+        };
+        let others = [
+            ("setup", setup_script(service, setup, user, &files.entries)),
+            ("user", user.map(|user| format!("{user}\n"))),
+            ("build", build),
+            ("exec", context.is_active().then(|| context.launcher())),
+            ("stop", commands.stop()),
+        ];
+        let others = others
+            .into_iter()
+            .filter_map(|(name, text)| Some((name, text?)));
+        let steps = commands.scripts().map(|(step, text)| (step.name(), text));
+        steps
+            .chain(others)
+            .try_for_each(|(name, text)| files.command(name, &text))
+    }
+}
+
+impl Renderer<'_> {
+    /// Adds `NAME.env`.
+    fn environment_file(
+        &self,
+        application: &Application,
+        files: &mut Files<'_>,
+    ) -> Result<(), ComposeError> {
+        let (service, mesh) = (self.service, self.world.mesh);
+        let bound =
+            environment::write(self.bindings).map_err(|source| ComposeError::Environment {
+                service: service.name.clone(),
+                source,
+            })?;
+        let mut text = bound.unwrap_or_default();
+        let bound_names: Vec<String> = (text.lines())
+            .filter_map(|line| Some(line.split_once('=')?.0.to_owned()))
+            .collect();
+        for (name, template) in &application.env {
+            let key = InlineKey::Variable(name);
+            let value = self.render(key, template)?;
+            if value.text.contains('\0') {
+                return Err(self.invalid(key, "the value contains a NUL byte"));
+            }
+            environment::append(&mut text, name, &value.text);
+        }
+        if !text.is_empty() {
+            let path = format!("services/{0}/{0}.env", service.name);
+            let owner = service.owner.as_ref();
+            files.add(
+                path,
+                default_mode(true, owner),
+                owner,
+                text.as_bytes(),
+                None,
+            )?;
+        }
+        if !application.env.is_empty() {
+            files.mask_last(|| {
+                let mut masked = Zeroizing::new(String::new());
+                for name in &bound_names {
+                    environment::append(&mut masked, name, "[from a binding]");
+                }
+                for (name, template) in &application.env {
+                    let path = InlineKey::Variable(name).template_name(&service.name);
+                    let templates = &self.composer.templates;
+                    let value = match is_template(template) {
+                        true => templates.render_masked(
+                            &path,
+                            mesh,
+                            self.node,
+                            service,
+                            self.bindings,
+                        )?,
+                        false => template.clone(),
+                    };
+                    environment::append(&mut masked, name, &value);
+                }
+                Some(masked.to_string())
+            });
+        }
+        Ok(())
+    }
+
+    /// A digest of `env`, the templates in the service's directory and the variables that they mention. Their rendered
+    /// forms would also change with a rotation, which must not build again.
+    fn build_inputs(&self, application: &Application) -> Result<Digest, ComposeError> {
+        let sources = &self.composer.sources;
+        let mut templates = Vec::new();
+        for file in &self.service.files {
+            if let (FilePath::Release(_), FileContent::Template(path)) = (&file.path, &file.content)
+            {
+                templates.push(
+                    sources
+                        .template(path)
+                        .map_err(|source| ComposeError::Source {
+                            service: self.service.name.clone(),
+                            source,
+                        })?,
+                );
+            }
+        }
+        let texts = || templates.iter().chain(application.env.values());
+        let variables = sources.variables();
+        let mut variables = variables.of(self.node);
+        variables.retain(|name, _| texts().any(|text| is_template(text) && text.contains(&**name)));
+        // Cannot fail: all map keys are strings.
+        let json =
+            serde_json::to_vec(&(&application.env, &templates, variables)).unwrap_or_default();
+        Ok(Digest::of(&json))
+    }
+
+    /// Adds the unit files. They belong to the login, never to the service's user.
+    fn units<'a>(
+        &'a self,
+        context: &'a Context<'a>,
+        files: &mut Files<'_>,
+    ) -> Result<Option<Units<'a>>, ComposeError> {
+        let processes = &context.application.run;
+        if processes.is_empty() {
+            return Ok(None);
+        }
+        let mut sockets = BTreeMap::new();
+        for (name, process) in processes {
+            if let Some(text) = &process.socket {
+                sockets.insert(
+                    name,
+                    self.parse(InlineKey::Socket(name), text, SocketAddress::parse)?,
+                );
+            }
+        }
+        let units = Units {
+            mesh: &self.world.mesh.name,
+            node: self.node,
+            service: self.service,
+            context,
+            sockets,
+        };
+        for (name, text) in units.files() {
+            let path = format!("/etc/systemd/system/{name}");
+            let path = AbsolutePath::new(&path).map_err(|source| ComposeError::Path {
+                service: self.service.name.clone(),
+                path,
+                source,
+            })?;
+            let (path, install) = locate(&self.service.name, &FilePath::Absolute(path));
+            files.add(path, 0o644, None, text.as_bytes(), install)?;
+        }
+        Ok(Some(units))
+    }
+
+    fn request<'a>(&self, check: &'a HttpCheck) -> Result<HttpRequest<'a>, ComposeError> {
+        let headers = check.headers.iter().map(|(name, text)| {
+            let value = self.parse(InlineKey::Header(name), text, HttpCheck::parse_header)?;
+            Ok((name.as_str(), value))
+        });
+        Ok(HttpRequest {
+            check,
+            url: self.parse(InlineKey::Url, &check.url, HttpCheck::parse_url)?,
+            headers: headers.collect::<Result<_, ComposeError>>()?,
+        })
+    }
+
+    fn render(&self, key: InlineKey<'_>, text: &str) -> Result<Rendered, ComposeError> {
+        if !is_template(text) {
+            return Ok(Rendered {
+                text: Zeroizing::new(text.to_owned()),
+                holds_secret: false,
+            });
+        }
+        let mesh = self.world.mesh;
+        let rendered = self.composer.templates.render_with(
+            &key.template_name(&self.service.name),
+            mesh.secrets.keys().cloned().collect(),
+            secrets::current(mesh, &self.world.provisions.secrets),
+            self.node,
+            self.service,
+            self.bindings,
+        );
+        rendered.map_err(|source| self.error(source))
+    }
+
+    /// Renders a value for a unit file or a command line, which other users of the machine can read.
+    fn parse<T>(
+        &self,
+        key: InlineKey<'_>,
+        text: &str,
+        parse: fn(&str) -> Result<T, &'static str>,
+    ) -> Result<T, ComposeError> {
+        let rendered = self.render(key, text)?;
+        match rendered.holds_secret {
+            true => Err("this value is not private on the machine, so it cannot contain a secret"),
+            false => parse(&rendered.text),
+        }
+        .map_err(|cause| self.invalid(key, cause))
+    }
+
+    fn invalid(&self, key: InlineKey<'_>, cause: &str) -> ComposeError {
+        self.error(TemplateError::new(
+            key.template_name(&self.service.name),
+            None,
+            cause,
+        ))
+    }
+
+    fn error(&self, source: TemplateError) -> ComposeError {
+        ComposeError::Template {
+            service: self.service.name.clone(),
+            source: Box::new(source),
+        }
+    }
+}

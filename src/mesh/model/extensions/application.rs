@@ -1,0 +1,166 @@
+//! The keys that build and run a service: `user`, `env`, `build`, `run` and `check.http`.
+//!
+//! They are part of a version and therefore stored, so these types may only gain optional fields.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+
+use serde::{Deserialize, Serialize};
+
+use crate::types::{Command, MeshName, ScrapeUrl, ServiceName};
+
+/// Processes are named like services.
+pub(crate) type ProcessName = ServiceName;
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Application {
+    /// A portable user name, which needs no shell quoting.
+    pub user: Option<String>,
+    /// The values are inline templates.
+    pub env: BTreeMap<String, String>,
+    pub build: Option<Steps>,
+    pub run: BTreeMap<ProcessName, Process>,
+    pub http_check: Option<HttpCheck>,
+}
+
+/// Commands that run in order until one fails.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Steps {
+    pub commands: Vec<Command>,
+    /// For all commands together. `None` for the default.
+    pub timeout_seconds: Option<u64>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Process {
+    pub command: Command,
+    /// An inline template for a [`SocketAddress`].
+    pub socket: Option<String>,
+    pub schedule: Option<Schedule>,
+    /// Additional lines of the unit files.
+    pub directives: BTreeMap<UnitSection, Vec<String>>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Schedule {
+    /// A calendar event, as in systemd.time(7).
+    pub calendar: String,
+    /// Otherwise only the service's first machine has the timer.
+    pub is_everywhere: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) enum UnitSection {
+    Unit,
+    Service,
+    Socket,
+    Timer,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct HttpCheck {
+    /// An inline template.
+    pub url: String,
+    /// The values are inline templates.
+    pub headers: BTreeMap<String, String>,
+    /// Empty for any 2xx status.
+    pub statuses: Vec<u16>,
+    pub contains: Option<String>,
+}
+
+/// An address on which systemd listens for a process.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum SocketAddress {
+    Port(u16),
+    Ip(SocketAddr),
+    Unix(String),
+}
+
+impl SocketAddress {
+    pub fn parse(text: &str) -> Result<Self, &'static str> {
+        let is_path_byte = |byte: u8| byte.is_ascii_alphanumeric() || b"/._-".contains(&byte);
+        match (text.parse(), text.parse::<SocketAddr>()) {
+            (Ok(port @ 1..), _) => Ok(Self::Port(port)),
+            (_, Ok(address)) if address.port() > 0 => Ok(Self::Ip(address)),
+            // The size of `sun_path`.
+            _ if text.starts_with('/') && text.len() < 108 && text.bytes().all(is_path_byte) => {
+                Ok(Self::Unix(text.to_owned()))
+            }
+            _ => Err(
+                "expected a port, an IP address with a port, or the absolute path of a Unix socket",
+            ),
+        }
+    }
+}
+
+impl HttpCheck {
+    pub fn parse_url(text: &str) -> Result<ScrapeUrl, &'static str> {
+        ScrapeUrl::new(text).map_err(
+            |_| "expected a URL like http://127.0.0.1:8000/health, without credentials, spaces or a fragment",
+        )
+    }
+
+    pub fn parse_header(text: &str) -> Result<String, &'static str> {
+        match text.is_empty() || text.contains(char::is_control) {
+            true => Err("expected one line of text"),
+            false => Ok(text.to_owned()),
+        }
+    }
+}
+
+/// Whether a value in the declaration has template tags. Other values are taken literally.
+pub(crate) fn is_template(text: &str) -> bool {
+    text.contains("{{") || text.contains("{%")
+}
+
+/// The start of the names of a service's units. Names have no dots, so no other service's units share it.
+pub(crate) fn unit_prefix(mesh: &MeshName, service: &ServiceName) -> String {
+    format!("grid.{mesh}.{service}.")
+}
+
+/// The name of a value that may be a template. Errors show it in place of a file name.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum InlineKey<'a> {
+    Variable(&'a str),
+    Socket(&'a ProcessName),
+    Url,
+    Header(&'a str),
+}
+
+impl InlineKey<'_> {
+    pub fn template_name(self, service: &ServiceName) -> String {
+        match self {
+            Self::Variable(name) => format!("services.{service}.env.{name}"),
+            Self::Socket(process) => format!("services.{service}.run.{process}.socket"),
+            Self::Url => format!("services.{service}.check.http"),
+            Self::Header(name) => format!("services.{service}.check.headers.{name}"),
+        }
+    }
+}
+
+impl Application {
+    /// Whether commands get a user or an environment that they did not have before these keys existed.
+    pub fn has_context(&self) -> bool {
+        self.user.is_some() || !self.env.is_empty() || self.build.is_some() || !self.run.is_empty()
+    }
+
+    /// The name and text of each value that is a template.
+    pub fn templates<'a>(
+        &'a self,
+        service: &'a ServiceName,
+    ) -> impl Iterator<Item = (String, &'a str)> {
+        let env = self.env.iter();
+        let env = env.map(|(name, text)| (InlineKey::Variable(name), text));
+        let sockets = self.run.iter().filter_map(|(name, process)| {
+            Some((InlineKey::Socket(name), process.socket.as_ref()?))
+        });
+        let check = self.http_check.iter().flat_map(|check| {
+            let headers = check.headers.iter();
+            let headers = headers.map(|(name, text)| (InlineKey::Header(name), text));
+            headers.chain([(InlineKey::Url, &check.url)])
+        });
+        let all = env.chain(sockets).chain(check);
+        all.filter(|(_, text)| is_template(text))
+            .map(|(key, text)| (key.template_name(service), text.as_str()))
+    }
+}

@@ -1,0 +1,36 @@
+//! The keys that prepare a machine for a service: `packages`, `setup` and `listen`. They are not part of a version.
+
+use crate::types::Command;
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Setup {
+    /// Sorted. The names need no shell quoting.
+    pub packages: Vec<String>,
+    pub commands: Vec<Command>,
+    /// For the packages and commands together. `None` for the default.
+    pub timeout_seconds: Option<u64>,
+    pub listener: Option<Listener>,
+}
+
+/// A database server that grid opens to its consumers.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Listener {
+    pub server: Server,
+    /// In CIDR notation. If empty, the addresses of the consumers' machines are admitted.
+    pub networks: Vec<String>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Server {
+    Postgresql,
+    Mysql,
+    Redis,
+}
+
+/// Whether connections to `host` never leave the machine.
+pub(crate) fn is_loopback(host: &str) -> bool {
+    host == "localhost"
+        || host
+            .parse()
+            .is_ok_and(|ip: std::net::IpAddr| ip.is_loopback())
+}

@@ -1,0 +1,324 @@
+//! Parses `user`, `env`, `build`, `run` and the table form of `check`.
+
+use std::collections::BTreeMap;
+
+use super::span_of;
+use crate::mesh::diagnostics::span::{At, Problem, Span};
+use crate::mesh::model::extensions::application::{
+    Application, HttpCheck, Process, Schedule, SocketAddress, Steps, UnitSection, is_template,
+};
+use crate::mesh::parse::raw::{self, application::OneOrMany, application::OrTable};
+use crate::mesh::parse::read_error::quoted;
+use crate::mesh::parse::service::Draft;
+use crate::mesh::parse::strings;
+use crate::types::{Command, nearest};
+
+/// The limit on the processes of a service. Each costs several calls of systemctl per check.
+const MAX_PROCESSES: usize = 64;
+/// The limit on the text of a list of commands, which reaches the shell as one argument.
+const MAX_COMMAND_BYTES: usize = 16 * 1024;
+/// The lower-case words of a calendar event, except for abbreviated weekdays.
+const CALENDAR_WORDS: [&str; 18] = [
+    "minutely",
+    "hourly",
+    "daily",
+    "weekly",
+    "monthly",
+    "quarterly",
+    "semiannually",
+    "yearly",
+    "annually",
+    "utc",
+    "monday",
+    "tuesday",
+    "wednesday",
+    "thursday",
+    "friday",
+    "saturday",
+    "sunday",
+    "semi-annually",
+];
+
+pub(super) fn read(raw: &raw::Service, problems: &mut Vec<Problem>) -> Application {
+    let timeout = raw.limits.as_ref().and_then(|limits| limits.build.as_ref());
+    let build = commands("build", raw.build.as_ref(), problems);
+    for (name, value) in &raw.env {
+        if let Err(cause) = strings::variable(name) {
+            let mut problem = Problem::bare(value.span, format!("`env`: {cause}"));
+            problem.hidden = true;
+            problems.push(problem);
+        }
+    }
+    let run = raw.run.iter();
+    Application {
+        user: raw.user.as_ref().map(|user| user.0.as_str().to_owned()),
+        env: (raw.env.iter())
+            .map(|(name, value)| (name.clone(), value.value.0.clone()))
+            .collect(),
+        build: (!build.is_empty()).then(|| Steps {
+            commands: build,
+            timeout_seconds: timeout.map(|limit| limit.0.as_secs()),
+        }),
+        run: run
+            .map(|(name, entry)| (name.clone(), process(entry, problems)))
+            .collect(),
+        http_check: match &raw.check {
+            Some(OrTable::Table(check)) => Some(http_check(check, problems)),
+            _ => None,
+        },
+    }
+}
+
+/// The checks that need the rest of the service.
+pub(super) fn validate(draft: &Draft<'_>, problems: &mut Vec<Problem>) {
+    let application = &draft.extensions.application;
+    let user = application.user.as_deref();
+    if user.is_some_and(|user| !user.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_')) {
+        let message = "`user` must start with a letter or an underscore";
+        problems.push(Problem::bare(span_of(draft, "user"), message));
+    }
+    // The owner could make root run any command, through the files or the environment.
+    if application.has_context() && user.is_none() && draft.service.owner.is_some() {
+        problems.push(Problem::new(
+            span_of(draft, "owner"),
+            "`owner` without `user` would run the owner's files with the login's privileges",
+            "set `user`, which is also the default `owner`",
+        ));
+    }
+    if application.run.len() > MAX_PROCESSES {
+        let message = format!("`run` may have at most {MAX_PROCESSES} processes");
+        problems.push(Problem::bare(span_of(draft, "run"), message));
+    }
+}
+
+/// Reads one command or a list of commands.
+pub(super) fn commands(
+    key: &str,
+    raw: Option<&raw::application::Commands>,
+    problems: &mut Vec<Problem>,
+) -> Vec<Command> {
+    let Some(At { span, value: items }) = raw else {
+        return Vec::new();
+    };
+    let is_word = |item: &OneOrMany<String>| matches!(item, OneOrMany::One(_));
+    let mut lists: Vec<Vec<String>> = items.iter().map(|item| item.as_slice().to_vec()).collect();
+    if items.iter().any(is_word) {
+        if !items.iter().all(is_word) {
+            let hint = format!("write `{key} = [[\"make\"], [\"make\", \"install\"]]`");
+            let message = format!("`{key}` mixes strings and lists");
+            problems.push(Problem::new(*span, message, hint));
+            return Vec::new();
+        }
+        lists = vec![lists.concat()];
+    }
+    let commands: Result<Vec<_>, _> = lists.into_iter().map(Command::new).collect();
+    let commands = commands.unwrap_or_else(|error| {
+        problems.push(Problem::bare(*span, format!("`{key}`: {error}")));
+        Vec::new()
+    });
+    check_commands(key, &commands, *span, problems);
+    commands
+}
+
+fn check_commands(key: &str, commands: &[Command], span: Span, problems: &mut Vec<Problem>) {
+    let mut programs = commands
+        .iter()
+        .filter_map(|command| command.words().first());
+    if let Some(program) = programs.find(|program| program.contains(char::is_whitespace)) {
+        problems.push(Problem::new(
+            span,
+            format!("`{key}`: the program name {} contains whitespace", quoted(program)),
+            "commands run without a shell: write one string per argument, or use [\"sh\", \"-c\", \"…\"]",
+        ));
+    }
+    let words = commands.iter().flat_map(Command::words);
+    if words.map(|word| word.len() + 1).sum::<usize>() > MAX_COMMAND_BYTES {
+        let message = format!("`{key}` is longer than {} KiB", MAX_COMMAND_BYTES >> 10);
+        problems.push(Problem::new(span, message, "deliver a script with `files`"));
+    }
+}
+
+fn process(
+    entry: &At<OrTable<Command, raw::application::Process>>,
+    problems: &mut Vec<Problem>,
+) -> Process {
+    let (OrTable::Short(command) | OrTable::Table(raw::application::Process { command, .. })) =
+        &entry.value;
+    check_commands("run", std::slice::from_ref(command), entry.span, problems);
+    let mut process = Process {
+        command: command.clone(),
+        socket: None,
+        schedule: None,
+        directives: BTreeMap::new(),
+    };
+    let OrTable::Table(raw) = &entry.value else {
+        return process;
+    };
+    if let Some(socket) = &raw.socket {
+        let text = &socket.value.0;
+        problems.extend(invalid("socket", text, socket.span, SocketAddress::parse));
+        if raw.schedule.is_some() {
+            let message = "`socket` and `schedule` cannot both be set";
+            problems.push(Problem::bare(socket.span, message));
+        }
+        process.socket = Some(text.clone());
+    }
+    if let Some(calendar) = &raw.schedule {
+        problems.extend(invalid_calendar(calendar));
+        process.schedule = Some(Schedule {
+            calendar: calendar.value.clone(),
+            is_everywhere: raw.everywhere.as_ref().is_some_and(|flag| flag.value),
+        });
+    } else if let Some(everywhere) = &raw.everywhere {
+        problems.push(Problem::new(
+            everywhere.span,
+            "`everywhere` requires `schedule`",
+            "a process without a schedule runs on every machine of its service",
+        ));
+    }
+    let Some(extra) = &raw.systemd else {
+        return process;
+    };
+    for (section, table, missing_key) in [
+        (UnitSection::Unit, &extra.unit, None),
+        (UnitSection::Service, &extra.service, None),
+        (
+            UnitSection::Socket,
+            &extra.socket,
+            raw.socket.is_none().then_some("socket"),
+        ),
+        (
+            UnitSection::Timer,
+            &extra.timer,
+            raw.schedule.is_none().then_some("schedule"),
+        ),
+    ] {
+        let Some(table) = table else { continue };
+        if let Some(key) = missing_key {
+            let message = format!("`systemd.{section:?}` requires `{key}`");
+            problems.push(Problem::bare(table.span, message));
+        }
+        process
+            .directives
+            .insert(section, directives(table, problems));
+    }
+    process
+}
+
+fn directives(table: &raw::application::Section, problems: &mut Vec<Problem>) -> Vec<String> {
+    let mut lines = Vec::new();
+    for (name, values) in &table.value {
+        let is_name = name.starts_with(|c: char| c.is_ascii_uppercase())
+            && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '-');
+        if !is_name {
+            let message = format!("{} is not the name of a systemd directive", quoted(name));
+            problems.push(Problem::bare(table.span, message));
+            continue;
+        }
+        for value in values.as_slice() {
+            if value.0.contains(char::is_control) || value.0.trim_end().ends_with('\\') {
+                let message =
+                    format!("`{name}` must be one line that does not end with a backslash");
+                problems.push(Problem::bare(table.span, message));
+            }
+            lines.push(format!("{name}={}", value.0));
+        }
+    }
+    lines
+}
+
+/// Finds the common mistakes. The machine's systemd checks the rest before the version is activated.
+fn invalid_calendar(calendar: &At<String>) -> Option<Problem> {
+    let text = calendar.value.as_str();
+    let fields: Vec<&str> = text.split(' ').filter(|field| !field.is_empty()).collect();
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || " *,./:~+_-".contains(c);
+    let is_known = |word: &&str| {
+        let word = word.to_ascii_lowercase();
+        let is_weekday = |known: &&str| known.ends_with("day") && known.get(..3) == Some(&word);
+        !word.starts_with(|c: char| c.is_ascii_alphabetic())
+            || CALENDAR_WORDS.contains(&word.as_str())
+            || CALENDAR_WORDS.iter().any(is_weekday)
+    };
+    // Later fields may name a time zone.
+    let first = fields.first().copied().unwrap_or_default();
+    let unknown = match is_known(&first) {
+        true => None,
+        false => first.split([',', '.', '-']).find(|word| !is_known(word)),
+    };
+    let hint = if fields.len() >= 5 || text.starts_with('@') {
+        "cron syntax is not supported: write \"*:0/5\" for every five minutes, or \"Mon 03:00\""
+            .to_owned()
+    } else if let Some(near) = unknown.and_then(|word| nearest(word, CALENDAR_WORDS.into_iter())) {
+        format!("did you mean \"{near}\"?")
+    } else if unknown.is_some() || fields.is_empty() || !text.chars().all(is_plain) {
+        "write a calendar event as in systemd.time(7), like \"daily\", \"*:0/5\" or \"Mon 03:00\""
+            .to_owned()
+    } else {
+        return None;
+    };
+    let message = format!("invalid `schedule` {}", quoted(text));
+    Some(Problem::new(calendar.span, message, hint))
+}
+
+fn http_check(raw: &raw::application::HttpCheck, problems: &mut Vec<Problem>) -> HttpCheck {
+    problems.extend(invalid(
+        "http",
+        &raw.http.value,
+        raw.http.span,
+        HttpCheck::parse_url,
+    ));
+    let mut headers = BTreeMap::new();
+    let declared = raw
+        .headers
+        .iter()
+        .map(|(name, value)| (name.as_str(), value));
+    for (name, value) in declared.chain(raw.host.as_ref().map(|host| ("host", host))) {
+        if name.is_empty()
+            || !name
+                .chars()
+                .all(|c| c.is_ascii_alphanumeric() || "-_".contains(c))
+        {
+            let message = format!("invalid header name {}", quoted(name));
+            problems.push(Problem::bare(value.span, message));
+            continue;
+        }
+        problems.extend(invalid(
+            name,
+            &value.value,
+            value.span,
+            HttpCheck::parse_header,
+        ));
+        headers.insert(name.to_ascii_lowercase(), value.value.clone());
+    }
+    let statuses = raw.status.as_ref().map(|status| {
+        let codes = status.value.as_slice();
+        if codes.is_empty() || !codes.iter().all(|code| (200..600).contains(code)) {
+            let message = "`status` must have one or more codes from 200 to 599";
+            problems.push(Problem::bare(status.span, message));
+        }
+        codes.to_vec()
+    });
+    let contains = raw.contains.as_ref().map(|text| {
+        if let Err(cause) = HttpCheck::parse_header(&text.value) {
+            problems.push(Problem::bare(text.span, format!("`contains`: {cause}")));
+        }
+        text.value.clone()
+    });
+    HttpCheck {
+        url: raw.http.value.clone(),
+        headers,
+        statuses: statuses.unwrap_or_default(),
+        contains,
+    }
+}
+
+/// A template is checked once it is rendered.
+fn invalid<T>(
+    key: &str,
+    text: &str,
+    span: Span,
+    parse: fn(&str) -> Result<T, &'static str>,
+) -> Option<Problem> {
+    let cause = parse(text).err().filter(|_| !is_template(text))?;
+    Some(Problem::bare(span, format!("`{key}`: {cause}")))
+}

@@ -1,0 +1,153 @@
+//! Parses `packages`, `setup` and `listen`.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+use super::application::commands;
+use super::span_of;
+use crate::mesh::diagnostics::span::{At, Problem};
+use crate::mesh::model::FilePath;
+use crate::mesh::model::extensions::setup::{Listener, Server, Setup, is_loopback};
+use crate::mesh::parse::raw::{self, application::OrTable};
+use crate::mesh::parse::read_error::quoted;
+use crate::mesh::parse::service::Draft;
+
+/// The listener follows once `provides` and `files` are read.
+pub(super) fn read(raw: &raw::Service, problems: &mut Vec<Problem>) -> Setup {
+    let mut packages = BTreeSet::new();
+    for package in &raw.packages {
+        if !is_package_name(&package.value) {
+            problems.push(Problem::new(
+                package.span,
+                format!("invalid package name {}", quoted(&package.value)),
+                "write one name per string, without a version or a pattern",
+            ));
+        }
+        packages.insert(package.value.clone());
+    }
+    let timeout = raw.limits.as_ref().and_then(|limits| limits.setup.as_ref());
+    Setup {
+        packages: packages.into_iter().collect(),
+        commands: commands("setup", raw.setup.as_ref(), problems),
+        timeout_seconds: timeout.map(|limit| limit.0.as_secs()),
+        listener: None,
+    }
+}
+
+/// apt would take a trailing hyphen as a request to remove the package.
+fn is_package_name(name: &str) -> bool {
+    name.len() <= 128
+        && name.starts_with(|c: char| c.is_ascii_alphanumeric())
+        && !name.ends_with('-')
+        && name
+            .chars()
+            .all(|c| c.is_ascii_alphanumeric() || "+._:-".contains(c))
+}
+
+/// The server that grid opens to its consumers, if any.
+pub(crate) fn listener(
+    draft: &Draft<'_>,
+    listen: Option<&OrTable<bool, raw::application::Listen>>,
+    problems: &mut Vec<Problem>,
+) -> Option<Listener> {
+    let networks = match listen {
+        Some(OrTable::Short(false)) => return None,
+        Some(OrTable::Table(listen)) => listen.from.as_slice(),
+        _ => &[],
+    };
+    let server = match local_server(draft) {
+        Some(server) if listen.is_some() || listens_by_default(draft) => server,
+        // An invalid `provides` has been reported.
+        None if listen.is_some()
+            && draft.provides.is_some() == draft.service.provides.is_some() =>
+        {
+            let message =
+                "`listen` requires a postgresql, mysql or redis provider without `via` or `client`";
+            problems.push(Problem::bare(span_of(draft, "listen"), message));
+            return None;
+        }
+        _ => return None,
+    };
+    let provides = draft.service.provides.as_ref()?;
+    if provides.host.as_deref().is_some_and(is_loopback) {
+        return None;
+    }
+    if server == Server::Redis && provides.provider.kind().admin_secret().is_none() {
+        problems.push(Problem::new(
+            span_of(draft, "provides"),
+            "the server's default user needs a password before the server listens on the network",
+            "add `admin = { user = \"default\", secret = \"NAME\" }`; for consumers on the same machine, add `host = \
+             \"127.0.0.1\"` instead",
+        ));
+    }
+    if server != Server::Postgresql && !networks.is_empty() {
+        let message = "`listen.from` is supported only for postgresql";
+        problems.push(Problem::bare(span_of(draft, "listen"), message));
+    }
+    let networks = networks.iter().map(network);
+    let networks =
+        networks.filter_map(|parsed| parsed.map_err(|problem| problems.push(problem)).ok());
+    Some(Listener {
+        server,
+        networks: networks.collect(),
+    })
+}
+
+/// The kind of the provider, if its server runs directly on the machine.
+fn local_server(draft: &Draft<'_>) -> Option<Server> {
+    let provides = draft.service.provides.as_ref()?;
+    let table = draft.table?.get("provides")?.table("").ok()?;
+    if provides.runs.via.is_some() || table.get("client").is_some() {
+        return None;
+    }
+    match provides.provider.name() {
+        "postgresql" => Some(Server::Postgresql),
+        "mysql" => Some(Server::Mysql),
+        "redis" => Some(Server::Redis),
+        _ => None,
+    }
+}
+
+/// Whether `packages` installs the server, and the service does not configure it by itself.
+fn listens_by_default(draft: &Draft<'_>) -> bool {
+    let is_server = |package: &String| {
+        let name = package.trim_end_matches(|c: char| c.is_ascii_digit() || "-.".contains(c));
+        let name = name.strip_suffix("-server").unwrap_or(name);
+        let name = name.trim_end_matches(|c: char| c.is_ascii_digit());
+        [
+            "postgresql",
+            "mariadb",
+            "mysql",
+            "default-mysql",
+            "redis",
+            "valkey",
+        ]
+        .contains(&name)
+    };
+    let has_own_rules = draft.service.files.iter().any(
+        |file| matches!(&file.path, FilePath::Absolute(path) if path.as_str().ends_with("/pg_hba.conf")),
+    );
+    draft.extensions.setup.packages.iter().any(is_server)
+        && draft.service.apply.is_none()
+        && !has_own_rules
+}
+
+fn network(entry: &At<String>) -> Result<String, Problem> {
+    let text = entry.value.as_str();
+    let (address, length) = text
+        .split_once('/')
+        .map_or((text, None), |(address, length)| (address, Some(length)));
+    let parsed = address.parse::<IpAddr>().ok().and_then(|address| {
+        let bits: u8 = if address.is_ipv4() { 32 } else { 128 };
+        let length = length.map_or(Some(bits), |length| length.parse().ok())?;
+        (length <= bits).then(|| format!("{address}/{length}"))
+    });
+    let hint = "write an address or a network, like \"10.0.0.0/24\"";
+    parsed.ok_or_else(|| {
+        Problem::new(
+            entry.span,
+            format!("invalid network {}", quoted(text)),
+            hint,
+        )
+    })
+}

@@ -1,0 +1,217 @@
+//! The values of `build`, `setup`, `env`, `run`, `check` and `listen`.
+//!
+//! Most have a short and a long form. They do not use serde's untagged enums, which hide the invalid key.
+
+use std::collections::BTreeMap;
+use std::marker::PhantomData;
+
+use schemars::JsonSchema;
+use serde::de::value::{MapAccessDeserializer, SeqAccessDeserializer};
+use serde::de::{self, IntoDeserializer as _};
+use serde::{Deserialize, Deserializer};
+
+use crate::mesh::diagnostics::span::At;
+use crate::types::Command;
+
+/// A value in its short form, or a table.
+#[derive(Debug, Clone, JsonSchema)]
+#[schemars(untagged, inline)]
+pub(crate) enum OrTable<S, T> {
+    Short(S),
+    Table(T),
+}
+
+impl<'de, S: Deserialize<'de>, T: Deserialize<'de>> Deserialize<'de> for OrTable<S, T> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_any(OrTableVisitor(PhantomData))
+    }
+}
+
+struct OrTableVisitor<S, T>(PhantomData<(S, T)>);
+
+impl<'de, S: Deserialize<'de>, T: Deserialize<'de>> de::Visitor<'de> for OrTableVisitor<S, T> {
+    type Value = OrTable<S, T>;
+
+    fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("a list or a table")
+    }
+
+    fn visit_bool<E: de::Error>(self, value: bool) -> Result<Self::Value, E> {
+        S::deserialize(value.into_deserializer()).map(OrTable::Short)
+    }
+
+    fn visit_i64<E: de::Error>(self, value: i64) -> Result<Self::Value, E> {
+        S::deserialize(value.into_deserializer()).map(OrTable::Short)
+    }
+
+    fn visit_str<E: de::Error>(self, value: &str) -> Result<Self::Value, E> {
+        S::deserialize(value.into_deserializer()).map(OrTable::Short)
+    }
+
+    fn visit_seq<A: de::SeqAccess<'de>>(self, list: A) -> Result<Self::Value, A::Error> {
+        S::deserialize(SeqAccessDeserializer::new(list)).map(OrTable::Short)
+    }
+
+    fn visit_map<A: de::MapAccess<'de>>(self, table: A) -> Result<Self::Value, A::Error> {
+        T::deserialize(MapAccessDeserializer::new(table)).map(OrTable::Table)
+    }
+}
+
+/// A string, an integer or a boolean, as text.
+#[derive(Debug, Clone)]
+pub(crate) struct Scalar(pub String);
+
+/// A single value or a list.
+#[derive(Debug, Clone, JsonSchema)]
+#[schemars(untagged, inline)]
+pub(crate) enum OneOrMany<T> {
+    One(T),
+    Many(Vec<T>),
+}
+
+impl<T> OneOrMany<T> {
+    pub fn as_slice(&self) -> &[T] {
+        match self {
+            Self::One(value) => std::slice::from_ref(value),
+            Self::Many(values) => values,
+        }
+    }
+}
+
+impl<'de, T: Deserialize<'de>> Deserialize<'de> for OneOrMany<T> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_any(OneOrManyVisitor(PhantomData))
+    }
+}
+
+struct OneOrManyVisitor<T>(PhantomData<T>);
+
+impl<'de, T: Deserialize<'de>> de::Visitor<'de> for OneOrManyVisitor<T> {
+    type Value = OneOrMany<T>;
+
+    fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("a single value or a list")
+    }
+
+    fn visit_bool<E: de::Error>(self, value: bool) -> Result<Self::Value, E> {
+        T::deserialize(value.into_deserializer()).map(OneOrMany::One)
+    }
+
+    fn visit_i64<E: de::Error>(self, value: i64) -> Result<Self::Value, E> {
+        T::deserialize(value.into_deserializer()).map(OneOrMany::One)
+    }
+
+    fn visit_str<E: de::Error>(self, value: &str) -> Result<Self::Value, E> {
+        T::deserialize(value.into_deserializer()).map(OneOrMany::One)
+    }
+
+    fn visit_seq<A: de::SeqAccess<'de>>(self, list: A) -> Result<Self::Value, A::Error> {
+        Vec::deserialize(SeqAccessDeserializer::new(list)).map(OneOrMany::Many)
+    }
+}
+
+struct ScalarVisitor;
+
+impl de::Visitor<'_> for ScalarVisitor {
+    type Value = Scalar;
+
+    // A float would lose its spelling: 3.10 is not 3.1.
+    fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("a string, an integer or a boolean")
+    }
+
+    fn visit_bool<E: de::Error>(self, value: bool) -> Result<Scalar, E> {
+        Ok(Scalar(value.to_string()))
+    }
+
+    fn visit_i64<E: de::Error>(self, value: i64) -> Result<Scalar, E> {
+        Ok(Scalar(value.to_string()))
+    }
+
+    fn visit_str<E: de::Error>(self, value: &str) -> Result<Scalar, E> {
+        match value.contains('\0') {
+            true => Err(E::custom("a value cannot contain a NUL byte")),
+            false => Ok(Scalar(value.to_owned())),
+        }
+    }
+}
+
+impl<'de> Deserialize<'de> for Scalar {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_any(ScalarVisitor)
+    }
+}
+
+impl JsonSchema for Scalar {
+    fn inline_schema() -> bool {
+        true
+    }
+    fn schema_name() -> std::borrow::Cow<'static, str> {
+        "Scalar".into()
+    }
+    fn json_schema(_: &mut schemars::SchemaGenerator) -> schemars::Schema {
+        schemars::json_schema!({ "type": ["string", "integer", "boolean"] })
+    }
+}
+
+/// One command, or a list of commands.
+pub(crate) type Commands = At<Vec<OneOrMany<String>>>;
+
+/// A process that systemd runs.
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Process {
+    /// The program and its arguments.
+    pub command: Command,
+    /// A port, "IP:PORT" or a path on which systemd listens and which it passes to the process, so that connections wait
+    /// during a restart. The program must support socket activation.
+    pub socket: Option<At<Scalar>>,
+    /// Runs the command at these times instead of continuously, like "daily" or "Mon 03:00". See systemd.time(7).
+    pub schedule: Option<At<String>>,
+    /// Whether a schedule runs on every machine of the service. Default: only on the first, by name.
+    pub everywhere: Option<At<bool>>,
+    /// Additional directives for the generated units, by section.
+    pub systemd: Option<Directives>,
+}
+
+/// The directives of one section. A list repeats its directive.
+pub(crate) type Section = At<BTreeMap<String, OneOrMany<Scalar>>>;
+
+/// Additional directives for the generated units, like `{ Service = { MemoryMax = "1G" } }`.
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, rename_all = "PascalCase")]
+pub(crate) struct Directives {
+    /// The `[Unit]` section of the service unit.
+    pub unit: Option<Section>,
+    /// The `[Service]` section.
+    pub service: Option<Section>,
+    /// The `[Socket]` section. Requires `socket`.
+    pub socket: Option<Section>,
+    /// The `[Timer]` section. Requires `schedule`.
+    pub timer: Option<Section>,
+}
+
+/// A health check by an HTTP GET request from the machine.
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct HttpCheck {
+    /// The URL. Redirects are not followed. `https` needs curl on the machine.
+    pub http: At<String>,
+    /// The `Host` header, and the name in the certificate. Default: the URL's host.
+    pub host: Option<At<String>>,
+    /// Additional request headers.
+    #[serde(default)]
+    pub headers: BTreeMap<String, At<String>>,
+    /// The accepted status codes. Default: 200 to 299.
+    pub status: Option<At<OneOrMany<u16>>>,
+    /// Text that the first MiB of the response must contain.
+    pub contains: Option<At<String>>,
+}
+
+/// The networks from which a PostgreSQL server accepts logins.
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Listen {
+    /// Networks like "10.0.0.0/24", which replace the addresses of the consumers' machines.
+    pub from: Vec<At<String>>,
+}
