@@ -5,8 +5,14 @@ use clap::Command;
 /// The headings and their commands, in order.
 const GROUPS: [(&str, &[&str]); 7] = [
     ("Getting started", &["try", "init", "trust", "check"]),
-    ("Deploying", &["diff", "plan", "push", "rollback"]),
-    ("Inspecting", &["status", "history", "compose", "graph"]),
+    (
+        "Deploying",
+        &["diff", "plan", "push", "rollback", "restart"],
+    ),
+    (
+        "Inspecting",
+        &["status", "logs", "history", "compose", "graph"],
+    ),
     (
         "Machines and services",
         &[

@@ -38,6 +38,10 @@ pub(super) enum AnyCommand {
     Released(Command),
     /// List or delete the files that pushes set aside
     SetAside(commands::set_aside::Arguments),
+    /// Show the journal of a service's processes
+    Logs(commands::logs::Arguments),
+    /// Restart a service, in its waves
+    Restart(commands::restart::Arguments),
 }
 
 impl AnyCommand {
@@ -45,6 +49,8 @@ impl AnyCommand {
         match self {
             Self::Released(command) => commands::run(context, command),
             Self::SetAside(arguments) => commands::set_aside::run(context, &arguments),
+            Self::Logs(arguments) => commands::logs::run(context, arguments),
+            Self::Restart(arguments) => commands::restart::run(context, &arguments),
         }
     }
 }

@@ -2,6 +2,7 @@
 
 mod account_warnings;
 mod ansible_templates;
+mod applications;
 mod commands;
 mod completions;
 mod diff;
@@ -23,6 +24,7 @@ mod project_source;
 mod push;
 mod push_notes;
 mod remote_diff;
+mod restart;
 mod schemas;
 mod screens;
 mod set_aside;

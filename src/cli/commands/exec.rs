@@ -58,9 +58,33 @@ pub struct Arguments {
     /// Do not redact secrets from the output
     #[arg(long)]
     show_secrets: bool,
+    #[arg(skip)]
+    is_generated: bool,
     /// The program and its arguments
     #[arg(value_name = "COMMAND", last = true, required = true)]
     command: Vec<String>,
+}
+
+impl Arguments {
+    /// The arguments of a command that another subcommand runs. An endless one runs on all machines at once.
+    pub(super) fn generated(
+        nodes: &BTreeSet<NodeName>,
+        command: Vec<String>,
+        is_endless: bool,
+    ) -> Self {
+        Self {
+            nodes: nodes.iter().map(ToString::to_string).collect(),
+            all: false,
+            service: None,
+            parallel: if is_endless { 1024 } else { 16 },
+            timeout: is_endless.then_some(TERMINAL_TIMEOUT),
+            interactive: false,
+            tty: false,
+            is_generated: true,
+            show_secrets: false,
+            command,
+        }
+    }
 }
 
 pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Result {
@@ -90,7 +114,7 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
     };
     if arguments.tty {
         check_terminal(context, &nodes)?;
-    } else if !arguments.interactive && stdin::is_piped() {
+    } else if !arguments.interactive && !arguments.is_generated && stdin::is_piped() {
         context.ui.note(&Line::note(
             "standard input is ignored; pass -i to send it to the command",
         ));

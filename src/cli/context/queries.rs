@@ -13,8 +13,8 @@ use crate::cli::ui::{Line, TextStyle, Ui};
 use crate::cli::view::FailureView;
 use crate::delivery::inspect::{Inspection, ProbeDetails};
 use crate::delivery::{
-    Answer, CourierSettings, Failure, Gate, ProbeResult, QueryMode, QueryRequest, Secrets, Target,
-    split_cause,
+    Answer, CourierSettings, Couriers, Failure, Gate, ProbeResult, QueryMode, QueryRequest,
+    Secrets, Target, split_cause,
 };
 use crate::mesh::Loaded;
 use crate::state::Release;
@@ -48,13 +48,13 @@ impl Context {
         Ok(others)
     }
 
-    /// Probes declared machines in parallel, with one attempt each.
+    /// Probes declared machines in parallel, with one attempt each. Returns the couriers for further queries.
     pub(in crate::cli) fn probe(
         &mut self,
         (directory, loaded): (&Utf8Path, &Loaded),
         probes: impl IntoIterator<Item = Probe>,
         on_result: &mut dyn FnMut(&NodeName, Result<ProbeResult, Failure>, ProbeDetails),
-    ) {
+    ) -> Couriers {
         let queries = probes.into_iter().filter_map(|(node, sent, inspection)| {
             let query = QueryRequest {
                 manner: QueryMode::Look(sent),
@@ -85,6 +85,7 @@ impl Context {
         for note in couriers.fallback_notes() {
             self.ui.chat(&Line::note(note));
         }
+        couriers
     }
 }
 

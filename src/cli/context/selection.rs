@@ -9,9 +9,9 @@ use crate::cli::duration;
 use crate::cli::exit::CommandError;
 use crate::cli::hints::mesh as mesh_hints;
 use crate::cli::output::phrases::short_list;
-use crate::mesh::{Mesh, SelectError, Selector, select};
+use crate::mesh::{Mesh, SelectError, Selector, Service, select};
 use crate::store::Store as _;
-use crate::types::NodeName;
+use crate::types::{NodeName, ServiceName, nearest};
 
 /// The commands that accept several machine arguments.
 const MULTI_NODE_COMMANDS: [&str; 5] = ["push", "status", "assign", "diff", "set-aside"];
@@ -22,6 +22,41 @@ fn is_wildcard(name: &str) -> bool {
 }
 
 impl Context {
+    /// Resolves a service, and those of its machines that `texts` select. Without `texts`, that is all of them.
+    pub(crate) fn choose_service<'a>(
+        &self,
+        directory: &Utf8Path,
+        mesh: &'a Mesh,
+        name: &str,
+        texts: &[String],
+    ) -> Result<(&'a Service, BTreeSet<NodeName>), CommandError> {
+        let service = mesh.services.get(name).ok_or_else(|| {
+            let error = CommandError::usage(format!("unknown service {name}"));
+            match nearest(name, mesh.services.keys().map(ServiceName::as_str)) {
+                Some(near) => error.hint(format!("did you mean {near}?")),
+                None => error,
+            }
+        })?;
+        let mut nodes = BTreeSet::new();
+        for text in texts {
+            let chosen =
+                &self.choose(directory, mesh, std::slice::from_ref(text))? & &service.nodes;
+            if chosen.is_empty() {
+                return Err(CommandError::usage(format!(
+                    "{name} is not assigned to {text}"
+                )));
+            }
+            nodes.extend(chosen);
+        }
+        match texts {
+            [] if service.nodes.is_empty() => Err(CommandError::usage(format!(
+                "{name} is not assigned to a machine"
+            ))),
+            [] => Ok((service, service.nodes.clone())),
+            _ => Ok((service, nodes)),
+        }
+    }
+
     /// Resolves machine names and `@tag` selectors.
     ///
     /// # Errors

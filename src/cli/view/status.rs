@@ -9,6 +9,7 @@ use super::set_aside::MachineSetAside;
 use super::waiting::WaitingView;
 use crate::compose::rules::identities::IdentityStatus;
 use crate::compose::rules::services::Kept;
+use crate::ops::processes::ProcessStatus;
 use crate::ops::status::NodeState;
 use crate::ops::status::probe::{CurrentLink, Finding};
 use crate::provision::ProvisionId;
@@ -25,6 +26,9 @@ pub(crate) struct StatusOutput {
     /// With `--probe`: the machines that have set-aside files.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub set_aside: BTreeMap<NodeName, MachineSetAside>,
+    /// With `--probe`: the processes in `run`, by machine.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub processes: BTreeMap<NodeName, Vec<ProcessStatus>>,
 }
 
 /// The status of a mesh according to its store.

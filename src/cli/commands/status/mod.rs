@@ -2,6 +2,7 @@
 
 mod hints;
 mod probe;
+mod processes;
 mod table;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,6 +21,7 @@ use crate::cli::view::{
 };
 use crate::compose::Composer;
 use crate::ops::background::drop_later;
+use crate::ops::processes::ProcessStatus;
 use crate::ops::status::{NodeStatus, annotate, evaluate, rollouts};
 use crate::ops::store::{MAX_JOURNAL_ENTRIES, superseded_by};
 use crate::push::{RolloutStatus, Superseded};
@@ -46,7 +48,7 @@ pub struct Arguments {
     /// or revocation
     #[arg(long)]
     exit_code: bool,
-    /// Connect to each machine to check its files for drift and list set-aside files
+    /// Connect to each machine to check its files for drift and its processes, and list set-aside files
     #[arg(long)]
     probe: bool,
 }
@@ -56,6 +58,7 @@ struct Row {
     status: NodeStatus,
     probe: Option<ProbeView>,
     set_aside: Option<MachineSetAside>,
+    processes: Vec<ProcessStatus>,
 }
 
 struct MeshStatus {
@@ -75,11 +78,20 @@ impl Row {
             status,
             probe: None,
             set_aside: None,
+            processes: Vec::new(),
         }
     }
 
+    fn has_failed_process(&self) -> bool {
+        self.processes
+            .iter()
+            .any(|process| !process.state.is_healthy())
+    }
+
     fn needs_attention(&self) -> bool {
-        self.status.needs_attention() || self.probe.as_ref().is_some_and(|probe| !probe.is_well())
+        self.status.needs_attention()
+            || self.has_failed_process()
+            || self.probe.as_ref().is_some_and(|probe| !probe.is_well())
     }
 }
 
@@ -132,12 +144,17 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         let set_aside = set_aside
             .filter_map(|(node, row)| Some((node.clone(), row.set_aside.take()?)))
             .collect();
+        let processes = rows.iter().filter(|(_, row)| !row.processes.is_empty());
+        let processes = processes
+            .map(|(node, row)| (node.clone(), row.processes.clone()))
+            .collect();
         let mut view = view(&reading, context.today, rows);
         view.running = running;
         view.rollouts = rollouts;
         let output = StatusOutput {
             status: view,
             set_aside,
+            processes,
         };
         context.ui.json(&output, false)?;
     } else {

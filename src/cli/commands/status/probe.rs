@@ -30,7 +30,7 @@ pub(super) fn probe(context: &mut Context, reading: &Reading, rows: &mut BTreeMa
         .map(|(node, _)| (node.clone(), expected(node), Inspection::Status))
         .collect();
     let declaration = (reading.folder.as_path(), &reading.loaded);
-    context.probe(declaration, probes, &mut |node, result, mut details| {
+    let couriers = context.probe(declaration, probes, &mut |node, result, mut details| {
         let found = match result {
             Err(failure) => ProbeView::Unreached(failure.into()),
             Ok(result) => {
@@ -47,6 +47,7 @@ pub(super) fn probe(context: &mut Context, reading: &Reading, rows: &mut BTreeMa
             row.set_aside = MachineSetAside::take(&mut details);
         }
     });
+    super::processes::probe(&couriers, reading, rows);
 }
 
 /// For an unobserved node, the probe inspects its local output directory.

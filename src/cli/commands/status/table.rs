@@ -103,6 +103,7 @@ fn details(reading: &Reading, node: &NodeName, row: &Row, today: Date, verbose: 
     let probe = row.probe.as_ref().filter(|probe| !is_duplicate(probe));
     details.extend(probe.map(|probe| describe_probe(probe, is_observed)));
     details.extend(row.set_aside.as_ref().map(set_aside::summary));
+    details.extend(super::processes::describe(&row.processes));
     if let Some(location) = previous_location(reading, node) {
         details.push(format!("last reached at {location}"));
     }
@@ -158,11 +159,12 @@ fn observed_state(row: &Row) -> Option<&'static str> {
         return Some("fenced");
     }
     let probe = row.probe.as_ref()?;
-    (row.state == MachineState::Current).then(|| probe.word())?
+    let unhealthy = row.has_failed_process().then_some("unhealthy");
+    (row.state == MachineState::Current).then(|| probe.word().or(unhealthy))?
 }
 
 fn style(row: &Row) -> TextStyle {
-    if row.probe.as_ref().is_some_and(|probe| !probe.is_well()) {
+    if row.has_failed_process() || row.probe.as_ref().is_some_and(|probe| !probe.is_well()) {
         return TextStyle::Bad;
     }
     match row.state {

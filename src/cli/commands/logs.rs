@@ -1,0 +1,83 @@
+//! `grid logs`: runs journalctl on a service's machines.
+
+use clap::Args;
+
+use super::exec;
+use crate::cli::context::Context;
+use crate::cli::exit::CommandError;
+use crate::cli::output::phrases::list;
+use crate::mesh::extensions::application::unit_prefix;
+use crate::ops::processes::JournalQuery;
+
+/// Arguments of `grid logs`.
+#[derive(Debug, Args)]
+#[command(after_help = "Examples:\n  \
+        grid logs app                         the last 100 lines of each machine\n  \
+        grid logs app -f                      and new lines, until Ctrl-C\n  \
+        grid logs app web1 --since 2h         one machine's last two hours\n  \
+        grid logs app --process worker        one process\n\n\
+        Shows the output of the processes in `run`, with secrets redacted. Output and exit codes are those of `grid exec`.")]
+pub(in crate::cli) struct Arguments {
+    /// The service
+    #[arg(value_name = "SERVICE")]
+    service: String,
+    /// Machine names or @TAG. Default: the service's machines
+    #[arg(value_name = "NODE")]
+    nodes: Vec<String>,
+    /// Keep showing new lines, for up to 24 hours
+    #[arg(short, long)]
+    follow: bool,
+    /// Start at this time: 10m, 2d, yesterday or "2027-03-01 12:00"
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
+    since: Option<String>,
+    /// Show only the last N lines of each machine. Default without --since: 100
+    #[arg(short = 'n', long, value_name = "N")]
+    lines: Option<u32>,
+    /// Show only this process
+    #[arg(long, value_name = "NAME")]
+    process: Option<String>,
+}
+
+pub(in crate::cli) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Result {
+    context.warn_of_mesh_override();
+    let (directory, loaded) = context.load()?;
+    let (mesh, extensions) = (&loaded.mesh, loaded.extensions());
+    let (service, nodes) =
+        context.choose_service(&directory, mesh, &arguments.service, &arguments.nodes)?;
+    let name = &service.name;
+    let processes = &extensions.service(name).application.run;
+    if processes.is_empty() {
+        let error = CommandError::usage(format!("{name} has no `run`, so its units are unknown"));
+        return Err(error.hint(format!(
+            "run `grid exec --service {name} -- journalctl -n 100 -u UNIT`"
+        )));
+    }
+    let prefix = unit_prefix(&mesh.name, name);
+    let units = match &arguments.process {
+        Some(process) if processes.contains_key(process.as_str()) => {
+            vec![format!("{prefix}{process}.service")]
+        }
+        Some(process) => {
+            return Err(CommandError::usage(format!(
+                "{name} has no process {process}; it has {}",
+                list(processes.keys())
+            )));
+        }
+        // The pattern covers the processes of other versions, but only those that have logged already.
+        None => (processes
+            .keys()
+            .map(|process| format!("{prefix}{process}.service")))
+        .chain([format!("{prefix}*")])
+        .collect(),
+    };
+    let query = JournalQuery {
+        units,
+        since: arguments.since.as_deref(),
+        lines: arguments.lines,
+        follows: arguments.follow,
+    };
+    exec::run(
+        context,
+        exec::Arguments::generated(&nodes, query.command(), arguments.follow),
+    )
+}

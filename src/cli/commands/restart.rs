@@ -1,0 +1,85 @@
+//! `grid restart`: applies a service again, through a push.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use clap::Args;
+
+use super::push;
+use crate::cli::context::Context;
+use crate::cli::duration::parse_wait;
+use crate::cli::exit::CommandError;
+use crate::cli::output::phrases::first_of;
+use crate::compose::Composer;
+use crate::ops::restart;
+
+/// Arguments of `grid restart`.
+#[derive(Debug, Args)]
+#[command(after_help = "Examples:\n  \
+        grid restart app          on all of its machines that are not on hold\n  \
+        grid restart app web1     on one machine\n\n\
+        Restarts the processes in `run` and runs `apply` and `check`. With `rollout`, it goes in waves and halts at the \
+        first failure; otherwise all machines restart at once.\n\n\
+        A restart is a push, so it is refused while a machine is behind. Output and exit codes are those of `grid push`.")]
+pub(in crate::cli) struct Arguments {
+    /// The service to restart
+    #[arg(value_name = "SERVICE")]
+    service: String,
+    /// Machine names or @TAG. Default: the service's machines
+    #[arg(value_name = "NODE")]
+    nodes: Vec<String>,
+    /// Also deliver the pending changes to every machine that is behind
+    #[arg(long)]
+    flush: bool,
+    /// Show what would be sent, without changing anything
+    #[arg(long)]
+    dry_run: bool,
+    /// Wait up to TIME for another push to finish (10m if TIME is omitted)
+    #[arg(long, value_name = "TIME", num_args = 0..=1, require_equals = true, default_missing_value = "10m", value_parser = parse_wait)]
+    wait: Option<Duration>,
+}
+
+pub(in crate::cli) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
+    context.warn_of_mesh_override();
+    let (directory, loaded) = context.load()?;
+    let (mesh, today) = (&loaded.mesh, context.today);
+    let (service, mut nodes) =
+        context.choose_service(&directory, mesh, &arguments.service, &arguments.nodes)?;
+    let name = &service.name;
+    if service.apply.is_none() && loaded.extensions().service(name).application.run.is_empty() {
+        return Err(CommandError::usage(format!(
+            "cannot restart {name}: it has neither `run` nor `apply`"
+        )));
+    }
+    nodes.retain(|node| {
+        mesh.nodes
+            .get(node)
+            .is_some_and(|node| node.hold_in_force(today).is_none())
+    });
+    if nodes.is_empty() {
+        return Err(CommandError::usage(format!(
+            "cannot restart {name}: the machines are on hold"
+        )));
+    }
+    let push_arguments = push::Arguments {
+        nodes: nodes.iter().map(ToString::to_string).collect(),
+        dry_run: arguments.dry_run,
+        parallel: push::DEFAULT_PARALLEL,
+        wait: arguments.wait,
+        ..push::Arguments::default()
+    };
+    push::run_after(context, &push_arguments, &|mesh, store, sources| {
+        let state = store.load()?;
+        let composer = Composer::new(mesh, Arc::clone(sources));
+        let pending = restart::with_pending_changes(&composer, mesh, &state, today);
+        if !pending.is_empty() && !arguments.flush {
+            let names = first_of(pending.iter().take(10), pending.len());
+            let cause = format!(
+                "cannot restart {name} without also deploying the pending changes to {names}"
+            );
+            return Err(CommandError::usage(cause)
+                .hint("`grid diff` shows them; add --flush to deploy them"));
+        }
+        Ok(store.commit(&restart::changes(&state, name, &nodes))?)
+    })
+}

@@ -1,0 +1,215 @@
+//! Reads the journal and the state of the processes in `run`.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use crate::delivery::exec::{ExecEvent, ExecRequest};
+use crate::delivery::{Couriers, Target};
+use crate::mesh::extensions::application::ProcessName;
+use crate::state::Release;
+use crate::types::{Command, MeshName, NodeName, ServiceName};
+
+const UNIT_DIRECTORY: &str = "/etc/systemd/system";
+const TIMEOUT: Duration = Duration::from_secs(30);
+/// The output that is kept of one machine: enough for a thousand units.
+const MAX_LINES: usize = 10_000;
+
+/// The options of `grid logs`.
+pub(crate) struct JournalQuery<'a> {
+    /// Unit names or patterns.
+    pub units: Vec<String>,
+    /// A time as in systemd.time(7), or a duration before now.
+    pub since: Option<&'a str>,
+    pub lines: Option<u32>,
+    pub follows: bool,
+}
+
+impl JournalQuery<'_> {
+    pub fn command(&self) -> Vec<String> {
+        let fixed = [
+            "journalctl",
+            "--quiet",
+            "--no-pager",
+            "--no-hostname",
+            "--output=short-iso",
+        ];
+        let mut words = Vec::from(fixed.map(str::to_owned));
+        words.extend(self.units.iter().map(|unit| format!("--unit={unit}")));
+        words.extend(self.since.map(|time| {
+            let is_duration = time.starts_with(|c: char| c.is_ascii_digit())
+                && time.chars().all(|c| c.is_ascii_alphanumeric());
+            format!("--since={}{time}", if is_duration { "-" } else { "" })
+        }));
+        words.push(match (self.lines, self.since) {
+            (Some(lines), _) => format!("--lines={lines}"),
+            (None, Some(_)) => "--lines=all".to_owned(),
+            (None, None) => "--lines=100".to_owned(),
+        });
+        words.extend(self.follows.then(|| "--follow".to_owned()));
+        words
+    }
+}
+
+/// A process on one machine.
+#[derive(Debug, Clone, Serialize, JsonSchema)]
+pub(crate) struct ProcessStatus {
+    /// The service.
+    pub service: ServiceName,
+    /// The name in `run`.
+    pub process: ProcessName,
+    /// The state according to systemd.
+    pub state: ProcessState,
+    /// The number of automatic restarts since the service was last applied or the machine started.
+    pub restarts: u32,
+}
+
+/// The state of a process.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum ProcessState {
+    /// The process is running.
+    Running,
+    /// The process waits for its next scheduled run.
+    Scheduled,
+    /// The process has exited and is about to start again.
+    Restarting,
+    /// The process, or its last scheduled run, failed.
+    Failed,
+    /// The process, or its timer, was stopped.
+    Stopped,
+    /// systemd could not be queried.
+    Unknown,
+}
+
+impl ProcessState {
+    pub fn is_healthy(self) -> bool {
+        matches!(self, Self::Running | Self::Scheduled)
+    }
+
+    pub fn word(self) -> &'static str {
+        match self {
+            Self::Running => "running",
+            Self::Scheduled => "scheduled",
+            Self::Restarting => "restarting",
+            Self::Failed => "failed",
+            Self::Stopped => "stopped",
+            Self::Unknown => "unknown",
+        }
+    }
+}
+
+/// The state of the processes in each target's release. Machines without any are not contacted.
+pub(crate) fn probe(
+    couriers: &Couriers,
+    mesh: &MeshName,
+    machines: &[(Target, &Release)],
+) -> BTreeMap<NodeName, Vec<ProcessStatus>> {
+    let prefix = format!("{UNIT_DIRECTORY}/grid.{mesh}.");
+    let machines = machines
+        .iter()
+        .map(|(target, release)| (target, units(&prefix, release)));
+    let machines: Vec<_> = machines.filter(|(_, units)| !units.is_empty()).collect();
+    let script = format!(
+        "cd {UNIT_DIRECTORY} && systemctl show --property Id,Type,ActiveState,SubState,NRestarts grid.{mesh}.*"
+    );
+    let mut output: BTreeMap<NodeName, Vec<String>> = BTreeMap::new();
+    if let Ok(command) = Command::new(vec!["sh".to_owned(), "-c".to_owned(), script]) {
+        let request = ExecRequest {
+            command,
+            service: None,
+            timeout: TIMEOUT,
+        };
+        let targets = machines.iter().map(|(target, _)| Target::clone(target));
+        // After any failure the states are unknown.
+        drop(
+            couriers.exec(targets.collect(), &request, &mut |node, event| {
+                let lines = output.entry(node).or_default();
+                if let (ExecEvent::Output { line, .. }, true) = (event, lines.len() < MAX_LINES) {
+                    lines.push(line);
+                }
+            }),
+        );
+    }
+    let statuses = |(target, units): (&Target, Vec<Unit>)| {
+        let lines = output.remove(&target.node.name).unwrap_or_default();
+        let shown = properties(&lines);
+        let statuses = units.into_iter().filter_map(|unit| unit.status(&shown));
+        (target.node.name.clone(), Vec::from_iter(statuses))
+    };
+    machines.into_iter().map(statuses).collect()
+}
+
+/// The properties of each unit, by its name.
+type Properties<'a> = BTreeMap<&'a str, BTreeMap<&'a str, &'a str>>;
+
+/// Parses the output of `systemctl show`, which has a paragraph for each unit.
+fn properties(lines: &[String]) -> Properties<'_> {
+    let paragraphs = lines.split(String::is_empty).filter_map(|lines| {
+        let unit: BTreeMap<_, _> = lines
+            .iter()
+            .filter_map(|line| line.split_once('='))
+            .collect();
+        Some((*unit.get("Id")?, unit))
+    });
+    paragraphs.collect()
+}
+
+/// A generated service unit.
+struct Unit {
+    service: ServiceName,
+    process: ProcessName,
+    /// The unit's name without `.service`.
+    stem: String,
+}
+
+fn units(prefix: &str, release: &Release) -> Vec<Unit> {
+    let files = release
+        .services
+        .values()
+        .flat_map(|service| service.files.iter());
+    let paths = files.filter_map(|file| file.install.as_ref()?.as_str().strip_suffix(".service"));
+    let unit = |path: &str| {
+        let (service, process) = path.strip_prefix(prefix)?.split_once('.')?;
+        Some(Unit {
+            service: service.parse().ok()?,
+            process: process.parse().ok()?,
+            stem: path.rsplit('/').next()?.to_owned(),
+        })
+    };
+    paths.filter_map(unit).collect()
+}
+
+impl Unit {
+    /// `None` for an idle job whose timer is on another machine.
+    fn status(self, shown: &Properties<'_>) -> Option<ProcessStatus> {
+        let property = |kind: &str, name: &str| {
+            let unit = shown.get(format!("{}.{kind}", self.stem).as_str());
+            unit.and_then(|unit| unit.get(name).copied())
+        };
+        let is_job = property("service", "Type") == Some("oneshot");
+        let state = match (
+            property("service", "ActiveState"),
+            property("timer", "ActiveState"),
+        ) {
+            (None, _) => ProcessState::Unknown,
+            _ if property("service", "SubState") == Some("auto-restart") => {
+                ProcessState::Restarting
+            }
+            (Some("active" | "activating" | "reloading"), _) => ProcessState::Running,
+            (Some("failed"), _) => ProcessState::Failed,
+            (_, Some("active")) => ProcessState::Scheduled,
+            (_, None) if is_job => return None,
+            _ => ProcessState::Stopped,
+        };
+        let restarts = property("service", "NRestarts").and_then(|count| count.parse().ok());
+        Some(ProcessStatus {
+            service: self.service,
+            process: self.process,
+            state,
+            restarts: restarts.unwrap_or(0),
+        })
+    }
+}

@@ -1,0 +1,73 @@
+//! `grid restart` and the errors of `grid logs`. The bed `processes` runs both against systemd.
+
+use crate::support::{Bench, one_service};
+
+/// Three machines that log each `apply` of `app` and of its neighbour. `app` fails while the file `broken` exists.
+fn deployed() -> Bench {
+    let bench = Bench::new("");
+    let directory = bench.mesh.display();
+    let nodes = ["a", "b", "c"]
+        .map(|name| format!("{name} = {{ courier = \"local\", root = \"{name}\" }}\n"));
+    bench.file(
+        "mesh.toml",
+        &format!(
+            "[mesh]\nname = \"shop\"\n[nodes]\n{}\
+             [services.app]\nnodes = [\"a\", \"b\", \"c\"]\nrollout = {{ waves = [1] }}\n\
+             files = [{{ path = \"name\", template = \"name.j2\" }}]\n\
+             apply = [\"sh\", \"-c\", \"cat name >>{directory}/log; test ! -e {directory}/broken\"]\n\
+             [services.other]\nnode = \"a\"\napply = [\"sh\", \"-c\", \"echo other >>{directory}/log\"]\n",
+            nodes.concat()
+        ),
+    );
+    bench.file("name.j2", "{{ node.name }}");
+    bench.grid(&["push", "--all"]).exits(0);
+    bench.file("log", "");
+    bench
+}
+
+#[test]
+fn a_restart_applies_only_its_service_wave_by_wave() {
+    let bench = deployed();
+    bench.grid(&["restart", "app", "--dry-run"]).exits(0);
+    assert_eq!(bench.read("log"), "");
+    bench.grid(&["restart", "app"]).exits(0);
+    bench.grid(&["restart", "app", "b"]).exits(0);
+    assert_eq!(bench.read("log"), "abcb");
+    bench.grid(&["status", "--exit-code"]).exits(0);
+}
+
+#[test]
+fn a_failed_restart_reaches_no_further_wave_and_can_be_repeated() {
+    let bench = deployed();
+    bench.file("broken", "");
+    bench.grid(&["restart", "app"]).exits(4);
+    assert_eq!(bench.read("log").trim_matches('a'), "");
+    std::fs::remove_file(bench.path("broken")).unwrap();
+    bench.grid(&["restart", "app"]).exits(0);
+    assert!(bench.read("log").ends_with("bc"), "{}", bench.read("log"));
+}
+
+#[test]
+fn a_restart_deploys_pending_changes_only_on_request() {
+    let bench = deployed();
+    bench.file("name.j2", "{{ node.name | upper }}");
+    bench.grid(&["restart", "app"]).exits(2).prints("--flush");
+    assert_eq!(bench.read("log"), "");
+    bench.grid(&["restart", "app", "--flush"]).exits(0);
+    assert_eq!(bench.read("log"), "ABC");
+}
+
+#[test]
+fn a_service_without_processes_has_nothing_to_restart_and_no_logs() {
+    let bench = one_service("");
+    bench.grid(&["push", "m"]).exits(0);
+    bench
+        .grid(&["restart", "app"])
+        .exits(2)
+        .prints("neither `run` nor `apply`");
+    bench.grid(&["logs", "app"]).exits(2).prints("no `run`");
+    bench
+        .grid(&["logs", "ap"])
+        .exits(2)
+        .prints("did you mean app?");
+}
