@@ -1,51 +1,38 @@
 #!/usr/bin/env bash
-# bed: examples/webapp is upgraded, halted, rotated and rolled back under continuous requests, and none fails
-# needs: root sshd ip systemctl nsenter cgroup2 curl haproxy postgresql psql redis-server /usr/bin/gunicorn
+# bed: examples/webapp goes from bare machines through an upgrade, a halt, a rotation and a rollback, and no request fails
+# needs: root ip nsenter cgroup2 curl bare
 # slow
 # shellcheck source=tests/beds/bed.sh
 . "$(dirname "$0")/bed.sh"
-# shellcheck source=tests/beds/apart.sh
-. "$BEDS/apart.sh"
-# shellcheck source=tests/beds/sites.sh
-. "$BEDS/sites.sh"
+# shellcheck source=tests/beds/bare.sh
+. "$BEDS/bare.sh"
 
-start_databases() { # MACHINE
-  local bin data=/var/lib/postgresql
-  bin=$(printf '%s\n' /usr/lib/postgresql/*/bin | tail -n 1)
-  at "$1" install -d -o postgres "$data" /run/postgresql
-  at "$1" runuser -u postgres -- "$bin/initdb" --no-sync -D "$data" -A scram-sha-256 --auth-local peer >/dev/null
-  echo 'host all all samenet scram-sha-256' | at "$1" tee -a "$data/pg_hba.conf" >/dev/null
-  at "$1" runuser -u postgres -- "$bin/pg_ctl" -D "$data" -l "$data/log" -o '-h 0.0.0.0' start >/dev/null
-  printf 'daemonize yes\nprotected-mode no\ndir /var/lib\nrequirepass %s\n' "$REDIS_PASSWORD" | at "$1" tee /var/lib/redis.conf >/dev/null
-  at "$1" redis-server /var/lib/redis.conf >/dev/null
-}
-get() { curl --noproxy '*' -fsS --max-time 30 "http://$(address "$1")${2:-/}"; }
 versions() { for name in web1 web2 web3; do get "$name" :8080/health | cut -d' ' -f1; done | xargs; }
 sql() {
-  grid 0 exec web1 --service app -- app/bin/psql -Atc "$1"
+  grid 0 exec web1 --service app -- psql -Atc "$1"
   sed 's/^web1 | //' "$OUT"
 }
 rolled_back() { at "$1" grep -c rolled-back /var/lib/grid/webapp/log || :; }
 all_serve() { [ "$(cut -d' ' -f2 "$B/responses" | sort -u | xargs)" = "web1 web2 web3" ]; }
 
 export REDIS_PASSWORD=redis-admin-of-the-bed
-sites edge data web1 web2 web3 staging
-for name in data staging; do start_databases "$name"; done
-for name in edge staging; do cp /lib/systemd/system/haproxy.service "$B/units/$name/"; done
+machines edge data web1 web2 web3 staging
 grid 0 init "$B/fresh"
-# Only the network and the SSH port differ from the example.
+# Only the addresses differ from the example.
 cp -a "$REPOSITORY/examples/webapp/." "$MESH"
-sed -i "s/10\.0\.0\./$NET./; s/^user = .*/&\nport = $SSH_PORT/" "$MESH/mesh.toml" "$MESH/env/staging.toml"
+for last in 0 1 2 3 4 5; do sed -i "s/10\.0\.0\.1$last/$BM_NET.1$((last + 1))/" "$MESH/mesh.toml" "$MESH/env/staging.toml"; done
 [ "$(cat "$MESH/mesh.toml" "$MESH"/env/*.toml | wc -l)" -lt 80 ] || fail "the example has 80 lines of TOML or more"
 
 grid 0 --env staging push --all
 within 30 get staging >"$OUT" 2>/dev/null
 says "v1 edge hello from staging, visit 1"
-at staging systemctl stop haproxy
+bare down staging
+unset 'MACHINES[-1]'
 grid 0 push --all
 expect "v1 v1 v1" versions
 within 30 get edge /health >/dev/null 2>&1
-seen "deployed to staging and to production"
+expect UTF8 sql 'SHOW server_encoding'
+seen "deployed to staging and to production, with one push each"
 
 touch "$B/responses"
 until [ -e "$B/stop" ]; do
@@ -57,7 +44,7 @@ within 30 all_serve
 
 grid 0 diff --exit-code
 echo "ALTER TABLE visits ADD COLUMN IF NOT EXISTS at timestamptz;
-  CREATE TABLE IF NOT EXISTS migrations (); INSERT INTO migrations DEFAULT VALUES;" >"$MESH/app/migrations/002-time.sql"
+  CREATE TABLE IF NOT EXISTS migrations (); INSERT INTO migrations DEFAULT VALUES;" >>"$MESH/app/schema.sql"
 sed -i 's/"v1"/"v2"/; s/(visitor) VALUES (%s)/(visitor, at) VALUES (%s, now())/' "$MESH/app/server.py"
 grid 6 diff --exit-code
 says '-VERSION = "v1"'
@@ -67,7 +54,7 @@ expect "v2 v2 v2" versions
 expect 1 sql 'SELECT count(*) FROM migrations'
 seen "upgraded, with one run of the migration"
 
-sed -i 's/"v2"/"v3"/; s/DATABASE_URL/DATABSE_URL/' "$MESH/app/server.py"
+sed -i 's/"v2"/"v3"/; s/PGDATABASE/PGDATABSE/' "$MESH/app/server.py"
 grid 4 push web2
 says "rollout of app halted"
 sed -i 's/timeout client 30s/timeout client 40s/' "$MESH/haproxy.cfg.j2"
@@ -93,6 +80,11 @@ expect "$after" sql 'SELECT session_user'
 # One run each for v2 and for the bad build.
 expect 2 sql 'SELECT count(*) FROM migrations'
 seen "rolled back to v1 with the rotated accounts and no migration"
+
+before=$(at web3 pgrep -o gunicorn)
+grid 0 restart app
+[ "$(at web3 pgrep -o gunicorn)" != "$before" ] || fail "the application was not restarted"
+seen "restarted"
 
 touch "$B/stop"
 wait "$requests"

@@ -11,7 +11,7 @@ VERSION = "v1"
 
 
 def application(request: WSGIEnvironment, respond: StartResponse) -> list[bytes]:
-    database = psycopg2.connect(os.environ["DATABASE_URL"], connect_timeout=5)
+    database = psycopg2.connect(dbname=os.environ["PGDATABASE"], connect_timeout=5)
     cache = redis.Redis.from_url(os.environ["REDIS_URL"], socket_timeout=5)
     try:
         with database, database.cursor() as cursor:

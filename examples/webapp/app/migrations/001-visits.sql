@@ -1,1 +1,0 @@
-CREATE TABLE IF NOT EXISTS visits (visitor text NOT NULL);
