@@ -8,6 +8,7 @@ log_in() {
 	if [ "$(redis PING 2>&1)" = PONG ]; then
 		[ "$1" = apply ] || fail "the server's default user has no password"
 		reply=$(printf %s "$password" | redis -x CONFIG SET requirepass 2>&1) || fail "failed to set the password: $reply"
+		changed=1
 	fi
 	export REDISCLI_AUTH="$password"
 }
@@ -16,7 +17,9 @@ is_listening() {
 	printf '%s\n' "$addresses" | tr ' ' '\n' | grep -Evqx 'bind|-?(127\.0\.0\.1|::1|localhost)'
 }
 open_server() {
+	changed=""
 	log_in apply
+	is_listening && [ -z "$changed" ] && return
 	is_listening || reply=$(redis CONFIG SET bind '* -::*' 2>&1) || fail "failed to change the server's addresses: $reply"
 	reply=$(redis CONFIG REWRITE 2>&1) || fail "failed to save the server's configuration: $reply"
 }

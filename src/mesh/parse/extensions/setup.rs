@@ -124,8 +124,12 @@ fn listens_by_default(draft: &Draft<'_>) -> bool {
         ]
         .contains(&name)
     };
+    let is_configuration = |path: &str| {
+        let ends = ["/pg_hba.conf", "/redis.conf", "/valkey.conf", ".cnf"];
+        ends.iter().any(|end| path.ends_with(end))
+    };
     let has_own_rules = draft.service.files.iter().any(
-        |file| matches!(&file.path, FilePath::Absolute(path) if path.as_str().ends_with("/pg_hba.conf")),
+        |file| matches!(&file.path, FilePath::Absolute(path) if is_configuration(path.as_str())),
     );
     draft.extensions.setup.packages.iter().any(is_server)
         && draft.service.apply.is_none()
