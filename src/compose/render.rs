@@ -480,6 +480,12 @@ impl Composer {
                     files.push(path, mode(false), owner, (digest, size), content, install)?;
                 }
             }
+            if let FileContent::Source(local) | FileContent::Template(local) = &file.content
+                && files.contents.is_some()
+                && self.sources.is_private(local)
+            {
+                files.mask_last(|| None);
+            }
         }
         Ok(())
     }

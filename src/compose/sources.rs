@@ -77,6 +77,11 @@ pub trait Sources: Send + Sync {
         path.to_owned()
     }
 
+    /// Whether other users cannot read this source or template, so that `grid diff` must not show it.
+    fn is_private(&self, _path: &Utf8Path) -> bool {
+        false
+    }
+
     /// Fetches a declared secret.
     ///
     /// # Errors

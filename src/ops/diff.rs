@@ -92,7 +92,7 @@ impl Side<'_> {
         if file.size > MAX_STORED_BYTES {
             return Err(Withheld::TooLarge);
         }
-        if self.release.is_secret_command(file) {
+        if self.release.is_secret_command(file) || self.is_dotenv() {
             return Err(Withheld::Secret);
         }
         // Other commands are private on the machine, but come from the declaration alone.
@@ -109,6 +109,23 @@ impl Side<'_> {
             None if file.mode & 0o004 == 0 && file.size > 0 => Err(Withheld::Secret),
             None => Ok(file.sha256),
         }
+    }
+
+    /// Such files hold secrets by convention, whatever their mode.
+    fn is_dotenv(self) -> bool {
+        let installed = self.file.install.as_ref().map(|path| path.as_str());
+        let path = installed.unwrap_or(self.file.path.as_str());
+        let name = path.rsplit('/').next().unwrap_or(path);
+        let is_sample = [".example", ".sample", ".dist"]
+            .iter()
+            .any(|end| name.ends_with(end));
+        let has_mask = self
+            .release
+            .masks()
+            .is_some_and(|masks| masks.contains_key(&self.file.sha256));
+        (name.ends_with(".env") || name.starts_with(".env.") || name == ".envrc")
+            && !is_sample
+            && !has_mask
     }
 
     fn attributes(self) -> Attributes {

@@ -4,6 +4,7 @@
 
 mod bare_name;
 mod clients;
+mod environment;
 mod follows;
 mod missing_file;
 mod not_executable;
@@ -12,8 +13,7 @@ mod private_source;
 mod scripts;
 mod shell_expansion;
 mod signals;
-
-pub(crate) use private_source::private_sources;
+mod unrendered;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,6 +29,8 @@ use crate::types::{Command, NodeName, ServiceName, nearest};
 
 /// Limits the misspelling check, which compares each candidate with every service name.
 const MAX_SPELLING_CHECKS: usize = 16;
+
+const MAX_SCANNED_BYTES: u64 = 1 << 20;
 
 const TEMPLATE_EXTENSIONS: [&str; 3] = ["j2", "jinja", "jinja2"];
 
@@ -52,7 +54,8 @@ pub(crate) fn run(directory: &Utf8Path, loaded: &Loaded) -> Vec<String> {
             .flat_map(|service| lint_service(directory, loaded, service))
             .flatten(),
     );
-    notes.extend(private_sources(directory, mesh));
+    notes.extend(hazards(directory, loaded));
+    notes.extend(unrendered::run(directory, loaded));
     notes.extend(follows::missing(loaded));
     notes.extend(persist::unshared_data(loaded));
     notes.extend(clients::run(mesh));
@@ -61,6 +64,22 @@ pub(crate) fn run(directory: &Utf8Path, loaded: &Loaded) -> Vec<String> {
     notes.extend(unassigned(mesh, &misspelt));
     notes.extend(misspelt.into_values());
     notes
+}
+
+/// The notes that every push and its previews print before anything is sent.
+pub(crate) fn hazards(directory: &Utf8Path, loaded: &Loaded) -> Vec<String> {
+    let notes = [
+        environment::run(directory, loaded),
+        private_source::run(directory, loaded),
+    ];
+    notes.into_iter().flatten().collect()
+}
+
+/// The content of a text file that is small enough to be a template.
+fn small_text(path: &Utf8Path) -> Option<String> {
+    let metadata = path.metadata().ok()?;
+    let is_small = metadata.is_file() && metadata.len() <= MAX_SCANNED_BYTES;
+    is_small.then(|| std::fs::read_to_string(path).ok())?
 }
 
 /// The notes on a service's commands and files, grouped by lint.
@@ -72,7 +91,7 @@ fn lint_service(directory: &Utf8Path, loaded: &Loaded, service: &Service) -> [Ve
     let more = settings.commands();
     all.extend(more.map(|(key, command)| (key, service.name.to_string(), command)));
     [
-        not_rendered(loaded, service),
+        not_rendered(directory, loaded, service),
         templated_commands(&all),
         shell_syntax(&all),
         // A build creates files that the declaration does not list.
@@ -303,7 +322,7 @@ fn commands(service: &Service) -> Vec<DeclaredCommand<'_>> {
 }
 
 /// Files that look like templates, by content or extension, but are sent unrendered.
-fn not_rendered(loaded: &Loaded, service: &Service) -> Vec<String> {
+fn not_rendered(directory: &Utf8Path, loaded: &Loaded, service: &Service) -> Vec<String> {
     let name = &service.name;
     let note = |file: &FileDeclaration| match &file.content {
         FileContent::Inline(text) if looks_like_template(text) => Some(format!(
@@ -316,7 +335,9 @@ fn not_rendered(loaded: &Loaded, service: &Service) -> Vec<String> {
         FileContent::Source(path)
             if path
                 .extension()
-                .is_some_and(|end| TEMPLATE_EXTENSIONS.contains(&end)) =>
+                .is_some_and(|end| TEMPLATE_EXTENSIONS.contains(&end))
+                || small_text(&directory.join(path))
+                    .is_some_and(|text| uses_template_variables(&text)) =>
         {
             Some(format!(
                 "`source = \"{path}\"` of {name} is not rendered: use `template = \"{path}\"` to render it"

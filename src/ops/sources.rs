@@ -6,6 +6,7 @@
 
 mod age_header;
 mod preload;
+pub(crate) mod privacy;
 mod secret;
 
 use std::collections::{BTreeMap, HashMap};
@@ -50,6 +51,7 @@ pub struct FsSources {
 
 #[derive(Default)]
 struct Cache {
+    restrictions: privacy::Restrictions,
     templates: BTreeMap<Utf8PathBuf, Result<String, SourceError>>,
     files: HashMap<String, Result<SourceFile, SourceError>>,
     secrets: BTreeMap<SecretName, Result<Secret, SourceError>>,
@@ -224,6 +226,11 @@ fn cached<K: Ord + Clone, V: Clone>(
 }
 
 impl Sources for FsSources {
+    fn is_private(&self, path: &Utf8Path) -> bool {
+        let mut cache = self.cache.lock().unwrap_or_else(PoisonError::into_inner);
+        cache.restrictions.on(&self.directory, path).is_some()
+    }
+
     fn template(&self, path: &Utf8Path) -> Result<String, SourceError> {
         let mut cache = self.cache.lock().unwrap_or_else(PoisonError::into_inner);
         cached(&mut cache.templates, &path.to_owned(), || {

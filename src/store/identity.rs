@@ -29,6 +29,8 @@ const KEY_MARKERS: [&str; 4] = [
 ];
 /// The length of an age secret key without its prefix.
 const BARE_KEY_LENGTH: usize = 58;
+/// Identities that age can use and grid cannot.
+const UNSUPPORTED_KEYS: [&str; 2] = ["AGE-PLUGIN-", "AGE-SECRET-KEY-PQ-1"];
 const MAX_IDENTITY_BYTES: u64 = 64 * 1024;
 const MAX_SECRET_BYTES: u64 = 1024 * 1024;
 /// Leaves room for ASCII armor, which adds a third to the secret's size.
@@ -125,10 +127,11 @@ impl Identity {
         }
     }
 
-    /// Parses an identity file: one key per line, with `#` comments. `from` names the source in errors.
+    /// Parses an identity file: one key per line, with `#` comments. Plugin and post-quantum keys are skipped. `from`
+    /// names the source in errors.
     ///
     /// # Errors
-    /// Fails if the text has no key or has an invalid line.
+    /// Fails if the text has no usable key or has an invalid line.
     pub fn parse(text: &str, from: &str) -> Result<Self, IdentityError> {
         let invalid = || IdentityError::NotAnIdentity {
             from: from.to_owned(),
@@ -138,6 +141,7 @@ impl Identity {
             .lines()
             .map(str::trim)
             .filter(|line| !line.is_empty() && !line.starts_with('#'))
+            .filter(|line| !UNSUPPORTED_KEYS.iter().any(|key| line.starts_with(key)))
             .map(|line| line.parse::<x25519::Identity>().map_err(|_| invalid()));
         let first = keys.next().ok_or_else(invalid)??;
         let more = keys.collect::<Result<_, _>>()?;

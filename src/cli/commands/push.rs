@@ -19,7 +19,7 @@ use crate::compose::sources::Sources;
 use crate::delivery::{CourierSettings, Dispatch, Gate};
 use crate::mesh::Mesh;
 use crate::ops::background::drop_later;
-use crate::ops::lint::private_sources;
+use crate::ops::lint::hazards;
 use crate::ops::persist::data_left_behind;
 use crate::ops::push::{DryRunStore, JournalingStore, PushLog, forgotten};
 use crate::ops::store::{MAX_JOURNAL_ENTRIES, record_checkout, superseded_by};
@@ -168,7 +168,7 @@ pub(super) fn push_locked(
     sources.preload(&writing.loaded, &writing.state.fleet);
     let sources: Arc<dyn Sources> = sources;
     let mut log = PushLog::default();
-    if let Some(warning) = private_sources(&writing.folder, &writing.loaded.mesh) {
+    for warning in hazards(&writing.folder, &writing.loaded) {
         context.ui.note(&Line::note(warning));
     }
     for warning in data_left_behind(&writing.loaded, &writing.state.fleet) {
@@ -254,7 +254,7 @@ pub(super) fn prepare_dry_run(
     for warning in data_left_behind(&reading.loaded, &reading.state.fleet) {
         context.ui.note(&Line::note(warning));
     }
-    if let Some(warning) = private_sources(&reading.folder, mesh) {
+    for warning in hazards(&reading.folder, &reading.loaded) {
         context.ui.note(&Line::note(warning));
     }
     let options = options(

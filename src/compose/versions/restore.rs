@@ -145,6 +145,10 @@ impl Sources for VersionSources {
         self.checkout.place(path)
     }
 
+    fn is_private(&self, path: &Utf8Path) -> bool {
+        self.checkout.is_private(path)
+    }
+
     fn secret(&self, name: &SecretName) -> Result<Secret, SourceError> {
         self.checkout.secret(name)
     }

@@ -1,5 +1,4 @@
-//! Reads a secret from an age file, an environment variable or a command. One trailing newline is removed from files
-//! and command output.
+//! Reads a secret from an age file, an environment variable or a command. One trailing LF or CRLF is removed.
 
 use std::process::Command;
 use std::sync::Arc;
@@ -144,10 +143,7 @@ impl FsSources {
                     failed(format!("{path}: {cause}"), remedy)
                 };
                 let secret = open_age_file(&bytes, &identity).map_err(decrypt_error)?;
-                let secret = match secret.expose().strip_suffix('\n') {
-                    Some(line) => Secret::new(line.to_owned()),
-                    None => secret,
-                };
+                let secret = without_line_end(secret.expose());
                 if secret.expose().is_empty() {
                     return Err(failed(
                         format!("{path} contains an empty secret"),
@@ -159,12 +155,12 @@ impl FsSources {
             SecretSource::Environment(variable) => {
                 let error =
                     |what: &str| failed(format!("${variable} {what}"), format!("set ${variable}"));
-                match std::env::var(variable) {
-                    Ok(value) if value.is_empty() => Err(failed(
+                match std::env::var(variable).map(|value| without_line_end(&value)) {
+                    Ok(value) if value.expose().is_empty() => Err(failed(
                         format!("${variable} is empty"),
                         format!("set ${variable} {EMPTY_VALUE_HINT}"),
                     )),
-                    Ok(value) => Ok(Secret::new(value)),
+                    Ok(value) => Ok(value),
                     Err(std::env::VarError::NotPresent) => Err(error("is not set")),
                     Err(std::env::VarError::NotUnicode(_)) => Err(error("is not valid UTF-8")),
                 }
@@ -184,13 +180,12 @@ impl FsSources {
                 run.args(words).current_dir(&self.directory);
                 let (on_stderr, secret) = (Arc::clone(&self.on_stderr), name.clone());
                 let on_stderr = move |line: String| on_stderr(&secret, &line);
-                let mut bytes =
-                    child::output(&mut run, COMMAND_TIMEOUT, MAX_OUTPUT_BYTES, on_stderr)
-                        .map_err(|e| error(format!("`{program}` {e}")))?;
-                if bytes.last() == Some(&b'\n') {
-                    bytes.pop();
-                }
-                if bytes.is_empty() {
+                let bytes = child::output(&mut run, COMMAND_TIMEOUT, MAX_OUTPUT_BYTES, on_stderr)
+                    .map_err(|e| error(format!("`{program}` {e}")))?;
+                let secret = std::str::from_utf8(&bytes)
+                    .map(without_line_end)
+                    .map_err(|_| error(format!("`{program}` printed invalid UTF-8")))?;
+                if secret.expose().is_empty() {
                     return Err(failed(
                         format!("`{program}` printed nothing"),
                         format!(
@@ -199,13 +194,17 @@ impl FsSources {
                         ),
                     ));
                 }
-                match std::str::from_utf8(&bytes) {
-                    Ok(text) => Ok(Secret::new(text.to_owned())),
-                    Err(_) => Err(error(format!("`{program}` printed invalid UTF-8"))),
-                }
+                Ok(secret)
             }
         }
     }
+}
+
+fn without_line_end(text: &str) -> Secret {
+    let line = text
+        .strip_suffix("\r\n")
+        .or_else(|| text.strip_suffix('\n'));
+    Secret::new(line.unwrap_or(text).to_owned())
 }
 
 #[cfg(test)]
