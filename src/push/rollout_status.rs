@@ -7,7 +7,7 @@ use jiff::civil::Date;
 
 use super::restarts::pending_restarts;
 use super::run::Run;
-use crate::compose::rules::rollouts::{Goal, LeaderState, select, updated};
+use crate::compose::rules::rollouts::{Goal, LeaderState, missing_provider, select, updated};
 use crate::compose::rules::services::has_revoked_account;
 use crate::compose::rules::waves::reachable;
 use crate::compose::schedule::Schedule;
@@ -47,6 +47,9 @@ pub struct RolloutStatus {
     /// If a change of the declaration ends a rollback: the push that the rollback had returned to.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ends_rollback_to: Option<u64>,
+    /// Whether an earlier version is kept that a rollback could deliver.
+    #[serde(skip)]
+    pub(crate) can_roll_back: bool,
 }
 
 /// A service that keeps its version until the version of another service has succeeded.
@@ -78,6 +81,7 @@ impl RolloutStatus {
             restart_halt: None,
             held: None,
             ends_rollback_to: None,
+            can_roll_back: false,
         }
     }
 
@@ -133,6 +137,10 @@ fn version_status(world: &World<'_>, goal: &Goal, service: &Service, today: Date
             status.since = stored.since;
             status.halted = stored.halt.clone().filter(|_| goal.is_halted);
             status.rolled_back_to = stored.rollback.map(|rollback| rollback.to);
+            let earlier = stored.stable.filter(|stable| *stable != stored.target);
+            let earlier = earlier.and_then(|stable| stored.versions.get(&stable));
+            status.can_roll_back =
+                earlier.is_some_and(|version| missing_provider(version, service).is_none());
             let remaining =
                 reachable().filter(|node| goal.policy.is_some() && !status.updated.contains(*node));
             status.remaining = remaining.cloned().collect();

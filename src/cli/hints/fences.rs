@@ -9,10 +9,12 @@ use crate::types::{NodeName, Token};
 
 /// Returns one hint per group of machines fenced for the same reason.
 ///
-/// `found` gives each machine, the token found on it and the token's owner.
+/// `found` gives each machine, the token found on it and the token's owner. `waiting` are the machines that wait for
+/// a provider.
 pub(crate) fn fences<'a>(
     mesh: &Mesh,
     found: impl Iterator<Item = (&'a NodeName, Option<&'a Token>, &'a FenceOwner)>,
+    waiting: &BTreeSet<&NodeName>,
     forgotten: &BTreeSet<NodeName>,
 ) -> Vec<String> {
     let mut groups: BTreeMap<(&FenceOwner, Option<String>, bool), Vec<&NodeName>> = BTreeMap::new();
@@ -27,8 +29,43 @@ pub(crate) fn fences<'a>(
     }
     groups
         .into_iter()
-        .map(|((owner, by, forgotten), nodes)| fence(mesh, owner, by.as_deref(), forgotten, &nodes))
+        .map(|((owner, by, forgotten), nodes)| {
+            let taken = match owner {
+                FenceOwner::OtherStore => with_consumers(mesh, &nodes, waiting),
+                _ => nodes.iter().copied().collect(),
+            };
+            fence(mesh, owner, by.as_deref(), forgotten, &nodes, &taken)
+        })
         .collect()
+}
+
+/// Adds the machines that wait for a provider on `nodes`. They were not contacted, but taking over only the provider would
+/// close their accounts and then stop at their fences.
+fn with_consumers<'a>(
+    mesh: &'a Mesh,
+    nodes: &[&'a NodeName],
+    waiting: &BTreeSet<&NodeName>,
+) -> BTreeSet<&'a NodeName> {
+    let mut taken: BTreeSet<&NodeName> = nodes.iter().copied().collect();
+    loop {
+        let is_taken = |provider| {
+            mesh.services
+                .get(provider)
+                .is_some_and(|it| it.nodes.iter().any(|node| taken.contains(node)))
+        };
+        let consumers = mesh
+            .services
+            .values()
+            .filter(|service| service.consumes.keys().any(is_taken));
+        let machines = consumers.flat_map(|service| &service.nodes);
+        let added: Vec<&NodeName> = machines
+            .filter(|node| waiting.contains(node) && !taken.contains(node))
+            .collect();
+        if added.is_empty() {
+            return taken;
+        }
+        taken.extend(added);
+    }
 }
 
 /// Whether `old` is now declared with a different root from all `nodes`, so the release they found is a leftover.
@@ -47,9 +84,10 @@ fn fence(
     by: Option<&str>,
     forgotten: bool,
     nodes: &[&NodeName],
+    taken: &BTreeSet<&NodeName>,
 ) -> String {
     let names = phrases::list(nodes);
-    let arguments: Vec<String> = nodes.iter().map(ToString::to_string).collect();
+    let arguments: Vec<String> = taken.iter().map(ToString::to_string).collect();
     let take_over = format!("`grid push {} --take-over`", arguments.join(" "));
     let has = if nodes.len() == 1 { "has" } else { "have" };
     match owner {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::fences::fences;
-use crate::cli::output::phrases;
+use crate::cli::output::{phrases, rollouts};
 use crate::compose::rules::services::Wait;
 use crate::delivery::FailedStep;
 use crate::mesh::Mesh;
@@ -20,7 +20,17 @@ pub(crate) fn after_push(
     let mut hints = failure_hints(mesh, report, forgotten);
     hints.extend(hold_hints(report, held_by_default));
     hints.extend(service_hints(report));
-    hints.extend(crate::cli::output::rollouts::hints(&report.rollouts));
+    hints.extend(rollouts::hints(&report.rollouts, |rollout| {
+        rollout
+            .halted
+            .as_ref()
+            .filter(|halt| halt.push == report.push)?;
+        let failed = report
+            .failed
+            .keys()
+            .filter(|node| rollout.remaining.contains(*node));
+        Some(describe_fix(mesh, report, failed.collect())).filter(|fix| !fix.is_empty())
+    }));
     hints.extend(undeclared_hints(mesh, report));
     match report.verdict() {
         Verdict::Done => {}
@@ -80,7 +90,7 @@ fn failure_hints(mesh: &Mesh, report: &Report, forgotten: &BTreeSet<NodeName>) -
             Problem::Fenced { held, whose, .. } => Some((node, held.as_ref(), whose)),
             _ => None,
         });
-    let mut hints = fences(mesh, found, forgotten);
+    let mut hints = fences(mesh, found, &report.waiting.keys().collect(), forgotten);
     let attached = report.failed.iter().filter_map(|(node, problem)| {
         let hint = phrases::failure_of(problem)?.hint.as_ref()?;
         Some((node, hint.as_str()))
@@ -176,15 +186,16 @@ fn undeclared_hints(mesh: &Mesh, report: &Report) -> Vec<String> {
 /// Hints that name the required fix and the command to retry with.
 fn repair_hints(mesh: &Mesh, report: &Report) -> Vec<String> {
     let mut hints = Vec::new();
-    let (mut current, behind) = failed_nodes(report);
-    // Naming a machine does not retry a halted rollout, which has its own hint.
+    let (mut current, mut behind) = failed_nodes(report);
+    // Neither `--behind` nor naming a machine retries a halted rollout, which has its own hint.
     for rollout in report.rollouts.values() {
-        if rollout
-            .halted
-            .as_ref()
-            .is_some_and(|halt| halt.push == report.push)
-        {
-            current.retain(|node| !rollout.remaining.contains(*node));
+        let Some(halt) = &rollout.halted else {
+            continue;
+        };
+        let has_own_failure =
+            |node: &NodeName| halt.push != report.push && report.failed.contains_key(node);
+        for nodes in [&mut current, &mut behind] {
+            nodes.retain(|node| !rollout.remaining.contains(*node) || has_own_failure(node));
         }
     }
     let (unconfirmed, behind): (BTreeSet<_>, BTreeSet<_>) = behind

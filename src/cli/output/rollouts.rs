@@ -141,15 +141,21 @@ fn suffix(label: &str, nodes: &BTreeSet<NodeName>) -> String {
     }
 }
 
+/// `fix` names the thing to fix in a halted rollout, if it knows more than the machine.
 pub(crate) fn hints(
     rollouts: &BTreeMap<ServiceName, RolloutStatus>,
+    fix: impl Fn(&RolloutStatus) -> Option<String>,
 ) -> impl Iterator<Item = String> {
     let mut hints = Vec::new();
     for (service, status) in rollouts {
-        if status.version_halt().is_some() {
-            hints.push(format!(
-                "push a fixed version of {service}, retry with `grid push --resume`, or run `grid rollback {service}`"
-            ));
+        if let Some(halt) = status.version_halt() {
+            let fix = fix(status)
+                .unwrap_or_else(|| format!("fix {service} or the error on {}", halt.node));
+            let undo = match status.can_roll_back {
+                true => format!("; or run `grid rollback {service}`"),
+                false => String::new(),
+            };
+            hints.push(format!("{fix}, then run `grid push --resume`{undo}"));
         }
         if status.restart_halt.is_some() {
             hints.push(format!(

@@ -1,4 +1,4 @@
-//! Warns about template expressions in settings, none of which is rendered.
+//! Warns about template expressions in settings that are not rendered.
 
 use std::collections::BTreeSet;
 
@@ -24,7 +24,7 @@ pub(super) fn run(directory: &Utf8Path, loaded: &Loaded) -> Option<String> {
     }
     (!found.is_empty()).then(|| {
         format!(
-            "settings are not rendered, so these keep their template expression as text: {}",
+            "these settings are not rendered, so their template expressions stay as text: {}",
             short_list(found)
         )
     })
@@ -32,13 +32,14 @@ pub(super) fn run(directory: &Utf8Path, loaded: &Loaded) -> Option<String> {
 
 fn search(value: &Value, path: &[&str], found: &mut BTreeSet<String>) {
     let text = match (value, path) {
-        // These have their own notes, or are templates of a custom provider.
+        // These have their own notes, or are rendered.
         (
             _,
             [
                 "services",
                 _,
-                "test" | "apply" | "check" | "remove" | "provides",
+                "test" | "apply" | "check" | "remove" | "setup" | "build" | "run" | "env"
+                | "provides",
             ]
             | ["services", _, "files", "content"],
         ) => return,

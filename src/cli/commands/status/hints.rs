@@ -35,7 +35,11 @@ pub(super) fn hints(
         let fenced = row.status.fenced.as_ref()?;
         Some((node, fenced.fence.held.as_ref(), &fenced.owner))
     });
-    let mut hints = fences(mesh, found, forgotten);
+    let waiting = rows
+        .iter()
+        .filter(|(_, row)| row.state == MachineState::Waits);
+    let waiting = waiting.map(|(node, _)| node).collect();
+    let mut hints = fences(mesh, found, &waiting, forgotten);
     for (node, row) in rows {
         if !row.status.older.is_empty() {
             hints.push(mesh_hints::retire_old_secrets(node, &row.status.older));

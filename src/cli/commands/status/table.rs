@@ -242,7 +242,7 @@ pub(super) fn print(
     lines.push(Line::of(sum));
     lines.extend(rollouts::lines(&overall.rollouts));
     context.ui.results(&lines)?;
-    rollouts::hints(&overall.rollouts).for_each(|hint| context.ui.hint(&hint));
+    rollouts::hints(&overall.rollouts, |_| None).for_each(|hint| context.ui.hint(&hint));
     let renamed = previous_name(mesh, &reading.state.fleet);
     if let Some((old, nodes)) = &renamed {
         let warning = renamed::warning(mesh, old, nodes);
@@ -290,17 +290,17 @@ pub(super) fn print(
 }
 
 fn push_hint(rows: &BTreeMap<NodeName, Row>, overall: &MeshStatus) -> Option<&'static str> {
-    // A halted restart has its own hint.
-    let is_halted = |node| {
-        overall
-            .rollouts
-            .values()
-            .any(|rollout| rollout.pending_restarts.contains(node))
+    // A halted rollout or restart has its own hint.
+    let is_halted = |node: &NodeName| {
+        overall.rollouts.values().any(|rollout| {
+            rollout.pending_restarts.contains(node)
+                || (rollout.halted.is_some() && rollout.remaining.contains(node))
+        })
     };
     // A push cannot fix fenced or uncomposable machines. Waiting machines follow their providers.
     let sendable: Vec<MachineState> = rows
         .iter()
-        .filter(|(node, _)| !is_halted(*node))
+        .filter(|(node, _)| !is_halted(node))
         .map(|(_, row)| row)
         .filter(|row| row.status.fenced.is_none() && row.status.remedy.is_none())
         .map(|row| row.state)
