@@ -244,6 +244,7 @@ fn follow(case: &Case) -> (Vec<String>, Vec<String>) {
     let bench = (case.arrange)();
     let saved = bench.mesh.with_file_name("saved");
     let (mut shapes, mut failures) = (Vec::new(), Vec::new());
+    let mut followed_here = BTreeSet::new();
     for reporter in case.reported_by {
         let report = run(&bench, reporter);
         let alternatives = alternatives(&report.stderr());
@@ -254,8 +255,14 @@ fn follow(case: &Case) -> (Vec<String>, Vec<String>) {
                 report.all()
             ));
         }
+        // `status` changes nothing, so commands that it repeats were already followed from this state.
+        if !reporter.starts_with("status") {
+            followed_here.clear();
+        }
+        let is_new =
+            |text: &String| followed_here.insert(commands(text).collect::<Vec<_>>().join(";"));
         copy(&bench.mesh, &saved);
-        for alternative in alternatives {
+        for alternative in alternatives.into_iter().filter(is_new) {
             (case.repair)(&bench, &alternative);
             for command in commands(&alternative) {
                 shapes.push(shape(command));
