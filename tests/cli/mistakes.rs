@@ -213,6 +213,10 @@ fn private_sources_are_withheld_and_named_before_the_send() {
             "{path}: {pushed}"
         );
     }
+    bench.file("m/current/services/app/one", "hunter edited\n");
+    bench.file("m/current/services/app/app/.env", "hunter edited\n");
+    let remote = bench.grid(&["diff", "--remote"]).prints("app/one").all();
+    assert!(!remote.contains("hunter"), "{remote}");
     write("2");
     diff("+public 2");
     // The sent content stays private after its source is gone.

@@ -167,6 +167,17 @@ const CASES: &[Case] = &[
         repair: nothing,
     },
     Case {
+        name: "a file was set aside",
+        arrange: || {
+            let bench = all_current();
+            bench.file("machines/cygnus/grid/current/services/notice/upload", "data");
+            bench.file("notice.txt", "newer");
+            after(bench, &["push cygnus"])
+        },
+        reported_by: &["status --probe"],
+        repair: nothing,
+    },
+    Case {
         name: "a machine is renamed",
         arrange: || {
             let bench = edited("[nodes.cygnus]", "[nodes.draco]");
