@@ -72,7 +72,7 @@ pub(crate) enum Withheld {
     NotRecorded,
     /// The path on the machine is a directory, FIFO, socket or device.
     NotAFile,
-    /// A parent directory on the machine is a symbolic link that a user other than root could have made.
+    /// A parent directory on the machine is a symbolic link that a service could have made.
     BehindLink,
     /// The machine did not read the file: it reads at most 100, and none that is replaced meanwhile.
     NotRead,

@@ -92,6 +92,32 @@ fn installed_files_are_compared_with_their_kept_mode() {
 }
 
 #[test]
+fn directories_links_and_absent_files_show_their_state() {
+    let bench = one_service(
+        "files = [{ path = 'ETC/cache', directory = true, mode = '0750' }, { path = 'ETC/default', absent = true }, \
+         { path = 'ETC/enabled', link = 'a' }]",
+    );
+    let declaration = bench.read("mesh.toml");
+    bench.file(
+        "mesh.toml",
+        &declaration.replace("ETC", bench.path("etc").to_str().unwrap()),
+    );
+    bench.grid(&["push", "m"]).exits(0);
+    chmod(&bench, "etc/cache", 0o777);
+    bench.file("etc/default", "hunter\n");
+    fs::remove_file(bench.path("etc/enabled")).unwrap();
+    symlink("b", bench.path("etc/enabled")).unwrap();
+    let text = diff(&bench, "");
+    for expected in [
+        "etc/cache (directory 0750 -> directory 0777)\n",
+        "etc/default (must be absent -> 0644)\n",
+        "-a\n+b\n",
+    ] {
+        assert!(text.contains(expected), "{text}");
+    }
+}
+
+#[test]
 fn persistent_paths_are_not_edits() {
     let bench = one_service("files = [{ path = '.', source = 'app' }]\npersist = ['db']");
     bench.file("app/db", "initial\n");
@@ -176,7 +202,7 @@ fn credentials_that_grid_never_knew_are_recognized_by_their_form() {
     let bench = with_tree(&[("conf", "a\n")]);
     let lines = [
         ("DB_PASSWORD=hunter", "DB_PASSWORD=[hidden]"),
-        ("  \"api_key\": \"hunter\",", "  \"api_key\": \"[hidden]"),
+        ("  \"api_key\": \"hunter\",", "  \"api_key\": [hidden]"),
         ("requirepass hunter", "requirepass [hidden]"),
         ("url = amqp://app:hunter@mq/", "url = amqp://app:[hidden]"),
         ("x hunter_aB3-aB3_aB3-aB3_aB3-aB3_aB3-aB3_aB3", "x [hidden]"),
@@ -296,7 +322,7 @@ fn the_content_of_many_edited_files_is_limited() {
 fn a_machine_that_cannot_be_compared_fails_alone() {
     let bench = all_current();
     bench.file(
-        "machines/borealis/current/services/billing/bindings/accounts/password",
+        "machines/borealis/grid/current/services/billing/bindings/accounts/password",
         "hunter",
     );
     let mut push = a_push_that_applies(&bench);

@@ -15,7 +15,7 @@ fn parse(schema: &str, seen: &Seen) -> Value {
 
 /// Puts a file of `size` bytes where a push would have set it aside.
 fn put(bench: &Bench, node: &str, service: &str, path: &str, size: usize) -> std::path::PathBuf {
-    let path = format!("machines/{node}/set-aside/{service}/{RUN}/{path}");
+    let path = format!("machines/{node}/grid/set-aside/{service}/{RUN}/{path}");
     bench.file(&path, &"x".repeat(size));
     bench.path(&path)
 }
@@ -87,12 +87,12 @@ fn removal_is_limited_to_the_selected_machine_and_service() {
         format!(
             "set aside a of {service} in {}\n",
             bench
-                .path(&format!("machines/atlas/set-aside/{service}/{RUN}"))
+                .path(&format!("machines/atlas/grid/set-aside/{service}/{RUN}"))
                 .display()
         )
     };
     bench.file(
-        "machines/atlas/set-aside/.unreported",
+        "machines/atlas/grid/set-aside/.unreported",
         &(note("former") + &note("accounts")),
     );
 
@@ -113,7 +113,7 @@ fn removal_is_limited_to_the_selected_machine_and_service() {
     assert!(!removed.exists() && kept.iter().all(|path| path.exists()));
     assert_eq!(bench.read("outside/a"), "kept");
     assert_eq!(
-        bench.read("machines/atlas/set-aside/.unreported"),
+        bench.read("machines/atlas/grid/set-aside/.unreported"),
         note("accounts")
     );
     for service in ["../current", "*", ""] {
@@ -134,7 +134,7 @@ fn every_file_is_counted_whatever_its_name() {
         put(&bench, "atlas", "many", &n.to_string(), 2);
     }
     bench.file(
-        "machines/atlas/set-aside/accounts/my notes/a",
+        "machines/atlas/grid/set-aside/accounts/my notes/a",
         "not set aside by grid",
     );
     let listed = parse("set-aside", &bench.grid(&["set-aside", "--json"]).exits(0));
@@ -154,7 +154,7 @@ fn every_file_is_counted_whatever_its_name() {
     assert!(!text.all().contains('\x1b'));
     assert!(
         bench
-            .path("machines/atlas/set-aside/accounts/my notes/a")
+            .path("machines/atlas/grid/set-aside/accounts/my notes/a")
             .exists()
     );
 }
@@ -171,7 +171,7 @@ fn nothing_is_removed_during_a_push() {
     assert!(push.wait().unwrap().success());
     idle.exits(7);
     busy.exits(4).prints("cygnus: a send is in progress");
-    listed.exits(0).prints("cygnus/set-aside/notice");
+    listed.exits(0).prints("cygnus/grid/set-aside/notice");
     assert!(files.iter().all(|path| path.exists()));
 }
 

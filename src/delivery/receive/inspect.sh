@@ -103,8 +103,8 @@ describe_edits() {
 		text=$(describe_edit "$path" && echo .) && send_detail "edited $path$nl${text%.}"
 	done
 }
-# Enters directory $1, which is absolute or relative to the working directory. Follows only links that nobody but root
-# can have made or replaced. Sets $obstacle on failure.
+# Enters directory $1, which is absolute or relative to the working directory. Follows at most $links_left links, and
+# only those that nobody but root can have made or replaced. Sets $obstacle on failure.
 enter_trusted() {
 	local part expected attributes rest="$1/"
 	case $rest in /*) cd / ;; esac
@@ -112,10 +112,10 @@ enter_trusted() {
 		part=${rest%%/*} rest=${rest#*/}
 		[ "$part" ] || continue
 		if [ -L "./$part" ]; then
-			obstacle=behind-link link_count=$((link_count + 1))
+			obstacle=behind-link links_left=$((links_left - 1))
 			attributes=$(stat -c "%u$nl%a" . "./$part")
 			set -- $attributes
-			[ $link_count -le 40 ] && [ "${1-} ${3-}" = "0 0" ] && [ $((0$2 & 022)) = 0 ] || return 1
+			[ $links_left -ge 0 ] && [ "${1-} ${3-}" = "0 0" ] && [ $((0$2 & 022)) = 0 ] || return 1
 			enter_trusted "$(readlink "./$part")" || return 1
 			continue
 		fi
@@ -127,9 +127,10 @@ enter_trusted() {
 }
 # Prints the state of $1, a path in the current release or an installed one. Call it in a subshell.
 describe_edit() {
-	local name="${1##*/}" rest attributes obstacle=missing link_count=0
+	local name="${1##*/}" rest attributes obstacle=missing links_left=0
 	case $1 in
-	/*) enter_trusted "${1%/*}/" ;;
+	# A service may run as root, so no link is followed inside the release.
+	/*) links_left=40 && enter_trusted "${1%/*}/" ;;
 	services/*/*)
 		rest=${1#services/*/}
 		cd -P -- "$releases/$current/${1%/"$rest"}" && rest=./$rest && enter_trusted "${rest%/*}"

@@ -12,6 +12,7 @@ use crate::store::{Contents, Store, StoreError};
 use crate::types::{Digest, Secret, ServiceName};
 
 const TYPE_BITS: u16 = 0o170_000;
+const DIRECTORY: u16 = 0o040_000;
 const REGULAR_FILE: u16 = 0o100_000;
 const SYMBOLIC_LINK: u16 = 0o120_000;
 const WORLD_READABLE: u16 = 0o004;
@@ -81,12 +82,22 @@ pub(crate) fn edits(
     }
     let diffs = changed.into_iter().map(|(service, path, side, edited)| {
         let mut old = side.attributes();
+        let has_content = !side.file.is_directory() && !side.file.is_absent();
         let (new, hunks) = match edited {
+            EditedFile::Missing if !has_content => (None, Ok(String::new())),
             EditedFile::Missing => {
                 let removed = text(side, &contents, &secrets.values);
                 (None, removed.map(|old| unified(&old, "")))
             }
             EditedFile::BehindLink => (Some(side.attributes()), Err(Withheld::BehindLink)),
+            EditedFile::Found(found) if !has_content => {
+                let owner = old
+                    .owner
+                    .clone()
+                    .map(|declared| changed_owner(side, found).unwrap_or(declared));
+                let mode = permissions(found.mode);
+                (Some(Attributes { mode, owner }), Ok(String::new()))
+            }
             EditedFile::Found(found) => {
                 old.mode = found.kept_mode.map_or(old.mode, permissions);
                 let new = Attributes {
@@ -114,7 +125,12 @@ fn stored(contents: &Contents, digest: Digest) -> Option<&str> {
 }
 
 fn permissions(mode: u16) -> Option<String> {
-    (mode & TYPE_BITS != SYMBOLIC_LINK).then(|| format!("{:04o}", mode & !TYPE_BITS))
+    let bits = mode & !TYPE_BITS;
+    match mode & TYPE_BITS {
+        SYMBOLIC_LINK => None,
+        DIRECTORY => Some(format!("directory {bits:04o}")),
+        _ => Some(format!("{bits:04o}")),
+    }
 }
 
 /// The file's owner, unless it is the expected one.
