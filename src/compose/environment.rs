@@ -7,6 +7,9 @@ use zeroize::Zeroizing;
 use crate::kinds::Binding;
 use crate::types::ServiceName;
 
+/// The longest line that Docker reads, with its newline.
+const MAX_DOCKER_LINE_BYTES: usize = 64 * 1024;
+
 /// A variable that cannot be written.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum EnvironmentError {
@@ -86,6 +89,32 @@ pub fn write(
 /// Adds a variable, which overrides an earlier one of the same name.
 pub(super) fn append(text: &mut String, name: &str, value: &str) {
     text.extend([name, "=", &quote(value), "\n"]);
+}
+
+/// Rewrites a rendered file for `docker --env-file`, which takes each value literally up to the end of its line. Fails
+/// with the name of a variable that this format cannot hold.
+pub(super) fn for_docker(mut text: &str) -> Result<Zeroizing<String>, &str> {
+    let mut plain = Zeroizing::new(String::with_capacity(text.len()));
+    while let Some((name, rest)) = text.split_once('=') {
+        let start = plain.len();
+        plain.extend([name, "="]);
+        let (mut chars, mut is_quoted) = (rest.chars(), false);
+        while let Some(c) = chars.next() {
+            match c {
+                '"' => is_quoted = !is_quoted,
+                '\\' => plain.extend(chars.next()),
+                '\n' if !is_quoted => break,
+                '\n' | '\r' => return Err(name),
+                _ => plain.push(c),
+            }
+        }
+        plain.push('\n');
+        if plain.len() - start > MAX_DOCKER_LINE_BYTES {
+            return Err(name);
+        }
+        text = chars.as_str();
+    }
+    Ok(plain)
 }
 
 /// Prefixes `name` with its provider. The result never starts with a digit: a shell would run such a line as a command

@@ -28,7 +28,7 @@ impl<'a> Parts<'a> {
     pub fn of(name: &ServiceName, service: &'a ServiceManifest, is_bound: bool) -> Self {
         let list = service.grant_file(name).map(|file| &file.path);
         let bindings = format!("services/{name}/bindings/");
-        let environment = format!("services/{name}/{name}.env");
+        let environments = ["env", "docker.env"].map(|end| format!("services/{name}/{name}.{end}"));
         let commands = format!("commands/{name}/");
         let empty = Step::empty_path(name);
         let mut parts = Self::default();
@@ -38,7 +38,9 @@ impl<'a> Parts<'a> {
                 &mut parts.list
             } else if path.starts_with(&commands) {
                 &mut parts.commands
-            } else if is_bound && (path.starts_with(&bindings) || path == environment) {
+            } else if is_bound
+                && (path.starts_with(&bindings) || environments.iter().any(|file| path == file))
+            {
                 &mut parts.bound
             } else {
                 &mut parts.own

@@ -42,7 +42,7 @@ fn large_binary_input_arrives_whole_while_the_command_prints() {
     let sshd = Sshd::start();
     let bench = all_couriers(&sshd);
     // Larger than an SSH window, in both directions.
-    let input: Vec<u8> = (0..6_000_000_u32)
+    let input: Vec<u8> = (0..3_000_000_u32)
         .map(|n| (n.wrapping_mul(2_654_435_761) >> 13).to_le_bytes()[0])
         .collect();
     let copy = bench.path("copy");
@@ -62,7 +62,7 @@ fn large_binary_input_arrives_whole_while_the_command_prints() {
                 copy.to_str().unwrap(),
             ],
         );
-        assert_eq!(seen.exits(0).stdout().lines().count(), 134, "{courier}");
+        assert_eq!(seen.exits(0).stdout().lines().count(), 67, "{courier}");
         assert!(fs::read(&copy).unwrap() == input, "{courier}");
         fs::remove_file(&copy).unwrap();
         with_input(

@@ -7,6 +7,7 @@ mod commands;
 mod completions;
 mod diff;
 mod directories;
+mod docker_env;
 mod docs;
 mod environments;
 mod errors;

@@ -121,6 +121,22 @@ impl Renderer<'_> {
             }
             environment::append(&mut text, name, &value.text);
         }
+        if application.docker_env {
+            let plain = environment::for_docker(&text).map_err(|name| {
+                let cause =
+                    "`docker_env` cannot hold a value with a line break, or of 64 KiB or more";
+                self.invalid(InlineKey::Variable(name), cause)
+            })?;
+            let path = format!("services/{0}/{0}.docker.env", service.name);
+            let owner = service.owner.as_ref();
+            files.add(
+                path,
+                default_mode(true, owner),
+                owner,
+                plain.as_bytes(),
+                None,
+            )?;
+        }
         if !text.is_empty() {
             let path = format!("services/{0}/{0}.env", service.name);
             let owner = service.owner.as_ref();

@@ -85,6 +85,10 @@ fn reserved(draft: &Draft<'_>, path: &str, span: Span, problems: &mut Vec<Proble
         && top == format!("{}.env", service.name)
     {
         "the service's environment file"
+    } else if draft.extensions.application.docker_env
+        && top == format!("{}.docker.env", service.name)
+    {
+        "the service's environment file for Docker"
     } else if draft.provides.is_some() && top.starts_with("grants.") {
         "the provider's grant list"
     } else {

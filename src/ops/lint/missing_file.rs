@@ -105,11 +105,16 @@ fn is_in_release(service: &Service, path: &str) -> bool {
             .is_none_or(|provider| service.consumes.contains_key(provider));
     let is_bound = !service.consumes.is_empty() && (is_binding || path == environment(service));
     let is_list = service.provides.is_some() && path.starts_with("grants.") && !path.contains('/');
+    let is_for_docker = path == format!("{}.docker.env", service.name);
     let is_behind_link = service.files.iter().any(|file| {
         file.mode == Some(FileMode::SYMLINK)
             && Utf8Path::new(path).starts_with(path_text(&file.path))
     });
-    release_files(service).any(matches_path) || is_behind_link || is_bound || is_list
+    release_files(service).any(matches_path)
+        || is_for_docker
+        || is_behind_link
+        || is_bound
+        || is_list
 }
 
 /// The name of a consumer's environment file.

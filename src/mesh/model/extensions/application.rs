@@ -18,6 +18,8 @@ pub(crate) struct Application {
     pub user: Option<String>,
     /// The values are inline templates.
     pub env: BTreeMap<String, String>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub docker_env: bool,
     pub build: Option<Steps>,
     pub run: BTreeMap<ProcessName, Process>,
     pub http_check: Option<HttpCheck>,

@@ -55,6 +55,7 @@ pub(super) fn read(raw: &raw::Service, problems: &mut Vec<Problem>) -> Applicati
         env: (raw.env.iter())
             .map(|(name, value)| (name.clone(), value.value.0.clone()))
             .collect(),
+        docker_env: raw.docker_env,
         build: (!build.is_empty()).then(|| Steps {
             commands: build,
             timeout_seconds: timeout.map(|limit| limit.0.as_secs()),

@@ -101,7 +101,10 @@ fn reserved(draft: &Draft<'_>, entry: &PersistentPath) -> Option<(String, String
     let top = entry.path.as_str().split('/').next()?;
     let subject = if top == "bindings" {
         "the service's bindings"
-    } else if top.strip_suffix(".env") == Some(draft.service.name.as_str()) {
+    } else if matches!(
+        top.strip_prefix(draft.service.name.as_str()),
+        Some(".env" | ".docker.env")
+    ) {
         "the service's environment file"
     } else if top.starts_with("grants.") {
         "a provider's grant list"

@@ -345,6 +345,9 @@ pub(crate) struct Service {
     #[serde(default)]
     #[schemars(with = "Option<BTreeMap<String, Scalar>>")]
     pub env: BTreeMap<String, At<Scalar>>,
+    /// Also writes the variables to `NAME.docker.env`, without quotes, for `docker run --env-file`.
+    #[serde(default)]
+    pub docker_env: bool,
     /// A command, or a list of commands, that runs on each machine in a new version's directory, before `test` and
     /// `migrate`.
     pub build: Option<Commands>,
