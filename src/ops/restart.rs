@@ -21,6 +21,8 @@ pub(crate) fn with_pending_changes(
         Reason::Differs(differences) => {
             (differences.iter()).any(|difference| !matches!(difference, Difference::Again { .. }))
         }
+        // A failed restart leaves this behind, and the push only asks the machine for its state.
+        Reason::Uncertain => false,
         _ => true,
     };
     let is_held = |node: &NodeName| {

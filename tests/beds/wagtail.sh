@@ -24,7 +24,7 @@ process() { at "$1" systemctl show --value --property InvocationID "grid.shop.$2
 # The stock requirements name a Django that needs a newer Python than the machines have.
 requirements=('wagtail>=8.1,<9' gunicorn 'psycopg[binary]' dj-database-url 'django-tasks-db[compat]')
 bare wheels "${requirements[@]}" humanize
-python3 -m pip install --quiet --no-compile --disable-pip-version-check --root-user-action ignore --target "$B/wagtail" "${requirements[0]}"
+python3 -m pip install --quiet --no-compile --no-warn-conflicts --disable-pip-version-check --root-user-action ignore --target "$B/wagtail" "${requirements[0]}"
 PYTHONPATH=$B/wagtail python3 "$B/wagtail/bin/wagtail" start shop "$MESH" >/dev/null
 printf '%s\n' "${requirements[@]}" >"$MESH/requirements.txt"
 cat >"$MESH/shop/settings/local.py" <<'EOF'
@@ -96,6 +96,7 @@ run.tasks = ["venv/bin/python", "manage.py", "db_worker"]
 
 [services.proxy]
 node = "web"
+follows = "app"
 packages = ["nginx"]
 files = [{ path = "/etc/nginx/sites-enabled/default", absent = true }, { path = "/etc/nginx/conf.d/shop.conf", content = '''
 server {
