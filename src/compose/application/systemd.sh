@@ -19,9 +19,14 @@ stop_others() {
 	for link in /etc/systemd/system/*.wants/"$prefix"*; do
 		has "$daemons $sockets $timers" "${link##*/}" || rm -f "$link"
 	done
+	# The timers go first, or one could start its job after the listing.
+	stop_matching "$prefix*.timer"
+	stop_matching "$prefix*"
 	systemctl reset-failed "$prefix*"
+}
+stop_matching() {
 	others=""
-	for unit in $(systemctl list-units --plain --full --no-legend "$prefix*" | cut -d' ' -f1); do
+	for unit in $(systemctl list-units --plain --full --no-legend --state active,activating,deactivating,reloading "$1" | cut -d' ' -f1); do
 		has "$daemons $sockets $timers" "$unit" && continue
 		# A running job may finish, but a daemon that became a job may not.
 		has "$jobs" "$unit" && [ "$(property "$unit" SubState)" = start ] && continue
