@@ -239,6 +239,7 @@ fn documented_commands_parse() {
                     .replace("NODE", "atlas")
                     .replace("PROVIDER/CONSUMER", "broker/billing")
                     .replace("P/C", "broker/billing")
+                    .replace("<AGE>", "30d")
             });
             let arguments: Vec<String> = std::iter::once("grid".to_owned()).chain(words).collect();
             seen += 1;

@@ -4,7 +4,7 @@ use crate::support::Bench;
 
 /// `db` loads every account except those in the file `bad`. `shop` is on another machine and `side` is beside `db`.
 fn mesh() -> Bench {
-    let bench = Bench::bare();
+    let bench = Bench::new("");
     let directory = bench.path("");
     let directory = directory.to_str().unwrap();
     bench.file("bad", "");

@@ -110,6 +110,7 @@ SELECT 'end', 1;"
 
 # Ends the sessions of $evicted. A session with an unknown login in an evicted account's database gets 5 s to leave its
 # routine. After that, it is ended only if the database has no open writer that it could belong to.
+# shellcheck disable=SC2317 # called by evict
 end_sessions() {
 	grantees="SELECT 1 FROM mysql.db WHERE used LIKE CAST(Db AS BINARY)"
 	attempt=0 unknown='' sql=''
@@ -134,10 +135,11 @@ WHERE login IN ($evicted)
 }
 
 # Waits until the replica has locked the accounts, so that a client cannot reconnect.
+# shellcheck disable=SC2317 # called by evict
 end_replica_sessions() {
 	read_settings "$@"
 	waited=0 result=0
-	while [ "$closed" ] && [ $waited -lt 50 ]; do
+	while [ "$closed" ] && [ "$waited" -lt 50 ]; do
 		sql="DO SLEEP(IF($waited, 0.2, 0));
 SELECT COUNT(*) FROM mysql.user WHERE Host = '%' AND User IN ($closed) AND User NOT IN ($locked);"
 		query "$@"
@@ -145,7 +147,7 @@ SELECT COUNT(*) FROM mysql.user WHERE Host = '%' AND User IN ($closed) AND User 
 		waited=$((waited + 1))
 	done
 	end_sessions "$@"
-	[ $waited -lt 50 ] || fail "the replica did not apply the change within 10 s"
+	[ "$waited" -lt 50 ] || fail "the replica did not apply the change within 10 s"
 }
 
 # Runs a function that ends sessions on $server. After a failure the accounts stay flagged, so that a later load retries.
@@ -222,8 +224,9 @@ if [ "$mode" = check ]; then
 	[ -z "$difference" ] || fail "the server differs from the grant list; pending change: $difference"
 fi
 collect "$plan"
+[ "$mode" = load ] || finish
 # Only statements end with a semicolon.
-[ "$mode" = load ] && printf '%s\n' "$plan" | grep ';$' >/dev/null || finish
+printf '%s\n' "$plan" | grep ';$' >/dev/null || finish
 
 prepare_session "$@"
 apply_plan "$@"

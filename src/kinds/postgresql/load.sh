@@ -8,6 +8,8 @@ if [ $# = 0 ]; then
 	# Peer authentication admits the user postgres, but not root.
 	if [ -z "$admin${PGUSER:-}" ] && [ "$(id -u)" = 0 ] && group=$(id -g postgres 2>/dev/null); then
 		cd / || exit
+		# The password file for the replicas is there.
+		HOME=~postgres
 		case $(setpriv --help 2>&1) in
 		*--reuid*) set -- setpriv --reuid postgres --regid "$group" --init-groups "$@" ;;
 		*) set -- su -s /bin/sh -c "exec \"\$@\"" -- postgres sh "$@" ;;

@@ -7,6 +7,9 @@ remove_mark() { admin "COMMENT ON ROLE \"$1\" IS NULL"; }
 program() { echo "$(dirname "$(readlink "$SERVER/bin/psql")")/$1"; }
 
 start_replica() {
+  admin "ALTER ROLE postgres PASSWORD 'replica'"
+  echo '127.0.0.1:*:*:postgres:replica' | install -o postgres -m 600 /dev/stdin "$B/pgpass"
+  sed -i "s,\"PGHOST,\"PGPASSFILE=$B/pgpass\"\, &," "$SERVER/provides"
   install -d -o postgres "$B/replica"
   cp -a "$SERVER/bin" "$B/replica/"
   "${AS_POSTGRES[@]}" "$(program pg_basebackup)" -h "$SERVER" -p "$PORT" -D "$B/replica/data" -R -N -c fast

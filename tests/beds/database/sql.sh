@@ -49,10 +49,11 @@ recreated_database() {
 
 # Runs a command against the second server, with the consumers' bindings pointed at it.
 on_replica() { SERVER=$B/replica PORT=$((PORT + 1)) "$@"; }
+has_account() { get "$1" first >"$OUT" 2>&1; }
 replica_session() {
   remember shop
   sed -i "s/\b$PORT\b/$((PORT + 1))/" "$B/bound/old/port" "$B/bound/old/uri"
-  within 20 get old first >/dev/null 2>&1
+  within 20 has_account old
   on_replica open_session old
   grid 0 rotate db/shop --cut
 }
