@@ -140,7 +140,7 @@ pub(crate) fn read(text: &str) -> Result<Data, SyntaxError> {
         };
         let is_key = open
             .last()
-            .is_some_and(|parent| parent.is_map && parent.items.len() % 2 == 0);
+            .is_some_and(|parent| parent.is_map && parent.items.len().is_multiple_of(2));
         let (value, anchor, size) = match event {
             Event::SequenceStart(_, anchor, _) | Event::MappingStart(_, anchor, _) => {
                 open.push(Collection {
