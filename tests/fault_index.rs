@@ -32,7 +32,7 @@ fn there_are(folder: &Path, found: &mut BTreeSet<String>) {
 }
 
 #[test]
-fn every_test_of_a_fault_exists() {
+fn every_test_named_in_fault_index_exists() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut found = BTreeSet::new();
     for folder in ["src", "tests"] {

@@ -25,16 +25,16 @@ fn run(target: &str, least: usize, check: fn(&[u8])) {
 }
 
 #[test]
-fn what_was_found_in_headers_holds() {
+fn headers_corpus_passes() {
     run("headers", 15, headers::check);
 }
 
 #[test]
-fn what_was_found_in_expositions_holds() {
+fn exposition_corpus_passes() {
     run("exposition", 20, exposition::check);
 }
 
 #[test]
-fn what_was_found_in_receipts_holds() {
+fn receipt_corpus_passes() {
     run("receipt", 10, receipt::check);
 }

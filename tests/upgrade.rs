@@ -159,7 +159,7 @@ fn a_push_after_an_upgrade_changes_no_secret_and_restarts_no_service() {
 }
 
 #[test]
-fn a_site_keeps_its_evidence_and_a_reporter_delivers_its_pending_report_after_an_upgrade() {
+fn upgrade_keeps_site_evidence_and_delivers_pending_report() {
     require!("faketime");
     let mut fixture = Fixture::unpack();
     let stored = fixture.json_file("site/evidence.json");

@@ -59,7 +59,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_time_to_wait_is_a_number_with_a_unit() {
+    fn wait_duration_parses_number_and_unit() {
         let seconds = |text| parse_wait(text).map(|wait| wait.as_secs());
         assert_eq!(seconds("10m"), Ok(600));
         assert_eq!(seconds("90s"), Ok(90));

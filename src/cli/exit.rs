@@ -272,7 +272,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_numbers_are_the_ones_that_are_documented() {
+    fn exit_codes_and_meanings_are_stable() {
         let table: Vec<String> = Exit::ALL
             .iter()
             .map(|exit| format!("{} {}", exit.code(), exit.meaning()))
@@ -293,7 +293,7 @@ mod tests {
     }
 
     #[test]
-    fn a_push_ends_with_the_code_of_its_verdict() {
+    fn push_verdict_maps_to_exit_code() {
         let code = |verdict| Exit::from(verdict).code();
         assert_eq!(code(Verdict::Done), 0);
         assert_eq!(code(Verdict::Incomplete), 4);

@@ -147,7 +147,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_identity_of_a_try_is_temporary_wherever_the_try_was_made() {
+    fn identity_of_grid_try_is_temporary_in_any_directory() {
         let home = Path::new("/home/maria");
         assert!(is_temporary(
             &home.join("grid-try-5e1d20c4a7f3/identity.txt")

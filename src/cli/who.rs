@@ -55,7 +55,7 @@ mod tests {
     use super::{ci_job_from, name_in};
 
     #[test]
-    fn a_user_without_a_variable_is_called_as_the_system_calls_them() {
+    fn user_name_is_looked_up_in_passwd_by_uid() {
         let users =
             "root:x:0:0:root:/root:/bin/sh\n:x:7::\nmaria:x:1000:1000::/home/maria:/bin/sh\n";
         assert_eq!(name_in(users, 0), Some("root"));
@@ -65,7 +65,7 @@ mod tests {
     }
 
     #[test]
-    fn a_ci_runner_names_its_job() {
+    fn ci_job_url_is_read_from_environment() {
         let job = |set: &[(&str, &str)]| {
             ci_job_from(&|name| {
                 set.iter()

@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn a_variable_of_one_binding_keeps_its_name_and_a_shared_one_gets_its_providers() {
+    fn variable_gets_provider_prefix_only_when_shared() {
         let one = BTreeMap::from([(name("broker"), binding("AMQP_URL", "amqp://u:p@h:1/v"))]);
         assert_eq!(
             write(&one).unwrap().unwrap().as_str(),
@@ -177,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn a_provider_whose_name_begins_with_a_digit_makes_a_variable_all_the_same() {
+    fn provider_prefix_with_leading_digit_gets_underscore() {
         let two = BTreeMap::from([
             (name("1st-broker"), binding("AMQP_URL", "a")),
             (name("2nd-broker"), binding("AMQP_URL", "b")),
@@ -190,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn no_variable_hides_another_one() {
+    fn colliding_variable_names_are_rejected() {
         let both = |provider: &str| {
             let mut both = binding("URL", provider);
             both.env.push(Entry::secret("EU_URL", provider));

@@ -728,7 +728,7 @@ mod tests {
     }
 
     #[test]
-    fn a_machine_gets_no_longer_manifest_than_a_store_reads() {
+    fn manifest_over_size_limit_is_rejected() {
         let rest = manifest(0).canonical().len();
         let longest = manifest(Manifest::MAX_BYTES - rest);
         assert_eq!(longest.canonical().len(), Manifest::MAX_BYTES);

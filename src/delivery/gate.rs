@@ -87,7 +87,7 @@ mod tests {
     }
 
     #[test]
-    fn a_gate_is_shut_as_soon_as_its_condition_does_not_hold() {
+    fn gate_shuts_when_condition_becomes_false() {
         let holds = Arc::new(AtomicBool::new(true));
         let asked = Arc::clone(&holds);
         let gate = Gate::default().while_allowed(move || asked.load(Ordering::SeqCst));

@@ -234,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_secret_is_taken_out_and_the_rest_stays() {
+    fn secrets_are_redacted_and_other_text_is_kept() {
         assert_eq!(
             redacted(&format!(
                 "amqp://user:{MINTED_ONE}@ü/ {MINTED_ONE}x{MINTED_ONE}."
@@ -261,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn one_in_base64_or_in_digits_is_taken_out_wherever_it_stands_in_that() {
+    fn base64_and_hex_secrets_are_redacted_at_any_offset() {
         use base64::{Engine as _, engine::general_purpose::STANDARD};
         for secret in [MINTED_ONE, "hunter2 and more"] {
             for around in ["", "u:", "us:", "usr:"] {
@@ -279,7 +279,7 @@ mod tests {
     }
 
     #[test]
-    fn one_that_is_cut_short_at_the_end_of_a_line_is_taken_out() {
+    fn secret_truncated_at_end_of_line_is_redacted() {
         for length in MIN_PREFIX_LEN..MINTED_LEN {
             let cut = MINTED_ONE.get(..length).unwrap();
             assert_eq!(

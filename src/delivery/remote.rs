@@ -244,7 +244,7 @@ mod tests {
     }
 
     #[test]
-    fn the_output_stands_between_the_marks_however_it_comes() {
+    fn output_between_markers_is_extracted_for_any_chunk_size() {
         let all = b"motd\n\nm begin\none\n\nm end 42\nlogout\n";
         for at_once in [1, 2, 7, 1000] {
             let ran = received(all, at_once, 100).unwrap();
@@ -256,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn who_says_too_much_or_too_little_is_a_failure() {
+    fn missing_markers_or_excess_output_fail() {
         let step = |bytes: &[u8], most| received(bytes, 512, most).unwrap_err().step;
         assert_eq!(step(b"", 10), FailedStep::Start);
         assert_eq!(step(b"sh: not here\n", 10), FailedStep::Start);

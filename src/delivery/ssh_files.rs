@@ -81,7 +81,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_key_with_a_passphrase_is_told_from_one_without() {
+    fn encrypted_private_key_is_detected() {
         let openssh = |cipher: &[u8]| {
             let length = u8::try_from(cipher.len()).unwrap();
             let bytes = [b"openssh-key-v1\0\0\0\0".as_slice(), &[length], cipher].concat();

@@ -442,7 +442,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_pause_is_twice_as_long_as_the_one_before_give_or_take_a_half_and_none_is_endless() {
+    fn backoff_doubles_with_jitter_up_to_cap() {
         let pause = |attempts, jitter| backoff(attempts, jitter).as_millis();
         let least = [1, 2, 3, 6, 7, 100].map(|attempts| pause(attempts, 0.0));
         assert_eq!(least, [150, 300, 600, 4800, 4800, 4800]);

@@ -275,7 +275,7 @@ mod tests {
     }
 
     #[test]
-    fn the_condition_says_what_is_so_and_why() {
+    fn condition_status_reason_and_message_follow_reports() {
         let mut ledger = Ledger::new();
         let mut story = vec![said(&ledger, 0)];
         ledger.report(&of(1, 1, 0, true), at(0));
@@ -302,7 +302,7 @@ mod tests {
     }
 
     #[test]
-    fn rejected_evidence_is_never_stale_and_outweighs_whoever_is_clean() {
+    fn rejected_evidence_never_goes_stale_and_overrides_clean_reports() {
         let mut ledger = Ledger::new();
         ledger.report(&of(1, 1, 1, false), at(0));
         ledger.report(&of(2, 1, 0, true), at(100_000));
@@ -312,7 +312,7 @@ mod tests {
     }
 
     #[test]
-    fn the_longest_message_is_within_its_bound() {
+    fn longest_message_fits_size_limit() {
         let mut ledger = Ledger::new();
         for number in 0..64 {
             let replica = Replica::new(&"a".repeat(63)).unwrap();
@@ -329,7 +329,7 @@ mod tests {
     }
 
     #[test]
-    fn who_reported_last_is_named_first() {
+    fn message_lists_most_recent_reporter_first() {
         let mut ledger = Ledger::new();
         for (number, second) in [(1, 10), (2, 30), (3, 20), (4, 5)] {
             ledger.report(&of(number, 1, 1, false), at(second));
@@ -340,7 +340,7 @@ mod tests {
     }
 
     #[test]
-    fn the_time_of_the_last_transition_is_the_statuss() {
+    fn last_transition_time_changes_only_with_status() {
         let mut ledger = Ledger::new();
         let half = Timestamp::new(1_800_000_000, 500_000_000).unwrap();
         let none = Condition::following(None, ledger.condition(half), half);

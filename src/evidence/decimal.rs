@@ -69,7 +69,7 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn a_number_has_one_spelling() {
+    fn only_canonical_decimals_parse() {
         assert_eq!(parse(b"0"), Ok(0));
         assert_eq!(parse(b"18446744073709551615"), Ok(u64::MAX));
         assert_eq!(parse(b"18446744073709551616"), Err(DecimalError::Overflow));
@@ -89,7 +89,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_written_is_read_and_what_is_read_is_written(number: u64, text in "[-+ 0-9a-f]{0,22}") {
+        fn decimal_round_trips(number: u64, text in "[-+ 0-9a-f]{0,22}") {
             prop_assert_eq!(parse(number.to_string().as_bytes()), Ok(number));
             if let Ok(read) = parse(text.as_bytes()) {
                 prop_assert_eq!(read.to_string(), text);

@@ -96,7 +96,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_epoch_is_32_lowercase_hexadecimal_digits_and_nothing_else() {
+    fn epoch_must_be_32_lowercase_hex_digits() {
         let text = "0123456789abcdef00ff10a5deadbeef";
         let epoch: Epoch = text.parse().unwrap();
         assert_eq!(epoch.to_string(), text);

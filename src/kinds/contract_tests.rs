@@ -161,7 +161,7 @@ impl Desk {
 
 proptest! {
     #[test]
-    fn the_same_accounts_in_any_order_give_the_same_bytes(
+    fn grant_list_is_independent_of_account_order(
         (accounts, shuffled) in prop::collection::vec(
             (0..CONSUMERS, 0..GENERATIONS, 0..WANTS), 0..20
         ).prop_flat_map(|accounts| (Just(accounts.clone()), Just(accounts).prop_shuffle()))
@@ -188,7 +188,7 @@ fn names_an_account(list: &str) -> bool {
 }
 
 #[test]
-fn two_generations_stand_side_by_side_under_different_names() {
+fn two_generations_coexist_under_different_user_names() {
     let desk = Desk::new();
     for sample in samples() {
         let list = desk.list(&sample, &[(0, 0, 0), (0, 1, 0)]);
@@ -205,7 +205,7 @@ fn two_generations_stand_side_by_side_under_different_names() {
 }
 
 #[test]
-fn a_binding_has_a_type_and_names_as_the_specification_has_them() {
+fn binding_type_and_names_follow_specification() {
     let desk = Desk::new();
     for sample in samples() {
         for wants in 0..WANTS {
@@ -242,7 +242,7 @@ fn a_binding_has_a_type_and_names_as_the_specification_has_them() {
 }
 
 #[test]
-fn what_holds_the_secret_is_marked_as_secret() {
+fn binding_entries_containing_password_are_marked_secret() {
     let desk = Desk::new();
     for sample in samples() {
         let binding = desk.binding(&sample, 0, 1);
@@ -256,7 +256,7 @@ fn what_holds_the_secret_is_marked_as_secret() {
 }
 
 #[test]
-fn no_plain_secret_is_on_a_list_that_can_do_without_or_in_a_script() {
+fn lists_and_scripts_contain_no_plaintext_password() {
     let desk = Desk::new();
     for sample in samples() {
         let list = desk.list(&sample, &[(0, 0, 0), (1, 2, 1), (2, 3, 2)]);
@@ -270,7 +270,7 @@ fn no_plain_secret_is_on_a_list_that_can_do_without_or_in_a_script() {
 }
 
 #[test]
-fn settings_and_wants_read_back_from_json() {
+fn settings_and_wants_round_trip_through_json() {
     for sample in samples() {
         let json = serde_json::to_string(&sample.provider).unwrap();
         assert_eq!(
@@ -297,7 +297,7 @@ fn an_unknown_setting_is_refused() {
 }
 
 #[test]
-fn wants_in_the_words_of_another_kind_are_refused_by_name() {
+fn wants_of_another_kind_are_rejected() {
     let desk = Desk::new();
     for sample in samples() {
         for other in samples()
@@ -322,7 +322,7 @@ fn wants_in_the_words_of_another_kind_are_refused_by_name() {
 }
 
 #[test]
-fn a_want_that_is_wrong_as_a_whole_is_told_where_its_table_stands() {
+fn cross_field_wants_error_points_to_table() {
     let wants = "[consumes]\nother = {}\nbroker = { vhost = \"/\", read = \"a\" }";
     let read = toml::from_str::<
         std::collections::BTreeMap<String, std::collections::BTreeMap<String, RabbitmqWants>>,

@@ -281,7 +281,7 @@ mod tests {
     use crate::types::{Era, Generation, MeshName, Salt, Secret, ServiceName};
 
     #[test]
-    fn every_name_that_a_binding_sees_is_known_and_no_other_is() {
+    fn unknown_names_in_binding_templates_are_detected() {
         let all: Vec<String> = BINDING_NAMES
             .iter()
             .map(|name| format!("{{{{ {name} }}}}"))
@@ -302,7 +302,7 @@ mod tests {
     }
 
     #[test]
-    fn a_list_and_a_binding_say_what_the_operators_templates_say() {
+    fn list_and_binding_render_from_declared_templates() {
         let mesh = MeshName::new("prod").unwrap();
         let provider = ServiceName::new("keys").unwrap();
         let consumer = ServiceName::new("billing").unwrap();
@@ -389,7 +389,7 @@ KEYS_TOKEN=hunter2
     }
 
     #[test]
-    fn wrong_settings_are_refused_where_they_stand() {
+    fn invalid_settings_are_rejected_with_location() {
         let errors: Vec<String> = [
             "uri = \"{{ host }\"",
             "extension = \"../x\"",

@@ -81,13 +81,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_script_is_unchanged_where_nothing_is_asked_for() {
+    fn default_options_leave_script_unchanged() {
         let script = Script("it's $this\n".into());
         assert_eq!(ExecOptions::default().of(script.clone()), script);
     }
 
     #[test]
-    fn a_user_and_a_way_are_wrapped_around_a_script() {
+    fn user_and_via_wrap_script() {
         let words = |words: &[&str]| Command::new(words.iter().map(|&w| w.into()).collect());
         let runs = ExecOptions {
             user: UserName::parse("app"),
@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn no_name_of_a_user_can_be_more_than_a_name() {
+    fn user_name_rejects_shell_metacharacters() {
         for name in ["postgres", "_x", "a.b-c9"] {
             assert!(UserName::parse(name).is_some(), "{name}");
         }

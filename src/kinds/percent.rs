@@ -24,7 +24,7 @@ mod tests {
     use super::encode;
 
     #[test]
-    fn only_unreserved_characters_stand_for_themselves() {
+    fn only_unreserved_characters_are_left_unencoded() {
         assert_eq!(encode("aZ0-._~"), "aZ0-._~");
         assert_eq!(encode("/"), "%2F");
         assert_eq!(encode("a b@c:é%"), "a%20b%40c%3A%C3%A9%25");

@@ -168,7 +168,7 @@ mod tests {
     use crate::types::{Era, Generation, MeshName, Salt, ServiceName};
 
     #[test]
-    fn a_binding_is_what_amqp_clients_read() {
+    fn binding_has_amqp_entries_and_escaped_uri() {
         let mesh = MeshName::new("prod").unwrap();
         let provider = ServiceName::new("broker").unwrap();
         let consumer = ServiceName::new("billing").unwrap();
@@ -229,7 +229,7 @@ AMQP_URL=amqp://prod.billing.7:it%27s%20a%3Ab%2Fc%40d@[2001:db8::1]:5672/%2F
     }
 
     #[test]
-    fn a_script_runs_the_declared_rabbitmqctl_and_knows_its_mark() {
+    fn script_sets_declared_rabbitmqctl_and_owner_tag() {
         let mesh = MeshName::new("prod").unwrap();
         let provider = ServiceName::new("broker").unwrap();
         let owner = Owner {

@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_rendered_has_no_field_that_is_not_described() {
+    fn schema_describes_every_rendered_field() {
         fn described(value: &Value, schema: &Value, path: &str) {
             for (key, member) in value.as_object().into_iter().flatten() {
                 let property = &schema["properties"][key];
@@ -199,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn every_schema_is_structural_and_says_what_it_is() {
+    fn every_schema_is_structural_and_has_descriptions() {
         for definition in &usual() {
             let mut seen = 0;
             visit(schema(definition), "", &mut |path, schema| {
@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn the_names_of_fields_are_those_of_the_generation() {
+    fn field_names_follow_api_generation() {
         for (field_names, key, endpoint) in [
             (FieldNames::Old, "swimKeyRef", "egress"),
             (FieldNames::New, "swimKeySecretRef", "gatewayEndpoint"),

@@ -265,7 +265,7 @@ mod tests {
     use crate::types::FieldNames;
 
     #[test]
-    fn a_network_that_says_nothing_renders_no_signal_transport() {
+    fn minimal_network_has_no_signal_transport() {
         let network = network(&bare(), &ApiGeneration::default());
         insta::assert_snapshot!(yaml::document(&network), @r#"
         apiVersion: grid.praxis-proxy.io/v1alpha1
@@ -279,7 +279,7 @@ mod tests {
     }
 
     #[test]
-    fn gossip_that_is_written_down_is_rendered() {
+    fn explicit_gossip_mode_is_rendered() {
         let input = NetworkInput {
             mode: Some(SignalMode::Gossip),
             ..bare()
@@ -292,7 +292,7 @@ mod tests {
     }
 
     #[test]
-    fn a_network_says_everything_that_it_is_told() {
+    fn complete_network_renders_every_field() {
         let network = complete(&ApiGeneration::default());
         insta::assert_snapshot!(yaml::document(&network), @r#"
         apiVersion: grid.praxis-proxy.io/v1alpha1
@@ -333,7 +333,7 @@ mod tests {
     }
 
     #[test]
-    fn group_version_and_names_are_settings() {
+    fn group_version_and_field_names_are_configurable() {
         let generation = ApiGeneration {
             group: ObjectName::new("grid.praxis.fast").unwrap(),
             version: crate::types::ApiVersion::new("v1beta1").unwrap(),
@@ -346,7 +346,7 @@ mod tests {
     }
 
     #[test]
-    fn an_interval_is_whole_seconds_or_a_thousand_milliseconds() {
+    fn refresh_interval_is_whole_seconds_or_at_least_1000_ms() {
         for good in ["1s", "30s", "1000ms", "1500ms"] {
             assert_eq!(RefreshInterval::parse(good).unwrap().to_string(), good);
         }

@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn a_secret_is_written_in_base64_and_redacts_itself() {
+    fn secret_is_base64_encoded_and_redacted_in_output() {
         let input = input(
             SecretKind::Tls,
             BTreeMap::from([
@@ -232,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn what_it_is_made_of_redacts_itself_too() {
+    fn secret_input_is_redacted_in_debug_output() {
         let data = BTreeMap::from([(key("key"), SecretData::Text(Secret::new("hunter2".into())))]);
         let shown = format!("{:?}", input(SecretKind::Opaque, data));
         assert!(!shown.contains("hunter2") && shown.contains("[redacted]"));
@@ -241,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn the_text_never_moves_while_it_is_written() {
+    fn large_secret_fits_preallocated_buffer() {
         let long = SecretData::Text(Secret::new("x".repeat(100_000)));
         let data = BTreeMap::from([(key("a"), long.clone()), (key("b"), long)]);
         let written = secret(&input(SecretKind::Opaque, data), Notation::Yaml)
@@ -251,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn bytes_that_are_not_in_base64_are_none() {
+    fn invalid_base64_is_rejected() {
         for invalid in ["AAEC\"", "AAE", "AA EC", "AAEC\n"] {
             assert_eq!(
                 Base64::new(Secret::new(invalid.into())),
@@ -262,7 +262,7 @@ mod tests {
     }
 
     #[test]
-    fn the_name_of_a_value_is_as_kubernetes_has_it() {
+    fn data_key_follows_kubernetes_naming_rules() {
         for invalid in ["", ".", "..", "..a", "a/b", "a b", "a:", "é"] {
             assert_eq!(DataKey::new(invalid), None, "{invalid:?}");
         }

@@ -144,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn a_site_of_which_little_is_known_says_little() {
+    fn minimal_site_omits_absent_fields() {
         let bare = SiteInput {
             gateway: None,
             pins: Some(Pins::Two(Digest::of(b"one"), Digest::of(b"one"))),
@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn an_older_operator_reads_the_endpoint_under_its_older_name() {
+    fn old_field_names_render_endpoint_as_egress() {
         let plain = SiteInput {
             gateway: Some(GatewayEndpoint {
                 address: Seed::parse("[::1]:80", 443).unwrap(),

@@ -85,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn the_starter_is_a_declaration() {
+    fn starter_declaration_is_valid() {
         let directory = written(str::to_owned);
         let mesh = load(directory.path().try_into().unwrap()).unwrap().mesh;
         assert_eq!(mesh.name.as_str(), "prod");

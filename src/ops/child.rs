@@ -184,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_program_says_is_passed_on_in_lines_and_within_bounds() {
+    fn stderr_is_forwarded_by_line_within_limits() {
         let stderr_lines = |script: &str| {
             let (sender, receiver) = mpsc::channel();
             let on_stderr = move |line| sender.send(line).unwrap();
@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn a_program_that_hangs_prints_too_much_or_fails_gives_nothing() {
+    fn timeout_excess_output_and_failure_are_errors() {
         let long = Duration::from_secs(60);
         assert_eq!(sh("printf hello", long).unwrap().as_slice(), b"hello");
         assert!(matches!(sh("exit 3", long), Err(ChildError::Failed(_))));

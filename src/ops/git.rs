@@ -119,7 +119,7 @@ mod tests {
     const OID: &str = "41ab2c7f00000000000000000000000000000000";
 
     #[test]
-    fn a_branch_a_commit_and_changes_are_told() {
+    fn branch_commit_and_dirty_state_are_parsed() {
         let describe = |output: &str| parse(output).map(|checkout| checkout.to_string());
         let clean = format!("# branch.oid {OID}\n# branch.head main\n");
         assert_eq!(describe(&clean).as_deref(), Some("main@41ab2c7"));

@@ -301,7 +301,7 @@ mod tests {
     }
 
     #[test]
-    fn a_source_is_read_once_whatever_happens_to_it_meanwhile() {
+    fn source_is_cached_after_first_read() {
         let dir = tempfile::tempdir().unwrap();
         std::fs::write(dir.path().join("a"), "one").unwrap();
         let sources = sources(dir.path(), &[]);
@@ -314,7 +314,7 @@ mod tests {
     }
 
     #[test]
-    fn a_large_file_is_hashed_and_not_held() {
+    fn large_file_is_hashed_without_being_kept_in_memory() {
         let dir = tempfile::tempdir().unwrap();
         let bytes = vec![7; 64 * 1024 + 1];
         std::fs::write(dir.path().join("large"), &bytes).unwrap();
@@ -324,7 +324,7 @@ mod tests {
     }
 
     #[test]
-    fn a_template_includes_only_what_lies_below_the_declaration() {
+    fn include_path_must_be_below_declaration_directory() {
         let dir = tempfile::tempdir().unwrap();
         let mesh = dir.path().join("mesh");
         std::fs::create_dir_all(mesh.join("parts")).unwrap();
@@ -347,7 +347,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_a_file_is_named() {
+    fn missing_non_regular_and_non_utf8_sources_are_reported() {
         let dir = tempfile::tempdir().unwrap();
         let sources = sources(dir.path(), &[]);
         assert!(

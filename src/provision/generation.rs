@@ -383,7 +383,7 @@ mod tests {
     }
 
     #[test]
-    fn revoking_closes_every_generation_and_issuing_again_mints_a_new_one() {
+    fn revoke_closes_all_generations_and_reissue_mints_new_one() {
         let (mut all, mut rng) = (Provisions::default(), Counting(0));
         assert_eq!(all.revoke(&id()), Err(ProvisionError::Absent(id())));
         all.issue(&mesh(), &id(), Era(1), &mut rng);
@@ -402,7 +402,7 @@ mod tests {
     }
 
     #[test]
-    fn every_generation_has_a_secret_and_a_salt_of_its_own() {
+    fn each_generation_has_unique_secret_and_salt() {
         let (mut all, mut rng) = (Provisions::default(), Counting(0));
         all.issue(&mesh(), &id(), Era(1), &mut rng);
         all.rotate(&id(), false, Era(1), &mut rng).unwrap();

@@ -442,12 +442,12 @@ mod tests {
     }
 
     #[test]
-    fn the_same_chance_makes_the_same_identity() {
+    fn minting_is_deterministic_for_same_rng() {
         assert_eq!(minted().0, minted().0);
     }
 
     #[test]
-    fn an_identity_is_needed_first_and_again_ninety_days_before_it_expires() {
+    fn identity_is_due_initially_and_90_days_before_expiry() {
         let known = |_| true;
         let none = Identities::default();
         assert_eq!(none.need(&site(), TODAY, None, known), Some(Need::First));
@@ -463,7 +463,7 @@ mod tests {
     }
 
     #[test]
-    fn a_renewal_goes_on_without_the_others_fourteen_days_before_the_old_one_expires() {
+    fn renewal_stops_waiting_for_peers_14_days_before_expiry() {
         let (mut all, mesh) = minted();
         let until = all.of(&site()).unwrap().newest().until;
         let before = |days: i64| until.checked_sub(days.days()).unwrap();
@@ -484,8 +484,7 @@ mod tests {
     }
 
     #[test]
-    fn an_authority_is_renewed_while_it_outlasts_what_it_issues_and_no_identity_ends_after_its_issuer()
-     {
+    fn ca_is_renewed_early_so_no_identity_outlives_issuer() {
         let (mut all, mesh) = minted();
         let mut rng = Counting(3);
         let until = all.authorities().newest().unwrap().until;
@@ -510,7 +509,7 @@ mod tests {
     }
 
     #[test]
-    fn an_identity_that_outlives_its_issuer_counts_as_long_as_that() {
+    fn identity_expiry_is_capped_by_issuer_expiry() {
         let (mut all, mesh) = minted();
         let mut authorities = all.authorities().clone();
         let ends = date(2026, 6, 1);
@@ -532,7 +531,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_authority_reissues_once_all_know_it_and_the_old_one_goes_with_its_last_identity() {
+    fn new_ca_reissues_once_trusted_and_old_ca_is_pruned() {
         let (mut all, mesh) = minted();
         let mut rng = Counting(9);
         all.renew_authority(&mesh, TODAY, &mut rng).unwrap();

@@ -301,7 +301,7 @@ mod tests {
     }
 
     #[test]
-    fn a_machine_that_was_never_sent_to_is_behind_unless_all_of_it_waits() {
+    fn never_sent_machine_is_behind_unless_all_services_wait() {
         let mut sample = Sample::of(&["billing@m1<broker"]).minted("broker", "billing");
         assert_eq!(reasons(&sample, "m1"), []);
         sample.declare("other@m1");
@@ -310,7 +310,7 @@ mod tests {
     }
 
     #[test]
-    fn a_machine_whose_services_need_an_account_is_behind_and_nothing_is_minted() {
+    fn missing_account_makes_machine_behind_without_minting() {
         let sample = Sample::of(&["broker@m0", "billing@m1<broker"]);
         let [Reason::NeedsMint(missing)] = &reasons(&sample, "m1")[..] else {
             panic!("{:?}", reasons(&sample, "m1"));
@@ -326,7 +326,7 @@ mod tests {
     }
 
     #[test]
-    fn a_provider_is_behind_when_its_list_differs_from_what_it_acknowledged() {
+    fn provider_is_behind_when_list_differs_from_acknowledged_list() {
         let sample = Sample::of(&["broker@m0", "billing@m1<broker"])
             .minted("broker", "billing")
             .sent("m0", vec![("broker", with(""))]);
@@ -337,7 +337,7 @@ mod tests {
     }
 
     #[test]
-    fn a_machine_is_behind_until_a_list_that_stayed_is_in_a_release() {
+    fn list_kept_after_rollback_makes_machine_behind() {
         // Nothing is declared, so the machine's empty release is current.
         let sample = Sample::of(&[]).sent("m0", vec![]);
         assert_eq!(reasons(&sample, "m0"), []);
@@ -351,7 +351,7 @@ mod tests {
     }
 
     #[test]
-    fn a_machine_of_which_a_service_is_said_to_be_gone_is_behind() {
+    fn forgotten_service_makes_machine_behind() {
         let sample = Sample::of(&[])
             .sent("m0", vec![("billing", bound(""))])
             .forgotten("m0", "billing");

@@ -108,12 +108,12 @@ mod tests {
     }
 
     #[test]
-    fn a_machine_that_admits_the_newest_account_keeps_nobody_waiting() {
+    fn acknowledged_newest_grant_blocks_no_consumer() {
         assert!(found(&acknowledged()).is_empty());
     }
 
     #[test]
-    fn a_machine_that_admits_an_older_account_only_keeps_its_consumer_waiting() {
+    fn grant_of_only_older_generation_blocks_consumer() {
         assert_eq!(
             found(&acknowledged().rotated("broker", "billing")),
             pending()
@@ -121,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn a_machine_that_admits_the_account_to_less_than_is_wanted_keeps_its_consumer_waiting() {
+    fn grant_with_outdated_wants_blocks_consumer() {
         let mut sample = acknowledged();
         let billing = sample.mesh.services.get_mut("billing").unwrap();
         billing.consumes.get_mut("broker").unwrap().wants = wants("orders");
@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn a_machine_whose_address_nobody_has_asked_keeps_its_consumer_waiting() {
+    fn provider_with_changed_address_blocks_consumer() {
         let mut sample = acknowledged();
         sample
             .fleet

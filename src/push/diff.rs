@@ -626,7 +626,7 @@ mod tests {
     }
 
     #[test]
-    fn every_difference_has_its_own_reason_and_none_counts_no_files() {
+    fn each_manifest_difference_has_specific_reason() {
         let touch = |path: &'static str| {
             move |service: &mut ServiceManifest| {
                 let mut files = service.files.to_vec();
@@ -683,7 +683,7 @@ mod tests {
     }
 
     #[test]
-    fn the_list_of_a_provider_that_is_written_in_another_way_is_no_file_of_its_own() {
+    fn reformatted_grant_list_is_not_reported_as_file_change() {
         let with_list = |content| {
             let mut service = with("billing:1");
             service.files = vec![
@@ -697,7 +697,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_sent_under_another_name_says_so() {
+    fn mesh_and_machine_renames_are_reported() {
         let before = manifest("broker", with(""));
         let mut after = before.clone();
         after.mesh = MeshName::new("try").unwrap();

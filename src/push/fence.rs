@@ -54,7 +54,7 @@ mod tests {
     use crate::types::{Era, StoreId};
 
     #[test]
-    fn a_send_is_of_another_store_of_another_name_of_a_copy_or_from_before() {
+    fn fence_owner_is_classified_from_token() {
         let token = |store: u8, era, push, random: u8| Token {
             store: StoreId([store; 8]),
             era: Era(era),

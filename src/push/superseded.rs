@@ -252,7 +252,7 @@ mod tests {
     }
 
     #[test]
-    fn an_older_commit_than_the_one_that_was_pushed_last_is_superseded() {
+    fn commit_older_than_last_pushed_is_superseded() {
         let pushes = ["1 A c1", "2 B c2"];
         insta::assert_snapshot!(message(&pushes, &origin("A", Some("c1"), 9)).unwrap(), @"push 2 of maria@lap3 deployed commit c2, which is newer than this checkout (c1): pushing would undo the later changes");
         assert!(message(&pushes, &origin("C", Some("c1+"), 9)).is_some());
@@ -263,7 +263,7 @@ mod tests {
     }
 
     #[test]
-    fn a_commit_that_was_pushed_before_another_one_is_superseded_where_git_cannot_tell() {
+    fn previously_pushed_commit_is_superseded_when_ancestry_is_unknown() {
         let pushes = ["1 A x1", "2 B x2"];
         insta::assert_snapshot!(message(&pushes, &origin("A", Some("x1"), 9)).unwrap(), @"this declaration is an earlier version, and push 2 of maria@lap3 deployed a different one: pushing would undo the later changes");
         assert!(message(&["1 A a1", "2 B b1"], &origin("A", Some("a1"), 9)).is_some());
@@ -272,14 +272,14 @@ mod tests {
     }
 
     #[test]
-    fn a_clone_that_nobody_pulled_since_the_last_push_is_superseded() {
+    fn clone_not_pulled_since_last_push_is_superseded() {
         let pushes = ["1 A c1", "2 B c2", "3 B c3"];
         insta::assert_snapshot!(message(&pushes, &origin("A", Some("u1"), 9)).unwrap(), @"push 3 of maria@lap3 deployed commit c3, which is missing from this checkout (u1): pushing could undo its changes");
         assert_eq!(message(&pushes, &origin("A", Some("u3"), 9)), None);
     }
 
     #[test]
-    fn without_git_a_declaration_is_superseded_that_nobody_touched_since_another_one_was_pushed() {
+    fn unmodified_earlier_declaration_is_superseded_without_git() {
         let pushes = ["1 A", "2 B"];
         assert!(message(&pushes, &origin("A", None, 0)).is_some());
         // A manual revert is allowed.
@@ -294,7 +294,7 @@ mod tests {
     }
 
     #[test]
-    fn an_older_grid_than_the_one_that_pushed_last_is_superseded() {
+    fn grid_version_older_than_last_push_is_superseded() {
         let ours = origin("A", Some("c1"), 9);
         insta::assert_snapshot!(message(&["1 A c1 0.10.0"], &ours).unwrap(), @"push 1 of maria@lap3 was made with grid 0.10.0, and this is grid 0.2.0: pushing could undo changes made by the newer version");
         assert_eq!(message(&["1 A c1 0.1.9"], &ours), None);

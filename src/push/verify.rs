@@ -278,7 +278,7 @@ mod tests {
     }
 
     #[test]
-    fn machines_that_are_bound_in_a_circle_are_contacted_at_once() {
+    fn machines_in_binding_cycle_are_contacted_together() {
         let sample = Sample::of(&[])
             .sent("m0", vec![("a", bound("b:1@m1"))])
             .sent("m1", vec![("b", bound("a:1@m0"))])

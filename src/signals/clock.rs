@@ -132,7 +132,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_date_is_written_in_whole_seconds_and_reads_back() {
+    fn http_date_round_trips_in_whole_seconds() {
         let moment = EpochMs::new(784_111_777_999);
         assert_eq!(moment.http_date(), "Sun, 06 Nov 1994 08:49:37 GMT");
         assert_eq!(
@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn a_date_in_another_form_is_none() {
+    fn other_date_formats_are_rejected() {
         for invalid in [
             "",
             "Sunday, 06-Nov-94 08:49:37 GMT",
@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn a_clock_that_is_set_is_told_from_time_that_passes() {
+    fn clock_step_is_distinguished_from_elapsed_time() {
         let at = |wall, steady| Moment {
             wall: EpochMs::new(wall),
             steady: MonotonicMs::new(steady),
@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn the_ends_of_time_neither_overflow_nor_go_unwritten() {
+    fn extreme_timestamps_saturate_and_format() {
         let (first, last) = (EpochMs::new(i64::MIN), EpochMs::new(i64::MAX));
         assert_eq!(last.since(first), i64::MAX);
         assert_eq!(first.since(last), i64::MIN);

@@ -302,7 +302,7 @@ mod tests {
     }
 
     #[test]
-    fn gauges_and_untyped_samples_are_served_and_nothing_else_is() {
+    fn only_gauges_and_untyped_samples_are_served() {
         let body = "\
 # TYPE queue gauge
 queue{q=\"b\"} 2
@@ -336,7 +336,7 @@ broken
     }
 
     #[test]
-    fn what_is_no_exposition_has_no_sample() {
+    fn non_exposition_body_has_no_samples() {
         let samples = |body: &str| {
             let (site, provider) = ("atlas", "broker");
             let site = NodeName::new(site).unwrap();
@@ -357,7 +357,7 @@ broken
     }
 
     #[test]
-    fn a_type_that_follows_its_samples_holds_for_them() {
+    fn type_line_after_samples_applies_to_them() {
         let body = "sent 1\ntold 2\n# TYPE sent counter\n# TYPE told gauge\n";
         insta::assert_snapshot!(scraped(body), @r#"
         told{grid_provider="broker",grid_site="atlas"} 2 1700000000000
@@ -366,7 +366,7 @@ broken
     }
 
     #[test]
-    fn types_that_contradict_each_other_have_the_metric_left_out() {
+    fn metric_with_conflicting_types_is_dropped() {
         let twice = "# TYPE a gauge\n# TYPE a gauge\na 1\n";
         assert!(scraped(twice).starts_with("a{"));
         let contradicting = "# TYPE a gauge\na 1\n# TYPE a counter\na 1\n";
@@ -376,7 +376,7 @@ broken
     }
 
     #[test]
-    fn a_provider_cannot_say_who_it_is() {
+    fn scraped_site_and_provider_labels_get_exported_prefix() {
         let body = "\
 m{grid_site=\"borealis\",grid_provider=\"other\",exported_grid_provider=\"third\"} 1
 ";
@@ -384,7 +384,7 @@ m{grid_site=\"borealis\",grid_provider=\"other\",exported_grid_provider=\"third\
     }
 
     #[test]
-    fn a_provider_cannot_say_another_metric_than_it_shows() {
+    fn sample_with_name_label_is_dropped() {
         let body = "m{__name__=\"grid_provider_ready\"} 1\nm{a=\"1\"} 2\n";
         insta::assert_snapshot!(scraped(body), @r#"
         m{a="1",grid_provider="broker",grid_site="atlas"} 2 1700000000000
@@ -393,7 +393,7 @@ m{grid_site=\"borealis\",grid_provider=\"other\",exported_grid_provider=\"third\
     }
 
     #[test]
-    fn a_stamp_is_kept_unless_it_is_of_the_future_or_of_another_day() {
+    fn future_timestamp_is_clamped_and_day_old_sample_is_dropped() {
         let body = "\
 past 1 1699999990000
 future 1 1700000000001
@@ -410,7 +410,7 @@ first 1 -9223372036854775808
     }
 
     #[test]
-    fn a_row_has_no_more_labels_than_a_peer_reads() {
+    fn row_over_peer_label_limit_is_dropped() {
         let labels = |count: usize| {
             let labels: Vec<String> = (0..count).map(|n| format!("l{n}=\"\"")).collect();
             format!("m{{{}}} 1\n", labels.join(","))
@@ -422,7 +422,7 @@ first 1 -9223372036854775808
     }
 
     #[test]
-    fn of_rows_that_say_the_same_the_first_is_served() {
+    fn first_of_duplicate_rows_is_served() {
         insta::assert_snapshot!(scraped("m{a=\"1\",b=\"2\"} 1\nm{b=\"2\",a=\"1\"} 2\nm 3\n"), @r#"
         m{grid_provider="broker",grid_site="atlas"} 3 1700000000000
         m{a="1",b="2",grid_provider="broker",grid_site="atlas"} 1 1700000000000
@@ -431,7 +431,7 @@ first 1 -9223372036854775808
     }
 
     #[test]
-    fn the_declaration_adds_names_and_takes_none_away() {
+    fn declared_metrics_extend_accepted_names() {
         let name = |text: &str| MetricName::new(text).unwrap();
         let accepted = Accepted::with([
             (name("rabbitmq_queue_messages"), Scale::Amount),
@@ -447,7 +447,7 @@ first 1 -9223372036854775808
     }
 
     #[test]
-    fn a_part_is_at_most_one_and_an_amount_is_finite() {
+    fn fraction_is_at_most_one_and_amount_is_finite() {
         for (value, amount, part) in [
             (0.0, true, true),
             (-0.0, true, true),

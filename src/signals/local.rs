@@ -116,7 +116,7 @@ mod tests {
     const DATE: &str = "Sun, 06 Nov 1994 08:49:37 GMT";
 
     #[test]
-    fn rows_of_every_site_come_with_their_ages_and_what_makes_no_sense_is_counted() {
+    fn rows_of_all_sites_have_ages_and_invalid_rows_are_counted() {
         let body = "x{grid_provider=\"b\",grid_site=\"borealis\"} 2 784111775000\n\
                     anything{grid_provider=\"a\",grid_site=\"atlas\",m=\"\u{1b}[31m\"} 1.5 784111777500\n\
                     y{grid_provider=\"a\"} 1 784111777000\n\
@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn whatever_a_site_shows_its_own_is_read_whole() {
+    fn local_response_is_not_truncated_by_sample_limit() {
         let shortest = "x{grid_provider=\"b\",grid_site=\"a\"} 2 0\n";
         assert!(LIMITS.samples * shortest.len() > LIMITS.body);
         let body = shortest.replace(" 0\n", " 784111775000\n").repeat(100_001);

@@ -204,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn signals_are_made_of_the_contracts_metrics_in_their_order() {
+    fn signals_use_contract_metrics_in_priority_order() {
         let signals = of(&[
             ("llm_d_epp_flow_control_queue_size", 9.0, 1),
             ("inference_pool_average_queue_size", 2.0, 2),
@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn several_rows_make_one_signal_as_old_as_the_oldest() {
+    fn rows_aggregate_into_one_signal_with_oldest_timestamp() {
         let signals = of(&[
             ("inference_pool_average_queue_size", 2.0, 30),
             ("inference_pool_average_queue_size", 3.0, 10),
@@ -236,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_off_its_scale_is_missing_and_not_zero() {
+    fn out_of_range_value_is_missing_rather_than_zero() {
         let signals = of(&[
             ("inference_pool_average_queue_size", -1.0, 1),
             ("llm_d_epp_average_kv_cache_utilization", 75.0, 1),
@@ -251,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn a_declared_metric_comes_before_the_contracts_and_is_taken_from_peers() {
+    fn declared_metric_overrides_contract_metric_and_is_accepted_from_peers() {
         let name = MetricName::new("rabbitmq_queue_messages").unwrap();
         let mapping = Mapping::with([(Signal::QueueDepth, name.clone())]);
         let signals = with(
@@ -270,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn a_load_is_finite_and_not_negative_in_json_too() {
+    fn load_must_be_finite_and_non_negative() {
         assert_eq!(Load::new(-0.0).unwrap().get().to_bits(), 0);
         for invalid in [-1.0, f64::NAN, f64::INFINITY] {
             assert!(Load::new(invalid).is_err());

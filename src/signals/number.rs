@@ -86,7 +86,7 @@ mod tests {
     }
 
     #[test]
-    fn every_form_of_a_value_is_read() {
+    fn every_float_syntax_parses() {
         for (text, value) in [
             ("0", 0.0),
             ("-0", -0.0),
@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_number_or_none_that_a_float_holds_is_none() {
+    fn invalid_or_overflowing_numbers_are_rejected() {
         for invalid in [
             "",
             "+",
@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn integers_are_written_as_such_and_extremes_with_an_exponent() {
+    fn integers_format_plainly_and_extremes_with_exponent() {
         for (value, text) in [
             (0.0, "0"),
             (-0.0, "-0"),
@@ -166,13 +166,13 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_written_value_reads_back_to_the_bit(value in proptest::num::f64::ANY) {
+        fn formatted_value_round_trips_exactly(value in proptest::num::f64::ANY) {
             let back = read(&written(value)).unwrap();
             prop_assert!(back.to_bits() == value.to_bits() || back.is_nan() && value.is_nan());
         }
 
         #[test]
-        fn cutting_digits_moves_a_value_by_its_last_bit_at_most(
+        fn digit_truncation_errs_by_at_most_one_ulp(
             digits in "[1-9][0-9]{18,60}", dot in 0usize..18, exponent in -250i32..200
         ) {
             let (whole, fraction) = digits.split_at(dot.max(1));

@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn rows_are_observed_by_site_and_provider_as_each_is_watched() {
+    fn rows_are_grouped_by_site_and_provider_and_scored_per_watch() {
         assert_eq!(
             shown(SignalMode::Gossip),
             [
@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn under_poll_scoring_is_off() {
+    fn poll_mode_disables_scoring() {
         assert!(
             shown(SignalMode::Poll)
                 .iter()

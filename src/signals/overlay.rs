@@ -243,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn a_row_says_what_is_known_how_old_it_is_and_what_is_not_known() {
+    fn row_serializes_fresh_stale_and_missing_signals() {
         let overlay = overlay(
             SignalMode::Gossip,
             vec![
@@ -302,14 +302,14 @@ mod tests {
     }
 
     #[test]
-    fn under_poll_nothing_has_a_score() {
+    fn poll_mode_omits_scores() {
         let overlay = overlay(SignalMode::Poll, vec![observation("atlas", 0.25, 0)]);
         assert_eq!(overlay.rows.first().unwrap().score, None);
         assert!(!serde_json::to_string(&overlay).unwrap().contains("score"));
     }
 
     #[test]
-    fn the_later_observation_of_a_provider_at_a_site_holds() {
+    fn later_observation_replaces_earlier_one() {
         let overlay = overlay(
             SignalMode::Gossip,
             vec![observation("atlas", 0.25, 0), observation("atlas", 0.5, 0)],
@@ -319,7 +319,7 @@ mod tests {
     }
 
     #[test]
-    fn a_document_of_a_newer_format_is_refused_by_name_and_a_damaged_one_too() {
+    fn newer_or_corrupt_overlay_is_rejected() {
         let newer = br#"{"format": 2, "rows": "of another kind"}"#;
         insta::assert_snapshot!(Overlay::read(newer).unwrap_err(), @"unsupported routing overlay format 2 (this grid supports 1): use the grid version that wrote it");
         for damaged in [&b""[..], b"{}", b"[]", br#"{"format": 1}"#, b"\xff"] {

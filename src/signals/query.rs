@@ -111,13 +111,13 @@ mod tests {
     }
 
     #[test]
-    fn no_query_picks_everything() {
+    fn empty_query_selects_all_rows() {
         assert_eq!(picked("").len(), 3);
         assert_eq!(picked("&&x=1&=&verbose").len(), 3);
     }
 
     #[test]
-    fn the_first_target_counts_and_collect_is_repeatable() {
+    fn first_target_wins_and_collect_is_repeatable() {
         assert_eq!(picked("target=pool&target=broker"), ["pool queue_size"]);
         assert_eq!(
             picked("collect[]=queue_size&target=broker"),
@@ -131,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_name_picks_nothing() {
+    fn unknown_name_selects_no_rows() {
         for none in [
             "target=nobody",
             "target=",
@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_decoded_or_is_past_a_bound_is_refused() {
+    fn undecodable_or_oversized_query_is_rejected() {
         for invalid in [
             "target=%",
             "target=%4",

@@ -259,7 +259,7 @@ mod tests {
     }
 
     #[test]
-    fn a_row_is_kept_under_the_verified_site_with_an_age_that_no_clock_spoils() {
+    fn row_gets_verified_site_and_age_independent_of_clock_skew() {
         let body = ready(
             "grid_provider=\"pool\",grid_site=\"atlas\"",
             "1",
@@ -272,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn every_reason_is_counted_and_costs_no_other_row() {
+    fn rejected_rows_are_counted_by_reason_and_other_rows_are_kept() {
         let own = "grid_provider=\"pool\",grid_site=\"atlas\"";
         let good = ready(own, "1", PEERS);
         for (refused, body) in [
@@ -322,7 +322,7 @@ mod tests {
     }
 
     #[test]
-    fn a_metric_that_nobody_asked_for_is_neither_taken_nor_counted() {
+    fn unaccepted_metric_is_ignored_and_not_counted() {
         let own = "grid_provider=\"pool\"";
         for odd in ["1", "-1", "NaN"] {
             let body = format!("go_goroutines{{{own}}} {odd} {PEERS}\nrabbitmq_x {odd}\n");
@@ -331,7 +331,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_64_providers_by_name_are_kept_wherever_they_stand() {
+    fn first_64_providers_by_name_are_kept_in_any_order() {
         let mut body = String::new();
         for n in (0..70).rev() {
             body += &ready(&format!("grid_provider=\"p{n:02}\""), "1", PEERS);
@@ -345,7 +345,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_without_a_date_is_refused_whole() {
+    fn response_without_date_is_rejected() {
         for date in [None, Some(""), Some("yesterday")] {
             let read = read(
                 &site(),
@@ -360,7 +360,7 @@ mod tests {
     }
 
     #[test]
-    fn what_one_site_serves_the_other_takes_whole() {
+    fn served_rows_are_all_accepted_by_peer() {
         let body = "\
 # TYPE inference_pool_average_queue_size gauge
 inference_pool_average_queue_size{name=\"a\\\"b\",grid_site=\"elsewhere\"} 3.25

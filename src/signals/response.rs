@@ -71,7 +71,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_tells_the_age_of_its_oldest_row_in_whole_seconds() {
+    fn age_header_is_age_of_oldest_row_in_seconds() {
         let rows = [
             row("atlas", "broker", "queue_size", 3.0, 784_111_775_501),
             row("atlas", "pool", "queue_size", 4.5, 784_111_777_500),
@@ -93,19 +93,19 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_without_rows_is_empty_and_has_no_age() {
+    fn response_without_rows_is_empty_and_has_no_age() {
         let response = all(&[]);
         assert_eq!((response.body.as_str(), response.age), ("", None));
     }
 
     #[test]
-    fn a_clock_that_jumped_back_makes_no_row_younger_than_zero() {
+    fn backward_clock_jump_clamps_age_to_zero() {
         let rows = [row("atlas", "broker", "queue_size", 3.0, NOW.get() + 5_000)];
         assert_eq!(all(&rows).age, Some(0));
     }
 
     #[test]
-    fn what_does_not_fit_is_left_out_and_counted() {
+    fn rows_over_size_limit_are_dropped_and_counted() {
         let mut long = row("atlas", "a", "m", 1.0, 0);
         long.labels = Labels::new(vec![(
             LabelName::new("a").unwrap(),

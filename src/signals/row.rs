@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn labels_that_a_reader_would_refuse_are_none() {
+    fn repeated_reserved_or_excess_labels_are_rejected() {
         let label = |name: &str| (LabelName::new(name).unwrap(), Box::from(""));
         assert_eq!(
             Labels::new(vec![label("a"), label("a")]),
@@ -224,7 +224,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_written_reads_back_as_the_same_row(row in any_row()) {
+        fn row_round_trips(row in any_row()) {
             let line = written(&row);
             let mut reader = Reader::new(line.as_bytes(), Limits::CONTRACT).unwrap();
             let Some(Item::Sample(sample)) = reader.next_item() else {

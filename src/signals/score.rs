@@ -131,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn a_provider_is_scored_by_what_is_free_of_it() {
+    fn score_is_fraction_of_free_capacity() {
         let signals = Signals {
             queue_depth: measured(25.0, 0),
             kv_cache_pressure: measured(0.9, 0),
@@ -144,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_missing_or_stale_is_the_middle_of_the_scale_and_never_zero() {
+    fn missing_or_stale_signal_scores_neutral() {
         let missing = Signals::default();
         assert_eq!(score(depth(100.0), &missing), 0.5);
         assert_eq!(score(Strategy::KvCachePressure, &missing), 0.5);
@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn a_score_that_was_told_long_ago_is_neutral() {
+    fn stale_score_becomes_neutral() {
         let signals = Signals {
             kv_cache_pressure: measured(1.0, 10_000),
             ready: measured(1.0, 30_000),
@@ -177,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn a_provider_that_is_not_ready_can_take_nothing_however_idle() {
+    fn score_is_scaled_by_readiness() {
         let ready = |part: f64| Signals {
             queue_depth: measured(0.0, 0),
             ready: measured(part, 0),
@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn a_capacity_is_more_than_nothing() {
+    fn capacity_must_be_positive_and_finite() {
         for invalid in [0.0, -1.0, f64::NAN, f64::INFINITY] {
             assert!(Capacity::new(invalid).is_err(), "{invalid}");
         }

@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_identity_restarts_under_poll_and_pin_and_is_taken_up_live_under_spiffe() {
+    fn new_identity_restarts_under_poll_and_pin_and_reloads_under_spiffe() {
         use {PeerTrust::*, SignalMode::*};
         for (mode, trust, restarts, live) in [
             (Poll, Pin, vec![Restart::Identity], vec![]),
@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn another_trust_restarts_under_poll_only_and_all_reasons_are_told() {
+    fn trust_change_restarts_only_under_poll_and_all_reasons_are_listed() {
         use {PeerTrust::*, SignalMode::*};
         let gossip = difference(&given(Gossip, Pin, "a"), &given(Gossip, Spiffe, "a"));
         assert_eq!(gossip, (vec![], vec![LiveChange::Trust(Spiffe)]));
@@ -150,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn sites_that_come_leave_move_or_have_other_pins_are_told_apart() {
+    fn added_removed_moved_and_repinned_peers_are_distinguished() {
         let peer = |name: &str, host: &str, pin: &str| Peer {
             name: node(name),
             host: PeerHost::new(host).unwrap(),

@@ -418,7 +418,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn counters_are_shown_by_family_and_only_those_of_peers_are_forgotten() {
+    fn counters_are_grouped_by_family_and_removed_peers_are_pruned() {
         let metrics = Metrics::new("prod", "atlas", "poll");
         metrics.poll("borealis", "success");
         metrics.poll("gone", "timeout");

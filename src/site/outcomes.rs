@@ -27,7 +27,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_changes_is_news() {
+    fn only_changed_outcome_is_reported() {
         let outcomes = Outcomes::default();
         assert!(!outcomes.record_change("atlas", "success"));
         assert!(outcomes.record_change("atlas", "timeout"));

@@ -104,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn another_mode_restarts_and_another_trust_does_so_under_poll_only() {
+    fn mode_change_restarts_and_trust_change_restarts_only_under_poll() {
         use PeerTrust::{Pin, Spiffe};
         use SignalMode::{Gossip, Poll};
         assert_eq!(why(&site(Gossip, Pin), &site(Gossip, Pin)), None);
@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn another_port_restarts_and_another_scrape_does_not() {
+    fn port_change_restarts_and_scrape_change_does_not() {
         let running = site(SignalMode::Poll, PeerTrust::Pin);
         let mut declared = running.clone();
         declared.scrapes.push(crate::signals::site::Scrape {

@@ -185,7 +185,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_document_tells_whether_its_writer_lives() {
+    fn file_lock_shows_whether_writer_is_alive() {
         let dir = tempfile::tempdir().unwrap();
         let state = StateDir::open(dir.path()).unwrap();
         let path = dir.path().join("status.json");

@@ -190,7 +190,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn packing_loses_nothing(files in collection::vec(entry(), 0..8)) {
+        fn packed_list_round_trips(files in collection::vec(entry(), 0..8)) {
             let list = packed(&files);
             prop_assert!(list.digests().iter().eq(files.iter().map(|file| &file.sha256)));
             prop_assert!(files.is_empty() || list.is_packed());

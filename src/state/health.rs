@@ -72,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn a_send_that_looked_at_the_service_ends_it_whatever_else_it_left() {
+    fn send_that_verifies_service_clears_its_failed_check() {
         let mut checks = found(&[Some("broker"), Some("web")]);
         assert_eq!(checks.pushes(), [1, 2].into());
         checks.leave(false, |left| *left == name("web"));
@@ -86,7 +86,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_services_own_ends_with_a_send_that_left_nothing() {
+    fn machine_level_failure_clears_only_when_send_skips_nothing() {
         let mut checks = found(&[None, Some("web")]);
         checks.leave(false, |_| false);
         assert_eq!(checks, found(&[None]));
@@ -95,7 +95,7 @@ mod tests {
     }
 
     #[test]
-    fn a_service_that_is_found_so_again_is_told_by_the_later_push() {
+    fn repeated_failure_records_latest_push() {
         let checks = found(&[Some("web"), None, Some("web")]);
         assert_eq!(checks.pushes(), [2, 3].into());
     }

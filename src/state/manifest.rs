@@ -296,7 +296,7 @@ mod tests {
     }
 
     #[test]
-    fn providers_are_applied_before_the_consumers_that_are_bound_to_them_here() {
+    fn providers_are_applied_before_colocated_consumers() {
         let services = vec![
             ("audit", bound("billing:1@m0")),
             ("billing", bound("broker:1@m0")),
@@ -307,7 +307,7 @@ mod tests {
     }
 
     #[test]
-    fn in_a_circle_the_one_that_does_not_wait_is_applied_first() {
+    fn non_waiting_service_is_applied_first_in_cycle() {
         let services = vec![("a", bound("b:1@m0")), ("b", bound_unwaited("a:1@m0"))];
         assert_eq!(order(services), "b a");
         let services = vec![("a", bound_unwaited("b:1@m0")), ("b", bound("a:1@m0"))];
@@ -315,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn who_does_not_wait_comes_after_its_provider_all_the_same_where_there_is_no_circle() {
+    fn non_waiting_consumer_follows_provider_outside_cycle() {
         let services = vec![("a", bound_unwaited("b:1@m0")), ("b", with(""))];
         assert_eq!(order(services), "b a");
     }

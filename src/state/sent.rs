@@ -572,7 +572,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_found_not_well_at_one_place_says_nothing_of_another() {
+    fn failed_checks_are_cleared_when_location_changes() {
         let sample = Sample::of(&["web@m0"]).sent("m0", vec![("web", with(""))]);
         let mut machine = sample.fleet[&node("m0")].clone();
         machine.unwell.found(None, 3);
@@ -590,7 +590,7 @@ mod tests {
     }
 
     #[test]
-    fn the_site_of_a_machine_is_no_service_that_the_declaration_could_take_away() {
+    fn site_is_not_a_declarable_service() {
         let sent = vec![("site", with("")), ("web", with(""))];
         let sample = Sample::of(&[]).sent("m0", sent);
         let held: Vec<&str> = sample.fleet[&node("m0")]
@@ -601,7 +601,7 @@ mod tests {
     }
 
     #[test]
-    fn a_machine_whose_first_send_was_put_back_is_uncertain_once_it_is_declared_elsewhere() {
+    fn machine_with_rolled_back_first_send_is_uncertain_after_relocation() {
         let mut sample = Sample::of(&["web@m0"]);
         let declared = sample.mesh.nodes[&node("m0")].clone();
         let machine = sample.fleet.entry(node("m0")).or_default();
@@ -617,7 +617,7 @@ mod tests {
     }
 
     #[test]
-    fn what_another_store_sent_stays_foreign_under_a_token_of_ours() {
+    fn foreign_release_stays_foreign_under_own_token() {
         let theirs = Sample::of(&[]).sent("m0", vec![("broker", with("a:1"))]);
         let theirs = theirs.fleet[&node("m0")].sent.clone().unwrap();
         let held = theirs.manifest.digest();
@@ -638,7 +638,7 @@ mod tests {
     }
 
     #[test]
-    fn what_another_store_sent_may_be_admitted_and_nothing_of_it_is_for_certain() {
+    fn grants_of_foreign_release_are_possible_but_not_certain() {
         let mut sample = Sample::of(&[]).sent("m0", vec![("broker", with("a:1"))]);
         let machine = sample.fleet.get_mut(&node("m0")).unwrap();
         if let Some(sent) = &mut machine.sent {
@@ -650,7 +650,7 @@ mod tests {
     }
 
     #[test]
-    fn the_very_release_that_another_store_sent_and_this_one_attempts_is_admitted_either_way() {
+    fn grants_are_certain_when_attempt_equals_foreign_release() {
         let foreign = |attempted: &str| {
             let mut sample = Sample::of(&[])
                 .sent("m0", vec![("broker", with("a:1"))])
@@ -666,7 +666,7 @@ mod tests {
     }
 
     #[test]
-    fn a_machine_admits_what_its_last_acknowledged_list_says() {
+    fn certain_grants_are_last_acknowledged_list() {
         let sample = Sample::of(&[]).sent("m0", vec![("broker", with("a:1 b:1"))]);
         assert_eq!(admits(&sample).unwrap(), "a:1 b:1");
         let sample = Sample::of(&[]).sent("m0", vec![]);
@@ -674,7 +674,7 @@ mod tests {
     }
 
     #[test]
-    fn while_an_attempt_is_not_settled_it_admits_for_certain_what_both_lists_say() {
+    fn certain_grants_during_attempt_are_intersection_of_lists() {
         let sample = Sample::of(&[])
             .sent("m0", vec![("broker", with("a:1 b:1"))])
             .attempted("m0", vec![("broker", with("b:1 c:1"))]);
@@ -688,7 +688,7 @@ mod tests {
     }
 
     #[test]
-    fn the_list_that_stayed_when_the_rest_was_rolled_back_counts() {
+    fn list_kept_after_rollback_counts_as_acknowledged() {
         let sample = Sample::of(&[])
             .sent("m0", vec![("broker", with("a:1"))])
             .stayed("m0", "broker", "a:1 b:1");
@@ -696,7 +696,7 @@ mod tests {
     }
 
     #[test]
-    fn while_an_attempt_is_not_settled_it_may_admit_what_either_list_says() {
+    fn possible_grants_during_attempt_include_both_lists() {
         let lists = |sample: &Sample| -> Vec<String> {
             let machine = &sample.fleet["m0"];
             machine.possible_lists(&name("broker")).map(told).collect()
@@ -711,7 +711,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_said_to_be_gone_is_in_use_again_once_it_is_sent_again() {
+    fn forgotten_service_is_in_use_again_after_resend() {
         let sample = Sample::of(&[])
             .attempted("m0", vec![("billing", bound("broker:2@m1"))])
             .sent("m0", vec![("billing", bound("broker:1@m1"))])
@@ -732,7 +732,7 @@ mod tests {
     }
 
     #[test]
-    fn what_lies_at_a_former_place_is_of_the_releases_that_may_be_there() {
+    fn releases_at_former_location_remain_possible() {
         let mut sample = Sample::of(&[])
             .sent("m0", vec![("billing", bound("broker:1@m1"))])
             .attempted("m0", vec![("audit", bound("broker:1@m1"))]);
@@ -752,7 +752,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_machine_refused_does_not_lie_where_it_was_sent_to() {
+    fn refused_attempt_records_no_former_location() {
         let left = |is_refused: bool| {
             let mut sample = Sample::of(&[]).attempted("m0", vec![("audit", with(""))]);
             let mut declared = sample.mesh.nodes["m0"].clone();
@@ -768,7 +768,7 @@ mod tests {
     }
 
     #[test]
-    fn a_service_that_is_forgotten_is_not_held() {
+    fn forgotten_service_is_not_counted_as_deployed() {
         let sample = Sample::of(&[])
             .sent("m0", vec![("broker", with("a:1"))])
             .forgotten("m0", "broker");

@@ -124,7 +124,7 @@ mod tests {
     use crate::store::SystemRandom;
 
     #[test]
-    fn a_record_opens_under_its_own_name_and_key_only() {
+    fn record_decrypts_only_with_its_name_and_key() {
         let (ours, theirs) = (
             DataKey::generate(&mut SystemRandom),
             DataKey::generate(&mut SystemRandom),
@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn the_data_key_opens_for_each_recipient_and_nobody_else() {
+    fn data_key_unwraps_only_for_recipients() {
         let (maria, otto, eve) = (
             Identity::generate(),
             Identity::generate(),

@@ -393,7 +393,7 @@ mod tests {
     }
 
     #[test]
-    fn an_identity_is_written_once_for_its_owner_alone_and_reads_back() {
+    fn identity_file_is_created_once_with_mode_0600() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("a/grid/identity.txt");
         let identity = Identity::generate();
@@ -410,7 +410,7 @@ mod tests {
     }
 
     #[test]
-    fn an_identity_that_others_may_read_is_refused_as_ssh_refuses_its_keys() {
+    fn group_or_world_readable_identity_is_rejected() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("identity.txt");
         let identity = Identity::generate();
@@ -427,7 +427,7 @@ mod tests {
     }
 
     #[test]
-    fn the_environment_names_a_key_or_a_file_and_otherwise_the_config_folder_has_it() {
+    fn identity_comes_from_variable_or_default_config_path() {
         let dir = tempfile::tempdir().unwrap();
         let (in_file, given) = (Identity::generate(), Identity::generate());
         let path = default_path(Some(dir.path().as_os_str()), None).unwrap();
@@ -456,7 +456,7 @@ mod tests {
     }
 
     #[test]
-    fn an_age_file_opens_for_its_recipient_only_and_has_a_bound() {
+    fn age_file_decrypts_only_for_recipient_within_size_limit() {
         let (ours, theirs) = (Identity::generate(), Identity::generate());
         let file = ciphertext(&ours, b"hunter2\n");
         assert_eq!(open_age_file(&file, &ours).unwrap().expose(), "hunter2\n");

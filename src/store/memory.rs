@@ -197,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn a_controller_that_dies_after_a_commit_finds_it_applied_when_it_comes_back() {
+    fn injected_crash_keeps_only_completed_commits() {
         let mut store = store();
         store.fault_at(1, Fault::DieBefore);
         store.fault_at(2, Fault::DieAfter);
@@ -216,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn a_commit_with_a_wrong_content_applies_nothing() {
+    fn commit_with_invalid_content_applies_nothing() {
         let mut store = store();
         let content =
             |digest, bytes: Vec<u8>| Change::Content(digest, Arc::new(Zeroizing::new(bytes)));

@@ -26,7 +26,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_system_fills_everything_and_never_the_same_twice() {
+    fn system_random_fills_buffer_with_distinct_bytes() {
         let (mut a, mut b) = ([0; 64], [0; 64]);
         SystemRandom.fill(&mut a);
         SystemRandom.fill(&mut b);

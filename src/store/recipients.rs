@@ -150,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn a_creator_who_was_declared_can_be_removed() {
+    fn declared_creator_can_be_removed() {
         let before = meta(&["maria", "otto"], false);
         let named = recipient_changes(&before, "maria", &["otto", "maria"]);
         assert_eq!(named, is("maria otto", "", true, false));
@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_due_where_the_store_is_as_declared_in_whatever_order() {
+    fn recipient_order_is_not_a_change() {
         let meta = meta(&["maria", "otto", "carol"], false);
         let names = declared(&["carol", "otto"]);
         let as_declared = RecipientChanges::of(&meta, "key-of-maria", &names);

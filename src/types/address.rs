@@ -50,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_peer_is_not_at_an_address_of_the_machine_itself_or_of_its_cloud() {
+    fn loopback_link_local_and_metadata_addresses_are_special() {
         for special in [
             "127.0.0.1",
             "127.9.9.9",

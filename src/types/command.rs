@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn every_word_is_quoted_and_the_release_is_filled_in() {
+    fn words_are_quoted_and_release_placeholder_is_expanded() {
         assert_eq!(
             shell(&["a b", "it's", "", "{release}/x y", "$HOME;rm"]),
             r#"'a b' 'it'\''s' '' "$GRID_RELEASE"'/x y' '$HOME;rm'"#
@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn a_command_without_a_program_cannot_be_made() {
+    fn empty_program_or_nul_byte_is_rejected() {
         assert_eq!(Command::new(vec![]), Err(CommandError::Empty));
         assert_eq!(Command::new(vec![String::new()]), Err(CommandError::Empty));
         assert_eq!(Command::new(vec!["a\0".to_owned()]), Err(CommandError::Nul));

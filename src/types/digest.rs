@@ -188,7 +188,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_digest_reads_back_what_it_prints() {
+    fn digest_round_trips_through_text_and_json() {
         let digest = Digest::of(b"abc");
         assert_eq!(
             digest.to_string(),
@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn a_streamed_digest_is_the_same() {
+    fn streamed_digest_equals_in_memory_digest() {
         let bytes = vec![7; 200_000];
         let (digest, size) = Digest::of_reader(&mut bytes.as_slice()).unwrap();
         assert_eq!((digest, size), (Digest::of(&bytes), 200_000));

@@ -78,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_generation_reads_back_what_it_writes_and_orders_by_number() {
+    fn generation_round_trips_and_orders_by_number() {
         let g = |number, era| Generation {
             number,
             era: Era(era),

@@ -122,7 +122,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_usual_generation_follows_the_rules() {
+    fn default_api_generation_is_valid() {
         let usual = ApiGeneration::default();
         assert_eq!(ApiVersion::new(usual.version.as_str()), Ok(usual.version));
         assert_eq!(ObjectName::new(usual.group.as_str()), Ok(usual.group));
@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn versions_are_written_as_kubernetes_writes_them() {
+    fn api_version_follows_kubernetes_syntax() {
         for good in ["v1", "v12", "v1alpha1", "v2beta10"] {
             assert_eq!(ApiVersion::new(good).unwrap().as_str(), good);
         }

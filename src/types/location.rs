@@ -60,7 +60,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_place_is_one_word_of_printable_ascii() {
+    fn location_must_be_one_word_of_printable_ascii() {
         for good in ["eu", "eu-north-1a", "Oslo/Hall_3", &"a".repeat(253)] {
             assert_eq!(Region::new(good).unwrap().as_str(), good);
         }

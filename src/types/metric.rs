@@ -122,7 +122,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_name_of_a_metric_may_hold_colons_and_that_of_a_label_may_not() {
+    fn colons_are_valid_in_metric_names_but_not_label_names() {
         for good in ["a", "_", ":", "vllm:num_requests_waiting", "A9_:"] {
             assert_eq!(MetricName::new(good).unwrap().as_str(), good);
         }
@@ -144,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn a_provider_is_a_subdomain() {
+    fn provider_name_must_be_dns_subdomain() {
         for good in ["broker", "0", "pool.team-a", "a-b.c"] {
             assert!(ProviderName::new(good).is_ok(), "{good}");
         }

@@ -181,7 +181,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_dns_1123_label_is_a_name_and_nothing_else_is() {
+    fn name_must_be_dns_1123_label() {
         for good in ["a", "0", "a-b", "x9", &"a".repeat(63)] {
             assert_eq!(ServiceName::new(good).unwrap().as_str(), good);
         }
@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wrong_name_cannot_be_read_from_json() {
+    fn invalid_name_fails_to_deserialize() {
         assert!(serde_json::from_str::<MeshName>("\"../etc\"").is_err());
         assert_eq!(
             serde_json::from_str::<MeshName>("\"prod\"").unwrap(),

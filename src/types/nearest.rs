@@ -52,7 +52,7 @@ mod tests {
     use super::nearest;
 
     #[test]
-    fn a_name_of_several_words_is_meant_by_its_abbreviation_before_one_that_differs_little() {
+    fn abbreviation_match_beats_edit_distance() {
         let names = || ["host", "virtual-host", "password"].into_iter();
         assert_eq!(nearest("vhost", names()), Some("virtual-host".into()));
         assert_eq!(nearest("virtualhost", names()), Some("virtual-host".into()));
@@ -62,7 +62,7 @@ mod tests {
     }
 
     #[test]
-    fn a_misspelt_name_has_a_suggestion_and_a_foreign_one_has_none() {
+    fn only_similar_names_are_suggested() {
         let names = ["atlas", "borealis"];
         assert_eq!(nearest("atals", names.into_iter()), Some("atlas".into()));
         assert_eq!(nearest("zeus", names.into_iter()), None);

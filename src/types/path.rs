@@ -251,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn odd_names_are_paths_and_dangerous_ones_are_not() {
+    fn unusual_paths_are_accepted_and_unsafe_paths_rejected() {
         for good in ["a", "a/b c/d'e\"f", "-rf", "ünï/✓", "...", "a/.hidden"] {
             assert_eq!(ReleasePath::new(good).unwrap().as_str(), good);
             assert!(AbsolutePath::new(&format!("/{good}")).is_ok());

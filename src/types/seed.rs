@@ -145,7 +145,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn addresses_and_names_are_seeds_with_a_port_or_without() {
+    fn seed_parses_address_or_name_with_optional_port() {
         for (text, shown) in [
             ("10.0.0.1", "10.0.0.1:7946"),
             ("10.0.0.1:1", "10.0.0.1:1"),
@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_dialled_is_none() {
+    fn invalid_seed_is_rejected() {
         for invalid in [
             "",
             ":",

@@ -319,13 +319,13 @@ mod tests {
     }
 
     #[test]
-    fn the_usual_settings_contradict_nothing() {
+    fn default_settings_are_valid() {
         assert_eq!(errors(|_| ()), [""; 0]);
         assert_eq!(Settings::default().check(), Ok(()));
     }
 
     #[test]
-    fn what_contradicts_itself_or_the_contract_is_told_all_at_once_and_a_daemon_runs_by_it() {
+    fn inconsistent_settings_are_all_reported_but_daemon_accepts_them() {
         let change = |settings: &mut Settings| {
             settings.poll_interval_ms = Milliseconds(120_000);
             settings.scrape_interval_ms = Milliseconds(600_000);
@@ -353,7 +353,7 @@ mod tests {
     }
 
     #[test]
-    fn no_daemon_runs_by_what_is_outside_its_bounds() {
+    fn daemon_rejects_out_of_range_settings() {
         let change = |settings: &mut Settings| {
             settings.handshake_ms = Milliseconds(1);
             settings.poll_parallel = 0;

@@ -130,7 +130,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_token_reads_back_what_it_writes_and_nothing_else() {
+    fn token_round_trips_and_non_canonical_text_is_rejected() {
         let token = Token {
             store: StoreId([0xab; 8]),
             era: Era(1_764_444_387),

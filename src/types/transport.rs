@@ -138,7 +138,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn absent_is_gossip_and_pin_and_every_word_reads_back() {
+    fn defaults_are_gossip_and_pin_and_names_round_trip() {
         assert_eq!(SignalMode::default(), SignalMode::Gossip);
         assert_eq!(PeerTrust::default(), PeerTrust::Pin);
         for mode in [SignalMode::Gossip, SignalMode::Poll] {

@@ -187,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn a_text_that_another_version_of_yaml_reads_as_something_else_is_quoted() {
+    fn strings_ambiguous_in_any_yaml_version_are_quoted() {
         for text in [
             "",
             "no",
@@ -279,7 +279,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_reader_of_yaml_gets_the_value_back(value in any_value()) {
+        fn document_round_trips_through_yaml_parser(value in any_value()) {
             let read: Value = serde_yaml_ng::from_str(&document(&value)).unwrap();
             prop_assert_eq!(read, value);
         }

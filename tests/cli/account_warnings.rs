@@ -11,8 +11,7 @@ fn admitted(bench: &Bench) -> Vec<String> {
 }
 
 #[test]
-fn a_consumer_whose_account_was_removed_at_its_provider_has_that_one_named_and_naming_it_mends_it()
-{
+fn failed_consumer_check_suggests_pushing_provider_to_repair_account() {
     let bench = all_current();
     bench.edit(
         "[services.billing]\n",
@@ -67,7 +66,7 @@ fn a_consumer_whose_account_was_removed_at_its_provider_has_that_one_named_and_n
 }
 
 #[test]
-fn an_account_that_a_provider_on_hold_has_yet_to_admit_waits_for_the_hold_to_end() {
+fn pending_grant_on_held_provider_suggests_unhold() {
     let bench = all_current();
     bench.grid(&["hold", "atlas", "its disk is full"]).exits(0);
     bench.grid(&["rotate", "accounts/billing"]).exits(0);
@@ -82,7 +81,7 @@ fn an_account_that_a_provider_on_hold_has_yet_to_admit_waits_for_the_hold_to_end
 }
 
 #[test]
-fn an_old_secret_that_a_machine_on_hold_keeps_open_is_told_by_all_who_know_of_it() {
+fn old_secret_kept_open_by_held_machine_is_reported() {
     let bench = all_current();
     bench
         .grid(&["hold", "borealis", "in the rack on Monday"])
@@ -162,7 +161,7 @@ fn as_rabbitmq(bench: &Bench) {
 }
 
 #[test]
-fn a_provider_of_another_kind_says_how_its_consumers_get_there() {
+fn changing_provider_kind_explains_how_to_migrate_consumers() {
     let bench = all_current();
     let declared = bench.read("mesh.toml");
     as_rabbitmq(&bench);
@@ -220,7 +219,7 @@ fn a_provider_of_another_kind_says_how_its_consumers_get_there() {
 }
 
 #[test]
-fn an_account_of_a_former_kind_that_nobody_uses_is_closed_before_the_kind_goes() {
+fn unused_account_is_closed_before_provider_kind_changes() {
     let bench = all_current();
     let declared = bench.read("mesh.toml");
     bench.grid(&["unassign", "billing"]).exits(0);
@@ -262,7 +261,7 @@ fn an_account_of_a_former_kind_that_nobody_uses_is_closed_before_the_kind_goes()
 }
 
 #[test]
-fn a_provider_of_a_former_kind_that_is_gone_is_forgotten_as_told() {
+fn forgetting_provider_unblocks_kind_change() {
     let bench = all_current();
     bench.grid(&["unassign", "billing"]).exits(0);
     as_rabbitmq(&bench);
@@ -275,7 +274,7 @@ fn a_provider_of_a_former_kind_that_is_gone_is_forgotten_as_told() {
 }
 
 #[test]
-fn what_a_contact_found_wrong_is_told_by_the_status_until_a_push_finds_it_well() {
+fn status_shows_failed_verification_until_push_passes() {
     let bench = crate::support::all_current();
     bench.file("machines/borealis/broken", "");
     bench.edit(
@@ -307,7 +306,7 @@ fn what_a_contact_found_wrong_is_told_by_the_status_until_a_push_finds_it_well()
 }
 
 #[test]
-fn what_a_contact_found_wrong_with_a_service_ends_with_a_later_release_in_which_it_was_checked() {
+fn failed_verification_clears_when_later_release_checks_service() {
     let bench = crate::support::all_current();
     bench.edit(
         "check = [\"sh\", \"{release}/login.sh\"]",
@@ -336,7 +335,7 @@ fn what_a_contact_found_wrong_with_a_service_ends_with_a_later_release_in_which_
 }
 
 #[test]
-fn a_machine_on_hold_whose_account_was_closed_is_said_to_be_shut_out() {
+fn held_machine_with_closed_account_is_reported_as_locked_out() {
     let bench = crate::support::all_current();
     bench.grid(&["hold", "borealis", "in the rack"]).exits(0);
     let rotated = bench
@@ -386,7 +385,7 @@ fn a_machine_on_hold_whose_account_was_closed_is_said_to_be_shut_out() {
 }
 
 #[test]
-fn an_account_that_nobody_needs_any_more_is_shown_as_closed_and_its_secret_leaves_the_machine() {
+fn unused_account_is_shown_closed_and_secret_is_removed_from_machine() {
     let bench = crate::support::all_current();
     bench.grid(&["unassign", "billing"]).exits(0);
     bench.grid(&["push", "--behind"]).exits(0);
@@ -412,8 +411,7 @@ fn an_account_that_nobody_needs_any_more_is_shown_as_closed_and_its_secret_leave
 }
 
 #[test]
-fn an_account_outside_of_the_mesh_is_shown_with_all_that_it_is_used_with_and_every_hint_on_it_works()
- {
+fn outside_account_shows_connection_details_and_working_hints() {
     let bench = three_machines();
     bench.edit(
         "[services.notice]",
@@ -508,7 +506,7 @@ fn an_account_outside_of_the_mesh_is_shown_with_all_that_it_is_used_with_and_eve
 }
 
 #[test]
-fn a_step_that_was_not_done_in_time_has_its_limit_named_and_nobody_elses_accounts() {
+fn step_timeout_hint_names_limit_and_not_accounts() {
     let bench = all_current();
     bench.edit(
         "[services.billing]\n",
@@ -542,7 +540,7 @@ fn a_step_that_was_not_done_in_time_has_its_limit_named_and_nobody_elses_account
 }
 
 #[test]
-fn a_consumer_that_goes_on_with_an_account_as_it_was_is_said_to() {
+fn status_reports_consumer_that_keeps_previous_account() {
     let bench = all_current();
     // The provider cannot load what is asked of it.
     bench.grid(&["rotate", "accounts/billing"]).exits(0);

@@ -6,7 +6,7 @@ use crate::support::{
 use grid::store::{Holder, MeshLock, StoreDir};
 
 #[test]
-fn try_shows_the_main_job_and_leaves_the_mesh_to_play_with() {
+fn try_runs_demo_and_keeps_mesh() {
     let bench = Bench::bare();
     let tried = bench.grid(&["try"]).exits(0);
     let folder = tried
@@ -22,7 +22,7 @@ fn try_shows_the_main_job_and_leaves_the_mesh_to_play_with() {
 }
 
 #[test]
-fn what_try_leaves_to_play_with_can_be_pasted_from_a_narrow_terminal() {
+fn commands_printed_by_try_can_be_pasted_from_narrow_terminal() {
     let bench = Bench::bare();
     for folder in ["plain", "with a space"] {
         let folder = bench.path(folder);
@@ -57,7 +57,7 @@ fn what_try_leaves_to_play_with_can_be_pasted_from_a_narrow_terminal() {
 }
 
 #[test]
-fn a_new_mesh_begins_with_files_that_are_never_overwritten() {
+fn init_creates_files_and_never_overwrites() {
     let bench = Bench::bare();
     let first = bench.grid(&["init", "--name", "prod"]).exits(0);
     let identity = std::fs::metadata(bench.path("../config/grid/identity.txt")).unwrap();
@@ -134,7 +134,7 @@ fn a_declaration_for_another_version_of_grid_is_exit_3() {
 }
 
 #[test]
-fn what_nobody_could_have_meant_is_exit_2_with_a_suggestion() {
+fn usage_errors_exit_2_with_suggestion() {
     let bench = three_machines();
     let mut all = String::new();
     for arguments in [
@@ -231,7 +231,7 @@ fn what_nobody_could_have_meant_is_exit_2_with_a_suggestion() {
 }
 
 #[test]
-fn whoever_names_a_provider_for_an_account_is_told_the_pattern_that_names_all_on_it() {
+fn provider_name_given_as_account_suggests_pattern() {
     let bench = three_machines();
     bench.grid(&["issue", "accounts/billing"]).exits(0);
     bench
@@ -278,7 +278,7 @@ fn whoever_names_a_provider_for_an_account_is_told_the_pattern_that_names_all_on
 }
 
 #[test]
-fn whoever_means_another_command_is_told_which() {
+fn misused_command_suggests_intended_command() {
     let bench = three_machines();
     bench.edit(
         "[services.notice]\nnode = \"cygnus\"",
@@ -374,7 +374,7 @@ fn whoever_means_another_command_is_told_which() {
 }
 
 #[test]
-fn an_assignment_says_from_where_the_service_is_taken() {
+fn assign_reports_machines_service_was_unassigned_from() {
     let bench = three_machines();
     let seen = [
         bench
@@ -419,7 +419,7 @@ fn an_assignment_says_from_where_the_service_is_taken() {
 }
 
 #[test]
-fn accounts_are_issued_rotated_and_revoked_and_the_next_push_carries_it() {
+fn issue_rotate_and_revoke_are_deployed_by_next_push() {
     let bench = three_machines();
     bench.grid(&["push", "--all"]).exits(0);
     let mut all = bench.grid(&["issue", "accounts/billing"]).exits(0).all();
@@ -507,7 +507,7 @@ fn accounts_are_issued_rotated_and_revoked_and_the_next_push_carries_it() {
 }
 
 #[test]
-fn an_account_that_the_declaration_asks_for_is_not_kept_by_hand() {
+fn issuing_declared_account_does_not_make_it_manual() {
     let bench = all_current();
     bench.grid(&["revoke", "accounts/billing"]).exits(0);
     bench.grid(&["push", "--behind"]).exits(0);
@@ -535,7 +535,7 @@ fn an_account_that_the_declaration_asks_for_is_not_kept_by_hand() {
 }
 
 #[test]
-fn a_service_leaves_and_a_machine_is_forgotten() {
+fn unassign_removes_service_and_forget_removes_machine() {
     let bench = all_current();
     let mut all = bench.grid(&["unassign", "billing"]).exits(0).all();
     all.push_str(&bench.grid(&["push", "--behind"]).exits(0).all());
@@ -614,7 +614,7 @@ fn a_service_leaves_and_a_machine_is_forgotten() {
 }
 
 #[test]
-fn a_composed_machine_is_shown_by_hash_and_written_without_its_secrets() {
+fn compose_prints_manifest_and_writes_files_with_secrets_redacted() {
     let bench = all_current();
     bench
         .grid(&["compose", "borealis", "--out", "plain"])
@@ -644,7 +644,7 @@ fn a_composed_machine_is_shown_by_hash_and_written_without_its_secrets() {
 }
 
 #[test]
-fn a_private_file_is_written_without_its_content_however_long_it_is() {
+fn compose_redacts_private_files_of_any_size() {
     let text = "[mesh]\nname = \"try\"\n[defaults]\ncourier = \"local\"\n[nodes.atlas]\nroot = \"machines/atlas\"\n[services.app]\nnode = \"atlas\"\n";
     let files = [
         ("small", 50_000, "0600"),
@@ -671,7 +671,7 @@ fn a_private_file_is_written_without_its_content_however_long_it_is() {
 }
 
 #[test]
-fn a_history_that_ends_before_its_beginning_says_how_to_read_on() {
+fn truncated_history_hints_at_last_flag() {
     let bench = all_current(); // by one push
     let more = "`grid history --last 100` lists older ones too";
     for commands in 2..=21 {
@@ -735,7 +735,7 @@ fn a_held_lock_is_exit_7_and_names_its_holder() {
 }
 
 #[test]
-fn a_lock_is_taken_away_also_while_the_declaration_is_wrong_and_the_journal_keeps_that() {
+fn unlock_works_with_invalid_declaration_and_is_journaled() {
     let bench = all_current();
     let mut elsewhere = Holder::here("ci", Holder::PUSH, jiff::Timestamp::UNIX_EPOCH);
     elsewhere.host = "runner-7".to_owned();
@@ -763,7 +763,7 @@ fn a_lock_is_taken_away_also_while_the_declaration_is_wrong_and_the_journal_keep
 /// Development builds alone can be stopped there.
 #[cfg(debug_assertions)]
 #[test]
-fn a_push_that_has_only_just_taken_the_lock_is_not_said_to_send_what_a_killed_one_left() {
+fn status_does_not_attribute_killed_send_to_newly_started_push() {
     let bench = three_machines();
     bench.grid(&["push", "--all"]).exits(0);
     kill_a_push_of_cygnus(&bench);
@@ -798,7 +798,7 @@ fn a_push_that_has_only_just_taken_the_lock_is_not_said_to_send_what_a_killed_on
 }
 
 #[test]
-fn a_push_that_is_killed_stands_in_the_journal_as_killed_or_lost() {
+fn history_shows_killed_push_as_killed_or_lost() {
     let bench = three_machines();
     bench.grid(&["push", "--all"]).exits(0);
     kill_a_push_of_cygnus(&bench);
@@ -829,7 +829,7 @@ fn a_push_that_is_killed_stands_in_the_journal_as_killed_or_lost() {
 }
 
 #[test]
-fn a_store_that_is_damaged_or_sealed_for_somebody_else_is_exit_8() {
+fn damaged_store_or_wrong_identity_exits_8() {
     let bench = three_machines();
     bench.grid(&["push", "--all"]).exits(0);
     let other = Bench::new("[mesh]\nname = \"other\"\n");
@@ -850,7 +850,7 @@ fn a_store_that_is_damaged_or_sealed_for_somebody_else_is_exit_8() {
 }
 
 #[test]
-fn init_makes_the_identity_where_it_is_looked_for() {
+fn init_creates_identity_at_configured_path() {
     let bench = Bench::bare();
     let named = bench.path("keys/mine.txt");
     let variable = ("GRID_IDENTITY", named.to_str().unwrap());
@@ -865,7 +865,7 @@ fn init_makes_the_identity_where_it_is_looked_for() {
 }
 
 #[test]
-fn a_missing_identity_is_named_with_what_makes_one() {
+fn missing_identity_suggests_init() {
     let bench = Bench::bare();
     bench.file("mesh.toml", "[mesh]\nname = \"prod\"\n");
     insta::assert_snapshot!(bench.grid(&["push", "--all"]).exits(1).all(), @"
@@ -877,7 +877,7 @@ fn a_missing_identity_is_named_with_what_makes_one() {
 }
 
 #[test]
-fn a_reader_that_goes_away_is_no_error() {
+fn closed_stdout_pipe_is_not_an_error() {
     let bench = three_machines();
     let mut command = bench.command(&["completions", "bash"]);
     let mut child = command
@@ -892,7 +892,7 @@ fn a_reader_that_goes_away_is_no_error() {
 }
 
 #[test]
-fn what_was_never_sent_is_called_so_whatever_else_it_lacks() {
+fn status_shows_never_sent_before_other_reasons() {
     let bench = crate::support::with_billing();
     let seen = bench.grid(&["status"]).exits(0);
     insta::assert_snapshot!(seen.all(), @"
@@ -908,7 +908,7 @@ fn what_was_never_sent_is_called_so_whatever_else_it_lacks() {
 }
 
 #[test]
-fn a_machine_that_is_declared_is_not_said_to_be_named_no_more_once_it_is_forgotten() {
+fn forget_of_declared_machine_warns_about_take_over() {
     let bench = all_current();
     bench.grid(&["unassign", "notice"]).exits(0);
     bench.grid(&["push", "--behind"]).exits(0);
@@ -922,7 +922,7 @@ fn a_machine_that_is_declared_is_not_said_to_be_named_no_more_once_it_is_forgott
 }
 
 #[test]
-fn a_machine_that_no_send_ever_reached_has_nothing_to_be_forgotten() {
+fn forget_of_never_reached_machine_is_usage_error() {
     let bench = three_machines();
     bench.edit("machines/cygnus/grid", "/proc/grid");
     bench.grid(&["push", "--all"]).exits(4);

@@ -175,7 +175,7 @@ fn answers(bench: &Bench, words: &[&str]) -> String {
 }
 
 #[test]
-fn what_goes_wrong_is_not_told_to_somebody_who_types() {
+fn completion_prints_no_errors() {
     require!("fish");
     let bench = bench();
     assert_eq!(answers(&bench, &["push", "a"]), "atlas\t@eu\n");
@@ -209,7 +209,7 @@ fn what_goes_wrong_is_not_told_to_somebody_who_types() {
 }
 
 #[test]
-fn completion_takes_no_lock_writes_nothing_and_contacts_nobody() {
+fn completion_does_not_lock_write_or_use_network() {
     require!("strace", "fish");
     let bench = bench();
     let mut traced = Command::new("strace");

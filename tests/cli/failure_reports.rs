@@ -5,8 +5,7 @@ use crate::support::{all_current, kill_a_push_of_cygnus, three_machines, told};
 const NOTICE: &str = "[services.notice]\n";
 
 #[test]
-fn the_journal_keeps_what_the_failed_step_printed_and_the_status_that_the_declaration_changed_since()
- {
+fn history_keeps_failure_output_and_status_notes_changed_declaration() {
     let bench = all_current();
     bench.edit(
         NOTICE,
@@ -36,7 +35,7 @@ fn the_journal_keeps_what_the_failed_step_printed_and_the_status_that_the_declar
 }
 
 #[test]
-fn what_is_odd_about_a_service_whose_command_failed_is_said_with_the_push() {
+fn push_shows_lint_notes_only_for_failed_service() {
     let bench = all_current();
     bench.edit(
         NOTICE,
@@ -71,7 +70,7 @@ fn what_is_odd_about_a_service_whose_command_failed_is_said_with_the_push() {
 }
 
 #[test]
-fn where_the_roll_back_failed_too_the_status_says_where_to_read_what_was_printed() {
+fn status_points_to_history_after_failed_rollback() {
     let bench = all_current();
     let broken = bench.path("broken");
     bench.edit(
@@ -100,7 +99,7 @@ fn where_the_roll_back_failed_too_the_status_says_where_to_read_what_was_printed
 }
 
 #[test]
-fn what_an_older_push_found_is_not_told_of_a_machine_that_a_killed_one_left_uncertain() {
+fn status_omits_older_failure_after_killed_push() {
     let bench = all_current();
     bench.edit(
         NOTICE,
@@ -121,8 +120,7 @@ fn what_an_older_push_found_is_not_told_of_a_machine_that_a_killed_one_left_unce
 }
 
 #[test]
-fn a_remove_that_fails_is_told_to_be_of_an_earlier_push_and_forgetting_the_service_frees_the_machine()
- {
+fn failed_remove_is_attributed_to_earlier_push_and_forget_unblocks() {
     let bench = three_machines();
     bench.edit(NOTICE, "[services.notice]\nremove = [\"false\"]\n");
     bench.grid(&["push", "--all"]).exits(0);
@@ -158,7 +156,7 @@ fn a_remove_that_fails_is_told_to_be_of_an_earlier_push_and_forgetting_the_servi
 }
 
 #[test]
-fn a_root_that_is_declared_again_is_not_to_be_removed() {
+fn redeclared_root_is_not_reported_as_left_behind() {
     let bench = all_current();
     let root = |from: &str, to: &str| {
         bench.edit(
@@ -179,7 +177,7 @@ fn a_root_that_is_declared_again_is_not_to_be_removed() {
 }
 
 #[test]
-fn who_waits_to_be_removed_from_a_machine_on_hold_is_told_how_that_ends() {
+fn move_blocked_by_held_machine_gets_hint() {
     let bench = all_current();
     bench.grid(&["assign", "billing", "cygnus"]).exits(0);
     bench.grid(&["hold", "borealis", "down"]).exits(0);
@@ -204,7 +202,7 @@ fn who_waits_to_be_removed_from_a_machine_on_hold_is_told_how_that_ends() {
 }
 
 #[test]
-fn a_provider_that_leaves_and_cannot_close_its_accounts_is_told_how_it_goes() {
+fn provider_that_cannot_close_accounts_gets_forget_hint() {
     let bench = all_current();
     let (script, gone) = (bench.read("accounts.sh"), bench.path("gone"));
     bench.file(
@@ -236,7 +234,7 @@ fn a_provider_that_leaves_and_cannot_close_its_accounts_is_told_how_it_goes() {
 }
 
 #[test]
-fn of_more_lines_than_are_kept_it_is_said_that_these_are_the_last() {
+fn truncated_repeated_output_is_labelled_as_last_lines() {
     let bench = all_current();
     bench.edit(
         NOTICE,

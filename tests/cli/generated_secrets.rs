@@ -39,7 +39,7 @@ fn a_secret_is_minted_once_and_changes_only_by_rotation() {
 }
 
 #[test]
-fn mistakes_are_explained() {
+fn invalid_generate_settings_and_rotations_are_rejected() {
     let bench = one_service("[secrets.token]\nenv = 'TOKEN'");
     bench
         .grid(&["rotate", "--secret", "token"])

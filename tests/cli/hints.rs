@@ -84,7 +84,7 @@ const WRONG: &[&str] = &[
 ];
 
 #[test]
-fn every_refused_command_line_is_followed_by_what_to_type() {
+fn every_rejected_command_line_gets_hint() {
     let bench = all_current();
     let mut untold = Vec::new();
     for line in WRONG {

@@ -11,7 +11,7 @@ fn printed(bench: &Bench, arguments: &[&str], exit: i32) -> Vec<Value> {
 }
 
 #[test]
-fn what_is_printed_as_json_is_what_the_schemas_say() {
+fn json_output_matches_schemas() {
     let bench = three_machines();
     let print = |schema, arguments: &[&str], exit| hold(schema, &printed(&bench, arguments, exit));
     print("status", &["status"], 0);
@@ -41,7 +41,7 @@ fn what_is_printed_as_json_is_what_the_schemas_say() {
 }
 
 #[test]
-fn what_no_schema_says_is_found_out() {
+fn schema_check_rejects_invalid_output() {
     let caught = std::panic::catch_unwind(|| hold("status", &[serde_json::json!({ "mesh": 1 })]));
     assert!(caught.is_err());
 }

@@ -3,7 +3,7 @@
 use crate::support::{all_current, events, three_machines, told, with_billing};
 
 #[test]
-fn a_good_push_flushes_the_provider_by_name_and_a_second_one_transfers_nothing() {
+fn push_flushes_provider_and_second_push_transfers_nothing() {
     let bench = three_machines();
     bench.grid(&["push", "--all"]).exits(0);
     let assigned = bench.grid(&["assign", "billing", "borealis"]).exits(0);
@@ -30,7 +30,7 @@ fn a_good_push_flushes_the_provider_by_name_and_a_second_one_transfers_nothing()
 }
 
 #[test]
-fn a_consumer_whose_provider_is_on_hold_waits_and_the_hint_is_what_blocks_it() {
+fn consumer_waits_for_held_provider_and_hint_names_hold() {
     let bench = three_machines();
     bench.grid(&["push", "--all"]).exits(0);
     let held = bench
@@ -70,7 +70,7 @@ fn a_consumer_whose_provider_is_on_hold_waits_and_the_hint_is_what_blocks_it() {
 }
 
 #[test]
-fn a_named_machine_on_hold_is_exit_4_and_a_tag_names_those_that_are_not() {
+fn push_of_held_machine_exits_4_and_tag_skips_it() {
     let bench = three_machines();
     bench.edit(
         "[nodes.cygnus]",
@@ -98,7 +98,7 @@ fn a_named_machine_on_hold_is_exit_4_and_a_tag_names_those_that_are_not() {
 }
 
 #[test]
-fn a_failed_push_says_what_failed_what_was_put_back_and_what_was_not_started() {
+fn failed_push_reports_failure_rollback_and_waiting_services() {
     let bench = three_machines();
     bench.grid(&["push", "--all"]).exits(0);
     bench.grid(&["assign", "billing", "borealis"]).exits(0);
@@ -139,7 +139,7 @@ fn a_failed_push_says_what_failed_what_was_put_back_and_what_was_not_started() {
 }
 
 #[test]
-fn once_the_cause_is_gone_pushing_who_is_behind_heals_what_was_rolled_back() {
+fn push_behind_recovers_rolled_back_machine_after_fix() {
     let bench = three_machines();
     // The read-back is retried for as long as the load may take.
     bench.edit(
@@ -158,7 +158,7 @@ fn once_the_cause_is_gone_pushing_who_is_behind_heals_what_was_rolled_back() {
 }
 
 #[test]
-fn an_apply_that_fails_is_rolled_back_and_its_output_is_shown_under_the_services_name() {
+fn failed_apply_rolls_back_and_shows_prefixed_output() {
     let bench = three_machines();
     bench.grid(&["push", "--all"]).exits(0);
     bench.edit(
@@ -182,7 +182,7 @@ fn an_apply_that_fails_is_rolled_back_and_its_output_is_shown_under_the_services
 }
 
 #[test]
-fn a_machine_that_holds_what_another_store_sent_is_fenced_until_it_is_taken_over() {
+fn machine_deployed_by_another_store_is_fenced_until_take_over() {
     let bench = three_machines();
     bench.grid(&["push", "--all"]).exits(0);
     std::fs::rename(bench.path(".grid"), bench.path("lost")).unwrap();
@@ -212,7 +212,7 @@ fn a_machine_that_holds_what_another_store_sent_is_fenced_until_it_is_taken_over
 }
 
 #[test]
-fn rounds_that_run_out_are_exit_5_and_the_next_push_goes_on() {
+fn exhausted_rounds_exit_5_and_next_push_continues() {
     let bench = three_machines();
     bench.grid(&["push", "--all"]).exits(0);
     bench.grid(&["assign", "billing", "borealis"]).exits(0);
@@ -238,7 +238,7 @@ fn rounds_that_run_out_are_exit_5_and_the_next_push_goes_on() {
 }
 
 #[test]
-fn a_dry_run_says_what_would_be_minted_and_sent_and_does_neither() {
+fn dry_run_reports_mints_and_sends_without_doing_them() {
     let bench = with_billing();
     let before = bench.grid(&["push", "--all", "--dry-run"]).exits(0);
     assert!(!bench.path(".grid").exists() && !bench.path("machines").exists());
@@ -266,7 +266,7 @@ fn a_dry_run_says_what_would_be_minted_and_sent_and_does_neither() {
 }
 
 #[test]
-fn json_is_one_event_a_line_and_ends_with_the_exit_code() {
+fn json_prints_one_event_per_line_ending_with_exit_code() {
     let bench = with_billing();
     let pushed = bench.grid(&["push", "--all", "--json"]).exits(0);
     let events = events(&pushed);
@@ -285,7 +285,7 @@ fn json_is_one_event_a_line_and_ends_with_the_exit_code() {
 }
 
 #[test]
-fn quiet_still_names_who_was_sent_to_and_who_is_not_current() {
+fn quiet_still_lists_sent_and_non_current_machines() {
     let bench = three_machines();
     bench.edit("[nodes.cygnus]", "[nodes.cygnus]\nhold = \"disk\"");
     let pushed = bench.grid(&["push", "--all", "--quiet"]).exits(0);
@@ -299,7 +299,7 @@ fn quiet_still_names_who_was_sent_to_and_who_is_not_current() {
 }
 
 #[test]
-fn no_secret_is_written_anywhere_in_the_clear_but_where_it_must_be() {
+fn plaintext_secret_appears_only_in_consumer_binding() {
     let bench = with_billing();
     let mut printed = bench.grid(&["push", "--all", "-v"]).exits(0).bytes();
     let shown = bench
@@ -343,7 +343,7 @@ fn no_secret_is_written_anywhere_in_the_clear_but_where_it_must_be() {
 }
 
 #[test]
-fn what_a_provider_loads_is_told_apart_from_what_it_applies() {
+fn output_distinguishes_provider_load_from_apply() {
     let bench = all_current();
     bench.edit(
         "[services.accounts.provides]",
@@ -376,7 +376,7 @@ fn what_a_provider_loads_is_told_apart_from_what_it_applies() {
 }
 
 #[test]
-fn a_named_machine_that_is_sent_to_for_another_reason_has_its_list_looked_at() {
+fn named_machine_has_grant_list_verified_after_unrelated_send() {
     let bench = all_current();
     bench.edit(
         "node = \"atlas\"\n",
@@ -429,7 +429,7 @@ fn a_named_machine_that_is_sent_to_for_another_reason_has_its_list_looked_at() {
 }
 
 #[test]
-fn of_several_named_machines_the_providers_are_contacted_first() {
+fn named_providers_are_verified_before_consumers() {
     let bench = all_current();
     bench.file("machines/atlas/accounts", "");
     let pushed = bench.grid(&["push", "borealis", "atlas"]).exits(0);
@@ -444,7 +444,7 @@ fn of_several_named_machines_the_providers_are_contacted_first() {
 }
 
 #[test]
-fn a_contact_that_fails_says_that_mending_was_tried() {
+fn failed_verification_reports_attempted_repair() {
     let bench = all_current();
     bench.edit(
         "[services.notice]\n",
@@ -480,7 +480,7 @@ fn a_contact_that_fails_says_that_mending_was_tried() {
 }
 
 #[test]
-fn a_machine_on_hold_that_owes_somebody_is_no_good_end_of_a_status_either() {
+fn status_exits_6_when_held_machine_has_pending_grant() {
     let bench = all_current();
     bench.grid(&["hold", "atlas", "in the rack"]).exits(0);
     bench.grid(&["status", "--exit-code"]).exits(0);

@@ -56,7 +56,7 @@ fn a_failed_push_folds_lint_notes_and_ends_with_the_failure() {
 }
 
 #[test]
-fn a_failed_check_is_not_blamed_on_the_provider_s_address() {
+fn failed_check_is_not_blamed_on_provider_address() {
     let bench = all_current();
     bench.file("login.sh", "echo disk full; exit 1\n");
     bench.edit(

@@ -44,7 +44,7 @@ fn the_schema_of_the_routing_overlay_is_current() {
 }
 
 #[test]
-fn the_definitions_of_the_resources_are_current() {
+fn crd_files_are_current() {
     use grid::kube::definitions::all_definitions;
     use grid::kube::yaml;
     use grid::types::{ApiGeneration, ResourceLayout};

@@ -116,7 +116,7 @@ fn assigned() -> Bench {
 }
 
 #[test]
-fn a_push() {
+fn push_screen() {
     screen("push", &["push", "borealis"], || {
         let bench = assigned();
         bench.file("notice.txt", "changed\n");
@@ -125,7 +125,7 @@ fn a_push() {
 }
 
 #[test]
-fn a_dry_run() {
+fn dry_run_screen() {
     screen("dry-run", &["push", "--all", "--dry-run"], || {
         let bench = three_machines();
         bench.edit(
@@ -137,7 +137,7 @@ fn a_dry_run() {
 }
 
 #[test]
-fn a_failed_push() {
+fn failed_push_screen() {
     screen("failed-push", &["push", "borealis"], || {
         let bench = assigned();
         let script = bench.read("accounts.sh");
@@ -148,7 +148,7 @@ fn a_failed_push() {
 }
 
 #[test]
-fn a_push_whose_rounds_ran_out() {
+fn out_of_rounds_screen() {
     screen(
         "rounds-ran-out",
         &["push", "borealis", "--max-rounds", "1"],
@@ -157,7 +157,7 @@ fn a_push_whose_rounds_ran_out() {
 }
 
 #[test]
-fn a_status() {
+fn status_screen() {
     screen("status", &["status"], || {
         let bench = assigned();
         bench
@@ -177,7 +177,7 @@ fn a_status() {
 }
 
 #[test]
-fn what_waits_for_a_machine_on_hold() {
+fn waiting_for_held_machine_screen() {
     screen("waits", &["push", "borealis"], || {
         let bench = assigned();
         bench
@@ -188,7 +188,7 @@ fn what_waits_for_a_machine_on_hold() {
 }
 
 #[test]
-fn declaration_errors() {
+fn declaration_errors_screen() {
     screen("declaration-errors", &["check"], || {
         Bench::new(
             "[mesh]\nname = \"prod\"\n\n[nodes.atlas]\nadress = \"10.0.0.1\"\n\n[services.billing]\nnode = \"atals\"\nconsumes = [\"broker\"]\n",
@@ -197,12 +197,12 @@ fn declaration_errors() {
 }
 
 #[test]
-fn a_check_that_finds_nothing_wrong() {
+fn successful_check_screen() {
     screen("check-ok", &["check"], three_machines);
 }
 
 #[test]
-fn accounts() {
+fn provisions_screen() {
     screen("provisions", &["provisions"], || {
         let bench = assigned();
         bench.grid(&["push", "borealis"]).exits(0);
@@ -215,7 +215,7 @@ fn accounts() {
 }
 
 #[test]
-fn a_history() {
+fn history_screen() {
     screen("history", &["history"], || {
         let (_, user) = user();
         let bench = three_machines();
@@ -240,7 +240,7 @@ fn lock(bench: &Bench) -> std::fs::File {
 }
 
 #[test]
-fn another_push_holds_the_lock() {
+fn lock_held_screen() {
     screens("locked", &["push", "borealis"], || {
         let bench = assigned();
         let lock = lock(&bench);
@@ -249,7 +249,7 @@ fn another_push_holds_the_lock() {
 }
 
 #[test]
-fn a_status_while_a_push_runs() {
+fn status_during_push_screen() {
     screens("status-locked", &["status"], || {
         let bench = assigned();
         let lock = lock(&bench);
@@ -258,7 +258,7 @@ fn a_status_while_a_push_runs() {
 }
 
 #[test]
-fn a_machine_that_another_store_sent_to() {
+fn fenced_machine_screen() {
     screen("fence", &["push", "cygnus"], || {
         let (_, user) = user();
         let bench = three_machines();
@@ -302,12 +302,12 @@ content = "here"
 }
 
 #[test]
-fn a_host_key_that_is_not_known() {
+fn unknown_host_key_screen() {
     screens("host-key-unknown", &["push", "atlas"], behind_sshd);
 }
 
 #[test]
-fn a_host_key_that_has_changed() {
+fn changed_host_key_screen() {
     require!("root", "sshd");
     screens("host-key-changed", &["push", "atlas"], || {
         let (bench, sshd) = behind_sshd();
@@ -318,7 +318,7 @@ fn a_host_key_that_has_changed() {
 }
 
 #[test]
-fn a_machine_that_is_down() {
+fn unreachable_machine_screen() {
     require!("root", "sshd");
     screens("unreachable", &["push", "atlas"], || {
         let (bench, sshd) = behind_sshd();
@@ -332,7 +332,7 @@ fn a_machine_that_is_down() {
 }
 
 #[test]
-fn a_store_that_is_sealed_for_somebody_else() {
+fn wrong_identity_screen() {
     screen("sealed", &["status"], || {
         let bench = assigned();
         let other = Bench::new("[mesh]\nname = \"other\"\n");
@@ -343,7 +343,7 @@ fn a_store_that_is_sealed_for_somebody_else() {
 }
 
 #[test]
-fn colour_is_all_that_no_color_takes_away() {
+fn coloured_output_differs_only_in_escape_sequences() {
     if is_run_under_a_shorter_name() {
         return;
     }

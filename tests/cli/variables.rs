@@ -52,7 +52,7 @@ fn a_mesh_without_variables_renders_machines_as_before() {
 }
 
 #[test]
-fn mistakes_are_explained() {
+fn invalid_variables_are_reported() {
     for (tables, error) in [
         ("[vars]\nports = 1", "ports"),
         ("[vars]\nport = inf", "must be finite"),

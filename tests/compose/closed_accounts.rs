@@ -56,7 +56,7 @@ fn mesh(services: &[(&str, &[&str])]) -> Bench {
 }
 
 #[test]
-fn after_a_leak_one_push_renews_all_also_where_a_provider_has_an_account_itself() {
+fn one_push_completes_cut_of_all_accounts_in_provider_chain() {
     let bench = mesh(&[
         ("identities*@atlas", &[]),
         ("broker*@borealis", &["identities"]),
@@ -71,7 +71,7 @@ fn after_a_leak_one_push_renews_all_also_where_a_provider_has_an_account_itself(
 }
 
 #[test]
-fn what_could_not_be_put_back_is_mended_by_one_push_though_an_account_was_closed_since() {
+fn one_push_recovers_failed_rollback_after_account_was_closed() {
     let bench = mesh(&[
         ("broker*@atlas", &[]),
         ("billing@borealis", &["broker"]),
@@ -91,7 +91,7 @@ fn what_could_not_be_put_back_is_mended_by_one_push_though_an_account_was_closed
 }
 
 #[test]
-fn who_is_shut_out_keeps_nothing_from_the_other_services_of_its_machine() {
+fn locked_out_service_does_not_block_others_on_its_machine() {
     let bench = mesh(&[
         ("identities*@borealis", &[]),
         ("broker*@borealis", &["identities"]),

@@ -292,7 +292,7 @@ fn compare(told: &Told, composed: &mut Composed) {
 }
 
 #[test]
-fn the_rules_compose_what_the_model_composes() {
+fn composition_matches_reference_model() {
     require!("python3");
     let histories = std::env::var("GRID_ORACLE_HISTORIES").unwrap_or_else(|_| "150".to_owned());
     let driver = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/oracle/driver.py");

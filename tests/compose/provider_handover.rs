@@ -29,7 +29,7 @@ fn put_on(bench: &Bench, from: &str, to: &str) {
 }
 
 #[test]
-fn a_provider_that_moves_below_its_host_closes_no_account() {
+fn provider_move_with_same_host_closes_no_account() {
     let bench = one_database();
     put_on(&bench, "node = \"atlas\"", "node = \"cygnus\"");
     let pushed = bench.grid(&["push", "--behind"]).exits(0);
@@ -53,7 +53,7 @@ fn a_provider_that_moves_below_its_host_closes_no_account() {
 }
 
 #[test]
-fn a_provider_that_moves_with_the_address_that_it_had_as_its_host_closes_no_account() {
+fn provider_move_with_old_address_as_host_closes_no_account() {
     // Consumers reach it at the address of atlas, which is its name.
     let bench = one_database();
     let at = bench.path("machines/atlas/accounts");
@@ -76,7 +76,7 @@ fn a_provider_that_moves_with_the_address_that_it_had_as_its_host_closes_no_acco
 }
 
 #[test]
-fn one_of_several_machines_that_a_provider_leaves_closes_no_account() {
+fn provider_leaving_one_of_several_machines_closes_no_account() {
     let bench = one_database();
     put_on(
         &bench,
@@ -123,8 +123,7 @@ fn a_provider_that_leaves_all_its_machines_at_once_closes_its_accounts() {
 }
 
 #[test]
-fn a_machine_on_hold_that_a_provider_comes_back_to_opens_the_accounts_again_that_another_one_closed()
- {
+fn provider_returning_to_held_machine_reopens_closed_accounts() {
     let bench = on_two_machines();
     bench.grid(&["hold", "cygnus", "in the rack"]).exits(0);
     put_on(&bench, "nodes = [\"atlas\", \"cygnus\"]", "nodes = []");
@@ -148,7 +147,7 @@ fn a_machine_on_hold_that_a_provider_comes_back_to_opens_the_accounts_again_that
 }
 
 #[test]
-fn accounts_that_two_hosts_share_are_there_again_once_the_first_has_closed_them() {
+fn shared_accounts_are_reloaded_after_old_host_closes_them() {
     let bench = one_database();
     bench.edit("host = \"db\"\n", "host = \"db2\"\n");
     bench.edit(
@@ -163,7 +162,7 @@ fn accounts_that_two_hosts_share_are_there_again_once_the_first_has_closed_them(
 }
 
 #[test]
-fn a_machine_that_is_put_back_closes_no_account_of_the_one_that_the_provider_comes_from() {
+fn rollback_of_provider_move_closes_no_account() {
     let bench = one_database();
     put_on(&bench, "node = \"atlas\"", "node = \"cygnus\"");
     // Another service fails there, once the list was loaded.
@@ -182,7 +181,7 @@ fn told(bench: &Bench) -> String {
 }
 
 #[test]
-fn nobody_is_pointed_at_a_further_machine_of_their_provider_before_that_has_admitted_them() {
+fn consumers_switch_to_new_host_only_after_it_grants_them() {
     let bench = all_current();
     put_on(
         &bench,
@@ -224,7 +223,7 @@ fn admitted_on(bench: &Bench) -> [usize; 3] {
 }
 
 #[test]
-fn a_provider_that_leaves_a_host_closes_the_accounts_on_every_machine_that_it_leaves() {
+fn provider_leaving_host_closes_accounts_on_every_old_machine() {
     let bench = two_with_their_own();
     bench.edit("host = \"atlas\"\n", "");
     put_on(
@@ -238,7 +237,7 @@ fn a_provider_that_leaves_a_host_closes_the_accounts_on_every_machine_that_it_le
 }
 
 #[test]
-fn a_machine_that_nobody_was_sent_to_closes_its_accounts_when_the_provider_leaves_it() {
+fn non_host_machine_closes_its_accounts_when_provider_leaves() {
     let bench = two_with_their_own();
     put_on(
         &bench,
@@ -250,7 +249,7 @@ fn a_machine_that_nobody_was_sent_to_closes_its_accounts_when_the_provider_leave
 }
 
 #[test]
-fn of_machines_that_share_their_accounts_one_leaves_and_nobody_is_shut_out() {
+fn removing_cluster_member_locks_out_no_consumer() {
     // A cluster: whoever loads a list loads it for both.
     let bench = one_database();
     for machine in ["atlas", "cygnus"] {
@@ -285,7 +284,7 @@ fn of_machines_that_share_their_accounts_one_leaves_and_nobody_is_shut_out() {
 }
 
 #[test]
-fn who_is_outside_of_the_mesh_is_to_be_told_where_a_provider_moved() {
+fn provider_move_hints_at_new_address_for_outside_accounts() {
     let bench = all_current();
     bench
         .grid(&["issue", "accounts/report", "--outside"])

@@ -15,14 +15,12 @@ use crate::support::delivery::{Bed, Shell, failure, service, token};
 use grid::delivery::{Answer, FailedStep, Outcome};
 
 crate::under_every_shell!(
-    a_root_that_is_read_only_is_told_and_the_next_send_goes_on,
-    a_file_that_cannot_be_put_where_it_belongs_leaves_what_stood_there_and_nobody_uncertain,
-    a_mv_that_cannot_replace_a_link_is_told,
+    read_only_or_full_root_is_reported_and_next_send_succeeds,
+    failed_install_keeps_original_file_and_rolls_back,
+    mv_without_no_target_directory_option_is_reported,
 );
 
-fn a_file_that_cannot_be_put_where_it_belongs_leaves_what_stood_there_and_nobody_uncertain(
-    shell: Shell,
-) {
+fn failed_install_keeps_original_file_and_rolls_back(shell: Shell) {
     require!("root");
     let mut bed = Bed::new(shell);
     let mount = Mount::new(&bed.dir.path().join("etc"), 4096);
@@ -40,7 +38,7 @@ fn a_file_that_cannot_be_put_where_it_belongs_leaves_what_stood_there_and_nobody
     assert_eq!(fs::read_to_string(&there).unwrap(), "ours");
 }
 
-fn a_root_that_is_read_only_is_told_and_the_next_send_goes_on(shell: Shell) {
+fn read_only_or_full_root_is_reported_and_next_send_succeeds(shell: Shell) {
     require!("root");
     let mut bed = Bed::new(shell);
     let mount = Mount::new(&bed.dir.path().join("disk"), 4096);
@@ -92,7 +90,7 @@ fn a_root_that_is_read_only_is_told_and_the_next_send_goes_on(shell: Shell) {
     assert_eq!(bed.read("services/app/a").unwrap(), "2");
 }
 
-fn a_mv_that_cannot_replace_a_link_is_told(shell: Shell) {
+fn mv_without_no_target_directory_option_is_reported(shell: Shell) {
     let mut bed = Bed::new(shell);
     let app = |a: &str| service("app").file("a", a);
     bed.applied(&[app("1")]);
@@ -194,8 +192,7 @@ fn wait_at(gate: &Path) {
 }
 
 #[test]
-fn a_connection_that_is_cut_after_the_switch_or_in_mid_apply_is_uncertain_and_the_machine_finishes()
-{
+fn disconnect_after_switch_is_uncertain_and_machine_finishes() {
     require!("root", "sshd");
     for step in ["load", "apply"] {
         let sshd = Sshd::start();
@@ -259,7 +256,7 @@ fn broker_after(bed: &Bed) -> crate::support::delivery::Service {
 }
 
 #[test]
-fn a_hostile_receipt_is_bounded_cleaned_and_not_believed() {
+fn hostile_receipt_is_limited_sanitized_and_rejected() {
     require!("root", "sshd");
     let sshd = Sshd::start();
     let mut bed = sshd.bed("127.0.0.1");

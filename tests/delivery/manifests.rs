@@ -44,7 +44,7 @@ fn pins(bench: &Bench) -> usize {
 }
 
 #[test]
-fn a_push_writes_the_resources_and_says_that_nobody_observes_them() {
+fn push_writes_resources_and_reports_them_as_not_observed() {
     let bench = bench();
     bench.file(&format!("{FOLDER}/kustomization.yaml"), "theirs");
     let pushed = bench.grid(&["push", "--all"]).exits(0).stdout();
@@ -116,7 +116,7 @@ fn a_push_writes_the_resources_and_says_that_nobody_observes_them() {
 }
 
 #[test]
-fn a_file_that_grid_did_not_write_refuses_the_push_by_name() {
+fn push_refuses_to_overwrite_foreign_file() {
     let bench = bench();
     bench.file(&format!("{FOLDER}/resources.yaml"), "theirs");
     let refused = bench.grid(&["push", "--all"]).exits(4).all();
@@ -144,7 +144,7 @@ fn another_store_is_fenced_off_until_it_takes_over() {
 }
 
 #[test]
-fn the_older_identity_of_a_site_that_nobody_observes_stays_admitted_until_the_next_renewal() {
+fn unobserved_site_keeps_old_pin_until_next_renewal() {
     let bench = bench();
     bench.grid(&["push", "--all"]).exits(0);
     assert_eq!(pins(&bench), 1);
@@ -167,7 +167,7 @@ fn the_older_identity_of_a_site_that_nobody_observes_stays_admitted_until_the_ne
 }
 
 #[test]
-fn the_authority_is_renewed_again_once_a_site_that_nobody_observes_has_another_identity() {
+fn second_ca_rotation_requires_renewal_of_unobserved_site() {
     let bench = bench();
     let push = || bench.grid(&["push", "--behind"]).exits(0);
     push();
@@ -194,7 +194,7 @@ fn the_authority_is_renewed_again_once_a_site_that_nobody_observes_has_another_i
 }
 
 #[test]
-fn such_a_machine_is_its_site_and_nothing_else() {
+fn manifests_node_rejects_services_and_requires_signals() {
     let bench = bench();
     bench.edit(
         "[nodes.atlas]\n",
@@ -226,7 +226,7 @@ fn such_a_machine_is_its_site_and_nothing_else() {
 }
 
 #[test]
-fn what_nobody_reaches_shows_its_evidence_elsewhere() {
+fn evidence_of_manifests_node_suggests_file_option() {
     let bench = bench();
     bench.grid(&["push", "--all"]).exits(0);
     for arguments in [

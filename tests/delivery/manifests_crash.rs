@@ -134,25 +134,25 @@ fn tampered(
 }
 
 #[test]
-fn a_push_killed_at_any_call_is_ended_by_the_next_one() {
+fn push_killed_at_any_syscall_is_completed_by_next_push() {
     require!("strace");
     at_each_call("signal=SIGKILL", false);
 }
 
 #[test]
-fn a_push_killed_at_any_call_and_taken_back_leaves_what_was_there_before() {
+fn push_killed_at_any_syscall_then_reverted_restores_old_files() {
     require!("strace");
     at_each_call("signal=SIGKILL", true);
 }
 
 #[test]
-fn a_push_that_the_system_refuses_any_call_is_ended_by_the_next_one() {
+fn push_failing_at_any_syscall_is_completed_by_next_push() {
     require!("strace");
     at_each_call("error=ENOSPC", false);
 }
 
 #[test]
-fn a_push_to_a_full_disk_changes_nothing_and_goes_on_once_there_is_room() {
+fn push_to_full_disk_changes_nothing_and_retry_succeeds() {
     require!("root");
     let bench = bench();
     std::fs::create_dir(bench.path("gitops")).unwrap();

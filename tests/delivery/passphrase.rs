@@ -68,7 +68,7 @@ fn questions(seen: &Seen) -> usize {
 }
 
 #[test]
-fn a_passphrase_is_asked_for_at_a_terminal_once_for_all_machines_and_not_echoed() {
+fn passphrase_is_prompted_once_for_all_machines_without_echo() {
     require!("root", "sshd", "python3");
     let (_sshd, bench) = three();
     let seen = pushed(&bench, &[RIGHT]).exits(0);
@@ -79,7 +79,7 @@ fn a_passphrase_is_asked_for_at_a_terminal_once_for_all_machines_and_not_echoed(
 }
 
 #[test]
-fn who_only_looks_at_machines_is_asked_for_a_passphrase_too() {
+fn status_probe_prompts_for_passphrase() {
     require!("root", "sshd", "python3");
     let (_sshd, bench) = three();
     let seen = typed(&bench, &["status", "--probe"], &[RIGHT]).exits(0);
@@ -89,7 +89,7 @@ fn who_only_looks_at_machines_is_asked_for_a_passphrase_too() {
 }
 
 #[test]
-fn a_wrong_passphrase_may_be_typed_again_but_not_more_than_three_times() {
+fn wrong_passphrase_is_prompted_at_most_three_times() {
     require!("root", "sshd", "python3");
     let (_sshd, bench) = three();
     // One is taken back before it is sent: Ctrl-U, and a letter by backspace.
@@ -115,7 +115,7 @@ fn a_wrong_passphrase_may_be_typed_again_but_not_more_than_three_times() {
 }
 
 #[test]
-fn who_interrupts_or_says_nothing_is_not_asked_again() {
+fn interrupt_or_eof_stops_passphrase_prompts() {
     require!("root", "sshd", "python3");
     let (_sshd, bench) = three();
     let seen = pushed(&bench, &["^C"]).exits(130);
@@ -131,7 +131,7 @@ fn who_interrupts_or_says_nothing_is_not_asked_again() {
 }
 
 #[test]
-fn without_a_terminal_nobody_is_asked() {
+fn no_passphrase_prompt_without_terminal() {
     require!("root", "sshd");
     let (_sshd, bench) = three();
     // `setsid`: whoever runs the tests may have one.
@@ -160,7 +160,7 @@ fn without_a_terminal_nobody_is_asked() {
 }
 
 #[test]
-fn nobody_waits_for_a_passphrase_that_clearing_evidence_asks_for() {
+fn evidence_clear_holds_no_lock_during_passphrase_prompt() {
     require!("root", "sshd");
     let (_sshd, bench) = three();
     let declared = bench.read("mesh.toml");

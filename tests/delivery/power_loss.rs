@@ -13,11 +13,11 @@ use grid::types::Digest;
 use zeroize::Zeroizing;
 
 crate::under_every_shell!(
-    what_was_acknowledged_is_whole_after_a_power_cut,
-    a_power_cut_in_mid_apply_is_finished_by_the_next_question,
+    acknowledged_release_survives_power_loss,
+    power_loss_during_apply_is_recovered_by_next_query,
 );
 
-fn what_was_acknowledged_is_whole_after_a_power_cut(shell: Shell) {
+fn acknowledged_release_survives_power_loss(shell: Shell) {
     require!("root", "mkfs.ext4");
     let mut bed = Bed::new(shell);
     // What is installed goes to another file system than the releases.
@@ -52,7 +52,7 @@ fn what_was_acknowledged_is_whole_after_a_power_cut(shell: Shell) {
     assert_eq!(bed.read("services/app/a").as_deref(), Some("2"));
 }
 
-fn a_power_cut_in_mid_apply_is_finished_by_the_next_question(shell: Shell) {
+fn power_loss_during_apply_is_recovered_by_next_query(shell: Shell) {
     require!("root", "mkfs.ext4");
     let mut bed = Bed::new(shell);
     let disk = Disk::new(&bed.dir.path().join("disk"));
@@ -75,7 +75,7 @@ fn a_power_cut_in_mid_apply_is_finished_by_the_next_question(shell: Shell) {
 
 /// What the store's database is too large for goes to files of their own, and the log speaks of them.
 #[test]
-fn a_commit_of_the_controllers_store_is_whole_after_a_power_cut_however_large_it_is() {
+fn store_commit_of_any_size_survives_power_loss() {
     require!("root", "mkfs.ext4");
     let dir = tempfile::tempdir().unwrap();
     let disk = Disk::new(&dir.path().join("disk"));

@@ -7,11 +7,11 @@ use crate::support::delivery::{Bed, Shell, failure, grants, name, service};
 use grid::delivery::{FailedStep, Outcome};
 
 crate::under_every_shell!(
-    everything_killed_at_any_place_is_settled_by_the_next_question,
-    everything_killed_at_any_place_is_settled_by_the_next_send,
-    everything_killed_in_a_roll_back_is_rolled_back_again,
-    what_is_received_is_closed_to_other_logins_until_it_is_verified,
-    a_machine_killed_while_its_disk_is_waited_for_has_no_earlier_release_left,
+    crash_at_any_point_is_recovered_by_next_query,
+    crash_at_any_point_is_recovered_by_next_send,
+    crash_during_rollback_resumes_rollback,
+    unverified_files_are_private_to_login_user,
+    old_releases_are_pruned_before_final_sync,
 );
 
 /// Places at which a send that goes well can be killed, and whether the new release is in force once it is settled.
@@ -44,7 +44,7 @@ fn places(sample: [&str; 3]) -> impl Iterator<Item = (&'static str, bool)> {
         .filter(move |(place, _)| all || sample.contains(place))
 }
 
-fn everything_killed_at_any_place_is_settled_by_the_next_question(shell: Shell) {
+fn crash_at_any_point_is_recovered_by_next_query(shell: Shell) {
     for (place, new_in_force) in places(["token", "installed", "after-applied"]) {
         let mut bed = Bed::new(shell);
         let at = bed.dir.path().join("installed");
@@ -91,7 +91,7 @@ fn everything_killed_at_any_place_is_settled_by_the_next_question(shell: Shell) 
     }
 }
 
-fn everything_killed_at_any_place_is_settled_by_the_next_send(shell: Shell) {
+fn crash_at_any_point_is_recovered_by_next_send(shell: Shell) {
     for (place, _) in places(["placed", "switched", "remove"]) {
         let mut bed = Bed::new(shell);
         let broker = |consumers| service("broker").grants(consumers, &bed).logged(&bed);
@@ -130,7 +130,7 @@ fn everything_killed_at_any_place_is_settled_by_the_next_send(shell: Shell) {
     }
 }
 
-fn everything_killed_in_a_roll_back_is_rolled_back_again(shell: Shell) {
+fn crash_during_rollback_resumes_rollback(shell: Shell) {
     for place in ["undo", "back-left", "back-switched", "back-applied"] {
         let mut bed = Bed::new(shell);
         let at = bed.dir.path().join("installed");
@@ -166,7 +166,7 @@ fn everything_killed_in_a_roll_back_is_rolled_back_again(shell: Shell) {
 }
 
 /// A file that is to be another's, with its setuid bit, is still root's then.
-fn what_is_received_is_closed_to_other_logins_until_it_is_verified(shell: Shell) {
+fn unverified_files_are_private_to_login_user(shell: Shell) {
     let mut bed = Bed::new(shell);
     bed.stop = Some("unpacked");
     bed.send(&[service("app").file("a", "1")]);
@@ -175,7 +175,7 @@ fn what_is_received_is_closed_to_other_logins_until_it_is_verified(shell: Shell)
     assert_eq!(bed.mode(scratch) & 0o077, 0);
 }
 
-fn a_machine_killed_while_its_disk_is_waited_for_has_no_earlier_release_left(shell: Shell) {
+fn old_releases_are_pruned_before_final_sync(shell: Shell) {
     let mut bed = Bed::new(shell);
     bed.applied(&[service("app").file("a", "1")]);
     bed.applied(&[service("app").file("a", "2")]);
@@ -186,7 +186,7 @@ fn a_machine_killed_while_its_disk_is_waited_for_has_no_earlier_release_left(she
 }
 
 #[test]
-fn a_release_that_could_not_be_marked_for_want_of_room_is_not_taken_for_applied() {
+fn release_is_not_acknowledged_when_full_disk_prevents_applied_marker() {
     require!("root");
     let mut bed = Bed::new(Shell::Dash);
     let disk = Mount::new(&bed.dir.path().join("small"), 1024);
@@ -212,7 +212,7 @@ fn a_release_that_could_not_be_marked_for_want_of_room_is_not_taken_for_applied(
 }
 
 #[test]
-fn a_full_disk_is_told_and_changes_nothing() {
+fn full_disk_is_reported_and_changes_nothing() {
     require!("root");
     let mut bed = Bed::new(Shell::Dash);
     // It goes with the test, whoever still has something open there.

@@ -21,7 +21,7 @@ use base64::engine::general_purpose::STANDARD;
 use grid::delivery::{Answer, DeliveryEvent, Dispatch, FailedStep, Outcome, Progress};
 
 #[test]
-fn a_bundle_goes_over_ssh_and_a_contact_sends_nothing() {
+fn bundle_is_delivered_over_ssh_and_resend_transfers_nothing() {
     require!("root", "sshd");
     let sshd = Sshd::start();
     // 127.0.0.1 stands hashed in known_hosts, 127.0.0.2 in plain.
@@ -53,7 +53,7 @@ fn a_bundle_goes_over_ssh_and_a_contact_sends_nothing() {
 /// What a call took from the socket in passing wakes nobody who waits for that: now and then a send slept, until the machine was
 /// asked whether it lives.
 #[test]
-fn a_machine_that_stops_taking_files_is_heard_and_not_waited_for() {
+fn receiver_failure_during_upload_is_reported_without_waiting() {
     require!("root", "sshd");
     let sshd = Sshd::start();
     let rarely = "ServerAliveInterval 600\n";
@@ -135,7 +135,7 @@ fn key_pair(folder: &std::path::Path, name: &str, kind: &str) -> String {
 }
 
 #[test]
-fn of_a_machine_with_several_host_keys_the_one_that_is_known_is_asked_for() {
+fn known_host_key_type_is_negotiated_among_several() {
     require!("root", "sshd");
     let dir = tempfile::tempdir().unwrap();
     let mut lines = String::new();
@@ -154,7 +154,7 @@ fn of_a_machine_with_several_host_keys_the_one_that_is_known_is_asked_for() {
 }
 
 #[test]
-fn a_machine_that_only_an_authority_vouches_for_is_left_to_the_systems_ssh_as_the_hint_says() {
+fn ca_signed_host_key_gets_hint_to_use_openssh_courier() {
     require!("root", "sshd");
     let dir = tempfile::tempdir().unwrap();
     let in_dir = |name: &str| dir.path().join(name).to_str().unwrap().to_owned();
@@ -182,7 +182,7 @@ fn a_machine_that_only_an_authority_vouches_for_is_left_to_the_systems_ssh_as_th
 }
 
 #[test]
-fn who_is_not_let_in_is_told_what_was_tried() {
+fn authentication_failure_lists_attempted_keys() {
     require!("root", "sshd");
     let sshd = Sshd::start();
     let mut bed = sshd.bed("127.0.0.1");
@@ -232,7 +232,7 @@ fn mute_agent(socket: &Path, holds: Option<&str>) -> Arc<AtomicUsize> {
 }
 
 #[test]
-fn an_agent_that_says_nothing_holds_up_no_login_with_a_key_file_and_is_not_asked_again() {
+fn unresponsive_agent_is_queried_once_and_key_file_is_used() {
     require!("root", "sshd");
     let sshd = Sshd::start();
     let socket = sshd.dir.path().join("agent");
@@ -257,7 +257,7 @@ fn an_agent_that_says_nothing_holds_up_no_login_with_a_key_file_and_is_not_asked
 
 /// As one does that waits for a touch.
 #[test]
-fn an_agent_that_never_signs_is_given_up_for_a_key_file_or_named_where_there_is_none() {
+fn agent_that_never_signs_falls_back_to_key_file_or_is_reported() {
     require!("root", "sshd");
     let sshd = Sshd::start();
     let socket = sshd.dir.path().join("agent");
@@ -309,7 +309,7 @@ fn a_refused_port_is_retried_and_named() {
 }
 
 #[test]
-fn a_machine_that_answers_a_moment_later_is_sent_to_by_either_courier() {
+fn both_couriers_retry_until_machine_accepts_connection() {
     require!("root", "sshd");
     let sshd = Sshd::start();
     sshd.config("");
@@ -339,7 +339,7 @@ fn a_machine_that_answers_a_moment_later_is_sent_to_by_either_courier() {
 }
 
 #[test]
-fn what_sudo_says_is_told_when_it_is_not_there() {
+fn missing_sudo_is_reported() {
     require!("root", "sshd");
     let sshd = Sshd::start();
     let mut bed = sshd.bed("127.0.0.1");
@@ -388,7 +388,7 @@ fn cuts(listener: TcpListener, to: u16, limit: usize) {
 }
 
 #[test]
-fn a_connection_that_is_cut_in_the_middle_of_the_files_has_changed_nothing() {
+fn disconnect_during_upload_changes_nothing() {
     require!("root", "sshd");
     let sshd = Sshd::start();
     let mut bed = sshd.bed("127.0.0.1");
@@ -412,7 +412,7 @@ fn a_connection_that_is_cut_in_the_middle_of_the_files_has_changed_nothing() {
 }
 
 #[test]
-fn a_machine_that_says_nothing_is_not_waited_for_beyond_the_deadline() {
+fn unresponsive_machine_times_out() {
     require!("root", "sshd");
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = listener.local_addr().unwrap().port();
@@ -427,7 +427,7 @@ fn a_machine_that_says_nothing_is_not_waited_for_beyond_the_deadline() {
 }
 
 #[test]
-fn a_machine_behind_jump_hosts_or_a_proxy_command_is_reached_through_them() {
+fn machine_is_reached_through_jump_hosts_or_proxy_command() {
     require!("root", "sshd");
     let sshd = Sshd::start();
     let proxies = [
@@ -492,7 +492,7 @@ fn a_machine_is_reached_over_ipv6_and_known_by_its_port() {
 }
 
 #[test]
-fn the_systems_ssh_delivers_too_and_its_failures_are_told_from_the_machines() {
+fn openssh_courier_delivers_and_separates_ssh_from_remote_failures() {
     require!("root", "sshd");
     let sshd = Sshd::start();
     sshd.config("");
@@ -539,7 +539,7 @@ fn the_systems_ssh_delivers_too_and_its_failures_are_told_from_the_machines() {
 }
 
 #[test]
-fn a_machine_is_trusted_by_exactly_the_key_that_was_named() {
+fn trust_records_only_key_with_given_fingerprint() {
     require!("root", "sshd");
     let sshd = Sshd::start();
     let key = fs::read_to_string(sshd.dir.path().join("host_key.pub")).unwrap();

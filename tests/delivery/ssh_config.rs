@@ -74,7 +74,7 @@ impl Bed {
 }
 
 #[test]
-fn the_systems_file_holds_also_where_the_user_has_one() {
+fn system_config_applies_alongside_user_config() {
     require!("root", "sshd");
     for courier in ["openssh", "ssh"] {
         let bed = Bed::new(courier);
@@ -90,7 +90,7 @@ fn the_systems_file_holds_also_where_the_user_has_one() {
 }
 
 #[test]
-fn a_jump_host_is_found_by_the_systems_file() {
+fn jump_host_is_resolved_from_system_config() {
     require!("root", "sshd");
     let bed = Bed::new("ssh");
     let atlas = bed.leads("atlas.invalid", "127.0.0.2");
@@ -101,7 +101,7 @@ fn a_jump_host_is_found_by_the_systems_file() {
 }
 
 #[test]
-fn a_match_block_of_an_included_file_leads_nowhere_and_is_named() {
+fn match_block_in_included_file_is_ignored_and_reported() {
     require!("root", "sshd");
     let bed = Bed::new("ssh");
     bed.file(

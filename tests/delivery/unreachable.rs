@@ -131,7 +131,7 @@ fn to_do_on<'a>(text: &'a str, machine: &str) -> &'a str {
 }
 
 #[test]
-fn each_way_not_to_reach_a_machine_has_its_own_message_and_the_others_are_sent() {
+fn each_connection_failure_has_specific_message_and_others_are_sent() {
     require!("root", "sshd", "sudo");
     let field = Field::new();
     let folder = tempfile::tempdir().unwrap();
@@ -284,7 +284,7 @@ fn each_way_not_to_reach_a_machine_has_its_own_message_and_the_others_are_sent()
 }
 
 #[test]
-fn a_login_with_fish_is_sent_to_and_so_is_one_whose_start_up_file_prints() {
+fn push_works_with_fish_login_and_noisy_startup_file() {
     require!("root", "sshd", "fish");
     let field = Field::new();
     let folder = tempfile::tempdir().unwrap();
@@ -331,7 +331,7 @@ fn a_login_with_fish_is_sent_to_and_so_is_one_whose_start_up_file_prints() {
 }
 
 #[test]
-fn sudo_without_a_password_makes_root_and_sudo_with_one_is_told() {
+fn passwordless_sudo_works_and_password_prompt_is_reported() {
     require!("root", "sshd", "sudo");
     let field = Field::new();
     let folder = tempfile::tempdir().unwrap();
@@ -364,7 +364,7 @@ fn sudo_without_a_password_makes_root_and_sudo_with_one_is_told() {
 }
 
 #[test]
-fn a_machine_that_was_set_up_anew_shows_another_key_and_once_it_is_trusted_is_sent_all_of_it() {
+fn reinstalled_machine_gets_full_resend_after_new_key_is_trusted() {
     require!("root", "sshd");
     let field = Field::new();
     let root = field.sshd.dir.path().join("machine");
@@ -426,7 +426,7 @@ impl Drop for Agent {
 }
 
 #[test]
-fn an_agent_with_more_keys_than_sshd_takes_is_told_and_the_named_one_is_offered_first() {
+fn too_many_agent_keys_are_reported_and_declared_key_is_offered_first() {
     require!("root", "sshd");
     let field = Field::new();
     let mut keys: Vec<_> = (0..7)

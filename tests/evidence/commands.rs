@@ -76,7 +76,7 @@ fn told(seen: &Seen) -> String {
 }
 
 #[test]
-fn a_file_and_standard_input_show_what_was_reported_and_what_it_comes_to() {
+fn file_and_stdin_show_reports_and_condition() {
     let bench = Bench::bare();
     let path = bench.path("evidence.json");
     document(&path);
@@ -137,7 +137,7 @@ fn a_file_and_standard_input_show_what_was_reported_and_what_it_comes_to() {
 }
 
 #[test]
-fn what_is_no_document_is_told_with_what_to_do_and_steers_no_terminal() {
+fn invalid_document_gets_hint_and_sanitized_error() {
     let bench = Bench::bare();
     let large = vec![b' '; 1024 * 1024 + 1];
     for input in [
@@ -182,7 +182,7 @@ fn what_is_no_document_is_told_with_what_to_do_and_steers_no_terminal() {
 }
 
 #[test]
-fn a_message_that_turns_directions_is_shown_without_doing_so() {
+fn bidi_override_in_message_is_not_printed() {
     let bench = Bench::bare();
     let path = bench.path("evidence.json");
     document(&path);
@@ -195,7 +195,7 @@ fn a_message_that_turns_directions_is_shown_without_doing_so() {
 }
 
 #[test]
-fn a_file_is_cleared_of_one_epoch_or_of_all_that_are_silent() {
+fn clear_handles_one_epoch_or_all_stale_epochs_in_file() {
     let bench = Bench::bare();
     let path = bench.path("evidence.json");
     document(&path);
@@ -251,7 +251,7 @@ const GONE: &str = "0123456789abcdef0123456789abcdef";
 const BUSY: &str = "fedcba9876543210fedcba9876543210";
 
 #[test]
-fn what_is_cleared_while_the_daemon_writes_stays_cleared_and_is_the_baseline() {
+fn clear_during_daemon_writes_persists_as_baseline() {
     let authority = Authority::new();
     let mut site = Site::new("atlas", &authority);
     site.start();

@@ -61,7 +61,7 @@ fn sequence(path: &Path) -> u64 {
 
 /// Does nothing, but in the process that the test below starts, and kills.
 #[test]
-fn the_child_of_the_test_below() {
+fn writer_subprocess() {
     let Some(path) = std::env::var_os(KILLED) else {
         return;
     };
@@ -73,16 +73,13 @@ fn the_child_of_the_test_below() {
 }
 
 #[test]
-fn a_killed_writer_leaves_a_whole_document_and_what_was_seen_is_kept() {
+fn killed_writer_leaves_valid_document_with_observed_reports() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("status.json");
     let mut seen = 0;
     for writes in 0..25 {
         let mut child = Command::new(std::env::current_exe().unwrap())
-            .args([
-                "--exact",
-                "evidence::file_storage::the_child_of_the_test_below",
-            ])
+            .args(["--exact", "evidence::file_storage::writer_subprocess"])
             .env(KILLED, &path)
             .stdout(Stdio::null())
             .spawn()
@@ -106,7 +103,7 @@ fn a_killed_writer_leaves_a_whole_document_and_what_was_seen_is_kept() {
 }
 
 #[test]
-fn writers_that_race_lose_no_report() {
+fn racing_writers_lose_no_report() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("status.json");
     std::thread::scope(|scope| {
@@ -138,7 +135,7 @@ fn writers_that_race_lose_no_report() {
 }
 
 #[test]
-fn a_full_disk_is_told_and_leaves_what_was_there() {
+fn full_disk_is_reported_and_keeps_old_document() {
     require!("root");
     let dir = tempfile::tempdir().unwrap();
     let disk = Mount::new(&dir.path().join("disk"), 256);
@@ -162,7 +159,7 @@ fn a_full_disk_is_told_and_leaves_what_was_there() {
 }
 
 #[test]
-fn a_read_only_file_system_is_told() {
+fn read_only_file_system_is_reported() {
     require!("root");
     let dir = tempfile::tempdir().unwrap();
     let disk = Mount::new(&dir.path().join("disk"), 256);
@@ -186,7 +183,7 @@ fn a_read_only_file_system_is_told() {
 }
 
 #[test]
-fn a_file_that_root_rewrites_stays_its_owners() {
+fn rewrite_by_root_preserves_file_owner() {
     require!("root");
     let dir = tempfile::tempdir().unwrap();
     chown(dir.path(), Some(65534), Some(65534)).unwrap();
@@ -204,7 +201,7 @@ fn a_file_that_root_rewrites_stays_its_owners() {
 }
 
 #[test]
-fn a_document_is_what_its_schema_says() {
+fn document_matches_schema() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("status.json");
     let mut writer = writer(&path);

@@ -73,7 +73,7 @@ impl Controller {
 }
 
 #[test]
-fn a_sites_evidence_is_shown_and_cleared_over_every_courier_while_its_daemon_runs() {
+fn evidence_is_shown_and_cleared_over_every_courier() {
     require!("root", "sshd");
     let controller = Controller::new();
     until("there is a document", || {
@@ -127,7 +127,7 @@ fn a_sites_evidence_is_shown_and_cleared_over_every_courier_while_its_daemon_run
 }
 
 #[test]
-fn who_is_misspelt_down_or_no_site_is_told_and_the_journal_has_it() {
+fn unknown_unreachable_or_non_site_machine_is_reported() {
     require!("root", "sshd");
     let controller = Controller::new();
     let seen = controller.grid(&["evidence", "atlsa"], 2).all();
@@ -186,7 +186,7 @@ fn who_is_misspelt_down_or_no_site_is_told_and_the_journal_has_it() {
 }
 
 #[test]
-fn an_evidence_that_could_not_be_cleared_says_nothing_of_what_was_pushed() {
+fn failed_clear_does_not_change_push_status() {
     let bench = Bench::new(
         "[mesh]\nname = \"prod\"\n[signals]\nmode = \"poll\"\n[nodes.borealis]\naddress = \"127.0.0.2\"\nport = 1\nuser = \"root\"\n",
     );
@@ -204,7 +204,7 @@ fn an_evidence_that_could_not_be_cleared_says_nothing_of_what_was_pushed() {
 }
 
 #[test]
-fn a_login_that_may_not_read_it_is_told_so_and_becomes_root_where_that_is_declared() {
+fn unreadable_evidence_is_reported_and_become_grants_access() {
     require!("root", "sshd", "sudo");
     let controller = Controller::new();
     until("there is a document", || {

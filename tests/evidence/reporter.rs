@@ -114,7 +114,7 @@ fn site() -> Site {
 }
 
 #[test]
-fn a_script_reports_and_the_site_holds_it() {
+fn report_command_delivers_reports_to_site() {
     let site = site();
     let gateway = Gateway::of(&site);
     let seen = gateway.reports(&["--clean"], 2).all();
@@ -204,7 +204,7 @@ fn carry(mut gateway: TcpStream, to: SocketAddr, loses: bool) {
 }
 
 #[test]
-fn a_report_whose_answer_was_lost_is_repeated_as_it_was_and_what_came_after_follows_it() {
+fn lost_response_repeats_identical_report_before_later_ones() {
     let site = site();
     let loses = Arc::new(AtomicBool::new(true));
     let gateway = Gateway::at(lossy(site.socket(), &loses), &site.identity);
@@ -250,7 +250,7 @@ fn a_report_whose_answer_was_lost_is_repeated_as_it_was_and_what_came_after_foll
 }
 
 #[test]
-fn without_a_listener_reports_are_kept_until_there_is_one() {
+fn reports_are_queued_until_site_listens() {
     let mut site = Site::new("atlas", &Authority::new());
     site.mode = "gossip";
     site.start();
@@ -273,7 +273,7 @@ fn without_a_listener_reports_are_kept_until_there_is_one() {
 }
 
 #[test]
-fn a_home_that_cannot_be_written_is_tried_again_with_the_identical_report() {
+fn storage_failure_is_retried_with_identical_report() {
     let site = site();
     let path = site.state("evidence.json");
     until("there is a document", || path.exists().then_some(()));
@@ -296,7 +296,7 @@ fn a_home_that_cannot_be_written_is_tried_again_with_the_identical_report() {
 }
 
 #[test]
-fn reporters_at_once_take_turns_and_killed_ones_lose_nothing() {
+fn concurrent_and_killed_reporters_lose_no_report() {
     let site = site();
     let gateway = Gateway::of(&site);
     gateway.reports(&["--replica", "gw-0", "--clean"], 0);
@@ -370,7 +370,7 @@ fn answers(certified: &Certified, answer: &'static str) -> (SocketAddr, Arc<Atom
 }
 
 #[test]
-fn only_an_acknowledgement_of_this_very_report_is_one() {
+fn only_matching_echo_acknowledges_report() {
     let authority = Authority::new();
     let identity = authority.site("atlas");
     for (answer, exit, why) in [
@@ -457,7 +457,7 @@ fn only_an_acknowledgement_of_this_very_report_is_one() {
 }
 
 #[test]
-fn who_does_not_hold_the_sites_key_is_told_nothing() {
+fn report_is_not_sent_to_server_with_different_certificate() {
     let authority = Authority::new();
     let (own, other) = (authority.site("atlas"), authority.site("atlas"));
     let (at, asked) = answers(&other, "HTTP/1.1 204 No Content\r\n\r\n");
@@ -474,7 +474,7 @@ fn who_does_not_hold_the_sites_key_is_told_nothing() {
 }
 
 #[test]
-fn a_state_that_is_no_state_is_refused_with_what_to_do() {
+fn invalid_state_file_is_rejected_with_hint() {
     let site = site();
     let gateway = Gateway::of(&site);
     for text in ["", "{}", "{\"format\": 2}"] {
@@ -502,7 +502,7 @@ fn a_state_that_is_no_state_is_refused_with_what_to_do() {
 }
 
 #[test]
-fn a_copied_state_is_refused_and_another_process_goes_on() {
+fn outdated_state_copy_is_rejected_and_new_process_recovers() {
     let site = site();
     let gateway = Gateway::of(&site);
     gateway.reports(&["--replica", "gw-0", "--clean"], 0);
@@ -531,7 +531,7 @@ fn a_copied_state_is_refused_and_another_process_goes_on() {
 }
 
 #[test]
-fn what_a_process_that_is_gone_left_is_sent_as_its_own() {
+fn pending_report_of_exited_process_is_sent_under_its_epoch() {
     let mut site = Site::new("atlas", &Authority::new());
     // Every address, as a daemon listens unless it is told otherwise.
     let port = TcpListener::bind("[::]:0")
@@ -567,7 +567,7 @@ fn what_a_process_that_is_gone_left_is_sent_as_its_own() {
 }
 
 #[test]
-fn what_cannot_be_kept_is_not_sent() {
+fn report_is_not_sent_when_state_cannot_be_saved() {
     require!("root");
     let site = site();
     let mut gateway = Gateway::of(&site);

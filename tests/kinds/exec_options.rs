@@ -12,9 +12,9 @@ use grid::kinds::{ExecOptions, Script, UserName};
 use grid::types::Command;
 
 crate::under_every_shell!(
-    a_list_is_loaded_and_checked_as_the_user_that_is_named,
-    a_user_that_the_machine_does_not_have_is_named,
-    a_list_is_loaded_and_checked_through_what_leads_there,
+    list_is_loaded_and_checked_as_declared_user,
+    unknown_user_is_reported,
+    list_is_loaded_and_checked_through_via_command,
 );
 
 /// A folder that everybody may enter, and a user who writes to its home.
@@ -68,7 +68,7 @@ fn was_loaded_as(login: &Login, bed: &Bed, list: &str) {
     assert_eq!(owner, fs::metadata(&login.home).unwrap().uid());
 }
 
-fn a_list_is_loaded_and_checked_as_the_user_that_is_named(shell: Shell) {
+fn list_is_loaded_and_checked_as_declared_user(shell: Shell) {
     require!("root");
     let mut bed = Bed::new(shell);
     let login = user(&bed);
@@ -104,7 +104,7 @@ fn service_of_another() -> Service {
     service("other").file("a", "1")
 }
 
-fn a_user_that_the_machine_does_not_have_is_named(shell: Shell) {
+fn unknown_user_is_reported(shell: Shell) {
     let mut bed = Bed::new(shell);
     let runs = as_user("nosuchuser");
     let home = bed.dir.path().to_owned();
@@ -131,7 +131,7 @@ fn container(bed: &Bed) -> PathBuf {
     root
 }
 
-fn a_list_is_loaded_and_checked_through_what_leads_there(shell: Shell) {
+fn list_is_loaded_and_checked_through_via_command(shell: Shell) {
     require!("root");
     let mut bed = Bed::new(shell);
     let root = container(&bed);
@@ -176,7 +176,7 @@ fn a_list_is_loaded_and_checked_through_what_leads_there(shell: Shell) {
 }
 
 #[test]
-fn a_machine_side_that_is_not_root_becomes_the_user_by_sudo() {
+fn non_root_login_switches_user_with_sudo() {
     require!("root", "sshd", "sudo");
     let sshd = Sshd::start();
     let mut bed = sshd.bed("127.0.0.1");

@@ -3,7 +3,7 @@
 use super::folder::{Folder, MACHINES, errors, errors_in, is_right};
 
 #[test]
-fn a_secret_has_one_source() {
+fn secret_requires_exactly_one_valid_source() {
     let text = r#"
 [mesh]
 name = "prod"
@@ -90,7 +90,7 @@ file = "hunter2"
 }
 
 #[test]
-fn files_are_read_with_care() {
+fn invalid_file_entries_are_reported() {
     let text = r#"
 [services.a]
 [[services.a.files]]
@@ -233,7 +233,7 @@ content = ""
 }
 
 #[test]
-fn no_two_files_go_to_one_path() {
+fn conflicting_file_paths_are_rejected() {
     let text = r#"
 [services.a]
 node = "atlas"
@@ -294,7 +294,7 @@ content = ""
 }
 
 #[test]
-fn no_file_goes_where_grid_writes_itself() {
+fn paths_reserved_by_grid_are_rejected() {
     let text = r#"
 [services.a]
 node = "atlas"

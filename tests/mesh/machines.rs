@@ -5,7 +5,7 @@ use grid::mesh::Become;
 use super::folder::{Folder, errors};
 
 #[test]
-fn machines_are_read_with_care() {
+fn invalid_machine_settings_are_reported() {
     let text = r#"
 [mesh]
 name = "prod"
@@ -120,7 +120,7 @@ h = "10.0.0.8"
 }
 
 #[test]
-fn two_machines_cannot_be_one_folder() {
+fn machines_sharing_one_root_are_rejected() {
     let text = r#"
 [mesh]
 name = "prod"
@@ -152,7 +152,7 @@ root = "here"
 }
 
 #[test]
-fn no_machine_lies_in_the_root_of_another() {
+fn nested_roots_are_rejected() {
     let text = r#"
 [mesh]
 name = "prod"
@@ -190,7 +190,7 @@ root = "here"
 }
 
 #[test]
-fn a_folder_of_resources_between_two_roots_hides_neither_from_the_other() {
+fn nested_roots_are_detected_across_manifests_folder() {
     let text = r#"
 [mesh]
 name = "prod"
@@ -214,7 +214,7 @@ root = "here/b/c"
 }
 
 #[test]
-fn a_url_is_no_host_and_one_machine_is_no_list() {
+fn url_as_host_and_wrong_node_list_form_get_hints() {
     let text = r#"
 [mesh]
 name = "prod"
@@ -332,7 +332,7 @@ PORT = "80"
 }
 
 #[test]
-fn a_machine_says_otherwise_than_the_defaults() {
+fn machine_settings_override_defaults() {
     let folder = Folder::with(
         "[mesh]\nname = \"prod\"\n[defaults]\nuser = \"deploy\"\nbecome = \"sudo\"\n\
          [nodes.atlas]\n[nodes.borealis]\nuser = \"root\"\nbecome = \"none\"\n",

@@ -3,7 +3,7 @@
 use super::folder::{MACHINES, errors, errors_in};
 
 #[test]
-fn a_key_below_the_wrong_header_is_told_where_it_belongs() {
+fn key_under_wrong_header_gets_placement_hint() {
     let text = r#"
 [services.notice]
 path = "a"

@@ -5,7 +5,7 @@ use grid::types::ServiceName;
 use super::folder::{Folder, MACHINES, errors_in, is_right};
 
 #[test]
-fn a_provider_says_as_whom_and_through_what_its_list_is_loaded() {
+fn provider_as_and_via_are_parsed_and_validated() {
     let text = r#"
 [services.a]
 provides = { kind = "rabbitmq", as = "rabbitmq", via = ["podman", "exec", "-i", "it's"] }
@@ -72,7 +72,7 @@ provides = { kind = "rabbitmq", as = "$(id)", vai = ["x"] }
 }
 
 #[test]
-fn a_provider_is_read_in_the_words_of_its_kind() {
+fn provider_settings_are_validated_per_kind() {
     let text = r#"
 [services.a]
 provides = { kind = "rabitmq", port = 5672 }

@@ -3,7 +3,7 @@
 use super::folder::{Folder, MACHINES, errors, errors_in, is_right};
 
 #[test]
-fn what_a_service_names_exists() {
+fn unknown_machines_tags_and_providers_are_reported() {
     let text = r#"
 [services.broker]
 node = "atals"
@@ -102,7 +102,7 @@ node = 3
 }
 
 #[test]
-fn keys_of_another_kind_and_a_list_where_one_stands_are_followed_by_what_was_meant() {
+fn keys_of_another_kind_and_list_as_node_get_hints() {
     let text = r#"
 [nodes.m]
 address = "10.0.0.1"
@@ -144,7 +144,7 @@ provides = { kind = "rabbitmq", template = "a.j2", load = ["true"], hots = "m", 
 }
 
 #[test]
-fn commands_and_limits_are_read_with_care() {
+fn invalid_commands_and_limits_are_reported() {
     let text = r#"
 [services.a]
 apply = "systemctl restart a"
@@ -204,7 +204,7 @@ provide = {}
 }
 
 #[test]
-fn services_that_wait_for_each_other_are_a_circle() {
+fn cycle_of_waiting_services_is_rejected() {
     let text = r#"
 [services.a]
 node = "atlas"
@@ -231,7 +231,7 @@ provides = { kind = "rabbitmq" }
 }
 
 #[test]
-fn machines_may_depend_on_each_other_in_a_circle() {
+fn dependency_cycle_between_machines_is_allowed() {
     is_right(
         r#"
 [services.a]
@@ -251,7 +251,7 @@ consumes = ["a"]
 }
 
 #[test]
-fn names_that_nothing_fills_in_are_told_with_what_was_meant() {
+fn unknown_names_in_binding_templates_get_suggestions() {
     let text = "[mesh]\nname = \"prod\"\n[nodes.atlas]\n[services.db]\nnode = \"atlas\"\n[services.db.provides]\n\
                 kind = \"custom\"\nport = 1\ntemplate = \"templates/billing.toml.j2\"\nload = [\"l\"]\ncheck = [\"c\"]\n\
                 uri = \"db://{{ usrname }}:{{ password }}@{{ authority }}/{{ wants.any }}\"\n\
@@ -283,7 +283,7 @@ fn names_that_nothing_fills_in_are_told_with_what_was_meant() {
 }
 
 #[test]
-fn a_misspelt_release_is_told_at_its_command() {
+fn misspelt_release_placeholder_is_reported_at_command() {
     let text = r#"
 [services.a]
 node = "atlas"

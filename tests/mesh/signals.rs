@@ -3,7 +3,7 @@
 use super::folder::{Folder, errors};
 
 #[test]
-fn signals_that_are_wrong_say_what_would_be_right() {
+fn invalid_signals_settings_show_expected_values() {
     let text = "[mesh]\nname = \"prod\"\n[signals]\nmode = \"swim\"\ntrust = \"pins\"\nport = 0\n[nodes.atlas]\n\
                 pins = [\"ab\"]\n[services.site]\nnode = \"atlas\"\nmetrics = \"ftp://h/\"\n";
     let errors = errors(text);
@@ -19,7 +19,7 @@ fn signals_that_are_wrong_say_what_would_be_right() {
 }
 
 #[test]
-fn settings_of_the_daemons_and_what_metrics_mean_say_what_would_be_right() {
+fn invalid_daemon_settings_and_metric_mappings_show_expected_values() {
     let text = "[mesh]\nname = \"prod\"\n[signals.settings]\npoll_interval_ms = 5\npoll_atempts = 2\n[nodes.atlas]\n\
                 [services.broker]\nnode = \"atlas\"\nmetrics = \"http://h/\"\n\
                 signals = { score = { by = \"queue\" }, map = { queue-dept = [\"a-b\"], ready = [\"a b\"] } }\n\
@@ -50,7 +50,7 @@ fn settings_of_the_daemons_and_what_metrics_mean_say_what_would_be_right() {
 const SITES: &str = "[mesh]\nname = \"prod\"\n[signals]\nmode = \"poll\"\n";
 
 #[test]
-fn what_no_site_can_be_is_told_with_its_place_all_at_once() {
+fn invalid_site_addresses_and_pins_are_all_reported_with_location() {
     let pin = "ab".repeat(32);
     let colons = "AB:".repeat(31) + "AB";
     let text = format!(
@@ -129,7 +129,7 @@ fn what_no_site_can_be_is_told_with_its_place_all_at_once() {
 }
 
 #[test]
-fn special_addresses_are_said_to_be_meant_or_are_nobodys_peers() {
+fn special_peer_addresses_require_opt_in() {
     let right = |signals: &str, nodes: &str| {
         let text = format!("[mesh]\nname = \"prod\"\n[signals]\n{signals}\n{nodes}");
         let folder = Folder::new(&[("mesh.toml", &text)]);
@@ -148,7 +148,7 @@ fn special_addresses_are_said_to_be_meant_or_are_nobodys_peers() {
 }
 
 #[test]
-fn sites_that_listen_where_their_metrics_are_shown_anyway_are_refused() {
+fn site_port_equal_to_default_metrics_port_is_rejected() {
     let text = format!("{SITES}port = 9092\n[nodes.a]\naddress = \"10.0.0.1\"\n");
     insta::assert_snapshot!(errors(&text), @"
     mesh.toml:5:8: `port` and `metrics_port` are both 9092
@@ -159,7 +159,7 @@ fn sites_that_listen_where_their_metrics_are_shown_anyway_are_refused() {
 }
 
 #[test]
-fn all_settings_that_contradict_each_other_or_the_contract_are_told_at_once() {
+fn all_inconsistent_settings_are_reported_together() {
     let text = format!(
         "{SITES}state = \"/var/{{node}}\"\nport = 9092\nmetrics_port = 9092\n[signals.settings]\n\
          poll_interval_ms = 300000\nscrape_interval_ms = 600000\npoll_total_ms = 4000\n\

@@ -17,7 +17,7 @@ fn a_syntax_error_causes_no_type_error() {
 }
 
 #[test]
-fn a_declaration_says_what_is_written_in_it() {
+fn valid_declaration_loads_all_fields() {
     let folder = good();
     let loaded = folder.load().unwrap_or_else(|wrong| panic!("{wrong}"));
     assert_eq!(loaded.files, ["mesh.toml"]);
@@ -54,7 +54,7 @@ fn a_declaration_says_what_is_written_in_it() {
 }
 
 #[test]
-fn a_folder_without_a_declaration_names_the_command_that_makes_one() {
+fn missing_declaration_suggests_init() {
     let folder = Folder::new(&[]);
     insta::assert_snapshot!(folder.errors(), @"
     mesh.toml: declaration not found
@@ -65,7 +65,7 @@ fn a_folder_without_a_declaration_names_the_command_that_makes_one() {
 }
 
 #[test]
-fn what_is_not_toml_is_shown_with_what_was_expected() {
+fn invalid_toml_error_shows_expected_token() {
     insta::assert_snapshot!(errors("[mesh]\nname = \"prod\n[nodes.atlas]\nport 22\nuser = \"a\" \"b\"\n"), @r#"
     mesh.toml:2:13: invalid TOML: invalid basic string, expected `"`
       2 | name = "prod
@@ -111,7 +111,7 @@ owner = "b"
 }
 
 #[test]
-fn after_a_syntax_error_nothing_is_said_to_dangle() {
+fn syntax_error_suppresses_unknown_reference_errors() {
     let text = "[mesh]\nname = \"prod\"\n[nodes.atlas\n[services.a]\nnode = \"atlas\"\nfoo = 1\n";
     insta::assert_snapshot!(errors(text), @"
     mesh.toml:3:13: invalid TOML: unclosed table, expected `]`
@@ -121,7 +121,7 @@ fn after_a_syntax_error_nothing_is_said_to_dangle() {
 }
 
 #[test]
-fn of_a_line_that_is_not_toml_nothing_else_is_told() {
+fn line_with_syntax_error_gets_no_other_diagnostic() {
     let text = r#"[mesh]
 name = "prod"
 [nodes.m]
@@ -145,7 +145,7 @@ content = "a"
 }
 
 #[test]
-fn what_is_not_utf8_is_shown_by_line() {
+fn invalid_utf8_is_reported_with_line() {
     let folder = Folder::new(&[]);
     folder.write("mesh.toml", b"[mesh]\nname = \"pr\xffd\"\n");
     insta::assert_snapshot!(folder.errors(), @r#"
@@ -157,7 +157,7 @@ fn what_is_not_utf8_is_shown_by_line() {
 }
 
 #[test]
-fn what_is_too_large_is_not_read() {
+fn oversized_and_non_regular_files_are_rejected() {
     let folder = Folder::new(&[("mesh.toml", "[mesh]\nname = \"prod\"\n")]);
     folder.write("mesh.d/big.toml", &vec![b'#'; 8 * 1024 * 1024 + 1]);
     std::fs::create_dir(folder.path().join("mesh.d/folder.toml")).unwrap();
@@ -218,7 +218,7 @@ fn a_name_declared_twice_names_both_places() {
 }
 
 #[test]
-fn another_version_of_grid_is_asked_for() {
+fn unmet_grid_version_requirement_is_reported() {
     let folder = Folder::with("[mesh]\nname = \"prod\"\ngrid = \">=99\"\nnew-key = 1\n");
     let wrong = folder.load().unwrap_err();
     assert_eq!(wrong.errors[0].kind, DiagnosticKind::Version);
@@ -244,7 +244,7 @@ fn duplicates_after_a_syntax_error_are_not_reported() {
 }
 
 #[test]
-fn the_mesh_itself_is_read_with_care() {
+fn invalid_mesh_table_is_reported() {
     insta::assert_snapshot!(errors("[nodes.atlas]\n"), @r#"
     mesh.toml:1:1: missing table `[mesh]`
       1 | [nodes.atlas]
@@ -316,7 +316,7 @@ recipients = [{ name = "maria" }, { name = "jo", key = "age1" }, "age1x", { name
 }
 
 #[test]
-fn what_is_no_list_of_tables_is_told_what_one_looks_like() {
+fn malformed_array_of_tables_gets_example() {
     let text = r#"
 [mesh]
 name = "prod"
@@ -345,7 +345,7 @@ files = "a.conf"
 }
 
 #[test]
-fn all_errors_of_all_files_come_at_once_in_order() {
+fn errors_of_all_files_are_reported_together_in_order() {
     let folder = Folder::new(&[
         (
             "mesh.toml",
@@ -389,7 +389,7 @@ fn all_errors_of_all_files_come_at_once_in_order() {
 }
 
 #[test]
-fn a_diagnostic_can_be_read_by_a_program() {
+fn diagnostic_serializes_to_json() {
     let wrong = Folder::with("[mesh]\nname = \"prod\"\nnmae = 1\n")
         .load()
         .unwrap_err();
@@ -422,7 +422,7 @@ fn very_many_errors_are_counted_but_not_all_shown() {
 }
 
 #[test]
-fn the_digest_is_of_every_byte_and_of_nothing_else() {
+fn digest_depends_only_on_declaration_contents() {
     let one = good();
     assert_eq!(one.load().unwrap().digest, good().load().unwrap().digest);
     one.write("mesh.d/x.toml", b"# nothing\n");

@@ -157,7 +157,7 @@ fn all() -> BTreeSet<String> {
 const POLL: &str = "[signals]\nmode = \"poll\"";
 
 #[test]
-fn a_first_push_gives_every_site_its_identity_and_everybody_elses_pin_in_one_send() {
+fn first_push_delivers_identities_and_all_pins_in_one_send() {
     let mut bed = Bed::new(POLL);
     let (rounds, report) = bed.push(TODAY);
     assert_eq!(rounds, [all()]);
@@ -184,7 +184,7 @@ fn a_first_push_gives_every_site_its_identity_and_everybody_elses_pin_in_one_sen
 }
 
 #[test]
-fn writing_down_what_holds_anyway_sends_nothing() {
+fn declaring_default_values_sends_nothing() {
     let mut bed = Bed::new("[signals]");
     bed.push(TODAY);
     bed.declare(
@@ -197,7 +197,7 @@ fn writing_down_what_holds_anyway_sends_nothing() {
 }
 
 #[test]
-fn in_a_renewal_all_peers_admit_the_new_identity_before_a_site_has_it_and_the_old_pin_goes_last() {
+fn renewal_adds_new_pin_then_switches_identity_then_drops_old_pin() {
     let mut bed = Bed::new(POLL);
     bed.push(TODAY);
     let later = TODAY.checked_add(300.days()).unwrap();
@@ -212,7 +212,7 @@ fn in_a_renewal_all_peers_admit_the_new_identity_before_a_site_has_it_and_the_ol
 }
 
 #[test]
-fn a_peer_on_hold_blocks_a_renewal_by_name_until_fourteen_days_before_the_old_identity_expires() {
+fn held_peer_blocks_renewal_until_14_days_before_expiry() {
     let mut bed = Bed::new(POLL);
     bed.push(TODAY);
     let (days, held) = (365, "hold = \"in the rack\"");
@@ -238,7 +238,7 @@ fn a_peer_on_hold_blocks_a_renewal_by_name_until_fourteen_days_before_the_old_id
 }
 
 #[test]
-fn under_spiffe_a_renewal_waits_for_nobody_and_no_pin_is_written() {
+fn spiffe_renewal_needs_no_pins_or_waiting() {
     let mut bed = Bed::new("[signals]\nmode = \"poll\"\ntrust = \"spiffe\"");
     bed.push(TODAY);
     assert_eq!(bed.pins("atlas", "borealis"), 0);
@@ -248,7 +248,7 @@ fn under_spiffe_a_renewal_waits_for_nobody_and_no_pin_is_written() {
 }
 
 #[test]
-fn under_spiffe_a_renewal_waits_until_all_trust_the_authority_that_issued_it() {
+fn spiffe_renewal_waits_until_all_sites_trust_new_ca() {
     let mut bed = Bed::new("[signals]\nmode = \"poll\"\ntrust = \"spiffe\"");
     bed.push(TODAY);
     let mesh = bed.mesh();
@@ -267,7 +267,7 @@ fn under_spiffe_a_renewal_waits_until_all_trust_the_authority_that_issued_it() {
 }
 
 #[test]
-fn in_twenty_years_of_pushes_no_identity_outlives_its_authority_and_no_push_is_more_than_one() {
+fn pushes_converge_and_no_identity_outlives_ca_over_twenty_years() {
     for trust in ["pin", "spiffe"] {
         let mut bed = Bed::new(&format!("[signals]\nmode = \"poll\"\ntrust = \"{trust}\""));
         let mut today = TODAY;
@@ -300,7 +300,7 @@ fn in_twenty_years_of_pushes_no_identity_outlives_its_authority_and_no_push_is_m
 }
 
 #[test]
-fn a_due_authority_is_minted_by_a_push_and_issues_once_the_machine_on_hold_knows_it_too() {
+fn due_ca_is_minted_and_issues_only_after_held_machine_trusts_it() {
     let mut bed = Bed::new("[signals]\nmode = \"poll\"\ntrust = \"spiffe\"");
     // Identities that are not due themselves when their authority is.
     bed.push(TODAY);
@@ -337,7 +337,7 @@ fn a_due_authority_is_minted_by_a_push_and_issues_once_the_machine_on_hold_knows
 }
 
 #[test]
-fn a_site_with_an_identity_of_its_own_is_listed_by_its_pins_and_given_nothing() {
+fn site_with_only_declared_pins_is_listed_and_gets_no_files() {
     let mut bed = Bed::new(POLL);
     let pin = "AB:".repeat(31) + "AB";
     bed.declare(POLL, &format!("pins = [\"{pin}\"]"));
@@ -353,7 +353,7 @@ fn a_site_with_an_identity_of_its_own_is_listed_by_its_pins_and_given_nothing() 
 }
 
 #[test]
-fn a_site_whose_identity_lies_on_the_machine_is_sent_the_rest_of_it_and_renewals_wait_for_it() {
+fn site_with_external_certificate_gets_config_and_blocks_renewals() {
     let mut bed = Bed::new(POLL);
     bed.push(TODAY);
     let grids = bed.pin_list("atlas", "cygnus");
@@ -390,7 +390,7 @@ fn a_site_whose_identity_lies_on_the_machine_is_sent_the_rest_of_it_and_renewals
 }
 
 #[test]
-fn authorities_from_elsewhere_are_trusted_beside_the_meshs_own() {
+fn external_cas_are_trusted_alongside_mesh_ca() {
     let mut bed =
         Bed::new("[signals]\nmode = \"poll\"\ntrust = \"spiffe\"\nauthorities = \"ca.pem\"");
     let other = rcgen::generate_simple_self_signed(["ca".to_owned()]).unwrap();
@@ -423,7 +423,7 @@ fn authorities_from_elsewhere_are_trusted_beside_the_meshs_own() {
 }
 
 #[test]
-fn an_identity_made_elsewhere_is_declared_whole() {
+fn external_identity_requires_certificate_key_and_pins() {
     let bed = Bed::new(POLL);
     let refused = |more: &str| {
         bed.declare(POLL, more);
@@ -444,7 +444,7 @@ fn an_identity_made_elsewhere_is_declared_whole() {
 }
 
 #[test]
-fn who_takes_signals_out_of_the_declaration_takes_the_sites_off_and_their_identities_go() {
+fn removing_signals_removes_sites_and_identities() {
     let mut bed = Bed::new(POLL);
     bed.push(TODAY);
     bed.declare("", "");
@@ -456,7 +456,7 @@ fn who_takes_signals_out_of_the_declaration_takes_the_sites_off_and_their_identi
 }
 
 #[test]
-fn settings_and_what_metrics_mean_go_to_every_site() {
+fn settings_and_metric_mappings_reach_every_site() {
     let mut bed = Bed::new(POLL);
     bed.push(TODAY);
     let usual = Site::read(&bed.file("borealis", "site.toml")).unwrap();

@@ -449,7 +449,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: cases(), failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn no_renewal_makes_a_peer_refuse_a_site_that_it_knew_and_in_the_end_all_have_their_newest_identity(
+    fn renewals_never_break_peer_trust_and_converge(
         by_spiffe in proptest::bool::weighted(0.4),
         ops in proptest::collection::vec(op(), 1..24),
     ) {

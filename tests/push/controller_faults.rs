@@ -22,7 +22,7 @@ fn secrets(bench: &Bench, store: &str) -> BTreeSet<String> {
 }
 
 #[test]
-fn an_older_copy_of_the_store_is_fenced_and_the_newest_one_goes_on() {
+fn older_store_copy_is_fenced_and_newest_still_pushes() {
     let bench = three_machines();
     let copy = |from: &str, to: &str| bench.copy(from, to);
     bench.grid(&["push", "--all"]).exits(0);
@@ -66,7 +66,7 @@ fn an_older_copy_of_the_store_is_fenced_and_the_newest_one_goes_on() {
 }
 
 #[test]
-fn a_full_disk_of_the_controller_is_told_and_no_secret_that_was_minted_is_lost() {
+fn full_controller_disk_is_reported_and_loses_no_minted_secret() {
     require!("root");
     let mut hit = (0, 0);
     for leaving in [0, 8, 64, 520, 640, 800, 1100, 1600, 2200] {
@@ -110,8 +110,7 @@ fn a_full_disk_of_the_controller_is_told_and_no_secret_that_was_minted_is_lost()
 }
 
 #[test]
-fn a_disk_of_the_controller_that_fills_up_in_mid_push_leaves_the_machine_uncertain_and_the_next_push_asks()
- {
+fn controller_disk_filling_during_push_is_recovered_by_next_push() {
     require!("root");
     let bench = three_machines();
     let disk = Mount::new(&bench.path("disk"), 4 * 1024);
@@ -150,7 +149,7 @@ fn a_disk_of_the_controller_that_fills_up_in_mid_push_leaves_the_machine_uncerta
 }
 
 #[test]
-fn a_disk_that_is_full_before_there_is_a_store_is_told_and_the_store_is_made_once_there_is_room() {
+fn store_creation_on_full_disk_fails_and_retry_succeeds() {
     require!("root");
     let bench = three_machines();
     let disk = Mount::new(&bench.path("disk"), 4 * 1024);
@@ -170,7 +169,7 @@ fn a_disk_that_is_full_before_there_is_a_store_is_told_and_the_store_is_made_onc
 }
 
 #[test]
-fn a_store_on_a_full_disk_is_read_all_the_same() {
+fn store_on_full_disk_is_readable() {
     require!("root");
     let bench = three_machines();
     let disk = Mount::new(&bench.path("disk"), 12 * 1024);
@@ -188,7 +187,7 @@ fn a_store_on_a_full_disk_is_read_all_the_same() {
 }
 
 #[test]
-fn what_a_full_disk_has_no_room_for_is_not_half_there_and_the_next_init_makes_it() {
+fn init_on_full_disk_leaves_no_partial_file() {
     require!("root");
     let bench = Bench::bare();
     let disk = Mount::new(&bench.path("disk"), 1024);
@@ -211,7 +210,7 @@ fn what_a_full_disk_has_no_room_for_is_not_half_there_and_the_next_init_makes_it
 }
 
 #[test]
-fn a_clock_that_was_set_back_or_far_ahead_keeps_nobody_from_pushing() {
+fn clock_jumps_do_not_block_push() {
     require!("faketime");
     let bench = three_machines();
     let years = bench.grid_at("+1500d", &["push", "--all"]).exits(0);
@@ -293,7 +292,7 @@ fn a_name_with_a_newline_is_refused_where_it_is_declared() {
 }
 
 #[test]
-fn a_folder_with_an_odd_name_is_a_folder_like_any_other() {
+fn mesh_directory_with_special_characters_works() {
     let bench = Bench::new("[mesh]\nname = \"any\"\n");
     let odd = bench.path("-rf it's \"odd\" ü $HOME");
     std::fs::create_dir(&odd).unwrap();
@@ -309,7 +308,7 @@ fn a_folder_with_an_odd_name_is_a_folder_like_any_other() {
 
 /// A reader keeps the store for the moment that it reads; one that was stopped in it (Ctrl-Z, a debugger) keeps it for ever.
 #[test]
-fn a_store_that_somebody_keeps_in_mid_push_is_named_and_the_next_push_converges() {
+fn store_locked_during_push_is_reported_and_next_push_converges() {
     let bench = three_machines();
     bench.grid(&["push", "--all"]).exits(0);
     let push = a_push_that_applies(&bench);
@@ -334,7 +333,7 @@ fn a_store_that_somebody_keeps_in_mid_push_is_named_and_the_next_push_converges(
 }
 
 #[test]
-fn a_large_source_is_read_and_sent_piece_by_piece() {
+fn large_source_is_streamed() {
     let bench = three_machines();
     let large = std::fs::File::create(bench.path("notice.txt")).unwrap();
     large.set_len(300 << 20).unwrap();
@@ -351,7 +350,7 @@ fn a_large_source_is_read_and_sent_piece_by_piece() {
 }
 
 #[test]
-fn a_declaration_that_a_later_push_superseded_is_refused_unless_it_is_meant() {
+fn superseded_declaration_is_refused_without_older_flag() {
     require!("git");
     let bench = Bench::new("");
     let at = |path: &str| bench.path(path).display().to_string();

@@ -112,7 +112,7 @@ content = "installed"
 }
 
 #[test]
-fn files_that_were_edited_or_removed_by_hand_are_told_and_a_push_puts_them_back() {
+fn edited_or_deleted_files_are_reported_and_repaired() {
     require!("root", "sshd");
     let field = Field::new();
     insta::assert_snapshot!(field.probe(0), @"
@@ -177,7 +177,7 @@ fn files_that_were_edited_or_removed_by_hand_are_told_and_a_push_puts_them_back(
 }
 
 #[test]
-fn a_current_that_is_gone_or_leads_elsewhere_is_told_and_a_push_puts_it_back() {
+fn missing_or_redirected_current_symlink_is_reported_and_repaired() {
     require!("root", "sshd");
     let field = Field::new();
     let current = field.root().join("current");
@@ -240,7 +240,7 @@ fn a_current_that_is_gone_or_leads_elsewhere_is_told_and_a_push_puts_it_back() {
 }
 
 #[test]
-fn what_stands_in_the_place_of_current_is_told_and_no_push_takes_it_away() {
+fn directory_in_place_of_current_is_reported_and_not_deleted() {
     require!("root", "sshd");
     let field = Field::new();
     let current = field.root().join("current");
@@ -276,7 +276,7 @@ fn what_stands_in_the_place_of_current_is_told_and_no_push_takes_it_away() {
 }
 
 #[test]
-fn a_file_that_becomes_a_folder_of_files_and_one_again_is_delivered() {
+fn installed_path_switches_between_file_and_directory() {
     require!("root", "sshd");
     let field = Field::new();
     let at = field.installed();
@@ -318,7 +318,7 @@ fn a_file_that_becomes_a_folder_of_files_and_one_again_is_delivered() {
 }
 
 #[test]
-fn a_probe_tells_before_the_first_push_that_the_login_could_not_write_there() {
+fn probe_reports_unwritable_root_before_first_push() {
     require!("root", "sshd");
     let field = Field::unsent();
     fs::set_permissions(field.sshd.dir.path(), fs::Permissions::from_mode(0o755)).unwrap();
@@ -337,7 +337,7 @@ fn a_probe_tells_before_the_first_push_that_the_login_could_not_write_there() {
 }
 
 #[test]
-fn a_login_whose_group_has_no_name_installs_files_all_the_same() {
+fn install_works_for_login_with_unnamed_group() {
     require!("root", "sshd");
     let field = Field::unsent();
     fs::set_permissions(field.sshd.dir.path(), fs::Permissions::from_mode(0o777)).unwrap();
@@ -350,7 +350,7 @@ fn a_login_whose_group_has_no_name_installs_files_all_the_same() {
 }
 
 #[test]
-fn a_login_that_may_not_read_what_was_sent_is_told_so_and_not_that_it_drifted() {
+fn unreadable_release_is_reported_as_permission_error_not_drift() {
     require!("root", "sshd");
     let field = Field::new();
     // Below a folder that everybody may enter, so that it is the modes of the files which keep them.

@@ -20,7 +20,7 @@ fn put_in_place(bench: &Bench, store: &str, keep_as: &str) {
 }
 
 #[test]
-fn a_status_after_a_push_that_a_fence_refused_says_who_was_there_and_what_to_do() {
+fn status_after_fenced_push_shows_other_store_and_hint() {
     let bench = lost();
     bench.grid(&["push", "cygnus"]).exits(8);
     let seen = bench.grid(&["status", "--exit-code"]).exits(6);
@@ -54,7 +54,7 @@ fn a_status_after_a_push_that_a_fence_refused_says_who_was_there_and_what_to_do(
 }
 
 #[test]
-fn of_a_long_log_the_last_lines_are_shown_and_where_the_rest_is() {
+fn fence_shows_last_log_lines_and_log_location() {
     let bench = three_machines();
     for text in ["1\n", "2\n", "3\n", "4\n", "5\n"] {
         bench.file("notice.txt", text);
@@ -100,7 +100,7 @@ fn of_a_long_log_the_last_lines_are_shown_and_where_the_rest_is() {
 }
 
 #[test]
-fn of_two_copies_of_a_store_that_both_rotate_the_second_is_fenced_and_closes_no_account() {
+fn second_store_copy_to_rotate_is_fenced_and_closes_no_account() {
     let bench = all_current();
     bench.copy(".grid", "copy");
     let rotate = |code| {
@@ -133,8 +133,7 @@ fn of_two_copies_of_a_store_that_both_rotate_the_second_is_fenced_and_closes_no_
 }
 
 #[test]
-fn what_another_copy_rotated_is_not_taken_for_ours_and_no_consumer_starts_before_its_provider_has_heard()
- {
+fn take_over_after_divergent_rotation_updates_provider_before_consumer() {
     let bench = all_current();
     bench.copy(".grid", "copy");
     // Both have a generation 2 then, each with a secret of its own.
@@ -164,7 +163,7 @@ fn what_another_copy_rotated_is_not_taken_for_ours_and_no_consumer_starts_before
 }
 
 #[test]
-fn what_is_taken_over_refuses_the_other_store_also_where_both_sent_the_same() {
+fn take_over_fences_other_store_even_with_identical_release() {
     let bench = lost();
     bench.grid(&["push", "cygnus"]).exits(8);
     let seen = bench.grid(&["push", "--all", "--take-over"]).exits(0).all();
@@ -180,7 +179,7 @@ fn what_is_taken_over_refuses_the_other_store_also_where_both_sent_the_same() {
 }
 
 #[test]
-fn machines_that_a_push_found_fenced_and_that_only_a_probe_did_are_counted_together() {
+fn status_counts_machines_fenced_by_push_and_probe_together() {
     let bench = lost();
     bench.grid(&["push", "--all", "--take-over"]).exits(0);
     put_in_place(&bench, "lost", "new");
@@ -190,7 +189,7 @@ fn machines_that_a_push_found_fenced_and_that_only_a_probe_did_are_counted_toget
 }
 
 #[test]
-fn a_store_that_takes_back_what_it_sent_refuses_the_one_that_sent_the_same_since() {
+fn taking_back_identical_release_fences_other_store() {
     let bench = lost();
     bench.grid(&["push", "--all"]).exits(8);
     bench.grid(&["push", "--all", "--take-over"]).exits(0);
@@ -205,7 +204,7 @@ fn a_store_that_takes_back_what_it_sent_refuses_the_one_that_sent_the_same_since
 }
 
 #[test]
-fn what_is_taken_over_at_first_sight_starts_no_consumer_before_its_provider_has_heard() {
+fn take_over_without_prior_fence_updates_provider_before_consumer() {
     let bench = all_current();
     bench.copy(".grid", "copy");
     put_in_place(&bench, "copy", "first");
@@ -226,7 +225,7 @@ fn what_is_taken_over_at_first_sight_starts_no_consumer_before_its_provider_has_
 }
 
 #[test]
-fn two_names_of_one_machine_are_told_apart_from_what_one_of_them_left_there() {
+fn two_names_for_one_machine_are_distinguished_from_left_behind_files() {
     let bench = three_machines();
     // The declaration cannot know that both lead to one folder.
     std::fs::create_dir_all(bench.path("machines/atlas")).unwrap();
@@ -255,7 +254,7 @@ fn two_names_of_one_machine_are_told_apart_from_what_one_of_them_left_there() {
 }
 
 #[test]
-fn a_machine_whose_token_was_damaged_is_taken_over_as_it_is_told() {
+fn machine_with_damaged_token_is_taken_over_as_hinted() {
     let bench = all_current();
     for damaged in ["", "1\n"] {
         bench.file("machines/cygnus/grid/token", damaged);
@@ -270,7 +269,7 @@ fn a_machine_whose_token_was_damaged_is_taken_over_as_it_is_told() {
 }
 
 #[test]
-fn who_failed_beside_a_fenced_machine_is_to_be_mended_and_a_change_says_where_the_fence_is_told() {
+fn fenced_and_failed_machines_get_separate_hints() {
     let bench = all_current();
     bench.file("machines/cygnus/grid/token", "");
     bench.grid(&["push", "cygnus"]).exits(8);
@@ -325,7 +324,7 @@ fn lie(bench: &Bench) {
 }
 
 #[test]
-fn a_machine_that_lies_about_what_it_was_sent_gains_nothing_by_it() {
+fn forged_machine_manifest_obtains_no_files_or_grants() {
     for forgets_the_token in [false, true] {
         let bench = three_machines();
         bench.edit(

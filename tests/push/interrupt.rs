@@ -86,7 +86,7 @@ fn end_after(mut child: Child, line: &str, then: impl FnOnce()) -> Output {
 }
 
 #[test]
-fn the_first_ctrl_c_finishes_the_sends_under_way_and_names_who_is_behind() {
+fn first_ctrl_c_finishes_running_sends_and_lists_machines_behind() {
     for name in ["INT", "TERM"] {
         let bench = two_machines();
         let arguments = ["push", "--all", "--parallel", "1"];
@@ -177,7 +177,7 @@ impl OnATerminal {
 }
 
 #[test]
-fn a_bar_says_what_is_waited_for_and_is_gone_at_the_end() {
+fn progress_bar_shows_current_step_and_is_cleared_at_end() {
     let bench = two_machines();
     let mut terminal = OnATerminal::pushing(&bench);
     began(&bench);
@@ -216,7 +216,7 @@ fn a_second_ctrl_c_leaves_no_progress_on_the_terminal() {
 }
 
 #[test]
-fn a_push_whose_lock_was_taken_away_sends_to_no_further_machine() {
+fn push_stops_sending_after_losing_lock() {
     let bench = two_machines();
     let child = pushing(&bench, &["push", "--all", "--parallel", "1"]);
     began(&bench);
@@ -244,7 +244,7 @@ fn a_push_whose_lock_was_taken_away_sends_to_no_further_machine() {
 }
 
 #[test]
-fn what_is_ignored_from_the_start_stays_ignored() {
+fn inherited_ignored_sigint_stays_ignored() {
     let bench = two_machines();
     let grid = bench.command(&["push", "--all"]);
     let line = "trap '' INT; exec \"$0\" \"$@\"";
@@ -268,7 +268,7 @@ fn what_is_ignored_from_the_start_stays_ignored() {
 }
 
 #[test]
-fn a_send_that_is_not_done_in_time_is_uncertain_and_the_next_push_asks() {
+fn timed_out_send_is_uncertain_until_next_push_queries_machine() {
     let bench = two_machines();
     let begun = Instant::now();
     let too_long = "timed out after 1 s (--timeout)";
@@ -319,7 +319,7 @@ consumes = ["accounts"]
 }
 
 #[test]
-fn after_so_many_failures_nobody_is_sent_to_but_a_provider_that_somebody_waits_for() {
+fn max_failures_stops_sends_except_to_awaited_providers() {
     let bench = failing();
     let pushed = bench
         .grid(&["push", "--all", "--parallel", "1", "--max-failures", "2"])
@@ -349,7 +349,7 @@ fn after_so_many_failures_nobody_is_sent_to_but_a_provider_that_somebody_waits_f
 }
 
 #[test]
-fn a_machine_that_is_sent_to_after_all_is_not_said_to_be_kept_back() {
+fn machine_sent_despite_max_failures_is_not_reported_as_skipped() {
     let bench = crate::support::with_billing();
     bench.edit(
         "[nodes.atlas]",
@@ -379,7 +379,7 @@ fn a_machine_that_is_sent_to_after_all_is_not_said_to_be_kept_back() {
 }
 
 #[test]
-fn a_probe_tells_who_answers_who_does_not_and_who_holds_what_another_sent() {
+fn probe_distinguishes_current_empty_fenced_and_unreachable_machines() {
     let bench = crate::support::three_machines();
     bench.grid(&["push", "--all"]).exits(0);
     bench.grid(&["status", "--probe", "--exit-code"]).exits(0);

@@ -20,7 +20,7 @@ fn holds_a_release(bench: &Bench, root: &str) -> bool {
 }
 
 #[test]
-fn a_provider_that_is_taken_away_while_it_is_used_is_said_to_stay_and_how_it_goes() {
+fn unassigned_provider_in_use_is_reported_as_kept_with_hint() {
     let bench = all_current();
     let unassigned = bench.grid(&["unassign", "accounts"]).exits(0);
     let pushed = bench.grid(&["push", "--behind"]).exits(4);
@@ -90,7 +90,7 @@ fn a_provider_that_is_taken_away_while_it_is_used_is_said_to_stay_and_how_it_goe
 }
 
 #[test]
-fn a_named_machine_that_was_made_anew_is_sent_all_of_it_by_the_same_push() {
+fn wiped_named_machine_gets_full_resend_in_same_push() {
     let bench = all_current();
     std::fs::remove_dir_all(bench.path("machines/cygnus")).unwrap();
     let pushed = bench.grid(&["push", "cygnus"]).exits(0).all();
@@ -101,7 +101,7 @@ fn a_named_machine_that_was_made_anew_is_sent_all_of_it_by_the_same_push() {
 }
 
 #[test]
-fn a_provider_at_another_address_is_told_of_its_consumers_before_they_are_sent_there() {
+fn readdressed_provider_gets_grants_before_consumers_switch() {
     let bench = all_current();
     bench.edit(
         "root = \"machines/atlas/grid\"",
@@ -122,7 +122,7 @@ fn a_provider_at_another_address_is_told_of_its_consumers_before_they_are_sent_t
 }
 
 #[test]
-fn the_same_machine_at_another_address_is_asked_and_keeps_what_it_holds() {
+fn readdressed_machine_is_queried_and_keeps_its_release() {
     let bench = all_current();
     bench.edit("[nodes.cygnus]", "[nodes.cygnus]\naddress = \"10.9.9.9\"");
     bench.grid(&["status", "--exit-code"]).exits(6);
@@ -131,7 +131,7 @@ fn the_same_machine_at_another_address_is_asked_and_keeps_what_it_holds() {
 }
 
 #[test]
-fn a_machine_below_another_root_is_uncertain_and_is_sent_all_of_it_there() {
+fn root_change_makes_machine_uncertain_and_resends_everything() {
     let bench = all_current();
     bench.edit(
         "root = \"machines/cygnus/grid\"",
@@ -186,7 +186,7 @@ fn a_machine_below_another_root_is_uncertain_and_is_sent_all_of_it_there() {
 }
 
 #[test]
-fn a_file_elsewhere_gives_way_to_what_stood_there_before_grid_also_after_the_root_changed() {
+fn original_of_installed_file_is_restored_after_root_change() {
     let bench = three_machines();
     let motd = bench.path("motd");
     bench.file("motd", "of the distribution");
@@ -210,7 +210,7 @@ fn a_file_elsewhere_gives_way_to_what_stood_there_before_grid_also_after_the_roo
 }
 
 #[test]
-fn what_leaves_a_machine_whose_root_changes_in_the_same_push_is_said_to_run_on() {
+fn service_removed_during_root_change_is_reported_as_possibly_running() {
     let bench = all_current();
     bench.edit(
         "root = \"machines/cygnus/grid\"",
@@ -224,7 +224,7 @@ fn what_leaves_a_machine_whose_root_changes_in_the_same_push_is_said_to_run_on()
 }
 
 #[test]
-fn a_root_that_was_mistyped_and_put_right_needs_nothing_to_be_taken_over() {
+fn corrected_root_typo_needs_no_take_over() {
     let bench = all_current();
     let there = "root = \"machines/borealis/grid\"";
     bench.edit(there, "root = \"/proc/grid\"");
@@ -320,7 +320,7 @@ fn a_command_of_a_local_machine_inherits_no_variable_that_may_hold_a_secret() {
 }
 
 #[test]
-fn a_large_source_is_found_wherever_the_push_is_typed() {
+fn large_source_is_found_from_any_working_directory() {
     let bench = all_current();
     bench.file("notice.txt", &"x".repeat(70_000));
     let mesh = bench.path("");
@@ -331,14 +331,14 @@ fn a_large_source_is_found_wherever_the_push_is_typed() {
 }
 
 #[test]
-fn a_store_that_cannot_be_looked_at_is_not_taken_for_none() {
+fn inaccessible_store_is_not_treated_as_missing() {
     let bench = all_current();
     let seen = bench.grid_with(("GRID_STORE", "/dev/null"), &["status"]);
     assert_ne!(seen.code(), 0, "{}", seen.all());
 }
 
 #[test]
-fn a_service_that_provides_no_more_closes_its_accounts_first() {
+fn former_provider_closes_accounts_first() {
     let bench = all_current();
     assert!(
         bench
@@ -382,7 +382,7 @@ fn a_service_that_provides_no_more_closes_its_accounts_first() {
 }
 
 #[test]
-fn a_file_that_a_declared_service_installs_is_not_put_back_by_one_that_only_stays() {
+fn kept_service_does_not_overwrite_file_installed_by_declared_service() {
     let bench = all_current();
     let path = bench.path("etc/list.conf");
     let file = |service: &str, content: &str| {

@@ -39,7 +39,7 @@ fn nothing_is_left(bench: &Bench) {
 }
 
 #[test]
-fn a_service_that_was_said_to_be_gone_and_is_still_declared_is_applied_again() {
+fn forgotten_service_that_is_still_declared_is_reapplied() {
     let bench = pushed();
     bench
         .grid(&["forget", "atlas", "--service", "web", "--yes"])
@@ -63,7 +63,7 @@ fn a_service_that_was_said_to_be_gone_and_is_still_declared_is_applied_again() {
 }
 
 #[test]
-fn a_machine_whose_token_is_gone_applies_all_of_it_again() {
+fn missing_token_reapplies_all_services() {
     for named in ["atlas", "--behind"] {
         let bench = pushed();
         std::fs::remove_file(bench.path("m/token")).unwrap();
@@ -89,7 +89,7 @@ fn a_machine_whose_token_is_gone_applies_all_of_it_again() {
 }
 
 #[test]
-fn an_uncertain_machine_whose_token_is_gone_applies_all_of_it_again() {
+fn missing_token_on_uncertain_machine_reapplies_all_services() {
     let bench = pushed();
     // A send of which nobody knows: its attempt stands in the store, and the machine never heard of it.
     let text = bench.read("mesh.toml");
@@ -110,7 +110,7 @@ fn an_uncertain_machine_whose_token_is_gone_applies_all_of_it_again() {
 }
 
 #[test]
-fn a_root_that_is_changed_and_changed_back_has_all_of_it_applied_each_time() {
+fn changing_root_and_back_reapplies_all_services_each_time() {
     let bench = pushed();
     bench.edit("root = \"m\"", "root = \"n\"");
     bench.grid(&["push", "--behind"]).exits(0);
@@ -138,7 +138,7 @@ fn a_root_that_is_changed_and_changed_back_has_all_of_it_applied_each_time() {
 }
 
 #[test]
-fn a_root_that_was_mistyped_and_never_sent_to_has_nothing_applied_again() {
+fn corrected_root_typo_reapplies_nothing() {
     let bench = pushed();
     bench.edit("root = \"m\"", "root = \"/proc/grid\"");
     bench.grid(&["push", "--behind"]).exits(4);
@@ -149,7 +149,7 @@ fn a_root_that_was_mistyped_and_never_sent_to_has_nothing_applied_again() {
 }
 
 #[test]
-fn a_machine_that_cannot_tell_what_it_holds_any_more_is_sent_all_of_it_again() {
+fn uncertain_machine_with_damaged_manifest_gets_full_resend() {
     for damage in ["empty", "gone"] {
         let bench = pushed();
         let text = std::fs::read_to_string(bench.path("mesh.toml")).unwrap();

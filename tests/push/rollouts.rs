@@ -308,7 +308,7 @@ fn a_migration_waits_for_a_provider_on_its_own_machine() {
 }
 
 #[test]
-fn a_rollback_restores_deleted_sources_with_current_credentials_until_the_version_changes() {
+fn rollback_restores_deleted_sources_with_current_credentials_until_next_version() {
     for policy in ["", &[ROLLOUT, MIGRATE].concat()] {
         let bench = declared(policy);
         bench.file(

@@ -10,7 +10,7 @@ use crate::support::delivery::sshd::Sshd;
 use crate::support::secret_search::{Haystacks, base64, holds, look};
 
 #[test]
-fn no_secret_is_in_any_argument_list_or_environment_while_a_push_goes_on() {
+fn no_secret_is_in_process_arguments_or_environment_during_push() {
     let bench = crate::support::three_machines();
     // The load, which reads the list, waits until it was looked at.
     let script = bench.read("accounts.sh");
@@ -61,7 +61,7 @@ fn no_secret_is_in_any_argument_list_or_environment_while_a_push_goes_on() {
 }
 
 #[test]
-fn the_search_for_a_secret_finds_it_in_every_form() {
+fn leak_search_finds_plain_base64_and_hex_secrets() {
     let secret = "pl4nted-Secret_91";
     for around in ["", "a", "ab", "abc"] {
         let mut haystacks = Haystacks::default();
@@ -166,7 +166,7 @@ mode = "0600"
 "#;
 
 #[test]
-fn a_secret_stands_nowhere_but_where_it_must_on_both_sides_of_ssh() {
+fn secret_does_not_leak_on_either_side_of_ssh() {
     require!("root", "sshd");
     let two = Two::new();
     let folder = two.sshd.dir.path().to_owned();
@@ -359,7 +359,7 @@ special_addresses = true
 "#;
 
 #[test]
-fn a_sites_key_stands_nowhere_but_on_its_machine_whichever_courier_brings_it() {
+fn site_key_does_not_leak_with_either_courier() {
     require!("root", "sshd");
     let two = Two::with("courier = \"openssh\"\n", SITES);
     let (folder, bench) = (two.sshd.dir.path().to_owned(), &two.bench);

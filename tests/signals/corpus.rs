@@ -30,7 +30,7 @@ fn corpus() -> BTreeMap<String, Vec<u8>> {
 }
 
 #[test]
-fn every_seed_is_read_as_before() {
+fn corpus_parse_results_match_snapshot() {
     let mut seen = String::new();
     for (name, body) in corpus() {
         let mut reader = Reader::new(&body, Limits::CONTRACT).unwrap();
@@ -84,7 +84,7 @@ fn every_seed_is_read_as_before() {
 }
 
 #[test]
-fn what_is_served_of_a_seed_reads_back_without_a_flaw() {
+fn served_corpus_rows_parse_without_errors() {
     let (mut rows, mut lines) = (0, 0);
     for (name, body) in corpus() {
         let site = NodeName::new("atlas").unwrap();
@@ -104,7 +104,7 @@ fn what_is_served_of_a_seed_reads_back_without_a_flaw() {
 }
 
 #[test]
-fn a_poller_takes_every_seed_as_a_peers_answer() {
+fn corpus_read_as_peer_responses_matches_snapshot() {
     let site = NodeName::new("atlas").unwrap();
     let take = |body: &[u8], date: Option<&str>| {
         let accepted = Accepted::contract();
@@ -166,7 +166,7 @@ fn nearly() -> impl Strategy<Value = String> {
 
 proptest! {
     #[test]
-    fn no_body_gets_anything_past_the_contract(body in nearly()) {
+    fn arbitrary_body_yields_only_rows_within_contract(body in nearly()) {
         let site = NodeName::new("atlas").unwrap();
         let provider = ProviderName::new("pool").unwrap();
         let scrape = scrape(&site, &provider, body.as_bytes(), NOW, Limits::CONTRACT).unwrap();

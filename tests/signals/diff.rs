@@ -28,7 +28,7 @@ fn told(bench: &Bench) -> String {
 }
 
 #[test]
-fn another_mode_restarts_every_site_and_what_changes_nothing_is_not_named() {
+fn mode_change_restarts_every_site_and_no_op_changes_are_omitted() {
     let bench = pushed("");
     assert_eq!(told(&bench), "");
     bench.grid(&["signals", "diff", "--exit-code"]).exits(0);
@@ -53,7 +53,7 @@ fn another_mode_restarts_every_site_and_what_changes_nothing_is_not_named() {
 }
 
 #[test]
-fn another_trust_is_taken_up_live_under_gossip_and_restarts_under_poll() {
+fn trust_change_reloads_under_gossip_and_restarts_under_poll() {
     let bench = pushed("");
     bench.edit("[signals]\n", "[signals]\ntrust = \"spiffe\"\n");
     insta::assert_snapshot!(told(&bench), @r#"
@@ -76,7 +76,7 @@ fn another_trust_is_taken_up_live_under_gossip_and_restarts_under_poll() {
 }
 
 #[test]
-fn a_renewal_restarts_its_site_once_the_named_peers_know_it_and_changes_pins_live() {
+fn renewal_restarts_site_after_peers_reload_pins() {
     let bench = pushed("mode = \"poll\"");
     bench
         .grid(&["hold", "cygnus", "in the rack on Monday"])
@@ -101,7 +101,7 @@ fn a_renewal_restarts_its_site_once_the_named_peers_know_it_and_changes_pins_liv
 }
 
 #[test]
-fn sites_that_come_and_leave_and_what_is_scraped_are_told_apart() {
+fn peer_and_scrape_changes_are_listed_separately() {
     let bench = pushed("mode = \"poll\"");
     bench.edit(
         "[services.pool]\n",
@@ -127,7 +127,7 @@ fn sites_that_come_and_leave_and_what_is_scraped_are_told_apart() {
 }
 
 #[test]
-fn a_site_whose_own_address_changes_is_told_too_and_a_mesh_without_sites_says_so() {
+fn own_address_change_and_mesh_without_sites_are_reported() {
     let bench = pushed("mode = \"poll\"");
     bench.edit(
         "[nodes.borealis]\n",

@@ -39,7 +39,7 @@ fn rows(bench: &Bench, arguments: &[&str]) -> Option<Value> {
 }
 
 #[test]
-fn a_site_is_read_with_the_identity_that_the_store_keeps_of_it_under_both_trusts() {
+fn site_is_read_with_stored_identity_under_both_trust_modes() {
     for trust in ["pin", "spiffe"] {
         let mut site = Site::new("atlas", &Authority::new());
         let provider =
@@ -96,7 +96,7 @@ fn a_site_is_read_with_the_identity_that_the_store_keeps_of_it_under_both_trusts
 }
 
 #[test]
-fn a_site_with_an_identity_of_its_own_is_read_with_a_certificate_that_is_named() {
+fn site_with_external_identity_is_read_with_given_certificate() {
     let authority = Authority::new();
     let mut site = Site::new("atlas", &authority);
     let provider = Provider::new("llm_d_epp_average_queue_size 3\n");
@@ -143,7 +143,7 @@ fn a_site_with_an_identity_of_its_own_is_read_with_a_certificate_that_is_named()
 }
 
 #[test]
-fn a_name_that_no_server_resolves_is_not_waited_for_beyond_the_deadline() {
+fn hanging_dns_lookup_times_out() {
     require!("root");
     let site = Site::new("atlas", &Authority::new());
     let pins = format!("pins = [\"{}\"]", site.identity.pin());
@@ -224,7 +224,7 @@ fn in_gossip_mode_the_overlay_is_read_through_the_courier() {
 }
 
 #[test]
-fn a_site_whose_identity_was_minted_and_not_delivered_is_told_apart_from_one_without() {
+fn undelivered_identity_is_distinguished_from_missing_identity() {
     let site = Site::new("atlas", &Authority::new());
     let bench = bench(&site, "mode = \"poll\"", "");
     let get = ["signals", "get", "atlas"];

@@ -58,7 +58,7 @@ fn certificate(bench: &Bench, node: &str) -> Vec<u8> {
 }
 
 #[test]
-fn what_is_rendered_is_what_the_declaration_says_with_the_pins_that_a_push_minted() {
+fn resources_match_declaration_and_minted_pins() {
     let bench = bench(POLL);
     bench.grid(&["push", "--all"]).exits(0);
     let rendered = documents(&bench, &["signals", "render"]);
@@ -124,7 +124,7 @@ fn what_is_rendered_is_what_the_declaration_says_with_the_pins_that_a_push_minte
 }
 
 #[test]
-fn for_one_cluster_the_network_is_where_its_site_is_and_settings_are_flags_over_the_declaration() {
+fn site_flag_sets_network_location_and_flags_override_declaration() {
     let declared = format!(
         "{POLL}\n[signals.resources]\ngroup = \"grid.praxis.fast\"\nversion = \"v1beta1\"\nfieldNames = \"old\"\nnamespace = \"elsewhere\""
     );
@@ -167,8 +167,7 @@ fn for_one_cluster_the_network_is_where_its_site_is_and_settings_are_flags_over_
 }
 
 #[test]
-fn secrets_are_the_sites_own_and_never_an_authoritys_key_and_the_journal_keeps_that_they_were_shown()
- {
+fn rendered_secrets_exclude_ca_key_and_are_journaled() {
     let bench = bench(POLL);
     bench.grid(&["push", "--all"]).exits(0);
     let without = bench
@@ -222,7 +221,7 @@ fn secrets_are_the_sites_own_and_never_an_authoritys_key_and_the_journal_keeps_t
 }
 
 #[test]
-fn rendering_mints_nothing_and_names_the_sites_that_their_peers_would_refuse() {
+fn render_mints_nothing_and_names_sites_without_identity() {
     let bench = bench(POLL);
     let refused = bench.grid(&["signals", "render"]).exits(1);
     insta::assert_snapshot!(refused.stderr(), @r#"
@@ -239,7 +238,7 @@ fn rendering_mints_nothing_and_names_the_sites_that_their_peers_would_refuse() {
 }
 
 #[test]
-fn without_signals_no_transport_is_rendered_and_pins_are_those_that_are_declared() {
+fn mesh_without_signals_renders_no_transport_and_only_declared_pins() {
     let bench = bench("");
     let pin = "ab".repeat(32);
     bench.edit(
@@ -263,7 +262,7 @@ fn without_signals_no_transport_is_rendered_and_pins_are_those_that_are_declared
 }
 
 #[test]
-fn a_site_whose_identity_is_made_elsewhere_gets_no_certificate_secret() {
+fn site_with_external_identity_gets_no_certificate_secret() {
     let bench = bench(POLL);
     let pin = "ab".repeat(32);
     bench.edit(
@@ -280,7 +279,7 @@ fn a_site_whose_identity_is_made_elsewhere_gets_no_certificate_secret() {
 }
 
 #[test]
-fn definitions_are_printed_without_a_mesh_and_are_those_that_are_committed() {
+fn crds_print_without_mesh_and_match_committed_files() {
     let bench = Bench::bare();
     let seen = bench.grid(&["signals", "crd"]).exits(0);
     let schema = |name: &str| {
@@ -309,7 +308,7 @@ fn definitions_are_printed_without_a_mesh_and_are_those_that_are_committed() {
 }
 
 #[test]
-fn what_a_resource_has_no_room_for_is_wrong_in_the_declaration() {
+fn values_invalid_in_resources_fail_check() {
     let bench = bench(
         "[signals]\ngrid_id = \"e10\"\nregion = \"e u\"\nseeds = [\"seed\", \"seed:0\"]\n[signals.resources]\nversion = \"1\"\nnamespaces = \"x\"",
     );

@@ -30,7 +30,7 @@ fn on_this_machine(bench: &Bench) {
 }
 
 #[test]
-fn the_example_of_sites_is_right_as_it_is() {
+fn sites_example_passes_check() {
     let bench = bench();
     let said = bench.grid(&["check"]).exits(0).all();
     assert!(!said.contains("warning"), "{said}");
@@ -38,7 +38,7 @@ fn the_example_of_sites_is_right_as_it_is() {
 }
 
 #[test]
-fn a_push_of_the_example_gives_every_site_its_peers_and_one_the_brokers_metrics() {
+fn pushing_example_delivers_peers_and_broker_scrape() {
     let bench = bench();
     on_this_machine(&bench);
     let pushed = bench.grid(&["push", "--all"]).exits(0).all();

@@ -56,7 +56,7 @@ fn is_served(site: &Site) -> bool {
 }
 
 #[test]
-fn a_full_disk_under_the_daemon_is_503_and_the_same_report_is_taken_once_there_is_room() {
+fn full_disk_returns_503_and_retry_succeeds() {
     require!("root");
     let mut site = quiet();
     let disk = Mount::new(&site.state(""), 256);
@@ -76,7 +76,7 @@ fn a_full_disk_under_the_daemon_is_503_and_the_same_report_is_taken_once_there_i
 }
 
 #[test]
-fn a_daemon_that_is_killed_and_started_on_a_full_disk_serves_and_goes_on_once_there_is_room() {
+fn daemon_restarted_on_full_disk_serves_and_recovers() {
     require!("root");
     let mut site = quiet();
     let disk = Mount::new(&site.state(""), 256);
@@ -97,7 +97,7 @@ fn a_daemon_that_is_killed_and_started_on_a_full_disk_serves_and_goes_on_once_th
 }
 
 #[test]
-fn a_disk_that_turns_read_only_is_503_until_it_is_writable_again() {
+fn read_only_disk_returns_503_until_writable() {
     require!("root");
     let mut site = quiet();
     let disk = Mount::new(&site.state(""), 256);
@@ -113,7 +113,7 @@ fn a_disk_that_turns_read_only_is_503_until_it_is_writable_again() {
 }
 
 #[test]
-fn a_status_file_that_is_damaged_is_left_as_it_is_and_nothing_is_acknowledged_over_it() {
+fn corrupt_evidence_file_is_kept_and_reports_are_not_acknowledged() {
     let mut site = quiet();
     site.start();
     assert_eq!(says(&site, EPOCH, 1, 1, false), 204);
@@ -192,7 +192,7 @@ impl Clock {
 }
 
 #[test]
-fn a_clock_that_jumps_makes_reports_stale_or_fresh_and_loses_none() {
+fn clock_jumps_change_freshness_and_lose_no_report() {
     require!("faketime");
     let mut site = quiet();
     let clock = Clock::of(&mut site);
@@ -242,7 +242,7 @@ fn age(of: &Site, peer: &str) -> Option<u64> {
 }
 
 #[test]
-fn a_peer_that_is_cut_off_grows_old_however_often_the_time_is_set() {
+fn unreachable_peer_ages_regardless_of_clock_steps() {
     require!("faketime");
     let authority = Authority::new();
     let provider = Provider::new("llm_d_epp_average_queue_size 3\n");
@@ -270,7 +270,7 @@ fn a_peer_that_is_cut_off_grows_old_however_often_the_time_is_set() {
 }
 
 #[test]
-fn a_state_folder_that_is_taken_away_is_made_again() {
+fn deleted_state_directory_is_recreated() {
     let mut site = Site::new("atlas", &Authority::new());
     site.start();
     assert_eq!(says(&site, EPOCH, 1, 0, true), 204);

@@ -98,7 +98,7 @@ fn refused(site: &Site, reason: &str) -> u64 {
 }
 
 #[test]
-fn rows_of_another_site_and_values_and_stamps_that_cannot_be_are_dropped_and_counted() {
+fn foreign_rows_and_invalid_values_or_timestamps_are_dropped_and_counted() {
     let now = Timestamp::now().as_millisecond();
     let ready = |labels: &str, value: &str, stamp: i64| {
         format!("grid_provider_ready{{{labels}}} {value} {stamp}\n")
@@ -146,7 +146,7 @@ fn rows_of_another_site_and_values_and_stamps_that_cannot_be_are_dropped_and_cou
 }
 
 #[test]
-fn of_ten_thousand_providers_the_first_64_are_kept() {
+fn first_64_of_10000_providers_are_kept() {
     let now = Timestamp::now().as_millisecond();
     let lines: String = (0..10_000)
         .map(|n| format!("grid_provider_ready{{grid_provider=\"p{n:05}\"}} 1 {now}\n"))
@@ -162,7 +162,7 @@ fn of_ten_thousand_providers_the_first_64_are_kept() {
 }
 
 #[test]
-fn ten_mebibytes_are_refused_unread_and_not_asked_for_again_before_the_next_turn() {
+fn oversized_response_is_rejected_without_retry() {
     let (site, peer) = polls(answer("200 OK", &"# \n".repeat(10 * 1024 * 1024 / 3)));
     until("it is refused", || {
         (polled(&site, "too_large") >= 2).then_some(())
@@ -174,7 +174,7 @@ fn ten_mebibytes_are_refused_unread_and_not_asked_for_again_before_the_next_turn
 }
 
 #[test]
-fn an_answer_that_does_not_say_how_long_it_is_is_cut_off_at_the_bound() {
+fn response_without_content_length_is_limited() {
     let date = String::from_utf8(answer("200 OK", "")).unwrap();
     let date = date.lines().find(|line| line.starts_with("Date")).unwrap();
     let head = format!("HTTP/1.1 200 OK\r\n{date}\r\n");
@@ -194,7 +194,7 @@ fn an_answer_that_does_not_say_how_long_it_is_is_cut_off_at_the_bound() {
 }
 
 #[test]
-fn an_answer_without_a_date_is_refused() {
+fn response_without_date_is_rejected() {
     let (site, _peer) = polls(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n".to_vec());
     until("it is refused", || {
         (polled(&site, "no_date") >= 1).then_some(())
@@ -202,7 +202,7 @@ fn an_answer_without_a_date_is_refused() {
 }
 
 #[test]
-fn an_error_of_the_servers_is_tried_three_times_and_another_status_once() {
+fn server_error_gets_three_attempts_and_other_status_one() {
     let (site, peer) = polls(answer("503 Service Unavailable", ""));
     until("it is counted", || {
         (polled(&site, "server_error") >= 1).then_some(())
@@ -217,7 +217,7 @@ fn an_error_of_the_servers_is_tried_three_times_and_another_status_once() {
 }
 
 #[test]
-fn a_peer_that_falls_silent_is_tried_within_its_time_and_hinders_no_other() {
+fn unresponsive_peer_times_out_without_delaying_others() {
     let authority = Authority::new();
     let mut site = Site::new("atlas", &authority);
     let silent = authority.site("silent");
@@ -243,7 +243,7 @@ fn a_peer_that_falls_silent_is_tried_within_its_time_and_hinders_no_other() {
 }
 
 #[test]
-fn a_hundred_and_ten_silent_peers_make_no_other_neutral() {
+fn healthy_peer_stays_fresh_among_110_unresponsive_peers() {
     let authority = Authority::new();
     let mut site = Site::new("atlas", &authority);
     let mut live = Site::new("z", &authority);

@@ -27,7 +27,7 @@ fn reason(site: &Site) -> String {
 }
 
 #[test]
-fn a_report_is_echoed_once_it_is_persisted_under_both_trusts() {
+fn report_is_echoed_after_persisting_under_both_trust_modes() {
     for trust in ["pin", "spiffe"] {
         let (site, _) = site(trust);
         until("there is a condition", || {
@@ -65,7 +65,7 @@ fn a_report_is_echoed_once_it_is_persisted_under_both_trusts() {
 }
 
 #[test]
-fn a_peer_gets_403_before_its_headers_are_judged_and_is_counted() {
+fn peer_gets_403_before_header_validation_and_is_counted() {
     for trust in ["pin", "spiffe"] {
         let (site, peer) = site(trust);
         let mut caller = Caller::connect(site.socket(), Some(&peer)).unwrap();
@@ -209,7 +209,7 @@ fn bad_metadata_is_refused_over_the_wire() {
 }
 
 #[test]
-fn a_body_is_refused_and_a_slow_one_ends_with_the_budget() {
+fn request_body_is_rejected_and_slow_body_times_out() {
     let authority = Authority::new();
     let mut site = Site::new("atlas", &authority);
     site.settings.push(("ingest_ms", "700".to_owned()));
@@ -295,7 +295,7 @@ fn a_body_is_refused_and_a_slow_one_ends_with_the_budget() {
 }
 
 #[test]
-fn a_home_that_cannot_be_written_is_503_and_the_same_report_is_taken_later() {
+fn storage_failure_returns_503_and_retry_succeeds() {
     let (mut site, _) = site("pin");
     let path = site.state("evidence.json");
     until("there is a document", || path.exists().then_some(()));
@@ -311,7 +311,7 @@ fn a_home_that_cannot_be_written_is_503_and_the_same_report_is_taken_later() {
 }
 
 #[test]
-fn spaces_around_a_value_are_not_part_of_it() {
+fn whitespace_around_header_value_is_trimmed() {
     let (site, _) = site("pin");
     let mut local = Caller::connect(site.socket(), Some(&site.identity)).unwrap();
     let padded = report(EPOCH, 7, 0, true).replace(": 7\r\n", ": \t 7 \t \r\n");
@@ -322,7 +322,7 @@ fn spaces_around_a_value_are_not_part_of_it() {
 }
 
 #[test]
-fn sigterm_in_mid_report_gives_the_answer_first() {
+fn sigterm_during_report_responds_before_exit() {
     let (mut site, _) = site("pin");
     let mut local = Caller::connect(site.socket(), Some(&site.identity)).unwrap();
     let headers = "Transfer-Encoding: chunked\r\nExpect: 100-continue\r\n";
@@ -349,7 +349,7 @@ fn held(site: &Site) -> Option<u64> {
 }
 
 #[test]
-fn a_65th_epoch_is_507_and_counted_and_eight_in_parallel_all_get_their_answer() {
+fn parallel_reporters_succeed_and_epoch_65_gets_507() {
     let (site, _) = site("pin");
     let epoch = |n: u64| format!("{n:032x}");
     let reporters: Vec<_> = (0..8)

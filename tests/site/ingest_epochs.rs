@@ -206,7 +206,7 @@ fn request(said: &Said) -> String {
 }
 
 #[test]
-fn eight_processes_with_random_histories_are_held_as_the_model_says() {
+fn random_histories_of_eight_processes_match_model() {
     let seed = number("GRID_SEED").unwrap_or(0);
     let reports = number("GRID_REPORTS").unwrap_or(REPORTS);
     let authority = Authority::new();

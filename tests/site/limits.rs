@@ -49,7 +49,7 @@ fn serves_nine_at_once(site: &Site) {
 }
 
 #[test]
-fn a_site_past_its_share_gets_one_503_and_is_closed() {
+fn site_over_connection_limit_gets_503_and_is_closed() {
     let (mut site, peers) = site(1);
     site.start();
     let connect = || Caller::connect(site.socket(), Some(&peers[0])).unwrap();
@@ -71,7 +71,7 @@ fn a_site_past_its_share_gets_one_503_and_is_closed() {
 }
 
 #[test]
-fn local_callers_are_served_while_peers_hold_all_that_they_may() {
+fn local_callers_are_served_while_peers_are_at_connection_limit() {
     let (mut site, peers) = site(38);
     // Long enough that none is closed for asking nothing before the last one is there.
     site.settings.push(("head_ms", "300000".to_owned()));
@@ -114,7 +114,7 @@ fn local_callers_are_served_while_300_stall_in_handshakes() {
 }
 
 #[test]
-fn a_head_that_does_not_end_and_a_connection_that_is_old_are_closed() {
+fn incomplete_request_head_and_old_connection_time_out() {
     let (mut site, _) = site(0);
     site.settings.push(("head_ms", "300".to_owned()));
     site.settings.push(("connection_ms", "1500".to_owned()));
@@ -176,7 +176,7 @@ fn the_listener_is_bound_for_ipv6_and_ipv4() {
 }
 
 #[test]
-fn many_local_callers_that_come_at_once_are_all_served() {
+fn concurrent_local_callers_are_all_served() {
     let (mut site, _) = site(0);
     site.start();
     let callers: Vec<_> = (0..100)
@@ -191,7 +191,7 @@ fn many_local_callers_that_come_at_once_are_all_served() {
 }
 
 #[test]
-fn connections_that_say_nothing_do_not_hide_the_metrics() {
+fn idle_connections_do_not_block_metrics() {
     let mut site = Site::new("atlas", &Authority::new());
     site.start();
     // Those that were there first are closed, and the last is still waited for when the metrics are shown: so none of them

@@ -71,7 +71,7 @@ fn issued(authority: &Authority, uris: &[&str], until: i32) -> Certified {
 }
 
 #[test]
-fn under_spiffe_a_certificate_that_its_peers_refuse_is_said_and_fails_the_check() {
+fn invalid_own_certificate_is_reported_and_fails_check_under_spiffe() {
     let authority = Authority::new();
     let own = "spiffe://grid.internal/site/atlas";
     let wrong = [
@@ -122,7 +122,7 @@ fn under_spiffe_a_certificate_that_its_peers_refuse_is_said_and_fails_the_check(
 }
 
 #[test]
-fn under_pin_a_certificate_that_is_none_of_its_own_pins_is_said_and_fails_the_check() {
+fn unpinned_own_certificate_is_reported_and_fails_check_under_pin() {
     let authority = Authority::new();
     let (right, wrong) = (authority.site("atlas"), authority.site("atlas"));
     let expired = issued(&authority, &["spiffe://grid.internal/site/atlas"], 2001);
@@ -160,7 +160,7 @@ fn under_pin_a_certificate_that_is_none_of_its_own_pins_is_said_and_fails_the_ch
 }
 
 #[test]
-fn under_gossip_nobody_is_there_to_refuse_a_site() {
+fn own_certificate_is_not_validated_under_gossip() {
     let authority = Authority::new();
     let mut site = Site::new("atlas", &authority);
     (site.mode, site.trust) = ("gossip", "spiffe");

@@ -37,7 +37,7 @@ fn two(trust: &'static str) -> (Authority, Site, Site, Provider) {
 }
 
 #[test]
-fn what_a_site_scrapes_is_in_the_overlays_of_both_under_both_trusts() {
+fn scraped_load_reaches_both_overlays_under_both_trust_modes() {
     for trust in ["pin", "spiffe"] {
         let (_authority, atlas, borealis, provider) = two(trust);
         for site in [&atlas, &borealis] {
@@ -78,7 +78,7 @@ fn what_a_site_scrapes_is_in_the_overlays_of_both_under_both_trusts() {
 }
 
 #[test]
-fn a_site_that_is_not_the_one_that_was_dialled_is_not_read() {
+fn peer_with_unexpected_identity_is_not_read() {
     for trust in ["pin", "spiffe"] {
         let (authority, atlas, mut borealis, _provider) = two(trust);
         // Cygnus is declared at the address of atlas.
@@ -122,7 +122,7 @@ fn a_peer_without_pins_is_refused_both_ways() {
 }
 
 #[test]
-fn an_address_of_the_machine_itself_is_not_dialled() {
+fn special_address_is_not_dialled() {
     let authority = Authority::new();
     let (mut atlas, borealis) = (
         Site::new("atlas", &authority),
@@ -138,7 +138,7 @@ fn an_address_of_the_machine_itself_is_not_dialled() {
 }
 
 #[test]
-fn a_mapped_metric_of_the_declaration_crosses_as_a_queue() {
+fn mapped_metric_reaches_peer_as_queue_depth() {
     let authority = Authority::new();
     let provider = Provider::new(
         "# TYPE rabbitmq_queue_messages gauge\nrabbitmq_queue_messages{queue=\"a\"} 4\nrabbitmq_queue_messages{queue=\"b\"} 5\n",
@@ -161,7 +161,7 @@ fn a_mapped_metric_of_the_declaration_crosses_as_a_queue() {
 }
 
 #[test]
-fn a_large_exporter_hides_no_load_from_peers_that_read_little() {
+fn large_exporter_does_not_crowd_out_load_under_small_body_limit() {
     let authority = Authority::new();
     let many: String = (0..3_000)
         .map(|n| format!("queue_messages{{queue=\"{n}\"}} {n}\n"))

@@ -201,7 +201,7 @@ fn queries(dashboard: &Value) -> Vec<String> {
 }
 
 #[test]
-fn promtool_reads_what_a_site_serves_and_shows_of_itself() {
+fn promtool_accepts_signals_and_daemon_metrics() {
     require!("promtool", "curl");
     let (site, _peer) = busy();
     let path = |name: &str| site.folder().join(name);
@@ -248,7 +248,7 @@ fn promtool_reads_what_a_site_serves_and_shows_of_itself() {
 }
 
 #[test]
-fn alerts_and_dashboard_speak_of_metrics_that_a_daemon_shows() {
+fn alerts_and_dashboard_use_only_exported_metrics() {
     let (site, _peer) = busy();
     let page = shown(&site);
     let families = families(&page);
@@ -275,7 +275,7 @@ fn alerts_and_dashboard_speak_of_metrics_that_a_daemon_shows() {
 }
 
 #[test]
-fn the_alerts_are_rules_that_fire_when_they_should() {
+fn alert_rules_pass_promtool_tests() {
     require!("promtool");
     let alerts = file("packaging/alerts.yml");
     let cases = file("tests/fixtures/alerts.yml");
@@ -313,7 +313,7 @@ fn the_alerts_are_rules_that_fire_when_they_should() {
 }
 
 #[test]
-fn the_dashboard_is_one_that_grafana_loads() {
+fn dashboard_has_valid_structure_and_queries() {
     require!("promtool");
     let dashboard = dashboard();
     assert_eq!(dashboard["uid"], "grid-site");
@@ -367,7 +367,7 @@ fn the_dashboard_is_one_that_grafana_loads() {
 }
 
 #[test]
-fn the_manual_of_the_daemon_names_every_metric_that_it_shows_with_its_labels_and_no_other() {
+fn manual_lists_exactly_the_exported_metrics_and_labels() {
     let (mut site, _peer) = busy();
     // A signal has a series only while it has a value.
     let model = Provider::new("sglang:token_usage 0.5\ngrid_provider_ready 1\n");

@@ -39,7 +39,7 @@ impl Drop for Stop<'_> {
 }
 
 #[test]
-fn a_push_waits_until_the_daemon_runs_as_declared_and_a_changed_mode_is_taken_up() {
+fn push_waits_for_daemon_to_apply_config_and_mode_change() {
     let port = {
         let socket = std::net::TcpListener::bind("[::]:0").unwrap();
         socket.local_addr().unwrap().port()
@@ -82,7 +82,7 @@ fn two_sites() -> Bench {
 }
 
 #[test]
-fn a_sites_identity_and_the_authority_are_rotated_by_hand_one_renewal_at_a_time() {
+fn site_and_ca_rotations_run_one_at_a_time() {
     let bench = two_sites();
     let root = |node: &str| bench.path(node);
     let refused = bench.grid(&["rotate", "--site", "atlas"]).exits(1).all();
@@ -132,7 +132,7 @@ fn a_sites_identity_and_the_authority_are_rotated_by_hand_one_renewal_at_a_time(
 }
 
 #[test]
-fn status_says_when_an_identity_expires_and_for_whom_its_renewal_waits() {
+fn status_shows_identity_expiry_and_peers_blocking_renewal() {
     require!("faketime");
     let bench = two_sites();
     bench.grid(&["push", "--all"]).exits(0);
@@ -187,7 +187,7 @@ fn status_says_when_an_identity_expires_and_for_whom_its_renewal_waits() {
 }
 
 #[test]
-fn an_authority_that_ends_is_told_and_minted_anew_by_a_push_while_identities_still_hold() {
+fn expiring_ca_is_reported_and_renewed_by_push() {
     require!("faketime", "openssl");
     let bench = two_sites();
     bench.grid(&["push", "--all"]).exits(0);
@@ -237,7 +237,7 @@ fn an_authority_that_ends_is_told_and_minted_anew_by_a_push_while_identities_sti
 }
 
 #[test]
-fn what_the_shipped_unit_cannot_do_is_noted_by_check() {
+fn check_notes_settings_unsupported_by_shipped_unit() {
     let bench = two_sites();
     let check = bench.grid(&["check"]).exits(0).all();
     assert!(!check.contains("grid-site.service"), "{check}");

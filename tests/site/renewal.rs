@@ -69,7 +69,7 @@ fn under_spiffe_a_renewed_certificate_fails_no_poll() {
 }
 
 #[test]
-fn under_pin_both_pins_then_a_restart_then_one_pin_fails_no_poll() {
+fn pin_renewal_in_three_steps_fails_no_poll() {
     let authority = Authority::new();
     let (mut atlas, mut borealis) = pair(&authority, "pin");
     let before = failures(&borealis);

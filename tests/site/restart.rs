@@ -19,7 +19,7 @@ fn says(site: &Site, key: &str, value: &str) {
 }
 
 #[test]
-fn another_mode_exits_75_both_ways() {
+fn mode_change_exits_75_in_both_directions() {
     for (from, to) in [("poll", "gossip"), ("gossip", "poll")] {
         let (_, mut site) = site(from, "pin");
         site.start();
@@ -37,7 +37,7 @@ fn another_mode_exits_75_both_ways() {
 }
 
 #[test]
-fn another_trust_exits_75_under_poll_only() {
+fn trust_change_exits_75_only_under_poll() {
     for (from, to) in [("pin", "spiffe"), ("spiffe", "pin")] {
         let (_, mut polling) = site("poll", from);
         polling.start();
@@ -55,7 +55,7 @@ fn another_trust_exits_75_under_poll_only() {
 }
 
 #[test]
-fn under_gossip_a_switch_to_pin_stops_the_take_up_of_certificates_and_spiffe_resumes_it() {
+fn gossip_reloads_certificates_under_spiffe_but_not_pin() {
     let (authority, mut site) = site("gossip", "spiffe");
     site.start();
     says(&site, "certificate", &site.identity.pin());
@@ -84,7 +84,7 @@ fn under_gossip_a_switch_to_pin_stops_the_take_up_of_certificates_and_spiffe_res
 }
 
 #[test]
-fn under_gossip_the_metrics_follow_what_is_taken_up() {
+fn gossip_metrics_reflect_reloaded_trust_and_certificate() {
     let (authority, mut site) = site("gossip", "spiffe");
     let expires = |year| {
         authority.issue(&Ask {
@@ -136,7 +136,7 @@ fn a_gossip_site_without_a_key_runs_and_reports_that_it_exchanges_nothing() {
 }
 
 #[test]
-fn under_poll_and_spiffe_a_renewed_certificate_is_taken_up_live() {
+fn renewed_certificate_is_reloaded_under_poll_and_spiffe() {
     let (authority, mut site) = site("poll", "spiffe");
     site.start();
     let old = site.identity.clone();
@@ -163,7 +163,7 @@ fn check(site: &Site) -> (Option<i32>, String) {
 }
 
 #[test]
-fn a_push_waits_until_delivered_pins_are_taken_up_so_that_no_renewed_peer_is_refused() {
+fn site_check_passes_only_after_delivered_pins_are_loaded() {
     let (authority, mut slow) = site("poll", "pin");
     // Within this test it does not look at its files again.
     slow.settings.retain(|(key, _)| *key != "reread_ms");
@@ -202,7 +202,7 @@ fn under_poll_and_pin_a_new_identity_exits_75() {
 }
 
 #[test]
-fn two_networks_are_refused_with_3() {
+fn two_networks_exit_3() {
     let (_, site) = site("poll", "pin");
     site.write();
     let mut command = site.command();
@@ -228,7 +228,7 @@ fn two_networks_are_refused_with_3() {
 }
 
 #[test]
-fn without_a_network_a_daemon_runs_as_gossip_and_pin_and_one_that_comes_restarts_it() {
+fn daemon_without_network_uses_gossip_and_restarts_when_one_is_added() {
     let (_, site) = site("gossip", "pin");
     site.write();
     let with = std::fs::read_to_string(site.config()).unwrap();
@@ -263,7 +263,7 @@ fn without_a_network_a_daemon_runs_as_gossip_and_pin_and_one_that_comes_restarts
 }
 
 #[test]
-fn files_that_are_wrong_change_nothing_and_are_named() {
+fn invalid_config_is_reported_and_not_loaded() {
     let (_, mut site) = site("poll", "pin");
     site.start();
     let taken_up = |site: &Site| site.counter("grid_site_files_taken_up");
@@ -294,7 +294,7 @@ fn files_that_are_wrong_change_nothing_and_are_named() {
 }
 
 #[test]
-fn systemd_is_told_when_it_runs_and_when_it_ends() {
+fn systemd_is_notified_of_ready_and_stopping() {
     let (_, mut site) = site("poll", "pin");
     let socket = site.folder().join("notify");
     let listener = std::os::unix::net::UnixDatagram::bind(&socket).unwrap();
@@ -316,7 +316,7 @@ fn systemd_is_told_when_it_runs_and_when_it_ends() {
 }
 
 #[test]
-fn a_daemon_that_was_killed_does_not_run_although_another_process_has_its_number() {
+fn site_check_detects_killed_daemon_despite_pid_reuse() {
     let (_, mut site) = site("poll", "pin");
     site.start();
     assert_eq!(check(&site).0, Some(0));
@@ -333,7 +333,7 @@ fn a_daemon_that_was_killed_does_not_run_although_another_process_has_its_number
 }
 
 #[test]
-fn a_daemon_that_is_stopping_is_not_one_that_runs_as_declared() {
+fn site_check_fails_while_daemon_is_stopping() {
     let (_, mut site) = site("poll", "pin");
     site.start();
     let check = |site: &Site| {

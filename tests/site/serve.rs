@@ -35,7 +35,7 @@ fn is_nobody(site: &Site, caller: Option<&Certified>) -> bool {
 }
 
 #[test]
-fn a_site_serves_its_gateways_and_its_peers_under_both_trusts() {
+fn site_serves_gateways_and_peers_under_both_trust_modes() {
     let authority = Authority::new();
     for trust in ["pin", "spiffe"] {
         let (site, peer, _provider) = site(&authority, trust);
@@ -79,7 +79,7 @@ fn a_site_serves_its_gateways_and_its_peers_under_both_trusts() {
 }
 
 #[test]
-fn a_stranger_is_closed_before_http_under_both_trusts() {
+fn untrusted_client_is_closed_before_http_under_both_trust_modes() {
     let authority = Authority::new();
     let elsewhere = Authority::new();
     let both = [ServerAuth, ClientAuth];
@@ -139,7 +139,7 @@ fn an_expired_peer_is_refused_under_pin_too() {
 }
 
 #[test]
-fn a_pin_that_is_taken_away_ends_the_connection_of_its_peer() {
+fn removing_pin_closes_peer_connection() {
     let authority = Authority::new();
     let (mut site, peer, _provider) = site(&authority, "pin");
     let mut caller = Caller::connect(site.socket(), Some(&peer)).unwrap();
@@ -156,7 +156,7 @@ fn a_pin_that_is_taken_away_ends_the_connection_of_its_peer() {
 }
 
 #[test]
-fn a_provider_that_shows_nothing_to_read_is_not_one_that_was_scraped() {
+fn scrape_without_samples_is_not_a_success() {
     let authority = Authority::new();
     let mut site = Site::new("atlas", &authority);
     let nothing = [
@@ -190,7 +190,7 @@ fn a_provider_that_shows_nothing_to_read_is_not_one_that_was_scraped() {
 }
 
 #[test]
-fn head_is_answered_as_get_is_without_a_body() {
+fn head_returns_get_headers_without_body() {
     let authority = Authority::new();
     let (site, peer, _provider) = site(&authority, "pin");
     let body = served(&site, &peer).body;

@@ -91,7 +91,7 @@ fn load_and_score_reach_a_peer_until_the_site_leaves_on_sigterm() {
 }
 
 #[test]
-fn a_daemon_that_restarts_with_its_clock_a_year_back_is_heard() {
+fn gossip_is_accepted_after_restart_with_clock_a_year_back() {
     require!("faketime");
     let (mut atlas, mut borealis, provider) = pair("gossip");
     atlas.start();

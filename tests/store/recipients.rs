@@ -64,7 +64,7 @@ fn put_back(bench: &Bench, declared: &str) {
 }
 
 #[test]
-fn an_old_clone_neither_lets_somebody_in_who_left_nor_shuts_out_who_joined() {
+fn old_clone_does_not_revert_recipient_changes() {
     let bench = all_current();
     let (carol, otto) = (Person::new(), Person::new());
     name_them(&bench, &[("otto", &otto.key)]);
@@ -89,7 +89,7 @@ fn an_old_clone_neither_lets_somebody_in_who_left_nor_shuts_out_who_joined() {
 }
 
 #[test]
-fn somebody_who_was_taken_out_of_the_recipients_opens_nothing_after_the_next_push() {
+fn removed_recipient_loses_access_after_next_push() {
     let bench = all_current();
     let (carol, otto) = (Person::new(), Person::new());
     name_them(&bench, &[("otto", &otto.key), ("carol", &carol.key)]);
@@ -148,7 +148,7 @@ fn somebody_who_was_taken_out_of_the_recipients_opens_nothing_after_the_next_pus
 }
 
 #[test]
-fn any_command_that_writes_takes_out_who_is_named_no_more() {
+fn any_writing_command_removes_undeclared_recipients() {
     let bench = all_current();
     let carol = Person::new();
     let all = [
@@ -175,7 +175,7 @@ fn any_command_that_writes_takes_out_who_is_named_no_more() {
 }
 
 #[test]
-fn who_made_the_store_stays_when_another_operator_pushes_and_one_named_no_more_is_told() {
+fn creator_keeps_access_and_undeclared_writer_is_warned() {
     let bench = all_current();
     let otto = Person::new();
     let maria = public_key(&bench.path("../config/grid/identity.txt"));
@@ -211,7 +211,7 @@ fn who_made_the_store_stays_when_another_operator_pushes_and_one_named_no_more_i
 }
 
 #[test]
-fn a_secret_that_is_not_sealed_yet_is_to_be_sealed_for_whoever_made_the_store_too() {
+fn secret_encryption_hint_includes_store_creator() {
     let bench = all_current();
     let maker = public_key(&bench.path("../config/grid/identity.txt"));
     let (carol, otto) = (Person::new(), Person::new());
@@ -247,7 +247,7 @@ fn a_secret_that_is_not_sealed_yet_is_to_be_sealed_for_whoever_made_the_store_to
 }
 
 #[test]
-fn somebody_with_a_new_key_before_the_old_one_is_who_opened_the_store_and_not_shut_out_of_it() {
+fn identity_file_with_new_and_old_key_keeps_access_during_key_change() {
     let bench = all_current();
     let file = bench.path("../config/grid/identity.txt");
     let old = public_key(&file);

@@ -373,7 +373,7 @@ mod tests {
     }
 
     #[test]
-    fn an_age_is_in_its_largest_unit() {
+    fn age_is_formatted_in_largest_unit() {
         let formatted = [0, 59, 119, 120, 7_199, 7_200, 172_799, 172_800].map(ago);
         assert_eq!(
             formatted,

@@ -57,7 +57,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_is_split_as_bash_splits_it() {
+    fn command_line_is_split_like_bash() {
         assert_eq!(words("grid push at"), ["grid", "push", "at"]);
         assert_eq!(words("grid  push "), ["grid", "push", ""]);
         assert_eq!(words("grid --mesh=a:b @e"), ["grid", "--mesh=a:b", "@e"]);

@@ -314,7 +314,7 @@ mod tests {
     }
 
     #[test]
-    fn columns_are_counted_in_characters_and_a_line_ends_without_spaces() {
+    fn columns_count_characters_and_trailing_spaces_are_trimmed() {
         let line = Line::new()
             .column(TextStyle::Plain, "größe", 8)
             .column(TextStyle::Plain, "x", 4)
@@ -352,7 +352,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_is_broken_between_words_and_goes_on_below_a_column() {
+    fn line_wraps_between_words_with_hanging_indent() {
         let line = push_line("sent 0.4 s, loaded accounts, applied billing and more, check ok");
         let at = |width| line.styled(Some(width));
         insta::assert_snapshot!([at(200), at(100), at(80), at(40), at(5)].join("---\n"), @r#"
@@ -382,13 +382,13 @@ mod tests {
     }
 
     #[test]
-    fn columns_come_closer_before_a_line_is_broken() {
+    fn column_padding_shrinks_before_line_wraps() {
         let line = push_line("sent 0.4 s, loaded accounts");
         insta::assert_snapshot!(line.styled(Some(80)), @"round 0  atlas     named    never sent  sent 0.4 s, loaded accounts");
     }
 
     #[test]
-    fn a_command_between_backticks_is_broken_only_where_no_line_has_room_for_it() {
+    fn backticked_command_wraps_only_when_wider_than_line() {
         let line =
             Line::of("`grid push --behind` finishes this, or `grid push atlas borealis`, or `a b");
         let at = |width| line.styled(Some(width));
@@ -407,7 +407,7 @@ mod tests {
     }
 
     #[test]
-    fn a_word_that_is_longer_than_the_terminal_stays_whole() {
+    fn word_wider_than_terminal_is_not_split() {
         let word = "x".repeat(95);
         for width in [1, 20, 33, 40, 95, 96] {
             let text = Line::of(format!("error: {word} and more")).styled(Some(width));

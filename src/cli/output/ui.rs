@@ -373,7 +373,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_cause_that_an_error_says_itself_is_not_said_again() {
+    fn cause_already_in_error_message_is_not_repeated() {
         let denied = || anyhow::Error::new(io::Error::from(io::ErrorKind::PermissionDenied));
         let says = |text: &str| causes(&denied().context(text.to_owned()));
         assert_eq!(

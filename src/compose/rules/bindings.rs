@@ -179,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_looks_at_the_files_of_a_consumer_whose_provider_has_admitted_it() {
+    fn composing_granted_consumer_leaves_file_list_packed() {
         let held = bound_at("billing", "broker:1@m0", "m0");
         let mut sample = cross_node("billing:1").sent("m1", vec![("billing", held)]);
         let sent = sample.fleet.get_mut("m1").unwrap().sent.as_mut().unwrap();
@@ -193,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn who_does_not_wait_is_bound_at_once() {
+    fn consumer_with_wait_false_is_bound_immediately() {
         let mut sample = cross_node("");
         sample.declare("billing@m1<broker?");
         assert_eq!(sample.composed("m1"), "billing(broker:1@m0)[]");
@@ -219,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn of_several_in_use_the_newest_that_is_acknowledged_counts() {
+    fn newest_acknowledged_generation_in_use_is_chosen() {
         let sample = cross_node("billing:1 billing:2")
             .rotated("broker", "billing")
             .rotated("broker", "billing")
@@ -229,13 +229,13 @@ mod tests {
     }
 
     #[test]
-    fn an_older_generation_that_nobody_uses_is_not_gone_back_to() {
+    fn consumer_does_not_fall_back_to_unused_generation() {
         let sample = cross_node("billing:1").rotated("broker", "billing");
         assert_eq!(sample.composed("m1"), "billing waits for broker");
     }
 
     #[test]
-    fn a_cut_generation_is_not_gone_back_to() {
+    fn consumer_does_not_fall_back_to_cut_generation() {
         let sample = cross_node("billing:1")
             .sent("m1", vec![("billing", bound("broker:1@m0"))])
             .cut("broker", "billing");
@@ -246,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn every_machine_of_the_provider_has_to_acknowledge() {
+    fn every_provider_machine_must_acknowledge_grant() {
         let mut sample = cross_node("billing:1").sent("m2", vec![("broker", with(""))]);
         sample.declare("broker@m0+m2");
         assert_eq!(sample.composed("m1"), "billing waits for broker");
@@ -255,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn a_further_machine_that_never_had_a_list_counts_only_against_who_is_not_bound() {
+    fn new_provider_machine_blocks_only_unbound_consumers() {
         let mut sample = cross_node("billing:1");
         sample.declare("broker@m0+m2");
         assert_eq!(sample.composed("m1"), "billing waits for broker");
@@ -267,7 +267,7 @@ mod tests {
     }
 
     #[test]
-    fn who_would_be_told_another_host_waits_for_every_machine_and_stays_where_it_is() {
+    fn host_change_keeps_old_binding_until_all_provider_machines_acknowledge() {
         let mut sample = cross_node("billing:1").sent(
             "m1",
             vec![("billing", bound_at("billing", "broker:1@m0", "m0"))],
@@ -285,7 +285,7 @@ mod tests {
     }
 
     #[test]
-    fn who_would_be_told_another_host_waits_also_beside_a_machine_of_the_provider() {
+    fn host_change_also_blocks_consumer_colocated_with_provider() {
         let mut sample = cross_node("billing:1").sent(
             "m1",
             vec![("billing", bound_at("billing", "broker:1@m0", "m0"))],
@@ -301,7 +301,7 @@ mod tests {
     }
 
     #[test]
-    fn one_machine_at_least_has_to_acknowledge_even_for_who_is_bound() {
+    fn bound_consumer_needs_at_least_one_acknowledgement() {
         let mut sample = cross_node("billing:1");
         sample.declare("broker@m2");
         let sample = sample.sent(
@@ -315,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn a_list_that_the_same_bundle_loads_first_will_do() {
+    fn colocated_provider_needs_no_prior_acknowledgement() {
         let sample = Sample::of(&["broker@m0", "billing@m0<broker", "audit@m0<billing"])
             .minted("broker", "billing")
             .minted("billing", "audit");
@@ -326,7 +326,7 @@ mod tests {
     }
 
     #[test]
-    fn while_an_attempt_is_not_settled_both_lists_have_to_hold_the_grant() {
+    fn unsettled_attempt_requires_grant_in_both_lists() {
         let dropped = cross_node("billing:1").attempted("m0", vec![("broker", with(""))]);
         assert_eq!(dropped.composed("m1"), "billing waits for broker");
         let added = cross_node("").attempted("m0", vec![("broker", with("billing:1"))]);
@@ -336,7 +336,7 @@ mod tests {
     }
 
     #[test]
-    fn a_provider_that_rule_5_takes_away_acknowledges_nothing() {
+    fn revoked_provider_acknowledges_no_grants() {
         let mut sample = cross_node("billing:1").minted("cluster", "broker");
         sample.declare("cluster@m3");
         sample.declare("broker@m0<cluster");
@@ -345,14 +345,14 @@ mod tests {
     }
 
     #[test]
-    fn a_provider_on_no_machine_is_waited_for() {
+    fn consumer_waits_for_unassigned_provider() {
         let mut sample = cross_node("billing:1");
         sample.declare("broker");
         assert_eq!(sample.composed("m1"), "billing waits for broker");
     }
 
     #[test]
-    fn the_rest_of_the_machine_goes_ahead() {
+    fn waiting_consumer_does_not_block_other_services() {
         let mut sample = cross_node("");
         sample.declare("other@m1");
         assert_eq!(sample.composed("m1"), "other()[]; billing waits for broker");

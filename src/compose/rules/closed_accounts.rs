@@ -60,7 +60,7 @@ mod tests {
     use crate::compose::sample::{Sample, bound, manifest, node, with};
 
     #[test]
-    fn who_has_a_closed_account_is_shut_out_in_the_release_that_has_it() {
+    fn service_is_locked_out_in_releases_bound_to_closed_account() {
         let sample = Sample::of(&["broker@m0", "billing@m1<broker"])
             .minted("broker", "billing")
             .sent("m0", vec![("broker", with("billing:1"))])

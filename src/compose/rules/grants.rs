@@ -73,7 +73,7 @@ mod tests {
     }
 
     #[test]
-    fn the_newest_generation_of_a_consumer_that_is_assigned_is_on_the_list() {
+    fn newest_generation_of_assigned_consumer_is_granted() {
         let sample = Sample::of(&["broker@m0", "billing@m1<broker"]);
         assert_eq!(broker(&sample), "");
         let sample = sample.minted("broker", "billing");
@@ -83,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn a_consumer_that_is_on_no_machine_or_consumes_no_more_is_on_no_list() {
+    fn unassigned_or_former_consumer_is_not_granted() {
         let mut sample = Sample::of(&["broker@m0", "billing<broker"]).minted("broker", "billing");
         assert_eq!(broker(&sample), "");
         sample.declare("billing@m1");
@@ -91,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn an_account_that_was_issued_by_hand_needs_no_consumption() {
+    fn manually_issued_account_is_granted_without_consumes() {
         let mut sample = Sample::of(&["broker@m0"]).issued("broker", "visitor");
         assert_eq!(broker(&sample), "visitor:1");
         sample.declare("visitor@m1<broker");
@@ -99,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn an_account_that_was_issued_for_who_is_declared_to_consume_goes_with_the_declaration() {
+    fn account_issued_to_declared_consumer_follows_declaration() {
         let on = |text: &str| {
             let mut sample =
                 Sample::of(&["broker@m0", "billing@m1<broker"]).issued("broker", "billing");
@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn every_generation_in_use_stays_on_the_list_by_last_sent_and_by_attempt() {
+    fn generations_in_sent_and_attempted_releases_stay_granted() {
         let sample = Sample::of(&["broker@m0", "billing@m1<broker"])
             .minted("broker", "billing")
             .rotated("broker", "billing")
@@ -131,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn who_left_the_declaration_keeps_its_account_while_it_is_in_use() {
+    fn undeclared_consumer_keeps_account_while_in_use() {
         let sample = Sample::of(&["broker@m0"])
             .minted("broker", "billing")
             .sent("m3", vec![("billing", bound("broker:1@m0"))]);
@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn a_revoked_generation_is_on_no_list_although_it_is_in_use() {
+    fn revoked_generation_is_not_granted_even_if_in_use() {
         let sample = Sample::of(&["broker@m0", "billing@m1<broker"])
             .minted("broker", "billing")
             .sent("m1", vec![("billing", bound("broker:1@m0"))])
@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cut_generation_is_on_no_list_and_the_newer_one_is() {
+    fn cut_generation_is_replaced_by_newer_grant() {
         let sample = Sample::of(&["broker@m0", "billing@m1<broker"])
             .minted("broker", "billing")
             .sent("m1", vec![("billing", bound("broker:1@m0"))])
@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_wanted_before_stays_granted_beside_what_is_wanted_now() {
+    fn old_and_new_wants_are_both_granted() {
         let mut sample = Sample::of(&["broker@m0", "billing@m1<broker"])
             .minted("broker", "billing")
             .sent("m1", vec![("billing", bound("broker:1@m0"))]);

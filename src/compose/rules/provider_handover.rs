@@ -210,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn a_provider_goes_on_where_its_host_is_declared_for_another_machine() {
+    fn provider_continues_when_same_host_moves_to_another_machine() {
         let moved = |host: &str| Sample::of(&["broker@m1"]).hosted("broker", host);
         let sent = |sample: Sample| sample.sent("m0", vec![("broker", at("db"))]);
         assert_eq!(on_m0(&sent(moved("db"))), ["broker"]);
@@ -229,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn of_machines_that_a_provider_leaves_at_once_each_closes_its_accounts() {
+    fn provider_leaving_all_machines_at_once_does_not_continue() {
         let both = |sample: Sample| {
             let sample = sample.sent("m0", vec![("broker", at("db"))]);
             sample.sent("m1", vec![("broker", at("db"))])
@@ -243,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn a_machine_that_consumers_are_not_sent_to_has_its_accounts_at_its_own_address() {
+    fn account_endpoint_of_non_host_machine_is_its_own_address() {
         let sample = |on: &str, host: &str| Sample::of(&[on]).hosted("broker", host);
         let place = |sample: &Sample, on: &str| {
             let broker = &sample.mesh.services["broker"];
@@ -263,7 +263,7 @@ mod tests {
     }
 
     #[test]
-    fn what_leaves_and_does_not_go_on_closes_accounts_that_may_be_those_of_others() {
+    fn leaving_provider_that_does_not_continue_closes_shared_accounts() {
         let held = |held| Sample::of(&["broker@m1"]).sent("m0", vec![("broker", held)]);
         let closes =
             |sample: &Sample, wanted: Vec<(&str, ServiceManifest)>, continuing: &[&str]| {
@@ -282,7 +282,7 @@ mod tests {
     }
 
     #[test]
-    fn a_provider_goes_on_where_the_address_that_it_had_is_its_declared_host_now_and_the_reverse() {
+    fn provider_continues_when_host_matches_machine_address() {
         // Sent without a host, to the machine at address m0.
         let moved = |host: &str| Sample::of(&["broker@m1"]).hosted("broker", host);
         let sent = |sample: Sample| sample.sent("m0", vec![("broker", with("billing:1"))]);
@@ -298,7 +298,7 @@ mod tests {
     }
 
     #[test]
-    fn a_provider_that_comes_and_is_put_back_goes_on_where_it_was() {
+    fn arriving_provider_continues_on_old_machine_after_rollback() {
         let comes = || Sample::of(&["broker@m0"]).hosted("broker", "db");
         assert!(on_m0(&comes()).is_empty());
         let moving = comes().sent("m1", vec![("broker", at("db"))]);
@@ -310,7 +310,7 @@ mod tests {
     }
 
     #[test]
-    fn of_a_machine_of_which_nothing_is_known_all_that_are_elsewhere_go_on() {
+    fn unknown_machine_treats_hosted_providers_elsewhere_as_continuing() {
         let sample = Sample::of(&["broker@m1", "own@m1", "web@m0"]).hosted("broker", "db");
         assert_eq!(on_m0(&sample), ["broker"]);
         let known = sample.sent("m0", vec![("web", with(""))]);

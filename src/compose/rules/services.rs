@@ -249,7 +249,7 @@ mod tests {
     use crate::compose::sample::{Sample, bound, bound_unwaited, name, node, with};
 
     #[test]
-    fn a_service_that_leaves_stays_while_it_is_in_use_there() {
+    fn removed_provider_is_kept_while_in_use() {
         let sample = Sample::of(&["billing@m1<broker"])
             .minted("broker", "billing")
             .sent("m0", vec![("broker", with("billing:1"))]);
@@ -265,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn a_service_that_leaves_stays_while_an_attempt_may_use_it_there() {
+    fn removed_provider_is_kept_while_attempt_may_use_it() {
         let sample = Sample::of(&["billing@m1<broker"])
             .minted("broker", "billing")
             .sent("m0", vec![("broker", with("billing:1"))])
@@ -274,7 +274,7 @@ mod tests {
     }
 
     #[test]
-    fn what_starts_first_stays_while_the_new_machine_may_have_lost_it() {
+    fn start_first_service_is_kept_while_new_machine_is_uncertain() {
         let sample = Sample::of(&["broker@m1"])
             .starts_first("broker")
             .sent("m0", vec![("broker", with(""))])
@@ -285,7 +285,7 @@ mod tests {
     }
 
     #[test]
-    fn a_service_in_use_elsewhere_leaves() {
+    fn provider_leaves_machine_when_consumers_are_bound_elsewhere() {
         let sample = Sample::of(&["broker@m2", "billing@m1<broker"])
             .minted("broker", "billing")
             .sent("m0", vec![("broker", with("billing:1"))])
@@ -294,7 +294,7 @@ mod tests {
     }
 
     #[test]
-    fn a_service_that_provides_no_more_closes_its_accounts_before_it_changes() {
+    fn former_provider_closes_accounts_before_changing() {
         let sample = |others: &[&str]| {
             Sample::of(others)
                 .provides_no_more("broker")
@@ -312,7 +312,7 @@ mod tests {
     }
 
     #[test]
-    fn services_that_are_bound_in_a_circle_and_all_leave_do_not_keep_each_other() {
+    fn removed_services_in_binding_cycle_do_not_keep_each_other() {
         let circle = |others: &[&str]| {
             Sample::of(others)
                 .minted("a", "b")
@@ -328,7 +328,7 @@ mod tests {
     }
 
     #[test]
-    fn what_stops_first_waits_for_its_removal_from_the_old_machine() {
+    fn stop_first_service_waits_for_removal_from_old_machine() {
         let sample = Sample::of(&["broker@m1"]).sent("m0", vec![("broker", with(""))]);
         assert_eq!(
             sample.composed("m1"),
@@ -340,7 +340,7 @@ mod tests {
     }
 
     #[test]
-    fn its_removal_is_awaited_also_from_a_machine_that_only_may_have_it() {
+    fn stop_first_service_waits_for_removal_from_uncertain_machine() {
         let sample = Sample::of(&["broker@m1"]).attempted("m0", vec![("broker", with(""))]);
         assert_eq!(
             sample.composed("m1"),
@@ -349,7 +349,7 @@ mod tests {
     }
 
     #[test]
-    fn what_starts_first_stays_on_the_old_machine_until_the_new_one_has_it() {
+    fn start_first_service_stays_until_new_machine_acknowledges() {
         let sample = Sample::of(&["broker@m1"])
             .starts_first("broker")
             .sent("m0", vec![("broker", with(""))]);
@@ -360,7 +360,7 @@ mod tests {
     }
 
     #[test]
-    fn one_to_which_somebody_binds_starts_first_whatever_it_says() {
+    fn provider_with_bound_consumers_always_starts_first() {
         let sample = Sample::of(&["broker@m1", "billing@m2<broker"])
             .minted("broker", "billing")
             .sent("m0", vec![("broker", with("billing:1"))])
@@ -370,7 +370,7 @@ mod tests {
     }
 
     #[test]
-    fn a_service_that_is_said_to_be_gone_is_not_awaited() {
+    fn move_does_not_wait_for_forgotten_service() {
         let sample = Sample::of(&["broker@m1"])
             .sent("m0", vec![("broker", with(""))])
             .forgotten("m0", "broker");
@@ -378,7 +378,7 @@ mod tests {
     }
 
     #[test]
-    fn a_service_that_was_there_before_does_not_wait_for_removals() {
+    fn already_deployed_service_does_not_wait_for_removals() {
         let sample = Sample::of(&["broker@m1"])
             .sent("m0", vec![("broker", with(""))])
             .sent("m1", vec![("broker", with(""))]);
@@ -395,7 +395,7 @@ mod tests {
     }
 
     #[test]
-    fn a_revoked_service_is_composed_away_and_does_not_wait() {
+    fn revoked_service_is_removed_and_does_not_wait() {
         assert_eq!(revoked(&[]).composed("m1"), "billing is revoked");
     }
 
@@ -411,7 +411,7 @@ mod tests {
     }
 
     #[test]
-    fn issuing_again_ends_a_revocation() {
+    fn reissuing_account_ends_revocation() {
         let sample = revoked(&[]).issued("broker", "billing");
         assert_eq!(
             sample.composed("m1"),
@@ -420,7 +420,7 @@ mod tests {
     }
 
     #[test]
-    fn a_revoked_service_leaves_its_old_machine_although_it_starts_first() {
+    fn revoked_start_first_service_leaves_old_machine() {
         let mut sample = revoked(&[]);
         sample.declare("billing@m2<broker");
         let sample = sample.starts_first("billing");
@@ -429,7 +429,7 @@ mod tests {
     }
 
     #[test]
-    fn the_list_of_a_service_that_waits_is_current_all_the_same() {
+    fn waiting_service_still_gets_current_grant_list() {
         let sample = Sample::of(&["cluster@m0", "broker@m1<cluster", "billing@m2<broker"])
             .minted("cluster", "broker")
             .minted("broker", "billing")

@@ -162,7 +162,7 @@ mod tests {
     use crate::compose::sample::{Sample, bound, name, node};
 
     #[test]
-    fn an_account_and_its_providers_machine_are_in_use_by_last_sent_and_by_attempt() {
+    fn sent_and_attempted_releases_mark_accounts_and_machines_in_use() {
         let sample = Sample::of(&[])
             .sent("m1", vec![("billing", bound("broker:1@m0"))])
             .attempted("m1", vec![("billing", bound("broker:2@m2"))]);

@@ -296,7 +296,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_ssh_says_tells_the_step() {
+    fn ssh_stderr_maps_to_failed_step() {
         for (stderr, step) in [
             ("Host key verification failed.", FailedStep::HostKey),
             (
@@ -317,7 +317,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_connection_that_never_was_is_one_to_try_again() {
+    fn only_failure_to_connect_is_retryable() {
         for (stderr, is_none) in [
             ("ssh: connect to host x port 22: Connection refused", true),
             (

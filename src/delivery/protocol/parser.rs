@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_login_shell_prints_before_is_noise_and_not_believed() {
+    fn login_shell_output_before_greeting_is_noise() {
         assert_eq!(
             read(b"Welcome\nend applied\ngrid-receive 1\nend applied\n").unwrap(),
             [
@@ -171,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn no_escape_sequence_and_no_invalid_utf_8_comes_through() {
+    fn escape_sequences_and_invalid_utf8_are_replaced() {
         assert_eq!(
             after_hello(b"out web \x1b[31mred\x07\xff\xc2\x9b\xe2\x80\xae\n").unwrap(),
             [Message::Out {
@@ -182,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn a_frame_is_bytes_and_not_lines() {
+    fn frame_payload_is_not_parsed_as_lines() {
         let web = ServiceName::new("web").unwrap();
         assert_eq!(
             after_hello(b"frame list web 12\nend applied\n\nend refused\n").unwrap(),
@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_of_the_protocol_is_refused() {
+    fn malformed_protocol_lines_are_rejected() {
         for line in [
             "end",
             "end won",
@@ -228,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_too_long_is_refused() {
+    fn oversized_line_or_output_is_rejected() {
         assert_eq!(after_hello(&[b'x'; 9000]), Err(ProtocolError::LongLine));
         let many = "note x\n".repeat(200_000);
         assert_eq!(
@@ -239,7 +239,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_bytes_are_read_without_a_panic(chunks in prop::collection::vec(prop::collection::vec(any::<u8>(), 0..300), 0..20)) {
+        fn arbitrary_bytes_do_not_panic(chunks in prop::collection::vec(prop::collection::vec(any::<u8>(), 0..300), 0..20)) {
             let mut parser = Parser::default();
             parser.push(b"grid-receive 1\n");
             for chunk in chunks {
@@ -249,7 +249,7 @@ mod tests {
         }
 
         #[test]
-        fn lines_like_those_of_the_protocol_are_read_the_same_however_they_are_cut(
+        fn parsing_is_independent_of_chunk_boundaries(
             lines in prop::collection::vec("(step|out|fail|frame|end|applied|loaded|note|log|want|token)( [ -~é\u{1b}]{0,12}| web| -| [0-9]{1,3}){0,4}", 0..20),
             cut in 1_usize..40,
         ) {

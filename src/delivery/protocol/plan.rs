@@ -303,7 +303,7 @@ mod tests {
     }
 
     #[test]
-    fn a_send_leaves_unverified_what_has_a_list_or_a_check_and_does_not_change() {
+    fn send_skips_verification_of_unchanged_services_with_list_or_check() {
         let broker: &[&str] = &["commands/broker/load=l", "services/broker/grants.txt=web"];
         let web: &[&str] = &["commands/web/check=c", "services/web/a=1"];
         let plain: &[&str] = &["services/web/a=1"];
@@ -338,7 +338,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_not_there_before_is_verified_by_the_send() {
+    fn send_verifies_new_services() {
         let manifest = |services| {
             let sample = Sample::of(&[]).sent("m0", services);
             let sent = sample.fleet["m0"].sent.clone();

@@ -363,7 +363,7 @@ mod tests {
     }
 
     #[test]
-    fn a_break_is_certain_to_change_nothing_but_for_one_at_the_end_of_the_files() {
+    fn broken_transfer_is_refused_except_on_last_write() {
         let tar = tar();
         let minute = Duration::from_secs(60);
         let mut clone_socket = Vec::new();

@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn the_config_says_what_the_declaration_leaves_open() {
+    fn ssh_config_supplies_undeclared_settings() {
         let route = routed(
             "Host atlas\n HostName 10.0.0.1\n User deploy\n Port 2222\n IdentityFile ~/.ssh/prod\n IdentitiesOnly yes\n\
              UserKnownHostsFile ~/.ssh/prod_hosts /etc/hosts.known\n ConnectTimeout 3\n ProxyJump none\n",
@@ -251,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn a_match_block_does_not_pass_for_the_host_before_it() {
+    fn match_block_ends_preceding_host_block() {
         let route = routed(
             "Host atlas\n User deploy\nMatch host borealis\n Port 99\nHost *\n Port 23\n",
             None,
@@ -261,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn a_machine_behind_a_jump_host_or_a_command_is_never_reached_directly() {
+    fn proxy_jump_and_proxy_command_are_resolved() {
         let proxy = |config: &str| routed(config, None).map(|route| route.proxy);
         assert_eq!(
             proxy("Host atlas\n ProxyJump maria@a:2222,b\n"),
@@ -287,7 +287,7 @@ mod tests {
     }
 
     #[test]
-    fn files_are_named_with_quotes_and_tokens_as_for_ssh() {
+    fn paths_support_ssh_quoting_and_tokens() {
         let route = routed(
             "HostName '10.0.0.%h'\nUser deploy\nIdentityFile \"~/.ssh/my %h.key\" # mine\nIdentityFile none\nIdentityFile %d/%n-%r\n\
              UserKnownHostsFile \"/a b\" /%p%%\nGlobalKnownHostsFile /var/lib/sss/known_hosts\nConnectTimeout 1m\n\

@@ -336,7 +336,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_included_stands_in_its_place_and_under_its_host() {
+    fn include_expands_in_place_under_enclosing_host() {
         let home = home(&[
             (
                 "config",
@@ -358,7 +358,7 @@ mod tests {
     }
 
     #[test]
-    fn the_systems_file_comes_last_and_includes_from_its_own_directory() {
+    fn system_config_is_read_last_with_relative_includes() {
         let home = home(&[
             ("config", "Host atlas\n User maria\n"),
             ("system/ssh_config", "Include more/*\nUser all\nPort 9\n"),
@@ -378,7 +378,7 @@ mod tests {
     }
 
     #[test]
-    fn a_match_block_applies_nowhere_and_is_named_where_it_would_lead_elsewhere() {
+    fn match_block_is_skipped_and_reported_if_it_affects_route() {
         let home = home(&[
             (
                 "config",
@@ -405,7 +405,7 @@ mod tests {
     }
 
     #[test]
-    fn files_that_include_themselves_are_refused_and_absent_ones_say_nothing() {
+    fn include_cycle_is_rejected_and_missing_files_are_ignored() {
         let home = home(&[("config", "# \u{fc}\nInclude none ~/.ssh\nInclude con*\n")]);
         let refused = read(&home).unwrap_err().to_string();
         assert!(refused.contains("more than 16 deep"), "{refused}");

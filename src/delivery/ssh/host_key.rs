@@ -207,7 +207,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_past_the_bound_is_refused_and_not_taken_for_what_its_beginning_says() {
+    fn oversized_known_hosts_is_rejected() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("known_hosts");
         let file = std::fs::File::create(&path).unwrap();
@@ -243,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_is_known_for_its_very_name_and_port() {
+    fn host_key_matches_only_exact_name_and_port() {
         let plain = format!("atlas,10.0.0.1 ssh-ed25519 {ED} comment\n");
         assert_eq!(judged(&plain, &route("ATLAS", 22)), Ok(()));
         assert_eq!(judged(&plain, &route("10.0.0.1", 22)), Ok(()));
@@ -254,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_a_changed_a_revoked_and_a_certified_key_are_told_apart() {
+    fn unknown_changed_revoked_and_certified_keys_are_distinguished() {
         let atlas = route("atlas", 22);
         let other = ED.replace("kRZ", "kRA");
         insta::assert_snapshot!(judged("", &atlas).unwrap_err(), @"the host key of atlas:22 is not known: ssh-ed25519 SHA256:fx2sNuXD7Wc1vO7Or0lHzLG0ZW8NxciF4rJOmrGO/Pw");
@@ -278,7 +278,7 @@ mod tests {
     }
 
     #[test]
-    fn only_kinds_that_are_known_are_asked_for() {
+    fn only_known_host_key_algorithms_are_requested() {
         let atlas = route("atlas", 22);
         let text =
             format!("atlas ssh-rsa {ED}\natlas ssh-ed25519 {ED}\nbor ecdsa-sha2-nistp256 {ED}\n");
@@ -290,7 +290,7 @@ mod tests {
     }
 
     #[test]
-    fn patterns_have_stars_question_marks_and_exceptions() {
+    fn host_patterns_support_wildcards_and_negation() {
         for (patterns, name, is) in [
             ("*.example.org", "a.example.org", true),
             ("*.example.org", "example.org", false),

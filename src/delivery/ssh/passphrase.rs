@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn a_passphrase_is_asked_for_once_for_many_machines() {
+    fn passphrase_is_prompted_once_for_all_machines() {
         let (person, passphrases) = person(&["wrong", "right"]);
         for _ in 0..5 {
             let Ok(unlocked) = passphrases.unlock(Path::new("key"), is_right);
@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn three_wrong_ones_are_enough_and_silence_is_not_asked_again() {
+    fn prompting_stops_after_three_wrong_or_one_missing_passphrase() {
         let (invalid, passphrases) = person(&["a", "b", "c", "right"]);
         for _ in 0..2 {
             let Ok(unlocked) = passphrases.unlock(Path::new("key"), is_right);

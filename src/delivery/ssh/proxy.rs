@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn a_proxy_command_has_its_tokens_filled_in() {
+    fn proxy_command_tokens_are_expanded() {
         assert_eq!(
             route().expand("nc -x '%r@p' %h %p %n 100%% %q %", |_| None),
             "nc -x 'deploy@p' fe80::1 2222 atlas 100% %q %"
@@ -183,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn nested_jumps_go_in_their_order_and_what_looks_like_an_option_is_refused() {
+    fn jump_hosts_keep_order_and_option_like_hosts_are_rejected() {
         let jumps = |text: &str| -> Vec<String> { text.split(',').map(str::to_owned).collect() };
         let command = jump(&jumps("a,u@b:22"), &route()).unwrap();
         let words: Vec<_> = command.iter().map(|a| a.to_str().unwrap()).collect();

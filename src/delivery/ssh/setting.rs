@@ -187,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn a_time_has_units_or_is_in_seconds() {
+    fn time_value_parses_units_and_defaults_to_seconds() {
         let time = |text| {
             setting(text)
                 .time()
@@ -207,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn a_port_may_be_named() {
+    fn port_accepts_service_name() {
         assert_eq!(setting("ssh").port(), Ok(22));
         assert_eq!(setting("2222").port(), Ok(2222));
         assert!(setting("70000").port().is_err());

@@ -41,7 +41,7 @@ fn why(json: &str) -> String {
 }
 
 #[test]
-fn a_document_is_json_for_people_too_and_is_read_back() {
+fn document_round_trips_as_readable_json() {
     insta::assert_snapshot!(text(), @r#"
     {
       "format": 1,
@@ -88,7 +88,7 @@ fn a_document_is_json_for_people_too_and_is_read_back() {
 }
 
 #[test]
-fn a_newer_format_is_told_from_damage() {
+fn newer_format_is_distinguished_from_corruption() {
     let newer = text().replace("\"format\": 1", "\"format\": 2");
     assert_eq!(
         Document::from_json(newer.as_bytes()),
@@ -99,7 +99,7 @@ fn a_newer_format_is_told_from_damage() {
 }
 
 #[test]
-fn a_damaged_document_is_refused_and_never_taken_for_an_empty_one() {
+fn corrupt_document_is_rejected() {
     let whole = text();
     for end in (0..whole.trim_end().len()).step_by(7) {
         let refused = Document::from_json(&whole.as_bytes()[..end]);
@@ -145,7 +145,7 @@ fn a_damaged_document_is_refused_and_never_taken_for_an_empty_one() {
 }
 
 #[test]
-fn a_document_is_bounded() {
+fn document_size_and_epoch_count_are_limited() {
     let mut large = document().to_json().unwrap();
     large.resize(MAX_DOCUMENT_BYTES, b' ');
     assert_eq!(Document::from_json(&large), Ok(document()));
@@ -167,7 +167,7 @@ fn a_document_is_bounded() {
 }
 
 #[test]
-fn the_words_about_a_damaged_document_are_bounded_and_clean() {
+fn corruption_message_is_truncated_and_sanitized() {
     let field = format!("\\u001b[2J{}", "a".repeat(5000));
     let invalid = text().replace("\"format\": 1", &format!("\"format\": 1, \"{field}\": 1"));
     let why = why(&invalid);
@@ -176,7 +176,7 @@ fn the_words_about_a_damaged_document_are_bounded_and_clean() {
 }
 
 #[test]
-fn the_fullest_document_is_far_below_its_bound() {
+fn largest_document_is_far_below_size_limit() {
     let mut ledger = Ledger::new();
     for number in 0..64 {
         let replica = Replica::new(&"a".repeat(63)).unwrap();
@@ -191,7 +191,7 @@ fn the_fullest_document_is_far_below_its_bound() {
 
 proptest! {
     #[test]
-    fn every_ledger_is_read_back_as_it_was(
+    fn any_ledger_round_trips(
         steps in proptest::collection::vec((0_u8..70, any::<u64>(), 0_u64..3, any::<bool>(), any::<bool>()), 0..80),
         nanosecond in 0_i32..1_000_000_000
     ) {

@@ -39,7 +39,7 @@ fn with(header: Header, value: impl AsRef<[u8]>) -> Result<Report, ReportError> 
 }
 
 #[test]
-fn a_report_is_read_out_of_its_headers_whatever_their_case_order_and_company() {
+fn parsing_ignores_header_case_order_and_unrelated_headers() {
     let replica = Replica::new("gw-0").unwrap();
     let report = Report::new(EPOCH.parse().unwrap(), 7, 2, true, replica).unwrap();
     assert_eq!(read(&good()), Ok(report.clone()));
@@ -57,7 +57,7 @@ fn a_report_is_read_out_of_its_headers_whatever_their_case_order_and_company() {
 }
 
 #[test]
-fn each_header_is_there_exactly_once() {
+fn missing_or_repeated_header_is_rejected() {
     for header in Header::ALL {
         let mut without = good();
         without.retain(|(name, _)| *name != header.name());
@@ -82,7 +82,7 @@ fn each_header_is_there_exactly_once() {
 }
 
 #[test]
-fn a_number_is_a_canonical_decimal() {
+fn numeric_headers_must_be_canonical_decimals() {
     for header in [Header::Sequence, Header::Rejected] {
         for invalid in [
             "", " ", " 7", "7 ", "\t7", "+7", "-7", "-0", "07", "00", "0x7", "7f", "7.0", "7e1",
@@ -111,7 +111,7 @@ fn a_number_is_a_canonical_decimal() {
 }
 
 #[test]
-fn every_other_value_has_one_spelling_too() {
+fn non_numeric_headers_must_be_canonical() {
     for invalid in ["", "2", "0", "01", "1.0", " 1", "1 ", "v1", "one"] {
         assert_eq!(
             with(Header::Version, invalid),
@@ -179,7 +179,7 @@ fn every_other_value_has_one_spelling_too() {
 }
 
 #[test]
-fn the_version_is_judged_before_what_another_version_may_not_have() {
+fn version_is_checked_before_other_headers() {
     let headers = [(Header::Version.name(), b"2".to_vec())];
     assert_eq!(read(&headers), Err(ReportError::Version));
     assert_eq!(
@@ -191,7 +191,7 @@ fn the_version_is_judged_before_what_another_version_may_not_have() {
 }
 
 #[test]
-fn a_value_beyond_the_bound_is_431_a_body_413_and_all_else_400() {
+fn errors_map_to_status_431_413_or_400() {
     for header in Header::ALL {
         for bytes in [MAX_VALUE_BYTES + 1, 1 << 20] {
             let error = with(header, vec![b','; bytes]).unwrap_err();
@@ -222,7 +222,7 @@ fn a_value_beyond_the_bound_is_431_a_body_413_and_all_else_400() {
 }
 
 #[test]
-fn the_greatest_sequence_and_counter_are_for_rejected_evidence() {
+fn maximum_sequence_and_counter_are_reserved_for_rejections() {
     let max = u64::MAX.to_string();
     for header in [Header::Sequence, Header::Rejected] {
         assert_eq!(
@@ -242,7 +242,7 @@ fn the_greatest_sequence_and_counter_are_for_rejected_evidence() {
 }
 
 #[test]
-fn a_refusal_says_which_header_and_what_would_be_right() {
+fn error_names_header_and_expected_value() {
     let said = [
         with(Header::Sequence, "+1"),
         with(Header::Version, "2"),
@@ -261,7 +261,7 @@ fn a_refusal_says_which_header_and_what_would_be_right() {
 
 proptest! {
     #[test]
-    fn what_a_reporter_writes_is_read_back(
+    fn report_round_trips_through_headers(
         bytes: [u8; 16], sequence: u64, rejected: u64, clean: bool, replica in "[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?"
     ) {
         let replica = Replica::new(&replica).unwrap();
@@ -273,7 +273,7 @@ proptest! {
     }
 
     #[test]
-    fn no_bytes_are_read_as_a_report_that_writes_other_bytes(
+    fn accepted_headers_serialize_to_same_bytes(
         values in proptest::collection::vec(proptest::collection::vec(any::<u8>(), 0..40), 6)
     ) {
         let headers = Header::ALL.iter().zip(&values);

@@ -41,7 +41,7 @@ fn standing(ledger: &Ledger, number: u8) -> Option<EvidenceState> {
 }
 
 #[test]
-fn the_first_report_of_an_epoch_is_held_against_the_counter_0() {
+fn first_report_of_epoch_is_compared_with_counter_zero() {
     for (first, then) in [
         (report(0, 0, true), EvidenceState::Clean),
         (report(9, 0, true), EvidenceState::Clean),
@@ -65,7 +65,7 @@ fn the_first_report_of_an_epoch_is_held_against_the_counter_0() {
 }
 
 #[test]
-fn an_identical_report_writes_nothing_and_renews_nothing() {
+fn identical_report_changes_nothing_and_does_not_refresh() {
     for first in [
         report(4, 0, true),
         report(4, 3, true),
@@ -81,7 +81,7 @@ fn an_identical_report_writes_nothing_and_renews_nothing() {
 }
 
 #[test]
-fn the_same_sequence_with_anything_else_different_is_a_conflict() {
+fn same_sequence_with_different_content_is_conflict() {
     let mut ledger = after(&[report(4, 3, false)]);
     let before = ledger.clone();
     let other_replica = Replica::new("gw-1").unwrap();
@@ -116,7 +116,7 @@ fn a_lower_sequence_or_a_lower_counter_is_a_conflict() {
 }
 
 #[test]
-fn a_newer_report_with_a_higher_counter_is_rejected_whatever_the_flag_says() {
+fn higher_counter_marks_epoch_rejected_regardless_of_clean_flag() {
     for clean in [true, false] {
         let mut ledger = after(&[report(4, 0, true)]);
         let verdict = ledger.report(&report(5, 1, clean), at(1));
@@ -129,7 +129,7 @@ fn a_newer_report_with_a_higher_counter_is_rejected_whatever_the_flag_says() {
 }
 
 #[test]
-fn a_newer_clean_report_with_the_same_counter_clears_its_epochs_evidence_and_no_others() {
+fn clean_report_with_same_counter_clears_only_its_epoch() {
     let mut ledger = after(&[report(4, 3, false), of(2, 1, 3, false)]);
     let verdict = ledger.report(&report(5, 3, true), at(1));
     assert_eq!(verdict, Verdict::Accepted { changed: true });
@@ -141,7 +141,7 @@ fn a_newer_clean_report_with_the_same_counter_clears_its_epochs_evidence_and_no_
 }
 
 #[test]
-fn a_newer_report_with_the_same_counter_that_is_not_clean_is_rejected() {
+fn unclean_report_with_same_counter_marks_epoch_rejected() {
     let mut ledger = after(&[report(4, 0, true)]);
     let verdict = ledger.report(&report(5, 0, false), at(1));
     assert_eq!(verdict, Verdict::Accepted { changed: true });
@@ -149,7 +149,7 @@ fn a_newer_report_with_the_same_counter_that_is_not_clean_is_rejected() {
 }
 
 #[test]
-fn nothing_newer_follows_the_greatest_sequence_and_nothing_clean_the_greatest_counter() {
+fn maximum_sequence_and_counter_are_terminal() {
     let mut ledger = after(&[report(MAX, 3, false)]);
     for late in [report(MAX - 1, 3, true), report(0, 3, true)] {
         assert!(matches!(
@@ -201,7 +201,7 @@ fn full() -> Ledger {
 }
 
 #[test]
-fn the_65th_epoch_has_no_room_while_all_records_are_fresh() {
+fn epoch_65_overflows_while_all_records_are_fresh() {
     let mut ledger = full();
     let before = ledger.clone();
     let verdict = ledger.report(&of(64, 1, 0, true), at(300));
@@ -213,7 +213,7 @@ fn the_65th_epoch_has_no_room_while_all_records_are_fresh() {
 }
 
 #[test]
-fn the_oldest_stale_clean_record_makes_room() {
+fn oldest_stale_clean_record_is_evicted() {
     let mut ledger = full();
     let verdict = ledger.report(&of(64, 1, 0, true), at(301));
     assert_eq!(verdict, Verdict::Accepted { changed: true });
@@ -247,7 +247,7 @@ fn the_oldest_stale_clean_record_makes_room() {
 }
 
 #[test]
-fn rejected_evidence_makes_no_room_until_it_is_cleared() {
+fn rejected_record_is_not_evicted_until_cleared() {
     let mut ledger = Ledger::new();
     for number in 0..64 {
         ledger.report(&of(number, 1, 1, false), at(0));
@@ -262,7 +262,7 @@ fn rejected_evidence_makes_no_room_until_it_is_cleared() {
 }
 
 #[test]
-fn what_an_operator_clears_keeps_its_baseline() {
+fn cleared_epoch_keeps_counter_baseline() {
     let mut ledger = after(&[report(4, 3, false), of(2, 1, 0, true)]);
     assert_eq!(ledger.clear(epoch(9), at(1)), ClearOutcome::Unknown);
     assert_eq!(ledger.clear(epoch(2), at(1)), ClearOutcome::NothingInForce);
@@ -301,7 +301,7 @@ fn what_an_operator_clears_keeps_its_baseline() {
 }
 
 #[test]
-fn clearing_what_is_stale_leaves_what_is_fresh_in_force() {
+fn clear_stale_keeps_fresh_rejections() {
     let mut ledger = after(&[report(1, 1, false), of(2, 1, 0, true)]);
     ledger.report(&of(3, 1, 1, false), at(1));
     assert_eq!(ledger.clear_stale(at(300)), []);
@@ -312,7 +312,7 @@ fn clearing_what_is_stale_leaves_what_is_fresh_in_force() {
 }
 
 #[test]
-fn a_clock_that_jumps_back_makes_nothing_stale_and_no_age_negative() {
+fn backward_clock_jump_causes_no_staleness_or_negative_age() {
     let mut ledger = after(&[report(1, 0, true)]);
     let record = ledger.record(epoch(1)).unwrap();
     for now in [at(-1), at(-1_000_000), Timestamp::MIN] {
@@ -327,7 +327,7 @@ fn a_clock_that_jumps_back_makes_nothing_stale_and_no_age_negative() {
 }
 
 #[test]
-fn a_record_from_the_future_is_not_fresh_until_then() {
+fn future_record_is_redated_to_now() {
     let mut ledger = after(&[report(1, 0, true)]);
     assert!(!ledger.redate(at(0)));
     assert!(ledger.redate(at(-1_000_000)));
@@ -340,7 +340,7 @@ proptest! {
     /// For any reports: at most 64 records exist, sequences increase, counters never decrease, only a newer clean
     /// report ends a rejection, and a refused report changes nothing.
     #[test]
-    fn what_is_held_only_moves_forward(
+    fn stored_reports_advance_monotonically(
         steps in proptest::collection::vec((0_u8..70, 0_u64..4, 0_u64..3, any::<bool>(), -400_i64..900), 0..300)
     ) {
         let mut ledger = Ledger::new();

@@ -44,7 +44,7 @@ fn settle(reporter: &mut Reporter) -> Vec<(u64, u64, bool)> {
 }
 
 #[test]
-fn a_report_is_the_same_until_it_is_acknowledged_and_a_later_one_follows_it() {
+fn pending_report_is_repeated_until_acknowledged() {
     let mut reporter = fresh();
     reporter.observe(Count::By(1), false).unwrap();
     assert_eq!(next(&mut reporter), (1, 1, false));
@@ -57,7 +57,7 @@ fn a_report_is_the_same_until_it_is_acknowledged_and_a_later_one_follows_it() {
 }
 
 #[test]
-fn what_was_not_sent_is_drawn_together_and_its_rejection_is_seen() {
+fn unsent_observations_coalesce_without_losing_rejection() {
     let mut reporter = fresh();
     reporter.observe(Count::To(0), true).unwrap();
     reporter.next(&[]).unwrap();
@@ -79,7 +79,7 @@ fn what_was_not_sent_is_drawn_together_and_its_rejection_is_seen() {
 }
 
 #[test]
-fn what_cannot_be_reported_changes_nothing() {
+fn invalid_observation_leaves_state_unchanged() {
     let mut reporter = fresh();
     reporter.observe(Count::To(5), false).unwrap();
     let before = reporter.clone();
@@ -107,7 +107,7 @@ fn what_cannot_be_reported_changes_nothing() {
 }
 
 #[test]
-fn what_a_process_left_is_sent_before_the_next_ones_and_stays_its_own() {
+fn reports_of_previous_process_are_sent_first_under_its_epoch() {
     let mut reporter = fresh();
     let first = reporter.epoch();
     assert_eq!(reporter.start(&mut Counted(1)), Ok(false));
@@ -129,7 +129,7 @@ fn what_a_process_left_is_sent_before_the_next_ones_and_stays_its_own() {
 }
 
 #[test]
-fn of_many_processes_rejections_are_kept_and_merely_clean_ones_go() {
+fn full_process_queue_drops_clean_runs_and_keeps_rejections() {
     let mut reporter = fresh();
     let mut rng = Counted(1);
     for process in 0..MAX_EARLIER_RUNS {
@@ -152,7 +152,7 @@ fn of_many_processes_rejections_are_kept_and_merely_clean_ones_go() {
 }
 
 #[test]
-fn a_204_is_believed_only_with_the_echo_of_this_very_report() {
+fn status_204_acknowledges_only_with_matching_echo() {
     let report = Report::new(Epoch::from_bytes([1; 16]), 7, 0, true, replica()).unwrap();
     let epoch = "01".repeat(16);
     let of = |lines: &[(&str, &str)]| {
@@ -188,7 +188,7 @@ fn a_204_is_believed_only_with_the_echo_of_this_very_report() {
 }
 
 #[test]
-fn a_state_that_grid_did_not_write_is_refused() {
+fn invalid_state_file_is_rejected() {
     let mut reporter = fresh();
     reporter.observe(Count::By(3), false).unwrap();
     reporter.next(&[]).unwrap();
@@ -369,7 +369,7 @@ impl World {
 
 proptest! {
     #[test]
-    fn whatever_dies_and_is_lost_no_report_is_a_contradiction_and_no_rejection_is_lost(steps in steps()) {
+    fn crashes_and_lost_messages_cause_no_conflict_or_lost_rejection(steps in steps()) {
         let mut rng = Counted(0);
         let disk = Reporter::new(replica(), &mut rng).to_json().unwrap();
         let mut world = World {

@@ -223,7 +223,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_lock_that_is_let_go_is_free_although_a_process_that_starts_still_has_its_file() {
+    fn dropped_lock_is_released_despite_inherited_descriptor() {
         let dir = tempfile::tempdir().unwrap();
         let kept = AtomicFile::new(dir.path().join("kept"), 0o600, 10);
         let lock = Lock::take(&kept, Duration::ZERO).unwrap();

@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_published_is_read_back_and_reading_leaves_nothing_behind() {
+    fn published_document_round_trips_and_read_creates_no_files() {
         let (dir, mut store) = store();
         let empty = store.read(NONE).unwrap();
         assert_eq!((empty.document, &empty.version), (None, &Version::Absent));
@@ -136,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn who_expects_another_state_writes_nothing() {
+    fn publish_with_stale_version_conflicts() {
         let (_dir, mut store) = store();
         let first = store.publish(&document(1), &Version::Absent, NONE).unwrap();
         let second = store.publish(&document(2), &first.version, NONE).unwrap();
@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn who_holds_the_lock_is_waited_for_within_the_time_given() {
+    fn publish_waits_for_lock_until_timeout() {
         let (_dir, mut store) = store();
         let lock = Lock::take(&store.0, NONE).unwrap();
         let refused = store.publish(&document(1), &Version::Absent, Duration::from_millis(20));
@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_killed_writer_left_is_no_hindrance_and_no_link_is_followed() {
+    fn leftover_temporary_file_is_replaced_without_following_symlink() {
         let (dir, mut store) = store();
         fs::write(store.0.with_suffix(".next"), b"{ \"format\": 1, \"con").unwrap();
         let first = store.publish(&document(1), &Version::Absent, NONE).unwrap();
@@ -186,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn a_damaged_or_newer_file_is_refused_and_stays_as_it_is() {
+    fn corrupt_or_newer_file_is_rejected_and_not_overwritten() {
         let (_dir, mut store) = store();
         let large = vec![b' '; MAX_DOCUMENT_BYTES + 1];
         let newer = br#"{ "format": 2 }"#;
@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_a_file_is_not_read() {
+    fn directory_path_and_missing_parent_are_errors() {
         let dir = tempfile::tempdir().unwrap();
         let mut store = FileStatusStore::new(dir.path());
         assert!(matches!(
@@ -219,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn a_home_that_cannot_be_read_says_where_why_and_what_to_do() {
+    fn read_error_names_path_cause_and_remedy() {
         let store = FileStatusStore::new("/var/lib/grid/prod/status.json");
         let damaged = DocumentError::Damaged {
             why: "EOF while parsing a value at line 1 column 0".to_owned(),

@@ -56,7 +56,7 @@ fn holds(writer: &Writer<MemoryStatusStore>, report: &Report) -> bool {
 }
 
 #[test]
-fn reports_that_wait_together_are_applied_in_order_by_one_write() {
+fn batched_reports_are_applied_in_order_in_one_write() {
     let mut writer = writer([]);
     let reports = [
         of(1, 1, 0, true),
@@ -169,7 +169,7 @@ fn the_condition_goes_stale_without_a_report() {
 }
 
 #[test]
-fn a_report_after_the_clock_jumped_back_dates_the_others_anew() {
+fn report_after_backward_clock_jump_redates_other_records() {
     let mut writer = writer([]);
     take(&mut writer, &[of(1, 1, 0, true)], 0);
     take(&mut writer, &[of(2, 1, 0, true)], -1000);
@@ -185,7 +185,7 @@ fn a_report_after_the_clock_jumped_back_dates_the_others_anew() {
 }
 
 #[test]
-fn an_operators_clearing_is_persisted_with_its_condition() {
+fn clear_is_persisted_with_condition() {
     let mut writer = writer([]);
     take(
         &mut writer,
@@ -215,7 +215,7 @@ fn an_operators_clearing_is_persisted_with_its_condition() {
 }
 
 #[test]
-fn the_labels_are_the_five_and_each_its_own() {
+fn event_labels_are_stable() {
     let labels = Event::ALL.map(Event::label);
     assert_eq!(
         labels,
@@ -233,7 +233,7 @@ proptest! {
     /// Under any faults and concurrent writes: 204 implies the report is persisted with a matching condition, every
     /// failure is reported and counted, and a retry without faults gets a verdict.
     #[test]
-    fn what_is_acknowledged_is_persisted(
+    fn acknowledged_reports_are_persisted(
         batches in proptest::collection::vec(
             (
                 proptest::collection::vec((0_u8..5, 0_u64..6, 0_u64..3, any::<bool>()), 0..4),
@@ -341,7 +341,7 @@ fn three_conflicts_exhaust_the_attempts() {
 }
 
 #[test]
-fn a_failed_write_is_unknown_and_the_identical_report_is_answered_by_what_is_there() {
+fn failed_write_answers_unknown_and_retry_reflects_stored_state() {
     for (fault, again) in [
         (Fault::FailBefore, ACCEPTED),
         (Fault::ShowsOld, ACCEPTED),
@@ -361,7 +361,7 @@ fn a_failed_write_is_unknown_and_the_identical_report_is_answered_by_what_is_the
 }
 
 #[test]
-fn what_may_not_be_durable_is_published_once_more_before_it_is_acknowledged() {
+fn possibly_undurable_document_is_republished_before_acknowledgement() {
     let report = of(1, 1, 0, true);
     let mut writer = writer([Fault::FailAfter, Fault::FailBefore]);
     take(&mut writer, std::slice::from_ref(&report), 0);
@@ -402,7 +402,7 @@ fn what_may_not_be_durable_is_published_once_more_before_it_is_acknowledged() {
 }
 
 #[test]
-fn a_failed_write_leaves_known_what_did_not_depend_on_it() {
+fn failed_write_keeps_answers_that_do_not_depend_on_it() {
     let mut writer = writer([]);
     take(&mut writer, &[of(1, 5, 0, true)], 0);
     writer.home_mut().faults.push_back(Fault::FailBefore);
@@ -425,7 +425,7 @@ fn a_failed_write_leaves_known_what_did_not_depend_on_it() {
 }
 
 #[test]
-fn a_home_that_cannot_be_read_makes_all_unknown_and_is_not_written() {
+fn unreadable_storage_answers_unknown_and_is_not_written() {
     let mut writer = writer([]);
     writer.home_mut().unreadable = true;
     let outcome = take(&mut writer, &[of(1, 1, 0, true), of(2, 1, 0, true)], 0);
@@ -440,7 +440,7 @@ fn a_home_that_cannot_be_read_makes_all_unknown_and_is_not_written() {
 }
 
 #[test]
-fn past_the_deadline_nothing_more_is_begun() {
+fn no_operation_starts_after_deadline() {
     // The deadline passes after `steps` steps.
     for (steps, reads) in [(0, 0), (1, 1)] {
         let mut writer = writer([]);

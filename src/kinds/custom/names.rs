@@ -77,7 +77,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_what_files_variables_and_templates_take() {
+    fn extension_type_entry_variable_and_want_names_are_validated() {
         assert!(Extension::new("json5").is_ok());
         for wrong in ["", "a.b", "TXT", "../x", &"a".repeat(17)] {
             assert!(Extension::new(wrong).is_err(), "{wrong}");

@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn a_template_says_what_it_says_and_keeps_its_last_newline() {
+    fn rendering_escapes_no_html_and_keeps_trailing_newline() {
         let said = render(
             "t",
             "{{ a }}<&>{{ b|tojson }}\n",
@@ -268,7 +268,7 @@ mod tests {
     }
 
     #[test]
-    fn a_template_in_the_declaration_parses_or_is_refused() {
+    fn inline_template_syntax_is_validated() {
         assert!(Inline::try_from("{{ host }}:{{ port }}".to_owned()).is_ok());
         insta::assert_snapshot!(Inline::try_from("{{ host }".to_owned()).unwrap_err(), @"unexpected `}`, expected end of variable block");
     }

@@ -99,7 +99,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn strings_whole_numbers_and_booleans_read_back_from_json() {
+    fn strings_integers_and_booleans_round_trip_through_json() {
         let wants: CustomWants =
             toml::from_str("scope = \"read\"\nrate = -5\nadmin = false").unwrap();
         let json = serde_json::to_string(&wants).unwrap();
@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn what_no_template_could_take_is_refused_where_it_stands() {
+    fn unsupported_wants_are_rejected_with_location() {
         let errors: Vec<String> = ["a = 1.5", "a = [1]", "a-b = 1", "kind = 1"]
             .into_iter()
             .map(|text| toml::from_str::<CustomWants>(text).unwrap_err().to_string())

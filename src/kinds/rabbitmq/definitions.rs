@@ -237,7 +237,7 @@ mod tests {
     }
 
     #[test]
-    fn a_password_hash_is_what_the_broker_computes() {
+    fn password_hash_matches_rabbitmq_sha256_scheme() {
         // python3: base64.b64encode(bytes([1,2,3,4]) + hashlib.sha256(bytes([1,2,3,4]) + b"hunter2").digest())
         assert_eq!(
             password_hash(
@@ -249,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn a_list_names_users_by_hash_and_marks_users_and_vhosts() {
+    fn list_has_password_hashes_and_tags_users_and_vhosts() {
         let list = Desk::new()
             .list(&[
                 (1, 1, "vhost = \"/\"\nexisting = true\nwrite = \"\""),
@@ -273,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn one_name_with_two_passwords_is_refused_by_name() {
+    fn user_with_two_passwords_is_rejected() {
         let desk = Desk::new();
         let wants = Wants::Rabbitmq(RabbitmqWants::default());
         let account = |salt| Account {
@@ -294,7 +294,7 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_list_is_a_document_too() {
+    fn empty_list_is_valid_definitions_document() {
         assert_eq!(
             Desk::new().list(&[]).unwrap(),
             "{\"users\":[],\n\"vhosts\":[],\n\"permissions\":[]}\n"
@@ -302,7 +302,7 @@ mod tests {
     }
 
     #[test]
-    fn a_generation_that_stands_twice_may_do_what_either_entry_says() {
+    fn duplicate_generation_gets_union_of_permissions() {
         let desk = Desk::new();
         let grants = |accounts: &[(usize, u32, &str)]| {
             let list: serde_json::Value =
@@ -331,7 +331,7 @@ mod tests {
     }
 
     #[test]
-    fn a_vhost_that_somebody_takes_as_made_by_hand_is_marked_for_nobody() {
+    fn vhost_declared_existing_by_any_consumer_is_not_managed() {
         let list = Desk::new()
             .list(&[
                 (0, 1, "vhost = \"shared\"\nexisting = true"),

@@ -135,7 +135,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_broker_has_that_is_not_ours_is_told_with_where_existing_goes() {
+    fn foreign_or_missing_vhost_and_user_get_hints() {
         let service = ServiceName::new("broker").unwrap();
         let hint = |line: &str| diagnose(&service, &[line.to_owned()]);
         let line = "vhost billing exists but is not tagged grid.prod.broker; set existing = true to use it unchanged";
@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn a_rabbitmqctl_that_does_not_reach_the_broker_is_told_with_what_to_write() {
+    fn rabbitmqctl_connection_failures_get_hints() {
         let service = ServiceName::new("broker").unwrap();
         let hint = |lines: &[&str]| {
             let lines: Vec<String> = lines.iter().map(|&line| line.to_owned()).collect();
@@ -217,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn the_script_says_it_in_these_words() {
+    fn script_contains_messages_that_hints_match() {
         let script = include_str!("admit.sh");
         for words in [FOREIGN, MISSING, RECOVERED, NO_RESPONSE, NOT_STARTED] {
             assert!(script.contains(words.trim()), "{words}");

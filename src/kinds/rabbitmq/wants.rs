@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_said_is_a_vhost_of_the_consumers_name_and_everything_on_it() {
+    fn default_wants_are_consumer_vhost_with_full_permissions() {
         let wants = read("").unwrap();
         assert_eq!(wants, RabbitmqWants::default());
         assert_eq!(
@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_said_reads_back_from_json() {
+    fn wants_round_trip_through_json() {
         let wants = read(
             r#"vhost = "/"
             existing = true
@@ -160,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wrong_want_is_refused_where_it_stands_and_with_what_would_be_right() {
+    fn invalid_wants_are_rejected_with_location_and_expected_value() {
         let errors: Vec<String> = [
             "vhost = \"\"",
             "vhost = \"a/b\"",

@@ -288,7 +288,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_line_is_cut_around_what_is_wrong() {
+    fn long_line_is_cropped_around_error() {
         let text = format!("{}WRONG{}", "a".repeat(1000), "b".repeat(1000));
         let at = Position::new(1, &text, 1000, 1005);
         assert_eq!(at.column, 1001);
@@ -298,7 +298,7 @@ mod tests {
     }
 
     #[test]
-    fn a_place_after_the_end_of_its_line_is_marked_once() {
+    fn position_past_end_of_line_has_width_one() {
         let at = Position::new(1, "a = ", 4, 9);
         assert_eq!((at.column, at.width), (5, 1));
         let at = Position::new(1, "", 0, 0);
@@ -306,7 +306,7 @@ mod tests {
     }
 
     #[test]
-    fn no_secret_is_shown_that_was_written_by_mistake() {
+    fn excerpt_masks_pasted_secrets() {
         let text = "key = \"AGE-SECRET-KEY-1XYZ9\", \"AGE-SECRET-KEY-1A\"";
         let at = Position::new(1, text, 6, 10);
         assert_eq!(
@@ -328,7 +328,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_in_a_line_can_steer_a_terminal() {
+    fn excerpt_replaces_control_characters() {
         let at = Position::new(1, "\u{1b}[2J\tx", 0, 1);
         assert_eq!(at.excerpt, "\u{fffd}[2J x");
     }

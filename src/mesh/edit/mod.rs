@@ -397,7 +397,7 @@ node = \"atlas\" # for now
     }
 
     #[test]
-    fn a_service_is_assigned_where_it_is_declared_and_all_else_stays() {
+    fn assign_edits_only_declaring_file() {
         let directory = TestDir::new();
         let loaded = directory.nodes(&["@eu"]).unwrap();
         assert_eq!(loaded.mesh.services["billing"].nodes.len(), 2);
@@ -415,7 +415,7 @@ node = \"atlas\" # for now
     }
 
     #[test]
-    fn a_machine_is_put_on_hold_and_taken_off_it() {
+    fn hold_is_set_and_removed() {
         let directory = TestDir::new();
         let mut hold = Hold {
             reason: "\"moving\" \\ house".into(),
@@ -457,7 +457,7 @@ node = \"atlas\" # for now
     }
 
     #[test]
-    fn a_hold_for_all_machines_is_not_taken_from_one() {
+    fn inherited_hold_cannot_be_removed_from_one_machine() {
         let directory = TestDir::new();
         let text = format!("{MAIN}[defaults]\nhold = \"holidays\"\n");
         directory.write("mesh.toml", &text);
@@ -467,7 +467,7 @@ node = \"atlas\" # for now
     }
 
     #[test]
-    fn of_several_machines_all_are_put_on_hold_or_none() {
+    fn hold_on_several_machines_is_all_or_nothing() {
         let directory = TestDir::new();
         let hold = Hold {
             reason: "moving".into(),
@@ -524,7 +524,7 @@ node = \"atlas\" # for now
     }
 
     #[test]
-    fn where_one_file_cannot_be_written_none_is_changed() {
+    fn failed_write_of_one_file_changes_no_file() {
         let directory = TestDir::new();
         let more = "[nodes.cygnus]\n";
         directory.write("mesh.d/more.toml", more);
@@ -548,7 +548,7 @@ node = \"atlas\" # for now
     }
 
     #[test]
-    fn a_file_keeps_its_owner_and_permissions_and_a_link_stays_a_link() {
+    fn edit_preserves_owner_permissions_and_symlink() {
         let directory = TestDir::new();
         let real = directory.path().join("real.toml");
         let link = directory.path().join("mesh.d/billing.toml");

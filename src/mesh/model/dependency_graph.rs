@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn a_chain_is_counted_and_has_no_circle() {
+    fn longest_chain_is_measured_in_acyclic_graph() {
         let names = names(4);
         let chain = graph(&names, &[(0, 1), (1, 2), (0, 2), (3, 2)]);
         assert_eq!(chain.longest_chain(), 3);
@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn every_circle_is_found_and_begins_with_its_first_name() {
+    fn every_cycle_is_found_starting_at_lowest_name() {
         let names = names(7);
         // 1 -> 0 -> 2 -> 1, 5 -> 6 -> 5, and ways in and out of the first.
         let edges = [(1, 0), (0, 2), (2, 1), (3, 0), (2, 4), (5, 6), (6, 5)];
@@ -182,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_chain_needs_no_deep_stack() {
+    fn long_chain_does_not_overflow_stack() {
         let names = names(20_000);
         let mut edges: Vec<_> = (1..20_000).map(|n| (n - 1, n)).collect();
         assert_eq!(graph(&names, &edges).longest_chain(), 20_000);

@@ -606,7 +606,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_hold_ends_on_its_day() {
+    fn hold_expires_on_until_date() {
         let hold = Hold {
             reason: "rack".into(),
             until: Some(jiff::civil::date(2026, 12, 1)),
@@ -616,7 +616,7 @@ mod tests {
     }
 
     #[test]
-    fn modes_and_owners_are_read_as_chmod_and_chown_write_them() {
+    fn modes_and_owners_parse_in_chmod_and_chown_syntax() {
         assert_eq!(FileMode::parse("0640").unwrap().to_string(), "0640");
         assert_eq!(FileMode::parse("755").unwrap().bits(), 0o755);
         for invalid in ["", "8", "0888", "17777", "+640"] {
@@ -630,7 +630,7 @@ mod tests {
     }
 
     #[test]
-    fn a_zone_never_comes_from_another_region() {
+    fn zone_is_not_inherited_across_regions() {
         let location = |region: Option<&str>, zone: Option<&str>| Location {
             region: region.map(|text| Region::new(text).unwrap()),
             zone: zone.map(|text| Zone::new(text).unwrap()),

@@ -150,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn a_declaration_that_is_half_written_has_names_all_the_same() {
+    fn names_are_extracted_from_incomplete_declaration() {
         let text = "[defaults]\ntags = [\"eu\"]\n[nodes.atlas]\n[nodes.borealis]\ntags = []\n[services.broker]\nnodes = [\"atlas\", \"@eu\", \"\\u001b[2J\"]\n\
             provides = { kind = \"rabbitmq\" }\n[services.billing]\nconsumes = { broker = {} }\n[services.report]\nconsumes = [\"broker\"]\n\
             [nodes.Wrong]\n[nodes.cygnus\n";
@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn no_declaration_has_no_names() {
+    fn missing_declaration_yields_no_names() {
         assert_eq!(names(Utf8Path::new("/nonexistent")), Names::default());
     }
 }

@@ -434,7 +434,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_host_is_a_name_or_an_address_and_nothing_that_could_be_an_option_or_a_line() {
+    fn host_must_be_name_or_ip_address() {
         for good in [
             "10.0.0.1",
             "atlas.example.org",
@@ -485,13 +485,13 @@ mod tests {
     }
 
     #[test]
-    fn a_secret_key_is_refused_by_name() {
+    fn age_secret_key_is_rejected_as_recipient() {
         assert!(age_key("AGE-SECRET-KEY-1").unwrap_err().contains("secret"));
         assert!(age_key("age1nonsense").is_err());
     }
 
     #[test]
-    fn a_day_is_a_day_and_no_moment() {
+    fn date_must_be_iso_date_without_time() {
         assert!(day("2026-12-01").is_ok());
         for invalid in ["2026-13-01", "2026-12-01T10:00:00Z", "20261201", "tomorrow"] {
             assert!(day(invalid).is_err(), "{invalid}");

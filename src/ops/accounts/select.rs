@@ -141,7 +141,7 @@ mod tests {
     use super::matches;
 
     #[test]
-    fn a_star_stands_for_any_characters() {
+    fn wildcard_matches_any_characters() {
         for (pattern, text) in [
             ("*", ""),
             ("*", "a"),

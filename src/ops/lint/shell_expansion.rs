@@ -73,7 +73,7 @@ mod tests {
     use super::first_expansion;
 
     #[test]
-    fn what_a_shell_would_fill_in_is_found_and_a_script_is_left_alone() {
+    fn shell_expansions_are_detected_outside_scripts() {
         let first_expansion = |words: &[&str]| {
             let words: Vec<String> = words.iter().map(|&argument| argument.to_owned()).collect();
             first_expansion(&words).unwrap_or("-").to_owned()

@@ -84,7 +84,7 @@ mod tests {
     use crate::store::Identity;
 
     #[test]
-    fn the_keys_that_open_a_file_are_counted_in_its_header() {
+    fn recipients_are_counted_from_age_header() {
         let keys: Vec<age::x25519::Recipient> = (0..3)
             .map(|_| Identity::generate().public().parse().unwrap())
             .collect();

@@ -217,7 +217,7 @@ mod tests {
     use crate::store::Identity;
 
     #[test]
-    fn a_file_has_a_secret_without_its_last_newline() {
+    fn file_secret_strips_trailing_newline() {
         let dir = tempfile::tempdir().unwrap();
         let directory = Utf8PathBuf::from_path_buf(dir.path().to_owned()).unwrap();
         let at = dir.path().join("identity.txt");
@@ -242,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn a_command_prints_a_secret_without_its_last_newline_and_sees_no_identity() {
+    fn command_secret_strips_trailing_newline_and_failures_are_reported() {
         let command = |words: &[&str]| {
             let words = words.iter().map(|&word| word.to_owned()).collect();
             SecretSource::Command(crate::types::Command::new(words).unwrap())
@@ -281,7 +281,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_is_sealed_and_not_empty() {
+    fn secret_file_must_be_encrypted_and_non_empty() {
         let dir = tempfile::tempdir().unwrap();
         let identity = Identity::generate();
         let to: age::x25519::Recipient = identity.public().parse().unwrap();

@@ -37,7 +37,7 @@ fn flaw(line: &str) -> String {
 }
 
 #[test]
-fn a_body_as_exporters_write_it_is_read() {
+fn typical_exporter_output_parses() {
     let body = "\
 # HELP queue_size The number\\nof waiting requests.
 # TYPE queue_size gauge
@@ -73,7 +73,7 @@ fn label_values_hold_braces_quotes_backslashes_and_newlines() {
 }
 
 #[test]
-fn a_line_that_is_not_the_format_is_left_out_and_those_around_it_are_read() {
+fn malformed_line_is_skipped_and_neighbours_parse() {
     for invalid in [
         "m",
         "m{",
@@ -109,7 +109,7 @@ fn a_line_that_is_not_the_format_is_left_out_and_those_around_it_are_read() {
 }
 
 #[test]
-fn each_flaw_has_its_own_reason() {
+fn each_parse_error_has_specific_reason() {
     assert_eq!(flaw("m one"), "value 1\n");
     assert_eq!(flaw("m 1e999"), "value 1\n");
     assert_eq!(flaw("m 1\r"), "value 1\n");
@@ -131,7 +131,7 @@ fn each_flaw_has_its_own_reason() {
 }
 
 #[test]
-fn a_last_line_that_broke_off_is_left_out() {
+fn unterminated_last_line_is_dropped() {
     assert_eq!(read("m 1\nm 12"), "m -> 1\nunterminated 1\n");
     assert_eq!(read("m 1\n \t"), "m -> 1\n");
     assert_eq!(read(""), "");
@@ -139,7 +139,7 @@ fn a_last_line_that_broke_off_is_left_out() {
 }
 
 #[test]
-fn every_bound_holds_at_its_edge() {
+fn limits_are_enforced_at_their_boundaries() {
     let limits = Limits::CONTRACT;
     let name = "n".repeat(limits.name);
     assert_eq!(flaw(&format!("{name} 1")), format!("{name} -> 1\n"));
@@ -173,7 +173,7 @@ fn every_bound_holds_at_its_edge() {
 }
 
 #[test]
-fn bodies_made_to_be_dear_are_read_to_their_end() {
+fn worst_case_bodies_parse_to_completion() {
     for (name, body) in dear::bodies(Limits::CONTRACT.body / 8) {
         let lines = body.bytes().filter(|byte| *byte == b'\n').count() as u64 + 1;
         let mut reader = Reader::new(body.as_bytes(), Limits::CONTRACT).unwrap();
@@ -189,7 +189,7 @@ fn bodies_made_to_be_dear_are_read_to_their_end() {
 
 proptest! {
     #[test]
-    fn no_bytes_make_the_reader_panic_or_go_past_a_bound(
+    fn arbitrary_bytes_do_not_panic_or_exceed_limits(
         body in proptest::collection::vec(
             prop_oneof![
                 4 => proptest::sample::select(&b"m{a=\"\\n\",} 1e+.#TYPE\n\t "[..]),

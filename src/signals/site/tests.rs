@@ -25,7 +25,7 @@ fn refused(text: &str) -> String {
 }
 
 #[test]
-fn a_site_with_the_contracts_values_is_short_and_reads_back() {
+fn default_settings_are_omitted_and_round_trip() {
     let mut site = site();
     site.scrapes.push(Scrape {
         provider: ProviderName::new("broker").unwrap(),
@@ -57,7 +57,7 @@ fn a_site_with_the_contracts_values_is_short_and_reads_back() {
 }
 
 #[test]
-fn every_other_value_is_written_and_reads_back() {
+fn non_default_settings_round_trip() {
     let mut site = site();
     site.mode = SignalMode::Poll;
     site.trust = PeerTrust::Spiffe;
@@ -79,7 +79,7 @@ fn every_other_value_is_written_and_reads_back() {
 const MINIMAL: &str = "format = 1\nnetwork = \"prod\"\nsite = \"atlas\"\nstate = \"/s\"\n";
 
 #[test]
-fn what_is_absent_has_the_contracts_value() {
+fn absent_settings_use_defaults() {
     let read = Site::read(MINIMAL.as_bytes()).unwrap();
     assert_eq!(read.mode, SignalMode::Gossip);
     assert_eq!(read.trust, PeerTrust::Pin);
@@ -88,7 +88,7 @@ fn what_is_absent_has_the_contracts_value() {
 }
 
 #[test]
-fn two_networks_are_refused_and_a_list_of_one_is_one() {
+fn network_list_must_not_have_two_entries() {
     let many = |list: &str| MINIMAL.replace("\"prod\"", list);
     assert!(Site::read(many("[\"prod\"]").as_bytes()).is_ok());
     assert!(
@@ -98,7 +98,7 @@ fn two_networks_are_refused_and_a_list_of_one_is_one() {
 }
 
 #[test]
-fn without_a_network_a_site_is_gossip_and_pin() {
+fn site_without_network_must_use_gossip_and_pin() {
     for none in ["network = []\n", ""] {
         let of = |more: &str| MINIMAL.replace("network = \"prod\"\n", none) + more;
         let site = Site::read(of("").as_bytes()).unwrap();
@@ -119,7 +119,7 @@ fn without_a_network_a_site_is_gossip_and_pin() {
 }
 
 #[test]
-fn what_is_unknown_newer_or_past_a_bound_is_refused() {
+fn unknown_field_newer_format_and_exceeded_limits_are_rejected() {
     assert!(refused(&format!("{MINIMAL}modus = \"poll\"\n")).contains("unknown field `modus`"));
     assert_eq!(
         refused("format = 2\nnew = 1\n"),
@@ -153,7 +153,7 @@ fn what_is_unknown_newer_or_past_a_bound_is_refused() {
 }
 
 #[test]
-fn a_pin_is_read_with_colons_and_in_any_case_and_written_plainly() {
+fn pin_parses_with_colons_in_any_case_and_is_normalized() {
     let digest = Digest::of(b"a certificate");
     let plain = digest.to_string();
     let colons: Vec<String> = plain
@@ -181,7 +181,7 @@ fn a_pin_is_read_with_colons_and_in_any_case_and_written_plainly() {
 }
 
 #[test]
-fn peers_past_a_bound_or_twice_are_refused() {
+fn excess_or_duplicate_peers_and_pins_are_rejected() {
     let peer = |name: &str, pins: &str| {
         format!("[[peers]]\nname = \"{name}\"\nhost = \"10.0.0.1\"\npins = [{pins}]\n")
     };
@@ -245,7 +245,7 @@ fn a_host_is_an_address_or_a_name_without_a_port() {
 }
 
 #[test]
-fn a_url_of_metrics_is_plain_http() {
+fn scrape_url_is_validated_and_normalized() {
     for (good, shown) in [
         (
             "http://127.0.0.1:15692/metrics",
@@ -276,7 +276,7 @@ fn a_url_of_metrics_is_plain_http() {
 }
 
 #[test]
-fn what_is_mapped_is_taken_of_peers_and_a_metric_has_one_scale() {
+fn mapped_metric_is_accepted_from_peers_and_has_one_scale() {
     let mut site = site();
     site.watches.push(watched(Signal::QueueDepth));
     let accepted = site.accepted();

@@ -43,7 +43,7 @@ fn remote_handshakes(admission: &Admission) -> Vec<Slot> {
 }
 
 #[test]
-fn strangers_and_peers_hold_248_and_eight_stay_for_local_callers() {
+fn remote_callers_get_248_slots_and_8_are_reserved_for_local() {
     let admission = admission();
     let _strangers = remote_handshakes(&admission);
     let mut local: Vec<Slot> = (0..8)
@@ -61,7 +61,7 @@ fn strangers_and_peers_hold_248_and_eight_stay_for_local_callers() {
 }
 
 #[test]
-fn a_caller_from_an_own_address_takes_the_place_of_the_oldest_that_stalls() {
+fn own_address_caller_evicts_oldest_stalled_handshake() {
     let admission = admission();
     let mut remote_handshakes = remote_handshakes(&admission);
     let mut local: Vec<Slot> = (0..8)
@@ -98,7 +98,7 @@ fn a_caller_from_an_own_address_takes_the_place_of_the_oldest_that_stalls() {
 }
 
 #[test]
-fn handshakes_from_own_addresses_leave_half_of_the_places_to_peers() {
+fn own_address_handshakes_are_limited_to_half_of_slots() {
     let admission = admission();
     let next = |ms| acquire_at(&admission, address(1), true, ms);
     let mut elsewhere = acquire(&admission, address(1000), false).unwrap();
@@ -129,7 +129,7 @@ fn handshakes_from_own_addresses_leave_half_of_the_places_to_peers() {
 }
 
 #[tokio::test]
-async fn one_whose_place_is_taken_is_told() {
+async fn evicted_handshake_is_notified() {
     let limits = Limits {
         all: 1,
         ..Limits::CONTRACT
@@ -144,7 +144,7 @@ async fn one_whose_place_is_taken_is_told() {
 }
 
 #[test]
-fn a_peer_from_an_own_address_does_not_take_what_is_kept_for_local_callers() {
+fn peer_from_own_address_cannot_use_reserved_local_slots() {
     let admission = admission();
     let _strangers = remote_handshakes(&admission);
     let mut slot = acquire(&admission, address(1), true).unwrap();
@@ -154,7 +154,7 @@ fn a_peer_from_an_own_address_does_not_take_what_is_kept_for_local_callers() {
 }
 
 #[test]
-fn a_stranger_who_becomes_a_peer_stays_counted_once() {
+fn handshake_identified_as_peer_is_counted_once() {
     let admission = admission();
     let mut remote_handshakes = remote_handshakes(&admission);
     for (n, slot) in (0..).zip(&mut remote_handshakes) {
@@ -174,7 +174,7 @@ fn a_stranger_who_becomes_a_peer_stays_counted_once() {
 }
 
 #[test]
-fn local_callers_share_the_256_and_have_no_quota() {
+fn local_callers_may_use_all_256_slots() {
     let admission = admission();
     let mut slots = Vec::new();
     for _ in 0..256 {
@@ -189,7 +189,7 @@ fn local_callers_share_the_256_and_have_no_quota() {
 }
 
 #[test]
-fn a_source_has_eight_handshakes_and_an_ipv6_source_is_a_64() {
+fn handshakes_are_limited_to_8_per_source_or_ipv6_prefix() {
     let admission = admission();
     let v6 = |text: &str| text.parse::<IpAddr>().unwrap();
     let other = v6("2001:db8:0:1:ffff::");
@@ -211,7 +211,7 @@ fn a_source_has_eight_handshakes_and_an_ipv6_source_is_a_64() {
 }
 
 #[test]
-fn a_site_has_eight_connections_and_one_past_its_share_counts_until_it_is_gone() {
+fn connections_are_limited_to_8_per_site_and_excess_counts_until_closed() {
     let admission = admission();
     let mut slots = Vec::new();
     for n in 0..8 {

@@ -39,7 +39,7 @@ fn get_page_within(
 }
 
 #[test]
-fn a_peer_sees_the_sites_own_rows_and_local_those_of_peers_too() {
+fn peer_sees_own_site_rows_and_local_caller_sees_all() {
     let cache = SignalCache::default();
     let borealis = NodeName::new("borealis").unwrap();
     let (broker, own) = rows("atlas", "broker", "queue 1\n");
@@ -126,7 +126,7 @@ fn ages(step: i64, elapsed: u64) -> Vec<u64> {
 }
 
 #[test]
-fn a_row_lives_for_two_minutes_that_passed_whatever_the_time_is_set_to() {
+fn rows_expire_after_two_minutes_regardless_of_clock_steps() {
     let (hour, decade) = (3_600_000, 315_360_000_000);
     for step in [0, hour, -hour, decade, -decade, 2_000, -2_000] {
         assert_eq!(ages(step, 0), [0, 0], "{step}");
@@ -137,7 +137,7 @@ fn a_row_lives_for_two_minutes_that_passed_whatever_the_time_is_set_to() {
 }
 
 #[test]
-fn what_is_pulled_after_the_time_was_set_stands_beside_what_was_before() {
+fn rows_before_and_after_clock_step_keep_correct_ages() {
     let cache = SignalCache::default();
     let (broker, own) = rows("atlas", "broker", "queue 1\n");
     cache.set_provider_rows(&broker, own, later(0));
@@ -174,7 +174,7 @@ fn what_is_pulled_after_the_time_was_set_stands_beside_what_was_before() {
 }
 
 #[test]
-fn one_large_exporter_hides_no_signal_that_peers_take() {
+fn large_exporter_does_not_crowd_out_signals_for_peers() {
     let many: String = (0..30_000)
         .map(|n| format!("queue_depth{{queue=\"{n}\"}} {n}\n"))
         .collect();

@@ -131,7 +131,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_address_that_says_nothing_does_not_keep_the_next_from_being_tried() {
+    async fn unresponsive_address_does_not_block_next_address() {
         let (silent, _held) = silent().await;
         let answers = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let answers = answers.local_addr().unwrap();
@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn both_kinds_of_address_are_tried_by_turns_however_many_there_are_of_one() {
+    fn ipv4_and_ipv6_addresses_are_interleaved() {
         let v6 = |n: u16| SocketAddr::new([0xfd00, 0, 0, 0, 0, 0, 0, n].into(), 1);
         let v4 = |n: u8| SocketAddr::new([10, 0, 0, n].into(), 1);
         let many = (0..20).map(v6).chain([v4(1), v4(2)]).collect();
@@ -164,7 +164,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn who_gives_up_a_name_does_not_free_the_thread_that_still_resolves_it() {
+    async fn cancelled_lookup_holds_permit_until_resolver_thread_ends() {
         static TWO: Resolver = Resolver::new(2);
         let short = Duration::from_millis(50);
         let mut ends = Vec::new();

@@ -265,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_answers_is_asked_in_time_among_a_hundred_and_ten_who_do_not() {
+    fn healthy_peers_are_polled_on_time_among_110_unresponsive_peers() {
         let mut names: Vec<String> = (0..110).map(|n| format!("a{n:03}")).collect();
         names.extend(["y".to_owned(), "z".to_owned()]);
         let (polls, at_once) = polls(&names, 0, 600);
@@ -288,7 +288,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_answers_is_asked_in_time_when_a_hundred_and_ten_fall_silent_at_once() {
+    fn healthy_peers_are_polled_on_time_when_110_peers_fail_at_once() {
         let mut names: Vec<String> = (0..110).map(|n| format!("a{n:03}")).collect();
         names.extend(["y".to_owned(), "z".to_owned()]);
         let (polls, _) = polls(&names, 100, 600);
@@ -313,7 +313,7 @@ mod tests {
     }
 
     #[test]
-    fn who_leaves_is_forgotten_and_who_comes_is_asked_at_once() {
+    fn removed_peer_is_dropped_and_new_peer_is_polled_immediately() {
         let now = Instant::now();
         let mut scheduler = PollScheduler::new(INTERVAL, 1);
         scheduler.set_members(vec![member("a"), member("b")], now);

@@ -80,7 +80,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_write_that_nobody_reads_ends_and_one_that_is_read_does_not() {
+    async fn write_times_out_only_when_peer_does_not_read() {
         let (mut near, far) = tokio::io::duplex(16);
         let mut stream = WriteTimeout::new(far, Duration::from_millis(50));
         stream.write_all(&[0; 16]).await.unwrap();

@@ -99,7 +99,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn exactly_one_spiffe_name_of_a_site_is_an_identity() {
+    fn identity_requires_exactly_one_site_spiffe_id() {
         let of = |uris: &[&'static str]| {
             let names: Vec<_> = uris.iter().map(|uri| GeneralName::URI(uri)).collect();
             spiffe(&names)
@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_certificate_is_refused() {
+    fn empty_or_oversized_certificate_is_rejected() {
         assert_eq!(Leaf::read(b""), Err(LeafError));
         assert_eq!(Leaf::read(&vec![0x30; MAX_BYTES + 1]), Err(LeafError));
     }

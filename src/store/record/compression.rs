@@ -44,7 +44,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_packed_is_unpacked_and_json_is_left_as_it_is() {
+    fn compression_round_trips_and_plain_json_passes_through() {
         let json = format!("{{\"files\":[{}]}}", "\"services/app/a\",".repeat(500));
         let packed = pack(json.as_bytes());
         assert!(packed.len() * 10 < json.len(), "{}", packed.len());
@@ -53,7 +53,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_torn_or_too_large_is_refused() {
+    fn truncated_or_oversized_record_is_rejected() {
         let packed = pack("{\"format\":1}".repeat(100).as_bytes());
         for truncated in [&packed[..3], &packed[..packed.len() - 1]] {
             assert!(unpack(truncated).is_err());

@@ -184,7 +184,7 @@ fn read_back(machine: &Machine) -> Machine {
 
 proptest! {
     #[test]
-    fn a_provision_reads_back_as_it_was(by_hand: bool, credentials in proptest::collection::vec(credential(), 1..5)) {
+    fn provision_round_trips(by_hand: bool, credentials in proptest::collection::vec(credential(), 1..5)) {
         let provision = Provision::from_stored(by_hand, credentials).unwrap();
         let bytes = encode(&ProvisionRecord::from(&provision));
         let record: ProvisionRecord = decode("provision", &bytes).unwrap();
@@ -192,7 +192,7 @@ proptest! {
     }
 
     #[test]
-    fn a_machine_reads_back_as_it_was(machine in machine()) {
+    fn machine_round_trips(machine in machine()) {
         prop_assert_eq!(read_back(&machine), machine);
     }
 }
@@ -238,7 +238,7 @@ fn pinned<R: Versioned>(name: &str) -> R {
 }
 
 #[test]
-fn records_of_format_1_are_read_for_what_they_meant() {
+fn format_1_records_still_decode() {
     let meta: Meta = pinned("meta");
     assert_eq!(meta.id().to_string(), "0123456789abcdef");
     assert_eq!(
@@ -306,7 +306,7 @@ fn records_of_format_1_are_read_for_what_they_meant() {
 }
 
 #[test]
-fn every_record_of_a_future_format_is_an_error_of_its_own() {
+fn future_format_is_reported_for_every_record_type() {
     fn refused<R: Versioned>(name: &str, text: &str) {
         let mut future: serde_json::Value = serde_json::from_str(text).unwrap();
         future["format"] = 2.into();
@@ -340,7 +340,7 @@ fn every_record_of_a_future_format_is_an_error_of_its_own() {
 }
 
 #[test]
-fn a_record_that_cannot_be_read_is_told_without_its_values() {
+fn decode_error_omits_record_values() {
     let text =
         r#"{"format":1,"by_hand":true,"generations":[{"generation":"hunter2","state":"live"}]}"#;
     let message = decode::<ProvisionRecord>("provision/broker/billing", text.as_bytes())
@@ -363,7 +363,7 @@ fn entry(command: &str) -> Entry {
 }
 
 #[test]
-fn a_journal_that_was_tampered_with_names_the_first_entry_that_does_not_hold() {
+fn journal_verification_names_first_tampered_entry() {
     let id = StoreId([1; 8]);
     let (mut head, mut chain) = (Head::initial(id), Vec::new());
     for n in 1..=5 {
@@ -399,7 +399,7 @@ fn a_journal_that_was_tampered_with_names_the_first_entry_that_does_not_hold() {
 }
 
 #[test]
-fn an_entry_is_kept_short_and_without_control_characters() {
+fn journal_entry_is_truncated_and_sanitized() {
     let long = format!("grid push \u{1b}[31m{}", "x".repeat(9000));
     let (_, bytes) = Head::initial(StoreId([1; 8])).chain(entry(&long));
     let record: JournalRecord = decode("journal", &bytes).unwrap();

@@ -420,7 +420,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_lock_that_is_let_go_is_free_although_a_process_that_starts_still_has_its_file() {
+    fn dropped_lock_is_released_despite_inherited_descriptor() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("lock");
         let holder = Holder::here("maria", "push 1", jiff::Timestamp::UNIX_EPOCH);

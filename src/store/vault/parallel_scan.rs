@@ -97,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn every_row_is_read_once_whether_few_or_many() {
+    fn every_row_is_read_exactly_once() {
         for count in [0, 1, 255, 256, 257, 5000] {
             let table = table(count);
             let read = read_all(&table, "machine/", |name, _| Ok(name.to_owned())).unwrap();
@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn an_error_in_any_row_ends_the_reading_with_it() {
+    fn error_in_any_row_aborts_scan() {
         let table = table(5000);
         for invalid in ["machine/000000", "machine/002500", "machine/004999"] {
             let read = read_all(&table, "machine/", |name, _| match name {

@@ -77,7 +77,7 @@ fn why(table: &Table, identity: &Identity) -> String {
 }
 
 #[test]
-fn a_whole_store_loads() {
+fn intact_store_loads() {
     let (table, identity) = store();
     let state = load(&table, &identity).unwrap();
     assert_eq!((state.id, state.era), (StoreId([7; 8]), Era(5)));
@@ -97,7 +97,7 @@ fn a_whole_store_loads() {
 }
 
 #[test]
-fn a_row_that_is_lost_changed_or_in_another_ones_place_is_damage() {
+fn missing_modified_or_swapped_row_is_corruption() {
     let (table, identity) = store();
     let mut lost = table.clone();
     lost.remove("provision/broker/mailer");
@@ -131,7 +131,7 @@ fn a_row_that_is_lost_changed_or_in_another_ones_place_is_damage() {
 }
 
 #[test]
-fn meta_cannot_be_changed_by_who_has_no_key_though_it_lies_in_the_open() {
+fn tampering_with_plaintext_meta_is_detected() {
     let (table, identity) = store();
     let text = String::from_utf8(table["meta"].clone()).unwrap();
     for (from, to) in [
@@ -147,7 +147,7 @@ fn meta_cannot_be_changed_by_who_has_no_key_though_it_lies_in_the_open() {
 }
 
 #[test]
-fn a_store_of_a_future_format_is_told_and_is_neither_empty_nor_damaged() {
+fn future_store_format_is_reported_as_unsupported() {
     let (table, identity) = store();
     let mut future = table.clone();
     let text = String::from_utf8(table["meta"].clone()).unwrap();
@@ -175,7 +175,7 @@ fn the_old_key_decrypts_no_rekeyed_row() {
 }
 
 #[test]
-fn changes_of_one_commit_add_up_in_their_order() {
+fn changes_in_one_commit_apply_in_order() {
     let (mut table, identity) = store();
     let atlas = NodeName::new("atlas").unwrap();
     let changes = [

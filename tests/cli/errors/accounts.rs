@@ -17,7 +17,7 @@ fn take_the_provider_away(bench: &Bench) {
 }
 
 #[test]
-fn the_last_account_is_closed_though_the_template_of_the_list_is_gone() {
+fn last_account_is_closed_after_list_template_is_deleted() {
     let bench = all_current();
     bench.grid(&["revoke", "accounts/billing"]).exits(0);
     take_the_provider_away(&bench);
@@ -38,7 +38,7 @@ fn the_last_account_is_closed_though_the_template_of_the_list_is_gone() {
 }
 
 #[test]
-fn a_list_that_cannot_be_written_any_more_says_what_to_put_back() {
+fn missing_list_template_gets_hint_to_restore_it() {
     let bench = all_current();
     let template = bench.read("accounts.list.j2");
     bench
@@ -65,7 +65,7 @@ fn a_list_that_cannot_be_written_any_more_says_what_to_put_back() {
 }
 
 #[test]
-fn a_broker_that_is_declared_twice_for_one_consumer_is_refused_with_what_to_do() {
+fn duplicate_broker_for_one_consumer_is_rejected_with_hint() {
     let bench = Bench::new(
         r#"
 [mesh]
@@ -102,7 +102,7 @@ consumes = ["orders"]
 }
 
 #[test]
-fn a_misspelt_account_is_not_told_to_have_none_yet() {
+fn misspelt_account_is_reported_as_unknown() {
     let bench = all_current();
     let seen = [
         bench.grid(&["rotate", "acounts/billing"]).exits(2),
@@ -144,7 +144,7 @@ fn a_misspelt_account_is_not_told_to_have_none_yet() {
 }
 
 #[test]
-fn an_account_of_somebody_outside_comes_back_by_a_command_that_is_accepted() {
+fn revoked_outside_account_can_be_reissued_as_hinted() {
     let bench = all_current();
     bench
         .grid(&["issue", "accounts/other", "--outside"])

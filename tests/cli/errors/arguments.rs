@@ -3,7 +3,7 @@
 use crate::support::{Bench, Seen, three_machines, told, with_billing};
 
 #[test]
-fn modes_are_composed_for_people_as_chmod_writes_them() {
+fn compose_prints_modes_in_octal_except_with_json_flag() {
     let bench = three_machines();
     let people = bench.grid(&["compose", "cygnus"]).exits(0);
     let programs = bench.grid(&["compose", "cygnus", "--json"]).exits(0);
@@ -17,7 +17,7 @@ fn modes_are_composed_for_people_as_chmod_writes_them() {
 }
 
 #[test]
-fn a_command_without_json_refuses_it_and_unlock_has_it() {
+fn json_flag_is_rejected_where_unsupported_and_works_for_unlock() {
     let bench = three_machines();
     for arguments in [
         &["init", "x", "--json"][..],

@@ -12,7 +12,7 @@ fn after_a_try(bench: &Bench, folder: &str, arguments: &[&str]) -> Seen {
 }
 
 #[test]
-fn a_mesh_that_is_begun_with_the_identity_of_a_try_is_told_how_to_have_its_own() {
+fn init_with_identity_from_try_explains_how_to_create_own() {
     let bench = Bench::bare();
     bench.grid(&["try", "../grid-try-1"]).exits(0);
     bench.grid(&["try", "../play"]).exits(0);
@@ -48,7 +48,7 @@ fn a_mesh_that_is_begun_with_the_identity_of_a_try_is_told_how_to_have_its_own()
 }
 
 #[test]
-fn a_mesh_that_a_variable_names_is_not_taken_for_that_of_the_folder() {
+fn mesh_selected_by_variable_is_distinguished_from_current_directory() {
     let bench = three_machines();
     bench.grid(&["try", "../play"]).exits(0);
     let status = after_a_try(&bench, "../play", &["check"]).exits(0);
@@ -81,7 +81,7 @@ fn a_mesh_that_a_variable_names_is_not_taken_for_that_of_the_folder() {
 }
 
 #[test]
-fn an_identity_that_a_variable_names_and_that_is_gone_is_told_as_such() {
+fn missing_identity_file_from_variable_gets_hint() {
     let bench = three_machines();
     let gone = ("GRID_IDENTITY", "gone.txt");
     let before = bench.grid_with(gone, &["push", "--all"]).exits(1);

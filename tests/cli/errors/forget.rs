@@ -35,8 +35,7 @@ fn yes(mut child: Child) -> (String, i32) {
 }
 
 #[test]
-fn nobody_waits_for_the_answer_whether_a_machine_is_gone_and_one_that_was_sent_to_meanwhile_is_not()
-{
+fn forget_prompt_holds_no_lock_and_aborts_if_machine_changed() {
     let bench = all_current();
     let question = asked(&bench);
     bench.file("notice.txt", "it lives");
@@ -52,7 +51,7 @@ fn nobody_waits_for_the_answer_whether_a_machine_is_gone_and_one_that_was_sent_t
 }
 
 #[test]
-fn a_service_is_forgotten_also_on_a_machine_that_was_sent_to_elsewhere_since() {
+fn forget_service_works_after_machine_root_changed() {
     let bench = all_current();
     // Nothing can be delivered where it is declared now, so what lies at the other place counts as there.
     bench.edit(
@@ -94,7 +93,7 @@ fn a_service_is_forgotten_also_on_a_machine_that_was_sent_to_elsewhere_since() {
 }
 
 #[test]
-fn of_all_machines_of_a_tag_those_are_meant_that_have_what_is_forgotten() {
+fn forget_by_tag_selects_only_applicable_machines() {
     let bench = all_current();
     for node in ["borealis", "cygnus"] {
         let table = format!("[nodes.{node}]\n");

@@ -4,7 +4,7 @@ use super::next;
 use crate::support::{all_current, three_machines, told};
 
 #[test]
-fn a_hold_says_why_in_one_line_and_one_that_is_not_there_is_told() {
+fn hold_reason_must_be_one_line_and_redundant_unhold_is_reported() {
     let bench = three_machines();
     let before = bench.read("mesh.toml");
     let seen = [
@@ -33,7 +33,7 @@ fn a_hold_says_why_in_one_line_and_one_that_is_not_there_is_told() {
 }
 
 #[test]
-fn a_hold_of_the_defaults_has_a_hint_that_fits() {
+fn hold_inherited_from_defaults_gets_specific_hint() {
     let bench = three_machines();
     bench.edit("[defaults]\n", "[defaults]\nhold = \"holidays\"\n");
     let seen = [
@@ -56,7 +56,7 @@ fn a_hold_of_the_defaults_has_a_hint_that_fits() {
 }
 
 #[test]
-fn a_hold_with_a_day_is_said_to_end_by_itself() {
+fn hold_with_until_date_reports_expiry() {
     let bench = all_current();
     let seen = [bench
         .grid(&["hold", "atlas", "holidays", "--until", "2999-12-24"])
@@ -68,7 +68,7 @@ fn a_hold_with_a_day_is_said_to_end_by_itself() {
 }
 
 #[test]
-fn a_machine_on_hold_and_a_revoked_consumer_are_told_how_they_come_back() {
+fn held_machine_and_revoked_consumer_get_recovery_hints() {
     let bench = all_current();
     let seen = [
         bench.grid(&["hold", "atlas", "in the rack"]).exits(0),
@@ -112,7 +112,7 @@ fn a_machine_on_hold_and_a_revoked_consumer_are_told_how_they_come_back() {
 }
 
 #[test]
-fn a_service_that_comes_to_a_machine_on_hold_is_said_to_run_nowhere() {
+fn moving_service_to_held_machine_warns_that_it_runs_nowhere() {
     let bench = all_current();
     bench.grid(&["hold", "borealis", "in the rack"]).exits(0);
     bench.grid(&["assign", "notice", "borealis"]).exits(0);

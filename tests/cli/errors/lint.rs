@@ -3,7 +3,7 @@
 use crate::support::{three_machines, told, with_billing};
 
 #[test]
-fn a_command_that_reads_like_a_line_of_shell_is_noted() {
+fn shell_syntax_in_command_is_noted() {
     let bench = three_machines();
     bench.edit(
         "[services.notice]\n",
@@ -22,7 +22,7 @@ fn a_command_that_reads_like_a_line_of_shell_is_noted() {
 }
 
 #[test]
-fn a_command_that_names_a_file_which_nothing_sends_is_noted() {
+fn command_referring_to_undelivered_file_is_noted() {
     let bench = three_machines();
     // What is sent, by the declaration or by grid itself, and what is no plain path.
     bench.edit(
@@ -72,7 +72,7 @@ fn a_command_that_names_a_file_which_nothing_sends_is_noted() {
 }
 
 #[test]
-fn a_script_that_nothing_sends_is_not_taken_for_the_file_of_variables() {
+fn env_file_is_not_suggested_for_undelivered_script() {
     let bench = with_billing();
     bench.edit(
         "[services.billing]\n",
@@ -87,7 +87,7 @@ fn a_script_that_nothing_sends_is_not_taken_for_the_file_of_variables() {
 }
 
 #[test]
-fn a_script_of_a_relative_name_and_an_account_that_is_not_there_are_noted() {
+fn undelivered_relative_script_and_missing_binding_are_noted() {
     let bench = three_machines();
     bench.edit(
         "[services.notice]\n",
@@ -105,7 +105,7 @@ fn a_script_of_a_relative_name_and_an_account_that_is_not_there_are_noted() {
 }
 
 #[test]
-fn a_command_that_asks_for_what_a_template_has_is_noted() {
+fn template_expression_in_command_is_noted() {
     let bench = three_machines();
     bench.edit(
         "[services.notice]\n",
@@ -121,7 +121,7 @@ fn a_command_that_asks_for_what_a_template_has_is_noted() {
 }
 
 #[test]
-fn a_table_below_a_misspelt_service_is_noted_and_refused_where_a_provider_lacks_what_it_has() {
+fn subtable_of_misspelt_service_gets_suggestion() {
     let bench = with_billing();
     let path = bench.path("mesh.toml");
     let whole = std::fs::read_to_string(&path).unwrap();
@@ -147,7 +147,7 @@ fn a_table_below_a_misspelt_service_is_noted_and_refused_where_a_provider_lacks_
 }
 
 #[test]
-fn what_is_sent_as_it_is_and_reads_like_a_template_is_noted() {
+fn template_syntax_in_unrendered_file_is_noted() {
     let bench = three_machines();
     bench.edit(
         "source = \"notice.txt\"",
@@ -185,7 +185,7 @@ fn what_is_sent_as_it_is_and_reads_like_a_template_is_noted() {
 }
 
 #[test]
-fn a_misspelt_release_is_found_by_the_check_and_other_braces_are_the_programs_own() {
+fn misspelt_release_placeholder_is_rejected_and_other_braces_pass() {
     let bench = three_machines();
     bench.edit(
         "check = [\"sh\", \"{release}/login.sh\"]",
@@ -212,7 +212,7 @@ fn a_misspelt_release_is_found_by_the_check_and_other_braces_are_the_programs_ow
 }
 
 #[test]
-fn a_service_that_is_taken_off_its_machine_is_not_said_to_be_misspelt() {
+fn unassigned_service_is_not_reported_as_misspelt() {
     let bench = with_billing();
     let whole = std::fs::read_to_string(bench.path("mesh.toml")).unwrap();
     // Near `billing`, and a service: by what it does, by its own header, by what it needs.
@@ -225,8 +225,7 @@ fn a_service_that_is_taken_off_its_machine_is_not_said_to_be_misspelt() {
 }
 
 #[test]
-fn a_provider_on_no_machine_that_somebody_waits_for_is_noted_and_a_dry_run_says_what_puts_it_on_one()
- {
+fn unassigned_provider_with_consumers_gets_assign_hint() {
     let bench = with_billing();
     bench.grid(&["unassign", "accounts"]).exits(0);
     let told = bench.grid(&["check"]).exits(0).all();
@@ -243,7 +242,7 @@ fn a_provider_on_no_machine_that_somebody_waits_for_is_noted_and_a_dry_run_says_
 }
 
 #[test]
-fn what_only_a_shell_would_fill_in_is_noted() {
+fn shell_expansion_in_command_is_noted() {
     let bench = three_machines();
     bench.edit(
         "[services.notice]\n",
@@ -265,7 +264,7 @@ fn what_only_a_shell_would_fill_in_is_noted() {
 }
 
 #[test]
-fn a_script_that_is_run_by_its_name_and_that_nobody_may_execute_is_noted() {
+fn non_executable_script_run_directly_is_noted() {
     let bench = three_machines();
     bench.edit(
         "[services.notice]\n",
@@ -288,7 +287,7 @@ fn a_script_that_is_run_by_its_name_and_that_nobody_may_execute_is_noted() {
 }
 
 #[test]
-fn a_script_with_the_line_ends_of_windows_and_one_that_is_run_by_its_bare_name_are_noted() {
+fn crlf_script_and_script_run_by_bare_name_are_noted() {
     let bench = three_machines();
     let script = bench.read("login.sh");
     bench.file("login.sh", &script.replace('\n', "\r\n"));
@@ -314,7 +313,7 @@ fn a_script_with_the_line_ends_of_windows_and_one_that_is_run_by_its_bare_name_a
 }
 
 #[test]
-fn a_script_that_says_release_itself_or_stands_in_one_word_with_what_it_is_given_is_noted() {
+fn release_placeholder_in_script_and_unsplit_arguments_are_noted() {
     let bench = three_machines();
     bench.edit(
         "[services.notice]\n",
@@ -334,7 +333,7 @@ fn a_script_that_says_release_itself_or_stands_in_one_word_with_what_it_is_given
 }
 
 #[test]
-fn the_script_of_a_provider_that_nothing_sends_is_noted_unless_it_runs_elsewhere() {
+fn undelivered_provider_script_is_noted_unless_via_is_set() {
     let bench = three_machines();
     bench.edit(
         "load = [\"sh\", \"{release}/accounts.sh\"",

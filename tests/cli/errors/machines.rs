@@ -4,7 +4,7 @@ use super::next;
 use crate::support::{Bench, all_current, told, with_billing};
 
 #[test]
-fn machines_are_named_by_tag_wherever_they_are_named() {
+fn tags_are_accepted_wherever_machines_are() {
     let bench = all_current();
     bench.edit("[nodes.cygnus]", "[nodes.cygnus]\ntags = [\"eu\"]");
     bench.edit("[nodes.borealis]", "[nodes.borealis]\ntags = [\"eu\"]");
@@ -67,7 +67,7 @@ fn machines_are_named_by_tag_wherever_they_are_named() {
 }
 
 #[test]
-fn a_machine_that_was_renamed_is_told_apart_from_another_store() {
+fn renamed_machine_is_distinguished_from_foreign_store() {
     let bench = all_current();
     bench.edit("[nodes.cygnus]", "[nodes.dorado]");
     bench.edit("node = \"cygnus\"\n", "");
@@ -114,7 +114,7 @@ fn a_machine_that_was_renamed_is_told_apart_from_another_store() {
 }
 
 #[test]
-fn a_copy_of_the_store_is_told_apart_and_so_is_a_machine_that_was_put_back() {
+fn fence_distinguishes_store_copy_from_restored_machine() {
     let bench = all_current();
     bench.copy(".grid", "copy");
     bench.copy("machines/cygnus", "backup");
@@ -152,7 +152,7 @@ fn a_copy_of_the_store_is_told_apart_and_so_is_a_machine_that_was_put_back() {
 }
 
 #[test]
-fn a_renamed_machine_whose_service_waits_for_its_removal_is_taken_under_its_new_name() {
+fn renamed_machine_with_waiting_service_is_taken_over_under_new_name() {
     let bench = with_billing();
     bench.grid(&["push", "--all"]).exits(0);
     bench.edit("[nodes.borealis]", "[nodes.bor]\naddress = \"borealis\"");
@@ -192,7 +192,7 @@ fn a_renamed_machine_whose_service_waits_for_its_removal_is_taken_under_its_new_
 }
 
 #[test]
-fn a_mesh_that_was_renamed_is_refused_before_an_account_is_left_open() {
+fn mesh_rename_is_rejected_while_accounts_are_open() {
     let bench = all_current();
     bench.edit("name = \"try\"", "name = \"prod\"");
     let seen = [
@@ -248,7 +248,7 @@ fn a_mesh_that_was_renamed_is_refused_before_an_account_is_left_open() {
 }
 
 #[test]
-fn a_machine_that_left_the_declaration_is_told_from_one_that_never_was() {
+fn removed_machine_is_distinguished_from_unknown_machine() {
     let bench = all_current();
     bench.edit("[nodes.cygnus]\nroot = \"machines/cygnus/grid\"\n", "");
     bench.edit("node = \"cygnus\"\n", "");
@@ -281,7 +281,7 @@ fn a_machine_that_left_the_declaration_is_told_from_one_that_never_was() {
 }
 
 #[test]
-fn a_machine_that_is_forgotten_and_lives_is_told_before_and_at_the_fence() {
+fn forgetting_live_machine_warns_and_next_push_is_fenced() {
     let bench = all_current();
     let seen = [
         bench.grid(&["forget", "cygnus", "--yes"]).exits(0),
@@ -299,7 +299,7 @@ fn a_machine_that_is_forgotten_and_lives_is_told_before_and_at_the_fence() {
 }
 
 #[test]
-fn a_machine_that_is_declared_elsewhere_is_not_said_to_be_gone() {
+fn unreachable_relocated_machine_gets_changed_address_hint() {
     let bench = all_current();
     bench.edit(
         "root = \"machines/cygnus/grid\"",
@@ -315,7 +315,7 @@ fn a_machine_that_is_declared_elsewhere_is_not_said_to_be_gone() {
 }
 
 #[test]
-fn what_can_be_no_machines_name_has_a_hint_of_how_several_are_named() {
+fn invalid_machine_selector_gets_syntax_hint() {
     let bench = with_billing();
     let refused = [
         &["push", "atlas,borealis", "--dry-run"][..],
@@ -392,7 +392,7 @@ fn what_can_be_no_machines_name_has_a_hint_of_how_several_are_named() {
 }
 
 #[test]
-fn a_mesh_without_a_machine_is_told_to_declare_one() {
+fn empty_mesh_gets_hint_to_add_machine() {
     let bench = Bench::new("[mesh]\nname = \"prod\"\n");
     for arguments in [
         &["check"][..],

@@ -4,7 +4,7 @@ use super::next;
 use crate::support::{all_current, events, kill_a_push_of_cygnus, three_machines};
 
 #[test]
-fn a_dry_run_says_of_an_uncertain_machine_that_it_would_be_asked_and_claims_nothing_was_done() {
+fn dry_run_with_uncertain_machine_reports_no_completed_actions() {
     let bench = all_current();
     kill_a_push_of_cygnus(&bench);
     let dry = bench.grid(&["push", "atlas", "--dry-run"]).exits(0);
@@ -42,7 +42,7 @@ fn a_dry_run_says_of_an_uncertain_machine_that_it_would_be_asked_and_claims_noth
 }
 
 #[test]
-fn a_real_push_sends_the_files_and_bytes_that_the_dry_run_told() {
+fn dry_run_file_and_byte_counts_match_real_push() {
     let bench = all_current();
     bench.file("notice.txt", "changed\n");
     let dry = events(
@@ -61,7 +61,7 @@ fn a_real_push_sends_the_files_and_bytes_that_the_dry_run_told() {
 }
 
 #[test]
-fn why_a_machine_is_behind_is_never_that_no_file_changed() {
+fn status_gives_specific_reason_when_no_file_changed() {
     let bench = all_current();
     bench.edit(
         "[services.notice]\n",
@@ -96,7 +96,7 @@ fn why_a_machine_is_behind_is_never_that_no_file_changed() {
 }
 
 #[test]
-fn what_a_machine_refuses_names_the_key_of_the_declaration() {
+fn machine_side_failure_hint_names_declaration_key() {
     let bench = three_machines();
     bench.file("machines/taken", "");
     bench.edit(
@@ -122,7 +122,7 @@ fn what_a_machine_refuses_names_the_key_of_the_declaration() {
 }
 
 #[test]
-fn a_named_machine_that_is_current_and_fails_is_named_again() {
+fn failed_verification_of_current_machine_suggests_pushing_it_by_name() {
     let bench = all_current();
     bench.edit("courier = \"local\"\n", "");
     bench.edit("[nodes.atlas]", "[nodes.atlas]\ncourier = \"local\"");
@@ -138,7 +138,7 @@ fn a_named_machine_that_is_current_and_fails_is_named_again() {
 }
 
 #[test]
-fn while_a_push_runs_the_status_says_to_wait_for_it() {
+fn status_suggests_waiting_for_running_push() {
     let bench = three_machines();
     let mut push = crate::support::a_push_that_applies(&bench);
     let status = bench.grid(&["status"]).exits(0);
@@ -154,7 +154,7 @@ fn while_a_push_runs_the_status_says_to_wait_for_it() {
 }
 
 #[test]
-fn a_send_whose_end_was_not_heard_is_asked_and_nothing_is_to_be_mended() {
+fn timed_out_send_suggests_refresh_rather_than_fix() {
     let bench = all_current();
     bench.edit(
         "[services.notice]\n",

@@ -4,7 +4,7 @@ use super::next;
 use crate::support::{all_current, three_machines, told};
 
 #[test]
-fn what_a_secrets_command_says_is_cleaned_bounded_and_under_the_secrets_name() {
+fn secret_command_stderr_is_sanitized_limited_and_prefixed() {
     let bench = three_machines();
     bench.edit(
         "[services.notice]\n",
@@ -26,7 +26,7 @@ fn what_a_secrets_command_says_is_cleaned_bounded_and_under_the_secrets_name() {
 }
 
 #[test]
-fn an_empty_variable_is_no_secret() {
+fn empty_secret_variable_is_rejected() {
     let bench = three_machines();
     bench.edit(
         "[services.notice]\n",
@@ -49,7 +49,7 @@ fn an_empty_variable_is_no_secret() {
 }
 
 #[test]
-fn a_secret_that_is_not_to_be_had_is_put_right_where_it_comes_from() {
+fn unavailable_secret_hint_names_its_source() {
     let bench = all_current();
     bench.edit("source = \"notice.txt\"", "template = \"notice.j2\"");
     bench.edit(
@@ -75,7 +75,7 @@ fn a_secret_that_is_not_to_be_had_is_put_right_where_it_comes_from() {
 }
 
 #[test]
-fn a_file_that_is_not_sealed_or_not_for_all_who_push_is_found_by_the_check() {
+fn check_reports_secret_file_not_encrypted_for_all_recipients() {
     let bench = three_machines();
     let keys = ["one", "two"].map(|_| age::x25519::Identity::generate().to_public());
     let seal = |name: &str, to: &[age::x25519::Recipient]| {

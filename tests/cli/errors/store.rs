@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use crate::support::{all_current, three_machines, told};
 
 #[test]
-fn an_identity_that_others_may_read_is_refused() {
+fn group_or_world_readable_identity_is_rejected() {
     let bench = three_machines();
     let identity = bench.path("../config/grid/identity.txt");
     std::fs::set_permissions(&identity, std::fs::Permissions::from_mode(0o644)).unwrap();
@@ -24,7 +24,7 @@ fn an_identity_that_others_may_read_is_refused() {
 }
 
 #[test]
-fn what_is_no_identity_is_followed_by_what_one_is() {
+fn invalid_identity_gets_format_hint() {
     require!("ssh-keygen");
     let bench = all_current();
     let key = bench.path("id_ed25519");
@@ -89,7 +89,7 @@ fn what_is_no_identity_is_followed_by_what_one_is() {
 }
 
 #[test]
-fn paths_that_are_no_folder_of_a_mesh_are_named() {
+fn invalid_mesh_paths_are_reported() {
     let bench = three_machines();
     bench.file("file", "");
     bench.file(".config/x", "");
@@ -128,7 +128,7 @@ fn paths_that_are_no_folder_of_a_mesh_are_named() {
 }
 
 #[test]
-fn a_damaged_store_is_told_in_words_of_ours() {
+fn damaged_store_error_hides_sled_internals() {
     let bench = all_current();
     let mut told = Vec::new();
     for at in ["db/db", "db/conf"] {
@@ -155,7 +155,7 @@ fn a_damaged_store_is_told_in_words_of_ours() {
 }
 
 #[test]
-fn a_journal_that_was_altered_is_told_by_whoever_lists_it() {
+fn history_reports_tampered_journal() {
     let bench = all_current();
     for _ in 0..2 {
         bench.grid(&["rotate", "accounts/billing"]).exits(0);
@@ -177,7 +177,7 @@ fn a_journal_that_was_altered_is_told_by_whoever_lists_it() {
 }
 
 #[test]
-fn a_lost_identity_is_told_as_such_where_a_store_is() {
+fn missing_identity_with_existing_store_suggests_restoring_it() {
     let bench = all_current();
     std::fs::remove_file(bench.path("../config/grid/identity.txt")).unwrap();
     let lost = bench.grid(&["status"]).exits(1);
@@ -212,14 +212,14 @@ fn a_lost_identity_is_told_as_such_where_a_store_is() {
 }
 
 #[test]
-fn a_variable_without_a_value_names_no_store() {
+fn empty_store_variable_is_ignored() {
     let bench = all_current();
     let seen = bench.grid_with(("GRID_STORE", ""), &["status", "--exit-code"]);
     assert!(seen.exits(0).all().contains("last push 1"));
 }
 
 #[test]
-fn what_stands_in_the_place_of_a_file_or_of_the_store_is_to_be_moved_away() {
+fn file_obstructing_store_or_declaration_gets_hint() {
     let bench = three_machines();
     let declared = bench.read("mesh.toml");
     bench.file(".grid", "");
@@ -269,7 +269,7 @@ fn what_stands_in_the_place_of_a_file_or_of_the_store_is_to_be_moved_away() {
 }
 
 #[test]
-fn a_folder_of_somebody_elses_is_neither_taken_for_a_store_nor_closed_to_others() {
+fn unrelated_directory_is_rejected_as_store_and_keeps_permissions() {
     let bench = all_current();
     bench.file("project/db/migrations/1.sql", "create table machine;");
     bench.file("project/run.sh", "exit 0");

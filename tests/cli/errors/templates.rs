@@ -3,7 +3,7 @@
 use crate::support::{all_current, three_machines, told};
 
 #[test]
-fn a_template_includes_nothing_from_outside_and_is_parsed_by_the_check() {
+fn outside_includes_are_rejected_and_check_parses_templates() {
     let bench = three_machines();
     bench.edit("source = \"notice.txt\"", "template = \"notice.j2\"");
     bench.file("../outside.txt", "of another");
@@ -58,7 +58,7 @@ fn a_template_includes_nothing_from_outside_and_is_parsed_by_the_check() {
 }
 
 #[test]
-fn what_lies_in_a_source_is_to_be_mended_there() {
+fn render_error_hint_names_template_and_line() {
     let bench = all_current();
     bench.edit("source = \"notice.txt\"", "template = \"notice.j2\"");
     bench.file("notice.j2", "Dear all,\n{{ nod.name }}\n");
@@ -92,7 +92,7 @@ fn what_lies_in_a_source_is_to_be_mended_there() {
 }
 
 #[test]
-fn a_check_finds_what_templates_ask_for_in_vain_and_asks_nobody_for_a_secret() {
+fn check_finds_undefined_values_without_reading_secrets() {
     let bench = three_machines();
     bench.edit(
         "[services.notice]\n",
@@ -242,7 +242,7 @@ fn the_first_unknown_filter_of_each_template_is_reported() {
 }
 
 #[test]
-fn a_source_that_is_not_there_hides_nothing_that_is_wrong_in_a_template() {
+fn missing_source_does_not_hide_template_errors() {
     let bench = three_machines();
     bench.edit(
         "[services.notice]\n",
@@ -293,7 +293,7 @@ fn a_source_that_is_not_there_hides_nothing_that_is_wrong_in_a_template() {
 }
 
 #[test]
-fn a_map_or_a_list_is_not_printed_by_a_template() {
+fn printing_map_or_list_is_an_error() {
     let bench = three_machines();
     bench.edit("source = \"notice.txt\"", "template = \"notice.j2\"");
     bench.edit("source = \"login.sh\"", "template = \"login.j2\"");
@@ -389,7 +389,7 @@ fn a_map_or_a_list_is_not_printed_by_a_template() {
 }
 
 #[test]
-fn an_undefined_value_is_named_and_so_is_the_setting_that_asks_for_it() {
+fn undefined_value_error_names_value_and_setting() {
     let bench = all_current();
     bench.edit("source = \"notice.txt\"", "template = \"notice.j2\"");
     bench.edit(
@@ -519,7 +519,7 @@ fn an_undefined_value_is_named_and_so_is_the_setting_that_asks_for_it() {
 }
 
 #[test]
-fn a_name_with_a_hyphen_behind_a_dot_is_told_how_it_is_written() {
+fn hyphenated_attribute_gets_subscript_hint() {
     let bench = three_machines();
     bench.edit("source = \"notice.txt\"", "template = \"notice.j2\"");
     bench.edit(
@@ -550,7 +550,7 @@ fn a_name_with_a_hyphen_behind_a_dot_is_told_how_it_is_written() {
 }
 
 #[test]
-fn what_is_wrong_with_any_secret_is_told_by_the_check_also_behind_one() {
+fn check_finds_template_errors_after_secret_reference() {
     let bench = three_machines();
     bench.edit("source = \"notice.txt\"", "template = \"notice.j2\"");
     bench.edit(

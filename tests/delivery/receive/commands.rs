@@ -9,22 +9,22 @@ use crate::support::delivery::{Bed, Shell, failure, name, service};
 use crate::under_every_shell;
 
 under_every_shell!(
-    a_command_that_hangs_is_ended_by_its_limit,
-    output_is_bounded_cleaned_and_shown,
-    whichever_command_floods_its_output_and_fails_the_reason_is_shown,
-    of_a_long_output_the_last_lines_are_shown_where_the_reason_stands,
-    one_long_line_is_cut_and_the_reason_after_it_is_shown,
-    a_long_line_of_one_command_silences_no_other,
-    after_much_output_a_command_that_fails_still_says_why,
-    of_a_check_that_is_tried_again_the_last_words_are_shown,
-    lines_are_whole_whatever_pieces_they_come_in,
-    a_daemon_left_behind_holds_nothing_up,
-    no_process_of_ours_stays_behind,
-    a_check_is_repeated_until_it_holds,
-    a_command_that_ends_by_itself_as_one_that_was_ended_is_not_said_to_have_taken_too_long,
+    hanging_command_is_killed_at_timeout,
+    output_is_limited_and_sanitized,
+    failure_reason_survives_output_flood_in_every_step,
+    long_output_keeps_first_and_last_lines,
+    long_line_is_truncated_and_next_line_is_kept,
+    long_line_does_not_suppress_output_of_other_commands,
+    failure_output_is_shown_after_noisy_commands,
+    retried_check_shows_output_of_last_attempt,
+    partial_writes_are_joined_into_lines,
+    background_daemon_does_not_block_send,
+    receiver_leaves_no_process_running,
+    check_is_retried_until_it_passes,
+    exit_codes_124_137_and_143_are_not_reported_as_timeout,
 );
 
-fn a_command_that_hangs_is_ended_by_its_limit(shell: Shell) {
+fn hanging_command_is_killed_at_timeout(shell: Shell) {
     let mut bed = Bed::new(shell);
     let hangs = service("app")
         .command("test", "echo waiting; exec sleep 600")
@@ -58,7 +58,7 @@ fn a_command_that_hangs_is_ended_by_its_limit(shell: Shell) {
     }
 }
 
-fn output_is_bounded_cleaned_and_shown(shell: Shell) {
+fn output_is_limited_and_sanitized(shell: Shell) {
     let mut bed = Bed::new(shell);
     let noisy = service("app")
         .command(
@@ -81,7 +81,7 @@ fn output_is_bounded_cleaned_and_shown(shell: Shell) {
     assert!(lines.last().unwrap().contains("output truncated"));
 }
 
-fn whichever_command_floods_its_output_and_fails_the_reason_is_shown(shell: Shell) {
+fn failure_reason_survives_output_flood_in_every_step(shell: Shell) {
     let mut bed = Bed::new(shell);
     let floods = "printf 'a\\033[31mred\\377\\n'; yes 'a long line of output' | head -c 500000; \
         echo; printf 'the \\033]0;reason\\377\\n'; exit 3";
@@ -123,7 +123,7 @@ fn whichever_command_floods_its_output_and_fails_the_reason_is_shown(shell: Shel
     }
 }
 
-fn of_a_long_output_the_last_lines_are_shown_where_the_reason_stands(shell: Shell) {
+fn long_output_keeps_first_and_last_lines(shell: Shell) {
     let mut bed = Bed::new(shell);
     let fails = service("app").command(
         "apply",
@@ -155,7 +155,7 @@ fn line_of(bytes: usize) -> String {
     format!("yes | tr -d '\\n' | head -c {bytes}; echo")
 }
 
-fn one_long_line_is_cut_and_the_reason_after_it_is_shown(shell: Shell) {
+fn long_line_is_truncated_and_next_line_is_kept(shell: Shell) {
     let mut bed = Bed::new(shell);
     let fails = service("app").command(
         "apply",
@@ -172,7 +172,7 @@ fn one_long_line_is_cut_and_the_reason_after_it_is_shown(shell: Shell) {
     );
 }
 
-fn a_long_line_of_one_command_silences_no_other(shell: Shell) {
+fn long_line_does_not_suppress_output_of_other_commands(shell: Shell) {
     let mut bed = Bed::new(shell);
     let noisy = service("app").command("apply", line_of(800_000));
     let fails = service("web").command("apply", "echo more; echo the reason; exit 3");
@@ -181,7 +181,7 @@ fn a_long_line_of_one_command_silences_no_other(shell: Shell) {
     assert_eq!(failure.output, ["more", "the reason"]);
 }
 
-fn after_much_output_a_command_that_fails_still_says_why(shell: Shell) {
+fn failure_output_is_shown_after_noisy_commands(shell: Shell) {
     let mut bed = Bed::new(shell);
     let names = ["a", "b", "c", "d", "e", "f", "g", "h", "i", "j", "k", "l"];
     let noise = "yes \"$(printf %0480d 0)\" | head -n 150";
@@ -204,7 +204,7 @@ fn after_much_output_a_command_that_fails_still_says_why(shell: Shell) {
     assert!(shown > 500_000 && shown < 1_000_000, "{shown}");
 }
 
-fn of_a_check_that_is_tried_again_the_last_words_are_shown(shell: Shell) {
+fn retried_check_shows_output_of_last_attempt(shell: Shell) {
     let mut bed = Bed::new(shell);
     let tries = bed.state().join("tries");
     // More each time than is shown of a command, and a long line first.
@@ -221,7 +221,7 @@ fn of_a_check_that_is_tried_again_the_last_words_are_shown(shell: Shell) {
     assert!(said(made) || said(made - 1), "{made}: {failure:?}");
 }
 
-fn lines_are_whole_whatever_pieces_they_come_in(shell: Shell) {
+fn partial_writes_are_joined_into_lines(shell: Shell) {
     let mut bed = Bed::new(shell);
     let slow = service("app").command(
         "apply",
@@ -235,7 +235,7 @@ fn lines_are_whole_whatever_pieces_they_come_in(shell: Shell) {
     );
 }
 
-fn a_daemon_left_behind_holds_nothing_up(shell: Shell) {
+fn background_daemon_does_not_block_send(shell: Shell) {
     let mut bed = Bed::new(shell);
     let pid = bed.state().join("pid");
     let daemon = service("app").command(
@@ -257,7 +257,7 @@ fn a_daemon_left_behind_holds_nothing_up(shell: Shell) {
     assert!(killed.unwrap().success());
 }
 
-fn no_process_of_ours_stays_behind(shell: Shell) {
+fn receiver_leaves_no_process_running(shell: Shell) {
     let mut bed = Bed::new(shell);
     bed.applied(&[
         service("broker").grants(&["app"], &bed).logged(&bed),
@@ -279,7 +279,7 @@ fn no_process_of_ours_stays_behind(shell: Shell) {
     }
 }
 
-fn a_check_is_repeated_until_it_holds(shell: Shell) {
+fn check_is_retried_until_it_passes(shell: Shell) {
     let mut bed = Bed::new(shell);
     let tries = bed.state().join("tries");
     let check = format!(
@@ -290,9 +290,7 @@ fn a_check_is_repeated_until_it_holds(shell: Shell) {
     assert_eq!(fs::read_to_string(tries).unwrap().lines().count(), 3);
 }
 
-fn a_command_that_ends_by_itself_as_one_that_was_ended_is_not_said_to_have_taken_too_long(
-    shell: Shell,
-) {
+fn exit_codes_124_137_and_143_are_not_reported_as_timeout(shell: Shell) {
     for (command, code) in [
         ("exit 124", 124),
         ("kill -9 $$", 137),

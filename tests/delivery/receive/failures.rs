@@ -9,10 +9,10 @@ use crate::under_every_shell;
 
 under_every_shell!(
     a_failing_test_changes_nothing,
-    a_failing_apply_is_rolled_back_and_the_newer_list_stays,
-    a_failing_load_and_a_failing_check_are_told_apart,
-    a_first_release_that_fails_is_removed_altogether,
-    a_roll_back_that_fails_is_uncertain_until_it_is_asked,
+    failed_apply_rolls_back_and_keeps_newer_grant_list,
+    load_and_check_failures_are_distinguished,
+    failed_first_release_is_removed,
+    failed_rollback_is_uncertain_until_queried,
 );
 
 fn a_failing_test_changes_nothing(shell: Shell) {
@@ -39,7 +39,7 @@ fn a_failing_test_changes_nothing(shell: Shell) {
     assert_eq!(bed.releases(), 1);
 }
 
-fn a_failing_apply_is_rolled_back_and_the_newer_list_stays(shell: Shell) {
+fn failed_apply_rolls_back_and_keeps_newer_grant_list(shell: Shell) {
     let mut bed = Bed::new(shell);
     let broker = |consumers| service("broker").grants(consumers, &bed).logged(&bed);
     let (old, new) = (broker(&["app"]), broker(&["app", "more"]));
@@ -108,7 +108,7 @@ fn app3(bed: &Bed) -> Service {
     service("app").file("a", "3").logged(bed)
 }
 
-fn a_failing_load_and_a_failing_check_are_told_apart(shell: Shell) {
+fn load_and_check_failures_are_distinguished(shell: Shell) {
     let mut bed = Bed::new(shell);
     let broker = |consumers| {
         service("broker")
@@ -151,7 +151,7 @@ fn a_failing_load_and_a_failing_check_are_told_apart(shell: Shell) {
     assert_eq!(lists, ["broker"]);
 }
 
-fn a_first_release_that_fails_is_removed_altogether(shell: Shell) {
+fn failed_first_release_is_removed(shell: Shell) {
     let mut bed = Bed::new(shell);
     let at = bed.dir.path().join("etc/app.conf");
     let broker = service("broker").grants(&["app"], &bed).logged(&bed);
@@ -187,7 +187,7 @@ fn a_first_release_that_fails_is_removed_altogether(shell: Shell) {
     bed.applied(&[service("app").file("a", "1")]);
 }
 
-fn a_roll_back_that_fails_is_uncertain_until_it_is_asked(shell: Shell) {
+fn failed_rollback_is_uncertain_until_queried(shell: Shell) {
     let mut bed = Bed::new(shell);
     let broken = bed.state().join("broken");
     let check = format!("cat a; echo; [ ! -e '{}' ]", broken.display());

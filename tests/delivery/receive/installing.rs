@@ -10,14 +10,14 @@ use crate::support::delivery::{Bed, Service, Shell, bundle, service};
 use crate::under_every_shell;
 
 under_every_shell!(
-    a_file_that_becomes_a_folder_and_the_reverse_is_delivered_and_rolled_back,
+    switch_between_file_and_directory_is_delivered_and_rolled_back,
     installed_files_are_saved_restored_and_removed,
-    below_another_root_what_grid_installed_before_is_not_taken_for_what_stood_there_before_it,
-    no_machine_with_many_services_and_files_is_taken_for_silent,
-    what_stood_there_before_comes_back_also_where_remove_took_its_folder,
+    root_change_does_not_mistake_installed_file_for_original,
+    send_with_many_services_and_files_does_not_time_out,
+    original_file_is_restored_after_remove_deletes_its_directory,
 );
 
-fn what_stood_there_before_comes_back_also_where_remove_took_its_folder(shell: Shell) {
+fn original_file_is_restored_after_remove_deletes_its_directory(shell: Shell) {
     let mut bed = Bed::new(shell);
     let folder = bed.dir.path().join("etc");
     fs::create_dir(&folder).unwrap();
@@ -29,7 +29,7 @@ fn what_stood_there_before_comes_back_also_where_remove_took_its_folder(shell: S
     assert_eq!(fs::read_to_string(&file).unwrap(), "before grid");
 }
 
-fn a_file_that_becomes_a_folder_and_the_reverse_is_delivered_and_rolled_back(shell: Shell) {
+fn switch_between_file_and_directory_is_delivered_and_rolled_back(shell: Shell) {
     let mut bed = Bed::new(shell);
     let etc = bed.dir.path().join("the etc");
     let (x, part, other) = (etc.join("x"), etc.join("x/a/part"), etc.join("x/other"));
@@ -120,7 +120,7 @@ fn installed_files_are_saved_restored_and_removed(shell: Shell) {
     assert!(failure.cause.contains("is a directory"), "{failure:?}");
 }
 
-fn no_machine_with_many_services_and_files_is_taken_for_silent(shell: Shell) {
+fn send_with_many_services_and_files_does_not_time_out(shell: Shell) {
     let mut bed = Bed::new(shell);
     let etc = bed.dir.path().join("etc");
     let many = |text: &str| -> Vec<Service> {
@@ -143,9 +143,7 @@ fn no_machine_with_many_services_and_files_is_taken_for_silent(shell: Shell) {
     assert_eq!(fs::read_dir(&etc).unwrap().count(), 1);
 }
 
-fn below_another_root_what_grid_installed_before_is_not_taken_for_what_stood_there_before_it(
-    shell: Shell,
-) {
+fn root_change_does_not_mistake_installed_file_for_original(shell: Shell) {
     let mut bed = Bed::new(shell);
     let etc = bed.dir.path().join("etc");
     fs::create_dir(&etc).unwrap();

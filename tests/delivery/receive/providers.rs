@@ -8,17 +8,17 @@ use crate::support::delivery::{Bed, Service, Shell, bundle, name, service};
 use crate::under_every_shell;
 
 under_every_shell!(
-    a_provider_that_leaves_is_told_to_admit_nobody_first,
-    a_provider_that_goes_on_elsewhere_is_told_nothing_when_it_leaves_or_is_put_back,
-    a_provider_whose_own_file_changes_loads_its_list_after_it_took_that,
-    what_was_said_to_be_gone_goes_whatever_its_remove_says,
-    a_provider_that_runs_is_told_before_it_is_applied,
-    a_provider_that_forgets_its_accounts_when_it_is_applied_has_them_again_also_where_it_is_put_back,
-    what_becomes_a_provider_and_is_put_back_admits_nobody,
-    a_first_list_that_was_perhaps_loaded_admits_nobody_once_it_is_put_back,
+    removed_provider_loads_empty_list_first,
+    continuing_provider_keeps_accounts_on_removal_or_rollback,
+    provider_loads_list_with_updated_load_script,
+    forgotten_service_is_removed_even_if_remove_fails,
+    running_provider_loads_list_before_and_after_apply,
+    list_is_reloaded_after_apply_and_after_rollback,
+    rollback_of_new_provider_loads_empty_list,
+    partly_loaded_first_list_is_emptied_on_rollback,
 );
 
-fn a_provider_that_leaves_is_told_to_admit_nobody_first(shell: Shell) {
+fn removed_provider_loads_empty_list_first(shell: Shell) {
     let mut bed = Bed::new(shell);
     let mut app = service("app").logged(&bed);
     app.binds = vec!["broker"];
@@ -34,7 +34,7 @@ fn a_provider_that_leaves_is_told_to_admit_nobody_first(shell: Shell) {
     assert!(bed.read("commands/broker/load").is_none());
 }
 
-fn a_provider_that_goes_on_elsewhere_is_told_nothing_when_it_leaves_or_is_put_back(shell: Shell) {
+fn continuing_provider_keeps_accounts_on_removal_or_rollback(shell: Shell) {
     let mut bed = Bed::new(shell);
     let broker = service("broker").grants(&["app"], &bed).logged(&bed);
     let other = service("other").grants(&["app"], &bed).logged(&bed);
@@ -77,7 +77,7 @@ fn a_provider_that_goes_on_elsewhere_is_told_nothing_when_it_leaves_or_is_put_ba
     assert_eq!(list(&bed, "other"), "nobody\n");
 }
 
-fn a_provider_whose_own_file_changes_loads_its_list_after_it_took_that(shell: Shell) {
+fn provider_loads_list_with_updated_load_script(shell: Shell) {
     let mut bed = Bed::new(shell);
     let list = bed.state().join("broker.list");
     let broker = |script: &str, bed: &Bed| {
@@ -119,7 +119,7 @@ fn a_provider_whose_own_file_changes_loads_its_list_after_it_took_that(shell: Sh
     assert_eq!(fs::read_to_string(&list).unwrap(), "app");
 }
 
-fn what_was_said_to_be_gone_goes_whatever_its_remove_says(shell: Shell) {
+fn forgotten_service_is_removed_even_if_remove_fails(shell: Shell) {
     let mut bed = Bed::new(shell);
     let stays = service("stays").file("a", "1").logged(&bed);
     let stuck = service("stuck").command("remove", "echo no; exit 3");
@@ -153,7 +153,7 @@ fn what_was_said_to_be_gone_goes_whatever_its_remove_says(shell: Shell) {
     }
 }
 
-fn a_provider_that_runs_is_told_before_it_is_applied(shell: Shell) {
+fn running_provider_loads_list_before_and_after_apply(shell: Shell) {
     let mut bed = Bed::new(shell);
     let broker = |consumers, conf| {
         service("broker")
@@ -181,9 +181,7 @@ fn a_provider_that_runs_is_told_before_it_is_applied(shell: Shell) {
     assert_eq!(applied.loaded, [name("broker")]);
 }
 
-fn a_provider_that_forgets_its_accounts_when_it_is_applied_has_them_again_also_where_it_is_put_back(
-    shell: Shell,
-) {
+fn list_is_reloaded_after_apply_and_after_rollback(shell: Shell) {
     let mut bed = Bed::new(shell);
     let list = bed.state().join("broker.list");
     let broker = |consumers, conf, check, bed: &Bed| {
@@ -203,7 +201,7 @@ fn a_provider_that_forgets_its_accounts_when_it_is_applied_has_them_again_also_w
     assert_eq!(fs::read_to_string(&list).unwrap(), "a\nb");
 }
 
-fn what_becomes_a_provider_and_is_put_back_admits_nobody(shell: Shell) {
+fn rollback_of_new_provider_loads_empty_list(shell: Shell) {
     let mut bed = Bed::new(shell);
     let list = bed.state().join("broker.list");
     let plain = service("broker").file("a", "1").logged(&bed);
@@ -233,7 +231,7 @@ fn what_becomes_a_provider_and_is_put_back_admits_nobody(shell: Shell) {
     bed.applied(&[plain]);
 }
 
-fn a_first_list_that_was_perhaps_loaded_admits_nobody_once_it_is_put_back(shell: Shell) {
+fn partly_loaded_first_list_is_emptied_on_rollback(shell: Shell) {
     let mut bed = Bed::new(shell);
     let list = bed.state().join("broker.list");
     let half_way = format!("cat >'{0}'; grep -q nobody '{0}'", list.display());

@@ -8,21 +8,21 @@ use crate::support::delivery::{Bed, Shell, bundle, name, service};
 use crate::under_every_shell;
 
 under_every_shell!(
-    what_was_edited_by_hand_is_mended_at_a_contact,
-    a_list_that_was_lost_is_loaded_again_at_a_contact,
-    what_was_loaded_is_told_apart_from_what_took_its_files,
-    a_service_whose_file_was_edited_is_applied_again_by_a_send_too,
-    a_current_that_is_a_folder_is_left_alone,
-    a_release_that_lost_its_own_sums_or_all_that_is_in_it_is_mended_at_a_contact,
-    what_is_taken_over_is_applied_though_its_release_lies_there_still,
-    a_contact_that_takes_over_looks_at_what_the_other_store_left_alone,
-    a_release_that_cannot_tell_what_it_installed_keeps_what_stood_there_before_it,
-    a_send_that_was_cut_short_and_damaged_keeps_nobody_out,
-    a_release_without_services_is_whole,
-    a_damaged_release_that_is_put_back_is_applied_by_the_next_contact,
+    verification_repairs_edited_files,
+    verification_reloads_lost_grant_list,
+    receipt_distinguishes_loaded_from_applied_services,
+    send_reapplies_service_with_edited_file,
+    directory_in_place_of_current_symlink_is_left_alone,
+    verification_repairs_missing_release_metadata_and_files,
+    take_over_reapplies_release_that_is_still_on_disk,
+    take_over_verifies_services_unchanged_by_other_store,
+    damaged_plan_does_not_lose_original_of_installed_file,
+    interrupted_and_damaged_release_does_not_block_next_send,
+    empty_release_is_not_reported_as_damaged,
+    rollback_to_damaged_release_is_reapplied_by_next_verification,
 );
 
-fn a_release_without_services_is_whole(shell: Shell) {
+fn empty_release_is_not_reported_as_damaged(shell: Shell) {
     let mut bed = Bed::new(shell);
     let app = [service("app").file("a", "1")];
     bed.applied(&app);
@@ -34,7 +34,7 @@ fn a_release_without_services_is_whole(shell: Shell) {
     assert!(!format!("{applied:?}").contains("damaged"), "{applied:?}");
 }
 
-fn a_release_that_cannot_tell_what_it_installed_keeps_what_stood_there_before_it(shell: Shell) {
+fn damaged_plan_does_not_lose_original_of_installed_file(shell: Shell) {
     let mut bed = Bed::new(shell);
     let etc = bed.dir.path().join("etc");
     fs::write(&etc, "before grid").unwrap();
@@ -47,7 +47,7 @@ fn a_release_that_cannot_tell_what_it_installed_keeps_what_stood_there_before_it
     assert_eq!(fs::read_to_string(&etc).unwrap(), "before grid");
 }
 
-fn a_damaged_release_that_is_put_back_is_applied_by_the_next_contact(shell: Shell) {
+fn rollback_to_damaged_release_is_reapplied_by_next_verification(shell: Shell) {
     let mut bed = Bed::new(shell);
     let old = [service("app").file("a", "1").logged(&bed)];
     bed.applied(&old);
@@ -60,7 +60,7 @@ fn a_damaged_release_that_is_put_back_is_applied_by_the_next_contact(shell: Shel
     assert_eq!(bed.log(), ["check app"]);
 }
 
-fn a_send_that_was_cut_short_and_damaged_keeps_nobody_out(shell: Shell) {
+fn interrupted_and_damaged_release_does_not_block_next_send(shell: Shell) {
     let mut bed = Bed::new(shell);
     let app = |text: &str| service("app").file("a", text).logged(&bed);
     let (first, second) = ([app("1")], [app("2")]);
@@ -74,7 +74,7 @@ fn a_send_that_was_cut_short_and_damaged_keeps_nobody_out(shell: Shell) {
     assert_eq!(bed.read("services/app/a").unwrap(), "2");
 }
 
-fn what_was_edited_by_hand_is_mended_at_a_contact(shell: Shell) {
+fn verification_repairs_edited_files(shell: Shell) {
     let mut bed = Bed::new(shell);
     let services = [
         service("app").file("a", "1").file("b", "2").logged(&bed),
@@ -98,7 +98,7 @@ fn what_was_edited_by_hand_is_mended_at_a_contact(shell: Shell) {
     assert!(applied.mended.is_empty(), "{:?}", applied.mended);
 }
 
-fn a_release_that_lost_its_own_sums_or_all_that_is_in_it_is_mended_at_a_contact(shell: Shell) {
+fn verification_repairs_missing_release_metadata_and_files(shell: Shell) {
     for gone in [
         &["sums"][..],
         &["plan"],
@@ -138,7 +138,7 @@ fn a_release_that_lost_its_own_sums_or_all_that_is_in_it_is_mended_at_a_contact(
     assert_eq!(applied.mended, ["sums had drifted"]);
 }
 
-fn a_list_that_was_lost_is_loaded_again_at_a_contact(shell: Shell) {
+fn verification_reloads_lost_grant_list(shell: Shell) {
     let mut bed = Bed::new(shell);
     let services = [service("broker").grants(&["app"], &bed)];
     bed.applied(&services);
@@ -154,7 +154,7 @@ fn a_list_that_was_lost_is_loaded_again_at_a_contact(shell: Shell) {
     assert_eq!(loaded, "app");
 }
 
-fn what_was_loaded_is_told_apart_from_what_took_its_files(shell: Shell) {
+fn receipt_distinguishes_loaded_from_applied_services(shell: Shell) {
     let mut bed = Bed::new(shell);
     let broker = |consumers, a| service("broker").grants(consumers, &bed).file("a", a);
     let (first, listed, edited) = (
@@ -172,7 +172,7 @@ fn what_was_loaded_is_told_apart_from_what_took_its_files(shell: Shell) {
     assert!(applied.applied.is_empty(), "{:?}", applied.applied);
 }
 
-fn a_service_whose_file_was_edited_is_applied_again_by_a_send_too(shell: Shell) {
+fn send_reapplies_service_with_edited_file(shell: Shell) {
     let mut bed = Bed::new(shell);
     let at = bed.dir.path().join("etc/app.conf");
     let log = &bed.state().join("log").display().to_string();
@@ -210,7 +210,7 @@ fn a_service_whose_file_was_edited_is_applied_again_by_a_send_too(shell: Shell) 
     assert_eq!(bed.log(), ["apply other"]);
 }
 
-fn a_current_that_is_a_folder_is_left_alone(shell: Shell) {
+fn directory_in_place_of_current_symlink_is_left_alone(shell: Shell) {
     let mut bed = Bed::new(shell);
     fs::create_dir_all(bed.current().join("somebody's")).unwrap();
     let failure = bed.refused(&[service("app").file("a", "1")]);
@@ -223,7 +223,7 @@ fn a_current_that_is_a_folder_is_left_alone(shell: Shell) {
     assert!(matches!(bed.answer(), grid::delivery::Answer::Unknown(_)));
 }
 
-fn what_is_taken_over_is_applied_though_its_release_lies_there_still(shell: Shell) {
+fn take_over_reapplies_release_that_is_still_on_disk(shell: Shell) {
     let mut bed = Bed::new(shell);
     let app = |a: &str, bed: &Bed| [service("app").file("a", a).logged(bed)];
     let (first, second) = (bundle(&app("1", &bed)), bundle(&app("2", &bed)));
@@ -251,7 +251,7 @@ fn what_is_taken_over_is_applied_though_its_release_lies_there_still(shell: Shel
     );
 }
 
-fn a_contact_that_takes_over_looks_at_what_the_other_store_left_alone(shell: Shell) {
+fn take_over_verifies_services_unchanged_by_other_store(shell: Shell) {
     let mut bed = Bed::new(shell);
     let all = |a: &str, bed: &Bed| {
         [

@@ -9,19 +9,19 @@ use crate::support::delivery::{Bed, Shell, failure, service, token};
 use crate::under_every_shell;
 
 under_every_shell!(
-    a_first_send_puts_everything_in_force,
-    a_second_contact_transfers_and_applies_nothing,
-    only_what_changed_is_sent_and_applied,
-    an_edited_file_that_is_carried_over_is_sent_after_all,
-    what_nobody_else_has_comes_from_the_machine_itself,
-    the_fence_lets_in_whom_it_knows_and_nobody_else,
-    a_dead_holder_of_the_lock_is_taken_over_and_a_live_one_is_not,
-    the_log_of_a_machine_stays_small,
-    a_machine_that_lacks_a_tool_says_which,
+    first_send_activates_all_services,
+    unchanged_release_transfers_and_applies_nothing,
+    only_changed_files_are_sent_and_changed_services_applied,
+    unchanged_file_edited_on_machine_is_resent,
+    kept_service_reuses_files_on_machine,
+    fence_accepts_only_expected_tokens_or_take_over,
+    lock_is_taken_over_only_from_dead_process,
+    machine_log_is_rotated,
+    missing_tools_are_named,
     an_owner_that_does_not_exist_is_named_before_anything_changes,
 );
 
-fn a_first_send_puts_everything_in_force(shell: Shell) {
+fn first_send_activates_all_services(shell: Shell) {
     let mut bed = Bed::new(shell);
     let odd = "-rf it's \"odd\" ✓";
     let applied = bed.applied(&[
@@ -67,7 +67,7 @@ fn a_first_send_puts_everything_in_force(shell: Shell) {
     assert!(!bed.root.join("run").exists());
 }
 
-fn a_second_contact_transfers_and_applies_nothing(shell: Shell) {
+fn unchanged_release_transfers_and_applies_nothing(shell: Shell) {
     let mut bed = Bed::new(shell);
     let services = [
         service("app").file("a", "1").logged(&bed),
@@ -85,7 +85,7 @@ fn a_second_contact_transfers_and_applies_nothing(shell: Shell) {
     assert_eq!(bed.ask().token, bed.held);
 }
 
-fn only_what_changed_is_sent_and_applied(shell: Shell) {
+fn only_changed_files_are_sent_and_changed_services_applied(shell: Shell) {
     let mut bed = Bed::new(shell);
     let app = service("app").file("a", "1").file("b", "2").logged(&bed);
     let other = service("other").file("a", "x").logged(&bed);
@@ -106,7 +106,7 @@ fn only_what_changed_is_sent_and_applied(shell: Shell) {
     );
 }
 
-fn an_edited_file_that_is_carried_over_is_sent_after_all(shell: Shell) {
+fn unchanged_file_edited_on_machine_is_resent(shell: Shell) {
     let mut bed = Bed::new(shell);
     let app = |b: &str| service("app").file("a", "1").file("b", b);
     bed.applied(&[app("2").logged(&bed)]);
@@ -122,7 +122,7 @@ fn an_edited_file_that_is_carried_over_is_sent_after_all(shell: Shell) {
     assert_eq!(bed.read("services/app/b").unwrap(), "6");
 }
 
-fn what_nobody_else_has_comes_from_the_machine_itself(shell: Shell) {
+fn kept_service_reuses_files_on_machine(shell: Shell) {
     let mut bed = Bed::new(shell);
     let big = service("app").file("big", vec![b'x'; 100_000]).logged(&bed);
     bed.applied(std::slice::from_ref(&big));
@@ -139,7 +139,7 @@ fn what_nobody_else_has_comes_from_the_machine_itself(shell: Shell) {
 }
 
 #[test]
-fn a_source_that_changes_while_it_is_sent_is_named() {
+fn source_changed_during_send_is_reported() {
     let mut bed = Bed::new(Shell::Dash);
     let from = bed.dir.path().join("source");
     fs::write(&from, "what was composed").unwrap();
@@ -165,7 +165,7 @@ fn a_source_that_changes_while_it_is_sent_is_named() {
     assert!(matches!(bed.deliver(parcel), Outcome::Applied(_)));
 }
 
-fn the_fence_lets_in_whom_it_knows_and_nobody_else(shell: Shell) {
+fn fence_accepts_only_expected_tokens_or_take_over(shell: Shell) {
     let mut bed = Bed::new(shell);
     let services = [service("app").file("a", "1")];
     let fenced = |outcome: Outcome| match outcome {
@@ -204,7 +204,7 @@ fn the_fence_lets_in_whom_it_knows_and_nobody_else(shell: Shell) {
     assert!(matches!(bed.deliver(over), Outcome::Applied(_)));
 }
 
-fn a_dead_holder_of_the_lock_is_taken_over_and_a_live_one_is_not(shell: Shell) {
+fn lock_is_taken_over_only_from_dead_process(shell: Shell) {
     let mut bed = Bed::new(shell);
     bed.applied(&[service("app").file("a", "1")]);
     let boot = fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap();
@@ -230,7 +230,7 @@ fn a_dead_holder_of_the_lock_is_taken_over_and_a_live_one_is_not(shell: Shell) {
 }
 
 /// At ten locks in a row of a hundred somebody looks how large it is.
-fn the_log_of_a_machine_stays_small(shell: Shell) {
+fn machine_log_is_rotated(shell: Shell) {
     let mut bed = Bed::new(shell);
     bed.applied(&[service("app").file("a", "1")]);
     let log = bed.root.join("log");
@@ -242,7 +242,7 @@ fn the_log_of_a_machine_stays_small(shell: Shell) {
     assert_eq!(earlier.len(), 1024 * 1024 + 1);
 }
 
-fn a_machine_that_lacks_a_tool_says_which(shell: Shell) {
+fn missing_tools_are_named(shell: Shell) {
     let mut bed = Bed::new(shell);
     bed.lacks = vec!["sha256sum", "mkfifo"];
     // In a busybox that runs its own programs first, nothing can be lacking.

@@ -122,7 +122,7 @@ fn push_with(bench: &Bench, program: &str, script: &str) -> String {
 }
 
 #[test]
-fn a_machine_without_proc_is_told_so() {
+fn missing_proc_is_reported() {
     require!("root", "unshare");
     let bench = mesh(LOCAL);
     let hidden =
@@ -134,7 +134,7 @@ fn a_machine_without_proc_is_told_so() {
 }
 
 #[test]
-fn a_stat_without_formats_is_named() {
+fn stat_without_format_option_is_reported() {
     let output = push_with(&mesh(LOCAL), "stat", "exit 1");
     assert!(
         output.contains("this machine lacks: stat with -c"),

@@ -170,7 +170,7 @@ fn match_blocks_are_evaluated() {
 }
 
 #[test]
-fn the_meshs_known_hosts_does_not_replace_the_global_file() {
+fn mesh_known_hosts_does_not_replace_global_file() {
     require!("root", "sshd");
     let bed = Bed::new("openssh");
     let key = fs::read_to_string(server_file(&bed, "host_key.pub")).unwrap();

@@ -56,7 +56,7 @@ fn stream(seed: u64, cases: u32) -> Result<Seen, String> {
 }
 
 #[test]
-fn the_ledger_does_what_its_text_says_in_every_interleaving() {
+fn ledger_matches_model_in_random_interleavings() {
     let cases = number("GRID_CASES").map_or(CASES, |cases| u32::try_from(cases).unwrap());
     let first = number("GRID_SEED").unwrap_or(0) * u64::from(STREAMS);
     let began = Instant::now();

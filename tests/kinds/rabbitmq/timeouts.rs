@@ -140,7 +140,7 @@ fn run(shell: &[&str], script: &str, folder: &Path, public: bool) -> bool {
 }
 
 #[test]
-fn a_node_that_does_not_run_is_told_of_once_and_tried_until_the_time_is_up() {
+fn stopped_node_is_reported_once_and_retried_until_timeout() {
     for public in [false, true] {
         each_load(
             Run {
@@ -168,7 +168,7 @@ fn a_node_that_does_not_run_is_told_of_once_and_tried_until_the_time_is_up() {
 }
 
 #[test]
-fn a_clock_that_stands_still_ends_the_tries_all_the_same() {
+fn retries_end_even_if_clock_is_frozen() {
     each_load(
         Run {
             step: 0,
@@ -179,7 +179,7 @@ fn a_clock_that_stands_still_ends_the_tries_all_the_same() {
 }
 
 #[test]
-fn the_first_answer_is_told_before_the_next_try() {
+fn first_error_is_printed_before_retry() {
     let answer = format!(
         "[ $calls -lt 2 ] || grep -q 'not running at all' \"$folder/err\" || {{ echo too late; exit 1; }}\n{NOT_RUNNING}"
     );
@@ -189,7 +189,7 @@ fn the_first_answer_is_told_before_the_next_try() {
 }
 
 #[test]
-fn a_broker_that_answers_later_is_told_too() {
+fn later_broker_response_is_also_printed() {
     let answer = format!("[ $calls -lt 2 ] || {{ echo no such command; exit 64; }}\n{NOT_RUNNING}");
     each_load(answering(&answer), |said, _| {
         assert!(!said.contains("the broker is now reachable"), "{said}");
@@ -207,7 +207,7 @@ fn a_broker_that_answers_later_is_told_too() {
 }
 
 #[test]
-fn a_broker_that_does_not_start_is_told_in_words() {
+fn broker_that_never_starts_is_reported() {
     each_load(answering("echo grid-verdict: starting"), |said, calls| {
         assert_eq!(
             said,
@@ -219,7 +219,7 @@ fn a_broker_that_does_not_start_is_told_in_words() {
 
 /// The call ends only once it was told that it takes long.
 #[test]
-fn a_call_that_takes_long_is_told_of_while_it_does() {
+fn slow_call_prints_progress_while_running() {
     let wait = "n=0; until grep -q '^rabbitmqctl has not answered for 0 s$' \"$folder/err\" || [ $n = 600 ]; do n=$((n + 1)); sleep 0.1; done";
     let answer = format!("{wait}\n{NOT_RUNNING}");
     for public in [false, true] {
@@ -239,7 +239,7 @@ fn a_call_that_takes_long_is_told_of_while_it_does() {
 }
 
 #[test]
-fn of_a_long_answer_the_beginning_and_the_end_are_told_without_escape_sequences() {
+fn long_output_keeps_head_and_tail_without_escape_sequences() {
     let answer = "n=0; while [ $n -lt 159 ]; do n=$((n + 1)); printf '\\033[1mline\\033[0;38;5;1m %s\\n\\n' $n; done
         echo 'Only root or rabbitmq should run rabbitmqctl'; exit 1";
     each_load(answering(answer), |said, calls| {

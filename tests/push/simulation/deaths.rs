@@ -82,7 +82,7 @@ const STEPS: &[(&str, Death)] = &[
 ];
 
 #[test]
-fn a_controller_that_dies_at_any_step_is_made_good_by_one_push() {
+fn controller_crash_at_any_step_is_recovered_by_one_push() {
     let mut hit = BTreeSet::new();
     for (step, death) in STEPS {
         for whom in [Whom::One(1), Whom::Behind] {
@@ -115,7 +115,7 @@ fn a_controller_that_dies_at_any_step_is_made_good_by_one_push() {
 }
 
 #[test]
-fn the_plain_case_has_no_other_step_to_die_at() {
+fn crash_points_cover_every_step_of_basic_push() {
     for death in [
         Death::BeforeCommit(6),
         Death::BeforeArrival(3),

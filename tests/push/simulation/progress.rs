@@ -88,7 +88,7 @@ fn is_up_to_date(history: &History, s: usize, m: usize) -> bool {
 }
 
 #[test]
-fn a_consumer_beside_its_provider_takes_one_send() {
+fn colocated_consumer_and_provider_take_one_send() {
     let mut history = history(1, &[(&[0], &[]), (&[0], &[0])]);
     let (rounds, report) = push(&mut history, &plan(Whom::One(0)));
     assert_eq!(rounds, sent(&[(0, &["m0"])]));
@@ -103,7 +103,7 @@ fn a_chain_on_one_machine_takes_one_send() {
 }
 
 #[test]
-fn a_new_consumer_on_another_machine_is_complete_in_the_second_round_after_the_first() {
+fn new_remote_consumer_is_deployed_in_round_2() {
     let mut history = current(2, &[(&[0], &[]), (&[], &[0]), (&[1], &[])]);
     history.happens(&Op::Assign(1, [1].into()));
     let (rounds, report) = push(&mut history, &plan(Whom::One(1)));
@@ -112,7 +112,7 @@ fn a_new_consumer_on_another_machine_is_complete_in_the_second_round_after_the_f
 }
 
 #[test]
-fn a_push_of_the_providers_machine_mints_for_its_consumers_at_once() {
+fn push_of_provider_mints_for_consumers_in_round_0() {
     let mut history = current(2, &[(&[0], &[]), (&[], &[0]), (&[1], &[])]);
     history.happens(&Op::Assign(1, [1].into()));
     let (rounds, report) = push(&mut history, &plan(Whom::One(0)));
@@ -121,7 +121,7 @@ fn a_push_of_the_providers_machine_mints_for_its_consumers_at_once() {
 }
 
 #[test]
-fn an_account_issued_before_the_push_has_its_provider_flushed_whoever_is_named() {
+fn issued_account_flushes_provider_when_another_machine_is_named() {
     let mut history = current(3, &[(&[0], &[]), (&[1], &[]), (&[2], &[])]);
     history.happens(&Op::Issue(0, 1));
     let (rounds, _) = push(&mut history, &plan(Whom::One(2)));
@@ -129,7 +129,7 @@ fn an_account_issued_before_the_push_has_its_provider_flushed_whoever_is_named()
 }
 
 #[test]
-fn a_chain_across_machines_takes_a_round_a_link() {
+fn chain_across_machines_takes_one_round_per_link() {
     let chain: &[(&[usize], &[usize])] = &[(&[0], &[]), (&[1], &[0]), (&[2], &[1]), (&[3], &[2])];
     let mut history = history(4, chain);
     let (rounds, report) = push(&mut history, &plan(Whom::All));
@@ -141,7 +141,7 @@ fn a_chain_across_machines_takes_a_round_a_link() {
 }
 
 #[test]
-fn a_rotation_gives_the_provider_both_then_the_consumer_the_new_then_takes_the_old() {
+fn rotation_grants_new_then_switches_consumer_then_drops_old() {
     let mut history = current(2, &[(&[0], &[]), (&[1], &[0])]);
     history.happens(&Op::Rotate(0));
     let (rounds, _) = push(&mut history, &plan(Whom::One(0)));
@@ -152,7 +152,7 @@ fn a_rotation_gives_the_provider_both_then_the_consumer_the_new_then_takes_the_o
 }
 
 #[test]
-fn a_consumer_keeps_running_and_takes_its_files_while_a_rotation_cannot_reach_its_provider() {
+fn consumer_is_updated_while_rotation_cannot_reach_provider() {
     let mut history = current(2, &[(&[0], &[]), (&[1], &[0])]);
     history.happens(&Op::Rotate(0));
     history.happens(&Op::Edit(1));
@@ -164,7 +164,7 @@ fn a_consumer_keeps_running_and_takes_its_files_while_a_rotation_cannot_reach_it
 }
 
 #[test]
-fn a_consumer_takes_its_files_while_what_it_wants_anew_cannot_reach_its_provider() {
+fn consumer_is_updated_while_new_wants_cannot_reach_provider() {
     let mut history = current(2, &[(&[0], &[]), (&[1], &[0])]);
     history.happens(&Op::Want(1, 0, 1));
     history.happens(&Op::Edit(1));
@@ -179,7 +179,7 @@ fn a_consumer_takes_its_files_while_what_it_wants_anew_cannot_reach_its_provider
 }
 
 #[test]
-fn a_further_machine_of_a_provider_does_not_count_against_a_consumer_already_bound() {
+fn new_provider_machine_does_not_block_bound_consumer() {
     // All of them are reached at one host.
     let mut history = current(4, &[(&[0, 2], &[]), (&[1], &[0])]);
     history.happens(&Op::Assign(0, [0, 2, 3].into()));
@@ -191,7 +191,7 @@ fn a_further_machine_of_a_provider_does_not_count_against_a_consumer_already_bou
 }
 
 #[test]
-fn a_further_machine_counts_against_a_consumer_that_would_be_told_another_host() {
+fn new_provider_machine_blocks_consumer_whose_host_changes() {
     let mut history = current(3, &[(&[0], &[]), (&[1], &[0])]);
     history.happens(&Op::Assign(0, [0, 2].into()));
     history.happens(&Op::Down(2));
@@ -214,7 +214,7 @@ fn a_new_consumer_waits_for_every_machine_of_its_provider() {
 }
 
 #[test]
-fn a_new_consumer_waits_for_a_further_machine_that_never_had_a_list() {
+fn new_consumer_waits_for_new_provider_machine() {
     let mut history = current(3, &[(&[0], &[]), (&[], &[])]);
     history.happens(&Op::Issue(0, 1)); // so that the first machine admits it before it comes
     push(&mut history, &plan(Whom::One(0)));
@@ -254,7 +254,7 @@ fn uncertain_whether_it_is_admitted(leaves: &Op, comes: &Op) -> History {
 }
 
 #[test]
-fn a_consumer_waits_while_it_is_uncertain_whether_its_provider_still_admits_it() {
+fn consumer_waits_while_its_grant_is_uncertain() {
     let (leaves, comes) = (Op::Unassign(1), Op::Assign(1, [1].into()));
     let mut history = uncertain_whether_it_is_admitted(&leaves, &comes);
     let (_, report) = push(&mut history, &plan(Whom::One(1)));
@@ -266,7 +266,7 @@ fn a_consumer_waits_while_it_is_uncertain_whether_its_provider_still_admits_it()
 }
 
 #[test]
-fn a_consumer_waits_while_it_is_uncertain_whether_its_provider_is_still_there() {
+fn consumer_waits_while_provider_presence_is_uncertain() {
     let (leaves, comes) = (Op::Unassign(0), Op::Assign(0, [0].into()));
     let mut history = uncertain_whether_it_is_admitted(&leaves, &comes);
     let (_, report) = push(&mut history, &plan(Whom::One(1)));
@@ -278,7 +278,7 @@ fn a_consumer_waits_while_it_is_uncertain_whether_its_provider_is_still_there() 
 }
 
 #[test]
-fn a_machine_on_hold_that_may_still_admit_who_was_revoked_owes_it() {
+fn held_machine_that_may_accept_revoked_account_makes_push_incomplete() {
     let mut history = current(2, &[(&[0], &[]), (&[1], &[0])]);
     history.happens(&Op::Revoke(0));
     let broken = PushPlan {
@@ -297,7 +297,7 @@ fn a_machine_on_hold_that_may_still_admit_who_was_revoked_owes_it() {
 }
 
 #[test]
-fn services_that_are_bound_in_a_circle_leave_together() {
+fn services_in_binding_cycle_are_removed_in_one_push() {
     let mut history = history(2, &[(&[0], &[]), (&[1], &[0])]);
     let unwaited = Consumes {
         wait: false,
@@ -315,7 +315,7 @@ fn services_that_are_bound_in_a_circle_leave_together() {
 }
 
 #[test]
-fn a_machine_that_changed_its_address_is_asked_and_not_sent_what_it_holds() {
+fn readdressed_machine_is_queried_and_not_resent() {
     let mut history = current(2, &[(&[0], &[]), (&[1], &[])]); // a consumer would be told of it
     history.happens(&Op::Readdress(0));
     let (rounds, report) = push(&mut history, &plan(Whom::Behind));
@@ -325,7 +325,7 @@ fn a_machine_that_changed_its_address_is_asked_and_not_sent_what_it_holds() {
 }
 
 #[test]
-fn a_machine_below_another_root_is_sent_all_of_it_there_though_nobody_names_it() {
+fn machine_with_changed_root_is_resent_without_being_named() {
     let mut history = current(2, &[(&[0], &[]), (&[1], &[])]);
     history.happens(&Op::Reroot(0));
     let (rounds, report) = push(&mut history, &plan(Whom::Behind));
@@ -335,7 +335,7 @@ fn a_machine_below_another_root_is_sent_all_of_it_there_though_nobody_names_it()
 }
 
 #[test]
-fn a_root_that_is_mistyped_and_put_right_costs_nothing_and_takes_over_nothing() {
+fn corrected_root_typo_needs_no_resend_or_take_over() {
     for broken_before in [false, true] {
         let mut history = current(2, &[(&[0], &[]), (&[1], &[0])]);
         if broken_before {
@@ -372,7 +372,7 @@ fn a_root_that_is_mistyped_and_put_right_costs_nothing_and_takes_over_nothing() 
 }
 
 #[test]
-fn what_lies_below_a_former_root_is_named_and_known_when_that_is_declared_again() {
+fn former_root_is_reported_and_recognized_when_redeclared() {
     let mut history = current(2, &[(&[0], &[]), (&[1], &[])]);
     let before = history.floor.machines[&machine(0)].clone();
     history.happens(&Op::Reroot(0));
@@ -394,7 +394,7 @@ fn what_lies_below_a_former_root_is_named_and_known_when_that_is_declared_again(
 }
 
 #[test]
-fn a_service_that_provides_no_more_closes_its_accounts_before_it_changes() {
+fn former_provider_closes_accounts_before_changing() {
     let mut history = current(2, &[(&[0], &[]), (&[1], &[0])]);
     history.happens(&Op::Provide(0));
     let (rounds, report) = push(&mut history, &plan(Whom::One(1)));
@@ -405,7 +405,7 @@ fn a_service_that_provides_no_more_closes_its_accounts_before_it_changes() {
 }
 
 #[test]
-fn what_another_store_sent_is_replaced_where_it_is_named_and_to_be_taken_over_and_nowhere_else() {
+fn take_over_replaces_foreign_release_only_on_selected_machines() {
     let mut history = current(2, &[(&[0], &[]), (&[1], &[])]);
     for n in 0..2 {
         history.happens(&Op::Intrude(n));
@@ -431,7 +431,7 @@ fn what_another_store_sent_is_replaced_where_it_is_named_and_to_be_taken_over_an
 }
 
 #[test]
-fn a_machine_that_is_taken_over_and_goes_back_is_asked_what_it_went_back_to() {
+fn machine_is_queried_after_rolled_back_take_over() {
     let mut history = current(3, &[(&[0], &[]), (&[1], &[])]);
     // It moves there: while it is awaited nothing is sent to the machine, and nobody sees that it was made anew.
     history.happens(&Op::Assign(0, [2].into()));
@@ -458,7 +458,7 @@ fn a_machine_that_is_taken_over_and_goes_back_is_asked_what_it_went_back_to() {
 }
 
 #[test]
-fn who_does_not_wait_is_sent_first_to_the_letter() {
+fn consumer_with_wait_false_is_sent_before_provider() {
     let mut history = current(2, &[(&[0], &[]), (&[], &[0]), (&[1], &[])]);
     history.declared.services[1]
         .consumes
@@ -472,7 +472,7 @@ fn who_does_not_wait_is_sent_first_to_the_letter() {
 }
 
 #[test]
-fn what_stops_first_is_gone_from_the_old_machine_before_it_is_on_the_new_one() {
+fn stop_first_move_removes_before_starting() {
     let mut history = current(2, &[(&[0], &[])]);
     history.happens(&Op::Assign(0, [1].into()));
     let (rounds, _) = push(&mut history, &plan(Whom::All));
@@ -480,7 +480,7 @@ fn what_stops_first_is_gone_from_the_old_machine_before_it_is_on_the_new_one() {
 }
 
 #[test]
-fn what_starts_first_is_on_the_new_machine_before_it_leaves_the_old_one() {
+fn start_first_move_starts_before_removing() {
     let mut history = current(2, &[(&[0], &[])]);
     history.happens(&Op::Turn(0));
     history.happens(&Op::Assign(0, [1].into()));
@@ -489,7 +489,7 @@ fn what_starts_first_is_on_the_new_machine_before_it_leaves_the_old_one() {
 }
 
 #[test]
-fn what_starts_first_stays_while_it_is_uncertain_whether_the_new_machine_still_has_it() {
+fn start_first_service_is_kept_while_new_machine_is_uncertain() {
     let mut history = current(2, &[(&[1], &[])]);
     history.happens(&Op::Turn(0));
     history.happens(&Op::Unassign(0));
@@ -516,7 +516,7 @@ fn what_starts_first_stays_while_it_is_uncertain_whether_the_new_machine_still_h
 }
 
 #[test]
-fn a_provider_that_somebody_uses_starts_first_and_leaves_last() {
+fn provider_in_use_starts_first_and_is_removed_last() {
     let mut history = current(3, &[(&[0], &[]), (&[2], &[0])]);
     history.happens(&Op::Assign(0, [1].into()));
     let (rounds, _) = push(&mut history, &plan(Whom::All));
@@ -524,7 +524,7 @@ fn a_provider_that_somebody_uses_starts_first_and_leaves_last() {
 }
 
 #[test]
-fn a_service_that_is_said_to_be_gone_is_not_awaited() {
+fn move_does_not_wait_for_forgotten_service() {
     let mut history = current(2, &[(&[0], &[])]);
     history.happens(&Op::Assign(0, [1].into()));
     history.happens(&Op::Down(0));
@@ -547,7 +547,7 @@ fn said_to_be_gone_and_sent_again() -> History {
 }
 
 #[test]
-fn what_is_said_to_be_gone_still_is_after_a_send_that_did_not_arrive() {
+fn service_stays_forgotten_after_undelivered_send() {
     let mut history = said_to_be_gone_and_sent_again();
     history.happens(&Op::Assign(0, [2].into()));
     let (rounds, _) = push(&mut history, &plan(Whom::One(1)));
@@ -556,7 +556,7 @@ fn what_is_said_to_be_gone_still_is_after_a_send_that_did_not_arrive() {
 }
 
 #[test]
-fn what_is_said_to_be_gone_is_no_more_once_it_may_have_been_sent_again() {
+fn service_is_no_longer_forgotten_after_uncertain_send() {
     let mut history = said_to_be_gone_and_sent_again();
     history.happens(&Op::Up);
     let lost = PushPlan {
@@ -589,7 +589,7 @@ fn a_revoked_service_leaves_and_does_not_wait() {
 }
 
 #[test]
-fn a_waiting_services_own_list_is_current_all_the_same() {
+fn waiting_service_still_gets_current_grant_list() {
     // s1 waits for s0, which is down; s2 on a third machine gets its account on s1 although s1 waits.
     let mut history = current(4, &[(&[0], &[]), (&[1], &[]), (&[], &[1]), (&[3], &[])]);
     history.happens(&Op::Down(0));
@@ -613,7 +613,7 @@ fn rolling_back(at: usize) -> PushPlan {
 }
 
 #[test]
-fn the_list_that_stays_when_the_rest_is_rolled_back_is_acknowledged() {
+fn list_kept_after_rollback_counts_as_acknowledged() {
     let mut history = current(2, &[(&[0], &[]), (&[], &[0]), (&[1], &[])]);
     history.happens(&Op::Assign(1, [1].into()));
     // The provider's machine has two steps: the load, and the service that fails.
@@ -628,7 +628,7 @@ fn the_list_that_stays_when_the_rest_is_rolled_back_is_acknowledged() {
 }
 
 #[test]
-fn what_was_rolled_back_is_sent_again_only_when_it_is_named_or_composes_differently() {
+fn rolled_back_release_is_resent_only_when_named_or_changed() {
     let mut history = current(2, &[(&[0], &[]), (&[1], &[])]);
     history.happens(&Op::Edit(1));
     let (_, report) = push(&mut history, &rolling_back(0));
@@ -666,7 +666,7 @@ fn a_named_machine_that_is_current_is_contacted_and_nothing_is_sent() {
 }
 
 #[test]
-fn a_named_machine_that_is_sent_to_is_contacted_where_the_send_left_a_list_as_it_was() {
+fn named_machine_is_verified_when_send_skipped_its_grant_list() {
     let mesh: &[(&[usize], &[usize])] = &[(&[0], &[]), (&[1], &[0]), (&[0], &[])];
     for (whom, mended) in [(Whom::Behind, false), (Whom::One(0), true)] {
         let mut history = current(2, mesh);
@@ -680,7 +680,7 @@ fn a_named_machine_that_is_sent_to_is_contacted_where_the_send_left_a_list_as_it
 }
 
 #[test]
-fn what_a_contact_found_not_well_of_a_service_ends_with_a_send_that_looks_at_it_and_no_other() {
+fn failed_check_clears_only_when_send_verifies_that_service() {
     // Beside it a provider whose list no send of these loads, so that none of them verifies all.
     let mesh: &[(&[usize], &[usize])] = &[(&[0], &[]), (&[0], &[]), (&[0], &[])];
     let found = |history: &History| {
@@ -745,7 +745,7 @@ fn all_moves(links: usize, start_first: bool, made_anew: bool) -> (usize, Verdic
 }
 
 #[test]
-fn a_chain_that_moves_as_a_whole_takes_a_round_for_each_link_up_and_one_for_each_down() {
+fn moving_whole_chain_takes_rounds_proportional_to_length() {
     for links in 1..=9 {
         for start_first in [false, true] {
             // A machine that has nothing to do with it is named: the first round sends nothing.
@@ -766,7 +766,7 @@ fn a_chain_that_moves_as_a_whole_takes_a_round_for_each_link_up_and_one_for_each
 }
 
 #[test]
-fn a_named_machine_that_turns_out_to_be_made_anew_takes_one_round_more() {
+fn wiped_named_machine_takes_one_extra_round() {
     for links in 2..=4 {
         // It is contacted when nothing else is behind any more.
         let (rounds, verdict) = all_moves(links, true, true);
@@ -775,7 +775,7 @@ fn a_named_machine_that_turns_out_to_be_made_anew_takes_one_round_more() {
 }
 
 #[test]
-fn a_push_whose_rounds_run_out_says_who_is_still_behind_and_the_next_one_goes_on() {
+fn exhausted_rounds_list_machines_behind_and_next_push_continues() {
     let chain: &[(&[usize], &[usize])] = &[(&[0], &[]), (&[1], &[0]), (&[2], &[1])];
     let mut history = history(3, chain);
     history.max_rounds = Some(1);

@@ -13,7 +13,7 @@ use super::fixture::{Home, NOW, content, entry, holder, machine, node, push};
 /// Names the folder of the store that a child writes to.
 const FOLDER: &str = "GRID_TEST_CHILD_FOLDER";
 /// The test that is the child's whole life.
-const CHILD: &str = "store::sled::crash::the_child_of_the_other_tests";
+const CHILD: &str = "store::sled::crash::committer_subprocess";
 
 /// A process that takes the mesh lock and commits push after push, saying the number of each once it is on disk.
 fn child(home: &Home) -> Child {
@@ -31,7 +31,7 @@ fn child(home: &Home) -> Child {
 }
 
 #[test]
-fn the_child_of_the_other_tests() {
+fn committer_subprocess() {
     let Some(folder) = std::env::var_os(FOLDER).map(PathBuf::from) else {
         return;
     };
@@ -55,7 +55,7 @@ fn number(line: &str) -> Option<u64> {
 }
 
 #[test]
-fn kills_in_the_middle_of_commits_lose_nothing_that_was_committed() {
+fn kill_during_commit_loses_no_committed_data() {
     let home = Home::new();
     let mut committed = 0;
     let rounds = (0..50).step_by(by_tier(5, 4, 1));
@@ -114,7 +114,7 @@ fn kills_in_the_middle_of_commits_lose_nothing_that_was_committed() {
 }
 
 #[test]
-fn a_lock_whose_holder_was_killed_is_free_and_the_death_is_told() {
+fn lock_of_killed_process_is_taken_over_and_reported() {
     let home = Home::new();
     let mut child = child(&home);
     let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();
@@ -153,7 +153,7 @@ fn a_lock_whose_holder_was_killed_is_free_and_the_death_is_told() {
 }
 
 #[test]
-fn a_death_while_the_database_was_opened_costs_nothing() {
+fn crash_while_opening_database_loses_nothing() {
     let home = Home::filled();
     let torn = home
         .place()

@@ -132,7 +132,7 @@ fn copy_folder(from: &Path, to: &Path) {
 /// Flips each of many bytes of the database, one at a time: the store is whole, or damaged; never another one, never
 /// without what it had.
 #[test]
-fn flipped_bytes_are_damage_or_do_not_matter() {
+fn flipped_bytes_are_detected_or_harmless() {
     let home = Home::filled();
     let whole = home.read().load().unwrap();
     let database = home.place().path().join("db");
@@ -160,7 +160,7 @@ fn flipped_bytes_are_damage_or_do_not_matter() {
 }
 
 #[test]
-fn another_identity_is_told_for_whom_the_store_is_sealed() {
+fn wrong_identity_error_lists_recipients() {
     let home = Home::filled();
     let eve = Identity::generate();
     let mut store = SledStore::open_reading(home.place(), eve.clone(), holder("status"));

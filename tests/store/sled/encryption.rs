@@ -60,7 +60,7 @@ fn planted(secret: &str) -> Vec<Change> {
 }
 
 #[test]
-fn a_thief_reads_names_and_digests_and_no_secret_no_address_and_no_command() {
+fn store_files_reveal_no_secrets_addresses_or_commands() {
     let home = Home::new();
     let mut store = home.create();
     store.commit(&planted(SECRET)).unwrap();
@@ -88,7 +88,7 @@ fn a_thief_reads_names_and_digests_and_no_secret_no_address_and_no_command() {
 }
 
 #[test]
-fn every_folder_is_0700_and_every_file_0600_whatever_made_them() {
+fn store_directories_are_0700_and_files_0600() {
     fn modes(folder: &Path, loosen: bool) -> usize {
         let mut seen = 0;
         for entry in fs::read_dir(folder).unwrap() {

@@ -7,7 +7,7 @@ use grid::store::{LockError, MeshLock, Store, StoreError, Unlocked, unlock};
 use super::fixture::{Home, holder, push};
 
 #[test]
-fn a_store_that_was_opened_to_read_writes_nothing() {
+fn read_only_store_rejects_commit() {
     let home = Home::filled();
     let mut store = home.read();
     assert!(matches!(
@@ -18,7 +18,7 @@ fn a_store_that_was_opened_to_read_writes_nothing() {
 }
 
 #[test]
-fn the_lock_has_one_holder_and_names_it() {
+fn lock_is_exclusive_and_names_holder() {
     let home = Home::new();
     let lock = home.lock();
     let refused = MeshLock::take(&home.place(), holder("assign"), Duration::ZERO);
@@ -42,7 +42,7 @@ fn the_lock_has_one_holder_and_names_it() {
 }
 
 #[test]
-fn whoever_waits_gets_the_lock_when_it_is_free() {
+fn waiter_acquires_lock_after_release() {
     let home = Home::new();
     let lock = home.lock();
     std::thread::scope(|scope| {
@@ -61,7 +61,7 @@ fn a_reader_never_waits_for_a_push() {
 }
 
 #[test]
-fn unlocking_takes_the_lock_from_a_holder_elsewhere_and_what_it_still_commits_is_refused() {
+fn unlock_breaks_remote_lock_and_old_holder_cannot_commit() {
     let home = Home::filled();
     assert_eq!(
         unlock(&home.place(), &holder("unlock")).unwrap().0,

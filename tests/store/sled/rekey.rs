@@ -60,7 +60,7 @@ pub fn copy(from: &Path, to: &Path) {
 }
 
 #[test]
-fn a_recipient_who_is_declared_opens_the_store_after_the_next_commit() {
+fn added_recipient_gains_access_after_next_commit() {
     let (home, otto) = (Home::filled(), Identity::generate());
     let declared = [recipient("otto", &otto)];
     let mut store = writing(&home, &home.identity, &declared);
@@ -72,7 +72,7 @@ fn a_recipient_who_is_declared_opens_the_store_after_the_next_commit() {
 }
 
 #[test]
-fn who_is_declared_no_more_is_out_and_everything_else_is_as_it_was() {
+fn removed_recipient_loses_access_and_data_is_unchanged() {
     let (home, otto, eve) = (Home::filled(), Identity::generate(), Identity::generate());
     let declared = [recipient("otto", &otto), recipient("eve", &eve)];
     writing(&home, &home.identity, &declared)
@@ -107,7 +107,7 @@ fn who_is_declared_no_more_is_out_and_everything_else_is_as_it_was() {
 }
 
 #[test]
-fn who_was_out_and_is_declared_again_is_in_again() {
+fn readded_recipient_regains_access() {
     let (home, eve) = (Home::filled(), Identity::generate());
     let declared = [recipient("eve", &eve)];
     for round in 0..3 {
@@ -122,7 +122,7 @@ fn who_was_out_and_is_declared_again_is_in_again() {
 }
 
 #[test]
-fn one_who_goes_as_another_comes_is_out_at_once_and_the_other_is_in() {
+fn recipient_is_replaced_in_one_step() {
     let (home, otto, eve) = (Home::filled(), Identity::generate(), Identity::generate());
     let (otto_is, eve_is) = ([recipient("otto", &otto)], [recipient("eve", &eve)]);
     writing(&home, &home.identity, &eve_is)
@@ -134,7 +134,7 @@ fn one_who_goes_as_another_comes_is_out_at_once_and_the_other_is_in() {
 }
 
 #[test]
-fn another_operator_does_not_take_out_who_made_the_store_until_that_one_was_named_too() {
+fn creator_is_removed_only_after_being_declared() {
     let (home, otto) = (Home::filled(), Identity::generate());
     let maria = &home.identity;
     let others = [recipient("otto", &otto)];
@@ -154,7 +154,7 @@ fn another_operator_does_not_take_out_who_made_the_store_until_that_one_was_name
 }
 
 #[test]
-fn a_writer_who_is_named_no_more_is_told_and_is_out_once_somebody_else_writes() {
+fn undeclared_writer_is_warned_and_removed_by_next_writer() {
     let (home, eve) = (Home::filled(), Identity::generate());
     writing(&home, &home.identity, &[recipient("eve", &eve)])
         .commit(&push(21))
@@ -171,7 +171,7 @@ fn a_writer_who_is_named_no_more_is_told_and_is_out_once_somebody_else_writes() 
 }
 
 #[test]
-fn the_key_that_she_kept_opens_nothing_of_what_is_there_and_a_copy_that_she_made_opens_still() {
+fn old_data_key_opens_earlier_copy_but_not_rekeyed_store() {
     let (home, eve) = (Home::filled(), Identity::generate());
     let declared = [recipient("eve", &eve)];
     writing(&home, &home.identity, &declared)
@@ -205,7 +205,7 @@ fn the_key_that_she_kept_opens_nothing_of_what_is_there_and_a_copy_that_she_made
 }
 
 #[test]
-fn nobody_is_taken_out_without_the_mesh_lock() {
+fn removing_recipient_requires_mesh_lock() {
     let (home, eve) = (Home::filled(), Identity::generate());
     writing(&home, &home.identity, &[recipient("eve", &eve)])
         .commit(&push(21))
@@ -218,7 +218,7 @@ fn nobody_is_taken_out_without_the_mesh_lock() {
 }
 
 #[test]
-fn a_death_in_the_middle_of_a_replacement_leaves_a_whole_store() {
+fn crash_during_database_swap_leaves_intact_store() {
     let home = Home::filled();
     let folder = home.place().path().to_owned();
     // Between the two renamings, and before the first.

@@ -17,7 +17,7 @@ use super::rekey::{copy, recipient};
 /// Names the folder of the store that the child writes to.
 const FOLDER: &str = "GRID_TEST_TAKEN_OUT_FOLDER";
 /// The test that is the child's whole life.
-const CHILD: &str = "store::sled::rekey_crash::the_child_of_the_other_test";
+const CHILD: &str = "store::sled::rekey_crash::rekey_subprocess";
 /// The calls by which files come, go, and reach the disk, as strace is told them: some have other names on other processors.
 const CALLS: [&str; 7] = [
     "/^mkdir",
@@ -39,7 +39,7 @@ fn writing(folder: &Path, identity: Identity) -> SledStore {
 }
 
 #[test]
-fn the_child_of_the_other_test() {
+fn rekey_subprocess() {
     let Some(folder) = std::env::var_os(FOLDER).map(PathBuf::from) else {
         return;
     };
@@ -79,7 +79,7 @@ fn files(folder: &Path) -> Vec<String> {
 }
 
 #[test]
-fn whoever_is_killed_while_taking_somebody_out_leaves_a_whole_store_and_the_next_one_finishes() {
+fn kill_during_rekey_leaves_intact_store_and_next_writer_finishes() {
     require!("strace");
     let (home, eve) = (Home::filled(), Identity::generate());
     let hers: [Recipient; 1] = [recipient("eve", &eve)];

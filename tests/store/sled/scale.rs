@@ -69,7 +69,7 @@ fn size(home: &Home) -> u64 {
 
 #[test]
 #[ignore = "a measurement"]
-fn ten_thousand_machines_and_fifty_thousand_provisions() {
+fn time_10000_machines_and_50000_provisions() {
     let home = Home::new();
     let mut store = home.create();
     let began = Clock::start();
@@ -136,7 +136,7 @@ fn take_somebody_out(home: &Home) {
 
 #[test]
 #[ignore = "a measurement"]
-fn sealing_a_thousand_machines_with_their_contents_anew() {
+fn time_rekey_of_1000_and_10000_machines() {
     for machines in [1000, 10_000_u64] {
         let home = Home::new();
         let mut store = home.create();
@@ -155,7 +155,7 @@ fn sealing_a_thousand_machines_with_their_contents_anew() {
 
 #[test]
 #[ignore = "a measurement"]
-fn many_contents() {
+fn time_storing_and_dropping_many_contents() {
     let home = Home::new();
     let mut store = home.create();
     for size_of_each in [4096, 65_536_usize] {
@@ -194,7 +194,7 @@ fn many_contents() {
 
 #[test]
 #[ignore = "a measurement"]
-fn one_record_of_twenty_kilobytes_written_three_thousand_times() {
+fn time_3000_rewrites_of_20_kb_record() {
     let home = Home::new();
     let mut store = home.create();
     let mut machine = machine(1, content(1).0);
@@ -211,7 +211,7 @@ fn one_record_of_twenty_kilobytes_written_three_thousand_times() {
 
 #[test]
 #[ignore = "a measurement"]
-fn a_small_store() {
+fn time_small_store_operations() {
     let home = Home::new();
     let began = Clock::start();
     let mut store = home.create();

@@ -8,7 +8,7 @@ use grid::types::{Digest, Era, StoreId};
 use super::fixture::{Home, content, entry, machine, node, push};
 
 #[test]
-fn what_was_committed_is_what_the_next_process_loads() {
+fn committed_state_is_loaded_after_reopen() {
     let home = Home::new();
     let changes: Vec<Change> = (1..=3).flat_map(push).collect();
     let mut store = home.create();
@@ -33,7 +33,7 @@ fn what_was_committed_is_what_the_next_process_loads() {
 }
 
 #[test]
-fn a_machine_that_is_forgotten_takes_its_manifests_along() {
+fn forgetting_machine_removes_its_manifests() {
     let home = Home::filled();
     let mut store = home.write();
     store.commit(&[Change::ForgetMachine(node(3))]).unwrap();
@@ -76,7 +76,7 @@ fn contents_are_kept_once_and_pruned_when_no_machine_mentions_them() {
 }
 
 #[test]
-fn what_a_writer_knows_under_its_lock_is_what_a_reader_finds_on_disk() {
+fn writer_cache_matches_state_on_disk() {
     let home = Home::filled();
     let mut store = home.write();
     assert_eq!(store.load().unwrap(), home.read().load().unwrap());
@@ -99,7 +99,7 @@ fn what_a_writer_knows_under_its_lock_is_what_a_reader_finds_on_disk() {
 }
 
 #[test]
-fn a_commit_that_is_refused_leaves_nothing() {
+fn rejected_commit_changes_nothing() {
     let home = Home::filled();
     let mut store = home.write();
     let before = store.load().unwrap();
@@ -115,7 +115,7 @@ fn a_commit_that_is_refused_leaves_nothing() {
 }
 
 #[test]
-fn a_store_is_made_once_and_a_missing_one_is_told() {
+fn store_is_created_once_and_missing_store_is_reported() {
     let home = Home::new();
     assert!(matches!(
         home.read().load(),
@@ -146,7 +146,7 @@ fn a_store_is_made_once_and_a_missing_one_is_told() {
 }
 
 #[test]
-fn threads_that_read_while_one_writes_wait_for_a_transaction_only() {
+fn concurrent_readers_see_whole_commits() {
     let home = Home::filled();
     std::thread::scope(|scope| {
         let readers: Vec<_> = (0..3)

@@ -74,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_secret_is_found_also_where_one_piece_ends_and_the_next_begins() {
+    fn secret_is_detected_across_chunk_boundaries() {
         let secrets = Secrets(vec![Zeroizing::new(b"hunter2".to_vec())]);
         let file: FileEntry = serde_json::from_value(serde_json::json!({
             "path": "services/app/large", "mode": 0o644, "size": 0, "sha256": "0".repeat(64),

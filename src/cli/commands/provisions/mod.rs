@@ -194,7 +194,7 @@ mod tests {
     use crate::types::{Era, StoreId};
 
     #[test]
-    fn an_account_by_hand_is_shown_as_it_is_granted_while_its_consumer_is_on_no_machine() {
+    fn issued_account_shows_default_vhost_while_consumer_is_unassigned() {
         let vhost = |text: &str| {
             let sample = Sample::of(&["broker@m0"]).hosted("broker", "mq");
             let mut sample = sample.issued("broker", "billing");

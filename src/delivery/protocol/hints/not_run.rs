@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn a_command_that_names_a_file_which_is_not_there_is_told_to_be_of_the_declaration() {
+    fn missing_command_file_gets_declaration_hint() {
         let dash = "sh: 0: cannot open /srv/grid/current/services/billing/logn.sh: No such file";
         let text = hint("billing", 2, dash);
         insta::assert_snapshot!(text.clone().unwrap(), @"a command in [services.billing] refers to a missing file: use `{release}/` followed by the `path` of one of its `files`");
@@ -258,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn a_command_that_is_not_there_is_told_apart_for_the_site_which_needs_grid() {
+    fn missing_grid_binary_on_site_gets_specific_hint() {
         let other = hint("site", 127, "sh: 1: systemctl: not found").unwrap();
         assert!(
             other.starts_with("127: `systemctl` was not found"),
@@ -280,7 +280,7 @@ mod tests {
     }
 
     #[test]
-    fn windows_line_ends_are_told_whatever_the_shell_makes_of_them() {
+    fn crlf_line_endings_are_detected_in_any_shell() {
         let dash = hint("billing", 2, "keys.sh: 2: set: Illegal option -\u{fffd}");
         insta::assert_snapshot!(dash.clone().unwrap(), @"a script has Windows line endings (CRLF): convert them to LF; `grid check` shows how for declared files");
         assert_eq!(

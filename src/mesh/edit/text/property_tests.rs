@@ -140,7 +140,7 @@ proptest! {
     }
 
     #[test]
-    fn every_other_line_stays_byte_for_byte(
+    fn edit_preserves_other_lines_byte_for_byte(
         text in on_lines(),
         new in select(&[None, Some("new")][..]),
         ends in proptest::collection::vec(select(&["\n", "\r\n"][..]), 30),

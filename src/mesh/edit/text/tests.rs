@@ -29,7 +29,7 @@ node = \"atlas\"
 ";
 
 #[test]
-fn a_key_is_replaced_where_it_stands_and_all_else_stays() {
+fn key_is_replaced_in_place() {
     insta::assert_snapshot!(nodes(FULL, &["borealis"]), @r#"
     # Who sends the invoices.
     [services.billing]    # maria's
@@ -55,7 +55,7 @@ fn a_key_is_replaced_where_it_stands_and_all_else_stays() {
 }
 
 #[test]
-fn a_key_is_taken_away_and_its_comments_stay() {
+fn removing_key_keeps_comments() {
     insta::assert_snapshot!(nodes(FULL, &[]), @r#"
     # Who sends the invoices.
     [services.billing]    # maria's
@@ -89,7 +89,7 @@ fn a_key_is_added_below_its_header() {
 }
 
 #[test]
-fn line_ends_stay_as_they_are() {
+fn line_endings_are_preserved() {
     let text = "[services.billing]\r\napply = [\"true\"]\r\n";
     let with = nodes(text, &["atlas"]);
     assert_eq!(
@@ -113,7 +113,7 @@ fn line_ends_stay_as_they_are() {
 }
 
 #[test]
-fn a_list_over_several_lines_keeps_its_form_and_its_comments() {
+fn multiline_array_keeps_layout_and_comments() {
     let text = "\
 [services.billing]
 nodes = [
@@ -146,7 +146,7 @@ nodes = [
 }
 
 #[test]
-fn inline_and_dotted_tables_and_tables_without_a_header_are_edited_too() {
+fn inline_dotted_and_implicit_tables_are_edited() {
     let inline = "services.billing = { apply = [\"true\"], node = \"atlas\" } # x\n";
     insta::assert_snapshot!(nodes(inline, &["borealis"]), @r#"services.billing = { apply = ["true"], node = "borealis" } # x"#);
     insta::assert_snapshot!(nodes(inline, &[]), @r#"services.billing = { apply = ["true"] } # x"#);
@@ -175,7 +175,7 @@ fn inline_and_dotted_tables_and_tables_without_a_header_are_edited_too() {
 }
 
 #[test]
-fn a_table_with_a_header_of_its_own_gives_way_to_a_key() {
+fn subtable_is_replaced_by_key() {
     let text = "[nodes.atlas]\nuser = \"x\"\n[nodes.atlas.hold] # y\nreason = \"z\"\n[nodes.b]\n";
     let target = Target {
         section: "nodes",
@@ -198,7 +198,7 @@ fn a_table_with_a_header_of_its_own_gives_way_to_a_key() {
 }
 
 #[test]
-fn a_table_that_is_elsewhere_is_not_made_up() {
+fn missing_table_is_not_created() {
     let target = Target {
         section: "nodes",
         names: &["atlas"],
@@ -208,7 +208,7 @@ fn a_table_that_is_elsewhere_is_not_made_up() {
 }
 
 #[test]
-fn comments_at_dotted_keys_stay() {
+fn comments_on_dotted_keys_are_preserved() {
     let text = "\
 [services]
 # on a
@@ -251,7 +251,7 @@ billing.node = \"b\" # y
 }
 
 #[test]
-fn several_tables_in_the_same_braces_are_edited_at_once() {
+fn several_tables_in_one_inline_table_are_edited_together() {
     let without_hold = |text: &str| {
         let target = Target {
             section: "nodes",

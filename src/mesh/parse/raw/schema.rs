@@ -288,7 +288,7 @@ mod tests {
     }
 
     #[test]
-    fn the_schema_knows_the_tables_that_the_reader_knows() {
+    fn schema_top_level_tables_match_parser() {
         let schema = schema();
         let known: Vec<&str> = schema["properties"]
             .as_object()
@@ -301,7 +301,7 @@ mod tests {
     }
 
     #[test]
-    fn each_kind_is_an_alternative_with_the_keys_that_all_share() {
+    fn each_provider_kind_is_schema_variant_with_common_keys() {
         let schema = schema();
         let kinds = schema["$defs"]["Provides"]["oneOf"].as_array().unwrap();
         let names: Vec<&str> = kinds
