@@ -148,7 +148,10 @@ fn edited_or_deleted_files_are_reported_and_repaired() {
         fs::read_to_string(field.sent("notice.txt")).unwrap(),
         "here"
     );
-    field.probe(0);
+    let set_aside = "set aside: 1 file, 5 bytes (notice/notice.txt)";
+    assert!(field.probe(0).contains(set_aside));
+    let remove = ["set-aside", "atlas", "--remove", "--yes"];
+    field.bench.grid(&remove).exits(0).prints("notice.txt");
     fs::remove_file(field.installed()).unwrap();
     insta::assert_snapshot!(field.probe(6), @"
     $ grid status --probe --exit-code
