@@ -152,7 +152,8 @@ fn a_timeout_stops_the_command() {
 #[test]
 fn killing_the_controller_stops_the_command() {
     let bench = three_machines();
-    let script = "cd $0; trap 'touch stopped' TERM; touch started; sleep 60 & wait";
+    let script =
+        "exec 2>/dev/null; cd $0; trap 'touch stopped' TERM; touch started; sleep 60 & wait";
     let mut grid = bench
         .command(&[
             "exec",
