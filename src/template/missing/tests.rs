@@ -110,7 +110,7 @@ fn the_first_undefined_name_is_reported_at_any_depth() {
     {{ node.name | uppr }}
         `uppr` is not defined; did you mean `upper`?
     {{ node.name | xyz }}
-        `xyz` is not defined; available: abs, attr, b64decode, b64encode, batch, bool, capitalize, chain, count, d, default, dictsort, e, escape, first, float, format, groupby, indent, int, items, join, last, length, lines, list, lower, map, max, min, pprint, quote, regex_replace, reject, rejectattr, replace, reverse, round, safe, select, selectattr, slice, sort, split, string, sum, title, to_json, to_yaml, tojson, trim, truncate, unique, upper, urlencode, wordwrap, zip
+        `xyz` is not defined; available: abs, attr, b64decode, b64encode, basename, batch, bool, capitalize, chain, checksum, combine, comment, count, d, default, dict2items, dictsort, difference, dirname, e, escape, extract, first, flatten, float, format, from_json, from_yaml, groupby, hash, human_readable, human_to_bytes, indent, int, intersect, items, items2dict, join, last, length, lines, list, log, lower, mandatory, map, max, md5, min, normpath, path_join, pow, pprint, product, quote, regex_escape, regex_findall, regex_replace, regex_search, reject, rejectattr, relpath, replace, reverse, root, round, safe, select, selectattr, sha1, slice, sort, split, splitext, string, subelements, sum, symmetric_difference, ternary, title, to_json, to_nice_json, to_nice_yaml, to_uuid, to_yaml, tojson, trim, truncate, type_debug, union, unique, upper, urlencode, urlsplit, wordwrap, zip
     {% if zeus is not defned %}{% endif %}
         `defned` is not defined; did you mean `defined`?
     {% macro row(x) %}{{ x }}{% endmacro %}{{ rwo(1) }}
@@ -139,20 +139,33 @@ fn the_first_undefined_name_is_reported_at_any_depth() {
 }
 
 #[test]
-fn uncertain_and_computed_names_are_not_reported() {
-    let all = [
-        "{{ node.name.first }}",
-        "{{ accounts[7] }}",
-        "{% set x = zeus is defined %}{{ accounts[7] }}",
-        "{{ node[secret] }}",
-        "{{ node[secret].name }}",
-        "{% for a in accounts %}{{ loop.nothing }}{% endfor %}",
-    ];
+fn computed_names_are_not_reported() {
+    let all = ["{{ node[secret] }}", "{{ node[secret].name }}"];
     for source in all {
         assert!(
             diagnostic(source).ends_with("    nothing\n"),
             "{}",
             diagnostic(source)
+        );
+    }
+}
+
+#[test]
+fn an_unrecorded_lookup_is_named_as_written() {
+    for (source, name) in [
+        ("{{ node.name.first }}", "node.name.first"),
+        (
+            "{% set x = zeus is defined %}{{ accounts[7] }}",
+            "accounts[7]",
+        ),
+        (
+            "{% for a in accounts %}{{ loop.nothing }}{% endfor %}",
+            "loop.nothing",
+        ),
+    ] {
+        assert_eq!(
+            diagnostic(source),
+            format!("{source}\n    `{name}` is not defined\n")
         );
     }
 }
