@@ -63,7 +63,10 @@ replica_sessions() {
   push
   says "sessions of $(entry old username) may still be open on a replica"
 
-  local SETTINGS="$SETTINGS, replicas = [\"127.0.0.1:$((PORT + 1))\"]"
+  local SETTINGS=$SETTINGS
+  # MariaDB's root logs in only on the socket.
+  [ "$KIND" != mysql ] || SETTINGS=${SETTINGS:-$login}
+  SETTINGS+=", replicas = [\"127.0.0.1:$((PORT + 1))\"]"
   replica_session
   push
   silent 'may still be open'
