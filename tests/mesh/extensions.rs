@@ -70,6 +70,15 @@ fn a_persistent_path_may_not_pass_through_a_delivered_link() {
 }
 
 #[test]
+fn a_persistent_path_may_not_contain_a_template() {
+    let files = "files = [{ path = 'conf/app', template = 'mesh.toml' }]";
+    for entry in ["conf/", "conf/app"] {
+        let text = format!("[services.web]\n{files}\npersist = ['{entry}']");
+        assert_error(&text, "conf/app is a template");
+    }
+}
+
+#[test]
 fn invalid_cache_patterns_are_refused() {
     for (pattern, expected) in [
         ("/", "cannot be empty"),

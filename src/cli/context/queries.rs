@@ -53,7 +53,7 @@ impl Context {
         &mut self,
         (directory, loaded): (&Utf8Path, &Loaded),
         probes: impl IntoIterator<Item = Probe>,
-        on_result: &mut dyn FnMut(&NodeName, Result<ProbeResult, Failure>, ProbeDetails),
+        on_result: &mut impl FnMut(&NodeName, Result<ProbeResult, Failure>, ProbeDetails),
     ) -> Couriers {
         let queries = probes.into_iter().filter_map(|(node, sent, inspection)| {
             let query = QueryRequest {

@@ -134,6 +134,7 @@ mark_applied() {
 }
 clean_up() {
 	delete_backups "$old_installs" "$new_installs"
+	each_new_service report_dropped_paths
 	[ ! -d "$releases/$current/view" ] || discard "$releases/$current/view"
 	prune_releases
 }

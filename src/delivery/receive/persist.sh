@@ -29,31 +29,73 @@ find_pinned() {
 	done
 }
 
-# Whether $path in directory $1 is data, and not the link to $stored.
-holds_data() { [ "$1" ] && exists "$1/$path" && ! { [ -L "$1/$path" ] && [ "$(readlink "$1/$path")" = "$stored" ]; }; }
+# Whether $path in directory $1 is data, and does not merely lead to $stored.
+holds_data() {
+	[ "$1" ] && exists "$1/$path" || return 1
+	[ ! -L "$1/$path" ] || [ "$(readlink "$1/$path")" != "$stored" ] || return 1
+	! find_parent_entry "$1"
+}
+# Sets $parent_entry to $path below the entry of a parent directory that was persistent before, in directory $1.
+find_parent_entry() {
+	local parent="$path" entry="${stored##*/}"
+	while [ "${parent%/*}" != "$parent" ]; do
+		parent=${parent%/*} entry=${entry%"%2F"*}
+		parent_entry=$entry${path#"$parent"}
+		[ ! "$1/$parent" -ef "${stored%/*}/$entry" ] || return 0
+	done
+	return 1
+}
+# Whether another entry lies inside $stored.
+has_child_entry() {
+	local child
+	list_directory "${stored%/*}"
+	for child in $entries; do
+		case $child in "$stored%2F"*) case $(readlink "$child") in "${stored##*/}"/*) return 0 ;; esac ;; esac
+	done
+	return 1
+}
 is_adopted_in() { [ -L "$stored" ] && [ "$(readlink "$stored")" = "../..${1#"$root"}/$path" ]; }
-# Whether the data in directory $1 is more recent than that in $2. Hard links differ only in the journal beside them.
+# Whether the data in directory $1 is more recent than that in $2. Hard links differ only in the journal beside them,
+# and of two copies of a directory, the one in use has gained files.
 is_more_recent() {
 	holds_data "$1" || return 1
 	holds_data "$2" || return 0
-	if [ "$1/$path" -ef "$2/$path" ]; then [ ! -e "$2/$path-wal" ]; else [ "$1/$path" -nt "$2/$path" ]; fi
+	if [ "$kind" = directory ]; then
+		[ "$(du -al "$1/$path" | wc -l)" -ge "$(du -al "$2/$path" | wc -l)" ]
+	elif [ "$1/$path" -ef "$2/$path" ]; then
+		[ ! -e "$2/$path-wal" ]
+	else
+		[ "$1/$path" -nt "$2/$path" ]
+	fi
 }
-# Points $stored at the data in directory $1. Data that this supersedes is set aside.
+# Sets aside the data of $stored, which other data is about to supersede.
+set_aside_stored() {
+	local home="${stored%/*}" relative="${stored##*/}"
+	if [ -L "$stored" ]; then
+		relative=$(readlink "$stored")
+		home=${relative#../../releases/} && home=${home%%/*}
+		case $home in *[!0-9a-f]* | "") return 0 ;; esac
+		relative=${relative#"../../releases/$home/services/$svc/"} home=$releases/$home/services/$svc
+	fi
+	(
+		enter "$home" "$relative" || exit 0
+		is_directory "./$name" || { set_aside_file . "$name"; exit; }
+		[ -L "$stored" ] || { displace "$name" "$path"; exit; }
+		# An old worker may still use the directory.
+		open_set_aside "$path" && cp -alT -- "./$name" "$aside/$path" && announce_set_aside "$path"
+	)
+}
+# Points $stored at the data in directory $1.
 adopt() {
 	is_adopted_in "$1" && return
-	if is_directory "$stored"; then
-		rmdir "$stored" 2>/dev/null || (cd "${stored%/*}" && displace "${stored##*/}" "$path") || return 1
-	elif is_file "$stored"; then
-		set_aside_file "${stored%/*}" "${stored##*/}" || return 1
-	fi
-	ln -sfT "../..${1#"$root"}/$path" "$scratch/link" && mv -fT "$scratch/link" "$stored"
+	set_aside_stored && ln -sfT "../..${1#"$root"}/$path" "$scratch/link" && mv -fT "$scratch/link" "$stored"
 	#@ adopted
 }
 # Links $path in directory $1, unless it exists. A parent that is itself persistent needs no link.
 link_if_missing() {
 	exists "$1/$path" || (enter "$1" "$path" create && ln -sT "$stored" "./$name") 2>/dev/null || :
 }
-# Links $path in directory $1, in which no process writes. Outdated data there is set aside.
+# Links $path in directory $1 in place of anything but the adopted data. Other files there are set aside.
 link_outdated() {
 	if holds_data "$1" && ! is_adopted_in "$1"; then
 		[ "$1/$path" -ef "$stored" ] || set_aside_file "$1" "$path" || return 1
@@ -63,30 +105,44 @@ link_outdated() {
 	fi
 }
 
-# Whether $path in directory $1 is a file as delivered, beside which its owner cannot create a journal. Such a file is
-# not in use as a database, and must move to become one.
+# Whether $path in directory $1 is a file as it was delivered, and no open database.
+is_as_delivered() {
+	is_file "$1/$path" && ! exists "$1/$path-wal" && ! exists "$1/$path-journal" &&
+		[ -z "$(print_modified "${1%/services/*}" "$releases/$old/sums" "services/$svc/$path")" ]
+}
+# Whether the owner of the file $path in directory $1 cannot create a journal beside it.
 needs_writable_parent() {
-	local parent="$1/$path"
-	[ "$kind" = file ] && [ "$data_owner" != - ] && is_file "$parent" && ! exists "$stored" && ! exists "$parent-wal" &&
-		! exists "$parent-journal" && [ "$(stat -c %U:%a "${parent%/*}")" = "$(stat -c %U "$scratch"):755" ] &&
-		[ "$(stat -c %U "$parent")" != "$(stat -c %U "$scratch")" ] &&
-		[ -z "$(print_modified "$releases/$old" "$releases/$old/sums" "services/$svc/$path")" ]
+	local file="$1/$path" login
+	[ "$kind" = file ] && [ "$data_owner" != - ] && login=$(stat -c %U "$scratch") &&
+		[ "$(stat -c %U:%a "${file%/*}")" = "$login:755" ] && [ "$(stat -c %U "$file")" != "$login" ]
+}
+# Whether the data in directory $1 replaces that of $stored. Once a directory is persistent, only a command that
+# recreated it can have put another one in place of the link.
+supersedes_stored() {
+	holds_data "$1" || return 1
+	exists "$stored" || return 0
+	[ "$kind" = directory ] || { ! is_as_delivered "$1"; return; }
+	! has_line "$(each_persistent "$releases/$old" print_persistent)" "$path" && ! has_child_entry
 }
 # Adopts $path from the running version, whose directory is $live. A daemon may still run in a twin.
 adopt_live_data() {
-	local source="" release
-	! holds_data "$live" || source=$live
+	local source="" twins="" other
 	if ! exists "$stored"; then
+		[ -z "$live" ] || ! find_parent_entry "$live" || ! exists "$live/$path" || { ln -s -- "$parent_entry" "$stored"; return; }
 		list_directory "$releases"
-		for release in $entries; do
-			select_directory "$release"
-			is_directory "$directory" && ! is_live "$directory" && is_twin "$release" || continue
-			! is_more_recent "$directory" "$source" || source=$directory
+		for other in $entries; do
+			select_directory "$other"
+			! is_directory "$directory" || is_live "$directory" || ! is_twin "$other" || twins=$twins$directory$nl
 		done
 	fi
-	[ "$source" ] || return 0
-	if needs_writable_parent "$source"; then link_out "$source" "$path" "$stored"; else adopt "$source"; fi || return 1
-	[ -z "$live" ] || [ "$source" = "$live" ] && [ -L "$stored" ] || link_outdated "$live"
+	! supersedes_stored "$live" || source=$live
+	for other in $twins; do ! is_more_recent "$other" "$source" || source=$other; done
+	if [ "$source" ] && ! exists "$stored" && needs_writable_parent "$source" && is_as_delivered "$source"; then
+		link_out "$source" "$path" "$stored" || return 1
+	elif [ "$source" ]; then
+		adopt "$source" || return 1
+	fi
+	for other in $live $twins; do ! exists "$stored" || link_outdated "$other" || return 1; done
 }
 # Moves the files of directory $1 that the data lacks into it, below the relative path $2.
 add_initial_files() {
@@ -143,6 +199,7 @@ prepare_data() {
 }
 
 hand_over_path() {
+	[ "$kind" = file ] || { link_outdated "$arriving"; return; }
 	! is_more_recent "$leaving" "$arriving" || { adopt "$leaving" && link_outdated "$arriving"; return; }
 	if holds_data "$arriving"; then adopt "$arriving"; else link_if_missing "$arriving"; fi
 }
@@ -155,9 +212,20 @@ hand_over_data() {
 	! locate_directory "$releases/$1" || [ "$directory" = "$arriving" ] || leaving=$directory
 	each_persistent "$releases/$new" hand_over_path 2>&6 || read_error || fail_persist
 }
-# Links a directory of $svc that was reused or repaired.
+# Restores the links in the selected directory, which was reused or built.
 link_path() { link_outdated "$directory"; }
-adopt_path() { ! holds_data "$directory" || holds_data "$releases/$current/services/$svc" || adopt "$directory"; }
+# Restores the links to directories, which `apply` may have recreated.
+link_directory_path() { [ "$kind" = file ] || link_path; }
+adopt_path() { [ "$kind" != file ] || ! holds_data "$directory" || holds_data "$releases/$current/services/$svc" || adopt "$directory"; }
 # Adopts the last writes of a version that stopped, whose directory is selected.
 adopt_last_writes() { each_persistent "$releases/$1" adopt_path; }
+note_if_no_longer_persistent() {
+	has_line "$still_persistent" "$path" || note "$path of $svc is no longer persistent: its data stays in $stored"
+}
+report_dropped_paths() {
+	local still_persistent
+	[ -f "$releases/$old/commands/$svc/persist" ] || return 0
+	still_persistent=$(each_persistent "$releases/$new" print_persistent)
+	each_persistent "$releases/$old" note_if_no_longer_persistent
+}
 fail_persist() { fail persist "$svc" "failed to link the persistent paths: ${error:-unknown error}" root-io; }

@@ -131,6 +131,7 @@ build_service() {
 	run_step build "$script" "$script_timeout" "$directory" || status=1
 	unset GRID_CACHE
 	[ $status = 0 ] || return 1
+	each_persistent "$releases/$new" link_path 2>&6 || read_error || fail_persist || return
 	announce verify - 0
 	find_content_drift "$releases/$new" "$releases/$new"
 	add_attribute_drift "$releases/$new"

@@ -32,6 +32,8 @@ apply_service() {
 		#@ apply
 		run_step apply "$releases/$1/commands/$svc/apply" "$svc_apply_timeout" "$workdir" || status=1
 		#@ applied
+		[ ! -f "$releases/$1/commands/$svc/persist" ] || ! locate_directory "$releases/$1" ||
+			each_persistent "$releases/$1" link_directory_path 2>&6 || read_error || fail_persist || status=1
 	fi
 	[ -z "$is_unused" ] || { locate_directory "$releases/$1" && record_deployed_state; }
 	return $status

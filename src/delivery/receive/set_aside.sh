@@ -26,6 +26,7 @@ report_set_aside() {
 # Moves the entry $1 of the working directory, which has the relative path $2, out of the way. A link holds no data.
 displace() {
 	[ ! -L "./$1" ] || { rm -f -- "./$1"; return; }
+	! rmdir -- "./$1" 2>/dev/null || return 0
 	open_set_aside "$2" && { ! exists "$aside/$2" || set -- "$1" "$2.$request_id"; } && mv -T -- "./$1" "$aside/$2" &&
 		announce_set_aside "$2"
 }

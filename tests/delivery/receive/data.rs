@@ -15,6 +15,8 @@ crate::under_every_shell!(
     file_renamed_over_its_link_is_adopted,
     delivered_file_is_only_the_initial_value,
     persisting_a_parent_or_a_child_keeps_the_data,
+    superseded_data_is_set_aside,
+    command_that_recreates_a_directory_keeps_its_data,
 );
 
 const APP: &str = "[services.app]\nnode = 'atlas'\napply = ['sh', '-c', 'echo x >>../../../../applies; echo css >built.css']\n\
@@ -299,13 +301,47 @@ fn persisting_a_parent_or_a_child_keeps_the_data(shell: Shell) {
         let directory = bed.current().join("services/app/var/db");
         fs::create_dir_all(&directory).unwrap();
         fs::write(directory.join("rows"), "rows").unwrap();
-        for code in ["2", "3", "4"] {
-            bed.applied(&[persisting(app(code), &[after])]);
+        for (code, paths) in [("2", after), ("3", after), ("4", before), ("5", after)] {
+            bed.applied(&[persisting(app(code), &[paths])]);
             assert_eq!(
                 bed.read("services/app/var/db/rows").unwrap(),
                 "rows",
                 "{after}"
             );
         }
+    }
+}
+
+fn superseded_data_is_set_aside(shell: Shell) {
+    let mut bed = Bed::new(shell);
+    let media = bed.current().join("services/app/media");
+    for (photo, codes) in [
+        ("first photo", ["1", "2", "3"]),
+        ("second photo", ["4", "5", "6"]),
+    ] {
+        let notes = bed.applied(&[app(codes[0])]).notes.join("\n");
+        assert_eq!(notes.contains("no longer persistent"), codes[0] == "4");
+        fs::create_dir(&media).unwrap();
+        fs::write(media.join("photo"), photo).unwrap();
+        for code in codes {
+            bed.applied(&[persisting(app(code), &["media/"])]);
+        }
+        assert_eq!(fs::read_to_string(media.join("photo")).unwrap(), photo);
+    }
+    let found = files_with(&bed.root.join("set-aside"), "first photo");
+    assert!(!found.is_empty());
+}
+
+fn command_that_recreates_a_directory_keeps_its_data(shell: Shell) {
+    for step in ["build", "apply"] {
+        let mut bed = Bed::new(shell);
+        let app = |code| persisting(service("app").file("code", code), &["media/"]);
+        bed.applied(&[app("1")]);
+        fs::write(bed.current().join("services/app/media/photo"), "photo").unwrap();
+        let cleaning = app("2").command(step, "rm -rf media; mkdir media");
+        bed.rolled_back(&[cleaning.clone().command("check", "false").limit(1)]);
+        assert_eq!(bed.read("services/app/media/photo").unwrap(), "photo");
+        bed.applied(&[cleaning]);
+        assert_eq!(bed.read("services/app/media/photo").unwrap(), "photo");
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::span_of;
 use crate::mesh::diagnostics::span::{At, Problem};
 use crate::mesh::model::extensions::persist::PersistentPath;
-use crate::mesh::model::{FileMode, FilePath};
+use crate::mesh::model::{FileContent, FileMode, FilePath};
 use crate::mesh::parse::service::Draft;
 use crate::types::{PathError, ReleasePath};
 
@@ -142,6 +142,14 @@ fn conflict(draft: &Draft<'_>, entry: &PersistentPath) -> Option<(String, String
         } else if is_inside(path, &entry.path) && !entry.is_directory {
             let cause = format!("{name} is delivered as a directory");
             Some((cause, format!("write \"{name}/\"")))
+        } else if matches!(file.content, FileContent::Template(_))
+            && (is_same || is_inside(path, &entry.path))
+        {
+            let cause = format!(
+                "{delivered} is a template, and would keep its first secrets and variables"
+            );
+            let hint = "give the template another path, or use `source` for an initial value";
+            Some((cause, hint.to_owned()))
         } else {
             None
         }
