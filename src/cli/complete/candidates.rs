@@ -218,6 +218,12 @@ mod tests {
         grid signals get node: Machine
         grid signals get target: Provider
         grid signals top node: Machine
+        grid set-aside nodes: Machines
+        grid set-aside service: Service
+        grid logs service: Service
+        grid logs nodes: Machines
+        grid restart service: Service
+        grid restart nodes: Machines
         ");
     }
 

@@ -30,11 +30,14 @@ impl JsonSchema for BecomePassword {
     }
 
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
+        let mut secret = generator.subschema_for::<SecretName>();
+        let description = "The entry of `[secrets]` that has the password.";
+        secret.insert("description".to_owned(), description.into());
         json_schema!({ "anyOf": [
             { "const": "prompt" },
             {
                 "type": "object",
-                "properties": { "secret": generator.subschema_for::<SecretName>() },
+                "properties": { "secret": secret },
                 "required": ["secret"],
                 "additionalProperties": false,
             },
