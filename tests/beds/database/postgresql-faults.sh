@@ -13,6 +13,8 @@ start_replica() {
   install -d -o postgres "$B/replica"
   cp -a "$SERVER/bin" "$B/replica/"
   "${AS_POSTGRES[@]}" "$(program pg_basebackup)" -h "$SERVER" -p "$PORT" -D "$B/replica/data" -R -N -c fast
+  # Otherwise a sleeping session can hold up the replay for 30 s.
+  echo 'hot_standby_feedback = on' >>"$B/replica/data/postgresql.auto.conf"
   on_replica start
 }
 # Waits for the current generation, which the replica must have.
