@@ -237,6 +237,7 @@ fn unused_account_is_closed_before_provider_kind_changes() {
     round 0  atlas     cannot be composed: accounts changed kind from custom to rabbitmq but still has the account of billing: that account would never be closed
     incomplete: 0 machines sent, 1 failed, 2 already current
     failed      atlas  cannot be composed: accounts changed kind from custom to rabbitmq but still has the account of billing: that account would never be closed
+    ! note: accounts/billing (generation 1) may still be open on atlas
     ! exit 4: a machine failed or is waiting for another
     ! next: restore `kind = "custom"` for accounts until a push has closed the account of billing, or, if the custom provider no longer exists, run `grid forget atlas --service accounts`, then run `grid push --behind`
     [exit 4]

@@ -28,7 +28,12 @@ pub(super) fn relative<'a>(service: &ServiceName, file: &'a FileEntry) -> Option
     path.strip_prefix(service.as_str())?.strip_prefix('/')
 }
 
-/// Whether a file was rendered from a secret.
+/// Whether a file was rendered from a secret. Unlike a template, a private source has no masked copy.
+fn has_masked_copy(release: &Release, file: &FileEntry) -> bool {
+    (release.masks()).is_some_and(|masks| matches!(masks.get(&file.sha256), Some(Some(_))))
+}
+
+/// Whether a file was rendered from a secret, or is private.
 fn is_masked(release: &Release, file: &FileEntry) -> bool {
     (release.masks()).is_some_and(|masks| masks.contains_key(&file.sha256))
 }
@@ -108,7 +113,7 @@ impl<'a> Changes<'a> {
         let paths: BTreeSet<&ReleasePath> = new.files.iter().map(|file| &file.path).collect();
         let changed = new.files.iter().filter(|file| !self.is_unchanged(file));
         let removed = old.files.iter().filter(|file| !paths.contains(&file.path));
-        let changed = changed.map(|file| (file, new, is_masked(release, file)));
+        let changed = changed.map(|file| (file, new, has_masked_copy(release, file)));
         let mut in_place = BTreeSet::new();
         for (file, service, is_masked) in changed.chain(removed.map(|file| (file, old, false))) {
             let Some(path) = relative(name, file) else {

@@ -55,6 +55,7 @@ fn missing_list_template_gets_hint_to_restore_it() {
     incomplete: 0 machines sent, 1 failed, 1 already current, 1 on hold: borealis (in the rack)
     failed      atlas  cannot be composed: failed to render the grant list of accounts, which is still deployed: accounts.list.j2: No such file or directory; restore its template until accounts has been removed
     stays       atlas  keeps accounts, which billing uses
+    ! note: accounts/report (generation 1) may still be open on atlas
     ! exit 4: a machine failed or is waiting for another
     ! next: fix [services.accounts], then run `grid push --behind`
     [exit 4]
@@ -132,6 +133,7 @@ fn misspelt_account_is_reported_as_unknown() {
     ! 
     ! Usage: grid rotate [OPTIONS] <PROVIDER/CONSUMER>...
     !        grid rotate [OPTIONS] --all
+    !        grid rotate [OPTIONS] --older-than <AGE> [PROVIDER/CONSUMER]...
     !        grid rotate [OPTIONS] --secret <NAME>
     !        grid rotate [OPTIONS] --site <NODE>
     !        grid rotate [OPTIONS] --ca

@@ -167,6 +167,7 @@ fn conflicting_arguments_show_the_valid_usage() {
     ! error: the argument '[PROVIDER/CONSUMER]...' cannot be used with '--all'
     ! Usage: grid rotate [OPTIONS] <PROVIDER/CONSUMER>...
     !        grid rotate [OPTIONS] --all
+    !        grid rotate [OPTIONS] --older-than <AGE> [PROVIDER/CONSUMER]...
     !        grid rotate [OPTIONS] --secret <NAME>
     !        grid rotate [OPTIONS] --site <NODE>
     !        grid rotate [OPTIONS] --ca
@@ -177,6 +178,7 @@ fn conflicting_arguments_show_the_valid_usage() {
     ! error: the argument '--ca' cannot be used with '--site <NODE>'
     ! Usage: grid rotate [OPTIONS] <PROVIDER/CONSUMER>...
     !        grid rotate [OPTIONS] --all
+    !        grid rotate [OPTIONS] --older-than <AGE> [PROVIDER/CONSUMER]...
     !        grid rotate [OPTIONS] --secret <NAME>
     !        grid rotate [OPTIONS] --site <NODE>
     !        grid rotate [OPTIONS] --ca

@@ -230,7 +230,7 @@ fn the_first_unknown_filter_of_each_template_is_reported() {
     let told = bench.grid(&["check"]).exits(3);
     insta::assert_snapshot!(told.all(), @"
     $ grid check
-    ! error: accounts.list.j2:2:17: unknown filter: `upr` is not defined; available: abs, attr, b64decode, b64encode, batch, bool, capitalize, chain, count, d, default, dictsort, e, escape, first, float, format, groupby, indent, int, items, join, last, length, lines, list, lower, map, max, min, pprint, quote, regex_replace, reject, rejectattr, replace, reverse, round, safe, select, selectattr, slice, sort, split, string, sum, title, to_json, to_yaml, tojson, trim, truncate, unique, upper, urlencode, wordwrap, zip
+    ! error: accounts.list.j2:2:17: unknown filter: `upr` is not defined; available: abs, attr, b64decode, b64encode, basename, batch, bool, capitalize, chain, checksum, combine, comment, count, d, default, dict2items, dictsort, difference, dirname, e, escape, extract, first, flatten, float, format, from_json, from_yaml, groupby, hash, human_readable, human_to_bytes, indent, int, intersect, items, items2dict, join, last, length, lines, list, log, lower, mandatory, map, max, md5, min, normpath, path_join, pow, pprint, product, quote, regex_escape, regex_findall, regex_replace, regex_search, reject, rejectattr, relpath, replace, reverse, root, round, safe, select, selectattr, sha1, slice, sort, split, splitext, string, subelements, sum, symmetric_difference, ternary, title, to_json, to_nice_json, to_nice_yaml, to_uuid, to_yaml, tojson, trim, truncate, type_debug, union, unique, upper, urlencode, urlsplit, wordwrap, zip
     !   2 | {{ a.password | upr }} {{ a.usrname }}
     !     |                 ^^^
     ! 

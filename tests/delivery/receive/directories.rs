@@ -65,6 +65,20 @@ fn unchanged_service_keeps_its_directory_through_other_changes() {
 }
 
 #[test]
+fn changed_private_source_gets_a_new_directory() {
+    let bench =
+        mesh("[services.app]\nnode = 'atlas'\nfiles = [{ path = 'code', source = 'code' }]\n");
+    let directories = ["1", "2"].map(|code| {
+        bench.file("code", code);
+        let private = std::os::unix::fs::PermissionsExt::from_mode(0o600);
+        fs::set_permissions(bench.path("code"), private).unwrap();
+        bench.grid(&["push", "atlas"]).exits(0);
+        real_path(&bench.path("machine"), "app")
+    });
+    assert_ne!(directories[0], directories[1]);
+}
+
+#[test]
 fn removed_secret_leaves_the_machine_with_that_push() {
     let file = "{ path = 'key', template = 'key.j2', mode = '0644' }, ";
     let app = format!(
