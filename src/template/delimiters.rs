@@ -94,8 +94,14 @@ fn shell_length(source: &str, at: usize, syntax: &SyntaxConfig) -> Result<(), Mi
     let inside = after
         .filter(|_| syntax.comment_delimiters().0 == "{#")
         .and_then(|text| Some(text.strip_prefix("${#")?.split_once('}')?.0));
-    let is_parameter = |c: char| c.is_ascii_alphanumeric() || "_@*[]$".contains(c);
-    match inside.filter(|inside| inside.chars().all(is_parameter)) {
+    let is_expansion = |inside: &&str| {
+        // `${##}` is the length of `$#`, although it also forms an empty comment.
+        let is_comment = inside.ends_with('#') && inside.contains(|c: char| c != '#');
+        // Only a subscript has spaces.
+        let parameter = inside.split('[').next().unwrap_or("");
+        !is_comment && !parameter.contains(char::is_whitespace)
+    };
+    match inside.filter(is_expansion) {
         None => Ok(()),
         Some(_) => Err(Misplaced {
             range: at..at + 2,

@@ -195,6 +195,10 @@ pub fn missing(
         .filter(|repeated| repeated.kind() == error.kind() && repeated.range() == error.range())
         .unwrap_or(error);
     let (template, source) = template(error);
+    // The engine looks for a global function such as `range` in the context first.
+    log.failures().retain(|lookup| {
+        !lookup.path.is_empty() || engine.globals().all(|(name, _)| name != lookup.key)
+    });
     let lookup = hyphenated(error, &source, &log).or_else(|| log.cause_of(error, &source));
     let missing = match lookup {
         Some((lookup, at)) => {

@@ -212,3 +212,17 @@ fn an_inserted_check_does_not_move_the_reported_column() {
         assert_eq!(carets.rfind('^'), quoted.rfind('o'), "{output}");
     }
 }
+
+#[test]
+fn a_global_function_is_not_blamed_for_its_undefined_argument() {
+    for template in [
+        "{% for i in range(vars.wokers) %}{% endfor %}",
+        "{{ range(1, vars.wokers) | length }}",
+        "{{ dict(vars.wokers) | length }}",
+    ] {
+        mesh(&[template])
+            .grid(&["check"])
+            .exits(3)
+            .prints("`vars` has no `wokers`");
+    }
+}
