@@ -8,7 +8,7 @@ use crate::mesh::{Mesh, Node, Service};
 use crate::types::{Secret, ServiceName};
 
 impl Templates {
-    /// Renders a template with a placeholder for each secret. `None` if it fails without the real values.
+    /// Renders a template with a placeholder for each secret. `None` if it fails without the real values, or is private.
     pub(super) fn render_masked(
         &self,
         path: &str,
@@ -36,6 +36,9 @@ impl Templates {
             service,
             &bindings,
         );
-        rendered.ok().map(|rendered| rendered.text.to_string())
+        rendered
+            .ok()
+            .filter(|_| !self.is_private(path))
+            .map(|rendered| rendered.text.to_string())
     }
 }

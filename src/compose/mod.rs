@@ -7,6 +7,7 @@ mod authorities;
 pub mod environment;
 mod error;
 mod files;
+pub(crate) mod includes;
 mod masking;
 pub mod parts;
 pub(crate) mod providers;

@@ -243,7 +243,7 @@ impl Composer {
             .with_declared_modes(world.mesh)
             .with_migrations(self.migrations(world, node, outline));
         if let Some(masks) = masks {
-            release.set_masks(masks);
+            release.set_masks(masks::with_privacy_marker(masks));
         }
         Ok(release)
     }
@@ -480,10 +480,12 @@ impl Composer {
                     files.push(path, mode(false), owner, (digest, size), content, install)?;
                 }
             }
-            if let FileContent::Source(local) | FileContent::Template(local) = &file.content
-                && files.contents.is_some()
-                && self.sources.is_private(local)
-            {
+            let is_private = || match &file.content {
+                FileContent::Inline(_) => false,
+                FileContent::Source(path) => self.sources.is_private(path),
+                FileContent::Template(path) => self.templates.is_private(path.as_str()),
+            };
+            if files.contents.is_some() && is_private() {
                 files.mask_last(|| None);
             }
         }

@@ -9,9 +9,11 @@ use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use camino::Utf8PathBuf;
 use minijinja::Environment;
 use minijinja::value::{Object, Value};
 
+use super::includes::Includes;
 use super::sources::{SourceError, Sources};
 use super::variables::TemplateVariables;
 use crate::kinds;
@@ -105,6 +107,7 @@ pub struct Rendered {
 /// Compiles each template once, and renders it for many machines.
 pub struct Templates {
     engine: Environment<'static>,
+    includes: Arc<Includes>,
     sources: Arc<dyn Sources>,
     mesh: Value,
     variables: TemplateVariables,
@@ -288,11 +291,23 @@ impl Templates {
             .collect();
         let mesh = minijinja::context! { name => mesh.name.as_str(), nodes => nodes, services => services };
         Self {
+            includes: Includes::record(&mut engine),
             engine,
             sources,
             mesh,
             variables,
         }
+    }
+
+    /// `path` and the templates that it has loaded in any rendering so far.
+    pub(super) fn inputs_of(&self, path: &str) -> BTreeSet<Utf8PathBuf> {
+        self.includes.inputs_of(path)
+    }
+
+    /// Whether other users cannot read one of [`Templates::inputs_of`].
+    pub(super) fn is_private(&self, path: &str) -> bool {
+        let inputs = self.inputs_of(path);
+        inputs.iter().any(|input| self.sources.is_private(input))
     }
 
     /// Renders the template at `path` for a service on a machine.

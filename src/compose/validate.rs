@@ -12,7 +12,7 @@ use super::templates::Templates;
 use crate::kinds::{
     self, Account, Endpoint, GrantList, KindError, Missing, Owner, Provider, TemplateError, Wants,
 };
-use crate::mesh::{FileContent, Mesh, Node, Service};
+use crate::mesh::{FileContent, FileDeclaration, Mesh, Node, Service};
 use crate::types::{Era, Generation, Salt, Secret, SecretName, ServiceName};
 
 /// Has the length and alphabet of a minted secret.
@@ -87,8 +87,14 @@ pub fn templates(mesh: &Mesh, sources: &Arc<dyn Sources>) -> TemplateReport {
     report
 }
 
-/// Renders a service's templates for each of its machines and discards the result, so that `sources` sees every read.
-pub(super) fn render_with_placeholders(mesh: &Mesh, service: &Service, sources: Arc<dyn Sources>) {
+/// Renders a service's templates for each of its machines, so that `sources` sees every read. `without_secret` receives
+/// each file that rendered without reading a secret, and the templates that it was rendered from.
+pub(super) fn render_with_placeholders(
+    mesh: &Mesh,
+    service: &Service,
+    sources: Arc<dyn Sources>,
+    mut without_secret: impl FnMut(&FileDeclaration, BTreeSet<Utf8PathBuf>),
+) {
     let placeholders = PlaceholderSources {
         sources,
         has_read_secret: AtomicBool::new(false),
@@ -103,8 +109,12 @@ pub(super) fn render_with_placeholders(mesh: &Mesh, service: &Service, sources: 
         for node in service.nodes.iter().filter_map(|node| mesh.nodes.get(node)) {
             let secrets = mesh.secrets.keys().cloned().collect();
             let rendered = templates.render(path.as_str(), secrets, node, service, &given.bindings);
-            if rendered.is_err_and(|error| error.is_limit()) {
-                break;
+            match rendered {
+                Ok(rendered) if !rendered.holds_secret => {
+                    without_secret(file, templates.inputs_of(path.as_str()))
+                }
+                Err(error) if error.is_limit() => break,
+                _ => {}
             }
         }
     }

@@ -19,6 +19,7 @@ use crate::push::{DryRunDispatch, Named, Ports, PushError, PushOptions, push};
 use crate::state::Release;
 use crate::state::bundle::{Bundle, Content};
 use crate::state::manifest::FileEntry;
+use crate::state::masks::covers_private_sources;
 use crate::store::{Contents, MemoryStore, State, Store, StoreError, SystemRandom};
 use crate::types::{Digest, Secret, ServiceName};
 
@@ -99,15 +100,15 @@ impl Side<'_> {
         if file.path.as_str().starts_with("commands/") {
             return Ok(file.sha256);
         }
-        match self
-            .release
-            .masks()
-            .ok_or(Withheld::NotRecorded)?
-            .get(&file.sha256)
-        {
+        let masks = self.release.masks().ok_or(Withheld::NotRecorded)?;
+        let shown = match masks.get(&file.sha256) {
             Some(masked) => masked.ok_or(Withheld::Secret),
             None if file.mode & 0o004 == 0 && file.size > 0 => Err(Withheld::Secret),
             None => Ok(file.sha256),
+        }?;
+        match covers_private_sources(masks) || file.size == 0 {
+            true => Ok(shown),
+            false => Err(Withheld::NotRecorded),
         }
     }
 

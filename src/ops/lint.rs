@@ -16,13 +16,16 @@ mod signals;
 mod unrendered;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use camino::Utf8Path;
 
+use crate::compose::sources::Sources;
 use crate::compose::templates::{looks_like_template, uses_template_variables};
 use crate::delivery::CourierSettings;
 use crate::mesh::{
-    CourierKind, FileContent, FileDeclaration, FilePath, Loaded, Mesh, SecretSource, Service,
+    CourierKind, FileContent, FileDeclaration, FileMode, FilePath, Loaded, Mesh, SecretSource,
+    Service,
 };
 use crate::ops::text::{list, short_list};
 use crate::types::{Command, NodeName, ServiceName, nearest};
@@ -37,7 +40,11 @@ const TEMPLATE_EXTENSIONS: [&str; 3] = ["j2", "jinja", "jinja2"];
 const SHELL_OPERATORS: [&str; 8] = ["&&", "||", "|", ";", "&", ">", ">>", "<"];
 
 /// Runs every lint and returns one message per finding.
-pub(crate) fn run(directory: &Utf8Path, loaded: &Loaded) -> Vec<String> {
+pub(crate) fn run(
+    directory: &Utf8Path,
+    loaded: &Loaded,
+    sources: &Arc<dyn Sources>,
+) -> Vec<String> {
     let mesh = &loaded.mesh;
     let mut notes = signals::systemd_unit_warnings(mesh);
     for (file, nodes) in missing_ssh_keys(directory, mesh) {
@@ -54,7 +61,7 @@ pub(crate) fn run(directory: &Utf8Path, loaded: &Loaded) -> Vec<String> {
             .flat_map(|service| lint_service(directory, loaded, service))
             .flatten(),
     );
-    notes.extend(hazards(directory, loaded));
+    notes.extend(hazards(directory, loaded, sources));
     notes.extend(unrendered::run(directory, loaded));
     notes.extend(follows::missing(loaded));
     notes.extend(persist::unshared_data(loaded));
@@ -67,10 +74,14 @@ pub(crate) fn run(directory: &Utf8Path, loaded: &Loaded) -> Vec<String> {
 }
 
 /// The notes that every push and its previews print before anything is sent.
-pub(crate) fn hazards(directory: &Utf8Path, loaded: &Loaded) -> Vec<String> {
+pub(crate) fn hazards(
+    directory: &Utf8Path,
+    loaded: &Loaded,
+    sources: &Arc<dyn Sources>,
+) -> Vec<String> {
     let notes = [
         environment::run(directory, loaded),
-        private_source::run(directory, loaded),
+        private_source::run(directory, loaded, sources),
     ];
     notes.into_iter().flatten().collect()
 }
@@ -324,7 +335,12 @@ fn commands(service: &Service) -> Vec<DeclaredCommand<'_>> {
 /// Files that look like templates, by content or extension, but are sent unrendered.
 fn not_rendered(directory: &Utf8Path, loaded: &Loaded, service: &Service) -> Vec<String> {
     let name = &service.name;
-    let note = |file: &FileDeclaration| match &file.content {
+    let note = |file: &FileDeclaration| {
+        match &file.content {
+        FileContent::Inline(target) if file.mode == Some(FileMode::SYMLINK) => looks_like_template(target).then(|| format!(
+            "`link` of {} of {name} is not rendered, so its template expression becomes part of the link's target",
+            path_text(&file.path)
+        )),
         FileContent::Inline(text) if looks_like_template(text) => Some(format!(
             "`content` of {} of {name} contains a template expression but is not rendered: move the text to a file \
              and use `template`",
@@ -344,6 +360,7 @@ fn not_rendered(directory: &Utf8Path, loaded: &Loaded, service: &Service) -> Vec
             ))
         }
         FileContent::Inline(_) | FileContent::Source(_) | FileContent::Template(_) => None,
+    }
     };
     service.files.iter().filter_map(note).collect()
 }

@@ -13,6 +13,22 @@ use crate::types::Digest;
 /// without an entry were not rendered from a secret.
 pub(crate) type Masks = BTreeMap<Digest, Option<Digest>>;
 
+/// A key that is no file's digest. As an entry, it stays with its masks when an older grid rewrites the record.
+fn privacy_marker() -> Digest {
+    Digest::of(b"\0grid: these masks cover private sources")
+}
+
+/// Records that `masks` withholds the files whose sources are private.
+pub(crate) fn with_privacy_marker(mut masks: Masks) -> Masks {
+    masks.insert(privacy_marker(), None);
+    masks
+}
+
+/// False for masks from older versions of grid, where any file may have had a private source.
+pub(crate) fn covers_private_sources(masks: &Masks) -> bool {
+    masks.contains_key(&privacy_marker())
+}
+
 /// The masks of the files that `contents` keeps from the release `held`.
 pub(crate) fn inherited(held: &Release, contents: &BTreeMap<Digest, Content>) -> Masks {
     let kept = contents

@@ -182,6 +182,7 @@ fn private_sources_are_withheld_and_named_before_the_send() {
         "app/keys/a",
         "app/.env",
         "app/.env.production",
+        "app/prod.env",
     ];
     let write = |version: &str| {
         for path in hidden {
@@ -223,4 +224,96 @@ fn private_sources_are_withheld_and_named_before_the_send() {
     bench.edit("files =", "# files =");
     std::fs::remove_dir_all(bench.path("app")).unwrap();
     diff("-public 1");
+}
+
+#[test]
+fn a_private_file_that_a_template_loads_is_withheld_and_named() {
+    for template in [
+        "{% include 'part' %}",
+        "{% include 'middle' %}",
+        "{% include 'pa' ~ 'rt' %}",
+        "{% import 'part' as p %}{{ p.key }}",
+        "{% from 'part' import key %}{{ key }}",
+        "{% extends 'part' %}",
+    ] {
+        // The engine has `part` in its cache when it renders `b`.
+        let bench = one_service(
+            "files = [{ path = 'a', template = 'a.j2' }, { path = 'b', template = 'b.j2' }, { path = 'c', template = 'c.j2' }]\n\
+             env = { KEY = \"{{ 1 }}{% include 'part' %}\" }",
+        );
+        bench.file("part", "{% set key = 'hunter' %}hunter");
+        chmod(&bench, "part", 0o600);
+        bench.file("middle", "{% include 'part' %}");
+        bench.file("a.j2", template);
+        bench.file("b.j2", &format!("b{template}"));
+        bench.file("c.j2", "public\n");
+        let diff = bench.grid(&["diff"]).exits(0).prints("+public").all();
+        assert!(!diff.contains("hunter"), "{template}: {diff}");
+        bench
+            .grid(&["push", "m"])
+            .exits(0)
+            .prints("part (mode 0600)");
+    }
+}
+
+#[test]
+fn a_private_template_is_named_if_its_output_is_world_readable() {
+    let bench = one_service(
+        "files = [{ path = 'out', template = 'out.j2' }]\n[secrets.key]\ngenerate = 32",
+    );
+    bench.file("reads", "{{ secrets.key }}");
+    for (template, is_readable) in [
+        ("{# secrets.key #}a", true),
+        ("see bindings.md", true),
+        (
+            "{% if node.name != 'm' %}{{ secrets.key }}{% endif %}b",
+            true,
+        ),
+        ("{{ secrets.absent | default('c') }}", true),
+        ("{{ secrets.key }}", false),
+        ("d{% include 'reads' %}", false),
+    ] {
+        bench.file("out.j2", template);
+        chmod(&bench, "out.j2", 0o600);
+        for command in [&["check"][..], &["push", "m"]] {
+            let notes = bench.grid(command).exits(0).stderr();
+            assert_eq!(
+                notes.contains("out.j2 (mode 0600)"),
+                is_readable,
+                "{template}: {notes}"
+            );
+        }
+        let sent = bench.path("m/current/services/app/out");
+        let mode = std::fs::metadata(sent).unwrap().permissions().mode();
+        assert_eq!(mode & 0o004 != 0, is_readable, "{template}");
+    }
+}
+
+#[test]
+fn the_length_of_any_shell_parameter_is_refused_in_a_template() {
+    let bench = one_service("files = [{ path = 'out', template = 'out.j2' }]");
+    for parameter in [
+        "", "#", "?", "-", "!", "$", "@", "*", "1", ":-0", "a[i + 1]", "a[\"k\"]",
+    ] {
+        bench.file("out.j2", &format!("n=${{#{parameter}}}\n{{# comment #}}\n"));
+        bench
+            .grid(&["check"])
+            .exits(3)
+            .prints("`{#` in the shell's");
+    }
+    bench.file("out.j2", "${#price#}1 ${#- a {b} -#} 2 {##}3");
+    bench.grid(&["push", "m"]).exits(0);
+    assert_eq!(bench.read("m/current/services/app/out"), "$1 $2 3");
+}
+
+#[test]
+fn a_template_expression_in_a_link_gets_one_note_about_the_link() {
+    let bench = one_service("files = [{ path = 'x', link = '{{ node.name }}' }]");
+    let notes = bench
+        .grid(&["check"])
+        .exits(0)
+        .prints("`link` of x of app")
+        .stderr();
+    assert_eq!(notes.matches("not rendered").count(), 1, "{notes}");
+    assert!(!notes.contains("`content`"), "{notes}");
 }

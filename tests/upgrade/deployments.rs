@@ -164,3 +164,19 @@ fn a_push_locks_out_both_releases() {
         refused.prints("and this is grid 0.1.0");
     }
 }
+
+/// The old record does not say whether the source was private.
+#[test]
+fn diff_withholds_content_sent_by_the_release_until_the_next_send() {
+    let fixture = unpack();
+    fixture.bench.file("notes-version", "4\n");
+    let diff = fixture
+        .run(&["diff", "data"])
+        .exits(0)
+        .prints("the next push records one")
+        .all();
+    assert!(!diff.lines().any(|line| line == "-3"), "{diff}");
+    fixture.run(&["push", "data"]);
+    fixture.bench.file("notes-version", "5\n");
+    fixture.run(&["diff", "data"]).exits(0).prints("-4\n+5");
+}

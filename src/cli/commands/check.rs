@@ -62,7 +62,9 @@ pub(super) fn run(context: &mut Context, _: Arguments) -> crate::cli::Result {
         }
         return Err(invalid.into());
     };
-    let mut notes = lint::run(&directory, &loaded);
+    let sources: Arc<dyn Sources> =
+        context.sources_of(&directory, &loaded, &loaded.mesh.recipients);
+    let mut notes = lint::run(&directory, &loaded, &sources);
     notes.extend(extra_notes);
     let checked = Checked {
         mesh: loaded.mesh.name.clone(),

@@ -168,7 +168,7 @@ pub(super) fn push_locked(
     sources.preload(&writing.loaded, &writing.state.fleet);
     let sources: Arc<dyn Sources> = sources;
     let mut log = PushLog::default();
-    for warning in hazards(&writing.folder, &writing.loaded) {
+    for warning in hazards(&writing.folder, &writing.loaded, &sources) {
         context.ui.note(&Line::note(warning));
     }
     for warning in data_left_behind(&writing.loaded, &writing.state.fleet) {
@@ -254,7 +254,9 @@ pub(super) fn prepare_dry_run(
     for warning in data_left_behind(&reading.loaded, &reading.state.fleet) {
         context.ui.note(&Line::note(warning));
     }
-    for warning in hazards(&reading.folder, &reading.loaded) {
+    let sources = context.sources_of(&reading.folder, &reading.loaded, &reading.sealed_for);
+    let shared: Arc<dyn Sources> = sources.clone();
+    for warning in hazards(&reading.folder, &reading.loaded, &shared) {
         context.ui.note(&Line::note(warning));
     }
     let options = options(
@@ -263,7 +265,6 @@ pub(super) fn prepare_dry_run(
         arguments,
         reading.git.as_ref(),
     )?;
-    let sources = context.sources_of(&reading.folder, &reading.loaded, &reading.sealed_for);
     sources.preload(&reading.loaded, &reading.state.fleet);
     let store = DryRunStore::new(reading.state.clone(), real);
     Ok(DryRun {

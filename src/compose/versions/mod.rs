@@ -2,7 +2,7 @@
 
 mod capture;
 mod restore;
-mod template_inputs;
+pub(super) mod template_inputs;
 mod variables;
 
 use std::collections::BTreeMap;

@@ -15,7 +15,7 @@ type Texts = BTreeMap<Utf8PathBuf, String>;
 const LOADING_STATEMENTS: [&str; 4] = ["include", "import", "from", "extends"];
 
 /// The service's templates and those that they load.
-pub(super) fn templates(
+pub(in crate::compose) fn templates(
     mesh: &Mesh,
     service: &Service,
     sources: &Arc<dyn Sources>,
@@ -58,7 +58,7 @@ pub(super) fn templates(
             sources: Arc::clone(sources),
             read: Mutex::default(),
         });
-        render_with_placeholders(mesh, service, recorder.clone());
+        render_with_placeholders(mesh, service, recorder.clone(), |_, _| ());
         found.append(&mut recorder.read.lock().unwrap_or_else(PoisonError::into_inner));
     }
     Ok(found)

@@ -3,15 +3,22 @@
 //! The local mode is not copied, because digests would then depend on the checkout's umask.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use camino::Utf8Path;
 
+use crate::compose::includes::exposed_templates;
+use crate::compose::sources::Sources;
 use crate::mesh::{FileContent, FileDeclaration, Loaded};
 use crate::ops::sources::privacy::Restrictions;
 use crate::ops::text::short_list;
 
 /// One warning for all such files. A `mode` that is declared for a single file is taken as intended.
-pub(super) fn run(directory: &Utf8Path, loaded: &Loaded) -> Option<String> {
+pub(super) fn run(
+    directory: &Utf8Path,
+    loaded: &Loaded,
+    sources: &Arc<dyn Sources>,
+) -> Option<String> {
     let mut restrictions = Restrictions::default();
     let mut exposed = |file: &FileDeclaration| match (&file.content, file.mode) {
         (FileContent::Source(path), None) => restrictions.on(directory, path),
@@ -20,15 +27,6 @@ pub(super) fn run(directory: &Utf8Path, loaded: &Loaded) -> Option<String> {
         {
             restrictions.on(directory, path)
         }
-        (FileContent::Template(path), None) => {
-            let restriction = restrictions.on(directory, path)?;
-            // A template that reads a secret gets a private mode.
-            let text = super::small_text(&directory.join(path)).unwrap_or_default();
-            let reads_secret = ["secrets.", "secrets[", "bindings.", "bindings["]
-                .iter()
-                .any(|name| text.contains(name));
-            (!reads_secret).then_some(restriction)
-        }
         _ => None,
     };
     let files = loaded
@@ -36,7 +34,15 @@ pub(super) fn run(directory: &Utf8Path, loaded: &Loaded) -> Option<String> {
         .services
         .values()
         .flat_map(|service| &service.files);
-    let private: BTreeSet<_> = files.filter_map(&mut exposed).collect();
+    let mut private: BTreeSet<_> = files.filter_map(&mut exposed).collect();
+    for service in loaded.mesh.services.values() {
+        let templates = exposed_templates(&loaded.mesh, service, sources);
+        private.extend(
+            templates
+                .iter()
+                .filter_map(|path| restrictions.on(directory, path)),
+        );
+    }
     (!private.is_empty()).then(|| {
         let private = private.iter().map(|it| format!("{} (mode {:04o})", it.path, it.mode));
         format!(

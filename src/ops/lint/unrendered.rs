@@ -41,7 +41,7 @@ fn search(value: &Value, path: &[&str], found: &mut BTreeSet<String>) {
                 "test" | "apply" | "check" | "remove" | "setup" | "build" | "run" | "env"
                 | "provides",
             ]
-            | ["services", _, "files", "content"],
+            | ["services", _, "files", "content" | "link"],
         ) => return,
         (Value::Table(table), _) => {
             return table
