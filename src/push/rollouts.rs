@@ -9,6 +9,7 @@ use super::run::Run;
 use super::versions::{Catalog, store_files};
 use crate::compose::World;
 use crate::compose::rules::rollouts::{Goal, identify, select, updated};
+use crate::compose::rules::services::has_revoked_account;
 use crate::compose::rules::waves::reachable;
 use crate::delivery::Failure;
 use crate::mesh::Service;
@@ -247,6 +248,9 @@ impl Run<'_> {
             else {
                 continue;
             };
+            if has_revoked_account(&world, service) {
+                continue; // no release has the service
+            }
             let leader_wave = goal
                 .held
                 .as_ref()

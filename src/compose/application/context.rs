@@ -77,6 +77,6 @@ impl Context<'_> {
         );
         let mut script = self.script(&body);
         script.line(format!("# inputs {}", inputs.short()));
-        script.finish_with_timeout(build.timeout_seconds)
+        script.finish()
     }
 }

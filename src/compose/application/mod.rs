@@ -46,16 +46,6 @@ impl Script {
         script.include(include_str!("prelude.sh"));
         script.0 + &self.0
     }
-
-    /// Starts with the lines from which the machine reads the timeout.
-    fn finish_with_timeout(&self, seconds: Option<u64>) -> String {
-        let timeout = seconds.map(|seconds| format!("# timeout {seconds}\n"));
-        format!(
-            "#!/bin/sh\n{}{}",
-            timeout.unwrap_or_default(),
-            self.finish()
-        )
-    }
 }
 
 /// Runs `commands` in order, announcing each, and exits at the first failure.

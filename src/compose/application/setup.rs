@@ -50,5 +50,5 @@ pub(in crate::compose) fn script(
             script.line(format!("# file {}", file.sha256.short()));
         }
     }
-    (!script.0.is_empty()).then(|| script.finish_with_timeout(setup.timeout_seconds))
+    (!script.0.is_empty()).then(|| script.finish())
 }

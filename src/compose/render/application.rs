@@ -79,7 +79,15 @@ impl Composer {
             Some(build) => Some(context.build(build, renderer.build_inputs(application)?)),
             None => None,
         };
+        // A timeout is no part of its script, whose change would run the step again.
+        let line = |seconds: Option<u64>| seconds.map(|seconds| format!("{seconds}\n"));
+        let build_timeout = application
+            .build
+            .as_ref()
+            .and_then(|build| build.timeout_seconds);
         let others = [
+            ("setup.timeout", line(setup.timeout_seconds)),
+            ("build.timeout", line(build_timeout)),
             ("setup", setup_script(service, setup, user, &files.entries)),
             ("user", user.map(|user| format!("{user}\n"))),
             ("build", build),

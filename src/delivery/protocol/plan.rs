@@ -208,6 +208,8 @@ fn step_digests(name: &ServiceName, service: &ServiceManifest) -> StepDigests {
                 | "remove"
                 | "empty"
                 | "setup"
+                | "setup.timeout"
+                | "build.timeout"
                 | "stop"
                 | Version::MARKER
                 | Version::MIGRATE

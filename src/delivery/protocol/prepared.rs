@@ -25,7 +25,7 @@ const UNPACK_DIR: &str = "run/new";
 const MIN_RESERVE_BYTES: u64 = 128 * 1024;
 const MAX_RESERVE_BYTES: u64 = 16 * 1024 * 1024;
 
-/// The time allowed for `setup` or `build`, whose timeout only the script states.
+/// The time allowed for `setup` or `build`, whose timeouts are not in the manifest.
 const LONG_STEP_SECONDS: u64 = 2 * 3600;
 /// A send syncs for its token, its installed files, a rollback and its end.
 const SYNCS_PER_SEND: u32 = 4;

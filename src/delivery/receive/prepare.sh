@@ -81,11 +81,10 @@ close_accounts_early() {
 	fi
 }
 
-# Sets $script_timeout from the second line of script $1.
+# Sets $script_timeout for script $1.
 read_script_timeout() {
-	{ read -r _ && read -r script_timeout; } <"$1"
-	script_timeout=${script_timeout#"# timeout "}
-	case $script_timeout in "" | *[!0-9]*) script_timeout=1800 ;; esac
+	read_line "$1.timeout"
+	script_timeout=${first_line:-1800}
 }
 # Runs `setup` unless the same script has succeeded on this machine.
 set_up_service() {

@@ -79,6 +79,23 @@ fn changed_private_source_gets_a_new_directory() {
 }
 
 #[test]
+fn changed_build_timeout_keeps_the_directory() {
+    let bench = mesh(
+        "[services.app]\nnode = 'atlas'\nlimits = { build = '50s' }\nbuild = [['sh', '-c', 'echo x >>builds']]\n",
+    );
+    bench.grid(&["push", "atlas"]).exits(0);
+    let directory = real_path(&bench.path("machine"), "app");
+    bench.edit("50s", "1s");
+    bench.grid(&["push", "atlas"]).exits(0);
+    assert_eq!(real_path(&bench.path("machine"), "app"), directory);
+    bench.edit("echo x >>builds", "sleep 60");
+    bench
+        .grid(&["push", "atlas"])
+        .exits(4)
+        .prints("timed out after 1 s");
+}
+
+#[test]
 fn removed_secret_leaves_the_machine_with_that_push() {
     let file = "{ path = 'key', template = 'key.j2', mode = '0644' }, ";
     let app = format!(
