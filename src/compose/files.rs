@@ -14,6 +14,20 @@ use crate::state::masks::Masks;
 use crate::state::persist;
 use crate::types::{AbsolutePath, Digest, ReleasePath, ServiceName};
 
+/// The owner of `file`, given its final `mode`. A service's `user` gets no world-readable file at an absolute path by
+/// default, because root may execute it, as it does a unit.
+pub(super) fn owner_of<'a>(
+    file: &'a crate::mesh::FileDeclaration,
+    service: &'a crate::mesh::Service,
+    has_user: bool,
+    mode: u16,
+) -> Option<&'a Owner> {
+    let is_public_file = mode & 0o170_004 == 0o004;
+    let stays_with_login = has_user && is_public_file && matches!(file.path, FilePath::Absolute(_));
+    let default = service.owner.as_ref().filter(|_| !stays_with_login);
+    file.owner.as_ref().or(default)
+}
+
 /// The files of one service collected so far.
 pub(super) struct Files<'a> {
     pub service: &'a ServiceName,

@@ -421,6 +421,8 @@ impl Composer {
         bindings: &BTreeMap<ServiceName, kinds::Binding>,
         files: &mut Files<'_>,
     ) -> Result<(), ComposeError> {
+        let extensions = self.sources.extensions();
+        let has_user = extensions.service(&service.name).application.user.is_some();
         for file in &service.files {
             let (path, install) = locate(&service.name, &file.path);
             let owner = file.owner.as_ref().or(service.owner.as_ref());
@@ -428,9 +430,16 @@ impl Composer {
                 file.mode
                     .map_or_else(|| default_mode(secret, owner), crate::mesh::FileMode::bits)
             };
+            let owner = |mode| super::files::owner_of(file, service, has_user, mode);
             match &file.content {
                 FileContent::Inline(text) => {
-                    files.add(path, mode(false), owner, text.as_bytes(), install)?;
+                    files.add(
+                        path,
+                        mode(false),
+                        owner(mode(false)),
+                        text.as_bytes(),
+                        install,
+                    )?;
                 }
                 FileContent::Template(template) => {
                     let secrets = world.mesh.secrets.keys().cloned().collect();
@@ -450,7 +459,7 @@ impl Composer {
                             source: Box::new(source),
                         })?;
                     let mode = mode(rendered.holds_secret);
-                    files.add(path, mode, owner, rendered.text.as_bytes(), install)?;
+                    files.add(path, mode, owner(mode), rendered.text.as_bytes(), install)?;
                     // A private file is shown only if it has a mask.
                     if rendered.holds_secret || mode & 0o004 == 0 {
                         files.mask_last(|| {
@@ -477,7 +486,14 @@ impl Composer {
                         Some(bytes) => Content::Bytes(bytes),
                         None => Content::Source(self.sources.place(source)),
                     };
-                    files.push(path, mode(false), owner, (digest, size), content, install)?;
+                    files.push(
+                        path,
+                        mode(false),
+                        owner(mode(false)),
+                        (digest, size),
+                        content,
+                        install,
+                    )?;
                 }
             }
             let is_private = || match &file.content {

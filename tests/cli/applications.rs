@@ -419,3 +419,25 @@ fn a_database_is_opened_only_if_the_service_installs_it_and_has_no_apply() {
         assert_eq!(clients.lines().next(), admitted, "{lines}");
     }
 }
+
+#[test]
+fn user_gets_no_public_file_at_an_absolute_path() {
+    let bench = one_service("user = 'daemon'");
+    let [unit, key] = ["unit", "key"].map(|name| bench.path(name));
+    let files = serde_json::json!([unit, key]);
+    append(
+        &bench,
+        &format!(
+            "files = [{{ path = {}, content = '' }}, {{ path = {}, content = '', mode = '0600' }}]",
+            files[0], files[1]
+        ),
+    );
+    let diff = bench.grid(&["diff", "--json"]).exits(0);
+    let diff: serde_json::Value = serde_json::from_slice(diff.raw()).unwrap();
+    let owner = |path: &serde_json::Value| {
+        let mut changed = diff["machines"][0]["files"].as_array().unwrap().iter();
+        changed.find(|file| file["path"] == *path).unwrap()["new"]["owner"].clone()
+    };
+    assert!(owner(&files[0]).is_null());
+    assert!(owner(&files[1]).as_str().unwrap().starts_with("daemon"));
+}

@@ -156,3 +156,11 @@ fn a_gitignore_that_cannot_be_used_is_an_error() {
         .exits(3)
         .prints("`gitignore` requires");
 }
+
+#[test]
+fn identity_of_another_environment_is_not_sent() {
+    let bench = project("source = '.'", &["app.py", "staging.pem"]);
+    bench.file("env/staging.toml", "nodes.m.identity = 'staging.pem'");
+    bench.grid(&["push", "m"]).exits(0);
+    assert_eq!(delivered(&bench), ["app.py"]);
+}

@@ -340,7 +340,7 @@ fn failed_command(mesh: &Mesh, problem: &Problem) -> Option<String> {
     let failure = phrases::failure_of(problem).filter(|failure| failure.hint.is_none())?;
     let service = failure.service.as_ref()?;
     let key = match failure.step {
-        FailedStep::Test => "test",
+        FailedStep::Test => failure.exact_step().unwrap_or("test"),
         FailedStep::Migrate => "migrate",
         FailedStep::Apply => "apply",
         FailedStep::Check => "check",

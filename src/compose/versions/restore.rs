@@ -32,6 +32,8 @@ impl Restored {
         checkout: &Arc<dyn Sources>,
     ) -> Result<Self, ComposeError> {
         let mut service = without_files(declared, &version.definition);
+        let application = version.definition.application.as_ref();
+        let has_user = application.is_some_and(|application| application.user.is_some());
         let mut stored_files = Vec::new();
         for stored in &version.definition.files {
             let file = declaration(stored);
@@ -39,7 +41,7 @@ impl Restored {
                 Origin::Source { path, sha256, size }
                     if !checkout.file(path).is_ok_and(|file| file.digest == *sha256) =>
                 {
-                    stored_files.push(entry(&service, &file, *sha256, *size)?);
+                    stored_files.push(entry(&service, has_user, &file, *sha256, *size)?);
                 }
                 _ => service.files.push(file),
             }
@@ -98,19 +100,22 @@ fn declaration(file: &VersionFile) -> FileDeclaration {
 
 fn entry(
     service: &Service,
+    has_user: bool,
     file: &FileDeclaration,
     sha256: Digest,
     size: u64,
 ) -> Result<FileEntry, ComposeError> {
     let (path, install) = locate(&service.name, &file.path);
     let owner = file.owner.as_ref().or(service.owner.as_ref());
+    let mode = file.mode.map_or(default_mode(false, owner), FileMode::bits);
+    let owner = crate::compose::files::owner_of(file, service, has_user, mode);
     Ok(FileEntry {
         path: ReleasePath::of(path).map_err(|(source, path)| ComposeError::Path {
             service: service.name.clone(),
             path,
             source,
         })?,
-        mode: file.mode.map_or(default_mode(false, owner), FileMode::bits),
+        mode,
         owner: owner.map(|owner| owner.as_str().to_owned()),
         sha256,
         size,

@@ -6,6 +6,7 @@ applies_all=""
 # The last steps before any service is disturbed.
 commit() {
 	prepare_swaps 2>&6 || read_error || fail unpack - "failed to save the files that are replaced: $error" root-io || return
+	each_new_service own_new_data || return 1
 	each_new_service mark_used
 	reserve_space
 	say "$new $old${nl}switch - the disk is full$nl$nl*$nl*" >"$scratch/undo"

@@ -118,6 +118,7 @@ die() {
 # Ends a send that failed before its switch. Accounts that it closed stay closed.
 abandon() {
 	report_failure
+	each_new_service own_old_data
 	discard_new_release
 	[ "$closed_early" ] || finish refused
 	kept_lists=$loaded_providers

@@ -179,23 +179,39 @@ prepare_path() {
 		initialise_data "$staging/services/$svc/$path" && link_if_missing "$staging/services/$svc"
 	fi || return 1
 	[ -z "$live" ] || link_if_missing "$live"
-	owner=$data_owner
 }
 # Gives the data to a new `user`, including the directory in which SQLite creates journals.
 give_to_user() {
+	local release
 	(cd "${stored%/*}" && chown -hR -- "$data_owner" "./${stored##*/}")
-	[ "$live" ] && is_adopted_in "$live" || return 0
-	(enter "$live" "$path" && chown -hR -- "$data_owner" "./$name" && { [ "$kind" != file ] || chown -- "$data_owner" .; })
+	list_directory "$releases"
+	for release in $entries; do
+		! is_adopted_in "$release/services/$svc" ||
+			(enter "$release/services/$svc" "$path" && chown -hR -- "$data_owner" "./$name" && { [ "$kind" != file ] || chown -- "$data_owner" .; })
+	done
+	return 0
 }
+read_data_owner() { owner=$data_owner; }
+# Gives the data of $svc to its owner in release $1.
+own_data() {
+	local owner=-
+	each_persistent "$releases/$1" read_data_owner
+	[ "$owner" != - ] && [ "$(stat -c %U "$root/data/$svc")" != "${owner%:*}" ] || return 0
+	{
+		[ ! -f "$releases/$1/commands/$svc/user" ] || each_persistent "$releases/$1" give_to_user
+		chown -- "$owner" "$root/data/$svc"
+	} 2>&6 || read_error || fail_persist
+}
+own_new_data() { own_data "$new"; }
+own_old_data() { own_data "$old"; }
+# A version that is running keeps its data until the migration or the activation.
+own_unused_data() { [ -f "$releases/$old/commands/$svc/persist" ] || own_data "$new"; }
 # Connects the staged release and the running version of $svc to its data.
 prepare_data() {
-	local live="" owner=-
+	local live=""
 	[ -f "$staging/commands/$svc/persist" ] || return 0
 	! locate_directory "$releases/$old" || live=$directory
-	mkdir -p "$root/data/$svc" && each_persistent "$staging" prepare_path || return 1
-	[ "$owner" != - ] && [ "$(stat -c %U "$root/data/$svc")" != "${owner%:*}" ] || return 0
-	[ ! -f "$staging/commands/$svc/user" ] || each_persistent "$staging" give_to_user
-	chown -- "$owner" "$root/data/$svc"
+	mkdir -p "$root/data/$svc" && each_persistent "$staging" prepare_path
 }
 
 hand_over_path() {

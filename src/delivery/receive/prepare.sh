@@ -7,6 +7,7 @@ prepare() {
 	receive_release &&
 		each_new_service prepare_directory &&
 		place &&
+		each_new_service own_unused_data &&
 		each_new_service build_service &&
 		each_new_service test_service &&
 		record_permissions &&
@@ -93,6 +94,11 @@ set_up_service() {
 	hash=$(sha256sum <"$script")
 	read_line "$root/setup/$svc"
 	[ "$first_line" != "$hash" ] || return 0
+	# Root must not run in files that the service's user could have written, so they are all received again.
+	if [ -f "$staging/commands/$svc/user" ]; then
+		[ "$transfer" = all ] || return 1
+		! has "$kept_services" "$svc" || workdir=$staging/swap/services/$svc
+	fi
 	read_script_timeout "$script"
 	run_step setup "$script" "$script_timeout" "$workdir" || return 1
 	{ make_private "$root/setup" && write_durably "$root/setup/$svc" "$hash"; } 2>&6 || read_error || write_failed "the record of setup"
@@ -123,6 +129,7 @@ build_service() {
 	[ -f "$script" ] && locate_directory "$releases/$new" && [ ! -s "$record.built" ] || return 0
 	read_user "$releases/$new"
 	GRID_CACHE=$root/cache/$svc
+	[ -z "$user" ] || [ ! -d "$GRID_CACHE" ] || [ "$(stat -c %U "$GRID_CACHE")" = "$user" ] || rm -rf "$GRID_CACHE"
 	{ mkdir -p "$GRID_CACHE" && { [ -z "$user" ] || chown_to_user "$GRID_CACHE"; }; } 2>&6 || read_error ||
 		fail build "$svc" "failed to create the cache directory: $error" root-io || return
 	read_script_timeout "$script"
@@ -152,7 +159,7 @@ migrate_service() {
 	local migration
 	#@ tested
 	for migration in $request_migrations; do
-		[ "${migration%:*}" != "$svc" ] || { run_incoming migrate "${migration#*:}" && note "ran the migration of $svc"; } || return 1
+		[ "${migration%:*}" != "$svc" ] || { own_data "$new" && run_incoming migrate "${migration#*:}" && note "ran the migration of $svc"; } || return 1
 	done
 }
 

@@ -105,7 +105,7 @@ restore_files() {
 	return $status
 }
 return_data() {
-	has "$changes" new || hand_over_data "$new" "$old"
+	has "$changes" new || { own_old_data && hand_over_data "$new" "$old"; }
 }
 # The old version needs room to start.
 free_failed_directory() {

@@ -37,6 +37,7 @@ const DIRECTORY_SIGNATURES: [[&str; 3]; 2] = [
     ["current/manifest.json", "lock", "releases"],
 ];
 const HEAD_BYTES: u16 = 4096;
+const MAX_TOML_BYTES: u64 = 16 * 1024 * 1024;
 
 /// The declaration's directory and the private paths that the declaration names.
 pub(crate) struct PrivateFiles {
@@ -65,6 +66,8 @@ impl PrivateFiles {
         let directory = directory.as_std_path();
         let mut paths: BTreeSet<PathBuf> =
             declared.iter().map(|path| directory.join(path)).collect();
+        let identities = declared_identities(directory).into_iter();
+        paths.extend(identities.map(|path| directory.join(path)));
         let resolved = paths.iter().filter_map(|path| path.canonicalize().ok());
         paths.extend(resolved.collect::<Vec<_>>());
         let directory = directory.to_owned();
@@ -84,6 +87,34 @@ impl PrivateFiles {
             || (entry.file_type().is_dir() && is_private_directory(path))
             || (entry.file_type().is_file() && has_private_content(path))
     }
+}
+
+/// The SSH identities of every environment, since an RSA key in PEM format looks like any TLS key.
+fn declared_identities(directory: &Path) -> Vec<String> {
+    let overlays = ["env", "mesh.d"].map(|name| directory.join(name).read_dir());
+    let overlays = overlays.into_iter().flatten().flatten().flatten();
+    let files = overlays.map(|entry| entry.path());
+    let mut identities = Vec::new();
+    for path in files.chain([directory.join("mesh.toml")]) {
+        let is_small = |file: std::fs::Metadata| file.is_file() && file.len() <= MAX_TOML_BYTES;
+        let text = path
+            .metadata()
+            .is_ok_and(is_small)
+            .then(|| std::fs::read_to_string(&path));
+        let Some(Ok(table)) = text
+            .and_then(Result::ok)
+            .map(|text| text.parse::<toml::Table>())
+        else {
+            continue;
+        };
+        let nodes = table.get("nodes").and_then(toml::Value::as_table);
+        let machines = nodes.into_iter().flat_map(|nodes| nodes.values());
+        let declared = machines.chain(table.get("defaults"));
+        identities.extend(
+            declared.filter_map(|machine| Some(machine.get("identity")?.as_str()?.to_owned())),
+        );
+    }
+    identities
 }
 
 fn is_private_directory(path: &Path) -> bool {

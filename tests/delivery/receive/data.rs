@@ -345,3 +345,26 @@ fn command_that_recreates_a_directory_keeps_its_data(shell: Shell) {
         assert_eq!(bed.read("services/app/media/photo").unwrap(), "photo");
     }
 }
+
+#[test]
+fn failed_change_of_user_leaves_the_data_with_the_running_version() {
+    require!("root");
+    let mut bed = Bed::new(Shell::Dash);
+    let app = |user: &str| {
+        let persist = format!("owner\t{user}\ndirectory\tmedia\tmedia\n");
+        app("1")
+            .command("user", format!("{user}\n"))
+            .command("persist", persist)
+    };
+    let media = bed.root.join("data/app/media");
+    let owner = || fs::metadata(&media).unwrap().uid();
+    let build = "mkdir \"$GRID_CACHE/d\"";
+    bed.applied(&[app("daemon").command("build", build)]);
+    bed.refused(&[app("bin").command("test", "false")]);
+    assert_eq!(owner(), 1);
+    bed.rolled_back(&[app("bin").command("check", "false").limit(1)]);
+    assert_eq!(owner(), 1);
+    // The new user starts with an empty cache.
+    bed.applied(&[app("bin").command("build", build)]);
+    assert_eq!(owner(), 2);
+}

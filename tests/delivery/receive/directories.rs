@@ -93,6 +93,11 @@ fn changed_build_timeout_keeps_the_directory() {
         .grid(&["push", "atlas"])
         .exits(4)
         .prints("timed out after 1 s");
+    bench.edit("sleep 60", "echo broken; false");
+    bench
+        .grid(&["push", "atlas"])
+        .exits(4)
+        .prints("fix `build` of app");
 }
 
 #[test]

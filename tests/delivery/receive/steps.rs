@@ -216,3 +216,24 @@ fn recovery_applies_only_the_services_that_changed(shell: Shell) {
     bed.ask();
     assert_eq!(bed.log(), ["apply app", "check app"]);
 }
+
+#[test]
+fn setup_sees_no_file_of_the_services_user() {
+    require!("root");
+    let mut bed = Bed::new(Shell::Dash);
+    let app = |setup: &str| {
+        let app = service("app")
+            .file("setup.sh", "true")
+            .command("user", "daemon\n");
+        [app.command(
+            "setup",
+            format!("[ ! -e planted ] && sh setup.sh # {setup}"),
+        )]
+    };
+    bed.applied(&app("1"));
+    let directory = bed.current().join("services/app");
+    fs::write(directory.join("planted"), "").unwrap();
+    bed.applied(&app("2"));
+    fs::write(directory.join("setup.sh"), "false").unwrap();
+    bed.applied(&app("3"));
+}
