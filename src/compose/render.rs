@@ -295,8 +295,7 @@ impl Composer {
             let provider = &provides.provider;
             kind_change::refuse_list(world, &node.name, &service.name, provider, grants)?;
             self.list(world, provider, &service.name, grants, files)?;
-            let empty =
-                self.list_bytes(world, &provides.provider, &service.name, &Grants::new())?;
+            let empty = self.list_bytes(world, &provides.provider, &service.name, None)?;
             files.command("empty", empty.content.expose())?;
             let owner = kinds::Owner {
                 mesh: &world.mesh.name,
@@ -517,25 +516,26 @@ impl Composer {
         grants: &Grants,
         files: &mut Files<'_>,
     ) -> Result<(), ComposeError> {
-        let list = self.list_bytes(world, provider, name, grants)?;
+        let list = self.list_bytes(world, provider, name, Some(grants))?;
         let path = format!("services/{name}/grants.{}", list.extension);
         files.add(path, 0o600, None, list.content.expose().as_bytes(), None)
     }
 
-    /// Renders a grant list in the format of the provider's kind.
+    /// Renders a grant list in the format of the provider's kind, or without `grants` the list for its removal.
     fn list_bytes(
         &self,
         world: &World<'_>,
         provider: &Provider,
         name: &ServiceName,
-        grants: &Grants,
+        grants: Option<&Grants>,
     ) -> Result<kinds::GrantList, ComposeError> {
         let owner = kinds::Owner {
             mesh: &world.mesh.name,
             provider: name,
         };
         let accounts: Vec<Account<'_>> = grants
-            .iter()
+            .into_iter()
+            .flatten()
             .filter_map(|grant| {
                 let credential = world
                     .provisions
@@ -551,13 +551,15 @@ impl Composer {
                 })
             })
             .collect();
-        let list = provider
-            .kind()
-            .list(owner, &accounts, &list_template(self.sources.as_ref()))
-            .map_err(|source| ComposeError::Kind {
-                service: name.clone(),
-                source,
-            })?;
+        let (kind, templates) = (provider.kind(), list_template(self.sources.as_ref()));
+        let list = match grants {
+            Some(_) => kind.list(owner, &accounts, &templates),
+            None => kind.removal_list(owner, &templates),
+        };
+        let list = list.map_err(|source| ComposeError::Kind {
+            service: name.clone(),
+            source,
+        })?;
         admin_password::prepend(list, provider, self.sources.as_ref()).map_err(|source| {
             ComposeError::Source {
                 service: name.clone(),
@@ -596,8 +598,21 @@ impl Composer {
         let list = held.grant_file(name);
         let others = held.files.iter().filter(|file| Some(*file) != list);
         others.for_each(|file| files.keep(file.clone()));
-        if let Some(grants) = grants {
-            self.last_list(world, held, name, grants, files)?;
+        let service = world.mesh.services.get(name);
+        let stays = service.is_some_and(|service| {
+            service.provides.is_some() && service.nodes.iter().any(|other| other == node)
+        });
+        match (grants, &held.provides) {
+            // MySQL's stored empty list says that the provider leaves the machine.
+            (Some(grants), Some(provider))
+                if stays
+                    && held.grants.as_ref() != Some(grants)
+                    && matches!(provider.without_tls(), Provider::Mysql(_)) =>
+            {
+                self.list(world, provider, name, grants, files)?;
+            }
+            (Some(grants), _) => self.last_list(world, held, name, grants, files)?,
+            (None, _) => {}
         }
         Ok(ServiceManifest {
             bindings: held.bindings.clone(),

@@ -31,6 +31,8 @@ pub(super) trait DatabaseKind {
     const MAX_USERNAME_BYTES: usize;
     /// Loads or checks the list. Runs after `database/prelude.sh`.
     const SCRIPT: &'static str;
+    /// The rows of the list that is loaded when the provider leaves a machine.
+    const REMOVAL_ROWS: &'static str = "";
 
     fn client(&self) -> Option<&Command>;
 
@@ -108,6 +110,13 @@ fn script<K: DatabaseKind>(kind: &K, owner: Owner<'_>, to: &Connection, mode: &s
     ))
 }
 
+fn grant_list(owner: Owner<'_>, rows: &str) -> GrantList {
+    GrantList {
+        extension: "txt".to_owned(),
+        content: Secret::new(format!("{}\n{rows}end\n", owner.mark())),
+    }
+}
+
 fn loopback(port: u16) -> Connection {
     let host = "127.0.0.1".to_owned();
     Connection::new(Endpoint { host, port })
@@ -149,10 +158,11 @@ impl<K: DatabaseKind> ProviderKind for K {
         }
         let rows = BTreeSet::from_iter(self.rows(accounts)?);
         let rows: String = rows.into_iter().map(|row| row + "\n").collect();
-        Ok(GrantList {
-            extension: "txt".to_owned(),
-            content: Secret::new(format!("{}\n{rows}end\n", owner.mark())),
-        })
+        Ok(grant_list(owner, &rows))
+    }
+
+    fn removal_list(&self, owner: Owner<'_>, _: Templates<'_>) -> Result<GrantList, KindError> {
+        Ok(grant_list(owner, K::REMOVAL_ROWS))
     }
 
     fn load(&self, owner: Owner<'_>) -> Script {

@@ -102,6 +102,8 @@ pub struct Connection {
     pub(crate) directory: Option<String>,
     /// For scripts: the configuration files that grid delivers to the provider's machine, by path or file name.
     pub(crate) delivered: Vec<String>,
+    /// For scripts: the name of the machine on which they run.
+    pub(crate) machine: String,
 }
 
 impl Connection {
@@ -114,6 +116,7 @@ impl Connection {
             ca: None,
             directory: None,
             delivered: Vec::new(),
+            machine: String::new(),
         }
     }
 
@@ -289,6 +292,18 @@ pub trait ProviderKind {
         accounts: &[Account<'_>],
         templates: Templates<'_>,
     ) -> Result<GrantList, KindError>;
+
+    /// Renders the list that revokes every account when the provider leaves a machine.
+    ///
+    /// # Errors
+    /// As for [`Self::list`].
+    fn removal_list(
+        &self,
+        owner: Owner<'_>,
+        templates: Templates<'_>,
+    ) -> Result<GrantList, KindError> {
+        self.list(owner, &[], templates)
+    }
 
     /// The script that creates, updates and revokes accounts to match the grant list. It changes only objects with the
     /// owner's tag, and fails if an untagged object has a name that the list needs.

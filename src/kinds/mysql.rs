@@ -46,6 +46,7 @@ impl DatabaseKind for Mysql {
     const PORT: u16 = 3306;
     const MAX_USERNAME_BYTES: usize = 32;
     const SCRIPT: &'static str = include_str!("mysql/load.sh");
+    const REMOVAL_ROWS: &'static str = "leaving\n";
 
     fn client(&self) -> Option<&Command> {
         self.client.as_ref()
@@ -57,14 +58,14 @@ impl DatabaseKind for Mysql {
 
     fn script_variables(&self, owner: Owner<'_>, to: &Connection) -> Vec<(&'static str, String)> {
         let port = admin_port(self.admin.as_ref(), to);
-        let endpoint = format!("{} {}", owner.mark(), to.endpoint.authority());
+        let machine = format!("{} {}", owner.mark(), to.machine);
         vec![
             ("replicas", replica::script_words(&self.replicas, port)),
             (
                 "require_tls",
                 flag(to.tls && self.require_tls.unwrap_or(true)),
             ),
-            ("endpoint", Digest::of(endpoint.as_bytes()).to_string()),
+            ("machine", Digest::of(machine.as_bytes()).to_string()),
             ("plan_awk", include_str!("mysql/plan.awk").to_owned()),
         ]
     }

@@ -129,6 +129,14 @@ impl ProviderKind for TlsProvider {
         self.inner.kind().list(owner, accounts, templates)
     }
 
+    fn removal_list(
+        &self,
+        owner: Owner<'_>,
+        templates: Templates<'_>,
+    ) -> Result<GrantList, KindError> {
+        self.inner.kind().removal_list(owner, templates)
+    }
+
     fn load(&self, owner: Owner<'_>) -> Script {
         self.inner.kind().load(owner)
     }

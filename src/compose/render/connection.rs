@@ -33,6 +33,7 @@ pub(super) fn of_provider(
         port: provides.port,
     });
     let mut connection = Connection::new(endpoint);
+    connection.machine = node.name.to_string();
     if matches!(provides.provider.without_tls(), Provider::Redis(_)) {
         connection.delivered = configuration_files(world, node, service);
     }

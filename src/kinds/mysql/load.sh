@@ -82,7 +82,8 @@ SELECT DISTINCT 'session', login FROM $sessions WHERE login IS NOT NULL;"
 	[ "$has_marks" = 0 ] || sql="$sql SELECT 'mark', type, name, mark, evict FROM _grid.marks;"
 	query "$@"
 	plan=$(printf '%s\n' "$settings" "$result" list "$rows" | LC_ALL=C awk -v mark="$mark" -v mode="$mode" -v batch_size="$batch" \
-		-v require_tls="$require_tls" -v replicas="$replicas" -v endpoint="$endpoint" "$plan_awk") || fail "$plan"
+		-v require_tls="$require_tls" -v replicas="$replicas" -v machine="$machine" -v leaving="$leaving" "$plan_awk") ||
+		fail "$plan"
 }
 
 # Runs the statements of step $step, and adds a line "failed USER MESSAGE" to $rejected for each account of one that fails.
@@ -175,7 +176,7 @@ CREATE TABLE IF NOT EXISTS _grid.marks (type VARBINARY(8), name VARBINARY(64), m
 	has_marks=1
 }
 
-# The provider also runs on another server that shares these accounts through replication, as during a move. Closing
+# The provider leaves this machine for another, whose server shares these accounts through replication. Closing
 # them here must not reach that server.
 close_only_here() {
 	if "$@" -e 'SET sql_log_bin = 0' >/dev/null 2>&1; then
@@ -211,6 +212,8 @@ report_definers() {
 	if [ "$sql" ] && try_query "$@"; then collect "$result"; fi
 }
 
+leaving=
+[ "$rows" != leaving ] || leaving=1 rows=
 read_settings "$@"
 [ -z "$default_socket" ] || [ "$(setting port)" = "$port" ] ||
 	fail "the server on the default socket has port $(setting port), not $port; set \`client\` in \`provides\` to select a server"

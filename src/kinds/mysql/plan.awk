@@ -6,7 +6,8 @@
 #   closed, reduced     the accounts whose sessions must end
 #   failed, note        see prelude.sh
 #   definers            a query for a note on the objects of the closed accounts
-#   peer, leave         for an empty list: another server of the provider, and the statement that deregisters this one
+#   peer                if the provider leaves this machine: the server of another of its machines
+#   leave               for an empty list: the statement that deregisters this machine
 
 function literal(text) { return "'" text "'" }
 function account(user) { return literal(user) "@'%'" }
@@ -15,7 +16,7 @@ function join(list, item) { return list (list == "" ? "" : ", ") item }
 function reject(users, message,    names, count, i) {
 	count = split(users, names, " ")
 	for (i = 1; i <= count; i++) {
-		print "failed " names[i] " " message
+		print "failed " names[i] " " (index(message, names[i]) ? "" : "account " names[i] ": ") message
 		rejected[names[i]] = 1
 	}
 }
@@ -140,19 +141,21 @@ function definers_query(definers, schemas_used,    kinds, i, objects) {
 		"FROM (" objects ") objects GROUP BY definer LIMIT 20;"
 }
 
-# Registers this server, so that the provider's other servers learn of it through replication.
+# Registers this machine's server, so that the provider's other machines learn of it through replication.
 function plan_server(    name) {
 	for (name in servers)
-		if (name != endpoint && servers[name] != setting["server_id"]) peer = servers[name]
+		if (leaving && name != machine && servers[name] != setting["server_id"]) peer = servers[name]
 	if (!listed) {
-		if (endpoint in servers && setting["read_only"] == "OFF")
-			print "leave DELETE FROM _grid.marks WHERE type = 'server' AND name = " literal(endpoint) ";"
+		if (machine in servers && setting["read_only"] == "OFF")
+			print "leave DELETE FROM _grid.marks WHERE type = 'server' AND name = " literal(machine) ";"
 		return
 	}
-	peer = ""
-	if (setting["log_bin"] == "ON" && setting["read_only"] == "OFF" && servers[endpoint] "" != setting["server_id"])
-		change("-", "", MARK, "REPLACE INTO _grid.marks (type, name, mark) VALUES",
-			"('server', " literal(endpoint) ", " literal(mark " " setting["server_id"]) ")")
+	if (setting["log_bin"] != "ON" || setting["read_only"] != "OFF" || servers[machine] "" == setting["server_id"]) return
+	# After a failover, the rows of former machines may still name the previous server.
+	if (servers[machine] != "")
+		change("-", "", MARK, "DELETE FROM _grid.marks WHERE type = 'server' AND mark =", literal(mark " " servers[machine]))
+	change("-", "", MARK, "REPLACE INTO _grid.marks (type, name, mark) VALUES",
+		"('server', " literal(machine) ", " literal(mark " " setting["server_id"]) ")")
 }
 
 function plan_databases(    name) {

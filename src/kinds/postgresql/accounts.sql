@@ -91,7 +91,7 @@ WHERE pg_get_userbyid(datdba) = writer AND has_database_privilege('public', d.oi
 INSERT INTO changes (login, summary, statement)
 SELECT login, format('%s account %s', verb, login),
   format('%1$s ROLE %2$I LOGIN INHERIT PASSWORD %3$L %4$s; COMMENT ON ROLE %2$I IS %5$L',
-    verb, login, verifier, corrections, concat_ws(' ', :'mark', 'login', fingerprint))
+    verb, login, verifier, corrections, concat_ws(' ', :'mark', 'login', fingerprint, nullif(evicting, '')))
 FROM logins LEFT JOIN marked ON rolname = login LEFT JOIN verifiers USING (login),
   LATERAL (SELECT CASE WHEN rolname IS NULL THEN 'create' ELSE 'alter' END AS verb, concat_ws(' ',
     CASE WHEN rolsuper THEN 'NOSUPERUSER' END,
@@ -139,5 +139,6 @@ SELECT 'grant', db, CASE WHEN has_writers AND (existing OR has_readers) THEN wri
   CASE WHEN has_readers THEN reader ELSE '-' END, extensions
 FROM databases WHERE existing OR has_readers OR extensions <> '-';
 
-SELECT 'failed', coalesce(failures.login, listed.login, '-'), translate(message, E'\n', ' ')
+SELECT 'failed', coalesce(failures.login, listed.login, '-'),
+  CASE WHEN strpos(message, listed.login) = 0 THEN format('account %s: ', listed.login) ELSE '' END || translate(message, E'\n', ' ')
 FROM failures LEFT JOIN listed USING (db) ORDER BY position, 2;

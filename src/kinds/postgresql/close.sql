@@ -21,6 +21,18 @@ SELECT rolname AS login, NULL::name AS db FROM closed
 UNION ALL (SELECT login, detail::name FROM stale LEFT JOIN marked ON rolname = parent
   EXCEPT SELECT login, db FROM listed WHERE access = 'write');
 
+-- A reduction leaves no other trace from which a later load could retry on the replicas.
+CREATE TEMP TABLE reduced AS
+SELECT login, string_agg(db, ',' ORDER BY db) AS dbs FROM (
+  SELECT login, coalesce(db::text, '*') AS db FROM evicted
+  UNION SELECT rolname, unnest(string_to_array(evicting, ',')) FROM marked WHERE purpose = 'login'
+) pending WHERE login IN (SELECT login FROM listed) GROUP BY login;
+
+INSERT INTO changes (login, summary, statement)
+SELECT login, 'record the eviction of ' || login,
+  format('COMMENT ON ROLE %I IS %L', login, concat_ws(' ', :'mark', 'login', detail, dbs))
+FROM reduced JOIN marked ON rolname = login WHERE NOT :'dropping' AND dbs <> evicting;
+
 CREATE TEMP VIEW evicted_sessions AS
 SELECT pid, login FROM pg_stat_activity JOIN evicted ON usename = login AND (db IS NULL OR db = datname)
 WHERE login NOT IN (SELECT login FROM failures WHERE message LIKE 'failed to end %');
@@ -52,8 +64,15 @@ BEGIN
 END $$;
 
 -- The input of replica.sql, and its subject for messages.
-SELECT 'evicted', quote_literal(json_agg(json_build_array(login, db))::jsonb) FROM evicted HAVING count(*) > 0;
-SELECT 'evicting', left(string_agg(DISTINCT login, ', '), 200) FROM evicted HAVING count(*) > 0;
+CREATE TEMP VIEW replica_evictions AS
+SELECT rolname AS login, NULL::text AS db, NULL::text AS dbs FROM closed
+UNION ALL SELECT login, nullif(db, '*'), dbs FROM reduced, unnest(string_to_array(dbs, ',')) db;
+SELECT 'evicted', quote_literal(json_agg(json_build_array(login, db, dbs))::jsonb) FROM replica_evictions HAVING count(*) > 0;
+SELECT 'evicting', left(string_agg(DISTINCT login, ', '), 200) FROM replica_evictions HAVING count(*) > 0;
+
+INSERT INTO changes (login, summary, statement)
+SELECT login, 'complete the eviction of ' || login, format('COMMENT ON ROLE %I IS %L', login, concat_ws(' ', :'mark', 'login', detail))
+FROM reduced JOIN marked ON rolname = login WHERE :'dropping' AND evicting <> '';
 
 INSERT INTO changes (login, summary, statement)
 SELECT rolname, 'drop account ' || rolname, format('DROP ROLE %I', rolname) FROM closed

@@ -61,7 +61,8 @@ reconcile_accounts() {
 	case $tasks in *end) ;; *) fail "psql stopped before the last statement" ;; esac
 }
 
-# Sets $dropping if every replica has ended the sessions. Until then the closed roles stay, so that a later load retries.
+# Sets $dropping if every replica has ended the sessions. Until then the closed roles stay and the reduced ones are
+# flagged, so that a later load retries.
 evict_from_replicas() {
 	dropping=true
 	for replica in $replicas; do
@@ -73,7 +74,8 @@ evict_from_replicas() {
 
 first_line() { printf '%s\n' "$1" | awk 'NF { print; exit }'; }
 
-# Runs objects.sql for each task, and prints a failure for each account of a database in which it fails.
+# Runs objects.sql for each task, and prints a failure for each account of a database in which it fails. A failed
+# extension concerns only the accounts that list it.
 reconcile_objects() {
 	printf '%s\n' "$tasks" | while read -r task database writer reader extensions; do
 		case $task in grant | reassign) ;; *) continue ;; esac
@@ -85,11 +87,22 @@ reconcile_objects() {
 		}
 		[ "$output" ] || continue
 		printf '%s\n' "$output"
-		error=$(first_line "$(tagged error "$output")")
-		[ "$error" ] || continue
-		users=-
-		[ "$task" = reassign ] || users=$(printf '%s\n' "$rows" | awk -v database="$database" '$2 "" == database "" { print $1 }')
-		for user in $users; do printf '%s\n' "failed $user database $database: $error"; done
+		errors=$(tagged error "$output")
+		[ "$errors" ] || continue
+		if [ "$task" = reassign ]; then
+			printf '%s\n' "failed - database $database: $(first_line "$errors")"
+			continue
+		fi
+		printf '%s\n' "$rows" | errors=$errors awk -v database="$database" '
+			BEGIN { count = split(ENVIRON["errors"], errors, "\n") }
+			$2 "" == database "" {
+				for (i = 1; i <= count; i++) {
+					name = errors[i]
+					if (sub(/^failed to create extension /, "", name) && sub(/: .*/, "", name) && !index("," $8 ",", "," name ",")) continue
+					print "failed " $1 " account " $1 ": database " database ": " errors[i]
+					break
+				}
+			}'
 	done
 }
 

@@ -1,4 +1,5 @@
 -- Ends the sessions in grid.evicted on a standby, which keeps the sessions of a closed or dropped role.
+-- An entry has the login, the database or null for all, and for a reduction the fourth field of the comment.
 SET search_path = pg_catalog;
 SET statement_timeout = 0;
 DO $$
@@ -8,7 +9,8 @@ DECLARE
 BEGIN
   FOR attempt IN 1..200 LOOP
     is_replayed := NOT EXISTS (
-      SELECT FROM pg_roles JOIN jsonb_array_elements(evicted) entry ON rolname = entry->>0 WHERE rolcanlogin AND entry->>1 IS NULL);
+      SELECT FROM pg_roles JOIN jsonb_array_elements(evicted) entry ON rolname = entry->>0
+      WHERE rolcanlogin AND (split_part(shobj_description(oid, 'pg_authid'), ' ', 4) = entry->>2) IS NOT TRUE);
     PERFORM pg_stat_clear_snapshot();
     -- The right to end a session may itself be waiting for replay.
     BEGIN

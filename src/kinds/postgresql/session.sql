@@ -11,9 +11,11 @@ SET grid.mode = :'mode';
 SELECT :'mode' = 'load' AS loading, rolsuper AS superuser, pg_advisory_lock(hashtext(:'mark')) AS locked
 FROM pg_roles WHERE rolname = current_user \gset
 
--- The comment is "MARK login FINGERPRINT", "MARK write DATABASE" or "MARK read DATABASE".
+-- The comment is "MARK login FINGERPRINT", "MARK write DATABASE" or "MARK read DATABASE". A login has a fourth
+-- field until the replicas have ended its sessions after a reduction: the databases, or "*" for all.
 CREATE TEMP VIEW marked AS
-SELECT r.*, split_part(description, ' ', 2) AS purpose, split_part(description, ' ', 3) AS detail
+SELECT r.*, split_part(description, ' ', 2) AS purpose, split_part(description, ' ', 3) AS detail,
+  split_part(description, ' ', 4) AS evicting
 FROM pg_roles r JOIN pg_shdescription ON objoid = r.oid AND classoid = 'pg_authid'::regclass
 WHERE split_part(description, ' ', 1) = :'mark';
 

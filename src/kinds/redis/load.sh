@@ -97,6 +97,27 @@ unsaved() {
 		"give the server a writable aclfile, or set \`persist = false\` in \`provides\`"
 }
 
+# Without a save, the accounts that an earlier load saved return at a restart.
+report_saved_accounts() {
+	acl_file=$("$@" CONFIG GET aclfile 2>/dev/null | awk 'NR == 2')
+	case $acl_file in '' | /*) ;; *) acl_file=/proc/$(field process_id)/cwd/$acl_file ;; esac
+	saved_in=${acl_file:-$(field config_file)}
+	[ -f "$saved_in" ] && [ -r "$saved_in" ] || return 0
+	collect "$(printf '%s\n' "$rows" | file=$saved_in awk -v mark="$mark" -v persist="$persist" '
+		{ listed[$1] = 1 }
+		END {
+			file = ENVIRON["file"]
+			while ((getline <file) > 0) {
+				if ($1 != "user" || $3 != "on" || !index($0, "(~" mark " ")) continue
+				if ($2 in listed) open = open ", " $2
+				else closed = closed ", " $2
+			}
+			advice = "; delete the `user` lines with " mark " from " file
+			if (closed != "") print "failed - a restart would reopen the closed accounts " substr(closed, 3, 400) advice
+			else if (open != "" && !persist) print "note a restart would restore the saved permissions of " substr(open, 3, 400) advice
+		}')"
+}
+
 info=$("$@" INFO 2>&1) || fail "$info"
 case $info in
 # After a failed login, the client continues as the default user.
@@ -108,6 +129,7 @@ esac
 errors='' is_first=1
 unset hazard
 read_users "$@"
+[ "$persist" ] || report_saved_accounts "$@"
 if [ "$mode" = check ]; then
 	plan check
 	finish
@@ -126,4 +148,5 @@ if save "$@"; then
 	save "$@" && finish
 fi
 add_failures "* $(unsaved)"
+report_saved_accounts "$@"
 finish

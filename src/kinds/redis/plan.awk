@@ -38,11 +38,17 @@ function has_valid_rules(user,    row) {
 	return 1
 }
 
-# Whether an unmarked user has the name and the default prefix of an account of this mesh.
-function has_lost_mark(user,    parts, mesh) {
+# Whether an unmarked user has the name of an account of this mesh, and either its default prefix or the form of its
+# permissions: restricted commands, and a prefix that covers both keys and channels.
+function has_lost_mark(user,    parts, mesh, text, words, i) {
 	split(mark, mesh, ".")
-	return split(user, parts, ".") == 3 && parts[1] == mesh[2] && parts[3] ~ /^[0-9]+$/ && foreign[user] ~ /^on / &&
-		index(foreign[user], " ~" parts[1] ":" parts[2] ":* ") && !index(foreign[user], "(~grid.")
+	text = foreign[user]
+	if (split(user, parts, ".") != 3 || parts[1] != mesh[2] || parts[3] !~ /^[0-9]+$/ || text !~ /^on / || index(text, "(~grid.")) return 0
+	if (index(text, " ~" parts[1] ":" parts[2] ":* ")) return 1
+	if (text ~ / \+@all$/) return 0
+	for (i = split(text, words, " "); i; i--)
+		if (words[i] ~ /^~.*\*$/ && (index(text, " &" substr(words[i], 2) " ") || index(text, " &* "))) return 1
+	return 0
 }
 
 # A user has a second row, which becomes a selector, while its options change.

@@ -1,7 +1,7 @@
 # shellcheck shell=bash disable=SC2034
 # The MySQL and MariaDB cases of database-faults.sh.
 KIND_CASES='recreated_database replica_sessions backup granted_role anonymous_user'
-[ "$MANAGED" ] || KIND_CASES+=' required_tls move_between_primaries'
+[ "$MANAGED" ] || KIND_CASES+=' required_tls repointed_provider move_between_primaries'
 [ "${SERVER_BIN:-}" ] || KIND_CASES+=' password_validation'
 
 start() {
@@ -45,6 +45,27 @@ catch_up() { # FIRST SECOND
 }
 pause_replica() { catch_up "$SERVER" "$B/replica" && on_replica admin 'STOP REPLICA SQL_THREAD'; }
 resume_replica() { on_replica admin 'START REPLICA'; }
+
+repointed_provider() {
+  local file position first=$SERVER
+  start_replica
+  read -r file position _ < <(on_replica admin "SHOW $STATUS")
+  follow "$B/replica" "$file" "$position"
+  SERVER=$B/replica push
+  grid 0 revoke db/shop
+  SERVER=$B/replica push
+  silent 'not closed'
+  catch_up "$B/replica" "$first"
+  refused locked get shop first
+  printf %s "$PORT" >"$B/bound/shop/port"
+  refused locked get shop first
+  returns '' admin "SELECT mark FROM _grid.marks WHERE type = 'server'"
+  grid 0 issue db/shop
+  push
+  admin 'STOP REPLICA; RESET REPLICA ALL'
+  server_stop "$B/replica"
+  seen "after the provider was pointed at a second primary, revoking its last consumer closed the account on both"
+}
 
 move_between_primaries() {
   local file position first=$SERVER

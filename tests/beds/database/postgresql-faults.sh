@@ -1,7 +1,7 @@
 # shellcheck shell=bash disable=SC2034
 # The PostgreSQL cases of database-faults.sh.
-KIND_CASES='recreated_database busy_template replica_sessions backup'
-[ "$MANAGED" ] || KIND_CASES+=' extensions pooler'
+KIND_CASES='recreated_database busy_template replica_sessions reduced_on_replica backup'
+[ "$MANAGED" ] || KIND_CASES+=' extensions shared_extension pooler'
 
 remove_mark() { admin "COMMENT ON ROLE \"$1\" IS NULL"; }
 program() { echo "$(dirname "$(readlink "$SERVER/bin/psql")")/$1"; }
@@ -10,6 +10,7 @@ start_replica() {
   admin "ALTER ROLE postgres PASSWORD 'replica'"
   echo '127.0.0.1:*:*:postgres:replica' | install -o postgres -m 600 /dev/stdin "$B/pgpass"
   sed -i "s,\"PGHOST,\"PGPASSFILE=$B/pgpass\"\, &," "$SERVER/provides"
+  rm -rf "$B/replica"
   install -d -o postgres "$B/replica"
   cp -a "$SERVER/bin" "$B/replica/"
   "${AS_POSTGRES[@]}" "$(program pg_basebackup)" -h "$SERVER" -p "$PORT" -D "$B/replica/data" -R -N -c fast
@@ -25,6 +26,30 @@ pause_replica() {
 }
 has_role() { [ "$(on_replica admin "SELECT 1 FROM pg_roles WHERE rolname = '$1'")" ]; }
 resume_replica() { on_replica admin 'SELECT pg_wal_replay_resume()' >/dev/null; }
+
+reduced_on_replica() {
+  start_replica
+  local SETTINGS="$SETTINGS, replicas = [\"127.0.0.1:$((PORT + 1))\"]"
+  CONSUMERS['mover']=$SHARED
+  push
+  remember mover
+  sed -i "s/\b$PORT\b/$((PORT + 1))/" "$B/bound/old/uri"
+  within 20 has_account old
+  on_replica open_session old
+  # Nothing listens on this port.
+  CONSUMERS['mover']=
+  SETTINGS=${SETTINGS/:$((PORT + 1))/:$((PORT + 2))} push 4
+  says 'sessions of bed.mover.1 may still be open on the replica'
+  SETTINGS=${SETTINGS/:$((PORT + 1))/:$((PORT + 2))} push 4
+  says 'sessions of bed.mover.1 may still be open on the replica'
+  on_replica connected old
+  push
+  within 10 on_replica disconnected old
+  idle
+  server_stop "$B/replica"
+  unset 'CONSUMERS[mover]'
+  seen "after a reduction, ending the sessions on a replica was retried until it succeeded"
+}
 
 template_sessions() { [ "$(admin "SELECT count(*) FROM pg_stat_activity WHERE datname = 'template1' AND wait_event = 'PgSleep'")" = "$1" ]; }
 busy_template() {
@@ -100,6 +125,19 @@ extensions() {
   unset 'CONSUMERS[stats]'
   push
   seen "extensions were created and repaired; an unknown one was named"
+}
+
+shared_extension() {
+  CONSUMERS['typo']="$SHARED"', access = "read", extensions = ["no_such_thing"]'
+  grid 0 rotate db/shop --cut
+  push 4
+  says 'account bed.typo.1: database shop: failed to create extension no_such_thing'
+  silent 'account bed.shop'
+  returns 1 get shop first
+  lacks borealis services/typo
+  unset 'CONSUMERS[typo]'
+  push
+  seen "an unknown extension failed only the consumer that listed it"
 }
 
 start_pooler() { # MODE

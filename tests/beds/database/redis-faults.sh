@@ -1,6 +1,6 @@
 # shellcheck shell=bash disable=SC2034
 # The Redis and Valkey cases of database-faults.sh.
-KIND_CASES='unknown_command included_users delivered_configuration'
+KIND_CASES='unknown_command lost_mark_with_prefix saved_accounts included_users delivered_configuration'
 
 remove_mark() { admin ACL SETUSER "$1" clearselectors; }
 
@@ -21,6 +21,38 @@ restart() {
   start
 }
 
+lost_mark_with_prefix() {
+  CONSUMERS+=([web]='prefix = "web:"' [whole]='prefix = "", access = "read"')
+  push
+  remove_mark bed.web.1
+  remove_mark bed.whole.1
+  unset 'CONSUMERS[web]' 'CONSUMERS[whole]'
+  push 4
+  says 'account bed.web.1 may still be open'
+  says 'account bed.whole.1 may still be open'
+  delete_account bed.web.1
+  delete_account bed.whole.1
+  push
+  seen "an account with a declared prefix and without its mark was named"
+}
+
+saved_accounts() {
+  local user SETTINGS="$SETTINGS, persist = false"
+  user=$(entry shop username)
+  remember shop
+  grid 0 rotate db/shop --cut
+  for _ in first again; do
+    push 4
+    says "a restart would reopen the closed accounts $user; delete the \`user\` lines with grid.bed.db from $SERVER/redis.conf"
+  done
+  sed -i '/^user .*grid\.bed\.db/d' "$SERVER/redis.conf"
+  push
+  restart
+  refused "$LOGIN_FAILED" get old first
+  SETTINGS=${SETTINGS%, persist*} push
+  seen "with persist = false, a closed account that remained in redis.conf was named"
+}
+
 included_users() {
   mkdir "$SERVER/conf.d"
   echo "include $SERVER/conf.d/*.conf" >>"$SERVER/redis.conf"
@@ -38,6 +70,7 @@ included_users() {
   push 4
   says "the included file $SERVER/users has a \`user\`"
   says aclfile
+  says "a restart would reopen the closed accounts $(entry old username)"
   refused "$LOGIN_FAILED" get old first
   is_known
   cmp "$B/before" "$SERVER/redis.conf"

@@ -37,7 +37,7 @@ recreated_database() {
   open_session shop
   grid 0 revoke db/shop
   push 4
-  says 'database notes exists and was not created by grid.bed.db'
+  says 'account bed.notes.1: database notes exists and was not created by grid.bed.db'
   within 10 disconnected shop
   refused "$LOGIN_FAILED" put shop forbidden 3
   is_known
