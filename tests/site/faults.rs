@@ -274,7 +274,8 @@ fn deleted_state_directory_is_recreated() {
     let mut site = Site::new("atlas", &Authority::new());
     site.start();
     assert_eq!(says(&site, EPOCH, 1, 0, true), 204);
-    fs::remove_dir_all(site.state("")).unwrap();
+    // The daemon may write a file while the directory is being emptied.
+    until("the removal", || fs::remove_dir_all(site.state("")).ok());
     for file in ["overlay.json", "status.json"] {
         until(file, || site.json(file).map(drop));
     }
