@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::path::Path;
+use std::time::Duration;
 
-use super::{StoreError, StoreLock};
+use super::{ExitRelease, Holder, LockError, MeshLock, StoreError, Unlocked};
 use crate::types::StoreId;
 
 pub(super) type RowVisitor<'a> = &'a mut dyn FnMut(&str, &[u8]) -> Result<(), StoreError>;
@@ -69,6 +70,55 @@ pub struct Compacted {
     pub after: u64,
 }
 
+/// A directory or URL that may hold a store. No method needs an identity.
+pub(super) trait Location:
+    std::fmt::Debug + Send + Sync + UnwindSafe + RefUnwindSafe
+{
+    /// The directory or URL, for messages.
+    fn path(&self) -> &Path;
+    /// Whether other hosts use the store too.
+    fn is_shared(&self) -> bool {
+        true
+    }
+    fn exists(&self) -> Result<bool, StoreError>;
+    /// The destination given to [`Session::retire`].
+    fn moved_to(&self) -> Result<Option<String>, StoreError>;
+    /// Acquires the mesh lock, waiting up to `wait`.
+    fn lock(&self, holder: Holder, wait: Duration) -> Result<Box<dyn Lock>, LockError>;
+    /// Takes the lock from a holder that is not running on this host.
+    fn unlock(&self, by: &Holder) -> Result<(Unlocked, Option<Box<dyn Lock>>), LockError>;
+    /// The holder of the lock, or `None` if the lock is free or cannot be read.
+    fn running(&self) -> Option<Holder>;
+    /// Reclaims space, or returns `None` if that needs the lock.
+    fn compact_unlocked(&self) -> Result<Option<Compacted>, StoreError> {
+        Ok(None)
+    }
+    /// A read-only backend. `holder` is shown to processes that wait for it.
+    fn reader(&self, holder: Holder) -> Box<dyn Backend>;
+}
+
+/// A test for whether a lock is held. It neither borrows the lock nor delays its release.
+pub(super) type LockWatch = Box<dyn Fn() -> bool + Send + Sync>;
+
+/// The mesh lock, held until it is dropped.
+pub(super) trait Lock: std::fmt::Debug + Send + Sync + UnwindSafe + RefUnwindSafe {
+    fn holder(&self) -> &Holder;
+    /// Fails unless the lock is still held.
+    fn check(&self) -> Result<(), StoreError>;
+    fn watch(&self) -> Result<LockWatch, LockError>;
+    fn exit_release(&self) -> Option<Box<dyn ExitRelease>>;
+    /// The previous holder, if it ended without releasing the lock.
+    fn recovered_from(&self) -> Option<&Holder> {
+        None
+    }
+    /// For [`super::MeshStore::lock`].
+    fn as_file(&self) -> Option<&MeshLock> {
+        None
+    }
+    /// A backend that writes under this lock.
+    fn into_backend(self: Box<Self>) -> Box<dyn Backend>;
+}
+
 /// Storage for rows of any number and size. Every write is atomic, durable and conditional on the mesh lock.
 pub(super) trait Backend:
     std::fmt::Debug + Send + Sync + UnwindSafe + RefUnwindSafe
@@ -76,7 +126,7 @@ pub(super) trait Backend:
     /// The directory or URL, for messages.
     fn path(&self) -> &Path;
     /// `None` for a reader.
-    fn lock(&self) -> Option<&StoreLock>;
+    fn lock(&self) -> Option<&dyn Lock>;
     /// Fails with [`StoreError::Missing`] if no store exists.
     fn begin(&self) -> Result<Box<dyn Session + '_>, StoreError>;
     /// Allows the backend to keep resources for a moment after a session.

@@ -3,8 +3,9 @@
 mod client;
 mod commit;
 mod layout;
-pub(super) mod lock;
-pub(super) mod maintenance;
+mod location;
+mod lock;
+mod maintenance;
 mod proto;
 mod settings;
 mod snapshot;
@@ -18,20 +19,15 @@ pub(super) use self::client::Client;
 use self::commit::Commit;
 use self::lock::LeaseLock;
 use self::snapshot::Snapshot;
-use super::backend::{Backend, Counters, Rewrite, RowVisitor, Rows, Session, WriteBatch};
-use super::location::StoreLock;
+use super::backend::{Backend, Counters, Lock, Rewrite, RowVisitor, Rows, Session, WriteBatch};
 use super::{Compacted, StoreError};
 
 #[derive(Debug)]
 pub(super) struct EtcdBackend {
     client: Arc<Client>,
-    lock: Option<StoreLock>,
+    lock: Option<Arc<LeaseLock>>,
     /// The names of all rows, which save a writer one request per row. Listed on first use.
     names: Mutex<Option<BTreeSet<String>>>,
-}
-
-pub(super) fn moved_to(client: &Arc<Client>) -> Result<Option<String>, StoreError> {
-    Ok(Snapshot::take(client)?.root.moved_to)
 }
 
 impl EtcdBackend {
@@ -46,16 +42,13 @@ impl EtcdBackend {
     pub fn locked(lock: Arc<LeaseLock>) -> Self {
         let client = Arc::clone(&lock.client);
         Self {
-            lock: Some(StoreLock::Lease(lock)),
+            lock: Some(lock),
             ..Self::reading(client)
         }
     }
 
     fn lease(&self) -> Result<&LeaseLock, StoreError> {
-        match &self.lock {
-            Some(StoreLock::Lease(lock)) => Ok(lock),
-            _ => Err(StoreError::NotLocked),
-        }
+        self.lock.as_deref().ok_or(StoreError::NotLocked)
     }
 
     /// Lends the row names to a writer. The first call deletes the keys left by an interrupted commit, which must
@@ -118,8 +111,8 @@ impl Backend for EtcdBackend {
         &self.client.path
     }
 
-    fn lock(&self) -> Option<&StoreLock> {
-        self.lock.as_ref()
+    fn lock(&self) -> Option<&dyn Lock> {
+        Some(self.lock.as_ref()?)
     }
 
     fn begin(&self) -> Result<Box<dyn Session + '_>, StoreError> {

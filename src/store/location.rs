@@ -1,58 +1,53 @@
-//! The location of a store and its mesh lock, on either backend.
+//! The location of a store and its mesh lock, on any backend.
 
 use std::fmt;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::backend::Backend;
-use super::etcd::lock::{self, LeaseLock};
-use super::etcd::{self, Client, EtcdBackend};
-use super::sled::SledBackend;
-use super::{BackendError, Compacted, Holder, LockError, MeshLock, StoreDir, StoreError, Unlocked};
+use super::backend::{Backend, Location, Lock};
+use super::{
+    BackendError, Compacted, Holder, LockError, MeshLock, StoreDir, StoreError, Unlocked, etcd,
+};
 use crate::types::EtcdUrl;
 
 /// Where a store is. Clones share their connections.
 #[derive(Debug, Clone)]
-pub(crate) enum StoreLocation {
-    Directory(StoreDir),
-    Etcd(Arc<Client>),
-}
+pub(crate) struct StoreLocation(Arc<dyn Location>);
 
 /// The mesh lock, held until it is dropped.
 #[derive(Debug)]
-pub(crate) enum StoreLock {
-    File(Box<MeshLock>),
-    Lease(Arc<LeaseLock>),
+pub(crate) struct StoreLock(Box<dyn Lock>);
+
+/// Releases a lock before an exit that runs no destructors.
+pub(crate) trait ExitRelease: fmt::Debug + Send {
+    /// Takes at most `limit`. After a failure, the lock ends as it does after a crash.
+    fn release(&mut self, limit: Duration);
 }
 
 impl StoreLocation {
-    /// A store on etcd, with the credentials in the environment.
-    pub fn etcd(url: &EtcdUrl) -> Result<Self, StoreError> {
-        Client::new(url).map(Self::Etcd)
+    pub fn directory(dir: StoreDir) -> Self {
+        Self(Arc::new(dir))
     }
 
-    pub fn is_etcd(&self) -> bool {
-        matches!(self, Self::Etcd(_))
+    /// A store on etcd, with the credentials in the environment.
+    pub fn etcd(url: &EtcdUrl) -> Result<Self, StoreError> {
+        Ok(Self(Arc::new(etcd::Client::new(url)?)))
+    }
+
+    /// Whether the store is on a server that other hosts use too.
+    pub fn is_shared(&self) -> bool {
+        self.0.is_shared()
     }
 
     /// The directory or URL.
     pub fn path(&self) -> &Path {
-        match self {
-            Self::Directory(dir) => dir.path(),
-            Self::Etcd(client) => &client.path,
-        }
+        self.0.path()
     }
 
     /// Whether a store may exist here. Needs no identity.
     pub fn exists(&self) -> Result<bool, StoreError> {
-        match self {
-            Self::Directory(dir) => Ok(dir.path().exists()),
-            Self::Etcd(client) => match EtcdBackend::reading(Arc::clone(client)).begin() {
-                Err(StoreError::Missing { .. }) => Ok(false),
-                other => other.map(|_| true),
-            },
-        }
+        self.0.exists()
     }
 
     pub fn require_store(&self) -> Result<(), StoreError> {
@@ -66,10 +61,7 @@ impl StoreLocation {
 
     /// The destination, if the store was migrated.
     pub fn moved_to(&self) -> Result<Option<String>, StoreError> {
-        match self {
-            Self::Directory(dir) => Ok(super::sled::moved_to(dir)),
-            Self::Etcd(client) => etcd::moved_to(client),
-        }
+        self.0.moved_to()
     }
 
     pub fn check_not_moved(&self) -> Result<(), StoreError> {
@@ -80,46 +72,27 @@ impl StoreLocation {
 
     /// Acquires the mesh lock, waiting up to `wait`.
     pub fn lock(&self, holder: Holder, wait: Duration) -> Result<StoreLock, LockError> {
-        Ok(match self {
-            Self::Directory(dir) => MeshLock::take(dir, holder, wait)?.into(),
-            Self::Etcd(client) => {
-                StoreLock::Lease(Arc::new(LeaseLock::take(client, &holder, wait)?))
-            }
-        })
+        self.0.lock(holder, wait).map(StoreLock)
     }
 
     /// See [`super::unlock`].
     pub fn unlock(&self, by: &Holder) -> Result<(Unlocked, Option<StoreLock>), LockError> {
-        match self {
-            Self::Directory(dir) => {
-                super::unlock(dir, by).map(|(how, lock)| (how, lock.map(Into::into)))
-            }
-            Self::Etcd(client) => LeaseLock::seize(client, by)
-                .map(|(how, lock)| (how, lock.map(Arc::new).map(StoreLock::Lease))),
-        }
+        let (unlocked, lock) = self.0.unlock(by)?;
+        Ok((unlocked, lock.map(StoreLock)))
     }
 
     /// The current holder of the mesh lock.
     pub fn running(&self) -> Option<Holder> {
-        match self {
-            Self::Directory(dir) => super::running(dir),
-            Self::Etcd(client) => lock::holder(client),
-        }
+        self.0.running()
     }
 
     /// Reclaims space if the backend can do so without the lock.
     pub fn compact_unlocked(&self) -> Result<Option<Compacted>, StoreError> {
-        match self {
-            Self::Directory(_) => Ok(None),
-            Self::Etcd(client) => etcd::maintenance::compact(client).map(Some),
-        }
+        self.0.compact_unlocked()
     }
 
     pub(super) fn into_backend(self, reader: Holder) -> Box<dyn Backend> {
-        match self {
-            Self::Directory(dir) => Box::new(SledBackend::reading(dir, reader)),
-            Self::Etcd(client) => Box::new(EtcdBackend::reading(client)),
-        }
+        self.0.reader(reader)
     }
 }
 
@@ -131,42 +104,21 @@ impl fmt::Display for StoreLocation {
 
 impl From<MeshLock> for StoreLock {
     fn from(lock: MeshLock) -> Self {
-        Self::File(Box::new(lock))
+        Self(Box::new(lock))
     }
 }
 
 impl StoreLock {
-    pub(super) fn holder(&self) -> &Holder {
-        match self {
-            Self::File(lock) => &lock.holder,
-            Self::Lease(lock) => &lock.holder,
-        }
+    /// The previous holder, if it ended without releasing the lock.
+    pub fn recovered_from(&self) -> Option<&Holder> {
+        self.0.recovered_from()
     }
 
-    /// Fails unless the lock is still held.
-    pub(super) fn check(&self) -> Result<(), StoreError> {
-        match self {
-            Self::File(lock) if lock.is_held() => Ok(()),
-            Self::File(_) => Err(StoreError::NotLocked),
-            Self::Lease(lock) => lock.check(),
-        }
-    }
-
-    /// A test for whether the lock is held. It neither borrows the lock nor delays its release.
-    pub(super) fn watch(&self) -> Result<Box<dyn Fn() -> bool + Send + Sync>, LockError> {
-        Ok(match self {
-            Self::File(lock) => Box::new(lock.watch()?),
-            Self::Lease(lock) => {
-                let lock = Arc::downgrade(lock);
-                Box::new(move || lock.upgrade().is_some_and(|lock| lock.check().is_ok()))
-            }
-        })
+    pub fn exit_release(&self) -> Option<Box<dyn ExitRelease>> {
+        self.0.exit_release()
     }
 
     pub(super) fn into_backend(self) -> Box<dyn Backend> {
-        match self {
-            Self::File(lock) => Box::new(SledBackend::locked(*lock)),
-            Self::Lease(lock) => Box::new(EtcdBackend::locked(lock)),
-        }
+        self.0.into_backend()
     }
 }

@@ -10,7 +10,7 @@ use jiff::Timestamp;
 use zeroize::Zeroizing;
 
 pub(crate) use self::transfer::StoreSummary;
-use super::backend::{Backend, Counters, Session, WriteBatch};
+use super::backend::{Backend, Counters, Lock, Session, WriteBatch};
 use super::cipher::DataKey;
 use super::random::SystemRandom;
 use super::recipients::{self, RecipientChanges};
@@ -84,7 +84,7 @@ impl MeshStore {
     /// Opens a store read-only, without the mesh lock. `holder` is shown to processes that wait for a transaction.
     #[must_use]
     pub fn open_reading(dir: StoreDir, identity: Identity, holder: Holder) -> Self {
-        Self::reading(StoreLocation::Directory(dir), identity, holder)
+        Self::reading(StoreLocation::directory(dir), identity, holder)
     }
 
     /// Like [`Self::open_reading`], for any backend.
@@ -189,10 +189,7 @@ impl MeshStore {
     /// The mesh lock, if the store is in a directory and open for writing.
     #[must_use]
     pub fn lock(&self) -> Option<&MeshLock> {
-        match self.backend.lock()? {
-            StoreLock::File(lock) => Some(lock),
-            StoreLock::Lease(_) => None,
-        }
+        self.backend.lock()?.as_file()
     }
 
     /// A test for whether the mesh lock is still held. No send may start once it fails.
@@ -337,7 +334,7 @@ impl MeshStore {
         session.apply(batch, None)
     }
 
-    fn held_lock(&self) -> Result<&StoreLock, StoreError> {
+    fn held_lock(&self) -> Result<&dyn Lock, StoreError> {
         let lock = self.backend.lock().ok_or(StoreError::NotLocked)?;
         lock.check().map(|()| lock)
     }

@@ -6,6 +6,7 @@ mod blobs;
 mod database;
 pub(super) mod directory;
 mod idle;
+mod location;
 pub(super) mod lock;
 mod transaction;
 
@@ -16,9 +17,9 @@ use self::directory::StoreDir;
 use self::idle::IdleSlot;
 use self::lock::MeshLock;
 use self::transaction::{CommitMarker, Transaction};
-use super::backend::{Backend, Counters, Rewrite, Rows, Session, WriteBatch};
+use super::backend::{Backend, Counters, Lock, Rewrite, Rows, Session, WriteBatch};
 use super::error::damaged;
-use super::{Compacted, Holder, StoreError, StoreLock};
+use super::{Compacted, Holder, StoreError};
 
 /// Smaller databases are not worth compacting.
 const MIN_COMPACT_BYTES: u64 = 64 * 1024 * 1024;
@@ -33,7 +34,7 @@ pub fn newest_push(dir: &StoreDir) -> Option<u64> {
     (push > 0).then_some(push)
 }
 
-pub(super) fn moved_to(dir: &StoreDir) -> Option<String> {
+fn moved_to(dir: &StoreDir) -> Option<String> {
     CommitMarker::read(dir)?.moved_to
 }
 
@@ -44,7 +45,7 @@ pub(super) struct SledBackend {
     holder: Holder,
     /// Declared before the lock, so that the database closes first.
     idle: Option<IdleSlot>,
-    lock: Option<StoreLock>,
+    lock: Option<MeshLock>,
 }
 
 impl SledBackend {
@@ -62,7 +63,7 @@ impl SledBackend {
             dir: lock.place().clone(),
             holder: lock.holder.clone(),
             idle: None,
-            lock: Some(lock.into()),
+            lock: Some(lock),
         }
     }
 
@@ -120,8 +121,8 @@ impl Backend for SledBackend {
         self.dir.path()
     }
 
-    fn lock(&self) -> Option<&StoreLock> {
-        self.lock.as_ref()
+    fn lock(&self) -> Option<&dyn Lock> {
+        Some(self.lock.as_ref()?)
     }
 
     fn begin(&self) -> Result<Box<dyn Session + '_>, StoreError> {

@@ -154,7 +154,7 @@ fn migrate(
         "destination",
     )?;
     let text = given.to_string_lossy();
-    if !to.is_etcd()
+    if !to.is_shared()
         && text
             .split('/')
             .next()
@@ -175,7 +175,7 @@ fn migrate(
     print(context, &format!("migrated to {to}"), &to, summary)?;
     context
         .ui
-        .hint(&match (is_default, to.is_etcd(), given.display()) {
+        .hint(&match (is_default, to.is_shared(), given.display()) {
             (true, ..) => "remove `store` from `[mesh]` and unset $GRID_STORE".to_owned(),
             (_, true, url) => {
                 format!("set `store = \"{url}\"` in `[mesh]`, or set $GRID_STORE to that URL")

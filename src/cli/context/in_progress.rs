@@ -1,26 +1,20 @@
 //! Tracks the sends in progress and the mesh lock, for a forced exit from the signal handler.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use crate::cli::output::phrases;
-use crate::store::{LeaseLock, LockRecord, StoreLock};
+use crate::store::{ExitRelease, StoreLock};
 use crate::types::NodeName;
 
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(1);
-
-#[derive(Debug)]
-enum TrackedLock {
-    File(LockRecord),
-    Lease(Weak<LeaseLock>),
-}
 
 /// The machines being sent to, and the record of the most recently acquired lock.
 #[derive(Debug, Clone, Default)]
 pub(in crate::cli) struct InProgress {
     machines: Arc<Mutex<BTreeSet<NodeName>>>,
-    lock: Arc<Mutex<Option<TrackedLock>>>,
+    lock: Arc<Mutex<Option<Box<dyn ExitRelease>>>>,
 }
 
 impl InProgress {
@@ -35,27 +29,17 @@ impl InProgress {
     }
 
     pub(super) fn track_lock(&self, lock: &StoreLock) {
-        // On failure, the only effect is that the next command reports a forced exit as a crash.
-        *self.record() = match lock {
-            StoreLock::File(lock) => LockRecord::of(lock).ok().map(TrackedLock::File),
-            StoreLock::Lease(lock) => Some(TrackedLock::Lease(Arc::downgrade(lock))),
-        };
+        *self.record() = lock.exit_release();
     }
 
     /// Keeps the next command from reporting this exit as a crash, or from waiting for its lease.
     pub(super) fn clear_lock_record(&self) {
-        match &mut *self.record() {
-            Some(TrackedLock::File(record)) => record.clear(),
-            Some(TrackedLock::Lease(lock)) => {
-                if let Some(lock) = lock.upgrade() {
-                    lock.release_within(RELEASE_TIMEOUT);
-                }
-            }
-            None => {}
+        if let Some(lock) = &mut *self.record() {
+            lock.release(RELEASE_TIMEOUT);
         }
     }
 
-    fn record(&self) -> MutexGuard<'_, Option<TrackedLock>> {
+    fn record(&self) -> MutexGuard<'_, Option<Box<dyn ExitRelease>>> {
         self.lock.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

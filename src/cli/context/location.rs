@@ -57,7 +57,7 @@ impl Context {
             Some(given) => self.parse_location(given, "$GRID_STORE")?,
             None => match declared()? {
                 Some(url) => self.on_etcd(url)?,
-                None => StoreLocation::Directory(self.place(folder)),
+                None => StoreLocation::directory(self.place(folder)),
             },
         };
         self.store
@@ -76,7 +76,7 @@ impl Context {
         let is_url =
             text.contains("://") || text.starts_with("etcd:") || text.starts_with("etcds:");
         if !is_url {
-            return Ok(StoreLocation::Directory(
+            return Ok(StoreLocation::directory(
                 StoreDir::at(given.to_owned()).for_environment(self.environment()),
             ));
         }
@@ -123,9 +123,7 @@ impl Context {
             }
         })?;
         self.under_way.track_lock(&lock);
-        if let StoreLock::File(lock) = &lock
-            && let Some(dead) = &lock.took_over_from_dead
-        {
+        if let Some(dead) = lock.recovered_from() {
             let text = format!("recovered a stale mesh lock from {dead}");
             self.ui.note(&Line::note(text));
         }

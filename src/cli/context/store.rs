@@ -31,7 +31,7 @@ impl Context {
             Err(error) if is_missing(&error) => None,
             Err(error) => return Err(error),
         };
-        if store.is_none() && location.is_etcd() {
+        if store.is_none() && location.is_shared() {
             self.ui.stderr_printer()(&Line::note(format!(
                 "no store found at {location}: if this mesh was pushed before, check the URL or import a backup"
             )));
@@ -79,7 +79,7 @@ impl Context {
         let mut is_new = self.store_dir.is_some() && !location.exists()?;
         let lock = self.lock(&location, what, wait)?;
         location.check_not_moved()?;
-        if location.is_etcd() {
+        if location.is_shared() {
             is_new = !location.exists()?;
             if is_new {
                 self.check_undeployed(&location, &folder, &loaded)?;
@@ -156,7 +156,7 @@ impl Context {
     /// # Errors
     /// Fails if the identity cannot be loaded or the store cannot be opened.
     pub fn who_notes(&self, place: &StoreDir) -> Result<Option<Identity>, CommandError> {
-        self.journal_identity(&StoreLocation::Directory(place.clone()))
+        self.journal_identity(&StoreLocation::directory(place.clone()))
     }
 
     /// Like [`Context::who_notes`], for any backend.
