@@ -1,17 +1,24 @@
 //! The SWIM failure detector: foca, with its timers and a filter on its input.
+//!
+//! foca removes a member on any site's report, so a site that returns from an outage would remove healthy ones. Here a
+//! report of a failure only starts a suspicion, which [`Suspicions`] ends. Only a member's own leave is passed on.
 
 use std::collections::BTreeMap;
 use std::num::{NonZeroU32, NonZeroUsize};
 use std::time::Duration;
 
 use foca::{
-    AccumulatingRuntime, Config, Foca, Header, Member, Message, NoCustomBroadcast,
-    OwnedNotification, PostcardCodec, State, Timer,
+    AccumulatingRuntime, Config, Foca, Header, Incarnation, Member, Message, NoCustomBroadcast,
+    OwnedNotification, PostcardCodec, ProbeNumber, State, Timer,
 };
 use rand::rngs::StdRng;
 
 use super::message::{DropReason, Instance, MAX_BODY_BYTES, MemberId, SiteId};
+use super::suspicions::{Action, Suspect, Suspicions};
 use crate::types::SwimSettings;
+
+/// The incarnation that marks a `Down` update as a leave. foca relays the value, and gives it no meaning.
+const LEFT: Incarnation = Incarnation::MAX;
 
 /// foca's methods fail only on invalid input, or when called in a state where they have nothing to do. Only the
 /// former is reported.
@@ -20,8 +27,11 @@ pub(super) struct Detector {
     runtime: AccumulatingRuntime<MemberId>,
     settings: SwimSettings,
     timers: BTreeMap<u64, Vec<Timer<MemberId>>>,
-    /// The last ping, until it is acknowledged.
-    ping: Option<(MemberId, Vec<u8>)>,
+    suspicions: Suspicions,
+    /// The last probe's ping, until it is acknowledged.
+    ping: Option<(MemberId, ProbeNumber, Vec<u8>)>,
+    /// The pings to suspects that have yet to be sent.
+    challenges: Vec<(MemberId, bytes::Bytes)>,
 }
 
 fn config(settings: SwimSettings, sites: usize) -> Config {
@@ -51,7 +61,9 @@ impl Detector {
             runtime: AccumulatingRuntime::new(),
             settings,
             timers: BTreeMap::new(),
+            suspicions: Suspicions::new(settings),
             ping: None,
+            challenges: Vec::new(),
         }
     }
 
@@ -93,6 +105,20 @@ impl Detector {
         }
     }
 
+    /// Restores a member that this site declared down, but that has shown signs of life since.
+    pub fn revive(&mut self, identity: MemberId) {
+        let has_left = self
+            .foca
+            .iter_membership_state()
+            .any(|member| *member == Member::new(identity, LEFT, State::Down));
+        if !has_left {
+            let _ = self
+                .foca
+                .handle_timer(Timer::RemoveDown(identity), &mut self.runtime);
+            self.add(identity);
+        }
+    }
+
     pub fn announce(&mut self, to: MemberId) {
         let _ = self.foca.announce(to, &mut self.runtime);
     }
@@ -108,30 +134,52 @@ impl Detector {
         packet: &[u8],
         mut keep: impl FnMut(&Member<MemberId>) -> bool,
     ) -> Result<(), DropReason> {
-        let (header, rest) = postcard::take_from_bytes::<Header<MemberId>>(packet)?;
+        let (mut header, rest) = postcard::take_from_bytes::<Header<MemberId>>(packet)?;
         if header.src.instance != from {
             return Err(DropReason::Malformed);
         }
-        if matches!(header.message, Message::Ack(_)) {
-            self.ping.take_if(|(target, _)| target.instance == from);
+        self.suspicions.heard_from(from);
+        match header.message {
+            Message::Ack(acknowledged) => {
+                self.ping.take_if(|(target, number, _)| {
+                    target.instance == from && *number == acknowledged
+                });
+            }
+            // foca would ignore a ping from a site that missed this one's rejoin.
+            Message::Ping(_) if header.dst.instance == self.identity().instance => {
+                header.dst = self.identity();
+            }
+            _ => {}
         }
-        // foca has no hook for rejecting a member, so the packet is rebuilt: a header, a count and the updates.
-        let mut filtered = postcard::to_stdvec(&header)?;
+        // foca has no hook for rejecting a member, so the packet is rebuilt.
+        let mut updates = Vec::new();
         if let Some((count, mut rest)) = rest.split_first_chunk() {
-            let (mut kept, mut updates) = (0_u16, Vec::new());
             for _ in 0..u16::from_be_bytes(*count) {
                 let member;
                 (member, rest) = postcard::take_from_bytes(rest)?;
                 if keep(&member) {
-                    kept += 1;
-                    updates = postcard::to_extend(&member, updates)?;
+                    updates.extend(self.interpret(header.src, member));
                 }
             }
-            filtered.extend(kept.to_be_bytes());
-            filtered.extend(updates);
         }
+        let filtered = encode(&header, &updates)?;
         let handled = self.foca.handle_data(&filtered, &mut self.runtime);
         handled.map_err(|_| DropReason::Malformed)
+    }
+
+    /// Marks a member's own `Down` update as a leave, and reduces a report of a failure to a suspicion.
+    fn interpret(&self, sender: MemberId, update: Member<MemberId>) -> Option<Member<MemberId>> {
+        let (identity, incarnation) = (*update.id(), update.incarnation());
+        if update.state() != State::Down || incarnation == LEFT || identity == self.identity() {
+            return Some(update);
+        }
+        if identity == sender {
+            return Some(Member::new(identity, LEFT, State::Down));
+        }
+        let mut members = self.foca.iter_members();
+        members
+            .any(|member| member.id().instance.site == identity.instance.site)
+            .then(|| Member::new(identity, incarnation, State::Suspect))
     }
 
     /// Runs one gossip round.
@@ -147,13 +195,22 @@ impl Detector {
                 if matches!(timer, Timer::ProbeRandomMember(_)) {
                     self.ping = None;
                 }
-                if !self.is_refuted(&timer) {
-                    let _ = self.foca.handle_timer(timer, &mut self.runtime);
-                }
+                let _ = self.foca.handle_timer(timer, &mut self.runtime);
+            }
+        }
+        self.schedule(now);
+        let members = self.foca.iter_members();
+        let suspects = members
+            .filter(|member| member.state() == State::Suspect)
+            .map(|member| (*member.id(), member.incarnation()));
+        for (suspect, action) in self.suspicions.advance(suspects) {
+            match action {
+                Action::Ping => self.challenge(suspect),
+                Action::Remove => self.apply(Some(Member::down(suspect.0))),
             }
         }
         // With a single ping, 30% packet loss would fail one probe in five.
-        if let Some((target, packet)) = self.ping.take() {
+        if let Some((target, _, packet)) = self.ping.take() {
             foca::Runtime::send_to(&mut self.runtime, target, &packet);
         }
         if self.foca.updates_backlog() > 0 {
@@ -161,23 +218,32 @@ impl Detector {
         }
     }
 
-    /// Whether `timer` ends a suspicion that no longer holds. foca would still tell the member that it is down.
-    fn is_refuted(&self, timer: &Timer<MemberId>) -> bool {
-        let Timer::ChangeSuspectToDown {
-            member_id,
-            incarnation,
-            ..
-        } = timer
-        else {
-            return false;
+    /// Pings a suspect with the suspicion attached. Its ack then has a higher incarnation, which alone refutes it.
+    fn challenge(&mut self, (identity, incarnation): Suspect) {
+        let header = Header {
+            src: self.identity(),
+            src_incarnation: 0,
+            dst: identity,
+            message: Message::Ping(0),
         };
-        let suspect = Member::new(*member_id, *incarnation, State::Suspect);
-        !self.foca.iter_members().any(|member| *member == suspect)
+        let suspicion = Member::new(identity, incarnation, State::Suspect);
+        if let Ok(packet) = encode(&header, &[suspicion]) {
+            self.challenges.push((identity, packet.into()));
+        }
     }
 
     /// Starts the timers that foca has requested.
     pub fn schedule(&mut self, now: u64) {
         while let Some((delay, timer)) = self.runtime.to_schedule() {
+            if let Timer::ChangeSuspectToDown {
+                member_id,
+                incarnation,
+                ..
+            } = timer
+            {
+                self.suspicions.probe_failed((member_id, incarnation));
+                continue;
+            }
             let delay = u64::try_from(delay.as_millis()).unwrap_or(u64::MAX);
             self.timers
                 .entry(now.saturating_add(delay))
@@ -191,11 +257,31 @@ impl Detector {
     }
 
     pub fn next_packet(&mut self) -> Option<(MemberId, bytes::Bytes)> {
-        let (to, packet) = self.runtime.to_send()?;
+        let Some((to, packet)) = self.runtime.to_send() else {
+            return self.challenges.pop();
+        };
         let header = postcard::from_bytes::<Header<MemberId>>(&packet);
-        if header.is_ok_and(|header| matches!(header.message, Message::Ping(_))) {
-            self.ping = Some((to, packet.to_vec()));
+        if let Ok(Message::Ping(number)) = header.map(|header| header.message) {
+            self.ping = Some((to, number, packet.to_vec()));
         }
         Some((to, packet))
     }
+}
+
+/// A packet in foca's format: the header, then a count and the updates that fit.
+fn encode(header: &Header<MemberId>, updates: &[Member<MemberId>]) -> postcard::Result<Vec<u8>> {
+    let mut packet = postcard::to_stdvec(header)?;
+    let (mut count, mut body) = (0_u16, Vec::new());
+    for update in updates {
+        let update = postcard::to_stdvec(update)?;
+        if packet.len() + size_of::<u16>() + body.len() + update.len() <= MAX_BODY_BYTES {
+            count += 1;
+            body.extend(update);
+        }
+    }
+    if count > 0 {
+        packet.extend(count.to_be_bytes());
+        packet.extend(body);
+    }
+    Ok(packet)
 }

@@ -13,8 +13,11 @@ mod node;
 mod peer;
 mod replica;
 mod sample;
+mod suspicions;
 
 pub(crate) use config::{SwimConfig, SwimFile};
 pub use keyring::{KeyError, Keyring, MAX_DATAGRAM_BYTES};
 pub use message::DropReason;
 pub use node::GossipNode;
+
+const ROUNDS_PER_PROBE: u64 = 10;

@@ -12,6 +12,8 @@ use foca::{Member, OwnedNotification};
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 
+use self::join::EpochConflicts;
+use super::ROUNDS_PER_PROBE;
 use super::detector::Detector;
 use super::keyring::Keyring;
 use super::message::{Body, DropReason, Instance, MemberId, Message, SiteId, site_id};
@@ -21,8 +23,6 @@ use crate::signals::clock::MonotonicMs;
 use crate::signals::observation::Observation;
 use crate::signals::{Counts, EpochMs, Moment};
 use crate::types::{NodeName, SignalMode, SwimSettings};
-
-const ROUNDS_PER_PROBE: u64 = 10;
 
 /// One site's membership and its replica of all sites' load.
 pub struct GossipNode {
@@ -40,6 +40,7 @@ pub struct GossipNode {
     now: u64,
     round: u64,
     own: Publication,
+    conflicts: EpochConflicts,
     outbox: Vec<(SocketAddr, Vec<u8>)>,
     changed: BTreeSet<SiteId>,
     dropped: Counts<DropReason>,
@@ -99,6 +100,7 @@ impl GossipNode {
                 revision: epoch,
                 due: 0,
             },
+            conflicts: EpochConflicts::default(),
             outbox: Vec::new(),
             changed: BTreeSet::new(),
             dropped: Counts::default(),

@@ -136,6 +136,7 @@ fn a_restarted_site_wins_although_its_revision_starts_lower() {
         network.skew[0] = skew;
         network.restart(0);
         network.spread(1, depth, 3 * PROBE);
+        assert!(!network.nodes[0].has_duplicate());
     }
 }
 

@@ -5,7 +5,7 @@ use grid::gossip::{DropReason, Keyring};
 use super::network::{Network, PROBE, ROUND, address, name};
 use crate::support::requirements::by_tier;
 
-fn seed() -> u64 {
+pub fn seed() -> u64 {
     std::env::var("GRID_SIM_SEED").map_or(0, |seed| seed.parse().unwrap())
 }
 

@@ -4,3 +4,4 @@ mod bad_input;
 mod convergence;
 mod fuzz;
 mod network;
+mod outages;

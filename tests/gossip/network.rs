@@ -48,6 +48,8 @@ pub struct Network {
     pub loss: f64,
     /// These sites reach only each other.
     pub partition: BTreeSet<usize>,
+    /// Pairs of sites, the lower one first, that have no direct route.
+    pub blocked: BTreeSet<(usize, usize)>,
     pub stopped: BTreeSet<usize>,
     /// The error of each site's wall clock.
     pub skew: Vec<i64>,
@@ -66,6 +68,7 @@ impl Network {
             now: 0,
             loss,
             partition: BTreeSet::new(),
+            blocked: BTreeSet::new(),
             stopped: BTreeSet::new(),
             skew: vec![0; sites],
             bytes_sent: 0,
@@ -245,6 +248,7 @@ impl Network {
             self.bytes_sent += bytes.len() + HEADER_BYTES;
             let to = usize::from(to.port());
             let is_connected = to < self.nodes.len()
+                && !self.blocked.contains(&(from.min(to), from.max(to)))
                 && self.partition.contains(&from) == self.partition.contains(&to);
             if is_connected && !self.random.random_bool(self.loss) {
                 let delay = self.random.random_range(10..100);

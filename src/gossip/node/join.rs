@@ -9,13 +9,46 @@ use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
 
 use super::GossipNode;
+use crate::gossip::ROUNDS_PER_PROBE;
 use crate::gossip::message::{Body, DropReason, Instance, MemberId, Message};
 use crate::gossip::peer::Peer;
 
 /// The number of peers, and of seeds, that one attempt to join contacts.
 const JOIN_FANOUT: usize = 3;
 
+/// This many conflicts, each within [`CONFLICT_ROUNDS`] of the last, show a second daemon.
+const DUPLICATE_CONFLICTS: u32 = 4;
+const CONFLICT_ROUNDS: u64 = 12 * ROUNDS_PER_PROBE;
+
+/// Counts how often peers knew a higher epoch of this site. A clock that was set back causes that at startup only,
+/// whereas two daemons with one name keep superseding each other.
+#[derive(Default)]
+pub(super) struct EpochConflicts {
+    count: u32,
+    last_round: u64,
+}
+
+impl EpochConflicts {
+    fn recent(&self, round: u64) -> u32 {
+        match round - self.last_round < CONFLICT_ROUNDS {
+            true => self.count,
+            false => 0,
+        }
+    }
+
+    fn record(&mut self, round: u64) {
+        self.count = self.recent(round).saturating_add(1);
+        self.last_round = round;
+    }
+}
+
 impl GossipNode {
+    /// Whether another daemon is running under this site's name.
+    #[must_use]
+    pub fn has_duplicate(&self) -> bool {
+        self.conflicts.recent(self.round) >= DUPLICATE_CONFLICTS
+    }
+
     pub(super) fn send_hellos(&mut self) {
         if self.alive.len() == self.peers.len() {
             return;
@@ -84,6 +117,7 @@ impl GossipNode {
             identity.instance.epoch =
                 known_epoch.saturating_add(self.random.random_range(1..1 << 12));
             self.set_identity(identity);
+            self.conflicts.record(self.round);
         }
     }
 

@@ -133,6 +133,12 @@ impl GossipNode {
             self.changed.insert(site);
             if peer.identity < Some(origin) {
                 self.detector.add(origin);
+            } else if !peer.is_alive
+                && peer.identity == Some(origin)
+                && age < u64::from(self.settings.suspicion_ms)
+            {
+                // Without a direct route, the origin would never learn that it must rejoin.
+                self.detector.revive(origin);
             }
         }
         Ok(())
