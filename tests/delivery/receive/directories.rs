@@ -26,7 +26,8 @@ pub(super) fn mesh(services: &str) -> Bench {
 /// The files below `root` that contain `text`.
 pub(super) fn files_with(root: &Path, text: &str) -> Vec<String> {
     let mut grep = Command::new("grep");
-    let output = grep.args(["-rlF", text]).arg(root).output().unwrap();
+    let output = grep.args(["-rlF", "-e", text]).arg(root).output().unwrap();
+    assert!(matches!(output.status.code(), Some(0 | 1)), "{output:?}");
     let output = String::from_utf8(output.stdout).unwrap();
     output.lines().map(str::to_owned).collect()
 }

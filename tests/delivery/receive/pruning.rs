@@ -54,7 +54,7 @@ fn other(version: u32) -> Service {
 
 fn contains(root: &Path, text: &str) -> bool {
     Command::new("grep")
-        .args(["-rqF", text])
+        .args(["-rqF", "-e", text])
         .arg(root)
         .status()
         .unwrap()
