@@ -29,14 +29,16 @@ pub(crate) fn covers_private_sources(masks: &Masks) -> bool {
     masks.contains_key(&privacy_marker())
 }
 
-/// The masks of the files that `contents` keeps from the release `held`.
+/// The masks of the files that `contents` keeps from the release `held`. Files of unknown privacy are withheld.
 pub(crate) fn inherited(held: &Release, contents: &BTreeMap<Digest, Content>) -> Masks {
     let kept = contents
         .iter()
         .filter(|(_, content)| matches!(content, Content::Kept));
-    kept.filter_map(|(digest, _)| match held.masks() {
-        Some(masks) => Some((*digest, *masks.get(digest)?)),
-        None => Some((*digest, None)),
+    let is_complete = held.masks().is_some_and(covers_private_sources);
+    let mask = |digest: &Digest| held.masks()?.get(digest).copied();
+    kept.filter_map(|(digest, _)| match mask(digest) {
+        None if is_complete => None,
+        mask => Some((*digest, mask.flatten())),
     })
     .collect()
 }

@@ -180,3 +180,15 @@ fn diff_withholds_content_sent_by_the_release_until_the_next_send() {
     fixture.bench.file("notes-version", "5\n");
     fixture.run(&["diff", "data"]).exits(0).prints("-4\n+5");
 }
+
+#[test]
+fn diff_withholds_content_that_a_send_carried_over_from_the_release() {
+    let fixture = unpack();
+    // The halted api keeps its files while shop is sent.
+    fixture.run(&["rollback", "shop"]);
+    assert_eq!(fixture.on_web("shop/app/version"), ["1"; 3]);
+    fixture.run(&["unassign", "api"]).exits(0);
+    let diff = fixture.json(&["diff", "web3"]).to_string();
+    assert!(diff.contains("services/api/version"), "{diff}");
+    assert!(!diff.contains("\\n-1\\n"), "{diff}");
+}
