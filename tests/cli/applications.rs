@@ -191,6 +191,7 @@ fn an_http_check_accepts_only_the_declared_statuses_and_text() {
             ", contains = \"sh*p\"",
             Some("does not contain \"sh*p\""),
         ),
+        (OK, ", contains = \"close\"", Some("does not contain")),
         (OK, ", status = 204", Some("status 200")),
         (MOVED, "", Some("status 302")),
         (MOVED, ", status = [200, 302]", None),

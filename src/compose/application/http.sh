@@ -7,13 +7,14 @@ fetch() {
 	elif installed curl; then
 		curl --disable --silent --show-error --include --globoff --noproxy '*' --max-time 10 --connect-to "::$authority" "$@" "$named_url" | head -c 1048576
 	elif [ "$request" ] && installed wget; then
-		http_proxy="" timeout 10 wget -q -S -O - "$@" "$url" 2>&1 | head -c 1048576
+		# wget prints the headers to stderr, without the empty line that ends them.
+		http_proxy="" timeout 10 wget -q -S -O - "$@" "$url" | { body=$(head -c 1048576) && printf '\n%s' "$body"; }
 	else
 		echo "add curl to \`packages\`"
 	fi 2>&1
 }
 
-# Sets $problem and fails, unless the status matches the regular expression $accepted and the response has $contains.
+# Sets $problem and fails, unless the status matches the regular expression $accepted and the body has $contains.
 check_http() {
 	response=$(fetch "$@" | tr -d '\000\r')
 	status=$(printf '%s\n' "$response" | sed -n 's|^ *HTTP/[0-9.]* \([2-9][0-9][0-9]\).*|\1|p' | head -n 1)
@@ -22,7 +23,7 @@ check_http() {
 	elif ! echo "$status" | grep -Eqx "$accepted"; then
 		problem="$url answered with status $status"
 	else
-		case $response in *"$contains"*) return 0 ;; esac
+		case $(printf '%s\n' "$response" | sed '1,/^$/d') in *"$contains"*) return 0 ;; esac
 		problem="the response from $url does not contain \"$contains\""
 	fi
 	return 1
