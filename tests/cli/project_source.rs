@@ -164,3 +164,26 @@ fn identity_of_another_environment_is_not_sent() {
     bench.grid(&["push", "m"]).exits(0);
     assert_eq!(delivered(&bench), ["app.py"]);
 }
+
+#[test]
+fn ansible_passwords_stay_on_the_controller() {
+    let bench = project("source = '.'", &[]);
+    let hosts = "web ansible_port=22\n".repeat(500);
+    for (path, text) in [
+        ("hosts", "web ansible_become_password=x"),
+        (
+            "hosts.ini",
+            &format!("{hosts}[all:vars]\nansible_ssh_pass = x"),
+        ),
+        ("group_vars/all.yml", "ansible_password: x"),
+        ("group_vars/vault.yml", "$ANSIBLE_VAULT;1.1;AES256\n3061"),
+        ("list.json", r#"{"ansible_sudo_pass": "x"}"#),
+        ("NOTES", "We never set ansible_password here."),
+        ("plain.ini", &hosts),
+        ("tool.py", "ansible_password = prompt()"),
+    ] {
+        bench.file(path, text);
+    }
+    bench.grid(&["push", "m"]).exits(0);
+    assert_eq!(delivered(&bench), ["NOTES", "plain.ini", "tool.py"]);
+}

@@ -21,8 +21,9 @@ const OWN_PATHS: [&str; 5] = [
     "mesh.toml",
     "schemas/mesh.schema.json",
 ];
-/// The first bytes of an export, of an age file in both encodings, and of an SSH key.
-const HEADERS: [&[u8]; 4] = [
+/// The first bytes of an export, of an age file in both encodings, of an SSH key and of an Ansible vault.
+const HEADERS: [&[u8]; 5] = [
+    b"$ANSIBLE_VAULT;",
     b"grid-store-export ",
     b"age-encryption.org/",
     b"-----BEGIN AGE ENCRYPTED FILE-----",
@@ -36,7 +37,18 @@ const DIRECTORY_SIGNATURES: [[&str; 3]; 2] = [
     ["db/conf", "lock", "witness"],
     ["current/manifest.json", "lock", "releases"],
 ];
-const HEAD_BYTES: u16 = 4096;
+/// The variables in which an Ansible inventory, such as the one given to `grid init`, has passwords.
+const INVENTORY_PASSWORDS: [&str; 6] = [
+    "ansible_become_pass",
+    "ansible_password",
+    "ansible_ssh_pass",
+    "ansible_su_pass",
+    "ansible_sudo_pass",
+    "ansible_private_key_passphrase",
+];
+const INVENTORY_EXTENSIONS: [&str; 4] = ["ini", "json", "yaml", "yml"];
+const MAX_INVENTORY_BYTES: u32 = 1 << 20;
+const HEAD_BYTES: u32 = 4096;
 const MAX_TOML_BYTES: u64 = 16 * 1024 * 1024;
 
 /// The declaration's directory and the private paths that the declaration names.
@@ -121,19 +133,42 @@ fn is_private_directory(path: &Path) -> bool {
     let has_all = |names: &[&str; 3]| names.iter().all(|name| path.join(name).exists());
     let marker = path.join(".gitignore");
     DIRECTORY_SIGNATURES.iter().any(has_all)
-        || (marker.is_file() && head(&marker).starts_with(STORE_HEADER))
+        || (marker.is_file() && head(&marker, HEAD_BYTES).starts_with(STORE_HEADER))
 }
 
 fn has_private_content(path: &Path) -> bool {
-    let head = head(path);
+    let head = head(path, HEAD_BYTES);
     let mut lines = head.split(|byte| *byte == b'\n');
     HEADERS.iter().any(|header| head.starts_with(header))
         || lines.any(|line| line.trim_ascii().starts_with(IDENTITY_PREFIX))
+        || (!head.contains(&0) && is_inventory_with_password(path))
+}
+
+fn is_inventory_with_password(path: &Path) -> bool {
+    let is_candidate = |end: &std::ffi::OsStr| INVENTORY_EXTENSIONS.iter().any(|it| end == *it);
+    if !path.extension().is_none_or(is_candidate) {
+        return false;
+    }
+    let text = head(path, MAX_INVENTORY_BYTES);
+    let rests = memchr::memmem::find_iter(&text, "ansible_").filter_map(|at| text.get(at..));
+    let mut rests = rests.flat_map(|rest| {
+        let names = INVENTORY_PASSWORDS.iter();
+        names.filter_map(move |name| rest.strip_prefix(name.as_bytes()))
+    });
+    rests.any(|rest| {
+        let rest = rest.strip_prefix(b"word").unwrap_or(rest);
+        let rest = rest.strip_prefix(b"\"").unwrap_or(rest);
+        matches!(rest.trim_ascii_start().first(), Some(b'=' | b':'))
+    })
 }
 
 /// Empty for an unreadable file, which is reported when it is hashed.
-fn head(path: &Path) -> Zeroizing<Vec<u8>> {
-    let mut head = Zeroizing::new(Vec::with_capacity(usize::from(HEAD_BYTES)));
-    let _ = File::open(path).and_then(|file| file.take(HEAD_BYTES.into()).read_to_end(&mut head));
+fn head(path: &Path, limit: u32) -> Zeroizing<Vec<u8>> {
+    // A buffer that grew would leave copies in memory.
+    let size = path
+        .metadata()
+        .map_or(0, |file| file.len().min(limit.into()));
+    let mut head = Zeroizing::new(Vec::with_capacity(usize::try_from(size).unwrap_or(0)));
+    let _ = File::open(path).and_then(|file| file.take(size).read_to_end(&mut head));
     head
 }
