@@ -14,6 +14,7 @@ mod scripts;
 mod shell_expansion;
 mod signals;
 mod unrendered;
+mod user_files;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -94,7 +95,7 @@ fn small_text(path: &Utf8Path) -> Option<String> {
 }
 
 /// The notes on a service's commands and files, grouped by lint.
-fn lint_service(directory: &Utf8Path, loaded: &Loaded, service: &Service) -> [Vec<String>; 8] {
+fn lint_service(directory: &Utf8Path, loaded: &Loaded, service: &Service) -> [Vec<String>; 9] {
     let [line_endings, placeholders] = scripts::run(directory, service);
     let extensions = loaded.extensions();
     let settings = extensions.service(&service.name);
@@ -109,6 +110,10 @@ fn lint_service(directory: &Utf8Path, loaded: &Loaded, service: &Service) -> [Ve
         match settings.application.build {
             Some(_) => Vec::new(),
             None => missing_file::run(service),
+        },
+        match &settings.application.user {
+            Some(user) => user_files::run(service, user),
+            None => Vec::new(),
         },
         bare_name::run(service),
         not_executable::run(service),

@@ -442,3 +442,21 @@ fn user_gets_no_public_file_at_an_absolute_path() {
     assert!(owner(&files[0]).is_null());
     assert!(owner(&files[1]).as_str().unwrap().starts_with("daemon"));
 }
+
+#[test]
+fn the_login_runs_no_command_in_a_directory_of_the_user() {
+    require!("root");
+    let bench = one_service("user = 'daemon'\nfiles = [{ path = 'reload.sh', content = '' }]");
+    let pwd = logged(&bench, "pwd");
+    append(&bench, &format!("apply = {pwd}\nremove = {pwd}"));
+    bench.grid(&["push", "m"]).exits(0);
+    bench.grid(&["unassign", "app"]).exits(0);
+    bench.grid(&["push", "m"]).exits(0);
+    assert_eq!(bench.read("log"), "/\n/\n");
+    bench.edit(&pwd, "['sh', 'reload.sh']");
+    bench.edit(&pwd, "['{release}/reload.sh']");
+    let notes = bench.grid(&["check"]).exits(0);
+    notes
+        .prints("`apply` of app runs as the login")
+        .prints("`remove` of app runs as the login");
+}

@@ -96,13 +96,13 @@ impl Commands<'_> {
 
     /// The declared command runs first, so that it can make way for the processes.
     fn apply(&self) -> Option<String> {
-        let declared = self.service.apply.as_ref();
+        let declared = self.as_login(self.service.apply.as_ref());
         if self.units.is_none() && self.server.is_none() {
-            return declared.map(|command| exec(command) + "\n");
+            return declared.map(|line| line + "\n");
         }
         let mut script = Script::default();
-        if let Some(command) = declared {
-            script.line(format!("({}) || exit", exec(command)));
+        if let Some(line) = declared {
+            script.line(format!("({line}) || exit"));
         }
         if let Some(server) = self.server {
             server.call("open_server", &mut script);
@@ -136,7 +136,17 @@ impl Commands<'_> {
         if let Some(server) = self.server {
             server.call("close_server", &mut script);
         }
-        end(script, self.service.remove.as_ref())
+        end(script, self.as_login(self.service.remove.as_ref()))
+    }
+
+    /// The line that runs `command` with the login's rights. It leaves a directory that `user` can write to, from which
+    /// it could otherwise load that user's scripts, modules or configuration.
+    fn as_login(&self, command: Option<&Command>) -> Option<String> {
+        let line = exec(command?);
+        Some(match self.context.application.user {
+            Some(_) => format!("cd / && {line}"),
+            None => line,
+        })
     }
 
     /// The script that stops the processes when the next version has no `run`, and so no `apply` that would.
@@ -152,14 +162,14 @@ impl Commands<'_> {
                 self.context.enter(&exec(command), &mut script);
                 Some(script.finish())
             }
-            _ => end(script, command),
+            _ => end(script, command.map(exec)),
         }
     }
 }
 
 /// Ends `script` with a declared command. On its own, the command has the form that released versions gave it.
-fn end(mut script: Script, command: Option<&Command>) -> Option<String> {
-    match (script.0.is_empty(), command.map(exec)) {
+fn end(mut script: Script, command: Option<String>) -> Option<String> {
+    match (script.0.is_empty(), command) {
         (true, line) => line.map(|line| line + "\n"),
         (false, Some(line)) => Some(script.line(line).finish()),
         (false, None) => Some(script.finish()),

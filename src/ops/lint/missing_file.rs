@@ -61,7 +61,7 @@ fn explain(service: &Service, path: &str) -> String {
 }
 
 /// The script that a command runs by a path relative to the service's directory.
-fn relative_script(words: &[String]) -> Option<&str> {
+pub(super) fn relative_script(words: &[String]) -> Option<&str> {
     let first = words.first()?;
     let argument = match first.strip_prefix("./") {
         Some(own) => own,
