@@ -268,7 +268,8 @@ fn run_without_systemd_fails_before_the_activation() {
     bench
         .seen(push.output().unwrap(), &[])
         .exits(4)
-        .prints("`run` needs systemd");
+        .prints("`run` needs systemd")
+        .prints("fix `run` of app");
     assert_eq!(bench.read(&format!("{DIRECTORY}/version")), "1");
 }
 

@@ -583,7 +583,7 @@ fn unassign_removes_service_and_forget_removes_machine() {
     ! next: cygnus may still run notice: to remove its services and close their accounts, declare cygnus again with no services and push; once it is gone, run `grid forget cygnus`
     $ grid forget cygnus
     ! error: this cannot be undone; pass --yes to confirm without a terminal
-    ! next: forget only machines that are gone or renamed: a live one then needs `grid push --take-over`. To decommission it, `grid unassign` its services, push, then remove it from mesh.toml
+    ! next: forget only machines that are gone or renamed: a live one then needs `grid push NODE --take-over`. To decommission it, run `grid unassign SERVICE` for its services, push, then remove it from mesh.toml
     [exit 2]
     $ grid forget cygnus --service notize --yes
     ! error: service notize not found on cygnus; did you mean notice?
@@ -916,7 +916,7 @@ fn forget_of_declared_machine_warns_about_take_over() {
     insta::assert_snapshot!(seen.all(), @"
     $ grid forget cygnus
     ! error: this cannot be undone; pass --yes to confirm without a terminal
-    ! next: forget only machines that are gone or renamed: a live one then needs `grid push --take-over`. To decommission it, `grid unassign` its services, push, then remove it from mesh.toml
+    ! next: forget only machines that are gone or renamed: a live one then needs `grid push NODE --take-over`. To decommission it, run `grid unassign SERVICE` for its services, push, then remove it from mesh.toml
     [exit 2]
     ");
 }

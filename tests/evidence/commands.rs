@@ -20,7 +20,7 @@ fn epoch(number: u8) -> Epoch {
 }
 
 /// A document: process 1 rejected three hours ago, process 2 rejects, process 3 is clean.
-fn document(path: &Path) {
+pub fn document(path: &Path) {
     let mut writer = Writer::new(FileStatusStore::new(path));
     for (number, sequence, rejected, clean, ago) in [
         (1, 4, 2, true, 11_000),

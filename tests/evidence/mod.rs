@@ -1,6 +1,6 @@
 //! Gateway ingest evidence.
 
-mod commands;
+pub mod commands;
 mod file_storage;
 pub mod ledger;
 mod remote;

@@ -160,8 +160,8 @@ fn confirm(
             Scope::LeftBehind => "delete the leftover files, then pass --yes to clear the warning",
             Scope::Service(_) => "once the service is gone, --yes unblocks services waiting for its removal",
             Scope::Machine if is_empty => "no services are recorded there; --yes removes the machine from the store",
-            Scope::Machine => "forget only machines that are gone or renamed: a live one then needs `grid push --take-over`. To decommission \
-                it, `grid unassign` its services, push, then remove it from mesh.toml",
+            Scope::Machine => "forget only machines that are gone or renamed: a live one then needs `grid push NODE --take-over`. To decommission \
+                it, run `grid unassign SERVICE` for its services, push, then remove it from mesh.toml",
         })),
     }
 }

@@ -22,7 +22,7 @@ pub(super) fn hints(old: &MeshName) -> [String; 2] {
     [
         format!("restore `name = \"{old}\"` in mesh.toml to continue as before"),
         format!(
-            "to rename the mesh, `grid unassign` each service and run `grid push --behind` as {old} to close the \
+            "to rename the mesh, run `grid unassign SERVICE` for each service and `grid push --behind` as {old} to close the \
              accounts, then change the name and assign the services again"
         ),
     ]

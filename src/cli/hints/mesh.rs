@@ -83,7 +83,10 @@ pub(crate) fn provider_in_use(
 ) -> String {
     let (uses, unassign) = match (users.len(), users.first()) {
         (1, Some(user)) => ("uses", format!("`grid unassign {user}`")),
-        _ => ("use", "`grid unassign` for each consumer".to_owned()),
+        _ => (
+            "use",
+            "`grid unassign SERVICE` for each consumer".to_owned(),
+        ),
     };
     format!(
         "{service} stays on {} while {} {uses} it: to move it, run `grid assign {service} NODE`; to remove it, run \

@@ -6,7 +6,7 @@ use super::fences::fences;
 use crate::cli::output::{phrases, rollouts};
 use crate::compose::rules::services::Wait;
 use crate::delivery::FailedStep;
-use crate::mesh::Mesh;
+use crate::mesh::{Mesh, Service};
 use crate::push::{Blocker, FenceOwner, Problem, Report, Verdict};
 use crate::types::{NodeName, ServiceName};
 
@@ -339,10 +339,18 @@ fn has_declared_load(mesh: &Mesh, service: &ServiceName) -> bool {
 fn failed_command(mesh: &Mesh, problem: &Problem) -> Option<String> {
     let failure = phrases::failure_of(problem).filter(|failure| failure.hint.is_none())?;
     let service = failure.service.as_ref()?;
+    let declared = mesh.services.get(service);
+    // Without the declared command, the step consists of the script that grid generates for another key.
+    let generated = |has_command: fn(&Service) -> bool| {
+        let declared = declared.filter(|declared| !has_command(declared))?;
+        Some(declared.provides.as_ref().map_or("run", |_| "listen"))
+    };
     let key = match failure.step {
-        FailedStep::Test => failure.exact_step().unwrap_or("test"),
+        FailedStep::Test => (failure.exact_step())
+            .or(generated(|it| it.test.is_some() || it.provides.is_some()))
+            .unwrap_or("test"),
         FailedStep::Migrate => "migrate",
-        FailedStep::Apply => "apply",
+        FailedStep::Apply => generated(|it| it.apply.is_some()).unwrap_or("apply"),
         FailedStep::Check => "check",
         // Built-in kinds generate their own load command.
         FailedStep::Load if has_declared_load(mesh, service) => "load",

@@ -205,7 +205,7 @@ fn mesh_rename_is_rejected_while_accounts_are_open() {
     $ grid push --all
     ! error: cannot push: the mesh was renamed from try to prod after it was sent to atlas, borealis, cygnus; account names include the mesh name, so the accounts of try would stay open on their providers
     ! next: restore `name = "try"` in mesh.toml to continue as before
-    ! next: to rename the mesh, `grid unassign` each service and run `grid push --behind` as try to close the accounts, then change the name and assign the services again
+    ! next: to rename the mesh, run `grid unassign SERVICE` for each service and `grid push --behind` as try to close the accounts, then change the name and assign the services again
     [exit 3]
     $ grid status atlas
     prod  last push 1
@@ -214,13 +214,13 @@ fn mesh_rename_is_rejected_while_accounts_are_open() {
     1 machine: 1 behind
     ! note: cannot push: the mesh was renamed from try to prod after it was sent to atlas, borealis, cygnus; account names include the mesh name, so the accounts of try would stay open on their providers
     ! next: restore `name = "try"` in mesh.toml to continue as before
-    ! next: to rename the mesh, `grid unassign` each service and run `grid push --behind` as try to close the accounts, then change the name and assign the services again
+    ! next: to rename the mesh, run `grid unassign SERVICE` for each service and `grid push --behind` as try to close the accounts, then change the name and assign the services again
     $ grid rotate accounts/billing
     minted accounts/billing, generation 2; the old generation is closed once it is unused
     behind now: atlas, borealis, cygnus
     ! note: cannot push: the mesh was renamed from try to prod after it was sent to atlas, borealis, cygnus; account names include the mesh name, so the accounts of try would stay open on their providers
     ! next: restore `name = "try"` in mesh.toml to continue as before
-    ! next: to rename the mesh, `grid unassign` each service and run `grid push --behind` as try to close the accounts, then change the name and assign the services again
+    ! next: to rename the mesh, run `grid unassign SERVICE` for each service and `grid push --behind` as try to close the accounts, then change the name and assign the services again
     "#);
     // The root that nobody declares has the mesh's name in it: that the machines are declared elsewhere is no news then.
     let declared = bench.read("mesh.toml");

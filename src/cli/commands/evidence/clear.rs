@@ -60,7 +60,12 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         let connection = Connection::open(name, arguments.group.as_ref())?;
         let failed = |error| CommandError::new(Exit::Failed, error);
         let view = NetworkClearedView {
-            cleared: in_storage(connection.store(), selection, failed)?,
+            cleared: in_storage(
+                connection.store(),
+                &format!("--context {name}"),
+                selection,
+                failed,
+            )?,
             network: connection.network.name,
         };
         if context.ui.json {
@@ -131,11 +136,18 @@ fn in_file(path: &Path, selection: Selection) -> Result<Vec<Epoch>, CommandError
     if storage.bytes().map_err(failed)?.is_none() {
         return Err(missing(path));
     }
-    in_storage(storage, selection, failed)
+    in_storage(
+        storage,
+        &format!("--file {}", path.display()),
+        selection,
+        failed,
+    )
 }
 
+/// `source` has the arguments with which `grid evidence` reads `storage`.
 fn in_storage(
     mut storage: impl StatusStore,
+    source: &str,
     selection: Selection,
     failed: impl Fn(StorageError) -> CommandError,
 ) -> Result<Vec<Epoch>, CommandError> {
@@ -157,7 +169,7 @@ fn in_storage(
                     .map(|clearing| match clearing {
                         ClearOutcome::Cleared => Ok(vec![epoch]),
                         ClearOutcome::NothingInForce => Ok(Vec::new()),
-                        ClearOutcome::Unknown => Err(unknown(epoch, &known)),
+                        ClearOutcome::Unknown => Err(unknown(epoch, &known, source)),
                     })
             }
             Selection::Stale => writer.clear_stale(Timestamp::now(), &left).map(Ok),
@@ -172,7 +184,7 @@ fn in_storage(
     }
 }
 
-fn unknown(epoch: Epoch, known: &[Epoch]) -> CommandError {
+fn unknown(epoch: Epoch, known: &[Epoch], source: &str) -> CommandError {
     let texts: Vec<String> = known.iter().map(ToString::to_string).collect();
     let nearest = crate::types::nearest(&epoch.to_string(), texts.iter().map(String::as_str));
     let suggestion = nearest.map(|name| format!("; did you mean {name}?"));
@@ -180,7 +192,7 @@ fn unknown(epoch: Epoch, known: &[Epoch]) -> CommandError {
         "no process with epoch {epoch} has reported{}",
         suggestion.unwrap_or_default()
     ))
-    .hint("`grid evidence` lists the known epochs")
+    .hint(format!("`grid evidence {source}` lists the known epochs"))
 }
 
 /// Clears evidence remotely, under the mesh lock. The attempt is journaled before the remote command runs.
