@@ -77,6 +77,7 @@ pub(super) fn backend(service: &Service) -> Backend {
             .cloned()
             .collect(),
         cluster: options.and_then(|options| options.cluster.clone()),
+        credential: None,
     }
 }
 

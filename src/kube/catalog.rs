@@ -3,6 +3,8 @@
 //! Sites exchange only load, so the daemon needs another source for its peers' models and capacities. An annotation fits
 //! any definition, and another operator does not mistake it for providers that it must scrape.
 
+use std::net::SocketAddr;
+
 use serde::{Deserialize, Serialize};
 
 use crate::signals::providers::Backend;
@@ -22,4 +24,6 @@ pub(crate) struct ProviderCatalog {
     /// With `namespace`, the scope of the routing overlay.
     pub(crate) gateway: Option<ObjectName>,
     pub(crate) namespace: Option<ObjectName>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) agent: Option<SocketAddr>,
 }

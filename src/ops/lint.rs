@@ -48,6 +48,7 @@ pub(crate) fn run(
 ) -> Vec<String> {
     let mesh = &loaded.mesh;
     let mut notes = signals::systemd_unit_warnings(mesh);
+    notes.extend(signals::missing_from_manifests(mesh));
     for (file, nodes) in missing_ssh_keys(directory, mesh) {
         // The push may run on another host that has the key.
         notes.push(format!(

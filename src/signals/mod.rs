@@ -8,6 +8,7 @@
 //! signals ([`measure`]) and a [`score`], and [`overlay`] publishes them to gateways. [`site`] defines the daemon's
 //! configuration files.
 
+pub(crate) mod access;
 pub(crate) mod catalog;
 pub mod clock;
 pub mod contract;

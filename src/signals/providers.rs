@@ -7,10 +7,11 @@ use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
+use super::access::Restrictions;
 use super::site::{FORMAT, SiteError, parse};
 use crate::types::{
-    LabelName, MachinePath, NodeName, PeerHost, ProviderName, Region, RouteName, Routing, Secret,
-    Zone,
+    LabelName, MachinePath, NodeName, ObjectName, PeerHost, ProviderName, Region, RouteName,
+    Routing, Secret, Zone,
 };
 
 pub(crate) const FILE: &str = "providers.toml";
@@ -30,6 +31,8 @@ pub(crate) struct ProvidersFile {
     pub backends: Vec<Backend>,
     #[serde(rename = "location", skip_serializing_if = "BTreeMap::is_empty")]
     pub locations: BTreeMap<NodeName, SiteLocation>,
+    #[serde(rename = "restriction", skip_serializing_if = "Restrictions::is_empty")]
+    pub restrictions: Restrictions,
 }
 
 impl Default for ProvidersFile {
@@ -40,6 +43,7 @@ impl Default for ProvidersFile {
             scrapes: BTreeMap::new(),
             backends: Vec::new(),
             locations: BTreeMap::new(),
+            restrictions: Restrictions::default(),
         }
     }
 }
@@ -83,6 +87,31 @@ pub(crate) struct Backend {
     pub models: BTreeSet<RouteName>,
     /// `{site}` is replaced. Default: `PROVIDER-{site}`.
     pub cluster: Option<RouteName>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub credential: Option<Credential>,
+}
+
+/// The credential that a gateway adds to a provider's requests. Fields are in the overlay's canonical order.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+pub(crate) struct Credential {
+    pub secret_ref: SecretEntry,
+    pub strategy: CredentialStrategy,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum CredentialStrategy {
+    BearerToken,
+}
+
+/// An entry of a Kubernetes Secret.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct SecretEntry {
+    key: RouteName,
+    name: ObjectName,
+    namespace: ObjectName,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

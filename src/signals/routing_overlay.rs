@@ -1,19 +1,28 @@
 //! `routing-overlay.json`: the ranked candidates in the format that Praxis gateways read.
+//!
+//! A gateway rejects the whole file for one invalid candidate, and then keeps its previous routes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use jiff::Timestamp;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::providers::ProvidersFile;
+use super::providers::{Credential, ProvidersFile};
 use super::ranking::{Availability, RankedProvider, Tier};
-use crate::types::{Digest, MeshName, NodeName, ObjectName, RouteName};
+use crate::types::{Digest, MeshName, NodeName, ObjectName, ProviderName, RouteName};
 
 /// Gateways read at most 2 MiB. The remainder is for the envelope.
 const MAX_CANDIDATE_BYTES: usize = 2 * 1024 * 1024 - 4096;
+const MAX_CANDIDATES: usize = 1024;
 
-// Gateways verify a digest of the RFC 8785 form. serde_json produces that form as long as the fields of these two
+/// The name of a provider that is never ready, for lists that must not be empty.
+pub(super) const PLACEHOLDER: &str = "grid-no-provider";
+
+const KIND: &str = "inference_model";
+const NOT_ADMITTED: &str = "none";
+
+// Gateways verify a digest of the RFC 8785 form. serde_json produces that form as long as the fields of these
 // structs are in alphabetical order and none is a float.
 #[derive(Serialize)]
 struct Content<'a> {
@@ -26,12 +35,38 @@ struct Content<'a> {
 struct Candidate<'a> {
     admission_state: &'static str,
     cluster: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    credential: Option<&'a Credential>,
     fresh: bool,
     kind: &'static str,
     name: &'a str,
     rank: usize,
     selection_tier: Tier,
     site: &'a NodeName,
+    stable_id: String,
+}
+
+impl<'a> Candidate<'a> {
+    /// A candidate that admits no request. Gateways reject an empty list.
+    fn placeholder(site: &'a NodeName) -> Self {
+        Self {
+            admission_state: NOT_ADMITTED,
+            cluster: PLACEHOLDER.to_owned(),
+            credential: None,
+            fresh: false,
+            kind: KIND,
+            name: PLACEHOLDER,
+            rank: 0,
+            selection_tier: Tier::SameSite,
+            site,
+            stable_id: stable_id(PLACEHOLDER, site, PLACEHOLDER),
+        }
+    }
+
+    /// Unambiguous, because names have no control characters.
+    fn identity(&self) -> String {
+        format!("{}\n{}\n{}", self.name, self.site, self.cluster)
+    }
 }
 
 /// A rendered routing overlay.
@@ -39,8 +74,8 @@ pub(crate) struct RoutingOverlay {
     pub document: Value,
     /// The digest of the candidates.
     pub revision: Digest,
-    /// The number of lowest-ranked candidates that did not fit.
-    pub omitted: usize,
+    /// The reasons why candidates are missing.
+    pub problems: BTreeSet<String>,
 }
 
 pub(crate) fn render(
@@ -50,13 +85,28 @@ pub(crate) fn render(
     config: &ProvidersFile,
     now: Timestamp,
 ) -> serde_json::Result<RoutingOverlay> {
-    let mut candidates = candidates(ranking, config);
-    let (mut bytes, mut omitted) = (0, 0);
-    for candidate in &candidates {
-        bytes += serde_json::to_vec(candidate)?.len() + 1;
-        omitted += usize::from(bytes > MAX_CANDIDATE_BYTES);
+    let (mut candidates, invalid) = candidates(ranking, config);
+    let mut problems = BTreeSet::new();
+    for provider in invalid {
+        problems.insert(format!(
+            "{provider} is omitted: its cluster name exceeds 256 bytes"
+        ));
     }
-    candidates.truncate(candidates.len() - omitted);
+    resolve_collisions(&mut candidates);
+    // Providers at one site may share a model and a cluster, but gateways reject duplicates.
+    let mut seen = HashSet::new();
+    candidates.retain(|candidate| {
+        candidate.admission_state != NOT_ADMITTED && seen.insert(candidate.stable_id.clone())
+    });
+    truncate(&mut candidates)?;
+    if candidates.len() < seen.len() {
+        problems.insert(format!(
+            "gateways read {MAX_CANDIDATES} candidates and 2 MiB: omitting the lowest-ranked candidates of each model"
+        ));
+    }
+    if candidates.is_empty() {
+        candidates.push(Candidate::placeholder(local_site));
+    }
     let content = Content {
         candidates,
         local_site,
@@ -88,12 +138,15 @@ pub(crate) fn render(
     Ok(RoutingOverlay {
         document,
         revision,
-        omitted,
+        problems,
     })
 }
 
-/// One candidate for each model of each provider that may be ready.
-fn candidates<'a>(ranking: &'a [RankedProvider], config: &'a ProvidersFile) -> Vec<Candidate<'a>> {
+/// One candidate for each model of each provider, best first, and the providers whose cluster name is invalid.
+fn candidates<'a>(
+    ranking: &'a [RankedProvider],
+    config: &'a ProvidersFile,
+) -> (Vec<Candidate<'a>>, BTreeSet<&'a ProviderName>) {
     let backends = config.backends.iter().flat_map(|backend| {
         backend
             .sites
@@ -101,12 +154,12 @@ fn candidates<'a>(ranking: &'a [RankedProvider], config: &'a ProvidersFile) -> V
             .map(move |site| ((site, &backend.provider), backend))
     });
     let backends: BTreeMap<_, _> = backends.collect();
-    let mut candidates = Vec::new();
+    let (mut candidates, mut invalid) = (Vec::new(), BTreeSet::new());
     for ranked in ranking {
         let admission_state = match ranked.state {
             Availability::Available | Availability::Unknown => "new_and_existing",
             Availability::Saturated => "existing_only",
-            Availability::NotReady => continue,
+            Availability::NotReady => NOT_ADMITTED,
         };
         let (site, provider) = (&ranked.site, &ranked.provider);
         let backend = backends.get(&(site, provider)).copied();
@@ -114,6 +167,10 @@ fn candidates<'a>(ranking: &'a [RankedProvider], config: &'a ProvidersFile) -> V
             Some(cluster) => cluster.as_str().replace("{site}", site.as_str()),
             None => format!("{provider}-{site}"),
         };
+        if RouteName::new(&cluster).is_err() {
+            invalid.insert(provider);
+            continue;
+        }
         let models = match backend.filter(|backend| !backend.models.is_empty()) {
             Some(backend) => backend.models.iter().map(RouteName::as_str).collect(),
             None => vec![provider.as_str()],
@@ -122,14 +179,62 @@ fn candidates<'a>(ranking: &'a [RankedProvider], config: &'a ProvidersFile) -> V
             candidates.push(Candidate {
                 admission_state,
                 cluster: cluster.clone(),
+                credential: backend.and_then(|backend| backend.credential.as_ref()),
                 fresh: ranked.state != Availability::Unknown,
-                kind: "inference_model",
+                kind: KIND,
                 name,
                 rank: candidates.len(),
                 selection_tier: ranked.tier,
                 site,
+                stable_id: stable_id(name, site, &cluster),
             });
         }
     }
-    candidates
+    (candidates, invalid)
+}
+
+/// The ID that the Praxis operator computes, because a provider's gateway is configured with it: a 32-bit FNV-1a hash.
+fn stable_id(model: &str, site: &NodeName, cluster: &str) -> String {
+    let identity = format!("{KIND}/{model}/{site}/{cluster}");
+    let hash = identity.bytes().fold(0x811c_9dc5_u32, |hash, byte| {
+        (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193)
+    });
+    format!("{hash:08x}")
+}
+
+/// Gateways reject a repeated ID. Of candidates whose hashes collide, the first by name keeps it, whatever the ranking.
+fn resolve_collisions(candidates: &mut [Candidate<'_>]) {
+    let mut by_name: Vec<_> = candidates.iter_mut().collect();
+    by_name.sort_by_cached_key(|candidate| candidate.identity());
+    let mut owners = HashMap::new();
+    for candidate in by_name {
+        let identity = candidate.identity();
+        let owner = owners.entry(candidate.stable_id.clone());
+        if *owner.or_insert_with(|| identity.clone()) != identity {
+            candidate.stable_id = Digest::of(identity.as_bytes()).to_string();
+        }
+    }
+}
+
+/// Keeps the candidates that fit: the best one of each model, then the second best of each, and so on.
+fn truncate(candidates: &mut Vec<Candidate<'_>>) -> serde_json::Result<()> {
+    let mut counts = HashMap::new();
+    let mut places = HashMap::new();
+    for candidate in candidates.iter() {
+        let count = counts.entry(candidate.name).or_insert(0_usize);
+        *count += 1;
+        places.insert(candidate.rank, *count);
+    }
+    candidates.sort_by_key(|candidate| places.get(&candidate.rank).copied());
+    let (mut bytes, mut kept) = (0, 0);
+    for candidate in candidates.iter().take(MAX_CANDIDATES) {
+        bytes += serde_json::to_vec(candidate)?.len() + 1;
+        kept += usize::from(bytes <= MAX_CANDIDATE_BYTES);
+    }
+    candidates.truncate(kept);
+    candidates.sort_by_key(|candidate| candidate.rank);
+    for (rank, candidate) in candidates.iter_mut().enumerate() {
+        candidate.rank = rank;
+    }
+    Ok(())
 }

@@ -6,6 +6,7 @@
 //! One large exporter can fill a size-limited response, so the metrics that peers accept are written first.
 
 mod gossiped;
+mod restricted;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock};

@@ -30,7 +30,8 @@ pub struct RoutingPublisher {
     last_seen: BTreeMap<Placement, MonotonicMs>,
     /// Gateways reload on every write, so an unchanged file is left alone.
     written: Option<(Digest, Routing)>,
-    is_truncated: bool,
+    /// The problems of the last overlay, which are already logged.
+    problems: BTreeSet<String>,
 }
 
 impl RoutingPublisher {
@@ -65,8 +66,10 @@ impl RoutingPublisher {
             .iter()
             .map(|scrape| (site.site.clone(), scrape.provider.clone()));
         let expected = own.chain(self.last_seen.keys().cloned());
-        let ranking: Arc<[_]> =
-            rank(overlay, &loaded.watches, &loaded.providers.file, expected).into();
+        let config = &loaded.providers.file;
+        let mut ranking = rank(overlay, &loaded.watches, config, expected);
+        config.restrictions.apply(&site.site, &mut ranking);
+        let ranking: Arc<[_]> = ranking.into();
         let weights = ranking.iter().map(|ranked| {
             (
                 (ranked.site.clone(), ranked.provider.clone()),
@@ -113,14 +116,10 @@ impl RoutingPublisher {
             config,
             Timestamp::now(),
         )?;
-        let omitted = rendered.omitted;
-        if omitted > 0 && !self.is_truncated {
-            tracing::warn!(
-                omitted,
-                "{FILE} is limited to 2 MiB: omitting the lowest-ranked candidates"
-            );
+        for problem in rendered.problems.difference(&self.problems) {
+            tracing::warn!("{FILE} is incomplete: {problem}");
         }
-        self.is_truncated = omitted > 0;
+        self.problems = rendered.problems;
         let version = Some((rendered.revision, config.routing.clone()));
         if self.written != version || !state.has(FILE) {
             state.replace(FILE, &rendered.document)?;

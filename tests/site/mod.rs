@@ -18,5 +18,6 @@ mod push;
 mod renewal;
 mod restart;
 mod routing;
+mod routing_overlay;
 mod serve;
 mod swim;

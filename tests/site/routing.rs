@@ -9,7 +9,7 @@ use crate::support::site::{Authority, Provider, Site, until};
 
 const AGENT_PORT: u16 = 19_093;
 
-fn configure(site: &Site, text: &str) {
+pub(super) fn configure(site: &Site, text: &str) {
     let next = site.folder().join("next");
     std::fs::write(&next, format!("format = 1\n{text}")).unwrap();
     std::fs::rename(next, site.folder().join("providers.toml")).unwrap();
@@ -29,7 +29,7 @@ fn agent(site: &Site, request: &[u8]) -> String {
 }
 
 /// Waits until the candidates have these values for `field`, and returns the document.
-fn expect_candidates(site: &Site, field: &str, expected: &Value) -> Value {
+pub(super) fn expect_candidates(site: &Site, field: &str, expected: &Value) -> Value {
     until(&format!("the candidates have {field} {expected}"), || {
         let document = site.json("routing-overlay.json")?;
         let candidates = document["overlay"]["candidates"].as_array()?;
@@ -151,8 +151,8 @@ fn the_digest_covers_the_canonical_form() {
     let document = expect_candidates(&site, "site", &json!(["b"]));
     let canonical = concat!(
         r#"{"candidates":[{"admission_state":"new_and_existing","cluster":"to-b","fresh":false,"#,
-        r#""kind":"inference_model","name":"org/\"é\"","rank":0,"selection_tier":"unknown","site":"b"}],"#,
-        r#""local_site":"atlas","network":"prod"}"#
+        r#""kind":"inference_model","name":"org/\"é\"","rank":0,"selection_tier":"unknown","site":"b","#,
+        r#""stable_id":"0119e558"}],"local_site":"atlas","network":"prod"}"#
     );
     let digest = hex::encode(ring::digest::digest(
         &ring::digest::SHA256,
@@ -176,23 +176,6 @@ fn the_digest_covers_the_canonical_form() {
     assert_eq!(site.json("routing-overlay.json"), Some(document));
     std::fs::remove_file(site.state("routing-overlay.json")).unwrap();
     expect_candidates(&site, "site", &json!(["b"]));
-}
-
-#[test]
-fn too_many_candidates_are_cut_to_the_size_that_gateways_read() {
-    let mut site = Site::new("atlas", &Authority::new());
-    let sites: Vec<_> = (0..100).map(|n| format!("s{n}")).collect();
-    let models: Vec<_> = (0..64).map(|n| format!("{n:0250}")).collect();
-    configure(
-        &site,
-        &format!("[[backend]]\nprovider = 'llm'\nsites = {sites:?}\nmodels = {models:?}\n"),
-    );
-    site.start();
-    let file = until("the file exists", || {
-        site.state("routing-overlay.json").metadata().ok()
-    });
-    assert!((2_000_000..=2 << 20).contains(&file.len()));
-    assert!(site.log().contains("omitting the lowest-ranked candidates"));
 }
 
 #[test]

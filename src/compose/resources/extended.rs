@@ -12,8 +12,8 @@ use crate::compose::providers::{backend, watches};
 use crate::kube::catalog::{ANNOTATION, MAX_BYTES, ProviderCatalog};
 use crate::kube::provider::{ProviderInput, provider};
 use crate::kube::put;
-use crate::mesh::{Node, Resources, Service, Signals};
-use crate::types::{MeshName, ResourceLayout, RoutingPolicy, Strategy};
+use crate::mesh::{Mesh, Node, Resources, Service, Signals};
+use crate::types::{MeshName, ResourceLayout, RoutingPolicy, Settings, Strategy, SwimSettings};
 
 /// The number of sites that serve as seeds if none are declared.
 const DEFAULT_SEEDS: usize = 8;
@@ -35,7 +35,7 @@ pub(crate) fn for_layout(
         ResourceLayout::Membership => full(world, settings, layout, at),
         ResourceLayout::Flat => Ok(Rendering {
             objects: resources(world, settings, at)?,
-            notes: Vec::new(),
+            notes: unrendered(world.mesh, layout),
         }),
     }
 }
@@ -47,8 +47,9 @@ pub(crate) fn full(
     layout: ResourceLayout,
     at: Option<&Node>,
 ) -> Result<Rendering, ResourceError> {
-    let (mut objects, mut notes) = (resources(world, settings, at)?, Vec::new());
     let mesh = world.mesh;
+    let mut objects = resources(world, settings, at)?;
+    let mut notes = unrendered(mesh, ResourceLayout::Membership);
     let Some(signals) = &mesh.signals else {
         return Ok(Rendering { objects, notes });
     };
@@ -84,6 +85,35 @@ pub(crate) fn full(
     Ok(Rendering { objects, notes })
 }
 
+/// Names the settings in `[signals]` that [`for_layout`] does not render.
+pub(crate) fn unrendered(mesh: &Mesh, layout: ResourceLayout) -> Vec<String> {
+    let Some(signals) = &mesh.signals else {
+        return Vec::new();
+    };
+    let local = [
+        ("`port`", signals.port != crate::types::SIGNALS_PORT),
+        ("`swim`", signals.swim != SwimSettings::default()),
+        ("`settings`", signals.settings != Settings::default()),
+    ];
+    let local: Vec<_> = local
+        .into_iter()
+        .filter_map(|(key, is_set)| is_set.then_some(key))
+        .collect();
+    let mut notes = Vec::new();
+    if !local.is_empty() {
+        notes.push(format!(
+            "Kubernetes resources cannot hold {} in [signals]: set the same in the chart's values",
+            local.join(", ")
+        ));
+    }
+    if layout == ResourceLayout::Flat && signals.routing.is_some() {
+        notes.push(
+            "[signals.routing] reaches Kubernetes sites only with `layout = \"0.3\"` or `--context`".to_owned(),
+        );
+    }
+    notes
+}
+
 fn annotations(world: &World<'_>, signals: &Signals, notes: &mut Vec<String>) -> Option<Value> {
     let services = world.mesh.services.values();
     let routing = signals.routing.clone().unwrap_or_default();
@@ -95,6 +125,7 @@ fn annotations(world: &World<'_>, signals: &Signals, notes: &mut Vec<String>) ->
         watches: watches(world),
         gateway: routing.gateway,
         namespace: routing.namespace,
+        agent: routing.agent,
     };
     let text = json!(catalog).to_string();
     if text.len() > MAX_BYTES {

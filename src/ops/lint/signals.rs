@@ -1,11 +1,22 @@
 //! Lints for `[signals]`.
 
+use crate::compose::resources::extended::unrendered;
 use crate::mesh::Mesh;
 
 /// The only writable directory under packaging/grid-site.service (its `StateDirectory`).
 const UNIT_STATE: &str = "/var/lib/grid-site/";
 /// The lowest port that the unit can bind, since it has no capabilities.
 const UNIT_PORT: u16 = 1024;
+
+/// Names the settings that do not reach the sites with the manifests courier.
+pub(crate) fn missing_from_manifests(mesh: &Mesh) -> Vec<String> {
+    match &mesh.signals {
+        Some(signals) if mesh.nodes.values().any(|node| !node.is_observed()) => {
+            unrendered(mesh, signals.layout)
+        }
+        _ => Vec::new(),
+    }
+}
 
 /// Warns about settings that the sandbox of packaging/grid-site.service does not allow.
 pub(crate) fn systemd_unit_warnings(mesh: &Mesh) -> Vec<String> {

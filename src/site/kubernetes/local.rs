@@ -20,6 +20,7 @@ struct LocalFile {
     port: Option<u16>,
     state: Option<AbsolutePath>,
     metrics: Option<SocketAddr>,
+    agent_listen: Option<SocketAddr>,
     settings: Settings,
     swim: SwimSettings,
     routing: Routing,
@@ -42,6 +43,8 @@ pub(super) struct LocalConfig {
     pub(super) site: Site,
     /// Unlike the address in `site.toml`, this one need not be loopback: probes and Prometheus are outside the pod.
     pub(super) metrics_address: Option<SocketAddr>,
+    /// Replaces the agent address that the mesh declares, which a pod may lack or its Service may not reach.
+    pub(super) agent_listen: Option<SocketAddr>,
     pub(super) swim: SwimFile,
     pub(super) routing: Routing,
     pub(super) scrapes: BTreeMap<ProviderName, LocalScrape>,
@@ -86,6 +89,7 @@ impl LocalConfig {
         Ok(Self {
             site,
             metrics_address: file.metrics,
+            agent_listen: file.agent_listen,
             swim: SwimFile {
                 advertise: advertise.transpose()?,
                 settings: file.swim,

@@ -1,5 +1,8 @@
 //! Runs the site daemon from a `GridNetwork` and the resources that belong to it.
 
+mod gateways;
+mod ignored;
+mod key_watch;
 mod local;
 mod providers;
 mod snapshot;
@@ -153,7 +156,7 @@ async fn serve_network(
     }
 }
 
-/// Reads the resources again after a change. Secrets are not watched, so that `get` by name is enough access.
+/// Reads the resources again after a change. Only the SWIM key is watched, so `get` by name is enough for other Secrets.
 struct Refresher {
     cluster: Cluster,
     local: Arc<LocalConfig>,
@@ -165,7 +168,10 @@ struct Refresher {
 impl Refresher {
     async fn run(self, mut snapshot: Snapshot) {
         loop {
-            let _ = timeout(self.resync, self.changed.notified()).await;
+            tokio::select! {
+                _ = timeout(self.resync, self.changed.notified()) => {}
+                () = key_watch::changed(&self.cluster, &snapshot) => {}
+            }
             sleep(DEBOUNCE).await;
             snapshot = self.read_with_retries(&snapshot).await;
             publish(&self.published, translate(&self.local, &snapshot));

@@ -3,10 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use super::gateways;
 use super::local::LocalConfig;
 use super::snapshot::{DataSource, Object, Snapshot};
 use super::spec::{MetricsConfig, NetworkSpec, ProviderSpec, ScoringStrategy};
 use crate::kube::catalog::{ANNOTATION, ProviderCatalog};
+use crate::signals::access::Restriction;
 use crate::signals::providers::{
     Backend, FILE, ProvidersFile, ScrapeOptions, SiteLocation, authorization,
 };
@@ -15,8 +17,8 @@ use crate::site::config::read_limited;
 use crate::site::generated::{GeneratedConfig, GeneratedFile};
 use crate::site::tls::identity::{Identity, IdentityError, authorities};
 use crate::types::{
-    Capacity, LabelName, MachinePath, MetricName, NodeName, ProviderName, Region, ReleasePath,
-    RouteName, RoutingPolicy, ScrapeUrl, Signal, Strategy, Zone,
+    Capacity, LabelName, LocationError, MachinePath, MetricName, NodeName, ProviderName, Region,
+    ReleasePath, RouteName, RoutingPolicy, ScrapeUrl, Signal, SignalMode, Strategy, Zone,
 };
 
 type Provider = Object<ProviderName, ProviderSpec>;
@@ -47,20 +49,38 @@ pub(super) fn add(
         .iter()
         .map(|site| (&site.name, &site.spec.region, &site.spec.zone));
     for (name, region, zone) in sites.chain([(&site.site, &network.region, &network.zone)]) {
-        let region = region
-            .as_deref()
-            .and_then(|region| Region::new(region).ok());
-        let zone = zone.as_deref().and_then(|zone| Zone::new(zone).ok());
+        let mut warn = |field: &str, cause: LocationError| {
+            let warning = format!("the {field} of site {name} has no effect: {cause}");
+            config.warnings.push(warning);
+        };
+        let region = region.as_deref().map(Region::new);
+        let region = region.and_then(|region| region.map_err(|cause| warn("region", cause)).ok());
+        let zone = zone.as_deref().map(Zone::new);
+        let zone = zone.and_then(|zone| zone.map_err(|cause| warn("zone", cause)).ok());
         if region.is_some() || zone.is_some() {
             file.locations
                 .entry(name.clone())
                 .or_insert(SiteLocation { region, zone });
         }
     }
+    let unused = gateways::set_scope(&network.gateway_refs, &site.site, &mut file.routing);
+    config.warnings.extend(unused);
     if let Err(cause) = add_catalog(snapshot, site, &mut file) {
         config
             .warnings
             .push(format!("the annotation {ANNOTATION} is invalid: {cause}"));
+    }
+    if let (None, Some(declared), Some(listen)) =
+        (local.routing.agent, file.routing.agent, local.agent_listen)
+    {
+        file.routing.agent = Some(listen);
+        if declared.port() != listen.port() {
+            config.warnings.push(format!(
+                "the mesh declares the agent port {}, but this daemon uses {} (the chart's ports.agent)",
+                declared.port(),
+                listen.port()
+            ));
+        }
     }
     let maps = site.watches.iter().flat_map(|watch| &watch.maps);
     let is_ratio = maps
@@ -109,6 +129,7 @@ fn add_catalog(snapshot: &Snapshot, site: &mut Site, file: &mut ProvidersFile) -
     }
     file.routing.gateway = file.routing.gateway.take().or(catalog.gateway);
     file.routing.namespace = file.routing.namespace.take().or(catalog.namespace);
+    file.routing.agent = file.routing.agent.or(catalog.agent);
     Ok(())
 }
 
@@ -128,6 +149,8 @@ impl Translator<'_> {
     fn add(&mut self, provider: &Provider) -> Result<()> {
         let (name, spec) = (&provider.name, &provider.spec);
         let sites = self.hosting_sites(spec);
+        // First, because peers may report a provider that is invalid here.
+        self.restrict(provider, &sites);
         if let Some(metrics) = &spec.metrics_config {
             let watch = self.watch(name, metrics)?;
             if sites.contains(&self.site.site) {
@@ -159,9 +182,20 @@ impl Translator<'_> {
                 .iter()
                 .any(|known| known.provider == *name)
             {
+                if metrics.queue_capacity.is_some()
+                    && !matches!(self.strategy, ScoringStrategy::QueueDepth)
+                {
+                    let cause = "the network's scoringPolicy is not queueDepth";
+                    self.has_no_effect("metricsConfig.queueCapacity", name, cause);
+                }
                 self.site.watches.push(watch);
             }
         }
+        let credential = spec.auth.as_ref().map_or(Ok(None), gateways::credential);
+        let credential = credential.unwrap_or_else(|cause| {
+            self.has_no_effect("auth", name, cause);
+            None
+        });
         self.file.backends.push(Backend {
             provider: name.clone(),
             sites,
@@ -170,23 +204,56 @@ impl Translator<'_> {
                 .cluster_name
                 .clone()
                 .or_else(|| RouteName::new(name.as_str()).ok()),
+            credential,
         });
         Ok(())
     }
 
+    fn has_no_effect(&mut self, field: &str, provider: &ProviderName, cause: &str) {
+        self.config.warnings.push(format!(
+            "spec.{field} of InferenceProvider {provider} has no effect: {cause}"
+        ));
+    }
+
+    fn restrict(&mut self, provider: &Provider, hosts: &BTreeSet<NodeName>) {
+        let (name, own) = (&provider.name, &self.site.site);
+        let mut ignored = provider.ignored.iter();
+        let is_understood = !ignored.any(|field| field.starts_with("accessPolicy."));
+        let selector = &provider.spec.access_policy.site_selector;
+        if !is_understood {
+            self.config.warnings.push(format!(
+                "InferenceProvider {name} excludes every site, because its accessPolicy has an unknown field"
+            ));
+        } else if selector.match_labels.is_empty() {
+            return;
+        }
+        let selector = is_understood.then_some(selector);
+        let mut declared = self.file.backends.iter();
+        let restriction = Restriction {
+            hosts: hosts.clone(),
+            excluded: gateways::excluded_sites(selector, self.snapshot, own),
+            is_declared: declared.any(|backend| backend.provider == *name),
+        };
+        if self.site.mode == SignalMode::Gossip
+            && hosts.contains(own)
+            && restriction.withholds(own, None)
+        {
+            self.config.warnings.push(format!(
+                "InferenceProvider {name} is withheld from all peers, because its accessPolicy excludes some and gossip \
+                 reaches every site: use poll mode"
+            ));
+        }
+        self.file.restrictions.0.insert(name.clone(), restriction);
+    }
+
     /// A provider without a selector is in this cluster.
     fn hosting_sites(&self, spec: &ProviderSpec) -> BTreeSet<NodeName> {
-        let wanted = &spec.site_selector.match_labels;
-        if wanted.is_empty() {
+        if spec.site_selector.match_labels.is_empty() {
             return [self.site.site.clone()].into();
         }
         let sites = self.snapshot.sites.iter();
         sites
-            .filter(|site| {
-                wanted
-                    .iter()
-                    .all(|(label, value)| site.labels.get(label) == Some(value))
-            })
+            .filter(|site| spec.site_selector.matches(&site.labels))
             .map(|site| site.name.clone())
             .collect()
     }

@@ -25,6 +25,8 @@ pub(super) struct Object<Name, Spec> {
     pub(super) name: Name,
     pub(super) labels: BTreeMap<String, String>,
     pub(super) spec: Spec,
+    /// The fields that are set, but that `Spec` lacks.
+    pub(super) ignored: Vec<String>,
 }
 
 /// Identifies a Secret or a ConfigMap.
@@ -251,10 +253,12 @@ fn parse<Name: DeserializeOwned, Spec: DeserializeOwned>(
         .get_mut("spec")
         .map_or(serde_json::json!({}), Value::take);
     remove_unset(&mut spec);
+    let (spec, ignored) = super::ignored::parse(&spec).map_err(invalid)?;
     Ok(Object {
         name: serde_json::from_value(name.as_str().into()).map_err(invalid)?,
         labels: object.metadata.labels.unwrap_or_default(),
-        spec: serde_json::from_value(spec).map_err(invalid)?,
+        spec,
+        ignored,
     })
 }
 

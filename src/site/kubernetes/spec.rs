@@ -1,4 +1,4 @@
-//! The fields of the resources that the daemon reads, in every known layout. Other fields are ignored.
+//! The fields of the resources that the daemon reads, in every known layout. `ignored` names all others.
 
 use std::collections::BTreeMap;
 
@@ -17,8 +17,18 @@ pub(super) struct NetworkSpec {
     pub(super) membership: Membership,
     pub(super) scoring_policy: ScoringPolicy,
     pub(super) routing_policy: Option<String>,
+    pub(super) gateway_refs: Vec<GatewayReference>,
     pub(super) region: Option<String>,
     pub(super) zone: Option<String>,
+}
+
+/// Validated later, so that a mistake here does not make the network invalid.
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(super) struct GatewayReference {
+    pub(super) name: String,
+    pub(super) namespace: String,
+    pub(super) local_site_name: Option<String>,
 }
 
 #[derive(Default, Deserialize)]
@@ -130,6 +140,8 @@ pub(super) struct ProviderSpec {
     #[serde(alias = "routingClusterRef")]
     pub(super) cluster_name: Option<RouteName>,
     pub(super) site_selector: Selector,
+    pub(super) access_policy: AccessPolicy,
+    pub(super) auth: Option<ProviderAuth>,
     pub(super) metrics_config: Option<MetricsConfig>,
     tls: Option<ProviderTls>,
 }
@@ -156,6 +168,30 @@ pub(super) struct Selector {
     pub(super) match_labels: BTreeMap<String, String>,
 }
 
+impl Selector {
+    pub(super) fn matches(&self, labels: &BTreeMap<String, String>) -> bool {
+        let mut wanted = self.match_labels.iter();
+        wanted.all(|(label, value)| labels.get(label) == Some(value))
+    }
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(super) struct AccessPolicy {
+    pub(super) site_selector: Selector,
+}
+
+/// How gateways authenticate to a provider.
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(super) struct ProviderAuth {
+    pub(super) strategy: String,
+    pub(super) secret_ref: Option<serde_json::Value>,
+    pub(super) credentials_managed_externally: bool,
+    /// The older name of `credentials_managed_externally`.
+    pub(super) manual: bool,
+}
+
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(super) struct MetricsConfig {
@@ -165,7 +201,7 @@ pub(super) struct MetricsConfig {
     pub(super) pool_name: Option<String>,
     pub(super) queue_capacity: Option<Capacity>,
     pub(super) signal_names: SignalNames,
-    pub(super) auth: Option<serde::de::IgnoredAny>,
+    pub(super) auth: Option<serde_json::Value>,
     tls: Option<ProviderTls>,
 }
 

@@ -6,9 +6,9 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
 use super::local::LocalConfig;
-use super::providers;
 use super::snapshot::{DataSource, Snapshot};
 use super::spec::{MembershipMode, NetworkSpec, Reference};
+use super::{ignored, providers};
 use crate::gossip::Keyring;
 use crate::gossip::config::{KEY_FILES, SECRET_ENTRIES, SETTINGS_FILE};
 use crate::signals::site::{AUTHORITIES, CERTIFICATE, KEY, PEERS, Peer, Peers, Pins, Site};
@@ -20,12 +20,18 @@ pub(super) fn translate(local: &LocalConfig, snapshot: &Snapshot) -> GeneratedCo
         warnings: snapshot.warnings.clone(),
         ..GeneratedConfig::default()
     };
+    config.warnings.extend(ignored::warnings(snapshot));
     let mut site = local.site.clone();
     if let Some(network) = &snapshot.network {
         let spec = &network.spec;
         site.network = network.name.clone().into();
         site.mode = spec.signal_transport.mode;
         site.trust = spec.peer_trust.mode;
+        let signed_state = spec.peer_trust.signed_state.as_deref();
+        if signed_state.is_some_and(|value| !matches!(value, "enforce" | "off")) {
+            let warning = "spec.peerTrust.signedState has no effect: grid does not sign gossip";
+            config.warnings.push(warning.to_owned());
+        }
         add_certificates(spec, snapshot, &mut config);
         if let Err(cause) = add_swim(spec, local, snapshot, &mut config) {
             config.warnings.push(format!("SWIM is off: {cause}"));

@@ -137,7 +137,10 @@ impl Handler {
             accepted: &loaded.accepted,
             to_peer: self.to_peer,
         };
-        let page = self.cache.page(caller, query.as_ref(), options, now());
+        let restrictions = &loaded.providers.file.restrictions;
+        let page = self
+            .cache
+            .permitted_page(caller, restrictions, query.as_ref(), options, now());
         if page.left_out > 0 {
             self.metrics.left_out(page.left_out);
         }

@@ -209,7 +209,8 @@ impl<'a> Session<'a> {
         {
             return;
         }
-        let observations = rows
+        let visible = self.loaded.providers.file.restrictions.visible(&rows, None);
+        let observations = visible
             .iter()
             .flat_map(|rows| observe(rows, &self.loaded.watches, SignalMode::Gossip, now.wall));
         self.node.publish(observations.collect(), now);
