@@ -88,7 +88,7 @@ kube_install() {
     --set-file "config=$B/kube/extra.toml" >"$OUT" 2>&1 || fail "the chart was rejected"
   silent PodSecurity
   kube -n grid-system get configmap grid-site -o 'jsonpath={.data.daemon\.toml}' >"$B/daemon.toml"
-  read -ra DAEMON_ARGUMENTS <<<"$(kube -n grid-system get deployment grid-site -o 'jsonpath={..containers[0].args[*]}')"
+  read -ra DAEMON_ARGUMENTS <<<"$(kube -n grid-system get statefulset grid-site -o 'jsonpath={..containers[0].args[*]}')"
   (umask 077 && kube -n grid-system create token grid-site >"$B/kube/token")
   sed "s|token: \"[^\"]*\"|tokenFile: \"$B/kube/token\"|" "$B/kube/config" >"$B/kube/site.config"
   kube wait --for condition=established --timeout 30s crd --all >"$OUT" 2>&1 || fail "the definitions are not established"

@@ -16,9 +16,15 @@ labels:
 namespace: {{ .Release.Namespace | quote }}
 {{- end }}
 
+{{- /* `helm upgrade --reuse-values` does not add the defaults of new values. */}}
+{{- define "grid-site.agentPort" -}}
+{{ .Values.ports.agent | default 9093 | int }}
+{{- end }}
+
 {{- define "grid-site.config" -}}
 port = {{ int .Values.ports.signals }}
 metrics = "[::]:{{ int .Values.ports.metrics }}"
+agent_listen = "[::]:{{ include "grid-site.agentPort" . }}"
 swim.port = {{ int .Values.ports.swim }}
 {{- range $key, $value := .Values.swim }}
 swim.{{ $key | quote }} = {{ int $value }}

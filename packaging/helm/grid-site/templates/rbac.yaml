@@ -49,6 +49,11 @@ rules:
       - {{ quote . }}
       {{- end }}
     verbs: [get]
+  - apiGroups: [""]
+    resources: [secrets]
+    resourceNames:
+      - {{ .Values.swimSecret | default (printf "grid-%s-swim" $network) | quote }}
+    verbs: [get, list, watch]
   {{- with .Values.extraConfigMaps }}
   - apiGroups: [""]
     resources: [configmaps]

@@ -1,22 +1,26 @@
-apiVersion: v1
-kind: Service
-metadata:
-  {{- include "grid-site.metadata" . | nindent 2 }}
-  annotations: {{ toJson .Values.service.annotations }}
-spec:
-  type: {{ .Values.service.type | quote }}
-  {{- if ne .Values.service.type "ClusterIP" }}
-  # The daemon limits handshakes per source address, so it must see the real one.
-  externalTrafficPolicy: Local
+{{- $service := .Values.service }}
+{{- $isBalanced := eq $service.type "LoadBalancer" }}
+{{- $isMixed := $service.mixedProtocols }}
+{{- if and $isBalanced (kindIs "invalid" $isMixed) }}
+  {{- /* An upgrade must not move the SWIM port of a working load balancer to a new address. */}}
+  {{- $installed := lookup "v1" "Service" .Release.Namespace .Release.Name }}
+  {{- $isMixed = and (dig "status" "loadBalancer" "ingress" list $installed) (gt (len (dig "spec" "ports" list $installed)) 1) }}
+{{- end }}
+{{- $main := list }}
+{{- if dig "signals" "enabled" true $service }}
+  {{- $main = append $main "signals" }}
+{{- end }}
+{{- if dig "swim" "enabled" true $service }}
+  {{- if and $isBalanced (not $isMixed) }}
+    {{- include "grid-site.service" (dict "root" . "suffix" "-swim" "type" $service.type "ports" (list "swim")) }}
+  {{- else }}
+    {{- $main = append $main "swim" }}
   {{- end }}
-  selector:
-    {{- include "grid-site.selector" . | nindent 4 }}
-  # The metrics port is left out, because it has no authentication.
-  ports:
-    - name: signals
-      port: {{ int .Values.ports.signals }}
-      targetPort: signals
-    - name: swim
-      port: {{ int .Values.ports.swim }}
-      targetPort: swim
-      protocol: UDP
+{{- end }}
+{{- if $main }}
+  {{- include "grid-site.service" (dict "root" . "suffix" "" "type" $service.type "ports" $main) }}
+{{- end }}
+{{- /* The agent has no authentication, so it does not follow service.type. The metrics port has no Service. */}}
+{{- if dig "agent" "enabled" true $service }}
+  {{- include "grid-site.service" (dict "root" . "suffix" "-agent" "type" (dig "agent" "type" "ClusterIP" $service) "ports" (list "agent")) }}
+{{- end }}

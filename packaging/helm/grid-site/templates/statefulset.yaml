@@ -1,14 +1,18 @@
 {{- $site := required "set `site` to the name of this cluster's GridSite" .Values.site -}}
 {{- $image := required "set `image.repository` to an image built from packaging/Containerfile" .Values.image.repository -}}
+{{- if gt (len .Release.Name) 52 }}
+{{- fail "the release name must have at most 52 characters, or the StatefulSet cannot label its pod" }}
+{{- end -}}
 apiVersion: apps/v1
-kind: Deployment
+kind: StatefulSet
 metadata:
   {{- include "grid-site.metadata" . | nindent 2 }}
 spec:
-  # A site is one SWIM member, so two pods must not overlap.
+  # A site is one SWIM member. Unlike a Deployment, a StatefulSet replaces a pod only after it has ended.
   replicas: 1
-  strategy:
-    type: Recreate
+  serviceName: {{ .Release.Name | quote }}
+  # Otherwise an upgrade would wait for a failing pod to become ready.
+  podManagementPolicy: Parallel
   selector:
     matchLabels:
       {{- include "grid-site.selector" . | nindent 6 }}
@@ -51,6 +55,8 @@ spec:
               protocol: UDP
             - name: metrics
               containerPort: {{ int .Values.ports.metrics }}
+            - name: agent
+              containerPort: {{ include "grid-site.agentPort" . }}
           startupProbe:
             httpGet: { path: /metrics, port: metrics }
             periodSeconds: 2
