@@ -12,6 +12,8 @@ use crate::types::Signal;
 pub(crate) const QUEUE_DEPTH: &str = "grid_provider_queue_depth";
 pub(crate) const KV_CACHE_PRESSURE: &str = "grid_provider_kv_cache_pressure";
 pub(crate) const READY: &str = "grid_provider_ready";
+/// Served with the value 0 in place of a provider's readings while its scrapes fail, so that peers keep the provider.
+pub(super) const UP: &str = "grid_provider_up";
 
 /// A signal with more series than this is also served as one summary row, which survives truncation.
 pub(crate) const MAX_UNSUMMARIZED_SERIES: usize = 16;
@@ -64,6 +66,7 @@ const SERVER_QUEUE: &[&str] = &[
     "vllm:num_requests_waiting",
     SGLANG_QUEUE,
     "tgi_queue_size",
+    "llamacpp:requests_deferred",
     "rabbitmq_queue_messages_ready",
     "rabbitmq_detailed_queue_messages_ready",
 ];
@@ -75,6 +78,7 @@ const KV_CACHE: &[&str] = &[
     "vllm:kv_cache_usage_perc",
     "vllm:gpu_cache_usage_perc",
     "sglang:token_usage",
+    "llamacpp:kv_cache_usage_ratio",
 ];
 
 /// The built-in source metrics of a signal.
@@ -98,7 +102,7 @@ pub(super) fn summary(signal: Signal) -> Option<&'static str> {
 
 /// The range of a known gauge.
 pub(super) fn scale(name: &str) -> Option<Scale> {
-    if EPP_ENDPOINTS.contains(&name) || EPP_RELAYED.contains(&name) {
+    if name == UP || EPP_ENDPOINTS.contains(&name) || EPP_RELAYED.contains(&name) {
         return Some(Scale::Amount);
     }
     [Signal::QueueDepth, Signal::KvCachePressure]

@@ -62,6 +62,8 @@ impl Deriver<'_> {
         }
 
         let signals = self.mapping.measure(rows.iter());
+        let is_down = signals.ready.is_some_and(|ready| ready.value.get() == 0.0);
+        readiness.record_outage(is_down, at.steady);
         self.summarize(rows, &signals);
         match (signals == Signals::default(), unknown_label) {
             (true, _) if had_signal => Some(Warning::AllFiltered),
@@ -71,7 +73,14 @@ impl Deriver<'_> {
         }
     }
 
-    /// The rows of a provider that cannot be scraped.
+    /// The rows of a provider that cannot be scraped. They yield no signal, so the provider is neutral.
+    pub fn unknown(&self, now: EpochMs) -> Vec<Row> {
+        let mut rows = Vec::new();
+        self.insert(&mut rows, catalog::UP, 0.0, now);
+        rows
+    }
+
+    /// The rows of a provider that is known not to be ready.
     pub fn down(&self, now: EpochMs) -> Vec<Row> {
         let mut rows = Vec::new();
         self.insert(&mut rows, catalog::READY, 0.0, now);

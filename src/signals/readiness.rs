@@ -5,20 +5,20 @@
 use super::clock::MonotonicMs;
 use super::reading::TTL_MS;
 
-/// Consecutive scrapes needed to mark a provider as not ready.
+/// Consecutive scrapes needed to mark a provider as not ready, or to withdraw its readings.
 const CONFIRMATIONS: u32 = 2;
 
 /// How long a completed request shows that a pool is serving.
 const COMPLETION_WINDOW_MS: u64 = 30_000;
 
-/// How long scrapes may fail. Shorter than a reading's life, so a dead provider never becomes neutral.
-const MAX_FAILING_MS: u64 = TTL_MS / 2;
+/// How long a provider that was not ready stays so while its scrapes fail.
+const OUTAGE_RETENTION_MS: u64 = TTL_MS / 2;
 
 /// The scrape history of one provider.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Readiness {
-    /// `None` if the provider has been down since an earlier run of the daemon.
-    last_success: Option<MonotonicMs>,
+    /// The time of the last successful scrape, if the provider was not ready then.
+    last_outage: Option<MonotonicMs>,
     failures: u32,
     without_endpoints: u32,
     completed: Option<f64>,
@@ -26,24 +26,12 @@ pub(crate) struct Readiness {
 }
 
 impl Readiness {
-    pub fn new(now: MonotonicMs) -> Self {
-        Self {
-            last_success: Some(now),
-            failures: 0,
-            without_endpoints: 0,
-            completed: None,
-            last_completion: None,
-        }
-    }
-
     /// The history of a provider that is already known not to be ready.
-    pub fn not_ready() -> Self {
+    pub fn not_ready(now: MonotonicMs) -> Self {
         Self {
-            last_success: None,
-            failures: CONFIRMATIONS,
+            last_outage: Some(now),
             without_endpoints: CONFIRMATIONS,
-            completed: None,
-            last_completion: None,
+            ..Self::default()
         }
     }
 
@@ -54,7 +42,6 @@ impl Readiness {
         completed: Option<f64>,
         now: MonotonicMs,
     ) -> Option<bool> {
-        self.last_success = Some(now);
         self.failures = 0;
         if completed
             .zip(self.completed)
@@ -77,13 +64,20 @@ impl Readiness {
         (self.without_endpoints >= CONFIRMATIONS).then_some(false)
     }
 
-    /// Records a failed scrape, and returns whether the provider now counts as down.
-    pub fn failed(&mut self, now: MonotonicMs) -> bool {
+    /// Records whether a successful scrape showed that the provider is not ready.
+    pub fn record_outage(&mut self, is_down: bool, now: MonotonicMs) {
+        self.last_outage = is_down.then_some(now);
+    }
+
+    /// Records a failed scrape, and returns whether to withdraw the provider's readings.
+    ///
+    /// A provider can serve while its metrics fail, so a failure never makes it not ready.
+    pub fn failed(&mut self, is_unreachable: bool, now: MonotonicMs) -> bool {
         self.failures = self.failures.saturating_add(1);
-        self.failures >= CONFIRMATIONS
+        (is_unreachable || self.failures >= CONFIRMATIONS)
             && self
-                .last_success
-                .is_none_or(|at| at.age_at(now) >= MAX_FAILING_MS)
+                .last_outage
+                .is_none_or(|at| at.age_at(now) >= OUTAGE_RETENTION_MS)
     }
 }
 
@@ -97,7 +91,7 @@ mod tests {
 
     #[test]
     fn an_empty_pool_is_ready_only_while_requests_complete() {
-        let mut readiness = Readiness::new(second(0));
+        let mut readiness = Readiness::default();
         for (at, endpoints, completed, expected) in [
             (0, Some(0.0), 7.0, None),
             (5, Some(0.0), 7.0, Some(false)),
@@ -116,29 +110,36 @@ mod tests {
 
     #[test]
     fn a_known_outage_needs_no_confirmation() {
-        assert!(Readiness::not_ready().failed(second(0)));
         for (endpoints, expected) in [
             (Some(0.0), Some(false)),
             (Some(1.0), Some(true)),
             (None, None),
         ] {
-            let mut readiness = Readiness::not_ready();
+            let mut readiness = Readiness::not_ready(second(0));
             assert_eq!(readiness.scraped(endpoints, None, second(0)), expected);
-            assert!(!readiness.failed(second(5)));
         }
     }
 
     #[test]
-    fn a_provider_is_down_after_a_minute_and_two_failures() {
-        let mut readiness = Readiness::new(second(0));
+    fn readings_are_withdrawn_after_a_failed_connection_or_two_failed_scrapes() {
+        let mut readiness = Readiness::default();
+        assert!(!readiness.failed(false, second(5)));
+        assert!(readiness.failed(false, second(10)));
+        readiness.scraped(None, None, second(15));
+        assert!(!readiness.failed(false, second(20)));
+        assert!(Readiness::default().failed(true, second(5)));
+    }
+
+    #[test]
+    fn a_reported_outage_outlasts_failed_scrapes_for_a_minute() {
+        let mut readiness = Readiness::not_ready(second(0));
         assert_eq!(
-            [5, 59, 60].map(|at| readiness.failed(second(at))),
+            [5, 59, 60].map(|at| readiness.failed(true, second(at))),
             [false, false, true]
         );
-        readiness.scraped(None, None, second(65));
-        assert_eq!(
-            [165, 265].map(|at| readiness.failed(second(at))),
-            [false, true]
-        );
+        readiness.record_outage(true, second(65));
+        assert!(!readiness.failed(true, second(70)));
+        readiness.record_outage(false, second(75));
+        assert!(readiness.failed(true, second(80)));
     }
 }

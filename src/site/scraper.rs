@@ -25,6 +25,7 @@ use crate::types::ProviderName;
 const MAX_CONCURRENT: usize = 32;
 
 /// The state of a provider between scrapes.
+#[derive(Default)]
 pub struct History {
     readiness: Readiness,
     /// The last warning, so that only changes are logged.
@@ -56,7 +57,7 @@ impl Scraper {
             self.cache
                 .set_provider_rows(provider, deriver.down(at.wall), at);
             let history = History {
-                readiness: Readiness::not_ready(),
+                readiness: Readiness::not_ready(at.steady),
                 warning: None,
             };
             histories.insert(provider.clone(), history);
@@ -87,10 +88,7 @@ impl Scraper {
                     Arc::clone(&loaded),
                     Arc::clone(&permits),
                 );
-                let mut history = histories.remove(&provider).unwrap_or_else(|| History {
-                    readiness: Readiness::new(now().steady),
-                    warning: None,
-                });
+                let mut history = histories.remove(&provider).unwrap_or_default();
                 scrapes.spawn(async move {
                     let _permit = permits.acquire().await;
                     let body = fetch(&target, &loaded.site.settings).await;
@@ -137,10 +135,10 @@ impl Scraper {
             tracing::debug!(%provider, %error, "provider scrape is still failing");
         }
         let at = now();
-        // An oversized response shows that the provider is up.
-        if !error.is_too_large() && history.readiness.failed(at.steady) {
+        let is_unreachable = matches!(error, ScrapeError::Connect(_));
+        if history.readiness.failed(is_unreachable, at.steady) {
             self.cache
-                .set_provider_rows(provider, deriver.down(at.wall), at);
+                .set_provider_rows(provider, deriver.unknown(at.wall), at);
         }
     }
 

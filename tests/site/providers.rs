@@ -95,6 +95,15 @@ fn tgi_has_only_a_queue() {
     );
 }
 
+#[test]
+fn llama_cpp_queues_the_requests_that_have_no_slot() {
+    let page = "# TYPE llamacpp:requests_processing gauge\nllamacpp:requests_processing 2\n\
+                # TYPE llamacpp:requests_deferred gauge\nllamacpp:requests_deferred 3\n";
+    check(page, &json!([3.0, null, null]));
+    let older = format!("{page}llamacpp:kv_cache_usage_ratio 0.25\n");
+    check(&older, &json!([3.0, 0.25, null]));
+}
+
 const EPP_NAMES: [[&str; 3]; 3] = [
     ["llm_d_epp", "ready_endpoints", "llm_d_epp"],
     ["llm_d_router_epp", "ready_endpoints", "llm_d_router_epp"],

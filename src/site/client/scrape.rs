@@ -42,13 +42,6 @@ impl ScrapeError {
             Self::Status(_) => "status",
         }
     }
-
-    pub fn is_too_large(&self) -> bool {
-        matches!(
-            self,
-            Self::Fetch(FetchError::TooLarge(_)) | Self::Exposition(_)
-        )
-    }
 }
 
 /// Returns the response body, within the configured time and size limits.
