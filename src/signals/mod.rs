@@ -30,6 +30,7 @@ pub(crate) mod routing_overlay;
 pub mod row;
 pub mod score;
 pub mod site;
+pub(crate) mod weights;
 
 #[cfg(test)]
 mod sample;

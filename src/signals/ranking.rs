@@ -8,6 +8,7 @@ use super::observation::Watch;
 use super::overlay::{Overlay, OverlaySignals, SignalState};
 use super::providers::ProvidersFile;
 use super::score::{Score, Strategy};
+use super::weights::Congestion;
 use crate::types::{NodeName, ProviderName, RoutingPolicy};
 
 /// The fraction of the queue's capacity above which a provider is saturated.
@@ -15,11 +16,8 @@ const MAX_QUEUE_FILL: f64 = 0.85;
 /// The same for the KV cache.
 const MAX_KV_CACHE_PRESSURE: f64 = 0.90;
 
-/// The queue depth that halves the weight of a provider without a scoring strategy.
-const HALF_WEIGHT_DEPTH: f64 = 10.0;
-
-/// The weight of a provider whose load is unknown.
-pub(crate) const NEUTRAL_WEIGHT: u8 = 50;
+/// The queue depth that halves the score of a provider without a scoring strategy.
+const HALF_SCORE_DEPTH: f64 = 10.0;
 
 /// A provider at a site.
 pub(crate) type Placement = (NodeName, ProviderName);
@@ -34,7 +32,7 @@ pub(crate) enum Availability {
     Unknown,
     /// The queue or the KV cache is nearly full.
     Saturated,
-    /// The provider has no ready endpoint or cannot be scraped.
+    /// The provider reports that it cannot serve.
     NotReady,
 }
 
@@ -74,6 +72,11 @@ pub(crate) struct RankedProvider {
     /// Age of the oldest signal in milliseconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub age_ms: Option<u64>,
+    /// The damped weight for load balancers, which only the daemon can set, because it needs past readings.
+    #[serde(skip)]
+    pub agent_weight: u8,
+    #[serde(skip)]
+    pub(super) congestion: Option<Congestion>,
     #[serde(skip)]
     pub tier: Tier,
     #[serde(skip)]
@@ -149,10 +152,12 @@ fn assess(
             signals.ready,
         ]
     });
-    let values = states.map(|state| match state {
-        SignalState::Fresh { value, .. } => Some(value.get()),
+    let samples = states.map(|state| match state {
+        SignalState::Fresh { value, age_ms } => Some((value.get(), age_ms)),
         SignalState::Stale { .. } | SignalState::Missing => None,
     });
+    let values = samples.map(|sample| sample.map(|(value, _)| value));
+    let [queue_sample, cache_sample, _] = samples;
     let ages = states.iter().filter_map(|state| match state {
         SignalState::Fresh { age_ms, .. } | SignalState::Stale { age_ms } => Some(*age_ms),
         SignalState::Missing => None,
@@ -165,7 +170,7 @@ fn assess(
         }
         Strategy::KvCachePressure => (kv_cache_pressure, None),
         Strategy::None => {
-            let queue = queue_depth.map(|depth| depth / (depth + HALF_WEIGHT_DEPTH));
+            let queue = queue_depth.map(|depth| depth / (depth + HALF_SCORE_DEPTH));
             (
                 queue.into_iter().chain(kv_cache_pressure).reduce(f64::max),
                 None,
@@ -197,12 +202,14 @@ fn assess(
         kv_cache_pressure,
         ready,
         age_ms: ages.max(),
+        agent_weight: 0,
+        congestion: Congestion::new(strategy, queue_sample, cache_sample),
         tier,
         score,
     }
 }
 
-/// At least 1, so that a load balancer keeps serving when every provider is full.
+/// At least 1, because 0 means that the provider is not ready.
 #[expect(
     clippy::cast_possible_truncation,
     clippy::cast_sign_loss,

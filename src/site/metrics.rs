@@ -327,7 +327,7 @@ impl Metrics {
         gauge(QUEUE_DEPTH, |ranked| ranked.queue_depth);
         gauge(KV_CACHE, |ranked| ranked.kv_cache_pressure);
         gauge(READY, |ranked| ranked.ready);
-        gauge(WEIGHT, |ranked| Some(ranked.weight.into()));
+        gauge(WEIGHT, |ranked| Some(ranked.agent_weight.into()));
     }
 
     /// Renders all metrics in the Prometheus text format.

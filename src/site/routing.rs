@@ -14,6 +14,7 @@ use crate::signals::clock::MonotonicMs;
 use crate::signals::overlay::Overlay;
 use crate::signals::ranking::{Placement, RankedProvider, rank};
 use crate::signals::routing_overlay::render;
+use crate::signals::weights::LoadHistory;
 use crate::types::{Digest, Routing};
 
 pub const FILE: &str = "routing-overlay.json";
@@ -27,6 +28,7 @@ pub type Weights = BTreeMap<Placement, u8>;
 #[derive(Default)]
 pub struct RoutingPublisher {
     weights: watch::Sender<Weights>,
+    history: LoadHistory,
     last_seen: BTreeMap<Placement, MonotonicMs>,
     /// Gateways reload on every write, so an unchanged file is left alone.
     written: Option<(Digest, Routing)>,
@@ -69,11 +71,13 @@ impl RoutingPublisher {
         let config = &loaded.providers.file;
         let mut ranking = rank(overlay, &loaded.watches, config, expected);
         config.restrictions.apply(&site.site, &mut ranking);
+        let scrape_interval = site.settings.scrape_interval_ms.duration();
+        self.history.weigh(&mut ranking, scrape_interval, now);
         let ranking: Arc<[_]> = ranking.into();
         let weights = ranking.iter().map(|ranked| {
             (
                 (ranked.site.clone(), ranked.provider.clone()),
-                ranked.weight,
+                ranked.agent_weight,
             )
         });
         self.weights.send_replace(weights.collect());

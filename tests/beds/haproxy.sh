@@ -32,7 +32,7 @@ queues() {
   metrics caelum "tgi_queue_size $2"
 }
 
-# Each provider answers requests with its site's name, and serves its metrics behind TLS and authentication.
+# Each provider answers requests with its site's name after a second, and serves its metrics behind TLS and authentication.
 for name in borealis caelum; do
   mkdir "$B/$name"
   at "$name" python3 -m http.server 8000 --bind 127.0.0.1 --directory "$B/$name" >/dev/null 2>&1 &
@@ -41,6 +41,8 @@ userlist scrapers
  user grid insecure-password $PASSWORD
 frontend model
  bind $(address "$name"):8080
+ tcp-request inspect-delay 1s
+ tcp-request content accept if WAIT_END
  http-request return status 200 content-type text/plain string "$name\n"
 listen metrics
  bind 127.0.0.1:8443 ssl crt $B/model.pem
@@ -48,14 +50,18 @@ listen metrics
  server exporter 127.0.0.1:8000
 EOF
 done
+documented_backend() { # with this bed's names and addresses, and faster agent checks
+  awk '/^backend llm$/ { found = 1 } found && !/^(backend| )/ { exit } found' "$BEDS/../../docs/load-balancing.md" |
+    sed -e 's|borealis/llm|caelum/tgi|; s|borealis|caelum|g; s|atlas/llm|borealis/vllm|; s|atlas|borealis|g' \
+      -e "s|10.0.0.1:8000|$(address borealis):8080|; s|10.0.0.2:8000|$(address caelum):8080|" \
+      -e 's|agent-check|& agent-inter 300ms|'
+}
 start_haproxy atlas <<EOF
-listen models
+frontend models
  bind 127.0.0.1:8080
- balance roundrobin
  stats uri /stats
- default-server weight 100 agent-check agent-addr 127.0.0.1 agent-port 9093 agent-inter 300ms
- server borealis $(address borealis):8080 agent-send "borealis/vllm\n"
- server caelum $(address caelum):8080 agent-send "caelum/tgi\n"
+ default_backend llm
+$(documented_backend)
 EOF
 
 service() { # NAME SITE OPTION...
@@ -78,25 +84,28 @@ push() { # MODE
   expect "$1" status atlas mode
 }
 weights() {
-  at atlas curl -sf --max-time 10 'http://127.0.0.1:8080/stats;csv' | awk -F, '$2 ~ /borealis|caelum/ { print $19 }' | xargs
+  at atlas curl -sf --max-time 10 'http://127.0.0.1:8080/stats;csv' | awk -F, '$2 ~ /^(borealis|caelum)$/ { print $19 }' | xargs
 }
-traffic() { # WEIGHTS MIN MAX: the number of 100 requests that reach borealis
-  local count
-  within 60 is "$1" weights
-  at atlas curl -sf --max-time 10 'http://127.0.0.1:8080/[1-100]' >"$B/replies"
-  expect 100 grep -cxE 'borealis|caelum' "$B/replies"
+has_share() { # MIN MAX: the number of 40 concurrent requests that reach borealis
+  at atlas curl -sf --no-progress-meter --max-time 10 --parallel --parallel-immediate 'http://127.0.0.1:8080/[1-40]' >"$B/replies"
+  expect 40 grep -cxE 'borealis|caelum' "$B/replies"
   count=$(grep -cx borealis "$B/replies" || :)
-  ((count >= $2 && count <= $3)) || fail "borealis served $count requests at weights $1"
-  seen "$mode: at weights $1, borealis serves $count of 100 requests"
+  ((count >= $1 && count <= $2))
 }
+traffic() { # WEIGHTS MIN MAX
+  within 90 is "$1" weights
+  within 30 has_share "$2" "$3"
+  seen "$mode: at weights $1, borealis serves $count of 40 requests"
+}
+freshness() { json atlas routing-overlay.json "*(c['fresh'] for c in d['overlay']['candidates'] if c['name'] == 'llama')"; }
 candidates() { json atlas routing-overlay.json "*(c['cluster'] for c in d['overlay']['candidates'] if c['name'] == 'llama')"; }
 
 for mode in poll gossip; do
   queues 0 0
   push "$mode"
-  traffic '100 100' 45 55
+  traffic '100 100' 17 23
   queues 90 0
-  traffic '10 100' 4 14
+  traffic '10 100' 1 8
   expect 'tgi-caelum vllm-borealis' candidates
   grid 0 signals top atlas
   matches '^1 +caelum +tgi +0 +- +100% +[0-9]+ s +available'
@@ -104,8 +113,6 @@ for mode in poll gossip; do
   metrics borealis 'llm_d_epp_ready_endpoints 0' 'llm_d_epp_average_queue_size 0'
   traffic '0 100' 0 0
   expect tgi-caelum candidates
-  queues 0 500
-  traffic '100 1' 95 100
 done
 
 journal borealis >"$OUT"
@@ -116,10 +123,17 @@ silent "$TOKEN"
 silent "$PASSWORD"
 seen "an unknown CA, a wrong server name and a wrong token are each logged with their cause"
 
-if [ "${GRID_TEST_TIER:-}" = all ]; then
-  rm "$B/borealis/metrics"
-  within 100 is '0 1' weights
-  queues 0 0
-  within 60 is '100 100' weights
-  seen "a provider whose scrapes fail for a minute is drained until it recovers"
-fi
+metrics caelum 'grid_provider_ready 0'
+within 60 is '0 0' weights
+at atlas systemctl stop grid-site
+queues 0 0
+traffic '0 0' 17 23
+seen "the fallback servers take the traffic when the daemon stops with every weight at 0"
+
+at atlas systemctl start grid-site
+within 60 is 'True True' freshness
+rm "$B/borealis/metrics" "$B/caelum/metrics"
+within 30 is 'False False' freshness
+if [ "${GRID_TEST_TIER:-}" = all ]; then sleep 125; fi # longer than the life of a reading
+traffic '100 100' 17 23
+seen "providers whose scrapes all fail keep their traffic"

@@ -20,4 +20,5 @@ mod restart;
 mod routing;
 mod routing_overlay;
 mod serve;
+mod steering;
 mod swim;

@@ -179,7 +179,7 @@ fn the_digest_covers_the_canonical_form() {
 }
 
 #[test]
-fn agent_weights_and_metrics_follow_the_load() {
+fn a_lone_provider_keeps_its_weight_and_invalid_agent_checks_are_counted() {
     let mut site = Site::new("atlas", &Authority::new());
     let provider = Provider::new("");
     site.scrapes.push(("llm", provider.url.clone()));
@@ -187,10 +187,10 @@ fn agent_weights_and_metrics_follow_the_load() {
     site.start();
     for (page, weight, queue) in [
         ("tgi_queue_size 0\n", "100%\n", Some("0")),
-        ("tgi_queue_size 30\n", "25%\n", Some("30")),
-        ("tgi_queue_size 99999\n", "1%\n", Some("99999")),
-        ("tgi_queue_size NaN\n", "50%\n", None),
-        ("sglang:token_usage 0.7\n", "30%\n", None),
+        ("tgi_queue_size 30\n", "100%\n", Some("30")),
+        ("tgi_queue_size 99999\n", "100%\n", Some("99999")),
+        ("tgi_queue_size NaN\n", "100%\n", None),
+        ("grid_provider_ready 0.3\n", "30%\n", None),
         ("llm_d_epp_ready_endpoints 0\n", "0%\n", None),
     ] {
         provider.shows(page);
@@ -202,7 +202,7 @@ fn agent_weights_and_metrics_follow_the_load() {
         });
     }
     assert_eq!(agent(&site, b"atlas/llm\r\n"), "0%\n");
-    assert_eq!(agent(&site, b"elsewhere/llm\n"), "50%\n");
+    assert_eq!(agent(&site, b"elsewhere/llm\n"), "100%\n");
     for invalid in [&b"llm\n"[..], b"\xff/\xff\n", &[b'a'; 4096], b""] {
         assert_eq!(agent(&site, invalid), "");
     }

@@ -1,6 +1,7 @@
 //! Answers HAProxy agent checks: the client sends the line `SITE/PROVIDER` and receives a weight such as `75%`.
 //!
-//! Replies never change a server's state, which would override health checks or an operator's maintenance mode.
+//! Replies never change a server's state, which would override health checks or an operator's maintenance mode, and
+//! would outlast the daemon.
 
 use std::sync::{Arc, Once};
 use std::time::Duration;
@@ -11,7 +12,8 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 
 use super::accept::accept_loop;
-use crate::signals::ranking::{NEUTRAL_WEIGHT, Placement};
+use crate::signals::ranking::Placement;
+use crate::signals::weights::neutral_weight;
 use crate::site::metrics::Metrics;
 use crate::site::routing::Weights;
 
@@ -38,7 +40,8 @@ async fn answer(mut stream: TcpStream, weights: watch::Receiver<Weights>, metric
     };
     let weight = weights.borrow().get(&placement).copied();
     metrics.agent_check(weight.map_or("unknown", |_| "success"));
-    let reply = format!("{}%\n", weight.unwrap_or(NEUTRAL_WEIGHT));
+    let weight = weight.unwrap_or_else(|| neutral_weight(weights.borrow().values().copied()));
+    let reply = format!("{weight}%\n");
     let _ = timeout(TIMEOUT, stream.write_all(reply.as_bytes())).await;
 }
 

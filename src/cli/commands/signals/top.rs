@@ -133,7 +133,7 @@ fn table(ui: &Ui, view: &TopView) -> Vec<Line> {
         return vec![Line::of("no service has a `metrics` URL")];
     }
     let headers = [
-        "rank", "site", "provider", "queue", "kv cache", "weight", "age", "state",
+        "rank", "site", "provider", "queue", "kv cache", "spare", "age", "state",
     ];
     ui.table(&headers, view.providers.iter().map(row).collect())
 }

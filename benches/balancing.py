@@ -1,0 +1,259 @@
+#!/usr/bin/env python3
+"""Compares the p99 latency of the HAProxy configuration in docs/load-balancing.md with plain `leastconn`.
+
+Each trial has three sites on loopback addresses. A site has HAProxy, a daemon with default settings, and one backend per
+setup, which serves a fixed number of requests at once and queues the rest. All setups of a trial get the same requests at
+the same time, and all trials run concurrently. Exits with 1 if a target is missed or a request fails.
+"""
+
+import argparse
+import asyncio
+import base64
+import contextlib
+import math
+import os
+import random
+import subprocess
+import sys
+import tempfile
+from collections import deque
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, field
+from functools import partial
+from pathlib import Path
+from typing import cast
+
+REPOSITORY = Path(__file__).resolve().parent.parent
+SITES = ("atlas", "borealis", "caelum")
+SETUPS = ("leastconn", "capacities", "grid")
+BACKEND_PORT, FRONTEND_PORT, METRICS_PORT, AGENT_PORT, SWIM_PORT = 18000, 18080, 19092, 19093, 17946
+UTILIZATION = 0.8
+# Service times are log-normal with a mean of 1 s.
+SIGMA = 0.45
+REQUEST_TIMEOUT = 120
+
+
+@dataclass(frozen=True)
+class Scenario:
+    name: str
+    slots: tuple[int, int, int]
+    target: float
+    # The share of requests that reach the last backend without a balancer.
+    direct: float = 0
+    # Kills one daemon when the warm-up ends. The seed selects the site.
+    kills_daemon: bool = False
+
+
+SCENARIOS = (
+    Scenario("unequal", (4, 8, 16), 0.7),
+    Scenario("direct", (4, 8, 16), 1.0, direct=1 / 3),
+    Scenario("equal", (8, 8, 8), 1.1),
+    Scenario("unequal-killed", (4, 8, 16), 1.1, kills_daemon=True),
+    Scenario("equal-killed", (8, 8, 8), 1.1, kills_daemon=True),
+)
+
+
+class Backend:
+    """Serves `GET /SECONDS` in a free slot, and its queue depth at `/metrics`."""
+
+    def __init__(self, slots: int) -> None:
+        self.free = slots
+        self.queue: deque[tuple[asyncio.Transport, float]] = deque()
+
+    def handle(self, transport: asyncio.Transport, path: bytes) -> None:
+        if path == b"/metrics":
+            respond(transport, f"vllm:num_requests_waiting {len(self.queue)}\n")
+        else:
+            self.queue.append((transport, float(path[1:])))
+            self.start_next()
+
+    def start_next(self) -> None:
+        if self.free and self.queue:
+            self.free -= 1
+            transport, seconds = self.queue.popleft()
+            asyncio.get_running_loop().call_later(seconds, self.finish, transport)
+
+    def finish(self, transport: asyncio.Transport) -> None:
+        respond(transport, "")
+        self.free += 1
+        self.start_next()
+
+
+def respond(transport: asyncio.Transport, body: str) -> None:
+    transport.write(f"HTTP/1.1 200 OK\r\nContent-Length: {len(body)}\r\nConnection: close\r\n\r\n{body}".encode())
+    transport.close()
+
+
+class HeadReader(asyncio.Protocol):
+    """Passes on the second word of an HTTP message: a request's path or a response's status."""
+
+    def __init__(self, handle: Callable[[asyncio.Transport, bytes], None]) -> None:
+        self.handle = handle
+        self.head = b""
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        self.transport = cast(asyncio.Transport, transport)
+
+    def data_received(self, data: bytes) -> None:
+        was_complete = b"\r\n\r\n" in self.head
+        self.head += data
+        if not was_complete and b"\r\n\r\n" in self.head:
+            self.handle(self.transport, self.head.split()[1])
+
+
+async def request(host: str, port: int, seconds: float) -> bool:
+    loop = asyncio.get_running_loop()
+    status: asyncio.Future[bytes] = loop.create_future()
+    try:
+        transport, _ = await loop.create_connection(lambda: HeadReader(lambda _, code: status.set_result(code)), host, port)
+        with contextlib.closing(transport):
+            transport.write(f"GET /{seconds:.4f} HTTP/1.1\r\nHost: llm\r\nConnection: close\r\n\r\n".encode())
+            return await asyncio.wait_for(status, REQUEST_TIMEOUT) == b"200"
+    except (OSError, TimeoutError):
+        return False
+
+
+def documented_backend(hosts: dict[str, str], port: int, agent_host: str) -> Iterator[str]:
+    """The lines of the documented backend, with the servers of atlas repeated for each site."""
+    manual = (REPOSITORY / "docs/load-balancing.md").read_text()
+    for line in manual.split("```haproxy\n")[1].split("```")[0].splitlines()[1:]:
+        if "atlas" in line:
+            for site, host in hosts.items():
+                yield line.replace("atlas", site).replace("10.0.0.1:8000", f"{host}:{port}")
+        elif "borealis" not in line:
+            yield line.replace("127.0.0.1", agent_host).replace("9093", str(AGENT_PORT))
+
+
+@dataclass
+class Trial:
+    scenario: Scenario
+    seed: int
+    hosts: dict[str, str]
+    options: argparse.Namespace
+    latencies: dict[str, list[float]] = field(default_factory=lambda: {setup: [] for setup in SETUPS})
+    failures: int = 0
+    daemons: list[subprocess.Popen[bytes]] = field(default_factory=list)
+
+    def haproxy_config(self, host: str) -> str:
+        lines = ["global", " nbthread 1", " maxconn 2000", "defaults", " mode http"]
+        lines += [f" timeout {kind} {REQUEST_TIMEOUT}s" for kind in ("connect", "client", "server")]
+        for index, setup in enumerate(SETUPS):
+            lines += [f"listen {setup}", f" bind {host}:{FRONTEND_PORT + index}"]
+            port = BACKEND_PORT + index
+            if setup == "grid":
+                lines += documented_backend(self.hosts, port, host)
+                lines += [f" balance {self.options.balance}"] if self.options.balance else []
+                continue
+            lines.append(" balance leastconn")
+            for site, slots in zip(SITES, self.scenario.slots, strict=True):
+                weight = slots if setup == "capacities" else 1
+                lines.append(f" server {site} {self.hosts[site]}:{port} check weight {weight}")
+        return "\n".join(lines) + "\n"
+
+    def site_files(self, site: str, directory: Path, key: str) -> dict[str, str]:
+        host = self.hosts[site]
+        peers = "".join(f"[[peers]]\nname = '{name}'\nhost = '{address}'\n" for name, address in self.hosts.items())
+        return {
+            "haproxy.cfg": self.haproxy_config(host),
+            "site.toml": f"format = 1\nnetwork = 'bench'\nsite = '{site}'\nstate = '{directory}/state'\n"
+            f"metrics = '{host}:{METRICS_PORT}'\n[settings]\nlisten = '{host}'\nspecial_addresses = true\n"
+            f"[[scrape]]\nprovider = 'llm'\nurl = 'http://{host}:{BACKEND_PORT + SETUPS.index('grid')}/metrics'\n",
+            "peers.toml": f"format = 1\n{peers}",
+            "providers.toml": f"format = 1\nrouting.agent = '{host}:{AGENT_PORT}'\n"
+            f"[[backend]]\nprovider = 'llm'\nsites = {list(SITES)}\n",
+            "swim.toml": f"[settings]\nport = {SWIM_PORT}\n",
+            "swim.key": key,
+        }
+
+    async def start(self, stack: contextlib.ExitStack) -> None:
+        key = base64.b64encode(os.urandom(32)).decode()
+        for site, slots in zip(SITES, self.scenario.slots, strict=True):
+            for index in range(len(SETUPS)):
+                factory = partial(HeadReader, Backend(slots).handle)
+                server = await asyncio.get_running_loop().create_server(factory, self.hosts[site], BACKEND_PORT + index)
+                stack.callback(server.close)
+        for site in SITES:
+            directory = Path(stack.enter_context(tempfile.TemporaryDirectory()))
+            for name, text in self.site_files(site, directory, key).items():
+                (directory / name).write_text(text)
+            self.daemons.append(spawn(stack, self.options.grid, "--quiet", "site", "run", "--config", directory / "site.toml"))
+            spawn(stack, "haproxy", "-db", "-q", "-f", directory / "haproxy.cfg")
+
+    async def run(self) -> None:
+        if any(daemon.poll() is not None for daemon in self.daemons):
+            sys.exit("a site daemon failed to start")
+        loop, rng = asyncio.get_running_loop(), random.Random(self.seed)
+        due = loop.time()
+        measured = due + self.options.warm_up
+        if self.scenario.kills_daemon:
+            loop.call_at(measured, self.daemons[(self.seed - 1) % len(SITES)].kill)
+        async with asyncio.TaskGroup() as requests:
+            while (due := due + rng.expovariate(UTILIZATION * sum(self.scenario.slots))) < measured + self.options.seconds:
+                is_direct = rng.random() < self.scenario.direct
+                site, port = (SITES[-1], BACKEND_PORT) if is_direct else (rng.choice(SITES), FRONTEND_PORT)
+                seconds = rng.lognormvariate(-(SIGMA**2) / 2, SIGMA)
+                await asyncio.sleep(due - loop.time())
+                for index, setup in enumerate(SETUPS):
+                    latencies = self.latencies[setup] if due >= measured else []
+                    requests.create_task(self.send(self.hosts[site], port + index, seconds, due, latencies))
+
+    async def send(self, host: str, port: int, seconds: float, due: float, latencies: list[float]) -> None:
+        if not await request(host, port, seconds):
+            self.failures += 1
+        latencies.append(asyncio.get_running_loop().time() - due)
+
+    def p99(self, setup: str) -> float:
+        latencies = sorted(self.latencies[setup])
+        return latencies[math.ceil(0.99 * len(latencies)) - 1]
+
+
+def spawn(stack: contextlib.ExitStack, *command: str | Path) -> subprocess.Popen[bytes]:
+    process = stack.enter_context(subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL))
+    stack.callback(process.kill)
+    return process
+
+
+async def run(trials: list[Trial]) -> None:
+    with contextlib.ExitStack() as stack:
+        for trial in trials:
+            await trial.start(stack)
+        # Lets the sites find each other.
+        await asyncio.sleep(10)
+        await asyncio.gather(*(trial.run() for trial in trials))
+
+
+def report(trials: list[Trial]) -> bool:
+    print("| Scenario | Seed | leastconn | capacities | grid | Ratio | Target | Failed requests |\n" + "|---" * 8 + "|")
+    has_passed = True
+    for trial in trials:
+        ratio = trial.p99("grid") / trial.p99("leastconn")
+        times = " | ".join(f"{trial.p99(setup):.2f} s" for setup in SETUPS)
+        print(f"| {trial.scenario.name} | {trial.seed} | {times} | {ratio:.2f} | {trial.scenario.target} | {trial.failures} |")
+        has_passed &= ratio <= trial.scenario.target and not trial.failures
+    return has_passed
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("grid", type=Path, help="the grid binary")
+    parser.add_argument("--scenario", action="append", choices=[scenario.name for scenario in SCENARIOS])
+    parser.add_argument("--seeds", type=int, nargs="+", default=[1, 2, 3])
+    parser.add_argument("--warm-up", type=float, default=30, help="seconds of load before measuring")
+    parser.add_argument("--seconds", type=float, default=300, help="seconds to measure")
+    parser.add_argument("--balance", help="replaces the documented algorithm")
+    options = parser.parse_args()
+    chosen = [scenario for scenario in SCENARIOS if not options.scenario or scenario.name in options.scenario]
+    trials: list[Trial] = []
+    for scenario in chosen:
+        for seed in options.seeds:
+            # The integration tests use 127.1 to 127.250.
+            network = f"127.{251 + os.getpid() % 4}.{len(trials)}"
+            first = 1 + 3 * (os.getpid() // 4 % 84)
+            hosts = {site: f"{network}.{first + index}" for index, site in enumerate(SITES)}
+            trials.append(Trial(scenario, seed, hosts, options))
+    asyncio.run(run(trials))
+    return 0 if report(trials) else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())
