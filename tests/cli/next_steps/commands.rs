@@ -9,7 +9,7 @@ use crate::support::{
 fn sites() -> Bench {
     let bench = Bench::new("");
     let text = format!(
-        "[mesh]\nname = 'prod'\n[signals]\nmode = 'poll'\nport = 1\ncheck = ['true']\n\
+        "[mesh]\nname = 'prod'\n[signals]\nmode = 'poll'\nport = 1\ncheck = ['true']\nsettings.special_addresses = true\n\
          [nodes.atlas]\ncourier = 'local'\nroot = {:?}\naddress = '127.0.0.1'\n\
          [nodes.eridanus]\ncourier = 'manifests'\nfolder = 'gitops'\naddress = '127.0.0.2'\n",
         bench.path("atlas")
