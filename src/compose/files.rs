@@ -6,6 +6,7 @@ use std::sync::Arc;
 use zeroize::Zeroizing;
 
 use super::ComposeError;
+use super::serving::Serving;
 use crate::kinds;
 use crate::mesh::{FilePath, Limits, Owner};
 use crate::state::bundle::Content;
@@ -33,6 +34,7 @@ pub(super) struct Files<'a> {
     pub service: &'a ServiceName,
     pub entries: Vec<FileEntry>,
     pub masks: Masks,
+    pub serving: Arc<Serving>,
     /// `None` if only the manifest is needed.
     pub contents: Option<&'a mut BTreeMap<Digest, Content>>,
 }

@@ -1,7 +1,9 @@
 //! Placeholders for rendering a template without its secrets. See [`crate::state::masks`].
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
+use super::serving::Serving;
 use super::templates::Templates;
 use crate::kinds::{self, Binding};
 use crate::mesh::{Mesh, Node, Service};
@@ -15,6 +17,7 @@ impl Templates {
         mesh: &Mesh,
         node: &Node,
         service: &Service,
+        serving: &Arc<Serving>,
         bindings: &BTreeMap<ServiceName, Binding>,
     ) -> Option<String> {
         let placeholder = |name: &str| Secret::new(format!("[secret {name}]"));
@@ -32,8 +35,8 @@ impl Templates {
             path,
             names().collect(),
             values.collect(),
-            node,
-            service,
+            (node, service),
+            serving,
             &bindings,
         );
         rendered

@@ -17,6 +17,7 @@ pub mod rules;
 #[cfg(test)]
 pub(crate) mod sample;
 pub(crate) mod schedule;
+mod serving;
 pub mod site;
 mod site_files;
 pub mod sources;

@@ -11,6 +11,7 @@
 //! commands/<service>/<step>                       step scripts
 //! commands/<service>/{setup,build,user,exec,stop}  only with the keys that need them
 //! commands/<service>/version                      the version's id, with `rollout` or `migrate`
+//! commands/<service>/serving.<other>.<machine>    each entry of a `serving` list that its templates read
 //! commands/<provider>/empty                       the empty grant list, loaded on removal
 //! ```
 
@@ -18,6 +19,7 @@ mod admin_password;
 mod adopted;
 mod application;
 mod connection;
+mod serving;
 mod versioned;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,8 +30,9 @@ use super::files::{Files, locate, seconds};
 use super::parts::Parts;
 use super::rules::closed_accounts::locked_out_services;
 use super::rules::provider_handover::{account_endpoint, continuing_providers};
-use super::rules::services::{Outline, Placed, keep_until_wave, outline_with};
+use super::rules::services::{Outline, Placed, Wait, keep_until_wave, outline_with};
 use super::rules::{kind_change, leaders};
+use super::serving::Serving;
 use super::site;
 use super::sources::{Sources, list_template};
 use super::templates::Templates;
@@ -143,16 +146,30 @@ impl Composer {
         let goals = self.goals(world);
         let mut outline = outline_with(world, goals, node);
         loop {
-            let rendered = self.render_outline(world, declared, &outline, contents.as_deref_mut());
+            let mut waiting = BTreeMap::new();
+            let rendered = self.render_outline(
+                world,
+                declared,
+                &outline,
+                contents.as_deref_mut(),
+                &mut waiting,
+            );
             // An old version may read a secret, machine or variable that is no longer declared. An error with a
             // remedy, such as an unreadable secret, can be fixed and is reported.
-            let is_kept = match &rendered {
+            let is_changed = match &rendered {
+                _ if !waiting.is_empty() => {
+                    outline
+                        .services
+                        .retain(|name, _| !waiting.contains_key(name));
+                    outline.waits.append(&mut waiting);
+                    true
+                }
                 Err(ComposeError::Template { service, source }) if source.remedy.is_none() => {
                     keep_until_wave(world, goals, service, node, &mut outline)
                 }
                 _ => false,
             };
-            if !is_kept {
+            if !is_changed {
                 return Ok((rendered?, outline));
             }
             if let Some(contents) = &mut contents {
@@ -161,12 +178,14 @@ impl Composer {
         }
     }
 
+    /// Adds the services that must wait for a serving machine to `waiting`, which voids the result.
     fn render_outline(
         &self,
         world: &World<'_>,
         declared: &Node,
         outline: &Outline,
         mut contents: Option<&mut BTreeMap<Digest, Content>>,
+        waiting: &mut BTreeMap<ServiceName, Wait>,
     ) -> Result<Release, ComposeError> {
         let node = &declared.name;
         let mut services = BTreeMap::new();
@@ -176,6 +195,7 @@ impl Composer {
                 service: name,
                 entries: Vec::new(),
                 masks: Masks::new(),
+                serving: Serving::of(world),
                 contents: contents.as_deref_mut(),
             };
             let manifest = match placed {
@@ -186,14 +206,20 @@ impl Composer {
                     let Some(service) = world.mesh.services.get(name) else {
                         continue; // unreachable: `Placed::Declared` comes from the mesh
                     };
-                    self.selected_version(
+                    let rendered = self.selected_version(
                         world,
                         declared,
                         service,
                         bindings,
                         grants.as_ref(),
                         &mut files,
-                    )?
+                    );
+                    let awaited = self.awaited_servers(world, node, name, &files.serving);
+                    if !awaited.is_empty() {
+                        waiting.insert(name.clone(), Wait::Grant(awaited));
+                        continue;
+                    }
+                    rendered?
                 }
             };
             services.insert(name.clone(), manifest);
@@ -262,6 +288,7 @@ impl Composer {
             service: &name,
             entries: Vec::new(),
             masks: Masks::new(),
+            serving: Arc::default(),
             contents,
         };
         let Some(site) = site::site(world, node, &mut files)? else {
@@ -308,6 +335,7 @@ impl Composer {
             files.command(Step::Load.name(), &runs.of(load).0)?;
             files.command(Step::Verify.name(), &runs.of(check).0)?;
         }
+        serving::add_markers(files)?;
         files.data_rules(self.sources.extensions().service(&service.name), service)?;
         let held = world.machine(&node.name).holds_composed(&service.name);
         let former_provider = held.filter(|_| service.provides.is_none() && grants.is_some());
@@ -422,6 +450,7 @@ impl Composer {
     ) -> Result<(), ComposeError> {
         let extensions = self.sources.extensions();
         let has_user = extensions.service(&service.name).application.user.is_some();
+        let serving = Arc::clone(&files.serving);
         for file in &service.files {
             let (path, install) = locate(&service.name, &file.path);
             let owner = file.owner.as_ref().or(service.owner.as_ref());
@@ -449,8 +478,8 @@ impl Composer {
                             template.as_str(),
                             secrets,
                             generated,
-                            node,
-                            service,
+                            (node, service),
+                            &serving,
                             bindings,
                         )
                         .map_err(|source| ComposeError::Template {
@@ -467,6 +496,7 @@ impl Composer {
                                 world.mesh,
                                 node,
                                 service,
+                                &serving,
                                 bindings,
                             )
                         });

@@ -14,6 +14,7 @@ use minijinja::Environment;
 use minijinja::value::{Object, Value};
 
 use super::includes::Includes;
+use super::serving::Serving;
 use super::sources::{SourceError, Sources};
 use super::variables::TemplateVariables;
 use crate::kinds;
@@ -109,7 +110,9 @@ pub struct Templates {
     engine: Environment<'static>,
     includes: Arc<Includes>,
     sources: Arc<dyn Sources>,
-    mesh: Value,
+    mesh_name: Value,
+    nodes: Value,
+    services: Value,
     variables: TemplateVariables,
 }
 
@@ -289,12 +292,13 @@ impl Templates {
                 )
             })
             .collect();
-        let mesh = minijinja::context! { name => mesh.name.as_str(), nodes => nodes, services => services };
         Self {
             includes: Includes::record(&mut engine),
             engine,
             sources,
-            mesh,
+            mesh_name: Value::from(mesh.name.as_str()),
+            nodes: Value::from(nodes),
+            services: Value::from(services),
             variables,
         }
     }
@@ -326,8 +330,8 @@ impl Templates {
             path,
             declared_secrets,
             BTreeMap::new(),
-            node,
-            service,
+            (node, service),
+            &Arc::default(),
             bindings,
         )
     }
@@ -338,8 +342,8 @@ impl Templates {
         path: &str,
         declared_secrets: Vec<SecretName>,
         values: BTreeMap<SecretName, Secret>,
-        node: &Node,
-        service: &Service,
+        (node, service): (&Node, &Service),
+        serving: &Arc<Serving>,
         bindings: &BTreeMap<ServiceName, kinds::Binding>,
     ) -> Result<Rendered, TemplateError> {
         let read = Arc::new(AtomicBool::new(false));
@@ -367,7 +371,11 @@ impl Templates {
             })
             .collect();
         let context = minijinja::context! {
-            mesh => self.mesh.clone(),
+            mesh => minijinja::context! {
+                name => self.mesh_name.clone(),
+                nodes => self.nodes.clone(),
+                services => serving.services(self.services.clone()),
+            },
             node => node_value(node, &self.variables),
             vars => self.variables.of(node),
             service => minijinja::context! { name => service.name.as_str() },

@@ -1,11 +1,12 @@
 //! The input of the composition rules.
 
 use std::collections::BTreeMap;
-use std::sync::{LazyLock, OnceLock};
+use std::sync::{Arc, LazyLock, OnceLock};
 
 use super::ComposeError;
 use super::rules::identities::Slowest;
 use super::rules::rollouts::Goals;
+use super::rules::serving::{Listings, ServingLists};
 use super::rules::uses::Uses;
 use super::schedule::Schedule;
 use super::site_files::Shared;
@@ -39,6 +40,8 @@ pub struct World<'a> {
     pub(crate) schedule: Option<&'a Schedule>,
     pub(super) goals: OnceLock<Goals>,
     pub(super) shared: OnceLock<Result<Shared, ComposeError>>,
+    pub(super) serving: OnceLock<Arc<ServingLists>>,
+    pub(super) listings: OnceLock<Listings>,
     lowest_serials: OnceLock<Slowest>,
 }
 
@@ -64,6 +67,8 @@ impl<'a> World<'a> {
             goals: OnceLock::new(),
             lowest_serials: OnceLock::new(),
             shared: OnceLock::new(),
+            serving: OnceLock::new(),
+            listings: OnceLock::new(),
         }
     }
 

@@ -1,8 +1,10 @@
 //! Lets the controller act between a machine's preparation and its activation.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::courier::SendRequest;
+use crate::types::ServiceName;
 
 /// Acts on a machine that has unpacked, verified, built and tested a release, and has not yet disturbed a service.
 pub trait ActivationHook: std::fmt::Debug + Send + Sync {
@@ -15,4 +17,17 @@ pub trait ActivationHook: std::fmt::Debug + Send + Sync {
     /// # Errors
     /// An error becomes the cause of a refused send.
     fn before_activation(&self, request: &SendRequest) -> Result<(), String>;
+
+    /// Like [`Self::before_activation`], which it calls by default, with the services that the machine is about to
+    /// apply or remove. Before a repair, these are all of its services.
+    ///
+    /// # Errors
+    /// An error becomes the cause of a refused send.
+    fn before_disturbing(
+        &self,
+        request: &SendRequest,
+        _services: &BTreeSet<ServiceName>,
+    ) -> Result<(), String> {
+        self.before_activation(request)
+    }
 }

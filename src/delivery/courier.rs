@@ -115,6 +115,12 @@ pub enum DeliveryEvent {
 /// record one result before it sees the next. Each machine produces exactly one `Settled` or `Answered`, and after that
 /// at most a `Lull`. A `Settled` is soon followed by a `Lull` or by the end of the call.
 pub trait Dispatch {
+    /// The couriers that reach real machines. If the declaration has `drain` or `assets`, a push sends through these
+    /// directly. With the default, it ignores both keys.
+    fn couriers(&self) -> Option<&super::Couriers> {
+        None
+    }
+
     /// Sends each bundle.
     fn send(
         &mut self,

@@ -22,7 +22,7 @@ const MIN_BATCH_INTERVAL: Duration = Duration::from_millis(150);
 const MAX_BATCH_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Delivers to each machine with its declared courier.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Couriers(Worker);
 
 impl Couriers {
@@ -58,6 +58,10 @@ impl Couriers {
     pub fn with_activation_hook(mut self, hook: std::sync::Arc<dyn super::ActivationHook>) -> Self {
         self.0.activation = Some(hook);
         self
+    }
+
+    pub(crate) fn activation_hook(&self) -> Option<Arc<dyn super::ActivationHook>> {
+        self.0.activation.clone()
     }
 
     /// Looks up the duration of a machine's latest send, without its wait in the queue, also while sends are running.
@@ -184,6 +188,10 @@ impl Drop for EventSender {
 }
 
 impl Dispatch for Couriers {
+    fn couriers(&self) -> Option<&Couriers> {
+        Some(self)
+    }
+
     fn send(
         &mut self,
         requests: Vec<SendRequest>,

@@ -24,6 +24,7 @@ mod settings;
 mod ssh;
 mod ssh_files;
 pub(crate) mod sudo;
+pub(crate) mod traffic;
 mod worker;
 
 pub use activation::ActivationHook;

@@ -26,7 +26,7 @@ use super::ssh::{Fallback, HandshakeLimiter, Permit, Ssh};
 use super::sudo::{SudoLink, SudoPasswords};
 use crate::mesh::CourierKind;
 use crate::mesh::extensions::Extensions;
-use crate::types::NodeName;
+use crate::types::{NodeName, ServiceName};
 
 /// The initial retry delay, which doubles with each attempt.
 const INITIAL_BACKOFF: Duration = Duration::from_millis(300);
@@ -294,7 +294,9 @@ impl Worker {
             pause: hook.map_or(Duration::ZERO, |hook| hook.pause(request)),
             ..self.exchange(&request.target, SEND_LOCK_TIMEOUT)
         };
-        let on_prepared = || hook.map_or(Ok(()), |hook| hook.before_activation(request));
+        let on_prepared = |services: &BTreeSet<ServiceName>| {
+            hook.map_or(Ok(()), |hook| hook.before_disturbing(request, services))
+        };
         let prepared = match PreparedSend::new(request, &exchange) {
             Ok(prepared) => prepared,
             Err(failure) => return Outcome::NotReached(failure),

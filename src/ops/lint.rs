@@ -4,6 +4,7 @@
 
 mod bare_name;
 mod clients;
+mod drain;
 mod environment;
 mod follows;
 mod missing_file;
@@ -66,6 +67,7 @@ pub(crate) fn run(
     notes.extend(hazards(directory, loaded, sources));
     notes.extend(unrendered::run(directory, loaded));
     notes.extend(follows::missing(loaded));
+    notes.extend(drain::run(directory, loaded));
     notes.extend(persist::unshared_data(loaded));
     notes.extend(clients::run(mesh));
     notes.extend(unused_tags(loaded));

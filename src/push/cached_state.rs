@@ -4,6 +4,7 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use super::behind::Survey;
+use crate::state::drains::OpenDrains;
 use crate::store::State;
 
 /// The state and its cached survey. All changes go through [`CachedState::edit`].
@@ -28,6 +29,11 @@ impl CachedState {
         self.survey = None;
         self.is_scheduled = false;
         &mut self.state
+    }
+
+    /// Neither the survey nor the schedule depends on drains.
+    pub fn drains_mut(&mut self) -> &mut OpenDrains {
+        &mut self.state.deployments.drains
     }
 
     /// Returns the cached survey, computing it if needed.

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use crate::compose::parts::{FilesByPath, Parts};
+use crate::compose::rules::serving::MARKER_PREFIX;
 use crate::compose::site::{AUTHORITIES, CERTIFICATE, KEY, PEERS};
 use crate::mesh::SITE_SERVICE;
 use crate::state::manifest::{Grants, Manifest, ServiceManifest, Step};
@@ -396,11 +397,14 @@ fn compare(
             files: reassigned,
         });
     }
-    let (marker, steps): (Vec<String>, Vec<String>) =
+    let (marker, mut steps): (Vec<String>, Vec<String>) =
         differing(&old_files.commands, &new_files.commands)
             .map(|path| path.as_str().rsplit('/').next().unwrap_or_default())
             .map(str::to_owned)
             .partition(|step| step == Version::MARKER);
+    let is_listing = |step: &String| step.starts_with(MARKER_PREFIX);
+    let has_other_servers = steps.iter().any(is_listing);
+    steps.retain(|step| !is_listing(step));
     if !steps.is_empty() {
         found.push(Difference::Commands {
             service: name.clone(),
@@ -412,6 +416,7 @@ fn compare(
     let of: Vec<String> = [
         ("time limits", old.limits != new.limits),
         ("version", !marker.is_empty() && !is_reported),
+        ("serving machines", has_other_servers),
         ("wait", old.unwaited != new.unwaited && !is_reported),
         ("host", old.endpoint != new.endpoint && !is_reported),
         ("provides", old.provides != new.provides && !is_reported),

@@ -28,6 +28,7 @@ mod run;
 mod scheduling;
 mod settle;
 mod superseded;
+mod traffic;
 mod verify;
 mod versions;
 
@@ -154,7 +155,7 @@ pub fn push_with(
     push_with_notes(mesh, options, deploy, ports, &|_| {})
 }
 
-/// Like [`push_with`], and passes to `note` the findings of a take-over, and at the end the accounts left open.
+/// Like [`push_with`], and passes to `note` the findings of a take-over and of drains, and at the end the accounts left open.
 pub(crate) fn push_with_notes(
     mesh: &Mesh,
     options: &PushOptions,
@@ -165,11 +166,13 @@ pub(crate) fn push_with_notes(
     let (mut run, couriers) = Run::begin(mesh, options, deploy, ports)?;
     run.mint_secrets()?;
     run.settle(couriers, &|found| note(found))?;
+    run.end_open_drains(couriers, false)?;
     run.mint_identities()?;
     run.start_rollouts()?;
     let mut targets = run.first_targets();
     let mut rounds_left = run.max_flush_rounds();
     loop {
+        run.traffic.notes.drain(..).for_each(|text| note(&text));
         if run.is_stopped() {
             targets.clear();
             break;
@@ -198,6 +201,8 @@ pub(crate) fn push_with_notes(
     }
     run.verify_named(couriers)?;
     run.fail_partial_loads();
+    run.end_open_drains(couriers, true)?;
+    run.traffic.notes.drain(..).for_each(|text| note(&text));
     let world = run.world();
     for node in run.state.fleet.keys() {
         for accounts in open_accounts::open_accounts(&world, node) {

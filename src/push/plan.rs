@@ -1,11 +1,16 @@
 //! Describes the sends of a push, by recording the requests of a dry run.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use super::DryRunDispatch;
 use super::diff::{Account, accounts};
+use super::restarts::restarted_services;
+use super::traffic::drainable;
 use crate::delivery::{DeliveryEvent, Dispatch, QueryRequest, SendRequest, applied_services};
+use crate::mesh::{Extensions, Mesh};
 use crate::state::manifest::{FileEntry, Grants, Manifest};
+use crate::state::sent::Fleet;
 use crate::types::{NodeName, ServiceName};
 
 /// One send to a machine.
@@ -25,6 +30,20 @@ pub(crate) struct PlannedSend {
     pub restarts: Vec<ServiceName>,
     /// The services that are removed.
     pub removals: Vec<ServiceName>,
+    /// The services with `drain` that are restarted or removed.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub drains: BTreeMap<ServiceName, PlannedDrain>,
+}
+
+/// The drain of a service on one machine.
+#[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
+pub(crate) struct PlannedDrain {
+    /// The service that runs the load balancers.
+    pub via: ServiceName,
+    /// The machines that run it.
+    pub balancers: BTreeSet<NodeName>,
+    /// Whether the service restarts undrained, because no other machine serves it.
+    pub last: bool,
 }
 
 /// The change to a file.
@@ -46,10 +65,67 @@ pub(crate) struct GrantChange {
 }
 
 /// A [`DryRunDispatch`] that records its requests.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct PlanRecorder {
     /// The sends of each round that has any.
     pub rounds: Vec<Vec<PlannedSend>>,
+    extensions: Arc<Extensions>,
+    /// The services of each declared machine, after the rounds so far.
+    services: BTreeMap<NodeName, BTreeSet<ServiceName>>,
+    on_hold: BTreeSet<NodeName>,
+}
+
+impl PlanRecorder {
+    pub fn new(
+        mesh: &Mesh,
+        extensions: Arc<Extensions>,
+        fleet: &Fleet,
+        today: jiff::civil::Date,
+    ) -> Self {
+        let declared = fleet
+            .iter()
+            .filter(|(node, _)| mesh.nodes.contains_key(*node));
+        let services = declared.map(|(node, machine)| {
+            let names = machine.services().map(|(name, _)| name.clone());
+            (node.clone(), names.collect())
+        });
+        let on_hold = mesh
+            .nodes
+            .values()
+            .filter(|node| node.hold_in_force(today).is_some());
+        Self {
+            rounds: Vec::new(),
+            extensions,
+            services: services.collect(),
+            on_hold: on_hold.map(|node| node.name.clone()).collect(),
+        }
+    }
+
+    fn holders(&self, service: &ServiceName) -> BTreeSet<NodeName> {
+        let holders = self
+            .services
+            .iter()
+            .filter(|(_, held)| held.contains(service));
+        holders.map(|(node, _)| node.clone()).collect()
+    }
+
+    fn drains(&self, request: &SendRequest) -> BTreeMap<ServiceName, PlannedDrain> {
+        let (new, mut drains) = (&request.bundle.manifest, BTreeMap::new());
+        for (name, drain) in drainable(&self.extensions, request) {
+            let stays = new.services.contains_key(name);
+            let mut base = request.base.iter();
+            let restarts = base.any(|old| restarted_services(old, new).contains(name));
+            let planned = PlannedDrain {
+                via: drain.via.clone(),
+                balancers: &self.holders(&drain.via) - &self.on_hold,
+                last: stays && self.holders(name).len() == 1,
+            };
+            if (restarts || !stays) && !planned.balancers.is_empty() {
+                drains.insert(name.clone(), planned);
+            }
+        }
+        drains
+    }
 }
 
 impl Dispatch for PlanRecorder {
@@ -58,7 +134,14 @@ impl Dispatch for PlanRecorder {
         let sends = requests
             .iter()
             .filter(|request| !request.replaces.contains(&request.token));
-        let sends: Vec<PlannedSend> = sends.map(describe).collect();
+        let sends: Vec<PlannedSend> = sends
+            .map(|request| describe(request, self.drains(request)))
+            .collect();
+        for request in &requests {
+            let manifest = &request.bundle.manifest;
+            let names = manifest.services.keys().cloned().collect();
+            self.services.insert(manifest.node.clone(), names);
+        }
         if !sends.is_empty() {
             self.rounds.push(sends);
         }
@@ -70,7 +153,7 @@ impl Dispatch for PlanRecorder {
     }
 }
 
-fn describe(request: &SendRequest) -> PlannedSend {
+fn describe(request: &SendRequest, drains: BTreeMap<ServiceName, PlannedDrain>) -> PlannedSend {
     let new = &request.bundle.manifest;
     let empty = Manifest {
         format: new.format,
@@ -95,6 +178,7 @@ fn describe(request: &SendRequest) -> PlannedSend {
         starts: only_in(new, old),
         restarts: applied_services(old, new),
         removals: only_in(old, new),
+        drains,
     }
 }
 

@@ -24,6 +24,9 @@ use crate::state::sent::Attempt;
 use crate::store::{Change, StoreError};
 use crate::types::{Digest, NodeName, Token};
 
+/// Records the outcome of a send in the run `R`.
+pub(super) type Recorder<R> = fn(&mut R, &NodeName, &SendRequest, Outcome);
+
 impl Run<'_> {
     /// Mints and stores the generated secrets that have no value yet.
     pub(super) fn mint_secrets(&mut self) -> Result<(), PushError> {
@@ -253,12 +256,13 @@ impl Run<'_> {
         self.dispatch(requests, couriers, Self::record)
     }
 
-    /// Sends `requests` and passes each outcome to `record`.
-    pub(super) fn dispatch(
+    /// Sends `requests` and passes each outcome to `observe`, then to `record`.
+    pub(super) fn send_batch(
         &mut self,
         requests: Vec<SendRequest>,
         couriers: &mut dyn Dispatch,
-        record: fn(&mut Self, &NodeName, &SendRequest, Outcome),
+        record: Recorder<Self>,
+        observe: &dyn Fn(&NodeName, &mut Outcome),
     ) -> Result<(), PushError> {
         if requests.is_empty() {
             return Ok(());
@@ -279,7 +283,8 @@ impl Run<'_> {
                     progress,
                 });
             }
-            DeliveryEvent::Settled(outcome) => {
+            DeliveryEvent::Settled(mut outcome) => {
+                observe(node, &mut outcome);
                 let Some(request) = by_node.get(node) else {
                     return;
                 };

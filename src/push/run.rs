@@ -10,6 +10,7 @@ use super::fence::fence_owner;
 use super::load_reports::LoadReports;
 use super::report::{Problem, Report, report};
 use super::restarts::RestartProgress;
+use super::traffic::Traffic;
 use super::{DeployOptions, Named, Ports, PushError, PushOptions};
 use crate::compose::rules::services::Wait;
 use crate::compose::schedule::Schedule;
@@ -73,6 +74,7 @@ pub(super) struct Run<'a> {
     pub(super) ended_rollbacks: BTreeMap<ServiceName, u64>,
     /// Uncommitted changes to rollouts.
     pub(super) deployment_update: DeploymentUpdate,
+    pub(super) traffic: Traffic,
 }
 
 impl<'a> Run<'a> {
@@ -135,6 +137,7 @@ impl<'a> Run<'a> {
             has_released: false,
             ended_rollbacks: BTreeMap::new(),
             deployment_update: DeploymentUpdate::default(),
+            traffic: Traffic::default(),
         };
         Ok((run, couriers))
     }

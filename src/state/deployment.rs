@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use super::drains::OpenDrains;
 use super::version::{Chunks, Version};
 use crate::types::{Digest, NodeName, ServiceName};
 
@@ -17,6 +18,7 @@ pub struct Deployments {
     pub(crate) services: BTreeMap<ServiceName, Deployment>,
     /// The list of every service's retained versions. Composition does not need it, so it is loaded on demand.
     pub(crate) catalog: Chunks,
+    pub(crate) drains: OpenDrains,
 }
 
 /// A change to [`Deployments`].
@@ -25,6 +27,7 @@ pub struct DeploymentUpdate {
     /// `None` removes the service's entry.
     pub(crate) services: BTreeMap<ServiceName, Option<Deployment>>,
     pub(crate) catalog: Option<Chunks>,
+    pub(crate) drains: Option<OpenDrains>,
 }
 
 impl Deployments {
@@ -41,6 +44,9 @@ impl Deployments {
         }
         if let Some(catalog) = &update.catalog {
             self.catalog.clone_from(catalog);
+        }
+        if let Some(drains) = &update.drains {
+            self.drains.clone_from(drains);
         }
     }
 

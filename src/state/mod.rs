@@ -2,6 +2,7 @@
 
 pub mod bundle;
 pub mod deployment;
+pub(crate) mod drains;
 mod file_list;
 pub mod health;
 pub mod location;

@@ -25,7 +25,7 @@ use crate::provision::{Credential, Provision, ProvisionId, State};
 use crate::state::manifest::Manifest;
 use crate::types::{Digest, Era, Generation, NodeName, Salt, Secret, StoreId};
 
-pub(super) use deployment::{CatalogRecord, DeploymentRecord};
+pub(super) use deployment::{CatalogRecord, DeploymentRecord, DrainsRecord};
 pub(super) use identities::{AuthoritiesRecord, IdentityRecord};
 pub(super) use machine::MachineRecord;
 
@@ -49,6 +49,8 @@ pub(super) mod name {
     pub const CHECKOUT: &str = "checkout";
     /// The location of the list of retained versions. Optional.
     pub const CATALOG: &str = "catalog";
+    /// The machines that may be out of their load balancers. Optional.
+    pub const DRAINS: &str = "drains";
     pub const DEPLOYMENTS: &str = "deployment/";
     pub const IDENTITIES: &str = "identity/";
     pub const PROVISIONS: &str = "provision/";
@@ -103,6 +105,7 @@ versioned!(
     CheckoutRecord,
     CatalogRecord,
     DeploymentRecord,
+    DrainsRecord,
     HeadRecord,
     ProvisionRecord,
     AuthoritiesRecord,

@@ -220,6 +220,10 @@ impl<'a> Vault<'a> {
             state.deployments.catalog =
                 record::decode::<record::CatalogRecord>(name::CATALOG, &plain)?.chunks;
         }
+        if let Some(plain) = self.get(name::DRAINS)? {
+            state.deployments.drains =
+                record::decode::<record::DrainsRecord>(name::DRAINS, &plain)?.drains;
+        }
         let services = self.all(
             name::DEPLOYMENTS,
             |rest, record: record::DeploymentRecord| {

@@ -1,8 +1,11 @@
 //! Whole pushes.
 
+mod assets;
 mod controller_faults;
+mod draining;
 mod drift;
 mod fence;
+mod haproxy_draining;
 mod interrupt;
 mod leaders;
 mod machine_changes;
@@ -11,4 +14,5 @@ mod reapply;
 mod restarts;
 mod rollouts;
 mod secret_leaks;
+mod serving;
 pub mod simulation;

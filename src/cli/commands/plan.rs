@@ -63,7 +63,12 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
         sources,
     } = push::prepare_dry_run(context, &arguments)?;
     let mesh = &reading.loaded.mesh;
-    let mut recorder = PlanRecorder::default();
+    let mut recorder = PlanRecorder::new(
+        mesh,
+        reading.loaded.extensions(),
+        &reading.state.fleet,
+        options.today,
+    );
     let (mut accounts, mut numbers) = (Vec::new(), BTreeSet::new());
     let ports = Ports {
         store: &mut store,
@@ -155,6 +160,13 @@ fn steps(send: &PlannedSend, max_files: usize) -> Vec<String> {
             removed: change.removed.clone(),
         };
         steps.push(grants.to_string());
+    }
+    for (name, drain) in &send.drains {
+        let balancers = phrases::short_list(&drain.balancers);
+        steps.push(match drain.last {
+            true => format!("do not drain {name}: no other machine serves it"),
+            false => format!("drain {name} from {} on {balancers}", drain.via),
+        });
     }
     for (verb, services) in [
         ("start", &send.starts),

@@ -118,8 +118,12 @@ pub(crate) fn wait_blocked(
     let text = wait(mesh, service, why);
     // `wait` already mentions unassigned providers.
     let mut by = by.clone();
-    for blockers in by.values_mut() {
+    for (provider, blockers) in &mut by {
         blockers.remove(&Blocker::Unassigned);
+        // A service that waits for a serving machine needs no account.
+        if mesh.consumption(provider, service).is_none() {
+            blockers.retain(|blocker| !matches!(blocker, Blocker::Pending(_)));
+        }
     }
     match blocked(&by) {
         by if by.is_empty() => text,

@@ -29,6 +29,9 @@ pub(crate) struct StatusOutput {
     /// With `--probe`: the processes in `run`, by machine.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub processes: BTreeMap<NodeName, Vec<ProcessStatus>>,
+    /// By machine and service: the load balancers that may have it drained. Counted by `--exit-code`.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub drained: BTreeMap<NodeName, BTreeMap<ServiceName, BTreeSet<NodeName>>>,
 }
 
 /// The status of a mesh according to its store.

@@ -1,6 +1,7 @@
 //! Renders a service's environment file, units and commands.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use zeroize::Zeroizing;
 
@@ -9,6 +10,7 @@ use crate::compose::application::{
     Commands, Context, HttpRequest, OpenServer, Units, setup_script,
 };
 use crate::compose::files::{Files, locate};
+use crate::compose::serving::Serving;
 use crate::compose::templates::Rendered;
 use crate::compose::{ComposeError, World, environment};
 use crate::kinds::{Binding, TemplateError};
@@ -26,6 +28,7 @@ struct Renderer<'a> {
     world: &'a World<'a>,
     node: &'a Node,
     service: &'a Service,
+    serving: Arc<Serving>,
     bindings: &'a BTreeMap<ServiceName, Binding>,
 }
 
@@ -47,6 +50,7 @@ impl Composer {
             world,
             node,
             service,
+            serving: Arc::clone(&files.serving),
             bindings,
         };
         let context = Context {
@@ -171,6 +175,7 @@ impl Renderer<'_> {
                             mesh,
                             self.node,
                             service,
+                            &self.serving,
                             self.bindings,
                         )?,
                         false => template.clone(),
@@ -274,8 +279,8 @@ impl Renderer<'_> {
             &key.template_name(&self.service.name),
             mesh.secrets.keys().cloned().collect(),
             secrets::current(mesh, &self.world.provisions.secrets),
-            self.node,
-            self.service,
+            (self.node, self.service),
+            &self.serving,
             self.bindings,
         );
         rendered.map_err(|source| self.error(source))

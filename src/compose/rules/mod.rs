@@ -1,5 +1,5 @@
 //! The composition rules, described in `docs/architecture.md`: [`grants`] (rule 1), [`bindings`] (rule 2),
-//! [`services`] (rules 3 to 5), `rollouts` (rule 6) and `leaders` (rule 7).
+//! [`services`] (rules 3 to 5), `rollouts` (rule 6), `leaders` (rule 7) and `serving` (rule 8).
 
 pub mod bindings;
 pub mod closed_accounts;
@@ -11,6 +11,7 @@ mod outline;
 pub mod provider_handover;
 pub(crate) mod rollouts;
 pub mod services;
+pub(crate) mod serving;
 pub(crate) mod swim_keys;
 pub mod uses;
 pub(crate) mod waves;

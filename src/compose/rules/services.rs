@@ -14,6 +14,7 @@ use super::bindings;
 use super::grants;
 pub use super::outline::{Kept, Outline, Placed, Wait, has_revoked_account, revoked_accounts};
 use super::rollouts::{Goals, select};
+use super::serving::listed_by;
 use crate::compose::World;
 use crate::mesh::{Move, Service};
 use crate::types::{NodeName, ServiceName};
@@ -153,11 +154,19 @@ pub(crate) fn outline_with(world: &World<'_>, goals: &Goals, node: &NodeName) ->
         }
     }
     for (name, _) in world.machine(node).services() {
-        if !is_assigned(world, name, node)
-            && stays(world, name, node)
+        if is_assigned(world, name, node) {
+            continue;
+        }
+        // Rule 8. A revocation waits for no proxy.
+        let service = world.mesh.services.get(name);
+        let mut users = match service.is_some_and(|service| has_revoked_account(world, service)) {
+            true => BTreeSet::new(),
+            false => listed_by(world, name, node),
+        };
+        if (stays(world, name, node) || !users.is_empty())
             && let Some(placed) = kept(world, name, node)
         {
-            let users = world.uses.users(name, node).cloned().collect();
+            users.extend(world.uses.users(name, node).cloned());
             outline.keeps.insert(name.clone(), users);
             outline.services.insert(name.clone(), placed);
         }

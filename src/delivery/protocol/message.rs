@@ -99,8 +99,8 @@ pub(super) enum Message {
     /// The machine is recovering from an interrupted send.
     Recovering,
     ArchiveKind(ArchiveKind),
-    /// The machine waits for the controller before it disturbs a service.
-    Prepared,
+    /// The machine waits for the controller before it disturbs these services.
+    Prepared(Vec<ServiceName>),
     /// A rollback to the current release failed.
     Broken,
     Step {
@@ -184,7 +184,11 @@ pub(super) fn message(line: &str) -> Option<Message> {
     let unless_none = |text: &str| (text != "-").then(|| sanitize(text));
     Some(match word {
         "settling" => Message::Recovering,
-        "prepared" if rest.is_empty() => Message::Prepared,
+        "prepared" => Message::Prepared(
+            rest.split_whitespace()
+                .map(service)
+                .collect::<Option<_>>()?,
+        ),
         "broken" if rest.is_empty() => Message::Broken,
         "want" => Message::ArchiveKind(match rest {
             "delta" => ArchiveKind::Delta,

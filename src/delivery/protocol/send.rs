@@ -38,7 +38,7 @@ pub(in crate::delivery) fn send(
     request: &SendRequest,
     prepared: &PreparedSend,
     timeout: Duration,
-    on_prepared: &dyn Fn() -> Result<(), String>,
+    on_prepared: &dyn Fn(&BTreeSet<ServiceName>) -> Result<(), String>,
     on_progress: &mut dyn FnMut(Progress),
 ) -> Outcome {
     let end = Instant::now() + prepared.steps + timeout.saturating_mul(4);
@@ -114,8 +114,8 @@ pub(in crate::delivery) fn send(
                     }
                 }
             }
-            Message::Prepared => {
-                veto = on_prepared().err();
+            Message::Prepared(services) => {
+                veto = on_prepared(&BTreeSet::from_iter(services)).err();
                 let word = veto.as_ref().map_or("activate\n", |_| "abort\n");
                 // After a failed write, the next read reports how the script ended.
                 let _ = reader.link.write(word.as_bytes(), Instant::now() + timeout);

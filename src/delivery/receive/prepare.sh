@@ -163,10 +163,29 @@ migrate_service() {
 	done
 }
 
+# Prints the services that the activation applies or removes, each after a space.
+print_disturbed() {
+	local line
+	read_login_owner "$scratch"
+	find_install_drift "$releases/$new" "$new_installs"
+	for line in $new_installs; do
+		parse_install "$line"
+		! has_line "$install_drift" "$file_path" || drifted_services="$drifted_services $file_service"
+	done
+	for line in $new_services; do
+		compare_service "$line" "$old_services"
+		# One pause precedes all repairs, before it is known which services need one.
+		[ "$new" != "$current" ] && [ -z "$applies_all" ] && ! has "$changes" apply && ! has "$drifted_services" "$svc" || printf " %s" "$svc"
+	done
+	for line in $old_services; do
+		parse_service "$line"
+		has_service "$new_services" "$svc" || printf " %s" "$svc"
+	done
+}
 # Lets the controller act before services are disturbed, if it asked to.
 await_controller() {
 	[ "$request_pause" != 0 ] || return 0
-	say prepared
+	say "prepared$(print_disturbed)"
 	[ "$(timeout "$request_pause" head -n 1)" = activate ] || fail switch - "the controller did not confirm the activation" || return
 	request_pause=0
 }

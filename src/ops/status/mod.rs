@@ -61,6 +61,8 @@ pub(crate) struct NodeStatus {
     /// On hold: accounts for which the next push invalidates the node's secret.
     pub closing: BTreeSet<ProvisionId>,
     pub failed_checks: FailedChecks,
+    /// The services that may be drained, with the balancers that they may be out of.
+    pub drained: BTreeMap<ServiceName, BTreeSet<NodeName>>,
     /// How to fix a node that cannot be composed, as a clause.
     pub remedy: Option<String>,
 }
@@ -87,7 +89,10 @@ impl NodeStatus {
 
     /// Whether `grid status --exit-code` fails because of this node.
     pub fn needs_attention(&self) -> bool {
-        self.needs_push() || !self.owes.is_empty() || self.is_unhealthy()
+        self.needs_push()
+            || !self.owes.is_empty()
+            || self.is_unhealthy()
+            || !self.drained.is_empty()
     }
 }
 
@@ -149,6 +154,9 @@ pub(crate) fn evaluate(
             closed: closed.remove(&node).unwrap_or_default(),
             closing: closing.remove(&node).unwrap_or_default(),
             failed_checks: machine.unwell.clone(),
+            drained: (world.deployments.drains.get(&node).into_iter().flatten())
+                .map(|(service, open)| (service.clone(), open.balancers.clone()))
+                .collect(),
             remedy: summary.remedy.filter(|_| !on_hold),
             ..NodeStatus::new(state)
         };

@@ -1,8 +1,9 @@
-//! The records of rollouts, rollbacks and retained versions.
+//! The records of rollouts, rollbacks, drains and retained versions.
 
 use serde::{Deserialize, Serialize};
 
 use crate::state::deployment::Deployment;
+use crate::state::drains::OpenDrains;
 use crate::state::version::Chunks;
 
 #[derive(Serialize, Deserialize)]
@@ -15,4 +16,10 @@ pub(in crate::store) struct DeploymentRecord {
 pub(in crate::store) struct CatalogRecord {
     pub format: u32,
     pub chunks: Chunks,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(in crate::store) struct DrainsRecord {
+    pub format: u32,
+    pub drains: OpenDrains,
 }

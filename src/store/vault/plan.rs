@@ -186,6 +186,16 @@ impl<'v, 'r> Plan<'v, 'r> {
                 }
             }
         }
+        match update.drains.clone() {
+            Some(drains) if drains.is_empty() => {
+                self.changed.insert(name::DRAINS.to_owned(), None);
+            }
+            Some(drains) => self.put(
+                name::DRAINS.to_owned(),
+                &record::encode(&record::DrainsRecord { format, drains }),
+            ),
+            None => {}
+        }
         if let Some(chunks) = update.catalog.clone() {
             self.put(
                 name::CATALOG.to_owned(),

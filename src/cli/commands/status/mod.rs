@@ -148,6 +148,12 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         let processes = processes
             .map(|(node, row)| (node.clone(), row.processes.clone()))
             .collect();
+        let drained = rows
+            .iter()
+            .filter(|(_, row)| !row.status.drained.is_empty());
+        let drained = drained
+            .map(|(node, row)| (node.clone(), row.status.drained.clone()))
+            .collect();
         let mut view = view(&reading, context.today, rows);
         view.running = running;
         view.rollouts = rollouts;
@@ -155,6 +161,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
             status: view,
             set_aside,
             processes,
+            drained,
         };
         context.ui.json(&output, false)?;
     } else {

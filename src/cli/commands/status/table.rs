@@ -57,6 +57,10 @@ fn details(reading: &Reading, node: &NodeName, row: &Row, today: Date, verbose: 
     if row.status.is_unhealthy() {
         details.push(describe_failed_checks(&row.status.failed_checks));
     }
+    for (service, balancers) in &row.status.drained {
+        let balancers = phrases::short_list(balancers);
+        details.push(format!("{service} may be drained on {balancers}"));
+    }
     // The failure comes before the pending changes.
     let last = row.status.last.as_ref().filter(|last| {
         // A probe has newer information on reachability.
@@ -169,7 +173,7 @@ fn style(row: &Row) -> TextStyle {
     }
     match row.state {
         MachineState::Current if row.status.is_unhealthy() => TextStyle::Bad,
-        MachineState::Current => TextStyle::Good,
+        MachineState::Current if row.status.drained.is_empty() => TextStyle::Good,
         MachineState::Uncertain if row.status.sending => TextStyle::Warn,
         MachineState::Uncertain | MachineState::RolledBack => TextStyle::Bad,
         _ => TextStyle::Warn,
@@ -276,6 +280,11 @@ pub(super) fn print(
     }
     for hint in hints(reading, rows, &overall.forgotten) {
         context.ui.hint(&hint);
+    }
+    if overall.running.is_none() && rows.values().any(|row| !row.status.drained.is_empty()) {
+        context
+            .ui
+            .hint("the next push ends a drain, once the service passes its check");
     }
     if let Some(hint) = push_hint(rows, overall) {
         context.ui.hint(hint);

@@ -3,6 +3,7 @@
 
 pub(crate) mod application;
 pub(crate) mod caches;
+pub(crate) mod drain;
 pub(crate) mod persist;
 pub(crate) mod setup;
 
@@ -12,9 +13,10 @@ use std::time::Duration;
 
 use self::application::Application;
 use self::caches::CachePattern;
+use self::drain::Drain;
 use self::persist::PersistentPath;
 use self::setup::Setup;
-use crate::types::{NodeName, SecretName, ServiceName};
+use crate::types::{NodeName, ReleasePath, SecretName, ServiceName};
 
 /// The settings of a declaration that are not part of [`Mesh`](super::Mesh). Opaque: pass it from
 /// [`Loaded::extensions`](crate::mesh::Loaded::extensions) to a push through its sources.
@@ -57,6 +59,10 @@ pub(crate) struct ServiceExtensions {
     pub caches: Vec<CachePattern>,
     /// A declared service. Following these never leads to a cycle.
     pub follows: Option<ServiceName>,
+    /// Its `via` is another declared service.
+    pub drain: Option<Drain>,
+    /// Directories in the service's directory, outside `persist`.
+    pub assets: Vec<ReleasePath>,
 }
 
 impl ServiceExtensions {

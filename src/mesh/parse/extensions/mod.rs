@@ -1,8 +1,10 @@
 //! Parses and validates the keys that are kept in [`Extensions`](crate::mesh::Extensions).
 
 mod application;
+mod assets;
 mod become_password;
 mod caches;
+mod drain;
 mod follows;
 mod persist;
 pub(super) mod setup;
@@ -13,15 +15,23 @@ use super::service::{Draft, Drafts};
 use crate::mesh::diagnostics::span::{At, Problem, Span};
 use crate::mesh::model::extensions::{NodeExtensions, ServiceExtensions};
 
-/// The limit on the entries of `persist` and of `caches`. The machine checks each entry on every send.
+/// The limit on the entries of `persist`, `caches` and `assets`. The machine checks each entry on every send.
 const MAX_ENTRIES: usize = 64;
 
 pub(crate) fn service(raw: &raw::Service, problems: &mut Vec<Problem>) -> ServiceExtensions {
+    let application = application::read(raw, problems);
+    let setup = setup::read(raw, problems);
+    let persist = persist::read(limited("persist", &raw.persist, problems), problems);
+    let mut caches = caches::read(limited("caches", &raw.caches, problems), problems);
+    let assets = assets::read(limited("assets", &raw.assets, problems), &persist, problems);
+    caches.extend(assets::caches(&assets));
     ServiceExtensions {
-        application: application::read(raw, problems),
-        setup: setup::read(raw, problems),
-        persist: persist::read(limited("persist", &raw.persist, problems), problems),
-        caches: caches::read(limited("caches", &raw.caches, problems), problems),
+        application,
+        setup,
+        persist,
+        caches,
+        assets,
+        drain: (raw.drain.as_ref()).and_then(|table| drain::read(table, problems)),
         follows: raw.follows.clone(),
     }
 }
@@ -46,6 +56,7 @@ pub(crate) fn validate(drafts: &Drafts<'_>, problems: &mut Vec<Problem>) {
         persist::validate(draft, problems);
     }
     follows::validate(drafts, problems);
+    drain::validate(drafts, problems);
 }
 
 fn limited<'a>(

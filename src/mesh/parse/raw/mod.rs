@@ -5,6 +5,7 @@
 
 pub(crate) mod application;
 mod become_password;
+pub(crate) mod drain;
 mod rollout;
 pub(crate) mod schema;
 mod signals;
@@ -374,6 +375,13 @@ pub(crate) struct Service {
     /// A service whose versions this one follows: it changes only after that service's migration, and halts and rolls
     /// back with it.
     pub follows: Option<ServiceName>,
+    /// Takes a machine out of its load balancers while the service restarts.
+    pub drain: Option<At<drain::Drain>>,
+    /// Directories of hashed assets in the service's directory, like ["static/"]. During a rollout, every machine has
+    /// the files of the old and the new version.
+    #[serde(default)]
+    #[schemars(length(max = 64))]
+    pub assets: Vec<At<String>>,
     /// Paths in the service's directory that outlive versions, rollbacks and the service's removal, like
     /// ["media/", "db.sqlite3"]. A trailing slash marks a directory.
     #[serde(default)]

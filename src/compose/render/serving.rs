@@ -1,0 +1,60 @@
+//! The parts of rule 8 that depend on the lists that a service's templates read.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use super::Composer;
+use crate::compose::files::Files;
+use crate::compose::rules::leaders::leaders;
+use crate::compose::rules::serving::marker;
+use crate::compose::serving::Serving;
+use crate::compose::{ComposeError, World};
+use crate::types::{NodeName, ServiceName};
+
+/// Records the machines that the rendered files may list.
+pub(super) fn add_markers(files: &mut Files<'_>) -> Result<(), ComposeError> {
+    let serving = Arc::clone(&files.serving);
+    for (service, nodes) in serving.read() {
+        for node in nodes {
+            let marker = marker(service, node);
+            files.command(&marker, &marker)?;
+        }
+    }
+    Ok(())
+}
+
+impl Composer {
+    /// The services that must serve somewhere before `reader` first starts on `node`. A proxy without a server fails
+    /// its check, or does not start at all. Services that may themselves wait for `reader` are left out.
+    pub(super) fn awaited_servers(
+        &self,
+        world: &World<'_>,
+        node: &NodeName,
+        reader: &ServiceName,
+        serving: &Serving,
+    ) -> BTreeSet<ServiceName> {
+        let mesh = world.mesh;
+        let is_awaited = |name: &&ServiceName| {
+            let (Some(service), Some(declared)) =
+                (mesh.services.get(*name), mesh.services.get(reader))
+            else {
+                return false;
+            };
+            let reads_lists = || {
+                let version = self.versions.get(mesh, service, None);
+                version.is_ok_and(|version| {
+                    (version.templates.values()).any(|text| text.contains(".serving"))
+                })
+            };
+            world.machine(node).holds(reader).is_none()
+                && declared.provides.is_none()
+                && *name != reader
+                && !service.nodes.is_empty()
+                && !leaders(&self.sources.extensions(), name).any(|leader| leader == reader)
+                && !reads_lists()
+        };
+        let empty = serving.read().into_iter();
+        let empty = empty.filter_map(|(name, nodes)| nodes.is_empty().then_some(name));
+        empty.filter(is_awaited).cloned().collect()
+    }
+}

@@ -1,0 +1,110 @@
+//! Copies the assets of one version of a service into the directory of another.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::{Results, Script, TrafficControl, fields};
+use crate::delivery::Target;
+use crate::types::{Digest, ReleasePath, ServiceName};
+
+const ASSETS: &str = include_str!("assets.sh");
+
+/// Runs a command in the directory of service $2 in release $1, as the service's user.
+const IN_SERVICE: &str = r#"root=${GRID_RELEASE%/current}
+launcher=$root/$1/commands/$2/exec GRID_LIVE=$root/current/services/$2
+cd "$root/$1/services/$2" || exit
+GRID_RELEASE=$PWD
+export GRID_LIVE
+shift 2
+[ ! -f "$launcher" ] || exec sh "$launcher" "$@"
+exec "$@""#;
+
+const TIMEOUT: Duration = Duration::from_secs(300);
+/// The limit on one version's encoded assets, which the controller holds in memory.
+const MAX_ARCHIVE_BYTES: usize = 512 * 1024 * 1024;
+
+/// The asset directories of a service, in one release.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct AssetDirectories<'a> {
+    pub service: &'a ServiceName,
+    pub paths: &'a [ReleasePath],
+    /// A prepared release, or `None` for the current one.
+    pub release: Option<Digest>,
+}
+
+/// The assets of one version, as a tar archive in Base64.
+#[derive(Debug, Clone)]
+pub(crate) struct AssetArchive(Arc<String>);
+
+impl AssetDirectories<'_> {
+    fn script(self, action: &str) -> Script {
+        let release = self.release.map(|digest| format!("releases/{digest}"));
+        let release = release.as_deref().unwrap_or("current");
+        let mut arguments = vec![release, self.service.as_str()];
+        arguments.extend(["sh", "-c", ASSETS, "grid", action]);
+        arguments.extend(self.paths.iter().map(ReleasePath::as_str));
+        Script::new(IN_SERVICE, &arguments, TIMEOUT)
+    }
+}
+
+fn set_id(output: &str) -> Option<String> {
+    fields(output, "set").next().map(str::to_owned)
+}
+
+impl TrafficControl {
+    /// Identifies each machine's own assets by their names. `None` if there are none.
+    pub fn identify_assets(
+        &self,
+        directories: AssetDirectories<'_>,
+        machines: &[Target],
+    ) -> Results<Option<String>> {
+        self.run(machines, &directories.script("identify"), set_id)
+    }
+
+    /// Whether the prepared release has the directory of the running one, and so needs no assets.
+    pub fn keeps_assets(
+        &self,
+        directories: AssetDirectories<'_>,
+        machine: &Target,
+    ) -> Result<bool, String> {
+        let output = self.run_on(machine, &directories.script("compare"))?;
+        Ok(fields(&output, "same").next().is_some())
+    }
+
+    /// Copies the running version's own assets into a prepared release.
+    pub fn inherit_assets(
+        &self,
+        directories: AssetDirectories<'_>,
+        machine: &Target,
+    ) -> Result<(), String> {
+        (self.run_on(machine, &directories.script("inherit"))).map(drop)
+    }
+
+    pub fn fetch_assets(
+        &self,
+        directories: AssetDirectories<'_>,
+        machine: &Target,
+    ) -> Result<AssetArchive, String> {
+        let script = Script {
+            max_output_bytes: MAX_ARCHIVE_BYTES,
+            ..directories.script("pack")
+        };
+        let output = self.run_on(machine, &script)?;
+        let lines = fields(&output, "data").flat_map(|line| [line, "\n"]);
+        Ok(AssetArchive(Arc::new(lines.collect())))
+    }
+
+    /// Adds the files of `archive` that the directories lack.
+    pub fn add_assets(
+        &self,
+        directories: AssetDirectories<'_>,
+        machines: &[Target],
+        archive: &AssetArchive,
+    ) -> Results<()> {
+        let script = Script {
+            input: Some(Arc::clone(&archive.0)),
+            ..directories.script("add")
+        };
+        self.run(machines, &script, |_| ())
+    }
+}

@@ -1,0 +1,42 @@
+# shellcheck shell=sh
+# Runs in a service's directory, as its user: ACTION DIRECTORY...
+#
+# The file $list names the version's own assets. It is written before those of another version are added, so that each
+# version passes on only its own.
+set -u
+umask 022
+action=$1 list=.grid-assets scratch=$PWD/.grid-assets.$$
+shift
+trap 'rm -rf "$scratch"' EXIT
+trap 'exit 1' TERM
+nl="
+"
+
+# tar cannot read a name with a newline or a backslash from a list.
+write_list() {
+	[ ! -f $list ] || return 0
+	for directory; do
+		[ ! -d "./$directory" ] || find -L "./$directory" -type f ! -path "*$nl*" ! -path '*\\*'
+	done | LC_ALL=C sort -u >"$scratch" && mv "$scratch" $list
+}
+# Moves the regular files of $scratch into the asset directories. No file is replaced, and none is seen half written.
+merge() {
+	chmod -R u-s,g-s "$scratch" || return
+	(cd "$scratch" && find . -type f ! -path "*$nl*") | while IFS= read -r file; do
+		for directory; do
+			case $file in "./$directory"/*) ;; *) continue ;; esac
+			[ -e "$file" ] || [ -L "$file" ] || { mkdir -p "${file%/*}" && mv "$scratch/$file" "$file"; } || exit
+		done
+	done
+}
+
+case $action in
+compare) [ "$(cd -P "$GRID_LIVE" 2>/dev/null && pwd)" != "$(pwd -P)" ] || echo same ;;
+identify) write_list "$@" && { [ ! -s $list ] || echo "set $(sha256sum <$list | cut -c-64)"; } ;;
+pack) tar -chf "$scratch" -T $list && base64 "$scratch" | sed 's/^/data /' ;;
+add) write_list "$@" && mkdir "$scratch" && base64 -d | tar -xof - -C "$scratch" && merge "$@" ;;
+inherit)
+	[ -s "$GRID_LIVE/$list" ] || exit 0
+	write_list "$@" && mkdir "$scratch" && (cd "$GRID_LIVE" && tar -chf - -T $list) | tar -xof - -C "$scratch" && merge "$@"
+	;;
+esac

@@ -1,0 +1,180 @@
+//! Gives every machine of a service the assets of every version that one of them runs or is about to run.
+//!
+//! A machine may build its assets, so they are copied from the first machine that has them. A failed copy is a note:
+//! one unreachable machine must not block a fix.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use crate::delivery::traffic::{AssetArchive, AssetDirectories, Results, TrafficControl};
+use crate::delivery::{SendRequest, Target};
+use crate::types::{NodeName, ReleasePath, ServiceName};
+
+/// Identifies the assets of a version by their names.
+type SetId = String;
+
+/// The copies of one service's assets in one push.
+#[derive(Debug, Default)]
+pub(super) struct AssetExchange(Mutex<Inventory>);
+
+#[derive(Debug, Default)]
+struct Inventory {
+    /// The set of each machine's running version at the start. `None` until the machines are asked.
+    running: Option<BTreeMap<NodeName, Option<SetId>>>,
+    archives: BTreeMap<SetId, AssetArchive>,
+    /// The prepared sets that were offered to the running versions.
+    published: BTreeSet<SetId>,
+}
+
+#[derive(Debug)]
+pub(super) struct SharedAssets {
+    pub paths: Vec<ReleasePath>,
+    /// The machines that run the service.
+    pub holders: Vec<Target>,
+    /// Whether a machine has no running version from which to take the old assets.
+    pub has_new_machines: bool,
+    pub exchange: Arc<AssetExchange>,
+}
+
+/// The copies for one prepared machine.
+struct Transfer<'a> {
+    shared: &'a SharedAssets,
+    control: &'a TrafficControl,
+    machine: &'a Target,
+    running: AssetDirectories<'a>,
+    prepared: AssetDirectories<'a>,
+    notes: &'a mut Vec<String>,
+}
+
+impl SharedAssets {
+    /// Exchanges assets between the release that `request` has prepared and all running versions.
+    pub fn share(
+        &self,
+        control: &TrafficControl,
+        service: &ServiceName,
+        request: &SendRequest,
+        notes: &mut Vec<String>,
+    ) {
+        let running = AssetDirectories {
+            service,
+            paths: &self.paths,
+            release: None,
+        };
+        let mut transfer = Transfer {
+            shared: self,
+            control,
+            machine: &request.target,
+            running,
+            prepared: AssetDirectories {
+                release: Some(request.bundle.digest),
+                ..running
+            },
+            notes,
+        };
+        if let Err(cause) = transfer.run() {
+            transfer.note_failure(&request.target.node.name, &cause);
+        }
+    }
+}
+
+impl Transfer<'_> {
+    fn run(&mut self) -> Result<(), String> {
+        let (control, machine) = (self.control, self.machine);
+        if control.keeps_assets(self.prepared, machine)? {
+            return Ok(());
+        }
+        let machines = std::slice::from_ref(machine);
+        let identified = control.identify_assets(self.prepared, machines).pop_first();
+        let own = identified.map(|(_, set)| set).transpose();
+        let own = own.map_err(|error| error.cause)?.flatten();
+        if own.is_none() {
+            let service = self.prepared.service;
+            let note = format!("the `assets` directories of {service} have no files");
+            self.notes.push(note);
+        }
+        let missing = {
+            // No machine activates its version before the others have its assets.
+            let shared = self.shared;
+            let inventory = shared.exchange.0.lock();
+            let mut inventory = inventory.unwrap_or_else(PoisonError::into_inner);
+            let running = match inventory.running.clone() {
+                Some(running) => running,
+                None => self.survey(&mut inventory),
+            };
+            if let Some(own) = &own {
+                self.publish(own, &running, &mut inventory)?;
+            }
+            let inherited = running.get(&machine.node.name).and_then(Option::as_ref);
+            let mut missing = inventory.archives.clone();
+            missing.retain(|set, _| Some(set) != own.as_ref() && Some(set) != inherited);
+            missing
+        };
+        for archive in missing.values() {
+            self.successes(control.add_assets(self.prepared, machines, archive));
+        }
+        control.inherit_assets(self.prepared, machine)
+    }
+
+    /// Asks the machines for their running sets, and fetches those that a machine cannot inherit.
+    fn survey(&mut self, inventory: &mut Inventory) -> BTreeMap<NodeName, Option<SetId>> {
+        let (control, shared) = (self.control, self.shared);
+        let running = self.successes(control.identify_assets(self.running, &shared.holders));
+        let source = |holder| {
+            let holder: &Target = holder;
+            Some((running.get(&holder.node.name)?.clone()?, holder))
+        };
+        let sources: BTreeMap<SetId, &Target> = shared.holders.iter().filter_map(source).collect();
+        let is_mixed = BTreeSet::from_iter(running.values()).len() > 1 || shared.has_new_machines;
+        for (set, holder) in sources.into_iter().filter(|_| is_mixed) {
+            match control.fetch_assets(self.running, holder) {
+                Ok(archive) => drop(inventory.archives.insert(set, archive)),
+                Err(cause) => self.note_failure(&holder.node.name, &cause),
+            }
+        }
+        inventory.running = Some(running.clone());
+        running
+    }
+
+    /// Adds the prepared set `own` to the running versions that lack it.
+    fn publish(
+        &mut self,
+        own: &SetId,
+        running: &BTreeMap<NodeName, Option<SetId>>,
+        inventory: &mut Inventory,
+    ) -> Result<(), String> {
+        let mut lacking = self.shared.holders.clone();
+        lacking.retain(|holder| {
+            let set = running.get(&holder.node.name);
+            set.is_some_and(|set| set.as_ref() != Some(own))
+        });
+        if lacking.is_empty() || inventory.published.contains(own) {
+            return Ok(());
+        }
+        let archive = match inventory.archives.get(own) {
+            Some(archive) => archive.clone(),
+            None => self.control.fetch_assets(self.prepared, self.machine)?,
+        };
+        self.successes(self.control.add_assets(self.running, &lacking, &archive));
+        inventory.archives.insert(own.clone(), archive);
+        inventory.published.insert(own.clone());
+        Ok(())
+    }
+
+    /// Notes the failures among `results`, and returns the rest.
+    fn successes<T>(&mut self, results: Results<T>) -> BTreeMap<NodeName, T> {
+        let mut successes = BTreeMap::new();
+        for (node, result) in results {
+            match result {
+                Ok(value) => drop(successes.insert(node, value)),
+                Err(error) => self.note_failure(&node, &error.cause),
+            }
+        }
+        successes
+    }
+
+    fn note_failure(&mut self, node: &NodeName, cause: &str) {
+        let service = self.prepared.service;
+        let note = format!("failed to share the assets of {service} on {node}: {cause}");
+        self.notes.push(note);
+    }
+}

@@ -1,0 +1,232 @@
+//! Stores drains, and returns machines to their balancers.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use super::hook::{BatchHook, SendLog};
+use crate::delivery::traffic::{Member, TrafficControl};
+use crate::delivery::{Dispatch, FailedStep, Outcome, SendRequest, Target, failure};
+use crate::push::Problem;
+use crate::push::run::Run;
+use crate::state::drains::{OpenDrain, OpenDrains};
+use crate::store::StoreError;
+use crate::types::{NodeName, ServiceName};
+
+fn find(drains: &OpenDrains, node: &NodeName, service: &ServiceName) -> Option<OpenDrain> {
+    drains.get(node)?.get(service).cloned()
+}
+
+fn names(targets: &[Target]) -> BTreeSet<NodeName> {
+    targets.iter().map(|one| one.node.name.clone()).collect()
+}
+
+/// Whether the send proves that `service` works. A rollback ends with the old version's check, and a send that was
+/// refused has changed nothing, unless it was a repair.
+fn is_healthy(
+    request: &SendRequest,
+    log: &SendLog,
+    service: &ServiceName,
+    was_drained: bool,
+) -> bool {
+    let base = request.base.as_ref();
+    let is_repair = base.is_some_and(|base| base.digest() == request.bundle.digest);
+    match &log.outcome {
+        Some(Outcome::Applied(_)) => log.disturbed.contains(service),
+        Some(Outcome::RolledBack { .. }) => !was_drained,
+        Some(Outcome::Refused(_)) => !was_drained && (log.is_vetoed || !is_repair),
+        _ => false,
+    }
+}
+
+impl Run<'_> {
+    /// Stores every drain that the batch may start.
+    pub(super) fn open_drains(&mut self, hook: &BatchHook) -> Result<(), StoreError> {
+        for (node, tasks) in &hook.tasks {
+            for (service, task) in tasks.drains.iter().filter(|(_, task)| !task.is_last) {
+                let mut balancers = names(&task.balancers);
+                let earlier = find(&self.state.deployments.drains, node, service);
+                balancers.extend(earlier.into_iter().flat_map(|open| open.balancers));
+                let drain = task.drain.clone();
+                self.set_drain(node, service, OpenDrain { drain, balancers });
+            }
+        }
+        self.commit(Vec::new())
+    }
+
+    /// Returns the machines of a finished batch that work. `earlier` has the drains from before the batch.
+    pub(super) fn close_drains(
+        &mut self,
+        batch: &[SendRequest],
+        hook: &BatchHook,
+        earlier: &OpenDrains,
+    ) -> Result<(), StoreError> {
+        for request in batch {
+            let node = &request.target.node.name;
+            let (Some(tasks), mut log) = (hook.tasks.get(node), hook.take_log(node)) else {
+                continue;
+            };
+            let notes = log.notes.iter().map(|note| format!("{node}: {note}"));
+            self.traffic.notes.extend(notes);
+            for drain in &tasks.reloads {
+                if log.disturbed.contains(&drain.via) {
+                    hook.control.after_reload(drain, &request.target);
+                }
+            }
+            let is_applied = matches!(log.outcome, Some(Outcome::Applied(_)));
+            for (service, task) in &tasks.drains {
+                let earlier = find(earlier, node, service);
+                let is_healthy = is_healthy(request, &log, service, earlier.is_some());
+                let mut balancers = log.disabled.remove(service).unwrap_or_default();
+                balancers.extend(earlier.into_iter().flat_map(|open| open.balancers));
+                let drain = task.drain.clone();
+                let mut open = OpenDrain { drain, balancers };
+                if is_applied && task.is_leaving {
+                    open.balancers.clear();
+                } else if is_healthy {
+                    // The end of the push tries again, and reports the failure.
+                    let _ = self.enable(&hook.control, node, service, &mut open);
+                }
+                self.set_drain(node, service, open);
+            }
+            if is_applied {
+                self.enable_started(&hook.control, request);
+            }
+        }
+        self.commit(Vec::new())
+    }
+
+    /// Ends the drain from an earlier removal of each service that `request` started.
+    fn enable_started(&mut self, control: &TrafficControl, request: &SendRequest) {
+        let (node, extensions) = (&request.target.node.name, self.sources.extensions());
+        for service in request.bundle.manifest.services.keys() {
+            let base = request.base.as_ref();
+            if let Some(drain) = extensions.service(service).drain.clone()
+                && base.is_none_or(|base| !base.services.contains_key(service))
+            {
+                let balancers = names(&self.holders(&drain.via));
+                let mut open = OpenDrain { drain, balancers };
+                let _ = self.enable(control, node, service, &mut open);
+                self.set_drain(node, service, open);
+            }
+        }
+    }
+
+    /// Returns each machine that is still drained and passes its check. At the end of the push, the others fail.
+    pub(in crate::push) fn end_open_drains(
+        &mut self,
+        couriers: &dyn Dispatch,
+        is_final: bool,
+    ) -> Result<(), StoreError> {
+        let drains = self.state.deployments.drains.clone();
+        let Some(couriers) = couriers.couriers().filter(|_| !drains.is_empty()) else {
+            return Ok(());
+        };
+        self.store_push_number()?;
+        let control = self.traffic_control(couriers, &self.sources.extensions());
+        for (node, services) in drains {
+            for (service, mut open) in services {
+                let result = self.end_drain(&control, &node, &service, &mut open);
+                self.set_drain(&node, &service, open);
+                let Some(cause) = result.err().filter(|_| is_final) else {
+                    continue;
+                };
+                let cause = format!("{service} stays drained: {cause}");
+                if self.failed.contains_key(&node) {
+                    self.traffic.notes.push(format!("{node}: {cause}"));
+                } else {
+                    self.fail(&node, Problem::Unwell(failure(FailedStep::Switch, cause)));
+                }
+            }
+        }
+        self.commit(Vec::new())
+    }
+
+    fn end_drain(
+        &mut self,
+        control: &TrafficControl,
+        node: &NodeName,
+        service: &ServiceName,
+        open: &mut OpenDrain,
+    ) -> Result<(), String> {
+        let recorded = self.state.fleet.get(node);
+        let held = recorded.and_then(|machine| machine.holds(service));
+        let (Some(machine), Some(held)) = (self.target(node), held) else {
+            open.balancers.clear();
+            return Ok(());
+        };
+        if self.is_on_hold(node) || open.balancers.iter().all(|other| self.is_on_hold(other)) {
+            return Ok(());
+        }
+        if crate::compose::is_uncertain(self.mesh, &self.state.fleet, node) {
+            return Err("the machine's state is unknown".to_owned());
+        }
+        let member = Member {
+            service,
+            machine: &machine,
+            drain: &open.drain,
+        };
+        (control.check(member, Duration::from_secs(held.limits.check)))
+            .map_err(|cause| format!("its check failed: {cause}"))?;
+        self.enable(control, node, service, open)?;
+        if open.balancers.is_empty() {
+            let note = format!("{node}: returned {service} to {}", open.drain.via);
+            self.traffic.notes.push(note);
+        }
+        Ok(())
+    }
+
+    /// Returns the machine to the balancers of `open`, which keeps those that failed or are on hold.
+    fn enable(
+        &mut self,
+        control: &TrafficControl,
+        node: &NodeName,
+        service: &ServiceName,
+        open: &mut OpenDrain,
+    ) -> Result<(), String> {
+        let Some(machine) = self.target(node) else {
+            return Ok(());
+        };
+        let via = &open.drain.via;
+        let mut balancers = self.holders(via);
+        balancers.retain(|balancer| open.balancers.contains(&balancer.node.name));
+        open.balancers.retain(|balancer| self.is_on_hold(balancer));
+        let member = Member {
+            service,
+            machine: &machine,
+            drain: &open.drain,
+        };
+        let mut result = Ok(());
+        for (balancer, answer) in control.enable(member, &balancers) {
+            match answer {
+                Ok(notes) => {
+                    let located = |note| format!("{via} on {balancer}: {note}");
+                    self.traffic.notes.extend(notes.into_iter().map(located));
+                }
+                Err(error) => {
+                    let cause = error.cause;
+                    result = Err(format!(
+                        "failed to return it to {via} on {balancer}: {cause}"
+                    ));
+                    open.balancers.insert(balancer);
+                }
+            }
+        }
+        result
+    }
+
+    /// Replaces a drain, or removes it if it has no balancer. The next commit includes the change.
+    fn set_drain(&mut self, node: &NodeName, service: &ServiceName, open: OpenDrain) {
+        let open = Some(open).filter(|open| !open.balancers.is_empty());
+        if find(&self.state.deployments.drains, node, service) == open {
+            return;
+        }
+        let drains = self.state.drains_mut();
+        let services = drains.entry(node.clone()).or_default();
+        match open {
+            Some(open) => services.insert(service.clone(), open),
+            None => services.remove(service),
+        };
+        drains.retain(|_, services| !services.is_empty());
+        self.deployment_update.drains = Some(drains.clone());
+    }
+}

@@ -1,0 +1,206 @@
+//! Acts on each machine of a batch once it is prepared: shares its assets, and drains it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use super::assets::SharedAssets;
+use crate::delivery::traffic::{Member, TrafficControl};
+use crate::delivery::{ActivationHook, Outcome, SendRequest, Target};
+use crate::mesh::extensions::drain::Drain;
+use crate::types::{NodeName, ServiceName};
+
+/// The time allowed for all copies of one service's assets.
+const ASSETS_TIME: Duration = Duration::from_secs(3600);
+
+#[derive(Debug)]
+pub(super) struct DrainTask {
+    pub drain: Drain,
+    pub balancers: Vec<Target>,
+    /// Whether the send removes the service.
+    pub is_leaving: bool,
+    /// Whether no other machine serves.
+    pub is_last: bool,
+}
+
+/// The work for one machine, by the services that its send may disturb.
+#[derive(Debug, Default)]
+pub(super) struct Tasks {
+    pub drains: BTreeMap<ServiceName, DrainTask>,
+    pub assets: BTreeMap<ServiceName, SharedAssets>,
+    /// The drains for which the machine is a balancer.
+    pub reloads: Vec<Drain>,
+}
+
+/// The course of one send.
+#[derive(Debug, Default)]
+pub(super) struct SendLog {
+    /// The services that the machine was about to restart or remove.
+    pub disturbed: BTreeSet<ServiceName>,
+    /// By service: the balancers that may have taken the machine out.
+    pub disabled: BTreeMap<ServiceName, BTreeSet<NodeName>>,
+    /// Whether the hook stopped the send.
+    pub is_vetoed: bool,
+    pub outcome: Option<Outcome>,
+    /// The notes that the outcome does not carry.
+    pub notes: Vec<String>,
+}
+
+#[derive(Debug)]
+pub(super) struct BatchHook {
+    pub control: TrafficControl,
+    pub tasks: BTreeMap<NodeName, Tasks>,
+    /// The hook that the couriers already had.
+    inner: Option<Arc<dyn ActivationHook>>,
+    logs: Mutex<BTreeMap<NodeName, SendLog>>,
+    /// Held while a balancer is changed, so that two machines cannot each rely on the other.
+    balancers: Mutex<()>,
+}
+
+impl BatchHook {
+    pub fn new(control: TrafficControl, tasks: BTreeMap<NodeName, Tasks>) -> Self {
+        Self {
+            inner: control.couriers.activation_hook(),
+            control,
+            tasks,
+            logs: Mutex::default(),
+            balancers: Mutex::default(),
+        }
+    }
+
+    fn log<T>(&self, node: &NodeName, edit: impl FnOnce(&mut SendLog) -> T) -> T {
+        let mut logs = self.logs.lock().unwrap_or_else(PoisonError::into_inner);
+        edit(logs.entry(node.clone()).or_default())
+    }
+
+    pub fn take_log(&self, node: &NodeName) -> SendLog {
+        self.log(node, std::mem::take)
+    }
+
+    /// Records the outcome of a send, and adds the notes to a successful one.
+    pub fn observe(&self, node: &NodeName, outcome: &mut Outcome) {
+        self.log(node, |log| {
+            if let Outcome::Applied(applied) = outcome {
+                applied.notes.append(&mut log.notes);
+            }
+            log.outcome = Some(outcome.clone());
+        });
+    }
+
+    fn run(&self, request: &SendRequest, log: &mut SendLog) -> Result<(), String> {
+        if let Some(inner) = self.inner.as_ref()
+            && !inner.pause(request).is_zero()
+        {
+            inner.before_disturbing(request, &log.disturbed)?;
+        }
+        let Some(tasks) = self.tasks.get(&request.target.node.name) else {
+            return Ok(());
+        };
+        for (service, assets) in &tasks.assets {
+            if log.disturbed.contains(service) {
+                assets.share(&self.control, service, request, &mut log.notes);
+            }
+        }
+        for (service, task) in &tasks.drains {
+            if log.disturbed.contains(service) {
+                let member = Member {
+                    service,
+                    machine: &request.target,
+                    drain: &task.drain,
+                };
+                self.drain(member, task, log)?;
+            }
+        }
+        for drain in &tasks.reloads {
+            if log.disturbed.contains(&drain.via) {
+                self.control.before_reload(drain, &request.target);
+            }
+        }
+        Ok(())
+    }
+
+    fn drain(&self, member: Member<'_>, task: &DrainTask, log: &mut SendLog) -> Result<(), String> {
+        let (service, via) = (member.service, &task.drain.via);
+        if task.is_last {
+            let note = format!("{service} was not drained: no other machine serves it");
+            log.notes.push(note);
+            return Ok(());
+        }
+        let failed = |balancer: &NodeName, cause: &str| {
+            format!("failed to drain {service} from {via} on {balancer}: {cause}")
+        };
+        let answers = {
+            let _turn = self.balancers.lock();
+            self.control.disable(member, &task.balancers)
+        };
+        let disabled = log.disabled.entry(service.clone()).or_default();
+        let (mut watching, mut error) = (task.balancers.clone(), None);
+        for (balancer, answer) in answers {
+            let subject = format!("{via} on {balancer}");
+            match answer {
+                Ok(answer) if answer.is_last => {
+                    watching.retain(|other| other.node.name != balancer);
+                    let note = format!("{service} was not drained: {subject} has no other server");
+                    log.notes.push(note);
+                }
+                Ok(answer) if answer.is_unlisted && task.is_leaving => {}
+                Ok(answer) if answer.is_unlisted => log.notes.push(format!(
+                    "{service} was not drained: {subject} has no server with this machine's name or address"
+                )),
+                Ok(answer) => {
+                    let notes = answer.notes.iter();
+                    log.notes.extend(notes.map(|note| format!("{subject}: {note}")));
+                    disabled.insert(balancer);
+                }
+                Err(failure) => {
+                    error.get_or_insert_with(|| failed(&balancer, &failure.cause));
+                    disabled.extend(failure.has_started.then_some(balancer));
+                }
+            }
+        }
+        error.map_or(Ok(()), Err)?;
+        for (watcher, answer) in self.control.await_requests(member, &watching) {
+            let notes = answer.map_err(|failure| failed(&watcher, &failure.cause))?;
+            let timed_out = |note| format!("the drain of {service} timed out on {watcher}: {note}");
+            log.notes.extend(notes.into_iter().map(timed_out));
+        }
+        Ok(())
+    }
+}
+
+impl ActivationHook for BatchHook {
+    fn pause(&self, request: &SendRequest) -> Duration {
+        let mut pause = (self.inner.as_ref()).map_or(Duration::ZERO, |inner| inner.pause(request));
+        if let Some(tasks) = self.tasks.get(&request.target.node.name) {
+            // In the worst case, every other machine of the batch has its turn first.
+            let turns = u32::try_from(self.tasks.len() + 1).unwrap_or(u32::MAX);
+            let drains = tasks.drains.values().map(|task| &task.drain);
+            let drains = drains.chain(&tasks.reloads).map(TrafficControl::step_time);
+            let assets = tasks.assets.values().map(|_| ASSETS_TIME);
+            pause = (drains.map(|time| time.saturating_mul(turns)))
+                .chain(assets)
+                .fold(pause, Duration::saturating_add);
+        }
+        pause
+    }
+
+    fn before_activation(&self, request: &SendRequest) -> Result<(), String> {
+        let services = request.bundle.manifest.services.keys().cloned().collect();
+        self.before_disturbing(request, &services)
+    }
+
+    fn before_disturbing(
+        &self,
+        request: &SendRequest,
+        services: &BTreeSet<ServiceName>,
+    ) -> Result<(), String> {
+        let mut log = SendLog {
+            disturbed: services.clone(),
+            ..SendLog::default()
+        };
+        let result = self.run(request, &mut log);
+        log.is_vetoed = result.is_err();
+        self.log(&request.target.node.name, |stored| *stored = log);
+        result
+    }
+}

@@ -1,0 +1,319 @@
+//! `drain` with a real HAProxy. The `webapp` bed covers it over SSH, with systemd.
+
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::os::unix::net::{UnixListener, UnixStream};
+use std::process::{Child, Command, Stdio};
+
+use super::draining::{kill_during_apply, log, wait_until};
+use super::rollouts::push;
+use crate::support::Bench;
+
+/// `apply` logs the status of the machine in HAProxy, and waits while the file `pause` exists.
+const MESH: &str = r#"
+[mesh]
+name = "shop"
+
+[defaults]
+courier = "local"
+
+[nodes]
+edge = { root = "machines/edge" }
+web1 = { root = "machines/web1" }
+web2 = { root = "machines/web2" }
+web3 = { root = "machines/web3" }
+
+[services.proxy]
+node = "edge"
+files = [{ path = "haproxy.cfg", template = "haproxy.cfg" }]
+apply = ["sh", "-c", "! test -s DIR/pid || kill -USR2 $(cat DIR/pid)"]
+
+[services.app]
+nodes = ["web1", "web2", "web3"]
+files = [{ path = "build", source = "build" }, { path = "node", template = "node.j2" }]
+apply = ["sh", "DIR/apply.sh", "DIR"]
+remove = ["sh", "-c", "echo remove $(cat node) >> DIR/log"]
+drain = { via = "proxy", haproxy = "web", timeout = "10m" }
+rollout = { waves = [1] }
+"#;
+const APPLY: &str = r#"test -s "$1/pid" || exit 0
+status=$(perl -MIO::Socket::UNIX -e '$s = IO::Socket::UNIX->new(shift); print $s "show stat\n"; print <$s>' "$1/admin" |
+  grep "^web,$(cat node)," | cut -d, -f18)
+echo "apply $(cat node) $status" >> "$1/log"
+while test -e "$1/pause"; do sleep 0.05; done
+"#;
+const CONFIG: &str = "global
+    nbthread 1
+    maxconn 100
+    stats socket DIR/admin level admin
+    server-state-file DIR/state
+defaults
+    mode http
+    timeout connect 1m
+    timeout client 10m
+    timeout server 10m
+    load-server-state-from-file global
+listen web
+    bind DIR/front
+    balance first
+{%- for name in mesh.services.app.serving %}
+    server {{ name }} DIR/{{ name }} maxconn 50
+{%- endfor %}
+";
+
+/// A deployed mesh with a running HAProxy. Its servers hold `/slow` while the file `slow` exists.
+struct Site {
+    bench: Bench,
+    haproxy: Child,
+}
+
+fn declared(edit: impl Fn(&str) -> String) -> Bench {
+    let bench = Bench::new("");
+    let directory = bench.mesh.to_str().unwrap();
+    bench.file("mesh.toml", &MESH.replace("DIR", directory));
+    bench.file("haproxy.cfg", &edit(CONFIG).replace("DIR", directory));
+    bench.file("apply.sh", APPLY);
+    bench.file("node.j2", "{{ node.name }}");
+    bench.file("build", "v1");
+    bench
+}
+
+fn serve(bench: &Bench, name: &'static str) {
+    let (listener, directory) = (UnixListener::bind(bench.path(name)), bench.mesh.clone());
+    let listener = listener.unwrap();
+    std::thread::spawn(move || {
+        for mut stream in listener.incoming().flatten() {
+            let directory = directory.clone();
+            std::thread::spawn(move || {
+                let lines = BufReader::new(&stream).lines().map_while(Result::ok);
+                let head = String::from_iter(lines.take_while(|line| !line.is_empty()));
+                if head.contains("/slow") {
+                    std::fs::write(directory.join("slow"), "").unwrap();
+                    wait_until(|| !directory.join("slow").exists());
+                }
+                write!(stream, "HTTP/1.0 200 OK\r\ncontent-length: 4\r\n\r\n{name}").unwrap();
+            });
+        }
+    });
+}
+
+impl Site {
+    fn new(edit: impl Fn(&str) -> String) -> Self {
+        let bench = declared(edit);
+        push(&bench).exits(0);
+        for name in ["web1", "web2", "web3"] {
+            serve(&bench, name);
+        }
+        let path = format!("{}:/usr/sbin", std::env::var("PATH").unwrap());
+        let haproxy = Command::new("haproxy")
+            .env("PATH", path)
+            .args(["-W", "-db", "-f"])
+            .arg(bench.path("machines/edge/current/services/proxy/haproxy.cfg"))
+            .stdout(Stdio::null())
+            .stderr(Stdio::null())
+            .spawn()
+            .unwrap();
+        bench.file("pid", &haproxy.id().to_string());
+        let site = Self { bench, haproxy };
+        wait_until(|| site.worker().is_some());
+        site
+    }
+
+    fn send(&self, socket: &str, text: &str) -> std::io::Result<UnixStream> {
+        let mut stream = UnixStream::connect(self.bench.path(socket))?;
+        stream.write_all(text.as_bytes())?;
+        Ok(stream)
+    }
+
+    /// Empty if HAProxy does not answer.
+    fn admin(&self, command: &str) -> String {
+        (self.send("admin", &format!("{command}\n"))).map_or_else(|_| String::new(), read)
+    }
+
+    fn worker(&self) -> Option<String> {
+        let info = self.admin("show info");
+        let line = info.lines().find(|line| line.starts_with("Pid:"));
+        line.map(str::to_owned)
+    }
+
+    /// The admin flags of the servers: 1 is maintenance, 8 a drain.
+    fn flags(&self) -> String {
+        let state = self.admin("show servers state web");
+        let flags = state.lines().skip(2);
+        Vec::from_iter(flags.filter_map(|line| line.split(' ').nth(6))).join(" ")
+    }
+
+    fn reloads(&self, cause: impl FnOnce()) {
+        let before = self.worker();
+        cause();
+        wait_until(|| self.worker().is_some_and(|now| Some(now) != before));
+    }
+
+    fn signal(&self, name: &str) {
+        let kill = format!("kill -{name} {}", self.haproxy.id());
+        let _ = Command::new("sh").args(["-c", &kill]).status();
+    }
+
+    /// Starts a request to web1 that lasts until [`Self::finish`].
+    fn slow_request(&self) -> UnixStream {
+        let stream = self.send("front", "POST /slow HTTP/1.0\r\n\r\n").unwrap();
+        wait_until(|| self.bench.path("slow").exists());
+        stream
+    }
+
+    fn finish(&self, request: UnixStream) {
+        std::fs::remove_file(self.bench.path("slow")).unwrap();
+        assert!(read(request).ends_with("web1"));
+    }
+
+    fn edit_config(&self, old: &str, new: &str) {
+        let text = self.bench.read("haproxy.cfg");
+        self.bench.file("haproxy.cfg", &text.replace(old, new));
+    }
+}
+
+impl Drop for Site {
+    fn drop(&mut self) {
+        self.signal("TERM");
+        let _ = self.haproxy.wait();
+    }
+}
+
+fn read(mut stream: UnixStream) -> String {
+    let mut text = String::new();
+    let _ = stream.read_to_string(&mut text);
+    text
+}
+
+#[test]
+fn a_restart_waits_for_the_open_requests_of_the_drained_machine() {
+    require!("haproxy", "perl");
+    let site = Site::new(str::to_owned);
+    let (bench, request) = (&site.bench, site.slow_request());
+    bench.file("build", "v2");
+    std::thread::scope(|scope| {
+        let pushing = scope.spawn(|| push(bench));
+        wait_until(|| site.flags() == "8 0 0" || pushing.is_finished());
+        let answer = read(site.send("front", "GET / HTTP/1.0\r\n\r\n").unwrap());
+        // A push that did not wait would restart the machine meanwhile.
+        std::thread::sleep(std::time::Duration::from_millis(500));
+        let early = log(bench);
+        site.finish(request);
+        pushing.join().unwrap().exits(0);
+        assert!(answer.ends_with("web2"), "{answer}");
+        assert_eq!(early, "");
+    });
+    assert_eq!(
+        log(bench),
+        "apply web1 DRAIN, apply web2 DRAIN, apply web3 DRAIN"
+    );
+    assert_eq!(site.flags(), "0 0 0");
+    assert_eq!(bench.read("state"), "1\n");
+}
+
+#[test]
+fn the_wait_ends_at_the_timeout_and_covers_a_process_that_a_reload_replaced() {
+    require!("haproxy", "perl");
+    let site = Site::new(str::to_owned);
+    let (bench, request) = (&site.bench, site.slow_request());
+    bench.edit("\"10m\"", "\"1s\"");
+    let restart = bench.grid(&["restart", "app", "web1"]).exits(0);
+    restart.prints("1 request was still open after 1 s");
+    site.reloads(|| site.signal("USR2"));
+    bench.grid(&["unassign", "app", "web1"]).exits(0);
+    (push(bench).exits(0)).prints("a replaced HAProxy process still had connections");
+    site.finish(request);
+}
+
+#[test]
+fn an_operators_states_outlast_drains_and_reloads_and_the_last_server_is_not_drained() {
+    require!("haproxy", "perl");
+    let site = Site::new(str::to_owned);
+    let bench = &site.bench;
+    site.admin("set server web/web1 state maint; set server web/web2 state drain");
+    site.edit_config("maxconn 100", "maxconn 101");
+    site.reloads(|| drop(push(bench).exits(0)));
+    assert_eq!(site.flags(), "1 8 0");
+    bench.file("build", "v2");
+    (push(bench).exits(0)).prints("app was not drained: proxy on edge has no other server");
+    assert_eq!(
+        log(bench),
+        "apply web1 MAINT, apply web2 DRAIN, apply web3 no check"
+    );
+    assert_eq!(site.flags(), "1 8 0");
+    // The state that grid saved must not come back after the operator has ended it.
+    assert_eq!(bench.read("state"), "1\n");
+}
+
+#[test]
+fn a_wave_leaves_a_server_that_haproxy_reports_as_active() {
+    require!("haproxy", "perl");
+    let site = Site::new(str::to_owned);
+    site.admin("set server web/web3 state maint");
+    site.bench.edit("waves = [1]", "waves = [3]");
+    site.bench.file("build", "v2");
+    push(&site.bench).exits(0);
+    let log = log(&site.bench);
+    assert!(
+        log.contains("apply web1 DRAIN") && log.ends_with("apply web2 DRAIN"),
+        "{log}"
+    );
+}
+
+#[test]
+fn the_drain_of_a_killed_controller_outlasts_a_reload_and_turns_away_sticky_requests() {
+    require!("haproxy", "perl");
+    let site = Site::new(|config| {
+        (config.replace("balance first", "balance first\n    cookie SERVER insert"))
+            .replace("maxconn 50", "maxconn 50 cookie {{ name }}")
+    });
+    let sticky = || {
+        let request = "GET / HTTP/1.0\r\ncookie: SERVER=web1\r\n\r\n";
+        read(site.send("front", request).unwrap())
+    };
+    site.bench.file("build", "v2");
+    kill_during_apply(&site.bench);
+    site.reloads(|| site.signal("USR2"));
+    assert_eq!(site.flags(), "8 0 0");
+    assert!(sticky().ends_with("web2"));
+    push(&site.bench).exits(0);
+    assert_eq!(site.flags(), "0 0 0");
+    assert!(sticky().ends_with("web1"));
+}
+
+#[test]
+fn maintenance_that_begins_during_a_drain_stays() {
+    require!("haproxy", "perl");
+    let site = Site::new(str::to_owned);
+    site.bench.file("build", "v2");
+    kill_during_apply(&site.bench);
+    site.admin("set server web/web1 state maint");
+    push(&site.bench).exits(0);
+    assert_eq!(site.flags(), "1 0 0");
+}
+
+#[test]
+fn a_missing_state_file_is_noted_and_an_unknown_backend_halts_the_rollout() {
+    require!("haproxy", "perl");
+    let site = Site::new(|config| config.replace("load-server", "# load-server"));
+    let (bench, note) = (&site.bench, "would forget");
+    bench.grid(&["check"]).exits(0).prints(note);
+    let restart = bench.grid(&["restart", "app", "web1"]).exits(0);
+    restart.prints(note);
+    bench.edit("haproxy = \"web\"", "haproxy = \"shop\"");
+    bench.file("build", "v2");
+    push(bench).exits(4).prints("HAProxy has no backend shop");
+}
+
+#[test]
+fn a_missing_admin_socket_is_reported_by_check_and_halts_the_rollout() {
+    let bench = declared(str::to_owned);
+    assert!(!bench.grid(&["check"]).exits(0).all().contains("drain"));
+    let bench = declared(|config| config.replace("level admin", "level user"));
+    let checked = bench.grid(&["check"]).exits(0);
+    checked.prints("`drain` needs an admin socket");
+    push(&bench).exits(0);
+    bench.file("build", "v2");
+    (push(&bench).exits(4))
+        .prints("HAProxy has no admin socket")
+        .prints("rollout of app halted");
+}
