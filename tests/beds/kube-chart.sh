@@ -75,7 +75,7 @@ within 30 overlay_has '"secretRef":{"key":"value","name":"token","namespace":"ll
 says '"gateway":"edge"'
 within 30 status_has 'spec.cost of InferenceProvider chat has no effect'
 [ "$(grep -o 'has no effect' "$OUT" | wc -l)" = 1 ] || fail "a rendered field is reported"
-within 30 agent_answers 50%
+within 30 agent_answers 100%
 provider '{"accessPolicy": {"siteSelector": {"matchLabels": {"tier": "gold"}}}}'
 within 30 overlay_has '"admission_state":"none"'
 within 30 agent_answers 0%
