@@ -3,7 +3,8 @@
 
 Each trial has three sites on loopback addresses. A site has HAProxy, a daemon with default settings, and one backend per
 setup, which serves a fixed number of requests at once and queues the rest. All setups of a trial get the same requests at
-the same time, and all trials run concurrently. Exits with 1 if a target is missed or a request fails.
+the same time, and all trials run concurrently.
+Exits with 1 if a target is missed, a request fails or the machine is too busy.
 """
 
 import argparse
@@ -19,18 +20,21 @@ import tempfile
 from collections import deque
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
-from functools import partial
+from functools import cache, partial
 from pathlib import Path
 from typing import cast
 
 REPOSITORY = Path(__file__).resolve().parent.parent
 SITES = ("atlas", "borealis", "caelum")
-SETUPS = ("leastconn", "capacities", "grid")
+# "capacities" is `leastconn` with weights set by hand to the numbers of slots.
+SETUPS = ("leastconn", "grid", "capacities")
 BACKEND_PORT, FRONTEND_PORT, METRICS_PORT, AGENT_PORT, SWIM_PORT = 18000, 18080, 19092, 19093, 17946
 UTILIZATION = 0.8
 # Service times are log-normal with a mean of 1 s.
 SIGMA = 0.45
 REQUEST_TIMEOUT = 120
+# Late timers lengthen the service times, and so raise the utilization.
+MAX_LAG = 0.05
 
 
 @dataclass(frozen=True)
@@ -42,11 +46,12 @@ class Scenario:
     direct: float = 0
     # Kills one daemon when the warm-up ends. The seed selects the site.
     kills_daemon: bool = False
+    setups: tuple[str, ...] = SETUPS[:2]
 
 
 SCENARIOS = (
-    Scenario("unequal", (4, 8, 16), 0.7),
-    Scenario("direct", (4, 8, 16), 1.0, direct=1 / 3),
+    Scenario("unequal", (4, 8, 16), 0.7, setups=SETUPS),
+    Scenario("direct", (4, 8, 16), 1.0, direct=1 / 3, setups=SETUPS),
     Scenario("equal", (8, 8, 8), 1.1),
     Scenario("unequal-killed", (4, 8, 16), 1.1, kills_daemon=True),
     Scenario("equal-killed", (8, 8, 8), 1.1, kills_daemon=True),
@@ -80,12 +85,11 @@ class Backend:
 
 
 def respond(transport: asyncio.Transport, body: str) -> None:
-    transport.write(f"HTTP/1.1 200 OK\r\nContent-Length: {len(body)}\r\nConnection: close\r\n\r\n{body}".encode())
-    transport.close()
+    transport.write(f"HTTP/1.1 200 OK\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode())
 
 
 class HeadReader(asyncio.Protocol):
-    """Passes on the second word of an HTTP message: a request's path or a response's status."""
+    """Passes on the second word of each HTTP message without a body: a request's path or a response's status."""
 
     def __init__(self, handle: Callable[[asyncio.Transport, bytes], None]) -> None:
         self.handle = handle
@@ -95,22 +99,38 @@ class HeadReader(asyncio.Protocol):
         self.transport = cast(asyncio.Transport, transport)
 
     def data_received(self, data: bytes) -> None:
-        was_complete = b"\r\n\r\n" in self.head
         self.head += data
-        if not was_complete and b"\r\n\r\n" in self.head:
-            self.handle(self.transport, self.head.split()[1])
+        if b"\r\n\r\n" in self.head:
+            head, self.head = self.head, b""
+            self.handle(self.transport, head.split()[1])
 
 
-async def request(host: str, port: int, seconds: float) -> bool:
-    loop = asyncio.get_running_loop()
-    status: asyncio.Future[bytes] = loop.create_future()
-    try:
-        transport, _ = await loop.create_connection(lambda: HeadReader(lambda _, code: status.set_result(code)), host, port)
-        with contextlib.closing(transport):
-            transport.write(f"GET /{seconds:.4f} HTTP/1.1\r\nHost: llm\r\nConnection: close\r\n\r\n".encode())
-            return await asyncio.wait_for(status, REQUEST_TIMEOUT) == b"200"
-    except (OSError, TimeoutError):
-        return False
+class Client:
+    """Sends concurrent requests to one address, and reuses connections to keep the benchmark's own load low."""
+
+    def __init__(self, host: str, port: int) -> None:
+        self.address = (host, port)
+        self.idle: list[asyncio.Transport] = []
+        self.pending: dict[asyncio.Transport, asyncio.Future[bytes]] = {}
+
+    def receive(self, transport: asyncio.Transport, status: bytes) -> None:
+        self.pending[transport].set_result(status)
+
+    async def request(self, seconds: float) -> bool:
+        loop = asyncio.get_running_loop()
+        try:
+            if self.idle:
+                transport = self.idle.pop()
+            else:
+                transport, _ = await loop.create_connection(partial(HeadReader, self.receive), *self.address)
+            self.pending[transport] = status = loop.create_future()
+            transport.write(f"GET /{seconds:.4f} HTTP/1.1\r\nHost: llm\r\n\r\n".encode())
+            if await asyncio.wait_for(status, REQUEST_TIMEOUT) != b"200":
+                return False
+        except (OSError, TimeoutError):
+            return False
+        self.idle.append(transport)
+        return True
 
 
 def documented_backend(hosts: dict[str, str], port: int, agent_host: str) -> Iterator[str]:
@@ -132,12 +152,14 @@ class Trial:
     options: argparse.Namespace
     latencies: dict[str, list[float]] = field(default_factory=lambda: {setup: [] for setup in SETUPS})
     failures: int = 0
+    # How late each request was sent.
+    lags: list[float] = field(default_factory=list)
     daemons: list[subprocess.Popen[bytes]] = field(default_factory=list)
 
     def haproxy_config(self, host: str) -> str:
-        lines = ["global", " nbthread 1", " maxconn 2000", "defaults", " mode http"]
-        lines += [f" timeout {kind} {REQUEST_TIMEOUT}s" for kind in ("connect", "client", "server")]
-        for index, setup in enumerate(SETUPS):
+        lines = ["global", " nbthread 1", " maxconn 2000", "defaults", " mode http", " default-server inter 30s"]
+        lines += [f" timeout {kind} 1d" for kind in ("connect", "client", "server")]
+        for index, setup in enumerate(self.scenario.setups):
             lines += [f"listen {setup}", f" bind {host}:{FRONTEND_PORT + index}"]
             port = BACKEND_PORT + index
             if setup == "grid":
@@ -168,7 +190,7 @@ class Trial:
     async def start(self, stack: contextlib.ExitStack) -> None:
         key = base64.b64encode(os.urandom(32)).decode()
         for site, slots in zip(SITES, self.scenario.slots, strict=True):
-            for index in range(len(SETUPS)):
+            for index in range(len(self.scenario.setups)):
                 factory = partial(HeadReader, Backend(slots).handle)
                 server = await asyncio.get_running_loop().create_server(factory, self.hosts[site], BACKEND_PORT + index)
                 stack.callback(server.close)
@@ -183,6 +205,7 @@ class Trial:
         if any(daemon.poll() is not None for daemon in self.daemons):
             sys.exit("a site daemon failed to start")
         loop, rng = asyncio.get_running_loop(), random.Random(self.seed)
+        client = cache(Client)
         due = loop.time()
         measured = due + self.options.warm_up
         if self.scenario.kills_daemon:
@@ -193,18 +216,19 @@ class Trial:
                 site, port = (SITES[-1], BACKEND_PORT) if is_direct else (rng.choice(SITES), FRONTEND_PORT)
                 seconds = rng.lognormvariate(-(SIGMA**2) / 2, SIGMA)
                 await asyncio.sleep(due - loop.time())
-                for index, setup in enumerate(SETUPS):
+                self.lags.append(loop.time() - due)
+                for index, setup in enumerate(self.scenario.setups):
                     latencies = self.latencies[setup] if due >= measured else []
-                    requests.create_task(self.send(self.hosts[site], port + index, seconds, due, latencies))
+                    requests.create_task(self.send(client(self.hosts[site], port + index), seconds, due, latencies))
 
-    async def send(self, host: str, port: int, seconds: float, due: float, latencies: list[float]) -> None:
-        if not await request(host, port, seconds):
+    async def send(self, client: Client, seconds: float, due: float, latencies: list[float]) -> None:
+        if not await client.request(seconds):
             self.failures += 1
         latencies.append(asyncio.get_running_loop().time() - due)
 
-    def p99(self, setup: str) -> float:
-        latencies = sorted(self.latencies[setup])
-        return latencies[math.ceil(0.99 * len(latencies)) - 1]
+
+def p99(values: list[float]) -> float:
+    return sorted(values)[math.ceil(0.99 * len(values)) - 1]
 
 
 def spawn(stack: contextlib.ExitStack, *command: str | Path) -> subprocess.Popen[bytes]:
@@ -223,14 +247,16 @@ async def run(trials: list[Trial]) -> None:
 
 
 def report(trials: list[Trial]) -> bool:
-    print("| Scenario | Seed | leastconn | capacities | grid | Ratio | Target | Failed requests |\n" + "|---" * 8 + "|")
+    print("| Scenario | Seed | leastconn | grid | capacities | Ratio | Target | Failed requests |\n" + "|---" * 8 + "|")
     has_passed = True
     for trial in trials:
-        ratio = trial.p99("grid") / trial.p99("leastconn")
-        times = " | ".join(f"{trial.p99(setup):.2f} s" for setup in SETUPS)
+        ratio = p99(trial.latencies["grid"]) / p99(trial.latencies["leastconn"])
+        times = " | ".join(f"{p99(trial.latencies[setup]):.2f} s" if trial.latencies[setup] else "-" for setup in SETUPS)
         print(f"| {trial.scenario.name} | {trial.seed} | {times} | {ratio:.2f} | {trial.scenario.target} | {trial.failures} |")
         has_passed &= ratio <= trial.scenario.target and not trial.failures
-    return has_passed
+    lag = max(p99(trial.lags) for trial in trials)
+    print(f"\np99 lag of the load generator: {lag * 1000:.0f} ms" + (" (too busy; results are invalid)" * (lag > MAX_LAG)))
+    return has_passed and lag <= MAX_LAG
 
 
 def main() -> int:
