@@ -4,6 +4,8 @@
 REPOSITORY=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 # Holds one conda-forge environment per tool.
 TOOLS=${GRID_TEST_TOOLS:-$REPOSITORY/target/tools}
+# No test may contact a cloud metadata address.
+export AWS_EC2_METADATA_DISABLED=true
 export PATH=$PATH:/usr/sbin:/sbin:$TOOLS/nextest/bin
 # A version manager's shim takes longer to start than most of the scripts take to run.
 if python=$(python3 -c 'import sys; print(sys.executable)' 2>/dev/null) && [ "$python" != "$(command -v python3)" ]; then

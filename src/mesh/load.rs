@@ -27,7 +27,9 @@ use super::parse::{
 use super::tree::PrivateFiles;
 use super::validate;
 use super::validate::{sites, source_files};
-use crate::types::{Digest, EnvironmentName, EtcdUrl, MeshName, NodeName, SecretName, ServiceName};
+use crate::types::{
+    Digest, EnvironmentName, MeshName, NodeName, SecretName, ServiceName, StoreUrl,
+};
 
 /// The allowed values of a secret's `generate`.
 const GENERATED_BYTES: std::ops::RangeInclusive<usize> = 16..=1024;
@@ -55,7 +57,7 @@ pub struct Loaded {
     /// The source paths of the files that were found in directories.
     pub(crate) directory_files: HashSet<Utf8PathBuf>,
     /// The declared store, unless it is the embedded one.
-    pub(crate) store: Option<EtcdUrl>,
+    pub(crate) store: Option<StoreUrl>,
     environment: Option<EnvironmentName>,
     variables: Arc<Variables>,
     extensions: Arc<Extensions>,
@@ -354,7 +356,7 @@ struct MeshSettings {
     /// `None` if missing or invalid, which has been reported.
     name: Option<MeshName>,
     grid: Option<At<Versions>>,
-    store: Option<EtcdUrl>,
+    store: Option<StoreUrl>,
     recipients: Vec<Recipient>,
     trims_blocks: bool,
 }

@@ -7,22 +7,22 @@ use super::parse::items::Items;
 use super::parse::reader::read;
 use super::parse::source::Sources;
 use super::parse::{raw, syntax};
-use crate::types::{EnvironmentName, EtcdUrl};
+use crate::types::{EnvironmentName, StoreUrl};
 
-/// The declared etcd store. Fails only on errors that may hide one.
+/// The declared shared store. Fails only on errors that may hide one.
 pub(crate) fn declared_store(
     directory: &Utf8Path,
     environment: Option<&EnvironmentName>,
-) -> Result<Option<EtcdUrl>, Diagnostics> {
+) -> Result<Option<StoreUrl>, Diagnostics> {
     let Ok(sources) = Sources::read(directory, environment) else {
         return Ok(None);
     };
-    let has_url = |text: String| text.contains("etcd:") || text.contains("etcds:");
-    if !sources
-        .files
-        .iter()
-        .any(|file| has_url(file.text.to_ascii_lowercase()))
-    {
+    let any_line = |matches: &dyn Fn(&str) -> bool| {
+        let mut lines = sources.files.iter().flat_map(|file| file.text.lines());
+        lines.any(|line| matches(&line.to_ascii_lowercase()))
+    };
+    let has_etcd_url = any_line(&|line| line.contains("etcd:") || line.contains("etcds:"));
+    if !has_etcd_url && !any_line(&|line| line.contains("s3:")) {
         return Ok(None);
     }
     let mut problems = Vec::new();
@@ -34,6 +34,12 @@ pub(crate) fn declared_store(
     match settings.and_then(|settings| settings.store) {
         Some(store) => Ok(store.0),
         None if parsed.complete && problems.len() == before => Ok(None),
+        // Services have S3 URLs of their own.
+        None if !has_etcd_url
+            && !any_line(&|line| line.contains("store") && line.contains("s3:")) =>
+        {
+            Ok(None)
+        }
         None => Err(sources.diagnostics(problems)),
     }
 }

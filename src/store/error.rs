@@ -4,10 +4,10 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::holder::{Holder, describe_holder};
-use crate::types::Digest;
+use crate::types::{Digest, StoreUrl};
 
 fn remedy(store: &Path) -> &'static str {
-    if store.starts_with("etcd:") || store.starts_with("etcds:") {
+    if StoreUrl::is_intended(&store.to_string_lossy()) {
         return "restore an export with `grid store import --force`, or choose a new prefix and push with --take-over \
                 to create a new store and redeploy every machine";
     }
@@ -138,6 +138,8 @@ pub(crate) enum BackendError {
     Compacted,
     #[error("etcd's response is too large")]
     ResponseTooLarge,
+    #[error("{0}")]
+    S3(super::S3Error),
     #[error("the mesh lock was lost: its lease expired, or `grid unlock` broke it")]
     LockLost,
     #[error("it was migrated to {0} and refuses writes")]

@@ -7,9 +7,12 @@ use std::time::Duration;
 
 use super::backend::{Backend, Location, Lock};
 use super::{
-    BackendError, Compacted, Holder, LockError, MeshLock, StoreDir, StoreError, Unlocked, etcd,
+    BackendError, Compacted, Holder, LockError, MeshLock, StoreDir, StoreError, Unlocked, etcd, s3,
 };
-use crate::types::EtcdUrl;
+use crate::types::{EtcdUrl, S3Url, StoreUrl};
+
+/// A command opens its store several times. Within this time, it reads the same snapshot of a store on S3.
+const MAX_STALENESS: Duration = Duration::from_secs(10);
 
 /// Where a store is. Clones share their connections.
 #[derive(Debug, Clone)]
@@ -30,9 +33,26 @@ impl StoreLocation {
         Self(Arc::new(dir))
     }
 
-    /// A store on etcd, with the credentials in the environment.
-    pub fn etcd(url: &EtcdUrl) -> Result<Self, StoreError> {
+    /// A shared store for one command, with the credentials in the environment.
+    pub fn shared(url: &StoreUrl) -> Result<Self, StoreError> {
+        let variable = |name: &str| Some(std::env::var_os(name)?.to_string_lossy().into_owned());
+        match url {
+            StoreUrl::Etcd(url) => Self::etcd(url),
+            StoreUrl::S3(url) => Self::s3(url, &variable, MAX_STALENESS),
+        }
+    }
+
+    pub(super) fn etcd(url: &EtcdUrl) -> Result<Self, StoreError> {
         Ok(Self(Arc::new(etcd::Client::new(url)?)))
+    }
+
+    pub(super) fn s3(
+        url: &S3Url,
+        variables: &dyn Fn(&str) -> Option<String>,
+        max_staleness: Duration,
+    ) -> Result<Self, StoreError> {
+        let client = s3::Client::new(url, variables, max_staleness)?;
+        Ok(Self(Arc::new(client)))
     }
 
     /// Whether the store is on a server that other hosts use too.

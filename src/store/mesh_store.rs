@@ -1,10 +1,10 @@
 //! The store's operations, independent of its backend.
 
+mod shared;
 mod transfer;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
 
 use jiff::Timestamp;
 use zeroize::Zeroizing;
@@ -22,9 +22,9 @@ use super::{
     StoreLock,
 };
 use crate::mesh::Recipient;
-use crate::types::{Digest, Era, EtcdUrl, StoreId};
+use crate::types::{Digest, Era, StoreId};
 
-/// A store in a directory or on etcd.
+/// A store in a directory, on etcd or on S3.
 #[derive(Debug)]
 pub struct MeshStore {
     backend: Box<dyn Backend>,
@@ -115,51 +115,6 @@ impl MeshStore {
         now: Timestamp,
     ) -> Result<Self, StoreError> {
         Self::open_locked(lock, identity, declared).created_if_missing(now)
-    }
-
-    /// Like [`Self::open_reading`], for the store at an `etcd://` or `etcds://` URL. Credentials come from the
-    /// `GRID_ETCD_*` environment variables.
-    ///
-    /// # Errors
-    /// Fails if the URL or a variable is invalid.
-    pub fn open_reading_etcd(
-        url: &str,
-        identity: Identity,
-        holder: Holder,
-    ) -> Result<Self, StoreError> {
-        Ok(Self::reading(etcd_location(url)?, identity, holder))
-    }
-
-    /// Like [`Self::open_or_create`], for a store on etcd. Waits up to `wait` for the mesh lock.
-    ///
-    /// # Errors
-    /// Fails like [`Self::open_reading_etcd`] or [`Store::load`], or with [`StoreError::Busy`] if the lock is held.
-    pub fn open_or_create_etcd(
-        url: &str,
-        identity: Identity,
-        holder: Holder,
-        declared: &[Recipient],
-        wait: Duration,
-    ) -> Result<Self, StoreError> {
-        let (location, now) = (etcd_location(url)?, holder.since);
-        let lock = location.lock(holder, wait).map_err(|error| match error {
-            LockError::Held { holder } => StoreError::Busy {
-                path: location.path().to_owned(),
-                holder,
-                seconds: wait.as_secs(),
-            },
-            LockError::Io {
-                doing,
-                path,
-                source,
-            } => StoreError::Io {
-                doing,
-                path,
-                source,
-            },
-            other => BackendError::Other(other.to_string()).at(location.path()),
-        })?;
-        Self::under(lock, identity, declared).created_if_missing(now)
     }
 
     /// Makes consecutive operations faster, at the cost of a short delay for other processes.
@@ -358,11 +313,6 @@ impl MeshStore {
         session.verify(&|| counters(&vault))?;
         Ok(vault)
     }
-}
-
-fn etcd_location(url: &str) -> Result<StoreLocation, StoreError> {
-    let url = url.parse::<EtcdUrl>().map_err(std::io::Error::other);
-    StoreLocation::etcd(&url.map_err(StoreError::io("failed to parse", "the store URL"))?)
 }
 
 fn counters(vault: &Vault<'_>) -> Result<Counters, StoreError> {

@@ -21,6 +21,7 @@ mod mesh_store;
 mod random;
 mod recipients;
 mod record;
+mod s3;
 mod sled;
 mod vault;
 
@@ -51,6 +52,7 @@ pub use mesh_store::MeshStore;
 pub(crate) use mesh_store::StoreSummary;
 pub use random::SystemRandom;
 pub(crate) use record::checkout::{CheckoutRecord, FileVersion, FileVersions};
+pub(crate) use s3::S3Error;
 pub use sled::directory::StoreDir;
 pub use sled::lock::{LockError, LockRecord, MeshLock, Unlocked, running, unlock};
 pub use sled::newest_push;

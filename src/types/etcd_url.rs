@@ -6,7 +6,7 @@ use std::str::FromStr;
 
 const DEFAULT_PORT: u16 = 2379;
 const MAX_ENDPOINTS: usize = 9;
-const MAX_PREFIX_BYTES: usize = 200;
+pub(super) const MAX_PREFIX_BYTES: usize = 200;
 const MAX_HOST_BYTES: usize = 253;
 
 /// `etcd://HOST:PORT,HOST:PORT/PREFIX`, or `etcds://` for TLS.
@@ -83,7 +83,7 @@ impl EtcdEndpoint {
     }
 }
 
-fn is_word(text: &str) -> bool {
+pub(super) fn is_word(text: &str) -> bool {
     !text.is_empty()
         && text
             .bytes()

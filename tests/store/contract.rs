@@ -12,13 +12,14 @@ use grid::types::{Digest, NodeName};
 use jiff::Timestamp;
 
 use super::etcd::server::Etcd;
+use super::s3::server::Minio;
 use crate::support::secret_search::Haystacks;
 use crate::support::{Bench, Seen, a_push_that_applies, go_on, with_billing};
 
 pub const PASSWORD: &str =
     "machines/borealis/grid/current/services/billing/bindings/accounts/password";
 
-/// Three machines, with a store on etcd if there is a URL.
+/// Three machines, with a shared store if there is a URL.
 pub struct Fixture {
     pub bench: Bench,
     pub url: Option<String>,
@@ -31,6 +32,12 @@ impl Fixture {
             bench.edit("[mesh]\n", &format!("[mesh]\nstore = \"{url}\"\n"));
         }
         Self { bench, url }
+    }
+
+    pub fn on_s3(server: &Minio, prefix: &str) -> Self {
+        let mut fixture = Self::new(Some(format!("s3://grid/{prefix}")));
+        fixture.bench.variables = server.variables();
+        fixture
     }
 
     pub fn grid(&self, line: &str) -> Seen {
@@ -53,6 +60,14 @@ impl Fixture {
 
     pub fn writer(&self) -> MeshStore {
         let store = match &self.url {
+            Some(url) if url.starts_with("s3:") => MeshStore::open_or_create_s3(
+                url,
+                &self.bench.variables,
+                self.identity(),
+                holder(),
+                &[],
+                Duration::ZERO,
+            ),
             Some(url) => {
                 MeshStore::open_or_create_etcd(url, self.identity(), holder(), &[], Duration::ZERO)
             }
@@ -70,6 +85,10 @@ impl Fixture {
 
     pub fn reader(&self) -> MeshStore {
         match &self.url {
+            Some(url) if url.starts_with("s3:") => {
+                MeshStore::open_reading_s3(url, &self.bench.variables, self.identity(), holder())
+                    .unwrap()
+            }
             Some(url) => MeshStore::open_reading_etcd(url, self.identity(), holder()).unwrap(),
             None => MeshStore::open_reading(
                 StoreDir::beside(&self.bench.mesh),
@@ -124,6 +143,14 @@ macro_rules! on_every_backend {
                 require!("etcd", "etcdctl");
                 let etcd = super::Etcd::start();
                 super::$test(&super::Fixture::new(Some(etcd.url())));
+            })*
+        }
+        mod s3 {
+            $(#[test]
+            fn $test() {
+                require!($crate::store::s3::server::minio(), "curl");
+                let server = $crate::store::s3::server::Minio::start();
+                super::$test(&$crate::store::contract::Fixture::on_s3(&server, "mesh"));
             })*
         }
     };

@@ -3,6 +3,8 @@
 mod ci_examples;
 mod contract;
 pub mod etcd;
+mod interrupted;
 mod recipients;
 mod restore;
+pub mod s3;
 mod sled;

@@ -18,6 +18,8 @@ pub struct Bench {
     dir: tempfile::TempDir,
     /// The folder of the declaration.
     pub mesh: PathBuf,
+    /// Additional environment variables of every command.
+    pub variables: std::collections::BTreeMap<String, String>,
 }
 
 /// What the program did.
@@ -46,7 +48,11 @@ impl Bench {
         for folder in ["mesh", "home", "config", "tmp"] {
             std::fs::create_dir(dir.path().join(folder)).unwrap();
         }
-        Self { dir, mesh }
+        Self {
+            dir,
+            mesh,
+            variables: std::collections::BTreeMap::new(),
+        }
     }
 
     /// A path below the declaration's folder.
@@ -87,6 +93,8 @@ impl Bench {
             .env("TMPDIR", self.dir.path().join("tmp"))
             .env("USER", "maria")
             .env("LC_ALL", "C.UTF-8")
+            .env("AWS_EC2_METADATA_DISABLED", "true")
+            .envs(&self.variables)
             // No repository above the temporary folder is asked.
             .env("GIT_CEILING_DIRECTORIES", self.dir.path())
             .stdin(Stdio::null());

@@ -17,7 +17,7 @@ use crate::store::{Export, MeshStore, StoreDir, StoreLocation, StoreSummary};
 /// Arguments of `grid store`.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Examples:\n  grid store export backup.grid\n  grid store migrate etcds://etcd1,etcd2,etcd3/grid/prod"
+    after_help = "Examples:\n  grid store export backup.grid\n  grid store migrate s3://my-bucket/grid/prod"
 )]
 pub struct Arguments {
     #[command(subcommand)]
@@ -48,16 +48,16 @@ enum Action {
     Check,
     /// Reclaim unused space
     #[command(after_help = "Example:\n  grid store compact\n\n\
-        On etcd, this discards the old revisions of the whole cluster, defragments each member in the URL and clears \
+        On S3, this deletes all unreferenced packs at once. On etcd, it discards the old revisions of the whole cluster, defragments each member in the URL and clears \
         the out-of-space alarm.")]
     Compact,
-    /// Move the store to etcd or to a directory
+    /// Move the store to S3, to etcd or to a directory
     #[command(
-        after_help = "Examples:\n  grid store migrate etcds://etcd1,etcd2,etcd3/grid/prod\n  grid store migrate sled\n\n\
+        after_help = "Examples:\n  grid store migrate s3://my-bucket/grid/prod\n  grid store migrate etcds://etcd1,etcd2,etcd3/grid/prod\n  grid store migrate sled\n\n\
         The old store stays readable and refuses writes. Afterwards, update `store` in mesh.toml or $GRID_STORE."
     )]
     Migrate {
-        /// An etcd:// or etcds:// URL, a directory, or `sled` for .grid next to mesh.toml
+        /// An s3://, etcd:// or etcds:// URL, a directory, or `sled` for .grid next to mesh.toml
         url: PathBuf,
     },
 }
@@ -162,7 +162,7 @@ fn migrate(
     {
         return Err(
             CommandError::usage("the destination looks like a URL without a scheme")
-                .hint("start a URL with etcd:// or etcds://, and a directory with ./"),
+                .hint("start a URL with s3://, etcd:// or etcds://, and a directory with ./"),
         );
     }
     let holder = context.holder("store migrate");

@@ -13,8 +13,8 @@ use crate::store::{MeshStore, Unlocked};
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  grid unlock\n\n\
     Use this when another host that shares the store directory holds the lock and is permanently gone. On this host, \
-    a dead process releases its lock automatically and a running process keeps it. On etcd, a dead process's lock \
-    expires with its lease. Unlocking is recorded in the journal.")]
+    a dead process releases its lock automatically and a running process keeps it. On S3 and etcd, a dead process's \
+    lock expires with its lease. Unlocking is recorded in the journal.")]
 pub struct Arguments {}
 
 pub(super) fn run(context: &mut Context, _: Arguments) -> crate::cli::Result {

@@ -13,7 +13,7 @@ use crate::delivery::{CourierSettings, Gate};
 use crate::mesh::{self, Loaded};
 use crate::ops::store::deployed_machine;
 use crate::store::{Holder, LockError, StoreDir, StoreLocation, StoreLock};
-use crate::types::EtcdUrl;
+use crate::types::StoreUrl;
 
 /// A command's decisions about its store.
 #[derive(Debug, Default)]
@@ -46,7 +46,7 @@ impl Context {
     fn locate(
         &self,
         folder: &Utf8Path,
-        declared: impl FnOnce() -> Result<Option<EtcdUrl>, CommandError>,
+        declared: impl FnOnce() -> Result<Option<StoreUrl>, CommandError>,
     ) -> Result<StoreLocation, CommandError> {
         if let Some((known, location)) = self.store.location.get()
             && known == folder
@@ -56,7 +56,7 @@ impl Context {
         let location = match &self.store_dir {
             Some(given) => self.parse_location(given, "$GRID_STORE")?,
             None => match declared()? {
-                Some(url) => self.on_etcd(url)?,
+                Some(url) => self.shared_location(url)?,
                 None => StoreLocation::directory(self.place(folder)),
             },
         };
@@ -73,21 +73,19 @@ impl Context {
         source: &str,
     ) -> Result<StoreLocation, CommandError> {
         let text = given.to_string_lossy();
-        let is_url =
-            text.contains("://") || text.starts_with("etcd:") || text.starts_with("etcds:");
-        if !is_url {
+        if !StoreUrl::is_intended(&text) {
             return Ok(StoreLocation::directory(
                 StoreDir::at(given.to_owned()).for_environment(self.environment()),
             ));
         }
-        let url = text.parse::<EtcdUrl>();
-        self.on_etcd(
+        let url = text.parse::<StoreUrl>();
+        self.shared_location(
             url.map_err(|error| CommandError::usage(format!("invalid {source}: {error}")))?,
         )
     }
 
-    fn on_etcd(&self, url: EtcdUrl) -> Result<StoreLocation, CommandError> {
-        Ok(StoreLocation::etcd(
+    fn shared_location(&self, url: StoreUrl) -> Result<StoreLocation, CommandError> {
+        Ok(StoreLocation::shared(
             &url.for_environment(self.environment()),
         )?)
     }

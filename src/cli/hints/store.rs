@@ -4,7 +4,7 @@ use std::io;
 use std::path::Path;
 
 use crate::cli::mesh_dir;
-use crate::store::{BackendError, IdentityError, LockError, StoreError, default_path};
+use crate::store::{BackendError, IdentityError, LockError, S3Error, StoreError, default_path};
 
 pub(crate) fn store_error(error: &StoreError) -> Option<String> {
     match error {
@@ -153,7 +153,25 @@ fn backend_error(error: &BackendError) -> Option<&'static str> {
         BackendError::LockLost => {
             "retry, or resume an interrupted push with `grid push --behind`; no minted account is lost"
         }
+        BackendError::S3(error) => return s3_error(error),
         BackendError::Moved(_) => "update `store` in mesh.toml or $GRID_STORE",
+        _ => return None,
+    })
+}
+
+fn s3_error(error: &S3Error) -> Option<&'static str> {
+    Some(match error {
+        S3Error::Authentication(_) => {
+            "check $AWS_ACCESS_KEY_ID, $AWS_SECRET_ACCESS_KEY and $AWS_SESSION_TOKEN"
+        }
+        S3Error::AccessDenied(_) => {
+            "reading needs s3:GetObject and s3:ListBucket; writing also needs s3:PutObject and s3:DeleteObject"
+        }
+        S3Error::NoBucket => "create the bucket, or check the URL and $AWS_ENDPOINT_URL",
+        S3Error::Throttled(_) => "retry later, or raise $GRID_S3_TIMEOUT",
+        S3Error::Unsuitable(_) => {
+            "use a server that supports If-Match and If-None-Match on PUT, or etcd"
+        }
         _ => return None,
     })
 }

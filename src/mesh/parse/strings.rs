@@ -11,8 +11,8 @@ use super::read_error::quoted;
 use crate::kinds::UserName;
 use crate::mesh::model::{FileMode, Owner};
 use crate::types::{
-    Digest, EtcdUrl, GATEWAY_PORT, MetricName, NodeName, PeerTrust, ScrapeUrl, Seed, SeedError,
-    SignalMode, Tag,
+    Digest, GATEWAY_PORT, MetricName, NodeName, PeerTrust, ScrapeUrl, Seed, SeedError, SignalMode,
+    StoreUrl, Tag,
 };
 
 macro_rules! text {
@@ -124,12 +124,12 @@ text!(
     { "type": "string", "pattern": "^[A-Za-z_][A-Za-z0-9_]*$" }
 );
 text!(
-    /// An etcd URL, or `None` for the embedded store.
-    Store(Option<EtcdUrl>),
-    "\"sled\" or an etcd URL",
+    /// The URL of a shared store, or `None` for the embedded store.
+    Store(Option<StoreUrl>),
+    "\"sled\" or a URL for S3 or etcd",
     deserialize_str,
     store,
-    { "type": "string", "pattern": "^(sled|etcds?://[^/@]+/[A-Za-z0-9._/-]+)$" }
+    { "type": "string", "pattern": "^(sled|s3://[A-Za-z0-9._/-]+|etcds?://[^/@]+/[A-Za-z0-9._/-]+)$" }
 );
 text!(
     /// The transport of signals between sites.
@@ -366,13 +366,13 @@ pub(super) fn variable(text: &str) -> Result<String, String> {
     }
 }
 
-fn store(text: &str) -> Result<Option<EtcdUrl>, String> {
+fn store(text: &str) -> Result<Option<StoreUrl>, String> {
     match text {
         "sled" => Ok(None),
-        _ if text.contains(':') => EtcdUrl::from_str(text)
+        _ if text.contains(':') => StoreUrl::from_str(text)
             .map(Some)
             .map_err(|error| error.to_string()),
-        _ => Err("unknown store; expected \"sled\" or \"etcd://HOST:PORT/PREFIX\"".into()),
+        _ => Err("unknown store; expected \"sled\", \"s3://BUCKET/PREFIX\" or \"etcd://HOST:PORT/PREFIX\"".into()),
     }
 }
 

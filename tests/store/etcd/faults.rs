@@ -1,66 +1,15 @@
 //! Outages, lost data, wrong credentials and lost leases.
 
-use std::process::{Child, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use grid::store::Store as _;
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::server::Etcd;
-use crate::store::contract::{Fixture, PASSWORD, contents, says};
-use crate::support::Seen;
+use crate::store::contract::{Fixture, contents, says};
+use crate::store::interrupted::{assert_resumes, blocked_push, finish, wait_until};
 
 const IMPATIENT: &[(&str, &str)] = &[("GRID_ETCD_TIMEOUT", "3")];
-
-fn wait_until(condition: impl Fn() -> bool) {
-    let deadline = Instant::now() + Duration::from_secs(60);
-    while !condition() {
-        assert!(Instant::now() < deadline, "timed out");
-        std::thread::sleep(Duration::from_millis(100));
-    }
-}
-
-/// Starts a push that has minted an account and blocks on the first of its machines.
-fn blocked_push(f: &Fixture, variables: &[(&str, &str)]) -> Child {
-    let script = format!(
-        "cd {}; touch applying; while [ -e applying ] && [ ! -e go ]; do sleep 0.05; done",
-        f.bench.mesh.display()
-    );
-    f.bench.edit(
-        "[services.accounts]\n",
-        &format!("[services.accounts]\napply = ['sh', '-c', '{script}']\n"),
-    );
-    let mut push = f.bench.command(&["push", "--all", "--parallel", "1"]);
-    let push = push
-        .envs(variables.iter().copied())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn();
-    wait_until(|| f.bench.path("applying").exists());
-    push.unwrap()
-}
-
-fn finish(f: &Fixture, push: Child) -> Seen {
-    f.bench.file("go", "");
-    f.bench.seen(push.wait_with_output().unwrap(), &["push"])
-}
-
-/// No further machine was sent to, and the next push delivers the secret that the provider already has.
-fn assert_resumes(f: &Fixture) {
-    for node in ["borealis", "cygnus"] {
-        assert!(
-            !f.bench
-                .path(&format!("machines/{node}/grid/token"))
-                .exists(),
-            "{node}"
-        );
-    }
-    let granted = f.bench.read("machines/atlas/accounts");
-    f.grid("push --behind --wait").exits(0);
-    assert!(
-        granted.contains(&grid::types::Digest::of(f.bench.read(PASSWORD).as_bytes()).to_string())
-    );
-}
 
 #[test]
 fn a_lease_is_renewed_and_its_loss_stops_the_push() {

@@ -1,0 +1,138 @@
+//! A shared backend on S3: immutable packs, and one root object that conditional writes replace.
+//!
+//! ```text
+//! PREFIX/@root      the lock, the list of packs and the most recent changes
+//! PREFIX/@packs/ID  a layer of the index, or rows that are fetched on demand
+//! ```
+//!
+//! A prefix cannot contain `@`, so stores with nested prefixes share no object.
+
+mod bucket;
+mod client;
+mod commit;
+mod error;
+mod garbage;
+mod layer;
+mod location;
+mod lock;
+mod probe;
+mod root;
+mod settings;
+mod snapshot;
+mod transport;
+
+use std::path::Path;
+use std::sync::Arc;
+
+pub(super) use self::client::Client;
+use self::commit::Commit;
+pub(crate) use self::error::S3Error;
+use self::lock::{Lease, RootLock};
+use self::snapshot::Snapshot;
+use super::backend::{Backend, Counters, Lock, Rewrite, Rows, Session, WriteBatch};
+use super::{Compacted, StoreError};
+
+#[derive(Debug)]
+struct S3Backend {
+    client: Arc<Client>,
+    lock: Option<RootLock>,
+}
+
+impl S3Backend {
+    fn lease(&self) -> Result<&Lease, StoreError> {
+        let lock = self.lock.as_ref().ok_or(StoreError::NotLocked)?;
+        lock.check()?;
+        Ok(&lock.0)
+    }
+
+    fn snapshot(&self) -> Result<Snapshot, StoreError> {
+        let version = match &self.lock {
+            Some(lock) => lock.0.version(),
+            None => self.client.recent_root()?,
+        };
+        Snapshot::load(&self.client, version)
+    }
+}
+
+impl Backend for S3Backend {
+    fn path(&self) -> &Path {
+        self.client.path()
+    }
+
+    fn lock(&self) -> Option<&dyn Lock> {
+        Some(self.lock.as_ref()?)
+    }
+
+    fn begin(&self) -> Result<Box<dyn Session + '_>, StoreError> {
+        Ok(Box::new(S3Session {
+            backend: self,
+            snapshot: self.snapshot()?,
+        }))
+    }
+
+    fn create(&self, rows: &dyn Rows, counters: &Counters) -> Result<(), StoreError> {
+        match self.lease()?.version().has_store(self.path())? {
+            true => Err(StoreError::Exists {
+                path: self.path().to_owned(),
+            }),
+            false => self.replace(rows, counters),
+        }
+    }
+
+    fn replace(&self, rows: &dyn Rows, _: &Counters) -> Result<(), StoreError> {
+        let lease = self.lease()?;
+        Commit::replacing(&self.client, rows, &mut |_, row| Ok(row.to_vec()))?.publish(lease)
+    }
+
+    fn compact(&self) -> Result<Compacted, StoreError> {
+        let lease = self.lease()?;
+        let before = garbage::total_bytes(&self.client)?;
+        loop {
+            let mut commit = Commit::after(self.snapshot()?);
+            let has_more = commit.compact()?;
+            commit.publish(lease)?;
+            if !has_more {
+                break;
+            }
+        }
+        lease.collect_now()?;
+        let after = garbage::total_bytes(&self.client)?;
+        Ok(Compacted { before, after })
+    }
+}
+
+struct S3Session<'a> {
+    backend: &'a S3Backend,
+    snapshot: Snapshot,
+}
+
+impl Session for S3Session<'_> {
+    fn rows(&self) -> &dyn Rows {
+        &self.snapshot
+    }
+
+    fn moved_to(&self) -> Option<String> {
+        self.snapshot.root.moved_to.clone()
+    }
+
+    fn apply(self: Box<Self>, batch: WriteBatch, _: Option<&Counters>) -> Result<(), StoreError> {
+        let lease = self.backend.lease()?;
+        let mut commit = Commit::after(self.snapshot);
+        commit.apply(batch)?;
+        commit.publish(lease)
+    }
+
+    fn rewrite(self: Box<Self>, change: Rewrite<'_>) -> Result<(), StoreError> {
+        let lease = self.backend.lease()?;
+        Commit::replacing(&self.backend.client, &self.snapshot, change)?.publish(lease)?;
+        // A removed recipient can decrypt the old packs. After a failure, a later collection deletes them.
+        let _ = lease.collect_now();
+        Ok(())
+    }
+
+    fn retire(mut self: Box<Self>, _: &Counters, moved_to: &str) -> Result<(), StoreError> {
+        let lease = self.backend.lease()?;
+        self.snapshot.root.moved_to = Some(moved_to.to_owned());
+        Commit::after(self.snapshot).publish(lease)
+    }
+}

@@ -1,0 +1,320 @@
+//! Blocking operations on the objects under one prefix, with retries and deadlines.
+
+use std::io;
+use std::ops::Range;
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+use std::sync::{Arc, LazyLock, mpsc};
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use object_store::list::{PaginatedListOptions, PaginatedListStore as _};
+use object_store::path::Path as Key;
+use object_store::{Extensions, GetOptions, ObjectStore as _, PutMode, UpdateVersion};
+use tokio::runtime::Runtime;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::error::Failure;
+use super::settings::Settings;
+use super::transport::ServerTimes;
+
+/// Each attempt gets this fraction of the timeout, so that a request that hangs is repeated.
+const MIN_ATTEMPTS: u32 = 3;
+const FIRST_DELAY: Duration = Duration::from_millis(100);
+const MAX_DELAY: Duration = Duration::from_secs(2);
+/// The slowest supported link, which extends the timeout of a large transfer.
+const MIN_BYTES_PER_SECOND: u64 = 128 * 1024;
+const CONCURRENT_READS: usize = 16;
+/// S3's limit for one DeleteObjects request.
+const MAX_DELETES: usize = 1000;
+const MAX_LISTED: usize = 1_000_000;
+
+/// Separate from any runtime of the caller, which may block on these operations.
+static RUNTIME: LazyLock<io::Result<Runtime>> = LazyLock::new(|| {
+    tokio::runtime::Builder::new_multi_thread()
+        .worker_threads(1)
+        .thread_name("s3")
+        .enable_all()
+        .build()
+});
+
+pub(super) struct Bucket {
+    /// The URL, in the form that errors take.
+    pub path: PathBuf,
+    pub settings: Settings,
+    prefix: String,
+    has_responded: AtomicBool,
+    server_time: AtomicI64,
+}
+
+pub(super) struct Object {
+    pub bytes: Bytes,
+    pub etag: Option<String>,
+    pub times: ServerTimes,
+}
+
+pub(super) struct Listed {
+    /// The name within the listed directory.
+    pub name: String,
+    pub bytes: u64,
+    /// In Unix seconds.
+    pub modified: i64,
+}
+
+/// The result of a conditional write.
+pub(super) enum Swap {
+    /// The object has the new bytes, with this ETag.
+    Done(String),
+    /// The condition failed. Holds the current object.
+    Conflict(Option<Object>),
+}
+
+impl Bucket {
+    pub fn new(path: PathBuf, prefix: String, settings: Settings) -> Arc<Self> {
+        Arc::new(Self {
+            path,
+            settings,
+            prefix,
+            has_responded: AtomicBool::new(false),
+            server_time: AtomicI64::new(0),
+        })
+    }
+
+    /// The `Date` of the latest response, in Unix seconds.
+    pub fn server_time(&self) -> i64 {
+        self.server_time.load(Ordering::Relaxed)
+    }
+
+    pub fn get(self: &Arc<Self>, name: &str) -> Result<Option<Object>, Failure> {
+        wait(Arc::clone(self).read(self.key(name), None, 0))
+    }
+
+    /// Reads parts of objects concurrently. A part is `None` if its object is missing or too short.
+    pub fn get_ranges(
+        self: &Arc<Self>,
+        parts: &[(String, Range<u64>)],
+    ) -> Result<Vec<Option<Bytes>>, Failure> {
+        let length = |range: &Range<u64>| range.end.saturating_sub(range.start);
+        // The requests share the link.
+        let total = parts.iter().map(|(_, range)| length(range)).sum();
+        let reads: Vec<_> = parts
+            .iter()
+            .map(|(name, range)| Arc::clone(self).read(self.key(name), Some(range.clone()), total))
+            .collect();
+        let objects: Vec<Option<Object>> =
+            wait(stream::iter(reads).buffered(CONCURRENT_READS).try_collect())?;
+        let complete = objects.into_iter().zip(parts).map(|(object, (_, range))| {
+            Some(object?.bytes).filter(|bytes| bytes.len() as u64 == length(range))
+        });
+        Ok(complete.collect())
+    }
+
+    /// Writes an object whose name nothing else uses.
+    pub fn put(self: &Arc<Self>, name: &str, bytes: Bytes) -> Result<(), Failure> {
+        wait(Arc::clone(self).write(self.key(name), bytes, PutMode::Overwrite)).map(drop)
+    }
+
+    /// Writes an object if it has the ETag `expected`, or with `None` if it is absent. No other write may have the same
+    /// bytes. After a failure, the write may still take effect.
+    pub fn swap(
+        self: &Arc<Self>,
+        name: &str,
+        bytes: &Bytes,
+        expected: Option<&str>,
+    ) -> Result<Swap, Failure> {
+        let mode = expected.map_or(PutMode::Create, |etag| {
+            PutMode::Update(UpdateVersion {
+                e_tag: Some(etag.to_owned()),
+                version: None,
+            })
+        });
+        let etag = match wait(Arc::clone(self).write(self.key(name), bytes.clone(), mode)) {
+            Ok(etag) => etag,
+            Err(failure)
+                if matches!(failure.status(), Some(304 | 412)) || failure.is_missing_object() =>
+            {
+                match self.get(name)? {
+                    // A retry fails its condition if the first attempt was applied and only the response was lost.
+                    Some(current) if current.bytes == *bytes => current.etag,
+                    current => return Ok(Swap::Conflict(current)),
+                }
+            }
+            Err(failure) => return Err(failure),
+        };
+        etag.map(Swap::Done)
+            .ok_or_else(|| Failure::Other("the response has no ETag".to_owned()))
+    }
+
+    /// Lists the objects whose names start with `directory`, following every page.
+    pub fn list(self: &Arc<Self>, directory: &str) -> Result<Vec<Listed>, Failure> {
+        let (bucket, prefix) = (Arc::clone(self), format!("{}{directory}", self.prefix));
+        wait(async move {
+            let (mut all, mut options) = (Vec::new(), PaginatedListOptions::default());
+            // The count of pages also ends a listing whose pages are empty.
+            for _ in 0..MAX_LISTED / 100 {
+                let store = &bucket.settings.store;
+                let request = || store.list_paginated(Some(prefix.as_str()), options.clone());
+                let page = bucket.send(0, request).await?;
+                bucket.observe(&page.result.extensions);
+                for object in page.result.objects {
+                    if let Some(name) = object.location.as_ref().strip_prefix(prefix.as_str()) {
+                        all.push(Listed {
+                            name: name.to_owned(),
+                            bytes: object.size,
+                            modified: object.last_modified.timestamp(),
+                        });
+                    }
+                }
+                match page.page_token {
+                    None => return Ok(all),
+                    Some(_) if all.len() > MAX_LISTED => break,
+                    token => options.page_token = token,
+                }
+            }
+            Err(Failure::Other(format!(
+                "the listing exceeds {MAX_LISTED} objects"
+            )))
+        })
+    }
+
+    pub fn delete(self: &Arc<Self>, names: &[String]) -> Result<(), Failure> {
+        for names in names.chunks(MAX_DELETES) {
+            let keys: Vec<Key> = names.iter().map(|name| self.key(name)).collect();
+            wait(Arc::clone(self).remove(keys))?;
+        }
+        Ok(())
+    }
+
+    fn key(&self, name: &str) -> Key {
+        Key::from(format!("{}{name}", self.prefix))
+    }
+
+    fn observe(&self, response: &Extensions) -> ServerTimes {
+        let times = response.get::<ServerTimes>().copied().unwrap_or_default();
+        if let Some(now) = times.now {
+            self.server_time.store(now, Ordering::Relaxed);
+        }
+        times
+    }
+
+    async fn read(
+        self: Arc<Self>,
+        key: Key,
+        range: Option<Range<u64>>,
+        transfer_bytes: u64,
+    ) -> Result<Option<Object>, Failure> {
+        let options = GetOptions {
+            range: range.map(Into::into),
+            ..GetOptions::default()
+        };
+        let request = || self.settings.store.get_opts(&key, options.clone());
+        let response = match self.send(transfer_bytes, request).await {
+            Err(failure) if failure.is_missing_object() || failure.status() == Some(416) => {
+                return Ok(None);
+            }
+            response => response?,
+        };
+        let (times, etag) = (
+            self.observe(&response.extensions),
+            response.meta.e_tag.clone(),
+        );
+        // The transport has already received the body.
+        let bytes = response.bytes().await;
+        let bytes = bytes.map_err(|error| Failure::of(&error))?;
+        Ok(Some(Object { bytes, etag, times }))
+    }
+
+    async fn write(
+        self: Arc<Self>,
+        key: Key,
+        bytes: Bytes,
+        mode: PutMode,
+    ) -> Result<Option<String>, Failure> {
+        let store = &self.settings.store;
+        let request = || store.put_opts(&key, bytes.clone().into(), mode.clone().into());
+        let response = self.send(bytes.len() as u64, request).await?;
+        self.observe(&response.extensions);
+        Ok(response.e_tag)
+    }
+
+    async fn remove(self: Arc<Self>, keys: Vec<Key>) -> Result<(), Failure> {
+        let request = || {
+            let keys: Vec<object_store::Result<Key>> = keys.iter().cloned().map(Ok).collect();
+            let deleted = self
+                .settings
+                .store
+                .delete_stream(stream::iter(keys).boxed());
+            deleted.try_collect::<Vec<Key>>()
+        };
+        // The server's work grows with the number of keys.
+        self.send(keys.len() as u64 * 4096, request).await.map(drop)
+    }
+
+    /// Gets the credentials separately, so that their failure is not blamed on S3. They are cached until they expire.
+    async fn send<T, F: Future<Output = object_store::Result<T>>>(
+        &self,
+        transfer_bytes: u64,
+        request: impl Fn() -> F,
+    ) -> Result<T, Failure> {
+        let settings = &self.settings;
+        let login = || settings.store.credentials().get_credential();
+        if let Err(failure) = self.retry(settings.credential_timeout, 0, login).await {
+            return Err(Failure::Credentials {
+                origin: settings.credential_origin,
+                cause: failure.to_string(),
+            });
+        }
+        let result = self.retry(settings.timeout, transfer_bytes, request).await;
+        self.has_responded.fetch_or(
+            !matches!(result, Err(Failure::Network(_))),
+            Ordering::Relaxed,
+        );
+        result
+    }
+
+    async fn retry<T, F: Future<Output = object_store::Result<T>>>(
+        &self,
+        limit: Duration,
+        transfer_bytes: u64,
+        request: impl Fn() -> F,
+    ) -> Result<T, Failure> {
+        let deadline = Instant::now() + limit;
+        let limit =
+            limit / MIN_ATTEMPTS + Duration::from_secs(transfer_bytes / MIN_BYTES_PER_SECOND);
+        let (mut attempts, mut delay) = (0, FIRST_DELAY);
+        loop {
+            let failure = match timeout(limit, request()).await {
+                Ok(Ok(response)) => return Ok(response),
+                Ok(Err(error)) => Failure::of(&error),
+                Err(_) => Failure::Network(format!("no response within {limit:.1?}")),
+            };
+            attempts += 1;
+            // A server that has never responded is more likely misconfigured than restarting.
+            let may_recover =
+                failure.status().is_some() || self.has_responded.load(Ordering::Relaxed);
+            let has_time = may_recover && Instant::now() < deadline;
+            if !failure.is_transient() || attempts >= MIN_ATTEMPTS && !has_time {
+                return Err(failure);
+            }
+            sleep(delay.mul_f64(rand::random_range(0.5..1.0))).await;
+            delay = MAX_DELAY.min(delay * 2);
+        }
+    }
+}
+
+/// Unlike `block_on`, this also works on a thread of another runtime.
+fn wait<T: Send + 'static>(
+    future: impl Future<Output = Result<T, Failure>> + Send + 'static,
+) -> Result<T, Failure> {
+    let runtime = RUNTIME
+        .as_ref()
+        .map_err(|error| Failure::Other(format!("failed to start a thread: {error}")))?;
+    let (sender, receiver) = mpsc::channel();
+    runtime.spawn(async move {
+        let _ = sender.send(future.await);
+    });
+    receiver
+        .recv()
+        .unwrap_or_else(|_| Err(Failure::Other("the S3 client stopped".to_owned())))
+}

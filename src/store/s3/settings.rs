@@ -1,0 +1,245 @@
+//! The endpoint, credentials and timeouts for S3, from environment variables.
+
+use std::net::IpAddr;
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use object_store::RetryConfig;
+use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey as Key};
+use object_store::signer::Url;
+
+use super::error::root_cause;
+use super::transport::Transport;
+
+/// Looks up an environment variable.
+pub(in crate::store) type Variables<'a> = &'a dyn Fn(&str) -> Option<String>;
+
+/// Options that `object_store` interprets.
+const OPTIONS: [&str; 6] = [
+    "AWS_VIRTUAL_HOSTED_STYLE_REQUEST",
+    "AWS_SERVER_SIDE_ENCRYPTION",
+    "AWS_SSE_KMS_KEY_ID",
+    "AWS_REQUEST_PAYER",
+    "AWS_CHECKSUM_ALGORITHM",
+    "AWS_DISABLE_BULK_DELETE",
+];
+/// Outside EC2, the metadata address usually drops packets.
+const METADATA_TIMEOUT: Duration = Duration::from_secs(3);
+
+pub(super) struct Settings {
+    pub store: AmazonS3,
+    /// Where the credentials come from, for messages.
+    pub credential_origin: &'static str,
+    pub credential_timeout: Duration,
+    /// The deadline of one request, including retries.
+    pub timeout: Duration,
+    pub lease_seconds: u32,
+    /// How long an unreferenced pack is kept for readers of an older root.
+    pub retention_seconds: u32,
+}
+
+impl Settings {
+    pub fn read(bucket: &str, variables: Variables<'_>) -> Result<Self, String> {
+        let environment = Environment(variables);
+        let timeout =
+            Duration::from_secs(environment.seconds("GRID_S3_TIMEOUT", 20, 2..=3600)?.into());
+        let mut builder = AmazonS3Builder::new()
+            .with_bucket_name(bucket)
+            .with_http_connector(Transport::new(environment.get("AWS_CA_BUNDLE")))
+            // `Bucket` retries, because a conditional write needs its own rules.
+            .with_retry(RetryConfig {
+                max_retries: 0,
+                ..RetryConfig::default()
+            });
+        if let Some(region) = environment.region()? {
+            builder = builder.with_region(region);
+        }
+        if let Some(url) = environment.url(&["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"])? {
+            builder = builder.with_endpoint(url.as_str().trim_end_matches('/'));
+        }
+        for name in OPTIONS {
+            if let (Some(value), Ok(key)) =
+                (environment.token(name)?, name.to_lowercase().parse::<Key>())
+            {
+                builder = builder.with_config(key, value);
+            }
+        }
+        let credentials = environment.credentials()?;
+        for (key, value) in credentials.settings {
+            if let Some(value) = value {
+                builder = builder.with_config(key, value);
+            }
+        }
+        Ok(Self {
+            store: builder
+                .build()
+                .map_err(|error| format!("invalid AWS_* variable: {}", root_cause(&error)))?,
+            credential_origin: credentials.origin,
+            credential_timeout: credentials.timeout.unwrap_or(timeout),
+            timeout,
+            lease_seconds: environment.seconds("GRID_S3_LEASE", 30, 2..=3600)?,
+            retention_seconds: environment.seconds("GRID_S3_RETENTION", 900, 0..=86_400)?,
+        })
+    }
+}
+
+struct CredentialSource {
+    origin: &'static str,
+    settings: Vec<(Key, Option<String>)>,
+    timeout: Option<Duration>,
+}
+
+/// Validates values first, because `object_store` panics on one that is invalid in a URL or a header.
+struct Environment<'a>(Variables<'a>);
+
+impl Environment<'_> {
+    /// An empty value counts as unset, because CI systems often export empty variables.
+    fn get(&self, name: &str) -> Option<String> {
+        Some((self.0)(name)?.trim().to_owned()).filter(|value| !value.is_empty())
+    }
+
+    fn token(&self, name: &str) -> Result<Option<String>, String> {
+        match self.get(name) {
+            Some(value) if !value.bytes().all(|byte| byte.is_ascii_graphic()) => Err(format!(
+                "${name} contains whitespace or a character outside ASCII"
+            )),
+            value => Ok(value),
+        }
+    }
+
+    fn first(&self, names: &[&'static str]) -> Option<(&'static str, String)> {
+        names.iter().find_map(|name| Some((*name, self.get(name)?)))
+    }
+
+    fn region(&self) -> Result<Option<String>, String> {
+        let is_valid = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
+        match self.first(&["AWS_REGION", "AWS_DEFAULT_REGION"]) {
+            Some((name, value)) if !value.bytes().all(is_valid) => {
+                Err(format!("${name} must be a region such as eu-west-1"))
+            }
+            found => Ok(found.map(|(_, value)| value)),
+        }
+    }
+
+    fn url(&self, names: &[&'static str]) -> Result<Option<Url>, String> {
+        let Some((name, value)) = self.first(names) else {
+            return Ok(None);
+        };
+        let url = Url::parse(&value).ok().filter(|url| {
+            matches!(url.scheme(), "http" | "https")
+                && !url.authority().contains('@')
+                && url.query().or(url.fragment()).is_none()
+                && url.as_str().parse::<hyper::Uri>().is_ok()
+        });
+        url.map(Some).ok_or_else(|| {
+            format!(
+                "${name} must be a URL such as https://HOST:PORT, without credentials or a query"
+            )
+        })
+    }
+
+    fn seconds(&self, name: &str, default: u32, range: RangeInclusive<u32>) -> Result<u32, String> {
+        let Some(text) = self.get(name) else {
+            return Ok(default);
+        };
+        let value = text.strip_suffix('s').unwrap_or(&text).parse().ok();
+        value.filter(|value| range.contains(value)).ok_or_else(|| {
+            let (min, max) = (range.start(), range.end());
+            format!("${name} must be a number of seconds from {min} to {max}")
+        })
+    }
+
+    /// Selects one source, in the order of the AWS SDKs. `object_store` uses the metadata service if it is given no other.
+    fn credentials(&self) -> Result<CredentialSource, String> {
+        let source = |origin, settings| CredentialSource {
+            origin,
+            settings,
+            timeout: None,
+        };
+        let id = self.token("AWS_ACCESS_KEY_ID")?;
+        let secret = self.get("AWS_SECRET_ACCESS_KEY");
+        if id.is_some() != secret.is_some() {
+            return Err(
+                "$AWS_ACCESS_KEY_ID and $AWS_SECRET_ACCESS_KEY must be set together".to_owned(),
+            );
+        }
+        if id.is_some() {
+            let settings = vec![
+                (Key::AccessKeyId, id),
+                (Key::SecretAccessKey, secret),
+                (Key::Token, self.token("AWS_SESSION_TOKEN")?),
+            ];
+            return Ok(source("the environment", settings));
+        }
+        if let Some(file) = self.get("AWS_WEB_IDENTITY_TOKEN_FILE") {
+            return Ok(source(
+                "STS with the web identity",
+                self.web_identity(file)?,
+            ));
+        }
+        if self.get("AWS_PROFILE").is_some() {
+            return Err(
+                "$AWS_PROFILE is set, but grid does not read ~/.aws; export the profile's credentials with \
+                 `aws configure export-credentials --format env`"
+                    .to_owned(),
+            );
+        }
+        if let Some(path) = self.token("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI")? {
+            let settings = vec![(Key::ContainerCredentialsRelativeUri, Some(path))];
+            return Ok(source("the ECS task role", settings));
+        }
+        if let Some(url) = self.url(&["AWS_CONTAINER_CREDENTIALS_FULL_URI"])? {
+            let file = self.get("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE").ok_or(
+                "$AWS_CONTAINER_CREDENTIALS_FULL_URI needs $AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE",
+            )?;
+            let settings = vec![
+                (Key::ContainerCredentialsFullUri, Some(url.to_string())),
+                (Key::ContainerAuthorizationTokenFile, Some(file)),
+            ];
+            return Ok(source("the container's credential endpoint", settings));
+        }
+        let disabled = self.get("AWS_EC2_METADATA_DISABLED");
+        if disabled.is_some_and(|value| !value.eq_ignore_ascii_case("false")) {
+            return Err(
+                "no AWS credentials found: set $AWS_ACCESS_KEY_ID and $AWS_SECRET_ACCESS_KEY, or \
+                 $AWS_WEB_IDENTITY_TOKEN_FILE and $AWS_ROLE_ARN"
+                    .to_owned(),
+            );
+        }
+        let endpoint = self.url(&["AWS_EC2_METADATA_SERVICE_ENDPOINT"])?;
+        let endpoint = endpoint.map(|url| url.as_str().trim_end_matches('/').to_owned());
+        Ok(CredentialSource {
+            origin: "the EC2 metadata service, because $AWS_ACCESS_KEY_ID is not set",
+            settings: vec![(Key::MetadataEndpoint, endpoint)],
+            timeout: Some(METADATA_TIMEOUT),
+        })
+    }
+
+    fn web_identity(&self, file: String) -> Result<Vec<(Key, Option<String>)>, String> {
+        let role = self
+            .get("AWS_ROLE_ARN")
+            .ok_or("$AWS_WEB_IDENTITY_TOKEN_FILE needs $AWS_ROLE_ARN")?;
+        let endpoint = self.url(&["AWS_ENDPOINT_URL_STS", "AWS_ENDPOINT_URL"])?;
+        if endpoint
+            .as_ref()
+            .is_some_and(|url| url.scheme() == "http" && !is_loopback(url))
+        {
+            return Err(
+                "an http:// endpoint would receive the web identity token unencrypted; set $AWS_ENDPOINT_URL_STS to \
+                 an https:// URL"
+                    .to_owned(),
+            );
+        }
+        Ok(vec![
+            (Key::WebIdentityTokenFile, Some(file)),
+            (Key::RoleArn, Some(role)),
+            (Key::RoleSessionName, self.get("AWS_ROLE_SESSION_NAME")),
+            (Key::StsEndpoint, endpoint.map(String::from)),
+        ])
+    }
+}
+
+fn is_loopback(url: &Url) -> bool {
+    let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
+    host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
+}

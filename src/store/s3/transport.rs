@@ -1,0 +1,182 @@
+//! The HTTP client that carries the requests of `object_store`.
+
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+use std::{fmt, io};
+
+use http_body_util::{BodyExt as _, Limited};
+use hyper::HeaderMap;
+use hyper::header::{DATE, HeaderName, LAST_MODIFIED};
+use hyper_rustls::HttpsConnector;
+use hyper_util::client::legacy::connect::proxy::Tunnel;
+use hyper_util::client::legacy::connect::{Connect, HttpConnector as Tcp};
+use hyper_util::client::legacy::{Client, ResponseFuture};
+use hyper_util::client::proxy::matcher::Matcher;
+use hyper_util::rt::{TokioExecutor, TokioTimer};
+use object_store::ClientOptions;
+use object_store::client::{
+    HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpRequestBody,
+    HttpResponse, HttpService,
+};
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject as _;
+use rustls::{ClientConfig, RootCertStore};
+
+use super::error::{Failure, causes, root_cause};
+
+pub(super) const MAX_RESPONSE_BYTES: usize = 1024 * 1024 * 1024;
+/// Shorter than the time after which S3 closes an idle connection.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// The times in a response's headers, in Unix seconds.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct ServerTimes {
+    pub now: Option<i64>,
+    pub modified: Option<i64>,
+}
+
+/// Clones share their connections.
+#[derive(Clone)]
+pub(super) struct Transport(Arc<Pools>);
+
+/// The TLS clients are created on first use, because loading the system's CAs is slow.
+struct Pools {
+    ca_bundle: Option<String>,
+    proxies: Matcher,
+    plain: Client<Tcp, HttpRequestBody>,
+    direct: OnceLock<Result<Client<HttpsConnector<Tcp>, HttpRequestBody>, Failure>>,
+    tunnelled: OnceLock<Result<TunnelClient, Failure>>,
+}
+
+type TunnelClient = Client<HttpsConnector<Tunnel<Tcp>>, HttpRequestBody>;
+
+impl fmt::Debug for Transport {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Transport")
+    }
+}
+
+impl Transport {
+    pub fn new(ca_bundle: Option<String>) -> Self {
+        Self(Arc::new(Pools {
+            ca_bundle,
+            proxies: Matcher::from_env(),
+            plain: pool(tcp()),
+            direct: OnceLock::new(),
+            tunnelled: OnceLock::new(),
+        }))
+    }
+
+    fn start(&self, request: HttpRequest) -> Result<ResponseFuture, Failure> {
+        let pools = &self.0;
+        if request.uri().scheme_str() != Some("https") {
+            return Ok(pools.plain.request(request));
+        }
+        let Some(proxy) = pools.proxies.intercept(request.uri()) else {
+            let client = pools
+                .direct
+                .get_or_init(|| Ok(pool(HttpsConnector::from((tcp(), self.tls()?)))));
+            return Ok(client.as_ref().map_err(Failure::clone)?.request(request));
+        };
+        let client = pools.tunnelled.get_or_init(|| {
+            let mut tunnel = Tunnel::new(proxy.uri().clone(), tcp());
+            if let Some(login) = proxy.basic_auth() {
+                tunnel = tunnel.with_auth(login.clone());
+            }
+            Ok(pool(HttpsConnector::from((tunnel, self.tls()?))))
+        });
+        Ok(client.as_ref().map_err(Failure::clone)?.request(request))
+    }
+
+    fn tls(&self) -> Result<ClientConfig, Failure> {
+        let certificates = match &self.0.ca_bundle {
+            None => rustls_native_certs::load_native_certs().certs,
+            Some(path) => CertificateDer::pem_file_iter(path)
+                .and_then(|all| all.collect::<Result<Vec<_>, _>>())
+                .map_err(|error| Failure::Tls(format!("failed to read $AWS_CA_BUNDLE: {error}")))?,
+        };
+        let mut roots = RootCertStore::empty();
+        roots.add_parsable_certificates(certificates);
+        if roots.is_empty() {
+            return Err(Failure::Tls(
+                "no CA certificates found: set $AWS_CA_BUNDLE to a PEM file".to_owned(),
+            ));
+        }
+        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let builder = ClientConfig::builder_with_provider(provider)
+            .with_safe_default_protocol_versions()
+            .map_err(|error| Failure::Tls(error.to_string()))?;
+        Ok(builder.with_root_certificates(roots).with_no_client_auth())
+    }
+
+    /// Reads the whole response. Any status but success is a failure, which keeps the server's error code.
+    async fn send(&self, request: HttpRequest) -> Result<HttpResponse, Failure> {
+        let authority = request.uri().authority();
+        let server = authority.map(ToString::to_string).unwrap_or_default();
+        let response = self.start(request)?.await;
+        let (mut head, body) = response
+            .map_err(|error| connection_failure(&server, &error))?
+            .into_parts();
+        let body = Limited::new(body, MAX_RESPONSE_BYTES).collect().await;
+        let body = body
+            .map_err(|error| connection_failure(&server, &*error))?
+            .to_bytes();
+        if !head.status.is_success() {
+            let region = head.headers.get("x-amz-bucket-region");
+            let region = region.and_then(|value| value.to_str().ok());
+            return Err(Failure::response(head.status.as_u16(), &body, region));
+        }
+        head.extensions.insert(ServerTimes {
+            now: time(&head.headers, DATE),
+            modified: time(&head.headers, LAST_MODIFIED),
+        });
+        Ok(HttpResponse::from_parts(head, body.into()))
+    }
+}
+
+fn tcp() -> Tcp {
+    let mut connector = Tcp::new();
+    connector.enforce_http(false);
+    connector.set_nodelay(true);
+    connector
+}
+
+fn pool<C: Connect + Clone>(connector: C) -> Client<C, HttpRequestBody> {
+    Client::builder(TokioExecutor::new())
+        .pool_timer(TokioTimer::new())
+        .pool_idle_timeout(IDLE_TIMEOUT)
+        .build(connector)
+}
+
+fn time(headers: &HeaderMap, name: HeaderName) -> Option<i64> {
+    let time = jiff::fmt::rfc2822::DateTimeParser::new().parse_timestamp(headers.get(name)?);
+    Some(time.ok()?.as_second())
+}
+
+fn connection_failure(server: &str, error: &(dyn std::error::Error + 'static)) -> Failure {
+    let text = format!("{server}: {}", root_cause(error));
+    match causes(error).any(is_tls_error) {
+        true => Failure::Tls(text),
+        false => Failure::Network(text),
+    }
+}
+
+/// `io::Error::source` skips the error that it wraps.
+fn is_tls_error(error: &(dyn std::error::Error + 'static)) -> bool {
+    let wrapped = error.downcast_ref().and_then(io::Error::get_ref);
+    error.is::<rustls::Error>() || wrapped.is_some_and(|inner| is_tls_error(inner))
+}
+
+impl HttpConnector for Transport {
+    fn connect(&self, _: &ClientOptions) -> object_store::Result<HttpClient> {
+        Ok(HttpClient::new(self.clone()))
+    }
+}
+
+#[async_trait::async_trait]
+impl HttpService for Transport {
+    async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
+        let response = self.send(request).await;
+        response.map_err(|failure| HttpError::new(HttpErrorKind::Unknown, failure))
+    }
+}

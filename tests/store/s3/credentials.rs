@@ -1,0 +1,173 @@
+//! URLs, variables, credentials, permissions and TLS.
+
+use super::proxy::{self, Proxy, Request};
+use super::server::{Minio, SECRET, minio};
+use crate::store::contract::{Fixture, PASSWORD, says};
+
+const NO_KEYS: [(&str, &str); 2] = [("AWS_ACCESS_KEY_ID", ""), ("AWS_SECRET_ACCESS_KEY", "")];
+
+#[test]
+fn invalid_settings_fail_before_any_request() {
+    require!(minio(), "curl");
+    let server = Minio::start();
+    let f = Fixture::on_s3(&server, "mesh");
+    let proxy = Proxy::new(&server, Request::forward);
+    let status = |variables: &[(&str, &str)]| {
+        f.with(&[&[proxy.variable()][..], variables].concat(), "status")
+    };
+    for (url, text) in [
+        ("s3://", "expected a bucket name"),
+        ("s3://127.0.0.1:9000/grid", "belongs in $AWS_ENDPOINT_URL"),
+        (
+            "s3://key:hunter2/x@grid/mesh",
+            "must not contain credentials",
+        ),
+        ("s3:/grid/mesh", "or s3://BUCKET/PREFIX"),
+        ("s3://grid/a/../b", "the prefix must be"),
+        ("s3://grid/a//b", "the prefix must be"),
+        ("s3://grid/mesh/@packs", "the prefix must be"),
+        ("s3://grid/mesh?region=x", "the prefix must be"),
+    ] {
+        let seen = status(&[("GRID_STORE", url)]);
+        assert!(!seen.all().contains("hunter2"));
+        says(seen, 2, text);
+    }
+    for (variable, text) in [
+        (("AWS_SECRET_ACCESS_KEY", ""), "must be set together"),
+        (("AWS_SESSION_TOKEN", "a\nb"), "contains whitespace"),
+        (("AWS_REGION", "eu west"), "must be a region"),
+        (("AWS_ENDPOINT_URL", "127.0.0.1:9000"), "must be a URL"),
+        (
+            ("AWS_ENDPOINT_URL_S3", "http://127.0.0.1:99999"),
+            "must be a URL",
+        ),
+        (("GRID_S3_LEASE", "1"), "from 2 to 3600"),
+    ] {
+        says(status(&[variable]), 1, text);
+    }
+    let metadata = ("AWS_EC2_METADATA_SERVICE_ENDPOINT", proxy.endpoint.as_str());
+    for (variable, text) in [
+        (("AWS_REGION", ""), "no AWS credentials found"),
+        (("AWS_PROFILE", "prod"), "does not read ~/.aws"),
+        (
+            ("AWS_WEB_IDENTITY_TOKEN_FILE", "token"),
+            "needs $AWS_ROLE_ARN",
+        ),
+    ] {
+        says(
+            status(&[NO_KEYS[0], NO_KEYS[1], metadata, variable]),
+            1,
+            text,
+        );
+    }
+    assert_eq!(proxy.take_requests(), Vec::<String>::new());
+    assert!(!f.bench.path(".grid").exists() && !f.bench.path("s3:").exists());
+}
+
+#[test]
+fn bad_credentials_and_a_missing_bucket_are_never_an_empty_store() {
+    require!(minio(), "curl");
+    let server = Minio::start();
+    let f = Fixture::on_s3(&server, "mesh");
+    let moved = Proxy::new(&server, |_| {
+        let body =
+            "<Error><Code>AuthorizationHeaderMalformed</Code><Region>eu-west-1</Region></Error>";
+        proxy::response(400, body)
+    });
+    for (variable, text) in [
+        (("AWS_ACCESS_KEY_ID", "nobody"), "S3 authentication failed"),
+        (
+            ("AWS_SECRET_ACCESS_KEY", "hunter2"),
+            "S3 authentication failed",
+        ),
+        (("AWS_SESSION_TOKEN", "hunter2"), "S3 authentication failed"),
+        (
+            ("GRID_STORE", "s3://absent/mesh"),
+            "the bucket does not exist",
+        ),
+        (moved.variable(), "is in the region eu-west-1"),
+    ] {
+        for line in ["status", "push --all --wait", "unlock"] {
+            let seen = f.with(&[variable], line);
+            assert!(!seen.all().contains("hunter2") && !seen.all().contains(SECRET));
+            says(seen, 1, text);
+        }
+    }
+    assert!(!f.bench.path("machines").exists() && !f.bench.path(".grid").exists());
+}
+
+#[test]
+fn a_read_only_web_identity_can_plan_but_not_push() {
+    require!(minio(), "curl");
+    let server = Minio::start();
+    let f = Fixture::on_s3(&server, "mesh");
+    let credentials = server
+        .assume_role(r#"["s3:GetObject","s3:ListBucket"]"#)
+        .replace("AssumeRoleRes", "AssumeRoleWithWebIdentityRes");
+    let sts = Proxy::new(&server, move |request| {
+        match request.line.contains("WebIdentityToken=valid-jwt") {
+            true => proxy::response(200, &credentials),
+            false => proxy::error(400, "InvalidIdentityToken"),
+        }
+    });
+    let with_token = |file: &str, line: &str| {
+        let variables = [
+            NO_KEYS[0],
+            NO_KEYS[1],
+            ("AWS_WEB_IDENTITY_TOKEN_FILE", file),
+            ("AWS_ROLE_ARN", "arn:aws:iam::123456789012:role/plan"),
+            ("AWS_ENDPOINT_URL_STS", sts.endpoint.as_str()),
+        ];
+        f.with(&variables, line)
+    };
+    f.bench.file("valid", "valid-jwt");
+    says(with_token("valid", "plan"), 0, "no store found");
+    assert_eq!(sts.take_requests().len(), 1);
+    says(with_token("valid", "push --all"), 1, "S3 denied access");
+
+    f.grid("push --all").exits(0);
+    f.bench.file("notice.txt", "changed");
+    for line in ["plan", "diff", "status", "history", "store export backup"] {
+        with_token("valid", line).exits(0);
+    }
+    says(with_token("valid", "push --all"), 1, "s3:PutObject");
+
+    f.bench.file("expired", "expired-jwt");
+    let seen = with_token("expired", "plan");
+    assert!(!seen.all().contains("expired-jwt"));
+    says(seen, 1, "web identity: HTTP 400 InvalidIdentityToken");
+    says(with_token("absent", "plan"), 1, "token file 'absent'");
+}
+
+#[test]
+fn tls_uses_the_ca_bundle_and_the_https_proxy() {
+    require!(minio(), "curl");
+    let directory = tempfile::tempdir().unwrap();
+    let [ours, other] =
+        [(); 2].map(|()| rcgen::generate_simple_self_signed(vec!["127.0.0.1".to_owned()]).unwrap());
+    let write = |name: &str, text: String| {
+        let path = directory.path().join(name);
+        std::fs::write(&path, text).unwrap();
+        path.to_str().unwrap().to_owned()
+    };
+    write("private.key", ours.signing_key.serialize_pem());
+    let trusted = write("public.crt", ours.cert.pem());
+    let untrusted = write("other.pem", other.cert.pem());
+    let server = Minio::with_certificates(Some(directory.path()));
+    let f = Fixture::on_s3(&server, "mesh");
+    for (bundle, text) in [
+        (untrusted.as_str(), "invalid peer certificate"),
+        ("absent", "failed to read $AWS_CA_BUNDLE"),
+    ] {
+        let seen = f.with(&[("AWS_CA_BUNDLE", bundle)], "status");
+        assert!(seen.all().contains("TLS handshake"), "{}", seen.all());
+        says(seen, 1, text);
+    }
+    let bundle = ("AWS_CA_BUNDLE", trusted.as_str());
+    f.with(&[bundle], "push --all").exits(0);
+    assert!(f.bench.path(PASSWORD).exists());
+    let proxy = Proxy::new(&server, Request::forward);
+    let variables = [bundle, ("HTTPS_PROXY", proxy.endpoint.as_str())];
+    f.with(&variables, "status --exit-code").exits(0);
+    assert!(proxy.take_requests()[0].starts_with("CONNECT 127.0.0.1"));
+}

@@ -1,0 +1,211 @@
+//! Unsuitable servers, throttling, lost responses, outages and lost objects.
+
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use grid::store::Store as _;
+
+use super::proxy::{self, Proxy, Request};
+use super::server::{Minio, minio};
+use crate::store::contract::{Fixture, PASSWORD, contents, says};
+use crate::store::interrupted::{assert_delivers_the_granted_secret, blocked_push, finish};
+
+#[test]
+fn a_server_without_conditional_writes_is_refused() {
+    require!(minio(), "curl");
+    let server = Minio::start();
+    let f = Fixture::on_s3(&server, "mesh");
+    let ignoring = |header: &'static str| {
+        Proxy::new(&server, move |request| match request.forward() {
+            // MinIO may close the connection instead of answering 412.
+            response if request.has_header(header) && !response.starts_with(b"HTTP/1.1 200") => {
+                proxy::response(200, "")
+            }
+            response => response,
+        })
+    };
+    let rejecting = |status: u16, code: &'static str| {
+        Proxy::new(&server, move |request| {
+            match request.has_header("if-match") {
+                true => proxy::error(status, code),
+                false => request.forward(),
+            }
+        })
+    };
+    let undated = Proxy::new(&server, |request| {
+        proxy::with_header(&request.forward(), "Last-Modified:", "")
+    });
+    for (proxy, text) in [
+        (ignoring("if-match"), "ignores If-Match"),
+        (ignoring("if-none-match"), "ignores If-None-Match"),
+        (
+            rejecting(501, "NotImplemented"),
+            "rejects a write with If-Match",
+        ),
+        (
+            rejecting(412, "PreconditionFailed"),
+            "rejects a valid If-Match",
+        ),
+        (undated, "omits the ETag, Date or Last-Modified"),
+    ] {
+        says(f.with(&[proxy.variable()], "push --all"), 1, text);
+        let objects = std::fs::read_dir(server.path("mesh"));
+        assert_eq!(objects.into_iter().flatten().count(), 0, "{text}");
+    }
+    assert!(!f.bench.path("machines").exists());
+}
+
+#[test]
+fn throttling_and_lost_responses_are_retried() {
+    require!(minio(), "curl");
+    let server = Minio::start();
+    let f = Fixture::on_s3(&server, "mesh");
+    let (requests, writes) = (AtomicUsize::new(0), AtomicUsize::new(0));
+    let proxy = Proxy::new(&server, move |request| {
+        let number = requests.fetch_add(1, Ordering::Relaxed);
+        match (number % 7, request.line.starts_with("PUT")) {
+            (2, _) => proxy::error(503, "SlowDown"),
+            (5, true) => proxy::error(409, "ConditionalRequestConflict"),
+            // Every write is applied by an attempt whose response is lost.
+            (_, true) if writes.fetch_add(1, Ordering::Relaxed).is_multiple_of(2) => {
+                request.forward();
+                Vec::new()
+            }
+            _ => request.forward(),
+        }
+    });
+    f.with(&[proxy.variable()], "push --all").exits(0);
+    assert!(server.root("mesh")["lock"].is_null());
+    f.grid("status --probe --exit-code").exits(0);
+    f.grid("store check").exits(0);
+    assert_eq!(f.reader().journal(9).unwrap().len(), 2);
+}
+
+#[test]
+fn an_outage_during_a_push_loses_no_minted_secret() {
+    require!(minio(), "curl");
+    let server = Minio::start();
+    type Fault = fn(&Request) -> Vec<u8>;
+    let faults: [(Fault, &str); 2] = [
+        (|_| proxy::error(503, "SlowDown"), "S3 kept throttling"),
+        (
+            |request| {
+                request.forward();
+                Vec::new()
+            },
+            "S3 is unreachable",
+        ),
+    ];
+    for (number, (fault, text)) in faults.into_iter().enumerate() {
+        let f = Fixture::on_s3(&server, &format!("mesh{number}"));
+        let outage = f.bench.path("go");
+        let proxy = Proxy::new(&server, move |request| match outage.exists() {
+            true => fault(request),
+            false => request.forward(),
+        });
+        let variables = [
+            proxy.variable(),
+            ("GRID_S3_TIMEOUT", "5"),
+            ("GRID_S3_LEASE", "2"),
+        ];
+        let push = blocked_push(&f, &variables);
+        says(finish(&f, push), 1, text);
+        assert_delivers_the_granted_secret(&f);
+        f.grid("store check").exits(0);
+    }
+}
+
+#[test]
+fn a_silent_or_stopped_server_is_never_an_empty_store() {
+    require!(minio(), "curl");
+    let server = Minio::start();
+    let f = Fixture::on_s3(&server, "mesh");
+    let silent = Proxy::new(&server, |_| {
+        std::thread::sleep(std::time::Duration::from_secs(60));
+        Vec::new()
+    });
+    let variables = [silent.variable(), ("GRID_S3_TIMEOUT", "2")];
+    says(f.with(&variables, "push --all"), 1, "no response within");
+    drop(server);
+    for line in ["push --all --wait", "status", "store export backup"] {
+        says(f.grid(line), 1, "Connection refused");
+    }
+    f.grid("check").exits(0);
+    assert!(!f.bench.path("machines").exists() && !f.bench.path(".grid").exists());
+}
+
+#[test]
+fn a_lost_or_damaged_object_is_reported_and_an_import_repairs_it() {
+    require!(minio(), "curl");
+    let server = Minio::start();
+    let f = Fixture::on_s3(&server, "mesh");
+    f.grid("push --all").exits(0);
+    let password = f.bench.read(PASSWORD);
+    f.writer().commit(&contents(6).1).unwrap();
+    f.grid("store export backup").exits(0);
+    let flip = |key: &str| {
+        let mut bytes = server.get(key).unwrap();
+        *bytes.last_mut().unwrap() ^= 1;
+        server.put(key, &bytes);
+    };
+    let layer = || format!("mesh/@packs/{}", server.root("mesh")["layers"][0]["id"]);
+    let damages: [(&dyn Fn(), &str); 5] = [
+        (&|| server.delete("mesh/@root"), "@root is missing"),
+        (&|| flip("mesh/@root"), "@root is invalid"),
+        (&|| server.delete(&layer()), "is missing or truncated"),
+        (
+            &|| server.put(&layer(), b"short"),
+            "is missing or truncated",
+        ),
+        (&|| flip(&layer()), "was modified"),
+    ];
+    for (damage, text) in damages {
+        damage();
+        let packs = server.packs("mesh");
+        for line in ["status", "push --all --take-over", "store compact"] {
+            says(f.grid(line), 8, text);
+        }
+        assert_eq!(server.packs("mesh"), packs);
+        f.grid("store import backup --force").exits(0);
+    }
+    f.grid("status --probe --exit-code").exits(0);
+    assert_eq!(f.bench.read(PASSWORD), password);
+
+    let root = server.get("mesh/@root").unwrap();
+    server.put("mesh/@root", b"{\"format\":2}\n");
+    says(f.grid("status"), 8, "upgrade grid");
+    assert!(
+        f.grid("store import backup --force")
+            .all()
+            .contains("upgrade grid")
+    );
+    server.put("mesh/@root", &root);
+
+    // A store that is gone entirely is recognized by the machines that it deployed.
+    server.delete("mesh/@root");
+    for pack in server.packs("mesh") {
+        server.delete(&pack);
+    }
+    says(f.grid("push --all"), 8, "has a release from push 1");
+}
+
+#[test]
+fn a_missing_artifact_pack_fails_only_the_reads_that_need_it() {
+    require!(minio(), "curl");
+    let server = Minio::start();
+    let f = Fixture::on_s3(&server, "mesh");
+    let (digests, changes) = contents(6);
+    let mut writer = f.writer();
+    let before = server.packs("mesh");
+    writer.commit(&changes).unwrap();
+    drop(writer);
+    for pack in server.packs("mesh") {
+        if !before.contains(&pack) {
+            server.delete(&pack);
+        }
+    }
+    f.grid("status").exits(0);
+    let error = f.reader().contents(&digests).unwrap_err().to_string();
+    assert!(error.contains("is missing or truncated"), "{error}");
+    says(f.grid("store check"), 8, "is missing or truncated");
+    f.grid("push --all").exits(0);
+}
