@@ -4,6 +4,7 @@
 
 mod application;
 mod authorities;
+mod chunk_lists;
 pub mod environment;
 mod error;
 mod files;

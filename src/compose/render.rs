@@ -231,6 +231,14 @@ impl Composer {
         if let (Some(contents), Some(sent)) = (&contents, &world.machine(node).sent) {
             masks.extend(masks::inherited(&sent.manifest, contents));
         }
+        if let Some(contents) = contents.as_deref_mut() {
+            let held = world
+                .machine(node)
+                .sent
+                .as_ref()
+                .map(|sent| &*sent.manifest);
+            super::chunk_lists::add(&services, held, &*self.sources, contents, &mut masks);
+        }
         let has_contents = contents.is_some();
         let masks = has_contents.then_some(masks);
         let site = self.site(world, declared, contents)?;

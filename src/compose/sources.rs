@@ -77,6 +77,12 @@ pub trait Sources: Send + Sync {
         path.to_owned()
     }
 
+    /// The chunks, of about `average` bytes, of the large file at `place`. Without them a change resends the whole file.
+    #[doc(hidden)]
+    fn chunk_list(&self, _place: &Utf8Path, _average: usize) -> Option<Arc<Zeroizing<Vec<u8>>>> {
+        None
+    }
+
     /// Whether other users cannot read this source or template, so that `grid diff` must not show it.
     fn is_private(&self, _path: &Utf8Path) -> bool {
         false

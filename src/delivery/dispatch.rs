@@ -3,6 +3,7 @@
 //! Each machine is a job on tokio's blocking pool, which runs at most [`CourierSettings::parallel`] at a time. Jobs
 //! pass their events to the caller's thread over a channel.
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant};
 
@@ -38,6 +39,12 @@ impl Couriers {
     pub fn with_ssh_fallback(mut self, loaded: &Loaded) -> Self {
         self.0.allow_fallback(loaded.without_courier.clone());
         self.0.extensions = loaded.extensions();
+        self
+    }
+
+    /// Lets sends to all other machines leave the files of unchanged services unverified.
+    pub(crate) fn fully_verifying(mut self, nodes: BTreeSet<NodeName>) -> Self {
+        self.0.fully_verified = Some(Arc::new(nodes));
         self
     }
 
@@ -197,6 +204,7 @@ impl Dispatch for Couriers {
         requests: Vec<SendRequest>,
         on_event: &mut dyn FnMut(&NodeName, DeliveryEvent),
     ) {
+        self.0.frames = (requests.len() > 1).then(Arc::default);
         self.run(
             requests,
             |request| &request.target.node.name,
@@ -204,6 +212,7 @@ impl Dispatch for Couriers {
             |worker, request, on_event| DeliveryEvent::Settled(worker.send(request, on_event)),
             on_event,
         );
+        self.0.frames = None;
     }
 
     fn ask(

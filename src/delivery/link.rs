@@ -69,7 +69,16 @@ pub(super) trait Courier {
 /// On a timeout. After any other failure the next read reports how the command ended, which says more than a broken
 /// pipe.
 pub(super) fn upload(link: &mut dyn Link, script: &str, deadline: Instant) -> io::Result<()> {
-    match link.write(framed(script).as_bytes(), deadline) {
+    upload_framed(link, framed(script).as_bytes(), deadline)
+}
+
+/// [`upload`] for a script that is already framed.
+pub(super) fn upload_framed(
+    link: &mut dyn Link,
+    input: &[u8],
+    deadline: Instant,
+) -> io::Result<()> {
+    match link.write(input, deadline) {
         Err(error) if error.kind() == io::ErrorKind::TimedOut => Err(error),
         _ => Ok(()),
     }

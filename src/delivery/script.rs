@@ -3,8 +3,10 @@
 //! The command is one line that Bourne shells, csh and fish all read alike, and is far below dropbear's limit of 9,000
 //! bytes.
 
-use std::sync::LazyLock;
+use std::io;
+use std::sync::{LazyLock, OnceLock};
 
+use super::compression::{Codec, Compressor};
 use crate::mesh::Become;
 
 /// The longest command, in bytes, quoting included: libssh2 sends it in one packet.
@@ -13,10 +15,19 @@ pub(super) const MAX_COMMAND_BYTES: usize = 30_000;
 /// The line with which [`LOADER`] requests the script. By then the login's start-up files have finished printing.
 pub(super) const READY: &str = "grid-ready";
 
-/// Reads a length and a script of that length, and runs the script. `head` may read ahead, so nothing more is written
-/// until the script asks for it. With `dd` as the fallback, the script can report a missing `head`.
-pub(super) const LOADER: &str =
-    r#"echo; echo grid-ready; read -r n && eval "$(head -c "$n" || dd bs=1 count="$n")""#;
+/// The start of the line, before [`READY`], that names the machine's decompressor.
+pub(super) const READS: &str = "grid-reads ";
+
+/// Reads a length, optionally a decompressor, and a script of that length, and runs the script. `head` may read ahead,
+/// so nothing follows a plain script until it asks. Compression needs a `dd` that reads an exact number of bytes. With
+/// `dd` as the fallback, the script can report a missing `head`.
+pub(super) const LOADER: &str = concat!(
+    "echo; dd iflag=fullblock count=0 </dev/null 2>/dev/null && for n in zstd gzip; do ",
+    "command -v $n >/dev/null && echo grid-reads $n && break; done; ",
+    r#"echo grid-ready; read -r n grid_codec && eval "$(if [ "$grid_codec" ]; then "#,
+    r#"dd bs="$n" count=1 iflag=fullblock 2>/dev/null | "$grid_codec" -dc; "#,
+    r#"else head -c "$n" || dd bs=1 count="$n"; fi)""#,
+);
 
 /// The files of the receiver. Only the last one runs anything but assignments.
 const RECEIVER: &[&str] = &[
@@ -26,6 +37,7 @@ const RECEIVER: &[&str] = &[
     include_str!("receive/lock.sh"),
     include_str!("receive/commands.sh"),
     include_str!("receive/plan.sh"),
+    include_str!("receive/batches.sh"),
     include_str!("receive/verify.sh"),
     include_str!("receive/transfer.sh"),
     include_str!("receive/safe_paths.sh"),
@@ -50,7 +62,7 @@ const RECEIVER: &[&str] = &[
 ];
 
 /// The receiver, without comments and indentation.
-pub(super) fn receive_script() -> &'static str {
+fn receive_script() -> &'static str {
     static STRIPPED: LazyLock<String> = LazyLock::new(|| {
         let lines = RECEIVER.iter().flat_map(|file| file.lines());
         let lines = lines.map(str::trim_start);
@@ -64,6 +76,31 @@ pub(super) fn receive_script() -> &'static str {
 pub(super) fn framed(script: &str) -> String {
     let group = format!("{{\n{script}\n}}");
     format!("{}\n{group}", group.len())
+}
+
+/// The loader's input for the receiver, preceded by the assignments `request`.
+pub(super) fn framed_receiver(request: &str, codec: Option<Codec>) -> io::Result<Vec<u8>> {
+    static ZSTD: OnceLock<Vec<u8>> = OnceLock::new();
+    static GZIP: OnceLock<Vec<u8>> = OnceLock::new();
+    let Some(codec) = codec else {
+        return Ok(framed(&[request, receive_script()].concat()).into_bytes());
+    };
+    let (mut compressor, mut frames) = (Compressor::new(codec)?, Vec::new());
+    compressor.compress(format!("{{\n{request}").as_bytes(), &mut frames)?;
+    let cached = match codec {
+        Codec::Zstd => &ZSTD,
+        Codec::Gzip => &GZIP,
+    };
+    let mut receiver = cached.get().cloned().unwrap_or_default();
+    if receiver.is_empty() {
+        compressor.compress(
+            format!("{}\n}}", receive_script()).as_bytes(),
+            &mut receiver,
+        )?;
+        cached.get_or_init(|| receiver.clone());
+    }
+    let line = format!("{} {}\n", frames.len() + receiver.len(), codec.program());
+    Ok([line.into_bytes(), frames, receiver].concat())
 }
 
 /// The command that starts a remote script.
@@ -129,7 +166,7 @@ mod tests {
             arguments: Vec::new(),
         };
         let line = launch.line();
-        assert!(line.len() < 200 && !line.contains('\n'), "{line}");
+        assert!(line.len() < 500 && !line.contains('\n'), "{line}");
     }
 
     #[test]
@@ -158,7 +195,7 @@ mod tests {
             } else {
                 ""
             };
-            assert_eq!(printed, format!("\n{READY}\n{ran}").as_bytes());
+            assert!(printed.ends_with(format!("\n{READY}\n{ran}").as_bytes()));
         }
     }
 

@@ -11,13 +11,14 @@ use std::time::{Duration, Instant};
 use rand::RngExt as _;
 
 use super::activation::ActivationHook;
+use super::compression::FrameCache;
 use super::courier::{Progress, QueryMode, QueryRequest, SendRequest, Target};
 use super::inspect::{Inspection, ProbeDetails};
 use super::link::{Courier, Link};
 use super::local::Local;
 use super::manifests;
 use super::openssh::OpenSsh;
-use super::protocol::prepared::{self, Exchange, PreparedSend};
+use super::protocol::prepared::{self, Exchange, Payload, PreparedSend};
 use super::protocol::{query, send};
 use super::receipt::{Answer, FailedStep, Failure, Outcome, failure};
 use super::script::Launch;
@@ -67,6 +68,10 @@ pub(super) struct Worker {
     handshakes: Arc<HandshakeLimiter>,
     pub times: SendTimes,
     pub sudo_passwords: Option<Arc<SudoPasswords>>,
+    /// The machines on which a send verifies the files of unchanged services too. `None` means all.
+    pub fully_verified: Option<Arc<BTreeSet<NodeName>>>,
+    /// Set while several machines are sent to.
+    pub frames: Option<Arc<FrameCache>>,
 }
 
 impl Worker {
@@ -86,6 +91,8 @@ impl Worker {
             handshakes: Arc::default(),
             times: SendTimes::default(),
             sudo_passwords: None,
+            fully_verified: None,
+            frames: None,
         }
     }
 
@@ -279,6 +286,9 @@ impl Worker {
             lock_wait,
             sync_timeout: self.extensions.node(&target.node.name).sync_timeout,
             pause: Duration::ZERO,
+            skips_unchanged: (self.fully_verified.as_ref())
+                .is_some_and(|nodes| !nodes.contains(&target.node.name)),
+            frames: self.frames.clone(),
         }
     }
 
@@ -297,7 +307,11 @@ impl Worker {
         let on_prepared = |services: &BTreeSet<ServiceName>| {
             hook.map_or(Ok(()), |hook| hook.before_disturbing(request, services))
         };
-        let prepared = match PreparedSend::new(request, &exchange) {
+        let payload = match Payload::new(request) {
+            Ok(payload) => payload,
+            Err(failure) => return Outcome::NotReached(failure),
+        };
+        let prepared = match PreparedSend::new(&payload, &exchange) {
             Ok(prepared) => prepared,
             Err(failure) => return Outcome::NotReached(failure),
         };

@@ -21,6 +21,7 @@ use zeroize::Zeroizing;
 use crate::compose::render::MAX_STORED_BYTES;
 use crate::compose::sources::{SourceError, SourceFile, Sources, escapes_directory};
 use crate::mesh::{DeployPolicies, Extensions, Loaded, SecretSource, Variables};
+use crate::state::chunk_list;
 use crate::store::{Identity, IdentityError};
 use crate::template::header::ANSIBLE_DEFAULTS;
 use crate::types::{Digest, Secret, SecretName};
@@ -54,6 +55,7 @@ struct Cache {
     restrictions: privacy::Restrictions,
     templates: BTreeMap<Utf8PathBuf, Result<String, SourceError>>,
     files: HashMap<String, Result<SourceFile, SourceError>>,
+    chunk_lists: BTreeMap<Utf8PathBuf, Option<Arc<Zeroizing<Vec<u8>>>>>,
     secrets: BTreeMap<SecretName, Result<Secret, SourceError>>,
 }
 
@@ -258,6 +260,15 @@ impl Sources for FsSources {
 
     fn place(&self, path: &Utf8Path) -> Utf8PathBuf {
         self.directory.join(path)
+    }
+
+    fn chunk_list(&self, place: &Utf8Path, average: usize) -> Option<Arc<Zeroizing<Vec<u8>>>> {
+        let mut cache = self.cache.lock().unwrap_or_else(PoisonError::into_inner);
+        cached(&mut cache.chunk_lists, &place.to_owned(), || {
+            let file = place.is_file().then(|| File::open(place))?.ok()?;
+            let chunks = chunk_list::split(file, average).ok()?;
+            Some(Arc::new(chunks.into_flattened().into()))
+        })
     }
 
     fn secret(&self, name: &SecretName) -> Result<Secret, SourceError> {

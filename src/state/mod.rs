@@ -1,6 +1,7 @@
 //! The data that composition, the store and delivery share: releases and the recorded state of each machine.
 
 pub mod bundle;
+pub(crate) mod chunk_list;
 pub mod deployment;
 pub(crate) mod drains;
 mod file_list;

@@ -10,5 +10,6 @@ mod receive_crash;
 mod ssh;
 mod ssh_config;
 mod sudo;
+mod transfer;
 mod unpacking;
 mod unreachable;

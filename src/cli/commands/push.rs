@@ -161,7 +161,8 @@ pub(super) fn push_locked(
     settings.limit = arguments.timeout;
     settings.passphrases = context.ui.passphrase_prompt(&gate);
     settings.gate = gate.clone();
-    let mut couriers = context.couriers(settings, &writing.loaded);
+    let verified = crate::ops::push::fully_verified(&options.named, &writing.state.fleet);
+    let mut couriers = (context.couriers(settings, &writing.loaded)).fully_verifying(verified);
     let send_time = couriers.send_times();
     let heading = heading(context, writing.git.as_ref(), false);
     let sources = context.sources_of(&writing.folder, &writing.loaded, &writing.sealed_for);

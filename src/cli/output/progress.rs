@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use indicatif::{MultiProgress, ProgressBar, ProgressStyle};
 
 use super::line::clean;
+use super::phrases;
 use crate::delivery::Progress;
 use crate::types::NodeName;
 
@@ -14,6 +15,9 @@ use crate::types::NodeName;
 const SHOW_AFTER: Duration = Duration::from_millis(250);
 /// Interval for animating bars and checking for new ones.
 const TICK: Duration = Duration::from_millis(100);
+
+/// Before this, the rate of a transfer mostly reflects buffers.
+const ESTIMATE_AFTER: Duration = Duration::from_secs(1);
 
 type Machines = Mutex<BTreeMap<NodeName, ActiveSend>>;
 
@@ -27,6 +31,8 @@ pub(crate) struct Bars {
 struct ActiveSend {
     since: Instant,
     message: String,
+    /// The start of the current transfer.
+    sending_since: Option<Instant>,
     bar: Option<ProgressBar>,
 }
 
@@ -46,6 +52,7 @@ impl Bars {
         let active = ActiveSend {
             since: Instant::now(),
             message: "connecting".to_owned(),
+            sending_since: None,
             bar: None,
         };
         lock(&self.machines).insert(node.clone(), active);
@@ -54,6 +61,15 @@ impl Bars {
     pub fn advance(&mut self, node: &NodeName, progress: &Progress) {
         if let Some(active) = lock(&self.machines).get_mut(node) {
             active.message = clean(&message(progress));
+            if let Progress::Sent { bytes, of } = progress {
+                let elapsed = active
+                    .sending_since
+                    .get_or_insert_with(Instant::now)
+                    .elapsed();
+                active.message.extend(estimate(*bytes, *of, elapsed));
+            } else {
+                active.sending_since = None;
+            }
             if let Some(bar) = &active.bar {
                 bar.set_message(active.message.clone());
             }
@@ -103,6 +119,18 @@ fn watch(multi: &MultiProgress, machines: &Weak<Machines>) {
     }
 }
 
+/// The size, rate and remaining time of a long transfer, all before compression.
+fn estimate(bytes: u64, of: u64, elapsed: Duration) -> Option<String> {
+    let millis = u64::try_from(elapsed.as_millis()).ok()?;
+    let rate = bytes.saturating_mul(1000).checked_div(millis)?;
+    let left = match of.saturating_sub(bytes).checked_div(rate)? {
+        seconds @ ..120 => format!("{seconds} s"),
+        seconds => format!("{} min", seconds / 60),
+    };
+    let [bytes, of, rate] = [bytes, of, rate].map(phrases::bytes);
+    (elapsed >= ESTIMATE_AFTER).then(|| format!(": {bytes} of {of}, {rate}/s, {left} left"))
+}
+
 /// A short description of the current activity.
 pub(crate) fn message(progress: &Progress) -> String {
     match progress {
@@ -117,5 +145,23 @@ pub(crate) fn message(progress: &Progress) -> String {
         } => format!("{step} of {service}"),
         Progress::Step { step, .. } => step.clone(),
         Progress::Output { service, line } => format!("{service} | {line}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn long_transfer_shows_bytes_rate_and_remaining_time() {
+        let at = |bytes, millis| estimate(bytes, 100 << 20, Duration::from_millis(millis));
+        let shown = at(20 << 20, 4000).unwrap();
+        let [sent, of, rate] = [20 << 20, 100 << 20, 5 << 20].map(phrases::bytes);
+        assert_eq!(shown, format!(": {sent} of {of}, {rate}/s, 16 s left"));
+        assert!(at(1 << 20, 4000).unwrap().ends_with(" 6 min left"));
+        assert_eq!(
+            [at(1 << 20, 500), at(0, 4000), at(1, 0)],
+            [None, None, None]
+        );
     }
 }

@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use crate::state::Release;
+use super::patch::Patch;
 use crate::state::bundle::{Bundle, Content};
 use crate::state::manifest::{FileEntry, ServiceManifest};
-use crate::state::persist;
+use crate::state::{Release, chunk_list, persist};
 use crate::types::{ReleasePath, ServiceName};
 
 /// The commands whose result is part of a service's directory.
@@ -20,6 +20,19 @@ pub(super) enum Origin {
     Link,
     /// The file stays in a directory that its service keeps.
     Keep,
+}
+
+/// The kind of a file's content, as far as it limits compression.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Sensitivity {
+    /// A public copy of a source.
+    Verbatim,
+    /// Public, and possibly different on each machine.
+    Rendered,
+    /// A copy of a source that other users may not read, here or on the machine.
+    Private,
+    /// Possibly rendered from a secret.
+    Secret,
 }
 
 /// The path of `file` inside the directory of `service`, if it is there.
@@ -155,6 +168,57 @@ impl<'a> Changes<'a> {
             Some(path) if self.is_initial_value(service, path) => self.origin_in_full(file),
             _ => Origin::Link,
         }
+    }
+
+    pub fn sensitivity(
+        &self,
+        name: &ServiceName,
+        service: &ServiceManifest,
+        file: &FileEntry,
+    ) -> Sensitivity {
+        let release = &*self.bundle.manifest;
+        let is_private = file.mode & 0o004 == 0 || is_masked(release, file);
+        let is_source = matches!(
+            self.bundle.contents.get(&file.sha256),
+            Some(Content::Source(_))
+        );
+        let is_verbatim = is_source
+            || !(release.is_template(&file.path) || has_masked_copy(release, file))
+                && relative(name, file).is_some_and(|path| !is_generated(name, service, path));
+        match (is_private, is_verbatim) {
+            (false, true) => Sensitivity::Verbatim,
+            (false, false) => Sensitivity::Rendered,
+            (true, true) => Sensitivity::Private,
+            (true, false) => Sensitivity::Secret,
+        }
+    }
+
+    /// The patch from the base's version of a large file, if the bundle has the chunk lists of both.
+    pub fn patch(&self, service: &ServiceName, file: &FileEntry) -> Option<Patch> {
+        let old = (self.base_files.get(&file.path))
+            .filter(|_| file.size >= chunk_list::MIN_FILE_BYTES)?;
+        // The machine's copy is the application's data, and the result would not be verified.
+        if relative(service, file).is_some_and(|path| self.is_initial_value(service, path)) {
+            return None;
+        }
+        let chunks = |release: &Release, file: &FileEntry| {
+            let list = chunk_list::recorded(release, &file.sha256)?;
+            match self.bundle.contents.get(&list)? {
+                Content::Bytes(bytes) => Some(bytes.as_chunks::<16>().0),
+                Content::Source(_) | Content::Kept => None,
+            }
+        };
+        let patch = Patch::between(
+            chunks(self.base?, old)?,
+            chunks(&self.bundle.manifest, file)?,
+        );
+        patch.filter(|patch| patch.size() == file.size)
+    }
+
+    /// Whether `service` has exactly the files that it has in the base.
+    pub fn has_same_files(&self, name: &ServiceName, service: &ServiceManifest) -> bool {
+        let old = self.base.and_then(|base| base.services.get(name));
+        old.is_some_and(|old| *old.files == *service.files)
     }
 
     /// The files of the base release that may hold a secret and that the bundle replaces or lacks.

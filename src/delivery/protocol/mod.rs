@@ -1,10 +1,12 @@
 //! The controller's side of the exchange with the receiver, over any courier.
 
 mod directories;
+mod encoder;
 mod hints;
 mod layout;
 pub(super) mod message;
 mod parser;
+mod patch;
 pub(super) mod plan;
 pub(super) mod prepared;
 pub(super) mod query;

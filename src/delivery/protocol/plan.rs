@@ -13,9 +13,11 @@
 //! unchanged. `mode` has the format of `stat -c %f`. A directory has the type `c`, without
 //! permission bits if none are declared, and an absent file `e`. A missing value is `-`. No value contains a tab or a newline.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
+use std::ops::Range;
 
+use super::directories::relative;
 use super::layout::{DiskFile, on_disk};
 use crate::mesh::Owner;
 use crate::state::manifest::{FileEntry, Manifest, ServiceManifest, Step};
@@ -38,6 +40,16 @@ pub(super) struct Plan {
     pub sums: Vec<u8>,
     /// `manifest.json`.
     pub manifest: Vec<u8>,
+    pub sections: BTreeMap<ServiceName, Section>,
+}
+
+/// The place of a service's lines, in bytes.
+#[derive(Debug, Clone)]
+pub(super) struct Section {
+    /// Its `F` lines.
+    pub plan: Range<usize>,
+    /// The checksums of the files in its directory.
+    pub sums: Range<usize>,
 }
 
 impl Plan {
@@ -51,9 +63,12 @@ impl Plan {
         }
         let mut installs = String::new();
         let mut sums = String::new();
+        let mut sections = BTreeMap::new();
         for (name, service) in &manifest.services {
+            let (plan_start, mut sums_start) = (plan.len(), None);
             for file in &service.files {
                 let owner = owner_of(file)?;
+                sums_start = relative(name, file).and(sums_start.or(Some(sums.len())));
                 let mode = format!("{:x}", 0o100_000 | u32::from(file.mode));
                 let path = &file.path;
                 for DiskFile {
@@ -79,6 +94,11 @@ impl Plan {
                     let _ = writeln!(installs, "D\t{mode}\t{owner}\t-\t{name}\t{path}");
                 }
             }
+            let section = Section {
+                plan: plan_start..plan.len(),
+                sums: sums_start.unwrap_or(sums.len())..sums.len(),
+            };
+            sections.insert(name.clone(), section);
         }
         plan.push_str(&installs);
         let manifest = manifest.canonical();
@@ -88,6 +108,7 @@ impl Plan {
             plan: plan.into_bytes(),
             sums: sums.into_bytes(),
             manifest,
+            sections,
         })
     }
 }

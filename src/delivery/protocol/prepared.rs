@@ -1,13 +1,15 @@
 //! Computes the arguments, archives and time limits of a request before connecting.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use super::directories::Changes;
-use super::layout::batches;
+use super::layout::{Batches, skippable, verified_ranges};
 use super::message::ArchiveKind;
 use super::plan::Plan;
 use super::request::{Request, SendFields};
 use super::tar::Tar;
+use crate::delivery::compression::FrameCache;
 use crate::delivery::courier::{QueryMode, QueryRequest, SendRequest};
 use crate::delivery::inspect::Inspection;
 use crate::delivery::receipt::{FailedStep, Failure, failure};
@@ -18,8 +20,10 @@ use crate::types::Digest;
 /// The slowest accepted hashing speed on a machine, in bytes per second.
 const MIN_HASH_RATE: u64 = 8 * 1024 * 1024;
 
-/// The directory for unpacking, relative to the machine's root.
-const UNPACK_DIR: &str = "run/new";
+/// An archive up to this size follows the script without waiting for the machine's request, which saves a round trip.
+const MAX_EARLY_BYTES: u64 = 256 * 1024;
+/// Opening a file counts as hashing this many bytes.
+const BYTES_PER_FILE: u64 = 1024;
 
 /// The room for a rollback's own records, and the most that is added for installed files.
 const MIN_RESERVE_BYTES: u64 = 128 * 1024;
@@ -39,6 +43,10 @@ pub(in crate::delivery) struct Exchange {
     pub sync_timeout: Duration,
     /// How long a prepared machine waits for the controller. Zero: it does not wait.
     pub pause: Duration,
+    /// Whether a send may leave the files of unchanged services unverified.
+    pub skips_unchanged: bool,
+    /// Shared with the sends to other machines.
+    pub frames: Option<Arc<FrameCache>>,
 }
 
 impl Exchange {
@@ -54,14 +62,43 @@ impl Exchange {
     }
 }
 
-pub(in crate::delivery) struct PreparedSend {
+/// The inputs from which a send's archives are laid out.
+pub(in crate::delivery) struct Payload<'a> {
+    request: &'a SendRequest,
+    plan: Plan,
+    changes: Changes<'a>,
+}
+
+fn refused(cause: impl ToString) -> Failure {
+    failure(FailedStep::Source, cause.to_string())
+}
+
+impl<'a> Payload<'a> {
+    /// Fails on an invalid owner.
+    pub(in crate::delivery) fn new(request: &'a SendRequest) -> Result<Self, Failure> {
+        Ok(Self {
+            request,
+            plan: Plan::of(&request.bundle.manifest).map_err(refused)?,
+            changes: Changes::new(&request.bundle, request.base.as_deref()),
+        })
+    }
+
+    pub(super) fn archive(&self, kind: ArchiveKind) -> std::io::Result<Tar<'_>> {
+        Tar::lay_out(&self.request.bundle, &self.plan, &self.changes, kind)
+    }
+}
+
+pub(in crate::delivery) struct PreparedSend<'a> {
     launch: Launch,
-    /// The request and the receiver.
+    /// The request.
     pub(super) script: String,
-    /// The archive of changed files.
-    pub(super) delta: Tar,
-    /// The archive of all files.
-    pub(super) all: Tar,
+    pub(super) payload: &'a Payload<'a>,
+    /// The archive that the machine requests if it has the expected release. There is none if that is the new one.
+    pub(super) expected: Option<(ArchiveKind, Tar<'a>)>,
+    /// Whether that archive follows a compressed script at once.
+    pub(super) is_early: bool,
+    pub(super) frames: Option<Arc<FrameCache>>,
+    hashing: Duration,
     /// The time allowed for everything except the transfer.
     pub(super) steps: Duration,
 }
@@ -83,27 +120,40 @@ fn texts<T: ToString>(items: impl IntoIterator<Item = T>) -> Vec<String> {
     items.into_iter().map(|item| item.to_string()).collect()
 }
 
-impl PreparedSend {
-    /// Fails on an invalid owner or path.
+impl<'a> PreparedSend<'a> {
+    /// Fails on an invalid path.
     pub(in crate::delivery) fn new(
-        request: &SendRequest,
+        payload: &'a Payload<'a>,
         exchange: &Exchange,
     ) -> Result<Self, Failure> {
-        let refused = |cause: String| failure(FailedStep::Source, cause);
+        let (request, plan, changes) = (payload.request, &payload.plan, &payload.changes);
         let manifest = &request.bundle.manifest;
-        let plan = Plan::of(manifest).map_err(|error| refused(error.to_string()))?;
         let base = request.base.as_deref();
-        let changes = Changes::new(&request.bundle, base);
-        let lay_out = |kind| {
-            Tar::lay_out(&request.bundle, &plan, &changes, kind, UNPACK_DIR)
-                .map_err(|error| refused(error.to_string()))
+        let expected = match base {
+            Some(base) if base.digest() == request.bundle.digest => None,
+            Some(_) => Some(ArchiveKind::Delta),
+            None => Some(ArchiveKind::All),
         };
-        let (delta, all) = (lay_out(ArchiveKind::Delta)?, lay_out(ArchiveKind::All)?);
+        let expected = expected.map(|kind| payload.archive(kind).map(|tar| (kind, tar)));
+        let expected = expected.transpose().map_err(refused)?;
+        let early = match &expected {
+            Some((ArchiveKind::Delta, tar)) if tar.size <= MAX_EARLY_BYTES => "delta",
+            Some((ArchiveKind::All, tar)) if tar.size <= MAX_EARLY_BYTES => "all",
+            _ => "",
+        };
+        let skipped = match exchange.skips_unchanged && !request.take_over {
+            true => skippable(manifest, changes),
+            false => Vec::new(),
+        };
+        let sizes = manifest
+            .files()
+            .map(|file| file.size.saturating_add(BYTES_PER_FILE));
+        let hashing = sizes.fold(0, u64::saturating_add) / MIN_HASH_RATE;
         let migrations = manifest.migrations().iter();
         let fields = Request {
             digest: Some(request.bundle.digest),
             sums: Some(Digest::of(&plan.sums)),
-            batches: batches(manifest, Some(&changes)),
+            batches: Batches::of(manifest, Some((changes, plan))),
             send: SendFields {
                 token: request.token.to_string(),
                 replaces: texts(&request.replaces),
@@ -112,8 +162,10 @@ impl PreparedSend {
                 kept: texts(changes.kept.keys()),
                 changed: texts(changes.kept.values().flatten()),
                 closing: texts(changes.closing_providers()),
-                delta_size: delta.size,
-                full_size: all.size,
+                patches: expected.iter().flat_map(|(_, tar)| tar.patches()).collect(),
+                verified: verified_ranges(plan, &skipped),
+                skipped: texts(skipped),
+                early,
                 declared_modes: texts(manifest.declared_modes()),
                 migrations: texts(migrations.map(|(name, limit)| format!("{name}:{limit}"))),
                 has_owners: manifest.files().any(|file| file.owner.is_some()),
@@ -128,13 +180,16 @@ impl PreparedSend {
             .saturating_add(base.map_or(0, |base| command_seconds(base)))
             .saturating_mul(2)
             .saturating_add(manifest.migrations().values().sum())
-            .saturating_add((all.size / MIN_HASH_RATE).saturating_mul(4));
+            .saturating_add(hashing.saturating_mul(4));
         let waits = exchange.sync_timeout.saturating_mul(SYNCS_PER_SEND) + exchange.pause;
         Ok(Self {
             launch: fields.launch(&request.target.node),
             script: fields.script(&request.target.node),
-            delta,
-            all,
+            payload,
+            expected,
+            is_early: !early.is_empty(),
+            frames: exchange.frames.clone(),
+            hashing: Duration::from_secs(hashing),
             steps: Duration::from_secs(seconds).saturating_add(waits),
         })
     }
@@ -145,7 +200,7 @@ impl PreparedSend {
 
     /// The time allowed for verifying checksums, during which the machine is silent.
     pub(in crate::delivery) fn hashing(&self) -> Duration {
-        Duration::from_secs(self.all.size / MIN_HASH_RATE)
+        self.hashing
     }
 }
 
@@ -154,8 +209,9 @@ impl PreparedSend {
 /// # Errors
 /// Fails if a file has an invalid owner or a path that cannot be archived.
 pub fn transfer_size(request: &SendRequest) -> Result<(u64, u64), Failure> {
-    let prepared = PreparedSend::new(request, &Exchange::default())?;
-    Ok((prepared.delta.files, prepared.delta.content))
+    let payload = Payload::new(request)?;
+    let delta = payload.archive(ArchiveKind::Delta).map_err(refused)?;
+    Ok((delta.files, delta.content))
 }
 
 /// The command and the script for a query. Fails if the expected release has an invalid owner.
@@ -178,7 +234,7 @@ pub(in crate::delivery) fn query(
             Request {
                 digest: Some(release.digest()),
                 sums: Some(Digest::of(&plan.sums)),
-                batches: batches(release, None),
+                batches: Batches::of(release, None),
                 ..exchange.request("peek", sender)
             }
         }

@@ -4,15 +4,20 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
 use std::time::{Duration, Instant};
 
+use zeroize::Zeroizing;
+
+use super::encoder::WRITE_BYTES;
 use super::hints::{failure_hint, login_hint, removal_hint};
 use super::message::{ErrorCode, Message, sanitize};
 use super::parser::Parser;
+use super::tar::Tar;
+use crate::delivery::compression::Codec;
 use crate::delivery::courier::Progress;
 use crate::delivery::detail;
-use crate::delivery::link::{Link, upload};
+use crate::delivery::link::{Link, upload_framed};
 use crate::delivery::receipt::{FailedStep, Failure, failure};
 use crate::delivery::redact::Secrets;
-use crate::delivery::script::READY;
+use crate::delivery::script::{READS, READY, framed_receiver};
 use crate::state::manifest::Manifest;
 use crate::types::ServiceName;
 
@@ -35,8 +40,14 @@ pub(super) enum ReadError {
 /// Reads the messages of a send or query.
 pub(super) struct MessageReader<'a> {
     pub link: &'a mut dyn Link,
-    /// The script, until the machine has requested it.
+    /// The request, until the machine has asked for the script.
     script: Option<&'a str>,
+    /// The format that the machine decompresses.
+    pub codec: Option<Codec>,
+    /// The archive to write directly after a compressed script.
+    pub early: Option<&'a Tar<'a>>,
+    /// The part of that archive for which the link had no room, once the rest is written.
+    pub unsent: Option<Zeroizing<Vec<u8>>>,
     /// The codes of the failure that is reported next.
     codes: BTreeSet<ErrorCode>,
     parser: Parser,
@@ -69,6 +80,9 @@ impl<'a> MessageReader<'a> {
         Self {
             link,
             script: Some(script),
+            codec: None,
+            early: None,
+            unsent: None,
             codes: BTreeSet::new(),
             parser: Parser::default(),
             buffer: vec![0; 32 * 1024],
@@ -88,12 +102,16 @@ impl<'a> MessageReader<'a> {
     pub(super) fn next(&mut self) -> Result<Message, ReadError> {
         loop {
             let message = self.message()?;
-            if matches!(&message, Message::Noise(line) if line == READY)
-                && let Some(script) = self.script.take()
-            {
-                let deadline = self.end.min(Instant::now() + self.idle_timeout);
-                upload(self.link, script, deadline).map_err(|_| ReadError::TimedOut)?;
-                continue;
+            if let (Message::Noise(line), Some(request)) = (&message, self.script) {
+                if let Some(program) = line.strip_prefix(READS) {
+                    self.codec = Codec::of_program(program);
+                    continue;
+                }
+                if line == READY {
+                    self.script = None;
+                    self.upload(request)?;
+                    continue;
+                }
             }
             match message.redacted(self.secrets) {
                 Message::Code(code) => {
@@ -123,6 +141,32 @@ impl<'a> MessageReader<'a> {
                 other => return Ok(other),
             }
         }
+    }
+
+    fn upload(&mut self, request: &str) -> Result<(), ReadError> {
+        let deadline = self.end.min(Instant::now() + self.idle_timeout);
+        let script = framed_receiver(request, self.codec).map_err(ReadError::Link)?;
+        upload_framed(self.link, &script, deadline).map_err(|_| ReadError::TimedOut)?;
+        let Some(tar) = self.early.filter(|_| self.codec.is_some()) else {
+            return Ok(());
+        };
+        let capacity = usize::try_from(tar.size).unwrap_or(0) + WRITE_BYTES;
+        let mut wire = Zeroizing::new(Vec::with_capacity(capacity));
+        let encoded = tar.stream(self.codec, None, &mut |bytes, _| {
+            wire.extend_from_slice(bytes);
+            Ok(())
+        });
+        // An error recurs, and is reported, when the machine requests the archive.
+        if encoded.is_ok() {
+            // The script may print before it reads, so this must not wait for room.
+            while !wire.is_empty()
+                && let Ok(count @ 1..) = self.link.write_some(&wire, deadline)
+            {
+                wire.drain(..count);
+            }
+            self.unsent = Some(wire);
+        }
+        Ok(())
     }
 
     fn message(&mut self) -> Result<Message, ReadError> {

@@ -3,7 +3,8 @@
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use crate::delivery::script::{Launch, quote, receive_script};
+use super::layout::Batches;
+use crate::delivery::script::{Launch, quote};
 use crate::mesh::Node;
 use crate::types::Digest;
 
@@ -25,8 +26,8 @@ pub(super) struct Request {
     pub digest: Option<Digest>,
     /// The digest of its `sums` file.
     pub sums: Option<Digest>,
-    /// Its files, as [`super::layout::batches`] groups them.
-    pub batches: String,
+    /// Its files.
+    pub batches: Batches,
     /// The further work of a probe, and the list that limits it.
     pub inspection: (&'static str, Vec<String>),
     pub send: SendFields,
@@ -47,8 +48,14 @@ pub(super) struct SendFields {
     pub changed: Vec<String>,
     /// The providers that close an account before other services are prepared.
     pub closing: Vec<String>,
-    pub delta_size: u64,
-    pub full_size: u64,
+    /// The [patches](super::patch::Patch::line) in the delta archive.
+    pub patches: Vec<String>,
+    /// The unchanged services whose directories a delta does not verify.
+    pub skipped: Vec<String>,
+    /// The ranges of `sums` that it then verifies.
+    pub verified: Vec<String>,
+    /// The archive that may follow a compressed script at once, `delta` or `all`. The receiver must request it first.
+    pub early: &'static str,
     /// The installed paths with an explicit mode.
     pub declared_modes: Vec<String>,
     /// `SERVICE:TIMEOUT` for each migration that runs on this machine.
@@ -69,7 +76,7 @@ impl Request {
         }
     }
 
-    /// The fields, followed by the receiver.
+    /// The assignments that precede the receiver.
     pub fn script(&self, node: &Node) -> String {
         let send = &self.send;
         let release = |digest: Option<Digest>| digest.map_or("-".to_owned(), |d| d.to_string());
@@ -86,7 +93,9 @@ impl Request {
             ("sync_timeout", seconds(self.sync_timeout)),
             ("digest", release(self.digest)),
             ("sums", release(self.sums)),
-            ("batches", self.batches.clone()),
+            ("batches", self.batches.listed.clone()),
+            ("indexed", self.batches.indexed.clone()),
+            ("unindexed", self.batches.unindexed.clone()),
             ("inspection", self.inspection.0.to_owned()),
             ("subjects", self.inspection.1.join("\n")),
             ("token", send.token.clone()),
@@ -96,8 +105,10 @@ impl Request {
             ("kept", send.kept.join(" ")),
             ("changed", send.changed.join("\n")),
             ("closing", send.closing.join(" ")),
-            ("delta_size", send.delta_size.to_string()),
-            ("full_size", send.full_size.to_string()),
+            ("patches", send.patches.join("\n")),
+            ("skipped", send.skipped.join(" ")),
+            ("verified", send.verified.join("\n")),
+            ("early", send.early.to_owned()),
             ("declared_modes", send.declared_modes.join("\n")),
             ("migrations", send.migrations.join("\n")),
             ("has_owners", u8::from(send.has_owners).to_string()),
@@ -106,7 +117,7 @@ impl Request {
         ] {
             let _ = writeln!(script, "request_{name}={}", quote(&value));
         }
-        let _ = write!(script, "{END}\n{}", receive_script());
+        let _ = writeln!(script, "{END}");
         script
     }
 }

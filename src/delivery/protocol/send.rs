@@ -11,7 +11,8 @@ use std::time::{Duration, Instant};
 use super::message::{ArchiveKind, FinalStatus, Message};
 use super::prepared::PreparedSend;
 use super::reader::{MessageReader, ReadError};
-use super::tar::{StreamError, Tar};
+use super::tar::{StreamError, TRAILER_BYTES, Tar};
+use crate::delivery::compression::FrameCache;
 use crate::delivery::courier::{Progress, SendRequest};
 use crate::delivery::link::Link;
 use crate::delivery::receipt::{Applied, FailedStep, Failure, Outcome, failure};
@@ -36,7 +37,7 @@ struct Received {
 pub(in crate::delivery) fn send(
     link: &mut dyn Link,
     request: &SendRequest,
-    prepared: &PreparedSend,
+    prepared: &PreparedSend<'_>,
     timeout: Duration,
     on_prepared: &dyn Fn(&BTreeSet<ServiceName>) -> Result<(), String>,
     on_progress: &mut dyn FnMut(Progress),
@@ -52,6 +53,8 @@ pub(in crate::delivery) fn send(
         on_progress,
     );
     reader.wanted = Some(&request.bundle.manifest);
+    let expected = prepared.expected.as_ref();
+    reader.early = expected.filter(|_| prepared.is_early).map(|(_, tar)| tar);
     let mut received = Received::default();
     // Whether the machine can make changes without requesting more files.
     let mut may_act = request
@@ -61,7 +64,9 @@ pub(in crate::delivery) fn send(
     let mut wants = Vec::new();
     let mut veto = None;
     loop {
-        let message = match reader.next() {
+        let next = reader.next();
+        may_act |= reader.unsent.as_ref().is_some_and(|rest| rest.is_empty());
+        let message = match next {
             Ok(message) => message,
             Err(read_error) => {
                 let is_over = matches!(read_error, ReadError::Ended);
@@ -84,14 +89,21 @@ pub(in crate::delivery) fn send(
                     );
                 }
                 wants.push(want);
-                let tar = match want {
-                    ArchiveKind::Delta => &prepared.delta,
-                    ArchiveKind::All => &prepared.all,
+                let is_expected = expected.is_some_and(|(kind, _)| *kind == want);
+                let frames = prepared.frames.as_deref();
+                let mut send = |tar: &Tar<'_>| {
+                    transfer(&mut reader, tar, frames, timeout).map(|()| (tar.content, tar.files))
                 };
-                match transfer(&mut reader, tar, timeout) {
-                    Ok(()) => {
-                        received.applied.bytes = received.applied.bytes.saturating_add(tar.content);
-                        received.applied.files = received.applied.files.saturating_add(tar.files);
+                let sent = match expected.filter(|_| is_expected) {
+                    Some((_, tar)) => send(tar),
+                    None => (prepared.payload.archive(want))
+                        .map_err(|error| TransferError::Source(error.to_string()))
+                        .and_then(|tar| send(&tar)),
+                };
+                match sent {
+                    Ok((bytes, files)) => {
+                        received.applied.bytes = received.applied.bytes.saturating_add(bytes);
+                        received.applied.files = received.applied.files.saturating_add(files);
                         may_act = true;
                     }
                     // A rollback asks for files too.
@@ -172,7 +184,8 @@ enum TransferError {
 
 fn transfer(
     reader: &mut MessageReader<'_>,
-    tar: &Tar,
+    tar: &Tar<'_>,
+    frames: Option<&FrameCache>,
     timeout: Duration,
 ) -> Result<(), TransferError> {
     let seconds = tar.size / MIN_TRANSFER_RATE;
@@ -180,21 +193,25 @@ fn transfer(
     let end = begun + timeout + Duration::from_secs(seconds);
     let mut sent = 0_u64;
     let (link, on_progress) = (&mut *reader.link, &mut *reader.on_progress);
-    let streamed = tar.stream(&mut |bytes| {
-        sent = sent.saturating_add(u64::try_from(bytes.len()).unwrap_or(0));
+    let mut write = |bytes: &[u8], position: u64| -> io::Result<()> {
+        sent = position;
         link.write(bytes, end.min(Instant::now() + timeout))?;
         on_progress(Progress::Sent {
             bytes: sent,
             of: tar.size,
         });
         Ok(())
-    });
+    };
+    let streamed = match reader.unsent.take() {
+        Some(rest) => write(&rest, tar.size).map_err(StreamError::Link),
+        None => tar.stream(reader.codec, frames, &mut write),
+    };
     reader.end += begun.elapsed();
     streamed.map_err(|error| match error {
         StreamError::Source(cause) => TransferError::Source(cause),
         StreamError::Link(error) => TransferError::Link {
             error,
-            at_the_end: sent >= tar.size,
+            at_the_end: sent.saturating_add(TRAILER_BYTES) >= tar.size,
         },
     })
 }
@@ -331,7 +348,7 @@ mod tests {
     }
 
     /// One file of 100,000 bytes, which takes several writes.
-    fn tar() -> Tar {
+    fn bundle() -> Bundle {
         let bytes = vec![b'x'; 100_000];
         let sha256 = Digest::of(&bytes);
         let file = FileEntry {
@@ -348,7 +365,7 @@ mod tests {
         };
         let sample = Sample::of(&[]).sent("m0", vec![("web", web)]);
         let manifest = Arc::clone(&sample.fleet["m0"].sent.as_ref().unwrap().manifest);
-        let bundle = Bundle {
+        Bundle {
             digest: manifest.digest(),
             contents: BTreeMap::from([(sha256, Content::Bytes(Arc::new(bytes.into())))]),
             manifest,
@@ -356,15 +373,15 @@ mod tests {
             shut_out: BTreeSet::new(),
             said_gone: BTreeSet::new(),
             former_roots: BTreeSet::new(),
-        };
-        let plan = Plan::of(&bundle.manifest).unwrap();
-        let changes = super::super::directories::Changes::new(&bundle, None);
-        Tar::lay_out(&bundle, &plan, &changes, ArchiveKind::All, "new").unwrap()
+        }
     }
 
     #[test]
     fn broken_transfer_is_refused_except_on_last_write() {
-        let tar = tar();
+        let bundle = bundle();
+        let plan = Plan::of(&bundle.manifest).unwrap();
+        let changes = super::super::directories::Changes::new(&bundle, None);
+        let tar = Tar::lay_out(&bundle, &plan, &changes, ArchiveKind::All).unwrap();
         let minute = Duration::from_secs(60);
         let mut clone_socket = Vec::new();
         for pieces in 0.. {
@@ -373,7 +390,7 @@ mod tests {
             let end = Instant::now() + minute;
             let mut reader =
                 MessageReader::new(&mut link, "", minute, end, &secrets, &mut on_progress);
-            let Err(cut) = transfer(&mut reader, &tar, minute) else {
+            let Err(cut) = transfer(&mut reader, &tar, None, minute) else {
                 break;
             };
             let TransferError::Link { error, at_the_end } = cut else {

@@ -1,28 +1,34 @@
-//! The archive of a send. It is laid out first, so that its exact size can be announced, and then streamed.
+//! The archive of a send. It is laid out first, so that its size is known, and then streamed.
 //!
 //! Source files are never held in memory. If one has changed since it was composed, the stream stops early, so the
 //! machine cannot accept it. Unchanged files are hard links into the current release, so one `tar` process builds the
 //! whole new release. In a large release their headers would be most of the archive, so the script links them instead.
 
+use std::borrow::Cow;
 use std::collections::BTreeSet;
-use std::io::{self, Read};
-use std::sync::Arc;
+use std::io::{self, Read, SeekFrom};
 
-use camino::Utf8PathBuf;
+use camino::Utf8Path;
 use tar::{Builder, EntryType, Header};
-use zeroize::Zeroizing;
 
-use super::directories::{Changes, Origin};
+use super::directories::{Changes, Origin, Sensitivity};
+use super::encoder::{Context, Encoder, Output};
 use super::layout::{is_large, on_disk};
 use super::message::ArchiveKind;
+use super::patch::Patch;
 use super::plan::Plan;
+use crate::delivery::compression::{Codec, FrameCache};
 use crate::state::bundle::{Bundle, Content};
 use crate::state::manifest::FileEntry;
 use crate::types::{AbsolutePath, Digest, Hasher, ServiceName};
 
+/// The directory for unpacking, relative to the machine's root.
+const UNPACK_DIR: &str = "run/new";
 const BLOCK: u64 = 512;
 const END: [u8; 1024] = [0; 1024];
-const CHUNK: usize = 64 * 1024;
+/// The most that follows the last file's content.
+pub(super) const TRAILER_BYTES: u64 = 3 * BLOCK;
+const READ_BYTES: usize = 64 * 1024;
 
 #[derive(Debug)]
 pub(super) enum StreamError {
@@ -32,24 +38,89 @@ pub(super) enum StreamError {
     Link(io::Error),
 }
 
-enum Part {
-    Header(Vec<u8>),
-    Bytes(Arc<Zeroizing<Vec<u8>>>),
-    Source {
-        from: Utf8PathBuf,
-        sha256: Digest,
-        size: u64,
-    },
-    Small(Vec<u8>),
+enum Body<'a> {
+    Directory,
+    Link(EntryType, String),
+    Bytes(Cow<'a, [u8]>),
+    Source(&'a Utf8Path, &'a FileEntry),
 }
 
-impl Part {
-    fn size(&self) -> u64 {
-        match self {
-            Self::Header(bytes) | Self::Small(bytes) => length(bytes),
-            Self::Bytes(bytes) => length(bytes),
-            Self::Source { size, .. } => *size,
+struct Entry<'a> {
+    /// Relative to [`UNPACK_DIR`].
+    path: Cow<'a, str>,
+    mode: u16,
+    body: Body<'a>,
+    /// Limits the body to the parts that the machine lacks.
+    patch: Option<Patch>,
+    context: Context,
+}
+
+impl<'a> Entry<'a> {
+    fn metadata(path: impl Into<Cow<'a, str>>, body: Body<'a>) -> Self {
+        let is_directory = matches!(body, Body::Directory);
+        Self {
+            path: path.into(),
+            mode: if is_directory { 0o755 } else { 0o600 },
+            body,
+            patch: None,
+            context: Context::Metadata,
         }
+    }
+
+    fn link(path: Cow<'a, str>, kind: EntryType, target: String) -> Self {
+        Self {
+            context: Context::Machine,
+            ..Self::metadata(path, Body::Link(kind, target))
+        }
+    }
+
+    fn size(&self) -> u64 {
+        match (&self.patch, &self.body) {
+            (Some(patch), _) => patch.sent().map(|range| range.end - range.start).sum(),
+            (None, Body::Bytes(bytes)) => length(bytes),
+            (None, Body::Source(_, file)) => file.size,
+            (None, Body::Directory | Body::Link(..)) => 0,
+        }
+    }
+
+    fn header(&self) -> io::Result<Vec<u8>> {
+        let kind = match self.body {
+            Body::Directory => EntryType::Directory,
+            Body::Link(kind, _) => kind,
+            Body::Bytes(_) | Body::Source(..) => EntryType::Regular,
+        };
+        // The machine must be able to read a patch, and sets the mode of the result.
+        let mut header = blank(kind, self.patch.as_ref().map_or(self.mode, |_| 0o600));
+        header.set_size(self.size());
+        let path = format!("{UNPACK_DIR}/{}", self.path);
+        let mut builder = Builder::new(Vec::new());
+        match &self.body {
+            Body::Link(_, target) => builder.append_link(&mut header, path, target)?,
+            _ => builder.append_data(&mut header, path, io::empty())?,
+        }
+        let mut bytes = builder.into_inner()?;
+        bytes.truncate(bytes.len().saturating_sub(END.len()));
+        Ok(bytes)
+    }
+
+    fn stream(&self, encoder: &mut Encoder<'_>) -> Result<(), StreamError> {
+        encoder.enter(self.context).map_err(StreamError::Link)?;
+        let out = &mut |bytes: &[u8]| encoder.write(bytes).map_err(StreamError::Link);
+        let unarchivable = |error: io::Error| StreamError::Source(error.to_string());
+        out(&self.header().map_err(unarchivable)?)?;
+        match (&self.body, &self.patch) {
+            (Body::Directory | Body::Link(..), _) => {}
+            (Body::Bytes(bytes), None) => out(bytes)?,
+            (Body::Bytes(bytes), Some(patch)) => {
+                stream_parts(&self.path, Ok(io::Cursor::new(&**bytes)), patch, out)?;
+            }
+            (Body::Source(from, file), None) => stream_source(from, file.sha256, file.size, out)?,
+            (Body::Source(from, _), Some(patch)) => {
+                stream_parts(from.as_str(), std::fs::File::open(from), patch, out)?;
+            }
+        }
+        let pad = usize::try_from(padding(self.size())).unwrap_or(0);
+        out(END.get(..pad).unwrap_or_default())
     }
 }
 
@@ -62,9 +133,10 @@ fn padding(size: u64) -> u64 {
 }
 
 /// The layout of an archive.
-pub(super) struct Tar {
-    parts: Vec<Part>,
-    /// The size of the archive, in bytes.
+#[derive(Default)]
+pub(super) struct Tar<'a> {
+    entries: Vec<Entry<'a>>,
+    /// The size of the archive before compression, in bytes.
     pub size: u64,
     /// The size of the file contents, in bytes.
     pub content: u64,
@@ -72,33 +144,82 @@ pub(super) struct Tar {
     pub files: u64,
 }
 
-impl Tar {
-    /// Lays out `bundle` under `into`, relative to the machine's root. In a delta, unchanged files become hard
-    /// links or stay in their directory. Contents that the controller lacks are omitted. Fails if a path cannot be archived.
+impl<'a> Tar<'a> {
+    /// In a delta, unchanged files become hard links or stay in their directory, and large files become patches.
+    /// Contents that the controller lacks are omitted. Fails if a path cannot be archived.
     pub(super) fn lay_out(
-        bundle: &Bundle,
-        plan: &Plan,
+        bundle: &'a Bundle,
+        plan: &'a Plan,
         changes: &Changes<'_>,
         kind: ArchiveKind,
-        into: &str,
     ) -> io::Result<Self> {
-        let mut tar = Self {
-            parts: Vec::new(),
-            size: length(&END),
-            content: 0,
-            files: 0,
-        };
+        let mut tar = Self::default();
+        let base = changes.base().filter(|_| kind == ArchiveKind::Delta);
+        let is_large = is_large(&bundle.manifest);
+        let old_plan = base
+            .filter(|_| is_large)
+            .and_then(|base| Plan::of(base).ok());
         // The directory is created private; this entry sets its final mode.
-        tar.header(EntryType::Directory, 0o755, 0, &format!("{into}/"))?;
-        for (name, bytes) in [
-            ("manifest.json", &plan.manifest),
-            ("plan", &plan.plan),
-            ("sums", &plan.sums),
-        ] {
-            let size = length(bytes);
-            tar.header(EntryType::Regular, 0o600, size, &format!("{into}/{name}"))?;
-            tar.push(Part::Small(bytes.clone()));
+        tar.entries.push(Entry::metadata("", Body::Directory));
+        tar.add_plan(plan, old_plan.as_ref());
+        tar.add_notes(bundle, changes);
+        tar.entries
+            .push(Entry::metadata("services/", Body::Directory));
+        for (index, (name, service)) in bundle.manifest.services.iter().enumerate() {
+            if base.is_none() || !changes.kept.contains_key(name) {
+                let path = format!("services/{name}/");
+                tar.entries.push(Entry::metadata(path, Body::Directory));
+            }
+            for entry in &service.files {
+                match (base, changes.origin_in_delta(name, entry)) {
+                    (None, _) | (_, Origin::Send) => {
+                        let context = match changes.sensitivity(name, service, entry) {
+                            Sensitivity::Verbatim => Context::Service(index),
+                            Sensitivity::Rendered => Context::Machine,
+                            Sensitivity::Private => Context::Private(tar.entries.len()),
+                            Sensitivity::Secret => Context::Secret,
+                        };
+                        let patch = base.and_then(|_| changes.patch(name, entry));
+                        tar.add_file(entry, bundle.contents.get(&entry.sha256), patch, context);
+                    }
+                    (Some(base), origin) if !is_large => {
+                        for file in on_disk(entry).filter(|f| f.origin(origin) == Origin::Link) {
+                            let target = format!("releases/{}/{}", base.digest(), file.path);
+                            (tar.entries).push(Entry::link(file.path, EntryType::Link, target));
+                        }
+                    }
+                    (Some(_), Origin::Link | Origin::Keep) => {}
+                }
+            }
         }
+        tar.entries.sort_by_key(|entry| entry.context);
+        tar.size = length(&END);
+        for entry in &tar.entries {
+            let size = entry.size().saturating_add(padding(entry.size()));
+            tar.size = (tar.size).saturating_add(size.saturating_add(length(&entry.header()?)));
+        }
+        Ok(tar)
+    }
+
+    fn add_plan(&mut self, plan: &'a Plan, old: Option<&Plan>) {
+        for (name, new, old) in [
+            (
+                "manifest.json",
+                &plan.manifest,
+                old.map(|old| &old.manifest),
+            ),
+            ("plan", &plan.plan, old.map(|old| &old.plan)),
+            ("sums", &plan.sums, old.map(|old| &old.sums)),
+        ] {
+            self.entries.push(Entry {
+                patch: old.and_then(|old| Patch::of_metadata(old, new)),
+                ..Entry::metadata(name, Body::Bytes(new.as_slice().into()))
+            });
+        }
+    }
+
+    /// Adds the files that apply to this send only.
+    fn add_notes(&mut self, bundle: &Bundle, changes: &Changes<'_>) {
         let names = |services: &BTreeSet<ServiceName>| {
             let names: Vec<&str> = services.iter().map(ServiceName::as_str).collect();
             names.join(" ")
@@ -116,115 +237,62 @@ impl Tar {
             (".former", former.collect::<Vec<_>>().join("\n")),
         ] {
             if !text.is_empty() {
-                let text = text + "\n";
-                let path = format!("{into}/{name}");
-                tar.header(EntryType::Regular, 0o600, length(text.as_bytes()), &path)?;
-                tar.push(Part::Small(text.into_bytes()));
+                let body = Body::Bytes((text + "\n").into_bytes().into());
+                self.entries.push(Entry::metadata(name, body));
             }
         }
-        tar.header(EntryType::Directory, 0o755, 0, &format!("{into}/services/"))?;
-        let base = base.filter(|_| kind == ArchiveKind::Delta);
-        let is_large = is_large(&bundle.manifest);
-        for (name, service) in &bundle.manifest.services {
-            if base.is_none() || !changes.kept.contains_key(name) {
-                let path = format!("{into}/services/{name}/");
-                tar.header(EntryType::Directory, 0o755, 0, &path)?;
-            }
-            for entry in &service.files {
-                match (&base, changes.origin_in_delta(name, entry)) {
-                    (None, _) | (_, Origin::Send) => {
-                        tar.add(entry, bundle.contents.get(&entry.sha256), into)?;
-                    }
-                    (Some(base), origin) if !is_large => {
-                        for file in on_disk(entry).filter(|f| f.origin(origin) == Origin::Link) {
-                            let target = format!("releases/{base}/{}", file.path);
-                            tar.link(EntryType::Link, &format!("{into}/{}", file.path), &target)?;
-                        }
-                    }
-                    (Some(_), Origin::Link | Origin::Keep) => {}
-                }
-            }
-        }
-        Ok(tar)
     }
 
-    fn add(&mut self, entry: &FileEntry, content: Option<&Content>, into: &str) -> io::Result<()> {
+    fn add_file(
+        &mut self,
+        entry: &'a FileEntry,
+        content: Option<&'a Content>,
+        mut patch: Option<Patch>,
+        context: Context,
+    ) {
         for file in on_disk(entry) {
-            let path = format!("{into}/{}", file.path);
-            let part = match content {
+            let body = match content {
                 Some(Content::Bytes(target)) if file.is_link => {
-                    self.link(EntryType::Symlink, &path, &String::from_utf8_lossy(target))?;
+                    let target = String::from_utf8_lossy(target).into_owned();
+                    (self.entries).push(Entry::link(file.path, EntryType::Symlink, target));
                     continue;
                 }
-                Some(Content::Bytes(bytes)) => Part::Bytes(Arc::clone(bytes)),
-                Some(Content::Source(from)) => Part::Source {
-                    from: from.clone(),
-                    sha256: entry.sha256,
-                    size: entry.size,
-                },
+                Some(Content::Bytes(bytes)) => Body::Bytes(bytes.as_slice().into()),
+                Some(Content::Source(from)) => Body::Source(from, entry),
                 Some(Content::Kept) | None => continue,
             };
-            self.header(EntryType::Regular, file.mode & 0o7777, part.size(), &path)?;
-            self.content = self.content.saturating_add(part.size());
+            let added = Entry {
+                path: file.path,
+                mode: file.mode & 0o7777,
+                body,
+                patch: patch.take(),
+                context,
+            };
+            self.content = self.content.saturating_add(added.size());
             self.files = self.files.saturating_add(1);
-            self.push(part);
+            self.entries.push(added);
         }
-        Ok(())
     }
 
-    fn push(&mut self, part: Part) {
-        let size = part.size();
-        let padded = size.saturating_add(padding(size));
-        self.size = self.size.saturating_add(padded);
-        self.parts.push(part);
+    /// The instructions that complete the patched files, one line each.
+    pub(super) fn patches(&self) -> Vec<String> {
+        let line = |entry: &Entry<'_>| Some(entry.patch.as_ref()?.line(&entry.path, entry.mode));
+        self.entries.iter().filter_map(line).collect()
     }
 
-    fn header(&mut self, kind: EntryType, mode: u16, size: u64, path: &str) -> io::Result<()> {
-        let mut header = blank(kind, mode);
-        header.set_size(size);
-        let mut builder = Builder::new(Vec::new());
-        builder.append_data(&mut header, path, io::empty())?;
-        self.end_of(builder)
-    }
-
-    fn link(&mut self, kind: EntryType, path: &str, target: &str) -> io::Result<()> {
-        let mut header = blank(kind, 0o600);
-        header.set_size(0);
-        let mut builder = Builder::new(Vec::new());
-        builder.append_link(&mut header, path, target)?;
-        self.end_of(builder)
-    }
-
-    fn end_of(&mut self, builder: Builder<Vec<u8>>) -> io::Result<()> {
-        let mut bytes = builder.into_inner()?;
-        bytes.truncate(bytes.len().saturating_sub(END.len()));
-        bytes.shrink_to_fit();
-        self.push(Part::Header(bytes));
-        Ok(())
-    }
-
-    /// Writes the archive in chunks.
+    /// Writes the archive in its form on the wire.
     pub(super) fn stream(
         &self,
-        out: &mut dyn FnMut(&[u8]) -> io::Result<()>,
+        codec: Option<Codec>,
+        cache: Option<&FrameCache>,
+        out: Output<'_>,
     ) -> Result<(), StreamError> {
-        // Headers and small contents go out together: one packet instead of many.
-        let mut gathered = Zeroizing::new(Vec::with_capacity(CHUNK));
-        for part in &self.parts {
-            match part {
-                Part::Header(bytes) | Part::Small(bytes) => gather(&mut gathered, bytes, out)?,
-                Part::Bytes(bytes) => gather(&mut gathered, bytes, out)?,
-                Part::Source { from, sha256, size } => {
-                    source(from, *sha256, *size, &mut |bytes| {
-                        gather(&mut gathered, bytes, out)
-                    })?;
-                }
-            }
-            let pad = usize::try_from(padding(part.size())).unwrap_or(0);
-            gather(&mut gathered, END.get(..pad).unwrap_or_default(), out)?;
+        let mut encoder = Encoder::new(codec, self.size, cache, out).map_err(StreamError::Link)?;
+        for entry in &self.entries {
+            entry.stream(&mut encoder)?;
         }
-        gather(&mut gathered, &END, out)?;
-        out(&gathered).map_err(StreamError::Link)
+        encoder.write(&END).map_err(StreamError::Link)?;
+        encoder.finish().map_err(StreamError::Link)
     }
 }
 
@@ -238,23 +306,36 @@ fn blank(kind: EntryType, mode: u16) -> Header {
     header
 }
 
-fn gather(
-    gathered: &mut Vec<u8>,
-    bytes: &[u8],
-    out: &mut dyn FnMut(&[u8]) -> io::Result<()>,
+/// Streams the parts of a file that `patch` sends. If the file has changed, the machine's verification fails, and the
+/// full archive then reports the cause.
+fn stream_parts(
+    name: &str,
+    file: io::Result<impl Read + io::Seek>,
+    patch: &Patch,
+    out: &mut dyn FnMut(&[u8]) -> Result<(), StreamError>,
 ) -> Result<(), StreamError> {
-    for piece in bytes.chunks(CHUNK) {
-        if gathered.len().saturating_add(piece.len()) > CHUNK {
-            out(gathered).map_err(StreamError::Link)?;
-            gathered.clear();
+    let failed = |error: io::Error| match error.kind() {
+        io::ErrorKind::UnexpectedEof => {
+            StreamError::Source(format!("{name} changed while it was sent"))
         }
-        gathered.extend_from_slice(piece);
+        _ => StreamError::Source(format!("{name}: {error}")),
+    };
+    let mut file = file.map_err(failed)?;
+    let mut buffer = Vec::new();
+    for range in patch.sent() {
+        file.seek(SeekFrom::Start(range.start)).map_err(failed)?;
+        for start in range.clone().step_by(READ_BYTES) {
+            let left = usize::try_from(range.end - start).unwrap_or(READ_BYTES);
+            buffer.resize(left.min(READ_BYTES), 0);
+            file.read_exact(&mut buffer).map_err(failed)?;
+            out(&buffer)?;
+        }
     }
     Ok(())
 }
 
-fn source(
-    from: &Utf8PathBuf,
+fn stream_source(
+    from: &Utf8Path,
     sha256: Digest,
     size: u64,
     out: &mut dyn FnMut(&[u8]) -> Result<(), StreamError>,
@@ -264,7 +345,8 @@ fn source(
     let mut file = std::fs::File::open(from).map_err(unreadable)?;
     let mut hasher = Hasher::default();
     let mut left = size;
-    let mut buffer = vec![0; CHUNK];
+    let mut buffer =
+        vec![0; usize::try_from(size).map_or(READ_BYTES, |size| size.clamp(1, READ_BYTES))];
     loop {
         let n = file.read(&mut buffer).map_err(unreadable)?;
         let read = buffer.get(..n).unwrap_or_default();

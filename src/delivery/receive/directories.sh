@@ -135,6 +135,7 @@ reuse_directory() {
 		set_aside_written "" && true >"$record.state" || return 1
 		drifted_services="$drifted_services $svc" fresh_services="$fresh_services $svc"
 	fi
+	stop_skipping || return 1
 	find_drift "$releases/$new" "$releases/$new"
 	for path in $drift; do
 		case $path in "services/$svc/"*) ;; *) continue ;; esac

@@ -7,10 +7,10 @@ read_plan() {
 	local text="" line count=0
 	plan_services="" plan_installs="" plan_directories=""
 	[ -f "$1/plan" ] || return 1
-	# "read" is faster than cat only for short input.
+	# "read" is faster than a process only for short input. grep, which is optional, leaves out the lines of files.
 	{
 		while [ $count -lt 50 ] && IFS= read -r line; do text=$text$line$nl count=$((count + 1)); done
-		[ $count -lt 50 ] || text=$text$(cat)
+		[ $count -lt 50 ] || text=$text$(LC_ALL=C grep -av ^F || cat)
 	} <"$1/plan"
 	case $text in "plan 1$nl"*) ;; *) return 1 ;; esac
 	for line in $text; do

@@ -45,6 +45,7 @@ stage() {
 	drift=plan
 	receive_archive "$1" && select_new "$request_digest" "$staging" || return 1
 	attach_kept_directories 2>&6 || read_error || fail unpack - "$error" root-io || return
+	each_new_service has_skipped_directory || return 1
 	announce verify - 0
 	find_content_drift "$staging" "$staging"
 	drop_exempt_drift "$staging" "$staging"
@@ -139,6 +140,7 @@ build_service() {
 	[ $status = 0 ] || return 1
 	each_persistent "$releases/$new" link_path 2>&6 || read_error || fail_persist || return
 	announce verify - 0
+	stop_skipping || fail verify - "the plan is damaged" || return
 	find_content_drift "$releases/$new" "$releases/$new"
 	add_attribute_drift "$releases/$new"
 	{
@@ -185,6 +187,7 @@ print_disturbed() {
 # Lets the controller act before services are disturbed, if it asked to.
 await_controller() {
 	[ "$request_pause" != 0 ] || return 0
+	discard_early_archive
 	say "prepared$(print_disturbed)"
 	[ "$(timeout "$request_pause" head -n 1)" = activate ] || fail switch - "the controller did not confirm the activation" || return
 	request_pause=0

@@ -13,7 +13,8 @@ repair_release() {
 repair_files() {
 	announce verify - 0
 	select_new "$current" && each_new_service restore_directory
-	find_drift "$releases/$current" "$releases/$current"
+	drift=plan
+	! load_batches "$releases/$current" || find_drift "$releases/$current" "$releases/$current"
 	[ "$drift" ] || return 0
 	receive_archive all && select_new "$current" "$staging" && set_owners || return 1
 	find_content_drift "$staging" "$staging"

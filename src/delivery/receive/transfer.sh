@@ -1,30 +1,86 @@
 # Receives an archive into the staging directory, and completes it with files of the current release.
 
-transfer=""
+transfer="" corrupt_stream="the archive is truncated or corrupt"
+# The loader (script.rs) has selected the decompressor. Only with one can an archive arrive before it is requested.
+codec=${grid_codec-}
+early_archive=${codec:+$request_early}
 
+# Prints the packets of a compressed archive (protocol/encoder.rs). With $1 "delta", it reads all of them even if the
+# output is closed, so that they are not taken for the start of the next archive.
+read_packets() {
+	local size word
+	while IFS=" " read -r size word; do
+		dd bs="$size" count=1 iflag=fullblock || [ "$1" = delta ] || return 0
+		[ "$word" = more ] || return 0
+	done
+}
+# Unpacks the archive $1 from standard input, and prints any errors.
+unpack() {
+	local size
+	if [ "$codec" ]; then
+		{ read_packets "$1" | { "$codec" -dc || say "$corrupt_stream" >&3; } | tar -xpomf - -C "$root" 2>&1; } 3>&1
+	else
+		read -r size && head -c "$size" | {
+			tar -xpomf - -C "$root" 2>&1 || {
+				[ "$1" = all ] || cat >/dev/null
+				false
+			}
+		}
+	fi
+}
+# Reads an archive that arrived early and is not needed, so that the controller's next input can be read.
+discard_early_archive() {
+	[ "$early_archive" ] || return 0
+	say "want $early_archive"
+	read_packets delta >/dev/null
+	early_archive=""
+}
 # Unpacks the archive $1, "delta" or "all". Fails without a recorded failure if the full archive may still help.
 receive_archive() {
-	local size="$request_full_size"
-	[ "$1" = all ] || size=$request_delta_size
+	local unverified=""
 	[ -z "$transfer" ] || error=$({ rm -rf "$staging" && mkdir -m 700 "$staging"; } 2>&1) || fail unpack - "$error" root-io || return
 	transfer=$1
 	announce unpack - 0
+	[ "$early_archive" = "$1" ] || discard_early_archive
+	early_archive=""
 	say "want $1"
-	error=$(head -c "$size" | {
-		tar -xpomf - -C "$root" 2>&1 || {
-			# Drain the rest, so that it is not read as the start of the next archive.
-			[ "$1" = all ] || cat >/dev/null
-			false
-		}
-	}) || {
+	error=$(unpack "$1") && ! has_line "$error" "$corrupt_stream" || {
+		# If tar failed first, so did the decompressor.
+		error=${error#"$corrupt_stream$nl"}
 		# In a delta, a link target is missing, or the disk is full, which the full transfer then reports.
 		[ "$1" = delta ] || fail unpack - "${error:-tar failed}" root-io
 		return 1
 	}
 	#@ unpacked
-	case $request_batches in *"${tab}link$tab"*) ;; *) return 0 ;; esac
+	if [ "$1" = delta ]; then
+		apply_patches || return 1
+		[ "$applies_all" ] || unverified=$request_skipped
+	fi
+	load_batches "$staging" "$unverified" || {
+		[ "$1" = delta ] || fail unpack - "failed to list the files of the release from its plan" root-io
+		return 1
+	}
+	case $batches in *"${tab}link$tab"*) ;; *) return 0 ;; esac
 	announce unpack - 60
 	[ "$current" = - ] || (cd "$releases/$current" && each_batch link_batch) || [ "$1" = all ]
+}
+# Completes the files of which the delta has only the new parts (protocol/patch.rs). The results are verified later.
+apply_patches() {
+	local line path mode source
+	for line in $request_patches; do
+		IFS=$tab
+		set -- $line
+		IFS=$nl path=$1 mode=$2
+		shift 2
+		is_file "$releases/$current/$path" || return 1
+		heartbeat unpack
+		while [ $# != 0 ]; do
+			source=$staging
+			[ "$1" = sent ] || source=$releases/$current
+			print_range "$source/$path" "$2" "$3" || return 1
+			shift 3
+		done >"$scratch/patched" && chmod "$mode" "$scratch/patched" && mv -fT "$scratch/patched" "$staging/$path" || return 1
+	done
 }
 # Sets $batch_source to the origin of the batch's files in this transfer.
 select_batch_source() {

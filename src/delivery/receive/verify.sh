@@ -19,17 +19,6 @@ print_failed_sums() {
 	for line in $1; do case $line in *": OK") ;; *) line=${line#./} && say "${line%: FAILED*}" ;; esac done
 }
 
-# Calls function $1 with the paths of each batch (protocol/layout.rs), after setting the batch_* fields.
-each_batch() {
-	local batch_action="$1" batch
-	for batch in $request_batches; do
-		IFS=$tab
-		set -- $batch
-		IFS=$nl batch_mode=$1 batch_owner=$2 batch_service=$3 batch_in_delta=$4 batch_in_full=$5
-		shift 5
-		"$batch_action" "$@" || return 1
-	done
-}
 # Whether the symbolic link $1 has its recorded target. Only a dangling link needs a process.
 has_recorded_target() {
 	read_line "links/$1"
@@ -67,11 +56,18 @@ print_special_files() {
 		fi
 	done
 }
+# Prints the sums file $1 without the skipped services. A part that cannot be read becomes a line that fails.
+print_verified_sums() {
+	local range
+	say "$request_sums  ./sums"
+	for range in $request_verified; do print_range "$1" "${range% *}" "${range#* }" || say "$nl$request_sums  ./plan"; done
+}
 # Checks the working directory against the sums file $1. Reading a FIFO or a device in place of a file would never end.
 check_sums() {
 	local special line
 	special=$(each_batch print_special_files)
-	[ "$special" ] || { printf "%s  ./sums\n" "$request_sums" | sha256sum -c - "$1"; return; }
+	[ "$special$skipped" ] || { printf "%s  ./sums\n" "$request_sums" | sha256sum -c - "$1"; return; }
+	[ "$special" ] || { print_verified_sums "$1" | sha256sum -c; return; }
 	for line in "$request_sums  ./sums" $(cat "$1"); do has_line "$special" "${line#*  ./}" || say "$line"; done | sha256sum -c
 	for line in $special; do say "$line: FAILED"; done
 	return 1

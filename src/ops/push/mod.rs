@@ -9,7 +9,7 @@ pub(crate) use self::dry_run_store::DryRunStore;
 pub(crate) use self::journaling_store::JournalingStore;
 use crate::delivery::Failure;
 use crate::mesh::Mesh;
-use crate::push::{Event, Problem, Report, retained_contents};
+use crate::push::{Event, Named, Problem, Report, retained_contents};
 use crate::state::sent::{Fleet, Machine};
 use crate::store::{Change, Entry, Fence, JournalRecord, Store, StoreError, Touch, Touched};
 use crate::types::{MeshName, NodeName};
@@ -96,6 +96,17 @@ impl PushLog {
         }
         store.commit(&changes)
     }
+}
+
+/// The machines on which a push also verifies the files of unchanged services: those named, and those whose last
+/// verification failed.
+pub(crate) fn fully_verified(named: &Named, fleet: &Fleet) -> BTreeSet<NodeName> {
+    let failed = fleet.iter().filter(|(_, machine)| !machine.unwell.is_no());
+    let mut nodes: BTreeSet<NodeName> = failed.map(|(node, _)| node.clone()).collect();
+    if let Named::Nodes(named) = named {
+        nodes.extend(named.iter().cloned());
+    }
+    nodes
 }
 
 fn fence(problem: &Problem) -> Option<Fence> {

@@ -591,6 +591,7 @@ const TOOLS: &[&str] = &[
     "uniq",
     "du",
     "cmp",
+    "gzip",
     "id",
     "su",
     "setpriv",

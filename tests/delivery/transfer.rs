@@ -1,0 +1,305 @@
+//! Compression, differences and skipped verification, as seen on the wire.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink};
+use std::path::{Path, PathBuf};
+
+use rand::rngs::StdRng;
+use rand::{Rng as _, RngExt as _, SeedableRng as _};
+
+use crate::support::requirements::by_tier;
+use crate::support::{Bench, Seen};
+
+const MESH: &str = "[mesh]\nname = 'prod'\n[nodes.atlas]\ncourier = 'local'\nroot = 'machine'\n\
+    [services.app]\nnode = 'atlas'\nfiles = [{ path = 'app', source = 'app/' }]\n\
+    [services.other]\nnode = 'atlas'\nfiles = [{ path = 'version', content = 'first' }]\n";
+const TOOLS: &str = "tar sha256sum mv ln rm rmdir cp cat head tail mkdir chmod chown stat timeout mkfifo dd date wc \
+    readlink sleep cut tr sort uniq du id true";
+/// Above the size from which paths come from the plan.
+const FILES: usize = 230;
+const LARGE_BYTES: usize = 1_500_000;
+
+/// A mesh whose machine has only the given tools, and records its input.
+struct Site {
+    bench: Bench,
+    random: StdRng,
+}
+
+impl Site {
+    /// With `busybox` as the first of `extra`, every tool is an applet.
+    fn new(extra: &str, seed: u64) -> Self {
+        let bench = Bench::new(MESH);
+        let (is_busybox, extra) = extra
+            .strip_prefix("busybox")
+            .map_or((false, extra), |rest| (true, rest));
+        fs::create_dir(bench.path("bin")).unwrap();
+        for tool in TOOLS.split_whitespace().chain(extra.split_whitespace()) {
+            let program = if is_busybox { "busybox" } else { tool };
+            symlink(
+                Path::new("/bin").join(program),
+                bench.path("bin").join(tool),
+            )
+            .unwrap();
+        }
+        let mut site = Self {
+            bench,
+            random: StdRng::seed_from_u64(seed),
+        };
+        let shell = if is_busybox {
+            "/bin/busybox sh"
+        } else {
+            "/bin/dash"
+        };
+        let wire = site.bench.path("wire").display().to_string();
+        site.tool(
+            "sh",
+            &format!(
+                "[ \"$3\" = grid ] || exec {shell} \"$@\"\n/bin/tee /dev/fd/3 3>&1 >>'{wire}' | {shell} \"$@\""
+            ),
+        );
+        for index in 0..FILES {
+            let path = format!("{}{}/it's *{index}", "long".repeat(25), index % 7);
+            site.write(&path, format!("line {index}\n").repeat(200).as_bytes());
+        }
+        let large = site.bytes(LARGE_BYTES);
+        site.write("large", &large);
+        site
+    }
+
+    fn tool(&self, name: &str, script: &str) {
+        let path = self.bench.path("bin").join(name);
+        let _ = fs::remove_file(&path);
+        fs::write(&path, format!("#!/bin/dash\n{script}\n")).unwrap();
+        fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
+    }
+
+    fn bytes(&mut self, count: usize) -> Vec<u8> {
+        let mut bytes = vec![0; count];
+        self.random.fill_bytes(&mut bytes);
+        bytes
+    }
+
+    fn source(&self) -> PathBuf {
+        self.bench.path("app")
+    }
+
+    fn delivered(&self) -> PathBuf {
+        self.bench.path("machine/current/services/app/app")
+    }
+
+    fn write(&self, path: &str, content: &[u8]) {
+        let path = self.source().join(path);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, content).unwrap();
+    }
+
+    fn grid(&self, arguments: &[&str]) -> Seen {
+        let path = self.bench.path("bin").display().to_string();
+        self.bench.grid_with(("PATH", &path), arguments)
+    }
+
+    /// Pushes, compares the machine with the sources, and returns the bytes that the machine received.
+    fn push(&self, target: &str) -> Vec<u8> {
+        let _ = fs::remove_file(self.bench.path("wire"));
+        self.grid(&["push", target]).exits(0);
+        assert!(tree(&self.source()) == tree(&self.delivered()));
+        fs::read(self.bench.path("wire")).unwrap_or_default()
+    }
+
+    fn pick(&mut self, directory: &Path) -> PathBuf {
+        let files: Vec<PathBuf> = tree(directory).into_keys().collect();
+        let files: Vec<_> = files.iter().map(|path| directory.join(path)).collect();
+        let files: Vec<_> = files.iter().filter(|path| !path.is_symlink()).collect();
+        files[self.random.random_range(0..files.len())].clone()
+    }
+
+    /// Replaces a random range of the file with random bytes, or moves it to the end.
+    fn splice(&mut self, path: &Path) {
+        let mut content = fs::read(path).unwrap_or_default();
+        let start = self.random.random_range(0..=content.len());
+        let end = content
+            .len()
+            .min(start + self.random.random_range(0..200_000));
+        let count = self.random.random_range(1..50_000);
+        let removed: Vec<u8> = content.splice(start..end, self.bytes(count)).collect();
+        if self.random.random() {
+            content.extend(removed);
+        }
+        fs::write(path, content).unwrap();
+    }
+
+    fn edit(&mut self) {
+        let source = self.source();
+        let (file, name) = (self.pick(&source), self.random.random_range(0..1000));
+        match self.random.random_range(0..8) {
+            0 => fs::remove_file(file).unwrap(),
+            1 => fs::rename(file, source.join(format!("é {name}"))).unwrap(),
+            2 => self.write(&format!("new {name}/-empty"), b""),
+            3 => fs::set_permissions(file, fs::Permissions::from_mode(0o755)).unwrap(),
+            4 => drop(symlink("large", source.join(format!("link {name}")))),
+            5 => self.splice(&file),
+            _ => self.splice(&source.join("large")),
+        }
+    }
+
+    fn damage(&mut self) {
+        let (delivered, current) = (self.delivered(), self.bench.path("machine/current"));
+        let file = match self.random.random_range(0..6) {
+            0 => self.pick(&delivered),
+            1 => current.join("plan"),
+            2 => current.join("sums"),
+            3 => current.join("manifest.json"),
+            _ => delivered.join("large"),
+        };
+        match self.random.random_range(0..3) {
+            0 => drop(fs::remove_file(file)),
+            1 => fs::write(file, "").unwrap(),
+            _ => self.splice(&file),
+        }
+    }
+}
+
+/// Whether each file is executable, and its content or target.
+fn tree(directory: &Path) -> BTreeMap<PathBuf, (bool, Vec<u8>)> {
+    let entries = walkdir::WalkDir::new(directory)
+        .into_iter()
+        .map(Result::unwrap);
+    let files = entries.filter(|entry| !entry.file_type().is_dir());
+    let describe = |entry: walkdir::DirEntry| {
+        let content = match fs::read_link(entry.path()) {
+            Ok(target) => target.into_os_string().into_encoded_bytes(),
+            Err(_) => fs::read(entry.path()).unwrap(),
+        };
+        let is_executable = entry.metadata().unwrap().mode() & 0o100 != 0;
+        let path = entry.path().strip_prefix(directory).unwrap();
+        (path.to_owned(), (is_executable, content))
+    };
+    files.map(describe).collect()
+}
+
+fn random_edits_arrive(tools: &str, first_seed: u64) {
+    for seed in first_seed..first_seed + by_tier(1, 1, 4) {
+        let mut site = Site::new(tools, seed);
+        site.push("atlas");
+        for round in 0..by_tier(2, 3, 15) {
+            eprintln!("seed {seed}, round {round}");
+            for _ in 0..site.random.random_range(1..6) {
+                site.edit();
+            }
+            site.write("round", round.to_string().as_bytes());
+            if round % 2 == 1 {
+                site.damage();
+            }
+            site.push(if round % 3 == 0 { "atlas" } else { "--behind" });
+        }
+        site.grid(&["status", "--probe", "--exit-code"]).exits(0);
+    }
+}
+
+#[test]
+fn random_edits_on_damaged_bases_arrive_with_coreutils() {
+    require!("zstd");
+    random_edits_arrive("zstd grep", 0);
+}
+
+#[test]
+fn random_edits_on_damaged_bases_arrive_with_busybox() {
+    require!("busybox");
+    random_edits_arrive("busybox gzip grep", 100);
+}
+
+#[test]
+fn small_changes_send_few_bytes() {
+    let mut site = Site::new("gzip", 0);
+    let first = site.push("atlas").len();
+    assert!(first < LARGE_BYTES + 100_000, "{first}");
+    let mut large = fs::read(site.source().join("large")).unwrap();
+    for at in [700_000, 100] {
+        large.splice(at..at, site.bytes(1000));
+        site.write("large", &large);
+        let sent = site.push("atlas").len();
+        assert!(sent < 170_000, "{sent}");
+    }
+    site.write("version", b"1.1");
+    let sent = site.push("atlas").len();
+    assert!(sent < 45_000, "{sent}");
+}
+
+#[test]
+fn machine_with_an_old_dd_gets_uncompressed_differences() {
+    let mut site = Site::new("gzip", 0);
+    site.tool(
+        "dd",
+        "case $* in *iflag*) exit 1 ;; esac; exec /bin/dd \"$@\"",
+    );
+    assert!(site.push("atlas").len() > LARGE_BYTES + FILES * 1600);
+    site.splice(&site.source().join("large"));
+    let sent = site.push("atlas").len();
+    assert!(sent < LARGE_BYTES / 2, "{sent}");
+}
+
+#[test]
+fn file_rendered_from_a_secret_is_not_compressed() {
+    require!("zstd");
+    for codec in ["zstd", "gzip"] {
+        let site = Site::new(codec, 0);
+        fs::remove_dir_all(site.source()).unwrap();
+        site.write("public", "public ".repeat(100).as_bytes());
+        let secret = "hunter2-hunter2-hunter2";
+        site.bench.file("token", secret);
+        site.bench
+            .file("conf.j2", "{{ secrets.token }} guess=hunter2-hunter2");
+        site.bench.edit(
+            "content = 'first' }]",
+            "template = 'conf.j2' }]\n[secrets]\ntoken = { file = 'token' }",
+        );
+        let wire = site.push("atlas");
+        let has = |text: &str| memchr::memmem::find(&wire, text.as_bytes()).is_some();
+        assert!(has(&format!("{secret} guess=hunter2-hunter2")), "{codec}");
+        assert!(!has(&"public ".repeat(100)), "{codec}");
+    }
+}
+
+#[test]
+fn truncated_or_corrupt_stream_changes_nothing() {
+    let mut site = Site::new("gzip", 0);
+    site.push("atlas");
+    let before = tree(&site.delivered());
+    let added = site.bytes(400_000);
+    site.write("added", &added);
+    for filter in ["/bin/head -c 150000", "/bin/tr a b"] {
+        // Only the archive's packets have six digits or more.
+        site.tool(
+            "dd",
+            &format!(
+                "case $1 in bs=??????*) /bin/dd \"$@\" | {filter} ;; *) exec /bin/dd \"$@\" ;; esac"
+            ),
+        );
+        site.grid(&["push", "atlas"]).exits(4);
+        assert!(tree(&site.delivered()) == before, "{filter}");
+    }
+    site.tool("dd", "exec /bin/dd \"$@\"");
+    site.push("atlas");
+}
+
+#[test]
+fn flush_leaves_an_unchanged_service_unverified_unless_its_directory_is_gone() {
+    let site = Site::new("gzip grep", 0);
+    site.push("atlas");
+    let large = site.delivered().join("large");
+    fs::write(&large, "edited").unwrap();
+    site.bench.edit("'first'", "'second'");
+    site.grid(&["push", "--behind"]).exits(0);
+    assert_eq!(
+        site.bench.read("machine/current/services/other/version"),
+        "second"
+    );
+    assert_eq!(fs::read(&large).unwrap(), b"edited");
+    site.grid(&["status", "--probe"]).prints("app/large");
+    site.bench.edit("'second'", "'third'");
+    site.push("atlas");
+    fs::remove_dir_all(site.delivered().parent().unwrap().canonicalize().unwrap()).unwrap();
+    site.bench.edit("'third'", "'fourth'");
+    site.push("--behind");
+}
