@@ -166,7 +166,7 @@ pub(super) fn push_locked(
     let send_time = couriers.send_times();
     let heading = heading(context, writing.git.as_ref(), false);
     let sources = context.sources_of(&writing.folder, &writing.loaded, &writing.sealed_for);
-    sources.preload(&writing.loaded, &writing.state.fleet);
+    sources.preload_into(&mut writing.store, &writing.loaded, &writing.state.fleet)?;
     let sources: Arc<dyn Sources> = sources;
     let mut log = PushLog::default();
     for warning in hazards(&writing.folder, &writing.loaded, &sources) {
