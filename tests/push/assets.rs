@@ -21,9 +21,7 @@ web3 = { root = "machines/web3" }
 nodes = ["web1", "web2"]
 files = [{ path = "version", source = "version" }, { path = "node", template = "node.j2" }]
 build = ["sh", "-c", "mkdir -p 'static/c s' && cp version \"static/c s/$(cat version)\" && cp version static/manifest"]
-apply = ["sh", "-c", "for web in DIR/machines/*/current; do echo $(ls \"$web/services/app/static/c s\"); done | sort -u >> DIR/log"]
-check = ["sh", "-c", "! test -e DIR/broken-$(cat node)-$(cat version)"]
-limits = { check = "1s" }
+apply = ["sh", "-c", "for web in DIR/machines/*/current/services/app; do echo $(ls \"$web/static/c s\"); done | sort -u >> DIR/log; ! test -e DIR/broken-$(cat node)-$(cat version)"]
 assets = ["static/"]
 rollout = { waves = [1] }
 "#;
@@ -79,7 +77,9 @@ fn a_machine_added_during_a_halt_and_a_third_version_get_all_running_assets() {
     assert_eq!(asset(&bench, "web2", "manifest"), "v1");
     log(&bench);
 
-    bench.grid(&["assign", "app", "web3"]).exits(0);
+    bench
+        .grid(&["assign", "app", "web1", "web2", "web3"])
+        .exits(0);
     push(&bench).exits(4);
     assert_eq!(log(&bench), "v1 v2");
 

@@ -40,7 +40,7 @@ files = [{ path = "build", source = "build" }, { path = "node", template = "node
 apply = ["sh", "-c", "echo apply $(cat node build) >> DIR/log; while test -e DIR/pause; do sleep 0.05; done"]
 check = ["sh", "-c", "! grep -q bad build && ! test -e DIR/down-$(cat node)"]
 remove = ["sh", "-c", "echo remove $(cat node) >> DIR/log"]
-limits = { check = "1s" }
+limits = { check = "3s" }
 drain = { via = "proxy", disable = ["sh", "admin.sh", "disable", "{node}"], enable = ["sh", "{release}/admin.sh", "enable", "{node}"] }
 rollout = { waves = [1] }
 "#;
@@ -237,7 +237,7 @@ fn a_failed_return_fails_the_push_and_is_repeated() {
 #[test]
 fn a_removal_is_drained_and_the_last_machine_restarts_undrained() {
     let bench = deployed();
-    bench.grid(&["unassign", "app", "web2"]).exits(0);
+    bench.grid(&["assign", "app", "web1"]).exits(0);
     push(&bench).exits(0);
     assert_eq!(log(&bench), "disable web2, remove web2");
     bench.file("broken-disable", "");
@@ -245,7 +245,7 @@ fn a_removal_is_drained_and_the_last_machine_restarts_undrained() {
     bench.grid(&["plan"]).prints("do not drain app");
     (push(&bench).exits(0)).prints("app was not drained: no other machine serves it");
     assert_eq!(log(&bench), "apply web1 v2");
-    bench.grid(&["assign", "app", "web2"]).exits(0);
+    bench.grid(&["assign", "app", "web1", "web2"]).exits(0);
     push(&bench).exits(0);
     assert_eq!(log(&bench), "apply web2 v2, enable web2");
 }

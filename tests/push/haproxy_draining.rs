@@ -219,7 +219,7 @@ fn the_wait_ends_at_the_timeout_and_covers_a_process_that_a_reload_replaced() {
     let restart = bench.grid(&["restart", "app", "web1"]).exits(0);
     restart.prints("1 request was still open after 1 s");
     site.reloads(|| site.signal("USR2"));
-    bench.grid(&["unassign", "app", "web1"]).exits(0);
+    bench.grid(&["assign", "app", "web2", "web3"]).exits(0);
     (push(bench).exits(0)).prints("a replaced HAProxy process still had connections");
     site.finish(request);
 }

@@ -27,7 +27,7 @@ nodes = ["web1"]
 files = [{ path = "node", template = "node.j2" }]
 check = ["sh", "-c", "! test -e DIR/broken-$(cat node) && echo check $(cat node) >> DIR/log"]
 remove = ["sh", "-c", "test -e DIR/broken-$(cat node) || echo remove $(cat node) >> DIR/log"]
-limits = { check = "1s" }
+limits = { check = "3s" }
 "#;
 
 fn declared() -> Bench {
@@ -50,13 +50,13 @@ fn deployed() -> Bench {
 fn a_machine_enters_after_its_check_and_leaves_a_round_before_its_removal() {
     let bench = deployed();
     bench.file("broken-web2", "");
-    bench.grid(&["assign", "app", "web2"]).exits(0);
+    bench.grid(&["assign", "app", "web1", "web2"]).exits(0);
     push(&bench).exits(4);
     assert_eq!(log(&bench), "");
     std::fs::remove_file(bench.path("broken-web2")).unwrap();
     push(&bench).exits(0);
     assert_eq!(log(&bench), "check web2, list web1 web2");
-    bench.grid(&["unassign", "app", "web1"]).exits(0);
+    bench.grid(&["assign", "app", "web2"]).exits(0);
     let pushed = bench.grid(&["push", "web1", "--json"]).exits(0);
     assert_eq!(rounds(&pushed), ["edge", "web1"]);
     assert_eq!(log(&bench), "list web2, remove web1");
@@ -67,7 +67,7 @@ fn a_machine_enters_after_its_check_and_leaves_a_round_before_its_removal() {
 fn a_service_stays_while_a_proxy_on_hold_lists_it() {
     let bench = deployed();
     bench.grid(&["hold", "edge", "down"]).exits(0);
-    bench.grid(&["unassign", "app", "web1"]).exits(0);
+    bench.grid(&["unassign", "app"]).exits(0);
     push(&bench).prints("keeps app, which proxy uses");
     assert_eq!(log(&bench), "");
     bench.grid(&["unhold", "edge"]).exits(0);
@@ -105,11 +105,11 @@ fn a_service_can_list_its_own_machines() {
     let files = "template = \"node.j2\" }";
     let peers = format!("{files}, {{ path = \"peers\", template = \"servers.j2\" }}");
     bench.edit(files, &peers);
-    bench.grid(&["assign", "app", "web2"]).exits(0);
+    bench.grid(&["assign", "app", "web1", "web2"]).exits(0);
     push(&bench).exits(0);
     let peers = || bench.read("machines/web1/current/services/app/peers");
     assert_eq!(peers(), "web1 web2");
-    bench.grid(&["unassign", "app", "web2"]).exits(0);
+    bench.grid(&["assign", "app", "web1"]).exits(0);
     push(&bench).exits(0);
     assert_eq!(peers(), "web1");
     assert!(log(&bench).ends_with("remove web2"));

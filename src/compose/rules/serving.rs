@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::services::is_kept_there;
 use crate::compose::World;
+use crate::state::sent::Machine;
 use crate::types::{Digest, NodeName, ServiceName};
 
 /// The serving machines of each declared service, sorted.
@@ -23,12 +24,17 @@ pub(crate) fn marker(service: &ServiceName, node: &NodeName) -> String {
     format!("{MARKER_PREFIX}{service}.{node}")
 }
 
+/// Whether the store has no answer from the machine about its services.
+fn is_unseen(machine: &Machine) -> bool {
+    machine.sent.is_none() && machine.token.is_none() && machine.former.is_empty()
+}
+
 pub(crate) fn lists(world: &World<'_>) -> ServingLists {
     let mut lists = ServingLists::new();
     for (name, service) in &world.mesh.services {
         let serves = |node: &&NodeName| {
             let machine = world.machine(node);
-            if !machine.is_known() {
+            if is_unseen(machine) {
                 // After a take-over of only the proxy, its configuration is the one record of the other machines.
                 return !listed_by(world, name, node).is_empty();
             }
@@ -44,7 +50,7 @@ pub(crate) fn lists(world: &World<'_>) -> ServingLists {
     lists
 }
 
-/// The assigned services that may list `node` as serving `service`. Known only if the machine is unassigned or unknown.
+/// The assigned services that may list `node` as serving `service`. Known only if the machine is unassigned or unseen.
 pub(crate) fn listed_by(
     world: &World<'_>,
     service: &ServiceName,
@@ -69,7 +75,7 @@ fn listings(world: &World<'_>) -> Listings {
     });
     let unknown = world.mesh.services.iter().flat_map(|(name, service)| {
         let assigned = service.nodes.iter().map(move |node| (name, node));
-        assigned.filter(|(_, node)| !world.machine(node).is_known())
+        assigned.filter(|(_, node)| is_unseen(world.machine(node)))
     });
     // Markers are found by their digest, which needs no unpacking of file lists.
     let markers: BTreeMap<Digest, (&ServiceName, &NodeName)> = (leaving.chain(unknown))
