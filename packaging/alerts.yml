@@ -1,7 +1,8 @@
 # Prometheus alerting rules for `grid site run`. Add this file to rule_files in prometheus.yml.
 #
 # Each daemon serves /metrics on loopback only, so scrape it through a local agent or proxy. Alerts get their network
-# and site labels from `grid_site_info`. Thresholds assume the default intervals: scrapes every 5 s, polls every 30 s.
+# and site labels from `grid_site_info`. Thresholds assume the default intervals: scrapes every 5 s, and polls and
+# Kubernetes resyncs every 30 s.
 groups:
   - name: grid-site
     rules:
@@ -50,8 +51,9 @@ groups:
         annotations:
           summary: Too many gateway processes report to {{ $labels.site }}
           description: >-
-            {{ $labels.site }} in {{ $labels.network }} tracks the maximum of 64 processes, and none can be evicted as
-            stale and clean. Reports from new processes are rejected with HTTP 507.
+            {{ $labels.site }} in {{ $labels.network }} has no room for another gateway process: it tracks 128, and none
+            is clean. New processes get HTTP 503 (with the legacy headers, HTTP 507 at 64 processes). Run
+            `grid evidence {{ $labels.site }}` to find the rejections to clear.
 
       - alert: GridReportsOfStrangers
         expr: >-
@@ -80,6 +82,44 @@ groups:
           description: >-
             All polls of {{ $labels.peer }} by {{ $labels.site }} in {{ $labels.network }} have failed for ten minutes, so
             the peer's signals are missing. See the `outcome` label of grid_peer_poll_total for the cause.
+
+      - alert: GridPeersUnreachable
+        expr: >-
+          sum by (job, instance) (grid_site_peer_unreachable)
+          * on (job, instance) group_left (network, site) grid_site_info{mode!="poll"} > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.site }} exchanges no gossip with {{ $value }} of its peers"
+          description: >-
+            {{ $labels.site }} in {{ $labels.network }} has no signals from these peers, which grid_site_peer_unreachable
+            and `waits_for` in status.json name.
+
+      - alert: GridSwimPortUnavailable
+        expr: >-
+          increase(grid_swim_failures_total{operation="bind"}[3m])
+          * on (job, instance) group_left (network, site) grid_site_info > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.site }} cannot bind its SWIM port"
+          description: >-
+            {{ $labels.site }} in {{ $labels.network }} runs without SWIM. In gossip mode, it exchanges no signals. See
+            the daemon's log for the port and the error.
+
+      - alert: GridSiteDuplicate
+        expr: >-
+          grid_site_duplicate
+          * on (job, instance) group_left (network, site) grid_site_info == 1
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: Two daemons are running as {{ $labels.site }}
+          description: >-
+            Peers in {{ $labels.network }} alternate between the two daemons' signals and addresses. Stop one of them.
 
       - alert: GridPeerSignalsRefused
         expr: >-
@@ -172,6 +212,18 @@ groups:
           description: >-
             The daemon is still using its previous configuration. Its log and `grid site check` show the file and the
             error. Pushes are atomic, so check whether something else modifies these files.
+
+      - alert: GridSiteConfigOutdated
+        expr: >-
+          grid_site_config_age_seconds
+          * on (job, instance) group_left (network, site) grid_site_info > 600
+        labels:
+          severity: critical
+        annotations:
+          summary: The configuration of {{ $labels.site }} is more than ten minutes old
+          description: >-
+            {{ $labels.site }} in {{ $labels.network }} has not loaded all of its files or Kubernetes resources since
+            then, and may still trust a removed site. See `waits_for` in status.json for the error.
 
       - alert: GridSignalsLeftOut
         expr: >-

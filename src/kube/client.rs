@@ -3,11 +3,12 @@
 use std::error::Error;
 use std::time::Duration;
 
+use ::kube::Client;
 use ::kube::api::{Api, ApiResource, DynamicObject, GroupVersionKind};
-use ::kube::config::{KubeConfigOptions, KubeconfigError};
-use ::kube::{Client, Config};
+use ::kube::client::{AuthError, RustlsTlsError};
 use serde_json::Value;
 
+use super::connection::Connection;
 use super::network;
 use crate::types::{ApiVersion, ObjectName};
 
@@ -55,6 +56,8 @@ impl ClusterError {
 pub(crate) struct Cluster {
     pub(crate) client: Client,
     pub(crate) server: String,
+    /// The kubeconfig context, or `None` for a pod's service account.
+    pub(crate) context: Option<String>,
     pub(crate) group: ObjectName,
     pub(crate) version: ApiVersion,
 }
@@ -65,20 +68,20 @@ impl Cluster {
         context: Option<&str>,
         group: Option<&ObjectName>,
     ) -> Result<Self, ClusterError> {
-        let mut config = load_config(context).await?;
-        // Callers have their own deadlines and count their own attempts.
-        config.default_retry = false;
-        let authority = config.cluster_url.authority().map_or("", |a| a.as_str());
-        let server = authority.rsplit('@').next().unwrap_or_default().to_owned();
-        let client =
-            Client::try_from(config).map_err(|error| ClusterError::Config(describe(&error)))?;
-
-        let wanted = group.map_or(GROUPS.to_vec(), |group| vec![group.as_str()]);
+        let connection = Connection::open(context.map(str::to_owned)).await;
+        let Connection {
+            client,
+            server,
+            context,
+            ..
+        } = connection.map_err(ClusterError::Config)?;
+        let wanted = candidate_groups(group);
         let mut found = discover(&client, &server, &wanted).await?.into_iter();
         match (found.next(), found.next()) {
             (Some((group, version)), None) => Ok(Self {
                 client,
                 server,
+                context,
                 group,
                 version,
             }),
@@ -91,6 +94,12 @@ impl Cluster {
                 groups: wanted.join(" or "),
             }),
         }
+    }
+
+    /// Whether [`Self::connect`] would now select another group or version.
+    pub(crate) async fn has_moved(&self, group: Option<&ObjectName>) -> bool {
+        let found = discover(&self.client, &self.server, &candidate_groups(group)).await;
+        matches!(found.as_deref(), Ok([(group, version)]) if *group != self.group || *version != self.version)
     }
 
     pub(crate) fn api_version(&self) -> String {
@@ -131,31 +140,8 @@ impl Cluster {
     }
 }
 
-async fn load_config(context: Option<&str>) -> Result<Config, ClusterError> {
-    let options = KubeConfigOptions {
-        context: context.map(str::to_owned),
-        ..KubeConfigOptions::default()
-    };
-    let is_set = |name| std::env::var_os(name).is_some_and(|value| !value.is_empty());
-    // A broken kubeconfig that was asked for must not silently select the pod's own cluster.
-    let in_cluster =
-        context.is_none() && !is_set("KUBECONFIG") && is_set("KUBERNETES_SERVICE_HOST");
-    let cause = match Config::from_kubeconfig(&options).await {
-        Ok(config) => return Ok(config),
-        Err(KubeconfigError::FindPath | KubeconfigError::ReadConfig(..)) if in_cluster => {
-            return Config::incluster().map_err(|error| ClusterError::Config(error.to_string()));
-        }
-        Err(KubeconfigError::LoadContext(name)) => {
-            format!("the kubeconfig has no context {name:?}")
-        }
-        // The parser's message quotes the surrounding lines, which may contain a token.
-        Err(KubeconfigError::Parse(error)) => match error.location() {
-            Some(at) => format!("the kubeconfig is invalid at line {}", at.line()),
-            None => "the kubeconfig is invalid".to_owned(),
-        },
-        Err(error) => error.to_string(),
-    };
-    Err(ClusterError::Config(cause))
+fn candidate_groups(group: Option<&ObjectName>) -> Vec<&str> {
+    group.map_or(GROUPS.to_vec(), |group| vec![group.as_str()])
 }
 
 /// Each of the `wanted` groups that serves `GridNetwork`, with the version that the server prefers.
@@ -226,9 +212,30 @@ pub(crate) fn describe(error: &::kube::Error) -> String {
         ::kube::Error::Service(_) | ::kube::Error::HyperError(_) => {
             let mut cause: &dyn Error = error;
             while let Some(source) = cause.source() {
+                if let Some(error) = source.downcast_ref::<AuthError>() {
+                    return describe_auth_provider(error);
+                }
                 cause = source;
             }
             cause.to_string()
+        }
+        ::kube::Error::Auth(error) => describe_auth_provider(error),
+        // The parser quotes the offending line.
+        ::kube::Error::RustlsTls(RustlsTlsError::InvalidIdentityPem(_)) => {
+            "the client certificate or key is not valid PEM".to_owned()
+        }
+        _ => error.to_string(),
+    }
+}
+
+/// Omits the output of a legacy `auth-provider` command, which `kube` runs.
+fn describe_auth_provider(error: &AuthError) -> String {
+    match error {
+        AuthError::AuthExecRun { cmd, out } => {
+            format!("the credential plugin {cmd:?} failed ({})", out.status)
+        }
+        AuthError::MalformedTokenExpirationDate(_) => {
+            "the credential plugin returned an invalid expiry time".to_owned()
         }
         _ => error.to_string(),
     }

@@ -7,8 +7,12 @@
 
 pub(crate) mod catalog;
 pub(crate) mod client;
+mod connection;
+mod credentials;
 pub mod definitions;
 pub(crate) mod installed;
+mod kubeconfig;
+pub(crate) mod nesting;
 pub mod network;
 pub(crate) mod provider;
 mod schema;

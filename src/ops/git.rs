@@ -10,9 +10,9 @@ use std::time::Duration;
 use camino::Utf8Path;
 use jiff::Timestamp;
 
-use super::child;
 use crate::push::CommitRelation;
 use crate::store::GitCommit;
+use crate::types::child;
 
 /// After this time a push continues without git information.
 const TIMEOUT: Duration = Duration::from_secs(2);

@@ -2,7 +2,6 @@
 
 pub(crate) mod accounts;
 pub(crate) mod background;
-mod child;
 pub(crate) mod diff;
 pub(crate) mod exec;
 pub(crate) mod forget;

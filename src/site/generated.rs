@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::time::Instant;
 
 use zeroize::Zeroizing;
 
@@ -37,6 +38,10 @@ pub(super) struct GeneratedConfig {
     pub(super) declared: Option<(SignalMode, PeerTrust)>,
     /// Problems that affect only a part of the configuration.
     pub(super) warnings: Vec<String>,
+    /// When the source was read. `None` if it failed, or if a part is left over from an earlier read.
+    pub(super) read_at: Option<Instant>,
+    /// A restart that the source needs before it can be read again.
+    pub(super) restart: Option<Restart>,
 }
 
 impl std::fmt::Debug for GeneratedConfig {
@@ -82,8 +87,11 @@ impl GeneratedConfig {
         error
     }
 
-    /// The restart that the declared modes require, if any.
+    /// The restart that the source or the declared modes require, if any.
     pub(super) fn required_restart(&self, running: &Site) -> Option<Restart> {
+        if self.restart.is_some() {
+            return self.restart.clone();
+        }
         let (mode, trust) = self.declared?;
         let declared = Site {
             mode,

@@ -6,8 +6,10 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Instant;
 
 use super::admission::{ConnectionCounts, LimitExceeded};
+use super::isolation::Isolation;
 use crate::evidence::{Event, Reason};
 use crate::gossip::DropReason;
 use crate::signals::ranking::RankedProvider;
@@ -73,6 +75,9 @@ gauges! {
     EXPIRY: "grid_site_certificate_expiry_timestamp_seconds" [] "Expiry time of the site's certificate, in Unix seconds.";
     ADMITTED: "grid_site_certificate_admitted" [] "Whether peers with the same configuration would accept the site's certificate. Absent in gossip mode.";
     TAKEN_UP: "grid_site_files_taken_up" [] "Whether the last configuration reload succeeded. If 0, the daemon is using its previous configuration.";
+    CONFIG_AGE: "grid_site_config_age_seconds" [] "Time since the loaded configuration was last known to match its files or Kubernetes resources.";
+    UNREACHABLE: "grid_site_peer_unreachable" ["peer"] "Whether a peer is unreachable: its last poll failed or, in gossip mode, it is not a SWIM member.";
+    DUPLICATE: "grid_site_duplicate" [] "Whether SWIM has found another daemon that runs under this site's name.";
     CONDITION: "grid_gateway_ingest_condition" ["reason"] "Whether the persisted GatewayIngest condition has this reason.";
     QUEUE_DEPTH: "grid_provider_queue_depth" ["grid_provider", "grid_site"] "Waiting requests or messages of a provider at any site. Absent if unknown.";
     KV_CACHE: "grid_provider_kv_cache_pressure" ["grid_provider", "grid_site"] "Fraction of a provider's KV cache in use. Absent if unknown.";
@@ -147,6 +152,8 @@ pub struct Metrics {
     counts: Mutex<BTreeMap<(Counter, Vec<String>), u64>>,
     condition: Mutex<Option<Reason>>,
     config_gauges: Mutex<ConfigGauges>,
+    config_confirmed: Mutex<Instant>,
+    isolation: Mutex<Isolation>,
     swim_members: AtomicI64,
     ranking: Mutex<Arc<[RankedProvider]>>,
     /// The constant labels of `grid_site_info`.
@@ -163,6 +170,8 @@ impl Metrics {
             counts: Mutex::default(),
             condition: Mutex::default(),
             config_gauges: Mutex::default(),
+            config_confirmed: Mutex::new(Instant::now()),
+            isolation: Mutex::default(),
             swim_members: AtomicI64::default(),
             ranking: Mutex::default(),
             info,
@@ -205,7 +214,7 @@ impl Metrics {
 
     /// Sets the reason of the persisted condition. `None` if no evidence is persisted.
     pub fn condition(&self, reason: Option<Reason>) {
-        *self.lock_condition() = reason;
+        *lock(&self.condition) = reason;
     }
 
     pub fn set_config(&self, config_gauges: ConfigGauges) {
@@ -213,6 +222,15 @@ impl Metrics {
             .config_gauges
             .lock()
             .unwrap_or_else(PoisonError::into_inner) = config_gauges;
+    }
+
+    /// Records that the loaded configuration was current at `at`.
+    pub fn confirm_config(&self, at: Instant) {
+        *lock(&self.config_confirmed) = at;
+    }
+
+    pub fn set_isolation(&self, isolation: Isolation) {
+        *lock(&self.isolation) = isolation;
     }
 
     /// Counts a gateway report.
@@ -371,7 +389,17 @@ impl Metrics {
         let accepted = config_gauges.accepted.map(|value| ("", i64::from(value)));
         gauge(ADMITTED, accepted.as_slice());
         gauge(TAKEN_UP, &[("", config_gauges.reloaded.into())]);
-        let now = *self.lock_condition();
+        let age = lock(&self.config_confirmed).elapsed().as_secs();
+        gauge(CONFIG_AGE, &[("", age.cast_signed())]);
+        let isolation = lock(&self.isolation);
+        let peers = isolation.unreachable.keys();
+        let labels: Vec<String> = peers.map(|peer| format!("{{peer=\"{peer}\"}}")).collect();
+        let values = isolation.unreachable.values().copied().map(i64::from);
+        let unreachable: Vec<_> = labels.iter().map(String::as_str).zip(values).collect();
+        gauge(UNREACHABLE, &unreachable);
+        gauge(DUPLICATE, &[("", isolation.has_duplicate.into())]);
+        drop(isolation);
+        let now = *lock(&self.condition);
         let reasons = Reason::ALL.map(|reason| {
             let labels = format!("{{reason=\"{}\"}}", reason.label());
             (labels, i64::from(now == Some(reason)))
@@ -402,15 +430,13 @@ impl Metrics {
         text
     }
 
-    fn lock_condition(&self) -> MutexGuard<'_, Option<Reason>> {
-        self.condition
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn counts(&self) -> MutexGuard<'_, BTreeMap<(Counter, Vec<String>), u64>> {
         self.counts.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

@@ -12,6 +12,7 @@ mod clock;
 mod config;
 mod difference;
 mod generated;
+mod isolation;
 pub(crate) mod kubernetes;
 mod membership;
 mod metrics;

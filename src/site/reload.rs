@@ -6,13 +6,16 @@
 
 use std::fs::File;
 use std::sync::Arc;
+use std::time::Instant;
 
 use rustls::pki_types::UnixTime;
 use tokio::sync::watch;
 
 use super::config::{ConfigSource, LoadedConfig};
+use super::isolation::Isolation;
 use super::membership::PeerDirectory;
 use super::metrics::{ConfigGauges, Metrics};
+use super::outcomes::Outcomes;
 use super::restart::{Restart, restart};
 use super::self_check::{CertProblem, check_certificate};
 use super::state::{SiteStatus, StateDir};
@@ -34,6 +37,8 @@ pub struct Reloader {
     pub credentials: Option<Arc<Credentials>>,
     pub members: Arc<PeerDirectory>,
     pub swim: Arc<SwimHandle>,
+    /// The last poll of each peer.
+    pub polls: Arc<Outcomes>,
     /// Publishes each loaded configuration to the other tasks.
     pub loaded: watch::Sender<Arc<LoadedConfig>>,
     pub state: StateDir,
@@ -45,7 +50,7 @@ pub struct Reloader {
     pub reload_ok: bool,
     /// Whether the last status write succeeded. A failed write, as on a full disk, is retried on every check.
     pub is_written: bool,
-    /// The `waits_for` entries, other than those for a rejected certificate and for SWIM.
+    /// The `waits_for` entries, other than those for a rejected certificate and for isolation.
     pub waits: Vec<String>,
     /// The last self-check failure, and whether it has been reported.
     pub cert_problem: Option<(CertProblem, bool)>,
@@ -148,35 +153,35 @@ impl Reloader {
             .filter(|(_, is_reported)| *is_reported);
         let reported = reported.map(|(why, _)| format!("a certificate that peers accept: {why}"));
         self.status.waits_for = self.waits.iter().cloned().chain(reported).collect();
-        self.report_swim();
+        self.report_isolation();
         if let Some(config) = self.source.latest_generated() {
             self.status.waits_for.extend_from_slice(&config.warnings);
         }
     }
 
-    fn report_swim(&mut self) {
-        let gossips = self.running.mode == SignalMode::Gossip;
-        let problem = match self.loaded.borrow().swim {
-            Some(_) => self
-                .swim
-                .bind_error()
-                .map(|error| format!("the SWIM port: {error}")),
-            None => {
-                gossips.then(|| "a SWIM key, without which sites exchange no signals".to_owned())
-            }
-        };
-        self.status.crosses = !gossips || problem.is_none();
-        self.status.waits_for.extend(problem);
+    fn report_isolation(&mut self) {
+        let mut isolation = Isolation::assess(&self.loaded.borrow(), &self.swim, &self.polls);
+        self.status.crosses = isolation.crosses;
+        self.status.waits_for.append(&mut isolation.problems);
+        self.metrics.set_isolation(isolation);
     }
 
     pub fn update_metrics(&self) {
         let identity = self.identity.as_ref();
+        let read_at = match self.source.latest_generated() {
+            Some(config) => config.read_at,
+            None => Some(Instant::now()),
+        };
+        let current_at = read_at.filter(|_| self.reload_ok);
+        if let Some(at) = current_at {
+            self.metrics.confirm_config(at);
+        }
         self.metrics.set_config(ConfigGauges {
             trust: self.status.trust,
             not_after: identity.map_or(0, |identity| identity.leaf.not_after),
             accepted: (self.running.mode == SignalMode::Poll)
                 .then_some(self.cert_problem.is_none()),
-            reloaded: self.reload_ok,
+            reloaded: current_at.is_some(),
         });
     }
 

@@ -168,6 +168,7 @@ pub(super) async fn serve(
         site: site.settings.site_connections,
         source: site.settings.source_handshakes,
     });
+    let polls = Arc::new(Outcomes::default());
     let mut polling = None;
     let mut listener = None;
     if let (SignalMode::Poll, Some(identity), Some(trust_store)) =
@@ -214,7 +215,7 @@ pub(super) async fn serve(
             cache: Arc::clone(&cache),
             changed: Arc::clone(&changed),
             metrics: Arc::clone(&metrics),
-            last: Outcomes::default(),
+            last: Arc::clone(&polls),
         };
         tasks.spawn(async move {
             poller.run().await;
@@ -300,6 +301,7 @@ pub(super) async fn serve(
         credentials: polling.map(|(credentials, _)| credentials),
         members,
         swim: Arc::clone(&swim),
+        polls,
         loaded: files,
         state,
         status,

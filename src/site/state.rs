@@ -50,12 +50,13 @@ pub struct SiteStatus {
     pub files: Option<Digest>,
     /// The number of known peers.
     pub peers: usize,
-    /// Whether the site exchanges signals with peers. False in gossip mode without a SWIM key or UDP port.
+    /// Whether the site exchanges signals with peers. False if it reaches none of them, and in gossip mode without a
+    /// SWIM key or UDP port.
     pub crosses: bool,
     /// Whether the daemon is shutting down or restarting, and accepts no new connections.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub stopping: bool,
-    /// Unresolved problems, such as a failed reload or a certificate that peers reject.
+    /// Unresolved problems, such as a failed reload, an unreachable peer or a certificate that peers reject.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub waits_for: Vec<String>,
 }

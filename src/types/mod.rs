@@ -4,6 +4,7 @@
 
 mod address;
 pub(crate) mod atomic_file;
+pub(crate) mod child;
 mod command;
 mod digest;
 mod etcd_url;

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # A real Kubernetes API server, with an etcd of its own, for the beds. Source it after bed.sh.
 #
-#   kube_start        starts both, waits until it is ready, and has `kube` talk to it; bed_close ends them
+#   kube_start [FLAGS…]   starts both, waits until it is ready, and has `kube` talk to it; bed_close ends them
 #   kube ARGS…        kubectl against it, as an administrator
 #   kube_mesh MODE TRUST [TOML]   declares and pushes the sites atlas (127.0.0.2) and borealis (127.0.0.3)
 #   kube_install      installs the definitions and the chart, and writes a kubeconfig for the chart's service account
@@ -15,6 +15,7 @@ SIGNALS_PORT=$((PORT_BASE + 33))
 METRICS_PORT=$((PORT_BASE + 34))
 SWIM_PORT=$((PORT_BASE + 35))
 
+# shellcheck disable=SC2120 # the flags are optional
 kube_start() {
   local token port=$((PORT_BASE + 30))
   mkdir -p "$B/kube"
@@ -29,7 +30,7 @@ kube_start() {
     --advertise-address=127.0.0.1 --secure-port="$port" --cert-dir="$B/kube/certs" --token-auth-file="$B/kube/tokens.csv" \
     --authorization-mode=RBAC --service-cluster-ip-range=10.99.0.0/24 --service-account-issuer=https://127.0.0.1 \
     --service-account-key-file="$B/kube/sa.key" --service-account-signing-key-file="$B/kube/sa.key" \
-    --disable-admission-plugins=ServiceAccount --endpoint-reconciler-type=none >"$B/kube/apiserver.log" 2>&1 &
+    --disable-admission-plugins=ServiceAccount --endpoint-reconciler-type=none "$@" >"$B/kube/apiserver.log" 2>&1 &
   echo $! >"$B/kube-apiserver.pid"
   (umask 077 && cat >"$B/kube/config") <<EOF
 apiVersion: v1

@@ -1,6 +1,8 @@
 //! SWIM and gossip between real daemons on loopback.
 
 use std::net::UdpSocket;
+use std::thread::sleep;
+use std::time::Duration;
 
 use serde_json::Value;
 
@@ -66,6 +68,13 @@ fn wait_for_problem(site: &Site, text: &str) -> Value {
     })
 }
 
+fn wait_until_crossing(site: &Site) {
+    until("signals cross", || {
+        site.json("status.json")
+            .filter(|status| status["crosses"] == true)
+    });
+}
+
 #[test]
 fn load_and_score_reach_a_peer_until_the_site_leaves_on_sigterm() {
     let (mut atlas, mut borealis, provider) = pair("gossip");
@@ -81,7 +90,7 @@ fn load_and_score_reach_a_peer_until_the_site_leaves_on_sigterm() {
         "missing"
     );
     hold("overlay", &[overlay]);
-    assert_eq!(atlas.json("status.json").unwrap()["crosses"], true);
+    wait_until_crossing(&atlas);
     provider.shows("llm_d_epp_average_queue_size 8\n");
     wait_for_depth(&atlas, Some(8.0));
     borealis.terminate();
@@ -137,10 +146,8 @@ fn polling_works_while_the_udp_port_is_taken_and_swim_starts_once_it_is_free() {
     atlas.start();
     borealis.start();
     wait_for_depth(&atlas, Some(3.0));
-    assert_eq!(
-        wait_for_problem(&atlas, "failed to bind UDP port 17946")["crosses"],
-        true
-    );
+    wait_for_problem(&atlas, "failed to bind UDP port 17946");
+    wait_until_crossing(&atlas);
     grid::site::check(&atlas.config()).unwrap();
     drop(taken);
     wait_for_metric(&atlas, "grid_swim_members");
@@ -189,4 +196,69 @@ fn swim_sends_to_no_special_address_by_default() {
         "grid_swim_dropped_total{reason=\"special_address\"}",
     );
     assert!(peer.recv(&mut [0; 1]).is_err());
+}
+
+#[test]
+fn an_unreached_peer_is_reported_until_it_responds() {
+    let (mut atlas, mut borealis, _provider) = pair("gossip");
+    let unreachable = "grid_site_peer_unreachable{peer=\"borealis\"}";
+    atlas.start();
+    let status = wait_for_problem(&atlas, "a SWIM response from borealis on UDP port 17946");
+    assert_eq!(status["crosses"], false);
+    assert_eq!(atlas.counter(unreachable), 1);
+    assert_eq!(atlas.log().matches("no SWIM response").count(), 1);
+    grid::site::check(&atlas.config()).unwrap();
+    borealis.start();
+    until("the problem ends", || {
+        let status = atlas.json("status.json")?;
+        (status["crosses"] == true && status["waits_for"].is_null()).then_some(())
+    });
+    assert_eq!(atlas.counter(unreachable), 0);
+}
+
+#[test]
+fn failed_polls_are_reported_in_the_status() {
+    let (mut atlas, _borealis, _provider) = pair("poll");
+    atlas.settings.push(("poll_attempts", "1".to_owned()));
+    atlas.start();
+    let status = wait_for_problem(&atlas, "a successful poll of borealis");
+    assert_eq!(status["crosses"], false);
+}
+
+#[test]
+fn two_daemons_with_one_name_are_reported() {
+    let (mut atlas, mut borealis, _provider) = pair("gossip");
+    let mut copy = Site::new("borealis", &Authority::new());
+    copy.mode = "gossip";
+    configure(&copy, "");
+    copy.knows(&atlas);
+    for site in [&mut atlas, &mut borealis, &mut copy] {
+        site.start();
+    }
+    for site in [&borealis, &copy] {
+        wait_for_problem(site, "another daemon is running as borealis");
+        wait_for_metric(site, "grid_site_duplicate");
+        assert!(site.log().contains("another daemon is running"));
+    }
+    assert_eq!(atlas.counter("grid_site_duplicate"), 0);
+}
+
+#[test]
+fn an_outage_shorter_than_the_suspicion_time_removes_no_member() {
+    let (mut atlas, mut borealis, _provider) = pair("gossip");
+    let settings =
+        format!("[settings]\nport = {PORT}\nprobe_interval_ms = 500\nsuspicion_ms = 15000\n");
+    for site in [&mut atlas, &mut borealis] {
+        put(site, "swim.toml", &settings);
+        site.start();
+    }
+    wait_for_depth(&atlas, Some(3.0));
+    // With different keys, no datagram arrives.
+    put(&borealis, "swim.key", &key("B"));
+    sleep(Duration::from_secs(3));
+    put(&borealis, "swim.key", &key("A"));
+    sleep(Duration::from_secs(15));
+    for site in [&atlas, &borealis] {
+        assert!(!site.log().contains("SWIM member left or failed"));
+    }
 }

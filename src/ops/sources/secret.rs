@@ -9,8 +9,8 @@ use camino::Utf8Path;
 use super::FsSources;
 use crate::compose::sources::SourceError;
 use crate::mesh::SecretSource;
-use crate::ops::child;
 use crate::store::{IdentityError, open_age_file};
+use crate::types::child;
 use crate::types::{Secret, SecretName};
 
 const MAX_OUTPUT_BYTES: u64 = 64 * 1024;

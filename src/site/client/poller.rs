@@ -45,7 +45,7 @@ pub struct Poller {
     /// Notified when rows arrive.
     pub changed: Arc<Notify>,
     pub metrics: Arc<Metrics>,
-    pub last: Outcomes,
+    pub last: Arc<Outcomes>,
 }
 
 impl Poller {

@@ -12,7 +12,7 @@ mod watch;
 
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::Notify;
@@ -33,6 +33,9 @@ use crate::types::{NodeName, ObjectName};
 
 /// How long an overloaded API server is retried at startup.
 const STARTUP_RETRY: Duration = Duration::from_secs(10);
+
+/// The longest wait after a read that failed, wholly or in part.
+const MAX_RETRY_DELAY: Duration = Duration::from_secs(30);
 
 /// The minimum time between two reads, which also lets one `kubectl apply` arrive as a whole.
 const DEBOUNCE: Duration = Duration::from_millis(250);
@@ -77,14 +80,17 @@ pub(crate) fn run(options: &KubernetesOptions) -> Result<ExitReason, KubernetesE
             signal(SignalKind::terminate()).map_err(io("failed to handle SIGTERM"))?;
         let mut interrupted =
             signal(SignalKind::interrupt()).map_err(io("failed to handle SIGINT"))?;
+        let mut context = options.context.clone();
         loop {
             let (cluster, snapshot) = tokio::select! {
                 _ = terminated.recv() => return Ok(ExitReason::Stopped),
                 _ = interrupted.recv() => return Ok(ExitReason::Stopped),
-                connected = connect(options) => connected?,
+                connected = connect(context.as_deref(), options) => connected?,
             };
+            // Stay with this cluster, even if another context becomes current.
+            context.clone_from(&cluster.context);
             match serve_network(options, &local, cluster, snapshot).await? {
-                // A network in the running mode was created or deleted, which needs no new process.
+                // A network in the running mode was created, deleted or moved, which needs no new process.
                 ExitReason::Restart(Restart::Place(_)) => {
                     tracing::info!("restarting within the process, because the mode is unchanged")
                 }
@@ -94,13 +100,15 @@ pub(crate) fn run(options: &KubernetesOptions) -> Result<ExitReason, KubernetesE
     })?
 }
 
-async fn connect(options: &KubernetesOptions) -> Result<(Cluster, Snapshot), KubernetesError> {
+async fn connect(
+    context: Option<&str>,
+    options: &KubernetesOptions,
+) -> Result<(Cluster, Snapshot), KubernetesError> {
     let started = tokio::time::Instant::now();
     let mut backoff = Backoff::up_to(STARTUP_RETRY);
     loop {
         let attempt = async {
-            let cluster =
-                Cluster::connect(options.context.as_deref(), options.group.as_ref()).await?;
+            let cluster = Cluster::connect(context, options.group.as_ref()).await?;
             let snapshot = Snapshot::read(&cluster, &Snapshot::default()).await?;
             Ok((cluster, snapshot))
         };
@@ -129,7 +137,7 @@ async fn serve_network(
         "connected to Kubernetes"
     );
     let (published, generated) = channel(Arc::default());
-    publish(&published, translate(local, &snapshot));
+    publish(&published, generate(local, &snapshot));
     let source = ConfigSource::generated(generated);
     let loaded = source.read()?;
     let platform = Platform {
@@ -146,6 +154,7 @@ async fn serve_network(
         cluster,
         local: Arc::clone(local),
         changed,
+        group: options.group.clone(),
         resync: options.resync,
         published,
     };
@@ -161,6 +170,7 @@ struct Refresher {
     cluster: Cluster,
     local: Arc<LocalConfig>,
     changed: Arc<Notify>,
+    group: Option<ObjectName>,
     resync: Duration,
     published: Sender<Arc<GeneratedConfig>>,
 }
@@ -169,29 +179,49 @@ impl Refresher {
     async fn run(self, mut snapshot: Snapshot) {
         loop {
             tokio::select! {
-                _ = timeout(self.resync, self.changed.notified()) => {}
+                _ = timeout(self.interval(&snapshot), self.changed.notified()) => {}
                 () = key_watch::changed(&self.cluster, &snapshot) => {}
             }
             sleep(DEBOUNCE).await;
             snapshot = self.read_with_retries(&snapshot).await;
-            publish(&self.published, translate(&self.local, &snapshot));
+            publish(&self.published, generate(&self.local, &snapshot));
+        }
+    }
+
+    fn interval(&self, snapshot: &Snapshot) -> Duration {
+        match snapshot.is_partial {
+            true => self.resync.min(MAX_RETRY_DELAY),
+            false => self.resync,
         }
     }
 
     /// Publishes each failure as an unreadable configuration, so the daemon reports it and keeps the previous one.
     async fn read_with_retries(&self, previous: &Snapshot) -> Snapshot {
-        let mut backoff = Backoff::up_to(self.resync.min(Duration::from_secs(30)));
+        let mut backoff = Backoff::up_to(self.resync.min(MAX_RETRY_DELAY));
         loop {
             match Snapshot::read(&self.cluster, previous).await {
                 Ok(snapshot) => return snapshot,
                 Err(error) => {
-                    let mut config = GeneratedConfig::default();
+                    let is_gone = matches!(&error, KubernetesError::Cluster(error) if error.status() == Some(404));
+                    let has_moved = is_gone && self.cluster.has_moved(self.group.as_ref()).await;
+                    let mut config = GeneratedConfig {
+                        restart: has_moved
+                            .then_some(Restart::Place("the API version of GridNetwork")),
+                        ..GeneratedConfig::default()
+                    };
                     config.add_text(SITE_FILE, "the cluster's resources", Err(error));
                     publish(&self.published, config);
                     sleep(backoff.next_delay()).await;
                 }
             }
         }
+    }
+}
+
+fn generate(local: &LocalConfig, snapshot: &Snapshot) -> GeneratedConfig {
+    GeneratedConfig {
+        read_at: (!snapshot.is_partial).then(Instant::now),
+        ..translate(local, snapshot)
     }
 }
 

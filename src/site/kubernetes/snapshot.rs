@@ -13,6 +13,7 @@ use super::KubernetesError;
 use super::spec::{NetworkSpec, ProviderSpec, Reference, SiteSpec};
 use crate::kube::catalog::ANNOTATION;
 use crate::kube::client::{Cluster, ClusterError, request};
+use crate::kube::nesting::{MAX_DEPTH, is_truncated};
 use crate::kube::{network, provider, site};
 use crate::site::generated::GeneratedFile;
 use crate::types::{MeshName, NodeName, ObjectName, ProviderName};
@@ -107,6 +108,11 @@ pub(super) struct Snapshot {
     pub(super) catalog: Option<String>,
     data: BTreeMap<DataSource, Result<Entries, String>>,
     pub(super) warnings: Vec<String>,
+    /// Whether a part is left over from an earlier read, because its failure must not block the removal of a peer.
+    pub(super) is_partial: bool,
+    /// The objects that the next read falls back on.
+    last_network: Option<DynamicObject>,
+    last_providers: Vec<DynamicObject>,
 }
 
 impl Snapshot {
@@ -132,18 +138,54 @@ impl Snapshot {
             return Ok(snapshot);
         };
         snapshot.catalog = network.annotations().get(ANNOTATION).cloned();
-        let network = parse(network::KIND, network)?;
+        let network = snapshot.parse_network(network, previous)?;
         let sites = list(cluster, site::KIND).await?;
         snapshot.sites = snapshot.members(&network.name, site::KIND, sites);
         let providers = match list(cluster, provider::KIND).await {
             // This definition is optional.
             Err(error) if error.status() == Some(404) => Vec::new(),
+            Err(error) if previous.network.is_some() => {
+                snapshot.fall_back(&error);
+                previous.last_providers.clone()
+            }
             listed => listed?,
         };
+        snapshot.last_providers.clone_from(&providers);
         snapshot.providers = snapshot.members(&network.name, provider::KIND, providers);
         snapshot.network = Some(network);
         snapshot.read_data(cluster, previous).await?;
         Ok(snapshot)
+    }
+
+    fn fall_back(&mut self, error: &dyn fmt::Display) {
+        self.warnings.push(error.to_string());
+        self.is_partial = true;
+    }
+
+    fn parse_network(
+        &mut self,
+        object: DynamicObject,
+        previous: &Self,
+    ) -> Result<Object<MeshName, NetworkSpec>, KubernetesError> {
+        if is_truncated(&object.data) {
+            let name = object.name_any();
+            self.warnings.push(format!(
+                "GridNetwork {name} has values that are nested too deeply (limit: {MAX_DEPTH} levels), and are ignored"
+            ));
+        }
+        let last = previous.last_network.as_ref();
+        let last = last.filter(|last| last.metadata.name == object.metadata.name);
+        match (parse(network::KIND, object.clone()), last) {
+            (Err(error), Some(last)) => {
+                self.fall_back(&error);
+                self.last_network = Some(last.clone());
+                parse(network::KIND, last.clone())
+            }
+            (parsed, _) => {
+                self.last_network = Some(object);
+                parsed
+            }
+        }
     }
 
     /// Parses the objects of `network`. An invalid one is skipped, so that it cannot block changes to the others.
@@ -156,11 +198,19 @@ impl Snapshot {
         let mut members = Vec::new();
         for object in objects {
             let owner = object.data.pointer("/spec/gridNetworkRef");
-            if owner.and_then(Value::as_str) == Some(network.as_str()) {
-                match parse(kind, object) {
-                    Ok(member) => members.push(member),
-                    Err(error) => self.warnings.push(error.to_string()),
-                }
+            if owner.and_then(Value::as_str) != Some(network.as_str()) {
+                continue;
+            }
+            let parsed = match is_truncated(&object.data) {
+                true => Err(KubernetesError::Invalid {
+                    subject: format!("{kind} {}", object.name_any()),
+                    cause: format!("a value is nested too deeply (limit: {MAX_DEPTH} levels)"),
+                }),
+                false => parse(kind, object),
+            };
+            match parsed {
+                Ok(member) => members.push(member),
+                Err(error) => self.warnings.push(error.to_string()),
             }
         }
         members
@@ -185,16 +235,14 @@ impl Snapshot {
         for source in sources {
             let entries = match source.read(cluster).await {
                 Ok(entries) => Ok(entries),
-                // Keep the last contents, or a missing Secret would also block the removal of a peer.
-                Err(ClusterError::Request {
-                    cause,
-                    status: Some(403 | 404),
-                    ..
-                }) => {
+                Err(ClusterError::Request { cause, status, .. })
+                    if matches!(status, Some(403 | 404)) || previous.data.contains_key(&source) =>
+                {
                     self.warnings
                         .push(format!("failed to read {source}: {cause}"));
-                    let last = previous.data.get(&source).cloned();
-                    last.and_then(Result::ok).ok_or(cause)
+                    let last = previous.data.get(&source).cloned().and_then(Result::ok);
+                    self.is_partial |= last.is_some();
+                    last.ok_or(cause)
                 }
                 Err(error) => return Err(error),
             };

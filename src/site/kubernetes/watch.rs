@@ -11,14 +11,12 @@ use futures_util::TryStreamExt as _;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::Backoff;
+use super::{Backoff, MAX_RETRY_DELAY};
 use crate::kube::catalog::ANNOTATION;
 use crate::kube::client::Cluster;
 
 /// A watch is replaced after this time, because its initial list has no deadline of its own.
 const LIFETIME: Duration = Duration::from_secs(300);
-
-const MAX_RETRY_DELAY: Duration = Duration::from_secs(30);
 
 type Metadata = PartialObjectMeta<DynamicObject>;
 

@@ -5,6 +5,7 @@
 
 mod addresses;
 pub(super) mod files;
+mod health;
 mod session;
 mod socket;
 
@@ -14,6 +15,7 @@ use std::time::Duration;
 use tokio::sync::{Notify, watch};
 use tokio::time::timeout;
 
+use self::health::SwimHealth;
 use self::session::Session;
 use self::socket::Socket;
 use super::cache::SignalCache;
@@ -28,6 +30,7 @@ const LEAVE_TIMEOUT: Duration = Duration::from_secs(1);
 #[derive(Debug, Default)]
 pub struct SwimHandle {
     bind_error: watch::Sender<Option<String>>,
+    health: watch::Sender<SwimHealth>,
     /// Has a receiver while a session runs.
     leave: watch::Sender<()>,
 }
@@ -36,6 +39,11 @@ impl SwimHandle {
     /// The reason why the UDP port is not bound, if binding failed.
     pub fn bind_error(&self) -> Option<String> {
         self.bind_error.borrow().clone()
+    }
+
+    /// The problems of the running session.
+    pub fn health(&self) -> SwimHealth {
+        self.health.borrow().clone()
     }
 
     /// Tells the other sites that this one is stopping.
@@ -75,6 +83,7 @@ impl SwimTask {
             }
             self.members.set_advertised(std::iter::empty());
             self.metrics.set_swim_members(0);
+            self.handle.health.send_replace(SwimHealth::default());
         }
     }
 

@@ -10,6 +10,7 @@ use tokio::time::{MissedTickBehavior, interval};
 
 use super::SwimTask;
 use super::addresses::AddressBook;
+use super::health::HealthMonitor;
 use super::socket::Socket;
 use crate::gossip::{DropReason, GossipNode, MAX_DATAGRAM_BYTES, SwimConfig, SwimFile};
 use crate::signals::observation::observe;
@@ -34,6 +35,7 @@ pub(super) struct Session<'a> {
     /// The scraped rows that were last published.
     published: Vec<Arc<[Row]>>,
     members: BTreeSet<NodeName>,
+    monitor: HealthMonitor,
     warned: BTreeMap<&'static str, Instant>,
 }
 
@@ -62,6 +64,7 @@ impl<'a> Session<'a> {
             addresses: AddressBook::default(),
             published: Vec::new(),
             members: BTreeSet::new(),
+            monitor: HealthMonitor::new(settings),
             warned: BTreeMap::new(),
         }
     }
@@ -97,7 +100,10 @@ impl<'a> Session<'a> {
                     }
                 }
                 _ = lookups.tick() => self.start_lookups(),
-                _ = rounds.tick() => self.round(),
+                _ = rounds.tick() => {
+                    self.round();
+                    self.update_health();
+                }
                 received = self.socket.receive(&mut buffer) => match received {
                     Ok((length, from)) => {
                         self.task.metrics.swim_bytes("received", length);
@@ -234,6 +240,14 @@ impl<'a> Session<'a> {
                 let address = address.filter(|address| self.is_allowed(*address))?;
                 Some((name.clone(), address.ip()))
             }));
+    }
+
+    fn update_health(&mut self) {
+        let declared = self.loaded.peers.peers.iter().map(|peer| &peer.name);
+        let missing = declared.filter(|name| !self.members.contains(*name));
+        let has_duplicate = self.node.has_duplicate();
+        let health = &self.task.handle.health;
+        health.send_modify(|health| self.monitor.update(health, missing, has_duplicate));
     }
 
     /// Sends the node's datagrams and counts its drops. `source` is the sender of the datagram just handled.

@@ -1,4 +1,4 @@
-//! Runs git and secret commands on the controller, without a shell and with time and output limits.
+//! Runs git, secret commands and credential plugins, without a shell and with time and output limits.
 
 use std::io::{self, Read as _};
 use std::process::{Child, ChildStderr, Command, Stdio};
@@ -18,7 +18,7 @@ const MAX_LINE_BYTES: usize = 500;
 
 /// A program's failure, worded to follow its name.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum ChildError {
+pub(crate) enum ChildError {
     #[error("failed to start: {0}")]
     Start(io::Error),
     #[error("timed out after {} s", .0.as_secs())]
@@ -33,7 +33,23 @@ pub(super) enum ChildError {
 
 /// Runs `command` without standard input or `$GRID_IDENTITY`, and returns at most `max` bytes of output. Lines of
 /// standard error go to `on_stderr`, limited in number and length but not sanitized.
-pub(super) fn output(
+pub(crate) fn output(
+    command: &mut Command,
+    timeout: Duration,
+    max: u64,
+    on_stderr: impl FnMut(String) + Send + 'static,
+) -> Result<Zeroizing<Vec<u8>>, ChildError> {
+    command
+        .env_remove("GRID_IDENTITY")
+        .env_remove("GRID_ETCD_PASSWORD")
+        .env_remove("GRID_ETCD_KEY")
+        .stdin(Stdio::null())
+        .stderr(Stdio::piped());
+    run(command, timeout, max, on_stderr)
+}
+
+/// Like [`output`], but the caller chooses the environment, standard input and standard error.
+pub(crate) fn run(
     command: &mut Command,
     timeout: Duration,
     max: u64,
@@ -41,12 +57,7 @@ pub(super) fn output(
 ) -> Result<Zeroizing<Vec<u8>>, ChildError> {
     let started = Instant::now();
     let mut child = command
-        .env_remove("GRID_IDENTITY")
-        .env_remove("GRID_ETCD_PASSWORD")
-        .env_remove("GRID_ETCD_KEY")
-        .stdin(Stdio::null())
         .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
         .spawn()
         .map_err(ChildError::Start)?;
     let stderr_done = child

@@ -1,0 +1,156 @@
+//! Failures that last, and credential plugins. tests/beds/kube-access.sh has the cases for a real API server.
+
+use std::fs;
+
+use serde_json::{Value, json};
+
+use super::api_server::{Fault, object};
+use super::{Fixture, grid_site};
+use crate::support::site::until;
+
+impl Fixture {
+    fn edit_kubeconfig(&self, edit: impl FnOnce(&mut Value)) {
+        let path = self.atlas.folder().join("kubeconfig");
+        let mut kubeconfig = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
+        edit(&mut kubeconfig);
+        let staged = path.with_extension("next");
+        fs::write(&staged, kubeconfig.to_string()).unwrap();
+        fs::rename(staged, path).unwrap();
+    }
+
+    fn set_user(&self, user: Value) {
+        self.edit_kubeconfig(|kubeconfig| {
+            kubeconfig["users"] = json!([{ "name": "mock", "user": user }]);
+            kubeconfig["contexts"][0]["context"]["user"] = "mock".into();
+        });
+    }
+
+    fn remove_borealis(&self) {
+        let sites = vec![grid_site(&self.atlas)];
+        self.api.state().lists.insert("gridsites", sites);
+    }
+
+    fn config_age(&self) -> u64 {
+        self.atlas.counter("grid_site_config_age_seconds")
+    }
+}
+
+fn plugin(script: &str) -> Value {
+    json!({ "exec": { "command": "/bin/sh", "args": ["-c", script] } })
+}
+
+#[test]
+fn errors_quote_no_plugin_output() {
+    let mut fixture = Fixture::new();
+    let prints = |status: Value| plugin(&format!("printf %s '{}'", json!({ "status": status })));
+    let script = fixture.atlas.folder().join("script");
+    fs::write(&script, "echo hunter2; exit 1").unwrap();
+    let config = json!({ "cmd-path": "/bin/sh", "cmd-args": script });
+    let broken_pem = "-----BEGIN hunter2\n";
+    for (user, message) in [
+        (
+            plugin("echo hunter2; echo hunter2 >&2; exit 1"),
+            "plugin \"/bin/sh\" failed (exit status: 1)",
+        ),
+        (
+            plugin(r#"echo Notice; echo '{"status": {"token": "hunter2"}}'"#),
+            "no valid ExecCredential",
+        ),
+        (
+            plugin("while echo hunter2 hunter2 hunter2; do :; done"),
+            "printed more than",
+        ),
+        (prints(json!("hunter2")), "no valid ExecCredential"),
+        (
+            prints(json!({ "token": "a", "expirationTimestamp": "hunter2" })),
+            "no valid ExecCredential",
+        ),
+        (
+            prints(json!({ "clientKeyData": "hunter2" })),
+            "neither a token nor a certificate",
+        ),
+        (prints(json!({ "token": "hunter2\nhunter2" })), "line break"),
+        (
+            prints(json!({ "clientCertificateData": broken_pem, "clientKeyData": broken_pem })),
+            "not valid PEM",
+        ),
+        (
+            json!({ "auth-provider": { "name": "gcp", "config": config } }),
+            "failed (exit status: 1)",
+        ),
+    ] {
+        fixture.set_user(user);
+        fixture.spawn("1");
+        fixture.exits(1, message);
+        assert!(!fixture.atlas.log().contains("hunter2"), "{message}");
+    }
+}
+
+#[test]
+fn a_plugin_runs_again_after_a_401_and_its_failure_is_named() {
+    let mut fixture = Fixture::new();
+    let logged_out = fixture.atlas.folder().join("logged-out");
+    fixture.set_user(plugin(&format!(
+        r#"echo '{{"status": {{"token": "hunter2"}}}}'; [ ! -e {logged_out:?} ]"#
+    )));
+    fixture.start("1");
+    fs::write(&logged_out, "").unwrap();
+    fixture.api.state().fault = Some(Fault::Status(401));
+    fixture.status_has("failed to renew the credentials: the credential plugin");
+    assert!(!fixture.atlas.log().contains("hunter2"));
+}
+
+#[test]
+fn the_configuration_ages_until_the_kubeconfig_names_a_working_server() {
+    let (mut fixture, moved) = (Fixture::new(), Fixture::new());
+    fixture.start("1");
+    fixture.api.state().fault = Some(Fault::Disconnect);
+    until("the age grows", || {
+        (fixture.config_age() >= 3).then_some(())
+    });
+    let sites = vec![grid_site(&fixture.atlas)];
+    moved.api.state().lists.insert("gridsites", sites);
+    let identity = fixture.api.state().documents["identity"].clone();
+    moved.api.state().documents.insert("identity", identity);
+    fixture.edit_kubeconfig(|kubeconfig| {
+        kubeconfig["clusters"][0]["cluster"]["server"] =
+            format!("http://{}", moved.api.address).into();
+    });
+    fixture.status_has("\"peers\":0");
+    until("the age is reset", || {
+        (fixture.config_age() < 3).then_some(())
+    });
+}
+
+#[test]
+fn a_deeply_nested_site_is_skipped_and_named() {
+    let mut fixture = Fixture::new();
+    let nested = (0..130).fold(json!(1), |inner, _| json!({ "a": inner }));
+    let site = object("deep", json!({ "gridNetworkRef": "prod", "extra": nested }));
+    fixture
+        .api
+        .state()
+        .lists
+        .get_mut("gridsites")
+        .unwrap()
+        .push(site);
+    fixture.start("1");
+    fixture.status_has("GridSite deep is invalid: a value is nested too deeply");
+    fixture.status_has("\"peers\":1");
+}
+
+#[test]
+fn unreadable_networks_providers_and_secrets_do_not_block_the_removal_of_a_peer() {
+    let mut fixture = Fixture::new();
+    fixture.start("1");
+    fixture.status_has("\"peers\":1");
+    fixture.declare("signalTransport", json!({ "mode": "swim" }));
+    let unreadable = ["inferenceproviders", "identity"].map(|name| (name, json!("unreadable")));
+    fixture.api.state().documents.extend(unreadable);
+    fixture.status_has("GridNetwork prod is invalid");
+    fixture.remove_borealis();
+    fixture.status_has("\"peers\":0");
+    fixture.status_has("failed to list InferenceProviders");
+    fixture.status_has("failed to read Secret grid-system/identity");
+    assert_eq!(fixture.atlas.counter("grid_site_files_taken_up"), 0);
+}
