@@ -228,7 +228,12 @@ impl From<StoreError> for CommandError {
             StoreError::NotLocked => Exit::Locked,
             _ => match error.backend() {
                 Some(BackendError::LockLost) => Exit::Locked,
-                Some(BackendError::Moved(_) | BackendError::InvalidExport(_)) => Exit::Store,
+                Some(
+                    BackendError::Moved(_)
+                    | BackendError::InvalidExport(_)
+                    | BackendError::ForeignStore(_)
+                    | BackendError::ForeignExport(_),
+                ) => Exit::Store,
                 _ => Exit::Failed,
             },
         };

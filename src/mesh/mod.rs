@@ -9,6 +9,7 @@ mod init;
 pub(crate) mod inventory;
 mod load;
 mod model;
+mod name_setting;
 mod parse;
 mod store_setting;
 mod tree;
@@ -30,6 +31,7 @@ pub use model::{
     Limits, Location, Mesh, Move, Node, Owner, Provides, Recipient, Resources, SITE_SERVICE,
     SecretSource, Service, ServiceSignals, Signals, SiteFiles,
 };
+pub(crate) use name_setting::declared_name;
 pub(crate) use parse::environment::list as environments;
 pub(crate) use parse::names::names_in;
 pub use parse::names::{Names, ServiceNames, names};

@@ -2,15 +2,18 @@
 
 mod deployed;
 mod identity;
+pub(crate) mod import;
+pub(crate) mod ownership;
 mod stale_checkout;
 pub(crate) mod transfer;
 
 use camino::Utf8PathBuf;
 
 use super::git::{self, GitCheckout};
+use super::push::previous_name;
 use crate::mesh::{Loaded, Recipient};
 use crate::push::Superseded;
-use crate::store::{MeshStore, State, Store as _, StoreError};
+use crate::store::{AccessChanges, MeshStore, State, Store as _, StoreError};
 use crate::types::{Era, StoreId};
 
 pub(crate) use deployed::deployed_machine;
@@ -58,12 +61,12 @@ pub struct Reading {
 }
 
 impl Reading {
-    /// Loads the state. A missing store reads as empty.
+    /// Loads the state, and the changes of access that the next write makes. A missing store reads as empty.
     pub(crate) fn load(
         folder: Utf8PathBuf,
         loaded: Loaded,
         store: Option<MeshStore>,
-    ) -> Result<Self, StoreError> {
+    ) -> Result<(Self, AccessChanges), StoreError> {
         let mut reading = Self {
             state: State::new(StoreId([0; 8]), Era(0)),
             has_store: false,
@@ -73,47 +76,69 @@ impl Reading {
             loaded,
             folder,
         };
-        if let Some(mut store) = store {
-            reading.state = match store.load() {
-                Err(StoreError::Missing { .. }) => return Ok(reading),
-                result => result?,
-            };
-            let declared = &reading.loaded.mesh.recipients;
-            reading.has_store = true;
-            reading.to_be_taken_out = store.to_be_taken_out(declared);
-            reading.sealed_for = store.to_be_sealed_for(declared);
-        }
-        Ok(reading)
+        let declared = &reading.loaded.mesh.recipients;
+        let first_access = AccessChanges {
+            added: declared.clone(),
+            ..AccessChanges::default()
+        };
+        let Some(mut store) = store else {
+            return Ok((reading, first_access));
+        };
+        let (profile, access) = match store.profile_and_access(declared) {
+            Err(StoreError::Missing { .. }) => return Ok((reading, first_access)),
+            result => result?,
+        };
+        let (owner, fleet) = (profile.owner.as_ref(), &profile.state.fleet);
+        ownership::check_declared(store.path(), owner, fleet, &reading.loaded)?;
+        reading.state = profile.state;
+        reading.has_store = true;
+        reading.to_be_taken_out.clone_from(&access.removed);
+        reading.sealed_for = store.to_be_sealed_for(&access.allowed(declared));
+        Ok((reading, access))
     }
 }
 
-/// The recipient changes that a command must report after opening the store for writing.
+/// The recipient changes that a command must report and journal after opening the store for writing.
 pub(crate) struct RecipientUpdate {
-    pub removed: Vec<Recipient>,
+    pub access: AccessChanges,
     pub writer_is_undeclared: bool,
 }
 
 impl Writing {
-    /// Loads a locked store and removes its undeclared recipients. `public` is the operator's public key.
+    /// Loads a locked store and applies the declared recipients. `public` is the operator's public key, and
+    /// `readmitted` are removed recipients that may return.
     pub(crate) fn begin(
         folder: Utf8PathBuf,
         loaded: Loaded,
         mut store: MeshStore,
         public: String,
+        readmitted: &[Recipient],
     ) -> Result<(Self, RecipientUpdate), StoreError> {
         let state = store.load()?;
         let public = store.opened_by().map_or(public, str::to_owned);
+        let recorded = store.owner()?;
+        ownership::check_declared(store.path(), recorded.as_ref(), &state.fleet, &loaded)?;
+        // Until a rename is possible, the declaration may just as well be that of another mesh.
+        let is_renamed = previous_name(&loaded.mesh, &state.fleet).is_some();
+        let owner = ownership::declared(&loaded);
+        if !is_renamed && recorded.as_ref() != Some(&owner) {
+            store.set_owner(&owner)?;
+        }
         let git = git::checkout(&folder);
         let superseded = superseded_by(&folder, &loaded, git.as_ref(), &mut store)?;
         // A stale checkout may have an outdated recipient list.
-        let recipients = match superseded {
-            Some(_) => store.keep_recipients()?,
-            None => loaded.mesh.recipients.clone(),
+        let (recipients, access) = if superseded.is_some() || is_renamed {
+            (store.keep_recipients()?, AccessChanges::default())
+        } else {
+            let mut access = store.access_changes(&loaded.mesh.recipients)?;
+            access.readmit(readmitted);
+            (access.allowed(&loaded.mesh.recipients), access)
         };
+        store.declare_recipients(&recipients, &access)?;
         let writer_is_undeclared = store.is_not_named(&recipients);
         // Must precede re-encryption, which clears the cached recipients.
         let sealed_for = store.to_be_sealed_for(&recipients);
-        let removed = store.take_out()?;
+        store.take_out()?;
         let writing = Self {
             loaded,
             folder,
@@ -127,7 +152,7 @@ impl Writing {
         Ok((
             writing,
             RecipientUpdate {
-                removed,
+                access,
                 writer_is_undeclared,
             },
         ))

@@ -138,6 +138,10 @@ pub(super) trait Backend:
     /// Replaces the store, even if it is missing, damaged or retired.
     fn replace(&self, rows: &dyn Rows, counters: &Counters) -> Result<(), StoreError>;
     fn compact(&self) -> Result<Compacted, StoreError>;
+    /// Problems that fail no operation yet, such as a quota that is nearly used up. Each is returned once.
+    fn take_warnings(&self) -> Vec<String> {
+        Vec::new()
+    }
 }
 
 /// A consistent snapshot, which may end in one write.

@@ -140,6 +140,12 @@ pub(crate) enum BackendError {
     ResponseTooLarge,
     #[error("{0}")]
     S3(super::S3Error),
+    #[error("etcd was compacted, but not every member was defragmented ({0})")]
+    PartlyCompacted(String),
+    #[error("it belongs to {0}")]
+    ForeignStore(String),
+    #[error("the export belongs to {0}")]
+    ForeignExport(String),
     #[error("the mesh lock was lost: its lease expired, or `grid unlock` broke it")]
     LockLost,
     #[error("it was migrated to {0} and refuses writes")]
@@ -151,7 +157,7 @@ pub(crate) enum BackendError {
 }
 
 impl BackendError {
-    pub(super) fn at(self, store: &Path) -> StoreError {
+    pub(crate) fn at(self, store: &Path) -> StoreError {
         StoreError::io("failed to use the store at", store)(io::Error::other(self))
     }
 

@@ -1,5 +1,7 @@
 //! The store's operations, independent of its backend.
 
+mod access;
+mod profile;
 mod shared;
 mod transfer;
 
@@ -9,6 +11,8 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use zeroize::Zeroizing;
 
+pub(crate) use self::access::{AccessChanges, has_key};
+pub(crate) use self::profile::StoreProfile;
 pub(crate) use self::transfer::StoreSummary;
 use super::backend::{Backend, Counters, Lock, Session, WriteBatch};
 use super::cipher::DataKey;
@@ -147,6 +151,16 @@ impl MeshStore {
         self.backend.lock()?.as_file()
     }
 
+    /// The directory or URL.
+    pub(crate) fn path(&self) -> &std::path::Path {
+        self.backend.path()
+    }
+
+    /// The backend's warnings for the operator. Each is returned once.
+    pub(crate) fn take_warnings(&self) -> Vec<String> {
+        self.backend.take_warnings()
+    }
+
     /// A test for whether the mesh lock is still held. No send may start once it fails.
     pub(crate) fn watch_lock(&self) -> Result<Box<dyn Fn() -> bool + Send + Sync>, LockError> {
         match self.backend.lock() {
@@ -255,12 +269,12 @@ impl MeshStore {
 
     /// The record of the commit that was pushed last, if one was saved.
     pub(crate) fn checkout(&mut self) -> Result<Option<CheckoutRecord>, StoreError> {
-        self.read(|vault| vault.checkout())
+        self.read(|vault| vault.record(record::name::CHECKOUT))
     }
 
     /// Replaces the checkout record. Requires the mesh lock.
     pub(crate) fn save_checkout(&mut self, checkout: &CheckoutRecord) -> Result<(), StoreError> {
-        self.write(|vault| Ok(vault.plan_checkout(checkout)))
+        self.write(|vault| Ok(vault.plan_record(record::name::CHECKOUT, checkout)))
     }
 
     /// Runs `operation` on a consistent snapshot.

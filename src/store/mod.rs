@@ -49,9 +49,11 @@ pub use journal::{BrokenLink, Entry, Fence, GitCommit, JournalRecord, Outcome, T
 pub(crate) use location::{ExitRelease, StoreLocation, StoreLock};
 pub use memory::{Fault, MemoryStore};
 pub use mesh_store::MeshStore;
-pub(crate) use mesh_store::StoreSummary;
+pub(crate) use mesh_store::{AccessChanges, StoreProfile, StoreSummary, has_key};
 pub use random::SystemRandom;
+pub(crate) use record::access::AddedRecipient;
 pub(crate) use record::checkout::{CheckoutRecord, FileVersion, FileVersions};
+pub(crate) use record::owner::StoreOwner;
 pub(crate) use s3::S3Error;
 pub use sled::directory::StoreDir;
 pub use sled::lock::{LockError, LockRecord, MeshLock, Unlocked, running, unlock};

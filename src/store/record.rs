@@ -11,11 +11,13 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
+pub(super) mod access;
 pub(super) mod checkout;
 pub(super) mod compression;
 mod deployment;
 mod identities;
 mod machine;
+pub(super) mod owner;
 pub(super) mod secret;
 
 use self::checkout::CheckoutRecord;
@@ -43,6 +45,10 @@ pub(super) mod name {
     pub const META: &str = "meta";
     /// The counters that every commit updates.
     pub const HEAD: &str = "head";
+    /// The store's mesh and environment. Optional.
+    pub const OWNER: &str = "owner";
+    /// The recipients that were added and removed. Optional.
+    pub const ACCESS: &str = "access";
     /// All certificate authorities of the mesh.
     pub const AUTHORITIES: &str = "authorities";
     /// The commit that was pushed last. Optional.

@@ -21,9 +21,7 @@ use super::record::{
     self, AuthoritiesRecord, HeadRecord, IdentityRecord, MachineRecord, Meta, ProvisionRecord,
     StoredRecipient, name,
 };
-use super::{
-    BrokenLink, Change, CheckoutRecord, Identity, IdentityError, JournalRecord, State, StoreError,
-};
+use super::{BrokenLink, Change, Identity, IdentityError, JournalRecord, State, StoreError};
 use crate::mesh::Recipient;
 use crate::provision::ProvisionId;
 use crate::state::Release;
@@ -267,19 +265,18 @@ impl<'a> Vault<'a> {
         self.get(&name::content(digest))
     }
 
-    pub fn checkout(&self) -> Result<Option<CheckoutRecord>, StoreError> {
-        let plain = self.get(name::CHECKOUT)?;
-        plain
-            .map(|plain| record::decode(name::CHECKOUT, &plain))
-            .transpose()
+    /// An optional record that is not part of [`State`].
+    pub fn record<R: record::Versioned>(&self, name: &str) -> Result<Option<R>, StoreError> {
+        let plain = self.get(name)?;
+        plain.map(|plain| record::decode(name, &plain)).transpose()
     }
 
-    /// The row that replaces the checkout record.
-    pub fn plan_checkout(&self, checkout: &CheckoutRecord) -> WriteBatch {
-        let row =
-            self.data_key
-                .encrypt(name::CHECKOUT, &record::encode(checkout), &mut SystemRandom);
-        WriteBatch::from([(name::CHECKOUT.to_owned(), Some(row))])
+    /// The row that replaces such a record.
+    pub fn plan_record(&self, name: &str, record: &impl record::Versioned) -> WriteBatch {
+        let row = self
+            .data_key
+            .encrypt(name, &record::encode(record), &mut SystemRandom);
+        WriteBatch::from([(name.to_owned(), Some(row))])
     }
 
     pub fn journal(&self, last: usize) -> Result<Vec<JournalRecord>, StoreError> {

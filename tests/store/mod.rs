@@ -4,6 +4,8 @@ mod ci_examples;
 mod contract;
 pub mod etcd;
 mod interrupted;
+mod lost_secrets;
+mod ownership;
 mod recipients;
 mod restore;
 pub mod s3;

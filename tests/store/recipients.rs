@@ -159,6 +159,7 @@ fn any_writing_command_removes_undeclared_recipients() {
     ];
     for (nth, (arguments, code)) in all.into_iter().enumerate() {
         name_them(&bench, &[("carol", &carol.key)]);
+        bench.grid(&["store", "readmit", "carol"]).exits(0);
         bench.grid(&["push", "--behind"]);
         carol.grid(&bench, &["provisions"]).exits(0);
         name_them(&bench, &[]);
@@ -192,6 +193,7 @@ fn creator_keeps_access_and_undeclared_writer_is_warned() {
     otto.grid(&bench, &["status"]).exits(8);
     // Once she is named like the others, she goes like the others.
     name_them(&bench, &[("otto", &otto.key), ("maria", &maria)]);
+    bench.grid(&["store", "readmit", "otto"]).exits(0);
     bench.grid(&["push", "--behind"]).exits(0);
     name_them(&bench, &[("otto", &otto.key)]);
     let hers = otto.grid(&bench, &["push", "--behind"]).exits(0);
@@ -281,4 +283,149 @@ fn identity_file_with_new_and_old_key_keeps_access_during_key_change() {
         pushed.all()
     );
     hers.grid(&bench, &["status"]).exits(0);
+}
+
+fn json(seen: Seen) -> serde_json::Value {
+    serde_json::from_slice(seen.raw()).unwrap()
+}
+
+#[test]
+fn an_addition_is_shown_before_and_after_it_happens() {
+    let bench = all_current();
+    let (old, new) = (Person::new(), Person::new());
+    name_them(&bench, &[("carol", &old.key)]);
+    bench.grid(&["push", "--behind"]).exits(0);
+    // The name stays, so only the key reveals the change.
+    name_them(&bench, &[("carol", &new.key)]);
+    for command in [&["status"][..], &["diff"], &["push", "--all", "--dry-run"]] {
+        bench
+            .grid(command)
+            .exits(0)
+            .prints("carol can still decrypt")
+            .prints("carol ([KEY]) is new in `recipients`");
+    }
+    bench.grid(&["diff", "--exit-code"]).exits(6);
+    let plan = bench.grid(&["plan"]).exits(0).stdout();
+    let steps = "revoke store access of carol ([KEY])\ngrant store access to carol ([KEY])\n";
+    assert!(plan.starts_with(steps), "{plan}");
+    for command in ["status", "diff", "plan"] {
+        let access = &json(bench.grid(&[command, "--json"]))["access"];
+        assert_eq!(access["added"][0]["key"], *new.key, "{command}");
+        assert_eq!(access["removed"][0]["key"], *old.key, "{command}");
+    }
+    new.grid(&bench, &["status"]).exits(8);
+
+    let pushed = bench.grid(&["push", "--behind", "--quiet"]).exits(0);
+    pushed.prints("carol ([KEY]) can now decrypt the store");
+    new.grid(&bench, &["diff", "--exit-code"]).exits(0);
+    let history = bench.grid(&["history"]).exits(0).stdout();
+    assert_eq!(
+        history.matches("recipient added: carol").count(),
+        2,
+        "{history}"
+    );
+    let history = json(bench.grid(&["history", "--json"]));
+    assert_eq!(history["recipients_added"][1]["key"], *new.key);
+}
+
+#[test]
+fn the_recipients_of_a_new_store_are_shown() {
+    let bench = crate::support::with_billing();
+    name_them(&bench, &[("carol", &Person::new().key)]);
+    bench.grid(&["plan"]).prints("grant store access to carol");
+    bench
+        .grid(&["push", "--all"])
+        .prints("carol ([KEY]) can now decrypt");
+    bench.grid(&["history"]).prints("recipient added: carol");
+}
+
+/// A mesh from which carol was removed, an export from before that, and the declaration that listed her.
+fn after_removal(carol: &Person) -> (Bench, String) {
+    let bench = all_current();
+    name_them(&bench, &[("carol", &carol.key)]);
+    bench.grid(&["push", "--behind"]).exits(0);
+    bench.grid(&["store", "export", "backup"]).exits(0);
+    let with_carol = bench.read("mesh.toml");
+    name_them(&bench, &[]);
+    bench.grid(&["push", "--behind"]).exits(0);
+    (bench, with_carol)
+}
+
+#[test]
+fn a_removed_key_returns_only_by_readmission() {
+    let carol = Person::new();
+    let (bench, with_carol) = after_removal(&carol);
+    put_back(&bench, &with_carol);
+    bench.grid(&["store", "readmit", "carol"]).exits(7);
+    for command in [
+        &["push", "--all", "--older"][..],
+        &["push", "--all"],
+        &["rotate", "--all"],
+        &["status"],
+        &["plan"],
+    ] {
+        let seen = bench.grid(command).exits(0);
+        seen.prints("`grid store readmit carol`");
+        carol.grid(&bench, &["provisions"]).exits(8);
+    }
+    bench.grid(&["store", "readmit", "karol"]).exits(2);
+    bench.grid(&["store", "readmit", "carol"]).exits(0);
+    let status = carol.grid(&bench, &["status"]).exits(0).all();
+    assert!(!status.contains("readmit"), "{status}");
+}
+
+#[test]
+fn a_removal_that_only_the_journal_records_counts_too() {
+    use grid::store::{Change, Store as _};
+    let carol = Person::new();
+    let f = super::contract::Fixture::new(None);
+    f.grid("push --all").exits(0);
+    let mut writer = f.writer();
+    let mut entry = writer.journal(1).unwrap().remove(0).entry;
+    entry.taken_out = vec![format!("Carol Smith {}", carol.key)];
+    writer.commit(&[Change::Journal(entry)]).unwrap();
+    drop(writer);
+    name_them(&f.bench, &[("carol", &carol.key)]);
+    f.grid("push --behind").exits(0).prints("readmit carol");
+    carol.grid(&f.bench, &["provisions"]).exits(8);
+}
+
+#[test]
+fn an_older_export_brings_back_no_removed_key() {
+    let carol = Person::new();
+    let (bench, with_carol) = after_removal(&carol);
+    let import = ["store", "import", "backup", "--force"];
+    bench.grid(&import).exits(0).prints("stays removed");
+    carol.grid(&bench, &["provisions"]).exits(8);
+    bench.grid(&["store", "check"]).exits(0);
+    let without_carol = bench.read("mesh.toml");
+    bench.file("mesh.toml", &with_carol);
+    bench.grid(&["rotate", "--all"]).exits(0).prints("readmit");
+    carol.grid(&bench, &["provisions"]).exits(8);
+
+    // Without the store, only the declaration knows of the removal.
+    bench.file("mesh.toml", &without_carol);
+    std::fs::remove_dir_all(bench.path(".grid")).unwrap();
+    bench
+        .grid(&import)
+        .exits(0)
+        .prints("carol can still decrypt");
+}
+
+#[test]
+fn a_removal_names_the_other_environments() {
+    let bench = all_current();
+    let carol = Person::new();
+    bench.file("env/staging.toml", "");
+    let listed = format!(
+        "mesh.recipients = [{{ name = 'carol', key = '{}' }}]",
+        carol.key
+    );
+    bench.file("env/qa.toml", &listed);
+    name_them(&bench, &[("carol", &carol.key)]);
+    bench.grid(&["push", "--behind"]).exits(0);
+    name_them(&bench, &[]);
+    bench.grid(&["push", "--behind"]).exits(0).prints(
+        "carol may still have access in environment qa (whose `recipients` still has the key), environment staging",
+    );
 }

@@ -112,6 +112,25 @@ fn an_export_restores_a_lost_store() {
 }
 
 #[test]
+fn the_owner_of_an_export_without_a_record_is_inferred() {
+    require!("faketime");
+    let fixture = unpack();
+    let roots = WEB.map(|node| format!("nodes.{node}.root = 'staging/{node}'\n"));
+    fixture.bench.file("env/staging.toml", &roots.concat());
+    let import = ["store", "import", "backup.grid", "--force"];
+    fixture
+        .run(&[&["--env", "staging"], &import[..]].concat())
+        .exits(8)
+        .prints("the export belongs to the base declaration of mesh prod");
+    fixture.bench.edit("name = \"prod\"", "name = 'other'");
+    for command in [&import[..], &["store", "check"]] {
+        fixture.run(command).exits(8).prints("of mesh prod, not to");
+    }
+    fixture.bench.edit("name = 'other'", "name = \"prod\"");
+    fixture.grid(&import);
+}
+
+#[test]
 fn a_store_on_etcd_opens_pushes_and_rolls_back() {
     require!("faketime", "etcd", "etcdctl", "curl");
     let (mut fixture, etcd) = (unpack(), Etcd::start());

@@ -6,10 +6,11 @@ use std::collections::BTreeSet;
 
 use clap::Args;
 
-use crate::cli::context::{Context, Reading};
+use crate::cli::context::{Context, Reading, recipients};
 use crate::cli::exit::{CommandError, Exit};
 use crate::cli::output::{self, phrases, unified_diff};
 use crate::cli::ui::Line;
+use crate::cli::view::AccessView;
 use crate::cli::view::diff::{DiffView, MachineDiff};
 use crate::compose::Composer;
 use crate::ops::{diff, status};
@@ -44,13 +45,20 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         true => mesh.nodes.keys().cloned().collect(),
         false => context.choose(&reading.folder, mesh, &arguments.nodes)?,
     };
-    let view = match arguments.remote {
+    let mut view = match arguments.remote {
         true => remote::compare(context, &reading, &nodes)?,
         false => compare(context, &reading, nodes)?,
     };
+    let mut differs = !view.machines.is_empty();
+    if !arguments.remote {
+        let access = context.pending_access();
+        recipients::note_pending(context, &access);
+        view.access = AccessView::of(&access);
+        differs |= arguments.nodes.is_empty() && !access.is_unchanged();
+    }
     if context.ui.json {
         context.ui.json(&view, false)?;
-    } else if view.machines.is_empty() {
+    } else if !differs {
         context.ui.chat(&Line::of("no differences"));
     } else {
         for machine in &view.machines {
@@ -71,7 +79,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
             is_complete = false;
         }
     }
-    Ok(match arguments.exit_code && !view.machines.is_empty() {
+    Ok(match arguments.exit_code && differs {
         _ if !is_complete => Exit::Incomplete,
         true => Exit::Behind,
         false => Exit::Done,
@@ -139,5 +147,8 @@ fn compare(
             failure: None,
         });
     }
-    Ok(DiffView { machines })
+    Ok(DiffView {
+        machines,
+        access: None,
+    })
 }

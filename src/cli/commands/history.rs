@@ -10,9 +10,12 @@ use crate::cli::exit::{CommandError, Exit};
 use crate::cli::output::phrases;
 use crate::cli::output::phrases::list;
 use crate::cli::ui::{Line, TextStyle};
-use crate::cli::view::{HistoryEntry, HistoryView, UnfinishedPush};
+use crate::cli::view::{HistoryEntry, HistoryOutput, HistoryView, UnfinishedPush};
 use crate::mesh;
-use crate::store::{BrokenLink, Entry, Holder, JournalRecord, Outcome, Store as _, Touch};
+use crate::ops::store::ownership::check_environment;
+use crate::store::{
+    AddedRecipient, BrokenLink, Entry, Holder, JournalRecord, Outcome, Store as _, Touch,
+};
 
 const DEFAULT_ENTRIES: u32 = 20;
 
@@ -46,13 +49,20 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         None => last.saturating_mul(2),
     };
     let opened = context.open_reading(&directory, "history");
-    let journal = opened.and_then(|mut store| Ok((store.check_journal()?, store.journal(read)?)));
-    let (broken, records) = match journal {
-        Err(error) if is_missing(&error) => (None, Vec::new()),
+    let journal = opened.and_then(|mut store| {
+        check_environment(&mut store, context.environment())?;
+        Ok((
+            store.check_journal()?,
+            store.journal(read)?,
+            store.added_recipients()?,
+        ))
+    });
+    let (broken, records, mut added) = match journal {
+        Err(error) if is_missing(&error) => (None, Vec::new(), Vec::new()),
         other => other?,
     };
     let newest = records.iter().filter_map(|record| record.entry.push).max();
-    let mut entries = listed(records, context.running(&directory).as_ref());
+    let mut entries = listed(records, &added, context.running(&directory).as_ref());
     let mut older = 0;
     match arguments.push {
         Some(push) => entries.retain(|entry| entry.entry.push == Some(push)),
@@ -69,14 +79,19 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         let error = CommandError::usage(format!("the journal has no push {push}; {last}"));
         return Err(error.hint("`grid history` lists recent entries"));
     }
+    added.retain(|one| entries.iter().any(|entry| entry.number == one.entry));
     if context.ui.json {
-        context.ui.json(&HistoryView { entries }, false)?;
+        let output = HistoryOutput {
+            history: HistoryView { entries },
+            recipients_added: added,
+        };
+        context.ui.json(&output, false)?;
         return broken.map_or(Ok(Exit::Done), |broken| Err(altered(&broken)));
     }
     let recipients = RecipientNames::of(context, &directory, &entries);
     let rows = entries
         .iter()
-        .map(|entry| row(entry, &recipients))
+        .map(|entry| row(entry, &added, &recipients))
         .collect();
     let headers = ["started", "result", "push", "user", "command"];
     let mut table = context.ui.table(&headers, rows).into_iter();
@@ -85,6 +100,10 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         lines.push(row);
         let removed = entry.entry.taken_out.iter();
         lines.extend(removed.map(|name| Line::of(format!("      recipient removed: {name}"))));
+        for AddedRecipient { name, key, .. } in added.iter().filter(|one| one.entry == entry.number)
+        {
+            lines.push(Line::of(format!("      recipient added: {name} {key}")));
+        }
         if arguments.push.is_some() || context.ui.verbose {
             lines.extend(details(&entry.entry, &recipients));
         }
@@ -118,7 +137,11 @@ fn altered(broken: &BrokenLink) -> CommandError {
 }
 
 /// The entries to list. A start record is omitted if its end record exists.
-fn listed(records: Vec<JournalRecord>, running: Option<&Holder>) -> Vec<HistoryEntry> {
+fn listed(
+    records: Vec<JournalRecord>,
+    added: &[AddedRecipient],
+    running: Option<&Holder>,
+) -> Vec<HistoryEntry> {
     let ended: BTreeSet<u64> = records
         .iter()
         .filter(|record| record.entry.outcome != Outcome::Begun)
@@ -129,8 +152,8 @@ fn listed(records: Vec<JournalRecord>, running: Option<&Holder>) -> Vec<HistoryE
     let done: BTreeSet<_> = records
         .iter()
         .filter(|record| record.entry.outcome != Outcome::Begun && record.entry.push.is_none())
-        // A recipient-removal record is written first and does not mean that the command finished.
-        .filter(|record| record.entry.taken_out.is_empty())
+        // A change of access is recorded first and does not mean that the command finished.
+        .filter(|record| record.entry.taken_out.is_empty() && !is_addition(added, record.number))
         .map(|record| began(&record.entry))
         .collect();
     records
@@ -191,7 +214,11 @@ fn outcome(entry: &HistoryEntry) -> (TextStyle, String) {
     }
 }
 
-fn row(listed: &HistoryEntry, recipients: &RecipientNames) -> Vec<Line> {
+fn is_addition(added: &[AddedRecipient], entry: u64) -> bool {
+    added.iter().any(|one| one.entry == entry)
+}
+
+fn row(listed: &HistoryEntry, added: &[AddedRecipient], recipients: &RecipientNames) -> Vec<Line> {
     let (style, outcome) = outcome(listed);
     let entry = &listed.entry;
     let login = &entry.who;
@@ -205,8 +232,11 @@ fn row(listed: &HistoryEntry, recipients: &RecipientNames) -> Vec<Line> {
         Line::new().look(TextStyle::Strong, push.unwrap_or_default()),
         Line::of(name.map_or_else(|| login.clone(), |name| format!("{name} as {login}"))),
         Line::of(match entry.taken_out.is_empty() {
+            // After a change of access, the command's result has its own entry.
+            true if is_addition(added, listed.number) => {
+                format!("access granted before `grid {}`", entry.command)
+            }
             true => format!("grid {}", entry.command),
-            // The command's result has its own entry.
             false => format!("store re-encrypted before `grid {}`", entry.command),
         }),
     ]

@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 use clap::Args;
 
 use super::push;
-use crate::cli::context::Context;
+use crate::cli::context::{Context, recipients};
 use crate::cli::exit::Exit;
 use crate::cli::output::{phrases, summary};
 use crate::cli::ui::{Line, TextStyle};
-use crate::cli::view::PushSummary;
 use crate::cli::view::plan::{PlanView, RoundView};
+use crate::cli::view::{AccessView, PushSummary};
 use crate::delivery::Gate;
 use crate::provision::ProvisionId;
 use crate::push::plan::{FileChange, PlanRecorder, PlannedSend};
@@ -88,7 +88,9 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
     };
     let report = push_with(mesh, &options, arguments.deploy_options(), ports)?;
     let rounds = numbers.into_iter().zip(recorder.rounds);
+    let access = context.pending_access();
     let view = PlanView {
+        access: AccessView::of(&access),
         mesh: mesh.name.clone(),
         accounts,
         rounds: rounds
@@ -105,6 +107,9 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
         } else {
             MAX_FILES
         };
+        for step in recipients::planned_steps(&access) {
+            context.ui.result(&Line::of(step))?;
+        }
         context.ui.results(&lines(&view, max_files))?;
         let loaded = (reading.folder.as_path(), &reading.loaded);
         summary::print(&mut context.ui, loaded, &report, &BTreeSet::new(), true)?;

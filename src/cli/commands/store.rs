@@ -1,4 +1,7 @@
-//! `grid store`. None of its commands needs a valid declaration.
+//! `grid store`. Only `readmit` needs a valid declaration.
+
+mod import;
+mod readmit;
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -11,8 +14,9 @@ use crate::cli::exit::{CommandError, Exit};
 use crate::cli::output::phrases::{bytes, count};
 use crate::cli::ui::Line;
 use crate::cli::view::StoreView;
+use crate::ops::store::ownership;
 use crate::ops::store::transfer::{self, TransferError};
-use crate::store::{Export, MeshStore, StoreDir, StoreLocation, StoreSummary};
+use crate::store::{MeshStore, StoreDir, StoreLocation, StoreSummary};
 
 /// Arguments of `grid store`.
 #[derive(Debug, Args)]
@@ -42,6 +46,20 @@ enum Action {
         /// Replace the current store even if it is newer, different or damaged
         #[arg(long)]
         force: bool,
+        /// Import even if the export or the current store belongs to another mesh or environment
+        #[arg(long)]
+        adopt: bool,
+    },
+    /// Assign the store to this mesh and environment, after a rename
+    #[command(after_help = "Example:\n  grid --env production store adopt\n\n\
+        The store keeps its secrets and machines. Never adopt a copy of a store that is still in use.")]
+    Adopt,
+    /// Let a removed recipient decrypt the store again
+    #[command(after_help = "Example:\n  grid store readmit carol\n\n\
+        A removed key does not return just because `recipients` lists it, since older commits do.")]
+    Readmit {
+        /// The name or key of an entry in `recipients`
+        name: String,
     },
     /// Verify every record and the journal
     #[command(after_help = "Example:\n  grid store check")]
@@ -67,9 +85,8 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     let location = context.location(&folder)?;
     match &arguments.action {
         Action::Export { file } => {
-            let summary = context
-                .open_reading(&folder, "store export")?
-                .export(require_path(file)?)?;
+            let summary =
+                open_own(context, &folder, "store export")?.export(require_path(file)?)?;
             print(
                 context,
                 &format!("exported to {}", file.display()),
@@ -77,9 +94,17 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
                 summary,
             )
         }
-        Action::Import { file, force } => import(context, &location, require_path(file)?, *force),
+        Action::Import { file, force, adopt } => {
+            let options = import::Options {
+                force: *force,
+                adopt: *adopt,
+            };
+            import::run(context, (&folder, &location), require_path(file)?, options)
+        }
+        Action::Adopt => adopt(context, &folder, &location),
+        Action::Readmit { name } => readmit::run(context, &location, name),
         Action::Check => {
-            let summary = context.open_reading(&folder, "store check")?.check()?;
+            let summary = open_own(context, &folder, "store check")?.check()?;
             print(
                 context,
                 &format!("{location} is intact"),
@@ -87,7 +112,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
                 summary,
             )
         }
-        Action::Compact => compact(context, &location),
+        Action::Compact => compact(context, &folder, &location),
         Action::Migrate { url } => migrate(context, &folder, &location, url),
     }
 }
@@ -112,33 +137,40 @@ fn open(
     ))
 }
 
-fn import(
-    context: &mut Context,
+/// Opens the store read-only, if it belongs to the selected mesh and environment.
+fn open_own(context: &Context, folder: &Utf8Path, what: &str) -> Result<MeshStore, CommandError> {
+    let mut store = context.open_reading(folder, what)?;
+    let profile = store.profile()?;
+    let expected = ownership::selected(folder, context.environment());
+    ownership::check_store(store.path(), &profile, &expected)?;
+    Ok(store)
+}
+
+/// Ignores a store that cannot be read: the command either reports that itself, or needs no identity.
+fn check_owner(
+    context: &Context,
+    folder: &Utf8Path,
     location: &StoreLocation,
-    file: &Path,
-    force: bool,
-) -> crate::cli::Result {
-    let (export, summary) = Export::open(file, &context.identity()?, context.started)?;
-    let open = |location: &StoreLocation| open(context, location, "store import");
-    let mut store = transfer::import(&export, location, force, open).map_err(|error| {
-        let hint =
-            "the export may lack some of that store's data; to replace it anyway, add `--force`";
-        transfer_error(error, location, hint)
-    })?;
-    context
-        .journal(&mut store)
-        .map_err(|error| error.context("imported, but failed to write the journal"))?;
-    let push = summary.push;
-    print(
-        context,
-        &format!("imported into {location}"),
-        location,
-        summary,
-    )?;
-    context.ui.hint(&format!(
-        "if there were pushes after push {push}, run `grid push --all --take-over`"
-    ));
-    Ok(Exit::Done)
+) -> Result<(), CommandError> {
+    let (Ok(true), Ok(identity)) = (location.exists(), context.identity()) else {
+        return Ok(());
+    };
+    let mut store = MeshStore::reading(location.clone(), identity, context.holder("read"));
+    if let Ok(profile) = store.profile() {
+        let expected = ownership::selected(folder, context.environment());
+        ownership::check_store(location.path(), &profile, &expected)?;
+    }
+    Ok(())
+}
+
+fn adopt(context: &mut Context, folder: &Utf8Path, location: &StoreLocation) -> crate::cli::Result {
+    location.require_store()?;
+    let owner = ownership::selected(folder, context.environment());
+    let mut store = open(context, location, "store adopt")?;
+    store.set_owner(&owner)?;
+    context.journal(&mut store)?;
+    let text = format!("{location} now belongs to {owner}");
+    finish(context, &StoreView::of(location), text)
 }
 
 fn migrate(
@@ -165,6 +197,7 @@ fn migrate(
                 .hint("start a URL with s3://, etcd:// or etcds://, and a directory with ./"),
         );
     }
+    check_owner(context, folder, from)?;
     let holder = context.holder("store migrate");
     let open = |location: &StoreLocation| open(context, location, "store migrate");
     let (mut destination, summary) = transfer::migrate(from, &to, &holder, open)
@@ -200,7 +233,12 @@ fn transfer_error(
     }
 }
 
-fn compact(context: &mut Context, location: &StoreLocation) -> crate::cli::Result {
+fn compact(
+    context: &mut Context,
+    folder: &Utf8Path,
+    location: &StoreLocation,
+) -> crate::cli::Result {
+    check_owner(context, folder, location)?;
     let sizes = match location.compact_unlocked()? {
         Some(sizes) => sizes,
         None => {
@@ -209,10 +247,9 @@ fn compact(context: &mut Context, location: &StoreLocation) -> crate::cli::Resul
         }
     };
     let view = StoreView {
-        store: location.to_string(),
-        contents: None,
         bytes_before: Some(sizes.before),
         bytes_after: Some(sizes.after),
+        ..StoreView::of(location)
     };
     finish(
         context,
@@ -241,10 +278,8 @@ fn print(
         bytes(summary.bytes)
     );
     let view = StoreView {
-        store: location.to_string(),
         contents: Some(summary),
-        bytes_before: None,
-        bytes_after: None,
+        ..StoreView::of(location)
     };
     finish(context, &view, text)
 }

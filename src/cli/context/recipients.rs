@@ -1,17 +1,55 @@
 //! Notes about differences between the store's recipients and the declared ones.
 
-use super::{Context, Reading};
+use std::sync::{Mutex, PoisonError};
+
+use super::{Context, Writing};
 use crate::cli::output::phrases::list;
 use crate::cli::ui::Line;
-use crate::mesh::{Mesh, Recipient};
-use crate::store::State;
+use crate::mesh::{self, Mesh, Recipient};
+use crate::ops::store::ownership::other_environments;
+use crate::ops::text::quoted;
+use crate::store::{AccessChanges, State, has_key};
+
+/// A command's knowledge of access to its store.
+#[derive(Debug, Default)]
+pub(super) struct AccessState {
+    pending: Mutex<AccessChanges>,
+    readmitted: Vec<Recipient>,
+}
+
+impl Context {
+    /// The changes that the next write makes, as found by the last [`Context::reading`].
+    pub(in crate::cli) fn pending_access(&self) -> AccessChanges {
+        let pending = self.access.pending.lock();
+        pending.unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    pub(super) fn set_pending_access(&self, changes: AccessChanges) {
+        let pending = self.access.pending.lock();
+        *pending.unwrap_or_else(PoisonError::into_inner) = changes;
+    }
+
+    /// Lets this command add recipients that were removed earlier.
+    pub(in crate::cli) fn readmit(&mut self, recipients: Vec<Recipient>) {
+        self.access.readmitted = recipients;
+    }
+
+    pub(super) fn readmitted(&self) -> &[Recipient] {
+        &self.access.readmitted
+    }
+}
+
+/// The name with the key, because a name can stay while its key changes.
+pub(in crate::cli) fn describe(recipient: &Recipient) -> String {
+    format!("{} ({})", recipient.name.trim(), recipient.key.trim())
+}
 
 fn names(recipients: &[Recipient]) -> String {
     list(recipients.iter().map(|one| one.name.trim()))
 }
 
 /// Reports removed recipients and how to rotate the secrets that they may still know.
-pub(super) fn removal_note(recipients: &[Recipient], mesh: &Mesh, state: &State) -> String {
+fn removal_note(recipients: &[Recipient], mesh: &Mesh, state: &State) -> String {
     let names = names(recipients);
     let mut steps = Vec::new();
     if !state.provisions.is_empty() {
@@ -36,12 +74,89 @@ pub(super) fn removal_note(recipients: &[Recipient], mesh: &Mesh, state: &State)
     )
 }
 
-/// Prints the recipients that the next write will remove.
-pub(in crate::cli) fn note(context: &mut Context, reading: &Reading) {
-    if !reading.to_be_taken_out.is_empty() {
-        let text = pending_removal_note(&reading.to_be_taken_out);
-        context.ui.note(&Line::note(text));
+/// Prints the changes that opening the store for writing has made.
+pub(super) fn note_applied(context: &mut Context, writing: &Writing, access: &AccessChanges) {
+    let mut notes = Vec::new();
+    if !access.removed.is_empty() {
+        let (mesh, state) = (&writing.loaded.mesh, &writing.state);
+        notes.push(removal_note(&access.removed, mesh, state));
+        notes.extend(other_stores_note(writing, &access.removed));
     }
+    let added = access.added.iter();
+    notes.extend(added.map(|one| format!("{} can now decrypt the store", describe(one))));
+    notes.extend(access.blocked.iter().map(blocked_note));
+    for note in notes {
+        context.ui.note(&Line::note(note));
+    }
+}
+
+fn other_stores_note(writing: &Writing, removed: &[Recipient]) -> Option<String> {
+    let others = other_environments(&writing.folder, writing.loaded.environment());
+    let described = others.iter().map(|environment| {
+        let name = environment.as_ref().map_or_else(
+            || "the base declaration".to_owned(),
+            |name| format!("environment {name}"),
+        );
+        let is_listed = mesh::load_in(&writing.folder, environment.as_ref()).is_ok_and(|loaded| {
+            let declared = &loaded.mesh.recipients;
+            removed.iter().any(|one| has_key(declared, &one.key))
+        });
+        match is_listed {
+            true => format!("{name} (whose `recipients` still has the key)"),
+            false => name,
+        }
+    });
+    (!others.is_empty()).then(|| {
+        format!(
+            "each environment has its own store, so {} may still have access in {}: remove the key and push there too",
+            names(removed),
+            list(described)
+        )
+    })
+}
+
+pub(in crate::cli) fn note(context: &mut Context, _: &super::Reading) {
+    let access = context.pending_access();
+    note_pending(context, &access);
+}
+
+/// Prints the changes that the next write will make.
+pub(in crate::cli) fn note_pending(context: &mut Context, access: &AccessChanges) {
+    let mut notes = Vec::new();
+    if !access.removed.is_empty() {
+        notes.push(pending_removal_note(&access.removed));
+    }
+    notes.extend(access.added.iter().map(|one| {
+        format!(
+            "{} is new in `recipients` in mesh.toml: the next push grants access to the store",
+            describe(one)
+        )
+    }));
+    notes.extend(access.blocked.iter().map(blocked_note));
+    for note in notes {
+        context.ui.note(&Line::note(note));
+    }
+}
+
+/// The pending changes as steps of a plan.
+pub(in crate::cli) fn planned_steps(access: &AccessChanges) -> Vec<String> {
+    let step = |verb: &str, one: &Recipient| format!("{verb} {}", describe(one));
+    let removed = access.removed.iter();
+    let added = access.added.iter();
+    removed
+        .map(|one| step("revoke store access of", one))
+        .chain(added.map(|one| step("grant store access to", one)))
+        .chain(access.blocked.iter().map(blocked_note))
+        .collect()
+}
+
+fn blocked_note(recipient: &Recipient) -> String {
+    format!(
+        "{} was removed from the store earlier and gets no access: delete the entry from `recipients`, or run \
+         `grid store readmit {}`",
+        describe(recipient),
+        quoted(recipient.name.trim())
+    )
 }
 
 fn pending_removal_note(recipients: &[Recipient]) -> String {

@@ -9,8 +9,8 @@ use super::{Context, recipients};
 use crate::cli::exit::{CommandError, Exit};
 use crate::cli::ui::Line;
 use crate::cli::who;
-use crate::mesh::{self, Loaded, Recipient};
-use crate::ops::store::{Reading, Writing};
+use crate::mesh::{self, Loaded};
+use crate::ops::store::{Reading, RecipientUpdate, Writing, ownership};
 use crate::push::Superseded;
 use crate::store::{
     Change, Entry, Identity, MeshLock, MeshStore, Outcome, Store as _, StoreDir, StoreError,
@@ -36,7 +36,9 @@ impl Context {
                 "no store found at {location}: if this mesh was pushed before, check the URL or import a backup"
             )));
         }
-        Ok(Reading::load(folder, loaded, store)?)
+        let (reading, access) = Reading::load(folder, loaded, store)?;
+        self.set_pending_access(access);
+        Ok(reading)
     }
 
     /// Opens the store read-only.
@@ -95,29 +97,30 @@ impl Context {
             let text = format!("created a new store at {location}{source}");
             self.ui.note(&Line::note(text));
         }
-        let (mut writing, update) = Writing::begin(folder, loaded, store, public)?;
-        self.report_recipients(&mut writing, &update.removed, update.writer_is_undeclared)?;
+        let (mut writing, update) =
+            Writing::begin(folder, loaded, store, public, self.readmitted())?;
+        self.report_recipients(&mut writing, &update)?;
+        self.print_warnings(&writing.store);
         Ok(writing)
     }
 
-    /// Reports and journals removed recipients before the command does anything that may fail.
+    /// Reports and journals changes of access before the command does anything that may fail.
     fn report_recipients(
         &mut self,
         writing: &mut Writing,
-        taken_out: &[Recipient],
-        writer_is_undeclared: bool,
+        update: &RecipientUpdate,
     ) -> Result<(), CommandError> {
-        if !taken_out.is_empty() {
+        let access = &update.access;
+        recipients::note_applied(self, writing, access);
+        if !access.is_unchanged() {
             let mut entry = self.entry(writing, Exit::Done);
-            entry.taken_out = taken_out
-                .iter()
+            let removed = access.removed.iter();
+            entry.taken_out = removed
                 .map(|one| format!("{} {}", one.name.trim(), one.key))
                 .collect();
-            let text = recipients::removal_note(taken_out, &writing.loaded.mesh, &writing.state);
-            self.ui.note(&Line::note(text));
             writing.store.commit(&[Change::Journal(entry)])?;
         }
-        if writer_is_undeclared {
+        if update.writer_is_undeclared {
             self.ui.note(&Line::note(recipients::undeclared_writer(
                 &writing.identity,
             )));
@@ -170,8 +173,8 @@ impl Context {
         let identity = self.identity_for(location)?;
         let holder = self.holder("read");
         let mut store = MeshStore::reading(location.clone(), identity.clone(), holder);
-        match store.sealed_for() {
-            Ok(_) => Ok(Some(identity)),
+        match ownership::check_environment(&mut store, self.environment()) {
+            Ok(()) => Ok(Some(identity)),
             Err(StoreError::Missing { .. }) => Ok(None),
             Err(error) => Err(error.into()),
         }
@@ -191,7 +194,15 @@ impl Context {
         store.keep_recipients()?;
         let public = store.opened_by().unwrap_or_default().to_owned();
         let entry = self.base_entry(public, Exit::Done);
-        Ok(store.commit(&[Change::Journal(entry)])?)
+        store.commit(&[Change::Journal(entry)])?;
+        self.print_warnings(store);
+        Ok(())
+    }
+
+    fn print_warnings(&self, store: &MeshStore) {
+        for warning in store.take_warnings() {
+            self.ui.stderr_printer()(&Line::note(warning));
+        }
     }
 
     /// A journal entry for this command, without declaration details.

@@ -148,7 +148,17 @@ fn backend_error(error: &BackendError) -> Option<&'static str> {
             "the etcd user needs read and write access to the prefix, and the root role for `grid store compact`"
         }
         BackendError::NoSpace => {
-            "run `grid store compact`, then resume any interrupted push with `grid push --behind`"
+            "run `grid store compact` (with etcd's root role, if it has users), then resume any interrupted push with \
+             `grid push --behind`; etcd's `--auto-compaction-retention=1h` prevents a recurrence"
+        }
+        BackendError::PartlyCompacted(_) => {
+            "run `grid store compact` again when those members are back"
+        }
+        BackendError::ForeignStore(_) => {
+            "check `--env`, `store` in mesh.toml and $GRID_STORE; after a rename, run `grid store adopt`"
+        }
+        BackendError::ForeignExport(_) => {
+            "check `--env` and the file; after a rename, add `--adopt`"
         }
         BackendError::LockLost => {
             "retry, or resume an interrupted push with `grid push --behind`; no minted account is lost"

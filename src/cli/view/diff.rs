@@ -9,6 +9,9 @@ use crate::types::NodeName;
 pub(crate) struct DiffView {
     /// The selected machines that differ or could not be compared, in order of name.
     pub machines: Vec<MachineDiff>,
+    /// Differences between the store's recipients and the declared ones.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub access: Option<super::AccessView>,
 }
 
 /// The differences on one machine.

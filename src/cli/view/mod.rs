@@ -1,6 +1,7 @@
 //! Types printed by `--json`, from which `schemas/` is generated. Field names are stable, and new fields must be
 //! optional.
 
+mod access;
 mod change;
 mod check;
 mod compose;
@@ -20,6 +21,7 @@ mod store;
 mod summary;
 mod waiting;
 
+pub(crate) use access::AccessView;
 pub use change::{ChangeView, Changed, ConsumerRelation};
 pub use check::{CheckView, Checked};
 pub use compose::ComposeView;
@@ -28,6 +30,7 @@ pub use evidence::{
     ClearedView, EvidenceStateView, EvidenceView, ProcessView, ReportStatus, ReportView,
     ReportedView,
 };
+pub(crate) use history::HistoryOutput;
 pub use history::{HistoryEntry, HistoryView, UnfinishedPush};
 pub use problem::{FailureView, FenceView, ProblemView};
 pub use provisions::{GenerationView, ProvisionView, ProvisionsView};
@@ -75,7 +78,7 @@ pub fn schemas() -> Vec<(&'static str, schemars::Schema)> {
         ),
         ("exec", output_schema::<exec::ExecView>()),
         ("graph", output_schema::<graph::GraphView>()),
-        ("history", output_schema::<HistoryView>()),
+        ("history", output_schema::<HistoryOutput>()),
         ("plan", output_schema::<plan::PlanView>()),
         ("provisions", output_schema::<ProvisionsView>()),
         ("push", output_schema::<PushEvent>()),

@@ -14,6 +14,9 @@ pub(crate) struct PlanView {
     pub mesh: MeshName,
     /// The accounts that would be minted.
     pub accounts: Vec<ProvisionId>,
+    /// Differences between the store's recipients and the declared ones.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub access: Option<super::AccessView>,
     /// The rounds that send anything, in order.
     pub rounds: Vec<RoundView>,
     /// The named machines that would be verified afterwards.

@@ -23,6 +23,9 @@ use crate::types::{Digest, MeshName, NodeName, ServiceName, Token};
 pub(crate) struct StatusOutput {
     #[serde(flatten)]
     pub status: StatusView,
+    /// Differences between the store's recipients and the declared ones.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub access: Option<super::AccessView>,
     /// With `--probe`: the machines that have set-aside files.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub set_aside: BTreeMap<NodeName, MachineSetAside>,

@@ -1,7 +1,7 @@
-//! Imports and migrates stores. The caller supplies `open`, which takes the mesh lock at a location, and journals the
+//! Migrates stores. The caller supplies `open`, which takes the mesh lock at a location, and journals the
 //! command in the store that is returned.
 
-use crate::store::{Export, Holder, MeshStore, StoreError, StoreLocation, StoreSummary};
+use crate::store::{Holder, MeshStore, StoreError, StoreLocation, StoreSummary};
 
 #[derive(Debug)]
 pub(crate) enum TransferError<E> {
@@ -21,21 +21,6 @@ impl<E> From<StoreError> for TransferError<E> {
             _ => Self::Store(error),
         }
     }
-}
-
-/// Replaces the store at `location`. Without `force`, refuses to lose data or to revive a store that has moved.
-pub(crate) fn import<E>(
-    export: &Export,
-    location: &StoreLocation,
-    force: bool,
-    open: impl FnOnce(&StoreLocation) -> Result<MeshStore, E>,
-) -> Result<MeshStore, TransferError<E>> {
-    let mut store = open(location).map_err(TransferError::Open)?;
-    if !force {
-        location.check_not_moved()?;
-    }
-    store.import(export, force)?;
-    Ok(store)
 }
 
 /// Moves the store, and returns the new one. `holder` is the identity under which `open` locks.

@@ -4,9 +4,14 @@ use std::path::Path;
 
 use jiff::Timestamp;
 
-use super::{MeshStore, counters};
+use super::access::{access_record, former_recipients, has_key};
+use super::{MeshStore, counters, to_recipients};
+use crate::mesh::Recipient;
+use crate::store::backend::Rows as _;
 use crate::store::error::damaged;
 use crate::store::export::{self, Export};
+use crate::store::recipients::{self, RecipientChanges};
+use crate::store::record::owner::{OwnerRecord, StoreOwner};
 use crate::store::record::{self, Meta, name};
 use crate::store::vault::{self, Vault};
 use crate::store::{Identity, StoreError};
@@ -105,6 +110,51 @@ impl Export {
         export.insert(name::META, &record::encode(&meta))?;
         Ok((export, summary))
     }
+
+    /// Re-encrypts the rows without the `former` recipients, and returns those that the export had.
+    fn exclude(
+        &mut self,
+        identity: &Identity,
+        former: &[Recipient],
+    ) -> Result<Vec<Recipient>, StoreError> {
+        let vault = Vault::open(&*self, &self.path, identity, None)?;
+        let all = vault.meta.recipients.iter().cloned();
+        let (removed, kept): (Vec<_>, Vec<_>) =
+            all.partition(|one| one.key != vault.opened_by && has_key(former, &one.key));
+        if removed.is_empty() {
+            return Ok(Vec::new());
+        }
+        let has_creator = kept.first() == vault.meta.recipients.first();
+        let changes = RecipientChanges {
+            recipients: kept,
+            all_are_named: vault.meta.all_are_named || !has_creator,
+            removed,
+            writer_is_undeclared: false,
+        };
+        let rekey = vault.rekey(&changes)?;
+        for name in self.names("")? {
+            let row = rekey.row(&name, &self.get(&name)?.unwrap_or_default())?;
+            self.insert(&name, &row)?;
+        }
+        Ok(to_recipients(&changes.removed))
+    }
+
+    fn label(
+        &mut self,
+        identity: &Identity,
+        owner: &StoreOwner,
+        former: &[Recipient],
+    ) -> Result<(), StoreError> {
+        let vault = Vault::open(&*self, &self.path, identity, None)?;
+        let mut rows = vault.plan_record(name::OWNER, &OwnerRecord::of(owner));
+        if !former.is_empty() {
+            let mut access = access_record(&vault)?;
+            recipients::add(&mut access.removed, former);
+            rows.extend(vault.plan_record(name::ACCESS, &access));
+        }
+        rows.into_iter()
+            .try_for_each(|(name, row)| self.insert(&name, &row.unwrap_or_default()))
+    }
 }
 
 impl MeshStore {
@@ -121,13 +171,32 @@ impl MeshStore {
         })
     }
 
-    /// Replaces the store with an export. Without `force`, fails with [`StoreError::Exists`] if that would lose data.
-    pub(crate) fn import(&mut self, export: &Export, force: bool) -> Result<(), StoreError> {
+    /// Whether an import would lose nothing.
+    pub(crate) fn is_replaceable_by(&mut self, export: &Export) -> Result<bool, StoreError> {
         let source = Vault::open(export, &export.path, &self.identity, None)?;
-        if !force {
-            self.check_replaceable_by(&source)?;
+        match self.check_replaceable_by(&source) {
+            Ok(()) => Ok(true),
+            Err(StoreError::Exists { .. }) => Ok(false),
+            Err(error) => Err(error),
         }
-        self.replace_with(&source)
+    }
+
+    pub(crate) fn former_recipients(&mut self) -> Result<Vec<Recipient>, StoreError> {
+        self.read(former_recipients)
+    }
+
+    /// Replaces the store with an export. The `former` recipients stay removed; returns those that the export had.
+    pub(crate) fn import(
+        &mut self,
+        export: &mut Export,
+        owner: &StoreOwner,
+        former: &[Recipient],
+    ) -> Result<Vec<Recipient>, StoreError> {
+        let excluded = export.exclude(&self.identity, former)?;
+        export.label(&self.identity, owner, former)?;
+        let source = Vault::open(&*export, &export.path, &self.identity, None)?;
+        self.replace_with(&source)?;
+        Ok(excluded)
     }
 
     /// Copies the store to `destination`, verifies the copy, and makes this one read-only. Both must be locked. An

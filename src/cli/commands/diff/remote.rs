@@ -62,7 +62,10 @@ pub(super) fn compare(
             failure,
         });
     }
-    Ok(DiffView { machines })
+    Ok(DiffView {
+        machines,
+        access: None,
+    })
 }
 
 fn secrets(context: &mut Context, reading: &Reading) -> KnownSecrets {

@@ -131,7 +131,8 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     }
     let needs_attention = rows.values().any(Row::needs_attention)
         || rollouts.values().any(|rollout| rollout.halted.is_some());
-    recipients::note(context, &reading);
+    let access = context.pending_access();
+    recipients::note_pending(context, &access);
     let superseded = match needs_attention {
         true => superseded(context, &reading)?,
         false => None,
@@ -159,6 +160,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         view.rollouts = rollouts;
         let output = StatusOutput {
             status: view,
+            access: crate::cli::view::AccessView::of(&access),
             set_aside,
             processes,
             drained,

@@ -1,0 +1,134 @@
+//! Compares an export with the store that it replaces, so that a loss can be named before it happens.
+
+use std::path::Path;
+
+use camino::Utf8Path;
+
+use super::ownership;
+use crate::mesh::Recipient;
+use crate::store::{Export, Identity, MeshStore, StoreError, StoreOwner, StoreProfile, has_key};
+use crate::types::SecretName;
+
+/// A verified export, and the owner that the imported store gets.
+pub(crate) struct Import {
+    export: Export,
+    profile: StoreProfile,
+    owner: StoreOwner,
+    /// Whether to ignore the owners of the export and of the current store.
+    adopt: bool,
+}
+
+/// The difference between the current store and an export.
+#[derive(Debug, Default)]
+pub(crate) struct Comparison {
+    /// Whether the current store is newer, different or unreadable.
+    pub needs_force: bool,
+    /// The generated secrets whose current value is not in the export.
+    pub lost_secrets: Vec<SecretName>,
+    /// `None` without a readable store.
+    recipients: Option<Vec<Recipient>>,
+}
+
+/// The effect of an import on access.
+#[derive(Debug, Default)]
+pub(crate) struct ImportedAccess {
+    pub gained: Vec<Recipient>,
+    pub lost: Vec<Recipient>,
+    /// Recipients of the export that the replaced store had removed.
+    pub still_removed: Vec<Recipient>,
+}
+
+impl Import {
+    /// Fails if the export belongs to another mesh or environment than `owner`, unless `adopt` is set.
+    pub fn new(
+        (file, export): (&Path, Export),
+        identity: &Identity,
+        directory: &Utf8Path,
+        owner: StoreOwner,
+        adopt: bool,
+    ) -> Result<Self, StoreError> {
+        let profile = export.profile(identity)?;
+        if !adopt {
+            let commands = export.recent_commands(identity)?;
+            ownership::check_export(file, &profile, &commands, directory, &owner)?;
+        }
+        Ok(Self {
+            export,
+            profile,
+            owner,
+            adopt,
+        })
+    }
+
+    /// Whether the export is too old to record its mesh and environment.
+    pub fn is_unlabelled(&self) -> bool {
+        self.profile.owner.is_none()
+    }
+
+    pub fn has_secrets(&self) -> bool {
+        !self.profile.state.provisions.secrets.is_empty()
+    }
+
+    /// Fails if the locked `store` belongs to another mesh or environment. With `force`, it may be unreadable for any reason.
+    pub fn compare(&self, store: &mut MeshStore, force: bool) -> Result<Comparison, StoreError> {
+        let needs_force = match store.is_replaceable_by(&self.export) {
+            Err(_) if force => true,
+            result => !result?,
+        };
+        let Ok(current) = store.profile() else {
+            return Ok(Comparison {
+                needs_force,
+                ..Comparison::default()
+            });
+        };
+        if !self.adopt {
+            ownership::check_store(store.path(), &current, &self.owner)?;
+        }
+        let exported = &self.profile.state.provisions.secrets;
+        let secrets = current.state.provisions.secrets.iter();
+        let lost =
+            secrets.filter(|(name, value)| needs_force && exported.get(*name) != Some(*value));
+        Ok(Comparison {
+            needs_force,
+            lost_secrets: lost.map(|(name, _)| name.clone()).collect(),
+            recipients: Some(current.recipients),
+        })
+    }
+
+    /// Replaces the store. An export that is not its successor brings back no removed recipient.
+    pub fn apply(
+        self,
+        store: &mut MeshStore,
+        comparison: &Comparison,
+    ) -> Result<ImportedAccess, StoreError> {
+        let mut export = self.export;
+        let former = match comparison.needs_force {
+            // A damaged journal must not prevent a restore.
+            true => store.former_recipients().unwrap_or_default(),
+            false => Vec::new(),
+        };
+        let owner = StoreOwner {
+            mesh: match self.adopt {
+                true => self.owner.mesh,
+                false => self
+                    .owner
+                    .mesh
+                    .or(self.profile.owner.and_then(|old| old.mesh)),
+            },
+            environment: self.owner.environment,
+        };
+        let still_removed = store.import(&mut export, &owner, &former)?;
+        let after = without(&self.profile.recipients, &still_removed);
+        let before = comparison.recipients.as_deref().unwrap_or(&after);
+        Ok(ImportedAccess {
+            gained: without(&after, before),
+            lost: without(before, &after),
+            still_removed,
+        })
+    }
+}
+
+fn without(all: &[Recipient], others: &[Recipient]) -> Vec<Recipient> {
+    let rest = all.iter().filter(|one| !has_key(others, &one.key));
+    rest.cloned().collect()
+}
