@@ -6,14 +6,16 @@ mod layout;
 mod location;
 mod lock;
 mod maintenance;
+mod metrics;
 mod proto;
+mod quota;
 mod settings;
 mod snapshot;
 
 use std::collections::BTreeSet;
 use std::ops::Bound;
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 pub(super) use self::client::Client;
 use self::commit::Commit;
@@ -28,6 +30,8 @@ pub(super) struct EtcdBackend {
     lock: Option<Arc<LeaseLock>>,
     /// The names of all rows, which save a writer one request per row. Listed on first use.
     names: Mutex<Option<BTreeSet<String>>>,
+    quota_checked: OnceLock<()>,
+    warnings: Mutex<Vec<String>>,
 }
 
 impl EtcdBackend {
@@ -36,6 +40,8 @@ impl EtcdBackend {
             client,
             lock: None,
             names: Mutex::default(),
+            quota_checked: OnceLock::new(),
+            warnings: Mutex::default(),
         }
     }
 
@@ -51,6 +57,17 @@ impl EtcdBackend {
         self.lock.as_deref().ok_or(StoreError::NotLocked)
     }
 
+    /// Runs once per writer, before its first commit.
+    fn check_quota(&self) {
+        self.quota_checked
+            .get_or_init(|| self.warn(quota::maintain(&self.client)));
+    }
+
+    fn warn(&self, warning: Option<String>) {
+        let mut warnings = self.warnings.lock().unwrap_or_else(PoisonError::into_inner);
+        warnings.extend(warning);
+    }
+
     /// Lends the row names to a writer. The first call deletes the keys left by an interrupted commit, which must
     /// happen before their version number is used again.
     fn with_names<T>(
@@ -62,8 +79,7 @@ impl EtcdBackend {
         if names.is_none() {
             let inventory = snapshot.inventory()?;
             Commit::after(snapshot, self.lease()?).delete(inventory.garbage)?;
-            // Optional: the etcd user may lack the permission.
-            let _ = maintenance::discard_history_if_large(&self.client);
+            self.check_quota();
             *names = Some(inventory.names);
         }
         Ok(operation(names.get_or_insert_default()))
@@ -143,6 +159,13 @@ impl Backend for EtcdBackend {
     fn compact(&self) -> Result<Compacted, StoreError> {
         maintenance::compact(&self.client)
     }
+
+    fn take_warnings(&self) -> Vec<String> {
+        if self.lock.is_some() {
+            self.check_quota();
+        }
+        std::mem::take(&mut *self.warnings.lock().unwrap_or_else(PoisonError::into_inner))
+    }
 }
 
 struct EtcdSession<'a> {
@@ -189,8 +212,8 @@ impl Session for EtcdSession<'_> {
     fn rewrite(self: Box<Self>, change: Rewrite<'_>) -> Result<(), StoreError> {
         self.backend
             .replace_rows(&self.snapshot, &self.snapshot, change)?;
-        // Optional: the etcd user may lack the permission, and old revisions reveal no more than an old backup.
-        let _ = maintenance::discard_history(&self.backend.client);
+        self.backend
+            .warn(quota::discard_old_key(&self.backend.client));
         Ok(())
     }
 

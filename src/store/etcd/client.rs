@@ -18,6 +18,7 @@ use tonic::{Code, Request, Status};
 use tonic_prost::ProstCodec;
 
 use super::layout::Layout;
+use super::metrics;
 use super::proto::{Authenticate, Call};
 use super::settings::Settings;
 use crate::store::journal::clean;
@@ -28,6 +29,9 @@ pub(super) const MAX_RESPONSE_BYTES: usize = 16 * 1024 * 1024;
 /// The time that a member gets before the next is tried. It doubles with each pass over the members.
 const FIRST_ATTEMPT: Duration = Duration::from_secs(2);
 const RETRY_DELAY: Duration = Duration::from_millis(100);
+/// Pings detect a member that stops during a slow request. etcd disconnects clients that ping more often than every 5 s.
+const PING_INTERVAL: Duration = Duration::from_secs(10);
+const METRICS_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Separate from any runtime of the caller, so that leases are renewed while the caller blocks.
 static RUNTIME: LazyLock<io::Result<Runtime>> = LazyLock::new(|| {
@@ -37,6 +41,14 @@ static RUNTIME: LazyLock<io::Result<Runtime>> = LazyLock::new(|| {
         .enable_all()
         .build()
 });
+
+/// The result of a request to one member.
+pub(super) enum MemberReply {
+    Done,
+    Learner,
+    /// The member's address and the cause.
+    Failed(String),
+}
 
 struct Member {
     address: String,
@@ -92,7 +104,11 @@ impl Client {
             })?;
             members.push(Member {
                 address: address.to_string(),
-                channel: endpoint.connect_timeout(settings.timeout).connect_lazy(),
+                channel: endpoint
+                    .connect_timeout(settings.timeout)
+                    .http2_keep_alive_interval(PING_INTERVAL)
+                    .keep_alive_timeout(settings.timeout)
+                    .connect_lazy(),
                 token: Mutex::default(),
             });
         }
@@ -129,23 +145,59 @@ impl Client {
         })
     }
 
-    /// Sends a request to each member in turn, without retries. Members may take `limit` each.
-    pub(super) fn call_each<R: Call>(
+    pub(super) fn member_count(&self) -> usize {
+        self.members.len()
+    }
+
+    /// The member that answered last.
+    pub(super) fn preferred_member(&self) -> usize {
+        self.preferred.load(Ordering::Relaxed)
+    }
+
+    /// Sends a request to one member, which may take `limit`. Only a rejection is an error.
+    pub(super) fn call_member<R: Call>(
         self: &Arc<Self>,
+        index: usize,
         request: R,
         limit: Duration,
-    ) -> Result<(), StoreError> {
+    ) -> Result<MemberReply, StoreError> {
         let client = Arc::clone(self);
         self.wait(async move {
-            for member in &client.members {
-                if let Err(status) = client.attempt(member, request.clone(), limit).await {
-                    return Err(rejection(&status).unwrap_or_else(|| {
-                        BackendError::Other(format!("{}: {}", member.address, describe(&status)))
-                    }));
-                }
+            let Some(member) = client.members.get(index) else {
+                return Ok(MemberReply::Done);
+            };
+            let mut result = client.attempt(member, request.clone(), limit).await.err();
+            if result.as_ref().is_some_and(is_expired_token) {
+                result = client.attempt(member, request, limit).await.err();
             }
-            Ok(())
+            match result {
+                None => Ok(MemberReply::Done),
+                Some(status) if is_from_learner(&status) => Ok(MemberReply::Learner),
+                Some(status) => match rejection(&status) {
+                    Some(error) => Err(error),
+                    None => Ok(MemberReply::Failed(format!(
+                        "{}: {}",
+                        member.address,
+                        describe(&status)
+                    ))),
+                },
+            }
         })
+    }
+
+    /// The metrics of the member that answered last, unless it serves them on another port.
+    pub(super) fn metrics(self: &Arc<Self>) -> Option<String> {
+        let member = self.members.get(self.preferred_member())?;
+        let (address, channel) = (member.address.clone(), member.channel.clone());
+        let uses_tls = self.settings.tls.is_some();
+        let fetch = async move {
+            match uses_tls {
+                true => metrics::fetch_over_tls(channel).await,
+                false => metrics::fetch_plain(&address).await,
+            }
+        };
+        let fetched = self.wait(async move { Ok(timeout(METRICS_TIMEOUT, fetch).await.ok()) });
+        fetched.ok()??
     }
 
     /// Unlike `block_on`, this also works on a thread of another runtime.
@@ -206,7 +258,7 @@ impl Client {
                     return Err(error);
                 }
                 // A cluster that refuses every first connection is down or misconfigured, and waiting rarely helps.
-                may_recover |= status.source().is_none();
+                may_recover |= status.source().is_none() && !is_from_learner(&status);
                 failures.insert(member.address.as_str(), describe(&status));
             }
             if !may_recover || Instant::now() + RETRY_DELAY >= deadline {
@@ -323,6 +375,11 @@ fn is_expired_token(status: &Status) -> bool {
         || message.ends_with("header is old")
 }
 
+/// A learner has no vote yet and serves almost no request. The status code depends on etcd's version.
+fn is_from_learner(status: &Status) -> bool {
+    status.message().ends_with("not supported for learner")
+}
+
 /// The error for a status that no retry can change. etcd's clients identify errors by their text, so that is stable.
 fn rejection(status: &Status) -> Option<BackendError> {
     if status.source().is_some() || is_expired_token(status) {
@@ -342,7 +399,7 @@ fn rejection(status: &Status) -> Option<BackendError> {
             BackendError::Authentication("invalid user or password".to_owned())
         }
         _ if says("permission denied") => BackendError::PermissionDenied,
-        _ if says("too many requests") => return None,
+        _ if says("too many requests") || is_from_learner(status) => return None,
         Code::Unavailable
         | Code::DeadlineExceeded
         | Code::Cancelled
@@ -364,4 +421,19 @@ fn root_cause(mut error: &dyn Error) -> String {
         error = source;
     }
     clean(&error.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_learner_causes_failover_with_either_status_code() {
+        for code in [Code::Unavailable, Code::FailedPrecondition] {
+            let status = Status::new(code, "etcdserver: rpc not supported for learner");
+            assert_eq!(rejection(&status), None);
+        }
+        let other = Status::failed_precondition("etcdserver: lease already exists");
+        assert!(rejection(&other).is_some());
+    }
 }

@@ -183,6 +183,9 @@ pub(super) struct MemberStatusResponse {
     pub db_size: u64,
     #[prost(uint64, tag = "9")]
     pub db_size_in_use: u64,
+    /// Zero before etcd 3.6.
+    #[prost(int64, tag = "12")]
+    pub quota: i64,
 }
 
 #[derive(Clone, Message)]

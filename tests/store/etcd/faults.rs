@@ -154,6 +154,8 @@ fn tls_verifies_both_sides() {
             &files[1],
             "--key-file",
             &files[2],
+            "--quota-backend-bytes=8388608",
+            "--backend-batch-limit=1",
         ],
     );
     let push = |origin: &str, ca: &str, certificate: &str, key: &str| {
@@ -208,6 +210,15 @@ fn tls_verifies_both_sides() {
     assert!(!f.bench.path("machines").exists());
     push(origin, &good[0], &good[1], &good[2]).exits(0);
     says(push(origin, &files[0], &files[1], &files[2]), 0, "push 2");
+
+    // Before 3.6, only the metrics have the quota.
+    let filler = Fixture::new(Some(format!("{}-filler", etcd.url())));
+    filler.writer().commit(&contents(96).1).unwrap();
+    says(
+        push(origin, &good[0], &good[1], &good[2]),
+        0,
+        "of its quota of 8 MiB",
+    );
 }
 
 #[test]
@@ -215,16 +226,7 @@ fn a_user_needs_only_the_prefix_and_survives_a_revoked_token() {
     require!("etcd", "etcdctl");
     let etcd = Etcd::start();
     let ctl = |line: &str| etcd.ctl(&line.split(' ').collect::<Vec<_>>());
-    for line in [
-        "user add root:root",
-        "user add ci:hunter2",
-        "role add ci",
-        "role grant-permission ci --prefix readwrite /grid/",
-        "user grant-role ci ci",
-        "auth enable",
-    ] {
-        ctl(line);
-    }
+    etcd.enable_auth();
     let f = Fixture::new(Some(etcd.url()));
     let login = [("GRID_ETCD_USER", "ci"), ("GRID_ETCD_PASSWORD", "hunter2")];
     says(f.grid("status"), 1, "no user was given");

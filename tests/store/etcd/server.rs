@@ -6,6 +6,10 @@ use std::process::{Child, Command, Output, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+fn program() -> std::ffi::OsString {
+    std::env::var_os("GRID_TEST_ETCD").unwrap_or("etcd".into())
+}
+
 pub struct Etcd {
     directory: tempfile::TempDir,
     members: Vec<Child>,
@@ -49,7 +53,7 @@ impl Etcd {
             if flags.contains(&"--cert-file") {
                 listen = format!("{listen},https://127.0.0.1:{}", etcd.tls_port);
             }
-            let member = Command::new(std::env::var_os("GRID_TEST_ETCD").unwrap_or("etcd".into()))
+            let member = Command::new(program())
                 .current_dir(etcd.directory.path())
                 .args([
                     "--name",
@@ -106,7 +110,7 @@ impl Etcd {
         format!("etcd://{}/grid", endpoints.join(","))
     }
 
-    fn run(&self, arguments: &[&str]) -> Output {
+    pub fn run(&self, arguments: &[&str]) -> Output {
         let endpoint = format!("--endpoints=127.0.0.1:{}", self.ports[0]);
         Command::new("etcdctl")
             .arg(endpoint)
@@ -119,6 +123,58 @@ impl Etcd {
         let output = self.run(arguments);
         assert!(output.status.success(), "{output:?}");
         String::from_utf8_lossy(&output.stdout).into_owned()
+    }
+
+    /// Creates the users `root:root` and `ci:hunter2`, which may use only the prefix `/grid/`.
+    pub fn enable_auth(&self) {
+        for line in [
+            "user add root:root",
+            "user add ci:hunter2",
+            "role add ci",
+            "role grant-permission ci --prefix readwrite /grid/",
+            "user grant-role ci ci",
+            "auth enable",
+        ] {
+            self.ctl(&line.split(' ').collect::<Vec<_>>());
+        }
+    }
+
+    /// Starts a member without a vote, and returns its client address.
+    pub fn add_learner(&mut self) -> String {
+        let sockets = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
+        let [client, peer] = sockets.each_ref().map(|one| one.local_addr().unwrap());
+        let (client_url, peer_url) = (format!("http://{client}"), format!("http://{peer}"));
+        let added = self.ctl(&[
+            "member",
+            "add",
+            "learner",
+            "--learner",
+            "--peer-urls",
+            &peer_url,
+        ]);
+        let settings = added
+            .lines()
+            .filter_map(|line| line.split_once('='))
+            .map(|(name, value)| (name, value.trim_matches('"')));
+        drop(sockets);
+        let member = Command::new(program())
+            .current_dir(self.directory.path())
+            .envs(settings)
+            .args(["--listen-client-urls", &client_url])
+            .args(["--advertise-client-urls", &client_url])
+            .args(["--listen-peer-urls", &peer_url])
+            .stdout(Stdio::null())
+            .stderr(Stdio::null())
+            .spawn();
+        self.members.push(member.unwrap());
+        let deadline = Instant::now() + Duration::from_secs(60);
+        let mut status = Command::new("etcdctl");
+        status.args(["--endpoints", &client_url, "endpoint", "status"]);
+        while TcpStream::connect(client).is_err() || !status.output().unwrap().status.success() {
+            assert!(Instant::now() < deadline, "the learner did not start");
+            std::thread::sleep(Duration::from_millis(50));
+        }
+        client.to_string()
     }
 
     pub fn count_keys(&self, prefix: &str) -> usize {
