@@ -23,7 +23,7 @@ fn append(bench: &Bench, lines: &str) {
 }
 
 /// Answers every request with `response`. Returns the port and the requests.
-fn http_server(response: &'static str) -> (u16, mpsc::Receiver<String>) {
+pub(super) fn http_server(response: &'static str) -> (u16, mpsc::Receiver<String>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = listener.local_addr().unwrap().port();
     let (sender, requests) = mpsc::channel();

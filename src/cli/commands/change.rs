@@ -30,16 +30,24 @@ pub(super) fn commit(
 ) -> crate::cli::Result {
     context.commit(&mut writing, changes, [])?;
     let state = writing.store.load()?;
-    report(context, &writing.folder, &writing.loaded, &state, changed)
+    report(
+        context,
+        &writing.folder,
+        &writing.loaded,
+        &state,
+        changed,
+        &[],
+    )
 }
 
-/// Prints the changes and the machines that are now behind.
+/// Prints the changes and the machines that are now behind. `untracked` may have a release that the store forgot.
 pub(super) fn report(
     context: &mut Context,
     directory: &Utf8Path,
     loaded: &Loaded,
     state: &State,
     changed: Vec<Changed>,
+    untracked: &[NodeName],
 ) -> crate::cli::Result {
     let mesh = &loaded.mesh;
     let sources = context.sources_of(directory, loaded, &mesh.recipients);
@@ -50,17 +58,8 @@ pub(super) fn report(
         Changed::Held { node, .. } => Some(node.clone()),
         _ => None,
     }));
-    let forgotten: BTreeSet<NodeName> = changed
-        .iter()
-        .filter_map(|changed| match changed {
-            Changed::Forgotten {
-                node,
-                service: None,
-                ..
-            } if behind.contains(node) => Some(node.clone()),
-            _ => None,
-        })
-        .collect();
+    let forgotten = untracked.iter().filter(|node| behind.contains(*node));
+    let forgotten: BTreeSet<NodeName> = forgotten.cloned().collect();
     let mut hints = kept_hints(mesh, &survey, &changed);
     hints.extend(cut_hints(context, &world, &changed));
     hints.extend(revoked_hints(&world, &changed));
@@ -83,6 +82,11 @@ pub(super) fn report(
             for hint in renamed::hints(old) {
                 context.ui.hint(&hint);
             }
+            Exit::Done
+        }
+        // The usual hint would lead to a fence.
+        _ if !forgotten.is_empty() && !context.ui.json => {
+            show(context, &view)?;
             Exit::Done
         }
         _ => finish(context, view)?,

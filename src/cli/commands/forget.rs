@@ -73,8 +73,8 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         ))
         .hint("check `grid status`, then run this command again"));
     }
-    let renamed = match scope {
-        Scope::Machine => renamed(mesh, &known),
+    let untracked = match scope {
+        Scope::Machine => declared_names(mesh, &known),
         Scope::Service(_) | Scope::LeftBehind => Vec::new(),
     };
     let changes = known
@@ -98,32 +98,25 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         },
         Scope::LeftBehind => Changed::ForgottenLeftBehind { node },
     });
-    let exit = report(
+    report(
         context,
         &writing.folder,
         &writing.loaded,
         &state,
         changed.collect(),
-    )?;
-    if !context.ui.json {
-        renamed.iter().for_each(|hint| context.ui.hint(hint));
-    }
-    Ok(exit)
+        &untracked,
+    )
 }
 
-/// Hints for forgotten machines whose location is now declared under another name.
-fn renamed(mesh: &Mesh, known: &[(NodeName, Machine)]) -> Vec<String> {
-    let undeclared = known
+/// The names under which the machines are declared now, which differ after a rename.
+fn declared_names(mesh: &Mesh, known: &[(NodeName, Machine)]) -> Vec<NodeName> {
+    let names = known
         .iter()
-        .filter(|(node, _)| !mesh.nodes.contains_key(node));
-    undeclared
-        .filter_map(|(node, machine)| {
-            let now = machine.declared_there(mesh)?;
-            Some(format!(
-                "if {node} was renamed to {now}, run `grid push {now} --take-over`"
-            ))
-        })
-        .collect()
+        .filter_map(|(node, machine)| match mesh.nodes.contains_key(node) {
+            true => Some(node),
+            false => machine.declared_there(mesh),
+        });
+    names.cloned().collect()
 }
 
 /// Prompts for confirmation without the lock. Returns the machine records that the user confirmed.

@@ -167,7 +167,7 @@ impl Context {
             token.store
         );
         Err(CommandError::new(Exit::Store, error).hint(
-            "check the URL, or bring that store here with `grid store import` or `grid store migrate`; if it is lost, \
+            "check the URL, or bring that store here with `grid store import FILE`, or migrate it; if it is lost, \
              `grid push --all --take-over` creates a new store and replaces every account",
         ))
     }

@@ -61,7 +61,6 @@ fn tags_are_accepted_wherever_machines_are() {
     forgot borealis: no longer tracking billing, which may still be running there
     forgot cygnus: no longer tracking notice, which may still be running there
     behind now: borealis, cygnus
-    ! next: deploy the change with `grid push --behind`
     ! next: the next push treats borealis, cygnus as new; a machine that still has its release is fenced (exit 8) until `grid push borealis cygnus --take-over`
     ");
 }
@@ -290,7 +289,6 @@ fn forgetting_live_machine_warns_and_next_push_is_fenced() {
     ];
     insta::assert_snapshot!(next(&seen), @"
     $ grid forget cygnus --yes
-    ! next: deploy the change with `grid push --behind`
     ! next: the next push treats cygnus as new; a machine that still has its release is fenced (exit 8) until `grid push cygnus --take-over`
     $ grid push --behind
     ! next: cygnus has an earlier push than this store expects after `grid forget`: check that this is the newest and only copy of the store in use, then run `grid push cygnus --take-over`

@@ -81,7 +81,8 @@ pub(super) const CASES: &[Case] = &[
     Case {
         name: "a renamed machine is forgotten",
         arrange: || {
-            let bench = edited("[nodes.cygnus]", "[nodes.draco]");
+            let bench = after(edited("[nodes.cygnus]", "[nodes.cygnus]\naddress = 'localhost'"), &["push cygnus"]);
+            bench.edit("[nodes.cygnus]", "[nodes.draco]");
             bench.edit("node = \"cygnus\"", "node = \"draco\"");
             bench
         },
@@ -146,7 +147,10 @@ pub(super) const CASES: &[Case] = &[
             bench
         },
         reported_by: &["signals get atlas"],
-        repair: nothing,
+        repair: |bench, _| {
+            let identity = crate::support::site::Authority::new().site("atlas");
+            bench.file("file", &(identity.pem + &identity.key));
+        },
     },
     Case { name: "a site is in a cluster", arrange: || with_evidence(sites()), reported_by: &["evidence eridanus"], repair: nothing },
     Case {

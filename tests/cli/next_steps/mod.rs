@@ -1,4 +1,6 @@
 //! Provokes each failure whose `next:` line has a command, and follows every alternative that the line offers.
+//!
+//! `GRID_TEST_CASE=TEXT` runs only the cases with TEXT in their name.
 
 mod commands;
 mod pushes;
@@ -17,7 +19,21 @@ const HINT_SOURCES: [&str; 3] = [
     "src/delivery/protocol/hints",
 ];
 /// The commands that `servers` runs.
-const NEED_A_SERVER: [&str; 2] = ["store compact", "trust"];
+const NEED_A_SERVER: [&str; 5] = [
+    "hold",
+    "signals crd",
+    "store compact",
+    "store import",
+    "trust",
+];
+/// Commands that notes mention, or that a hint only asks to repeat.
+const NOT_SUGGESTED: [&str; 5] = [
+    "evidence report",
+    "revoke",
+    "rotate",
+    "rotate --all",
+    "rotate --ca",
+];
 /// Commands that report on an absent cluster or daemon here. They must be accepted, and then fail.
 const REPORT_A_FAILURE: [&str; 3] = [
     "evidence --context",
@@ -91,7 +107,9 @@ fn shape(command: &str) -> String {
     ];
     let names = 1 + usize::from(has_subcommand.iter().any(|it| command.starts_with(it)));
     let words = command.split_whitespace().enumerate();
-    let words = words.filter(|(at, word)| *at < names || word.starts_with("--"));
+    // `--file` stands where a hint's source has a variable.
+    let is_flag = |word: &str| word.starts_with("--") && (names == 1 || word != "--file");
+    let words = words.filter(|(at, word)| *at < names || is_flag(word));
     words.map(|(_, word)| word).collect::<Vec<_>>().join(" ")
 }
 
@@ -210,8 +228,16 @@ fn suggested_shapes(path: &Path) -> BTreeSet<String> {
 #[test]
 fn every_suggested_command_is_accepted_and_makes_progress() {
     require!("journalctl");
+    let only = &std::env::var("GRID_TEST_CASE").ok();
     let (shapes, failures): (Vec<_>, Vec<_>) = std::thread::scope(|scope| {
-        let cases = || pushes::CASES.iter().chain(commands::CASES);
+        let is_chosen =
+            move |case: &&Case| only.as_ref().is_none_or(|name| case.name.contains(name));
+        let cases = move || {
+            pushes::CASES
+                .iter()
+                .chain(commands::CASES)
+                .filter(is_chosen)
+        };
         let share = move |first| {
             cases()
                 .skip(first)
@@ -233,11 +259,17 @@ fn every_suggested_command_is_accepted_and_makes_progress() {
         .iter()
         .flat_map(|path| suggested_shapes(&root.join(path)));
     let untried: BTreeSet<String> = suggested
-        .filter(|it| !followed.contains(it) && !NEED_A_SERVER.contains(&it.as_str()))
+        .filter(|it| {
+            !followed.contains(it)
+                && !NEED_A_SERVER
+                    .iter()
+                    .chain(&NOT_SUGGESTED)
+                    .any(|other| other == it)
+        })
         .collect();
     let failures = failures.concat().join("\n");
     assert!(
-        failures.is_empty() && untried.is_empty(),
+        failures.is_empty() && (untried.is_empty() || only.is_some()),
         "{failures}\ncommands without a case: {untried:?}"
     );
 }

@@ -177,7 +177,11 @@ pub(super) const CASES: &[Case] = &[
         name: "an earlier `remove` fails",
         arrange: || after(edited("[services.notice]\n", "[services.notice]\nremove = ['false']\n"), &["push cygnus", "unassign notice"]),
         reported_by: &["push cygnus"],
-        repair: nothing,
+        repair: |bench, alternative| {
+            if alternative.starts_with("fix") {
+                super::run(bench, "forget cygnus --service notice --yes").exits(0);
+            }
+        },
     },
     Case {
         name: "`current` is no link",

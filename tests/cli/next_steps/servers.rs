@@ -1,4 +1,4 @@
-//! Failures that need an SSH server or etcd.
+//! Failures that need an SSH server, etcd or a Kubernetes API.
 
 use super::{Case, follow_on, nothing, run};
 use crate::store::etcd::server::Etcd;
@@ -70,4 +70,36 @@ fn a_full_etcd_suggests_commands_that_are_accepted() {
     put.args(["put", "other", &"x".repeat(100_000)]);
     assert!((0..100).any(|_| !put.output().unwrap().status.success()));
     assert_followed(&bench, &["push --all"], "store compact");
+}
+
+#[test]
+fn a_missing_shared_store_suggests_commands_that_are_accepted() {
+    require!("etcd", "etcdctl");
+    let bench = super::after(with_billing(), &["push --all", "store export file"]);
+    for command in ["store import", "push --all --take-over"] {
+        let etcd = Etcd::start();
+        let local = bench.read("mesh.toml");
+        bench.edit("[mesh]\n", &format!("[mesh]\nstore = '{}'\n", etcd.url()));
+        let report = run(&bench, "push --all").exits(8).stderr();
+        let mut suggested = super::commands(&report);
+        let found = suggested.find(|it| super::shape(it) == command);
+        run(&bench, &format!("--yes {}", found.expect(&report))).exits(0);
+        run(&bench, "push --all").exits(0);
+        bench.file("mesh.toml", &local);
+    }
+}
+
+#[test]
+fn a_cluster_without_definitions_suggests_a_command_that_is_accepted() {
+    let (port, _requests) = crate::cli::applications::http_server(
+        "HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n{\"groups\": []}",
+    );
+    let bench = Bench::bare();
+    let config = serde_json::json!({
+        "clusters": [{ "name": "shop", "cluster": { "server": format!("http://127.0.0.1:{port}") } }],
+        "users": [{ "name": "shop", "user": {} }],
+        "contexts": [{ "name": "shop", "context": { "cluster": "shop", "user": "shop" } }],
+    });
+    bench.file("../home/.kube/config", &config.to_string());
+    assert_followed(&bench, &["evidence --context shop"], "signals crd");
 }
