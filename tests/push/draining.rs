@@ -223,15 +223,20 @@ fn an_unreachable_balancer_halts_the_rollout_until_it_is_put_on_hold() {
 }
 
 #[test]
-fn a_failed_return_fails_the_push_and_is_repeated() {
+fn a_failed_return_halts_the_rollout_and_is_repeated() {
     let bench = deployed();
     bench.file("broken-enable", "");
-    let restart = bench.grid(&["restart", "app", "web1"]).exits(4);
-    restart.prints("failed to return it to proxy on edge");
-    bench.grid(&["status", "--exit-code"]).exits(6);
+    bench.file("build", "v2");
+    (push(&bench).exits(4))
+        .prints("app is still drained on web1: failed to return it to proxy on edge")
+        .prints("rollout of app halted");
+    assert_eq!(log(&bench), "disable web1, apply web1 v2");
     delete(&bench, "broken-enable");
-    push(&bench).exits(0);
-    assert_eq!(log(&bench), drained("web1", "v1"));
+    bench.grid(&["push", "--resume"]).exits(0);
+    assert_eq!(
+        log(&bench),
+        format!("enable web1, {}", drained("web2", "v2"))
+    );
 }
 
 #[test]

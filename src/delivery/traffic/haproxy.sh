@@ -110,12 +110,13 @@ save_state() {
 		$0 == "--" { live = 1; next }
 		!live && $1 == "#" && $2 == "grid" && $3 == backend { added[$4] = 1; next }
 		!live && $1 != "#" && $2 == backend { if (!($4 in added)) { theirs[$4] = $0; was_forced[$4] = forced() }; next }
-		!live { if (NF > 1) print; next }
+		!live { if ($1 == "#" && ($2 == "grid" || $2 == "be_id") || $1 ~ /^[0-9]+$/ && NF > 17) print; next }
 		!NF { next }
 		$4 in theirs { print (forced() || was_forced[$4] ? $0 : theirs[$4]); next }
 		forced() && adds { print "# grid", backend, $4; print }')
 	[ "$updated" != "$saved" ] || return 0
-	{ printf '%s\n' "$updated" >"$state_file.grid" && chmod 644 "$state_file.grid" && mv "$state_file.grid" "$state_file"; } ||
+	# The directory may belong to HAProxy's user, so no existing name is followed.
+	(umask 022 && set -C && rm -f "$state_file.grid" && printf '%s\n' "$updated" >"$state_file.grid" && mv -T "$state_file.grid" "$state_file") ||
 		fail "failed to write $state_file"
 }
 

@@ -211,6 +211,11 @@ impl Run<'_> {
                 }
             }
         }
+        let key = (service.clone(), node.clone());
+        match &result {
+            Ok(()) => self.traffic.unreturned.remove(&key),
+            Err(cause) => self.traffic.unreturned.insert(key, cause.clone()),
+        };
         result
     }
 

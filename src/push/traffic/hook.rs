@@ -21,6 +21,8 @@ pub(super) struct DrainTask {
     pub is_leaving: bool,
     /// Whether no other machine serves.
     pub is_last: bool,
+    /// The failure to return another machine. Going on would take out one machine after the other.
+    pub obstacle: Option<String>,
 }
 
 /// The work for one machine, by the services that its send may disturb.
@@ -121,6 +123,7 @@ impl BatchHook {
 
     fn drain(&self, member: Member<'_>, task: &DrainTask, log: &mut SendLog) -> Result<(), String> {
         let (service, via) = (member.service, &task.drain.via);
+        task.obstacle.clone().map_or(Ok(()), Err)?;
         if task.is_last {
             let note = format!("{service} was not drained: no other machine serves it");
             log.notes.push(note);

@@ -28,6 +28,8 @@ use crate::types::{NodeName, ServiceName};
 pub(super) struct Traffic {
     /// For the operator, and not yet shown.
     pub notes: Vec<String>,
+    /// The working machines that a balancer failed to take back, each with the cause.
+    unreturned: BTreeMap<(ServiceName, NodeName), String>,
     assets: BTreeMap<ServiceName, Arc<AssetExchange>>,
 }
 
@@ -46,6 +48,9 @@ impl Run<'_> {
             return self.send_batch(requests, couriers, record, &|_, _| {});
         };
         while !requests.is_empty() {
+            if !self.traffic.unreturned.is_empty() {
+                self.end_open_drains(&direct, false)?;
+            }
             let control = self.traffic_control(&direct, &extensions);
             let batch = self.take_batch(&mut requests, &extensions, &control);
             let tasks = (batch.iter())
@@ -102,7 +107,13 @@ impl Run<'_> {
         let mut tasks = Tasks::default();
         for (name, drain) in drainable(extensions, request) {
             let is_leaving = !manifest.services.contains_key(name);
+            let mut unreturned = self.traffic.unreturned.iter();
+            let obstacle =
+                unreturned.find(|((service, other), _)| service == name && other != node);
             let task = DrainTask {
+                obstacle: obstacle.map(|((_, other), cause)| {
+                    format!("{name} is still drained on {other}: {cause}")
+                }),
                 drain: drain.clone(),
                 balancers: self.holders(&drain.via),
                 is_leaving,
