@@ -154,7 +154,7 @@ fn tls_verifies_both_sides() {
             &files[1],
             "--key-file",
             &files[2],
-            "--quota-backend-bytes=8388608",
+            "--quota-backend-bytes=16777216",
             "--backend-batch-limit=1",
         ],
     );
@@ -212,12 +212,11 @@ fn tls_verifies_both_sides() {
     says(push(origin, &files[0], &files[1], &files[2]), 0, "push 2");
 
     // Before 3.6, only the metrics have the quota.
-    let filler = Fixture::new(Some(format!("{}-filler", etcd.url())));
-    filler.writer().commit(&contents(96).1).unwrap();
+    etcd.fill(0..13);
     says(
         push(origin, &good[0], &good[1], &good[2]),
         0,
-        "of its quota of 8 MiB",
+        "of its quota of 16 MiB",
     );
 }
 

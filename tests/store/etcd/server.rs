@@ -177,6 +177,22 @@ impl Etcd {
         client.to_string()
     }
 
+    /// Writes a little under 1 MiB to each key.
+    pub fn fill(&self, keys: impl IntoIterator<Item = impl ToString>) {
+        for key in keys {
+            let mut put = Command::new("etcdctl")
+                .arg(format!("--endpoints=127.0.0.1:{}", self.ports[0]))
+                .args(["--command-timeout=60s", "put", &key.to_string()])
+                .stdin(Stdio::piped())
+                .stdout(Stdio::null())
+                .spawn()
+                .unwrap();
+            let value = vec![b'x'; 1_000_000];
+            put.stdin.take().unwrap().write_all(&value).unwrap();
+            assert!(put.wait().unwrap().success());
+        }
+    }
+
     pub fn count_keys(&self, prefix: &str) -> usize {
         self.ctl(&["get", "--prefix", "--keys-only", prefix])
             .split_whitespace()

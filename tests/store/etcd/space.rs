@@ -2,7 +2,7 @@
 
 use std::net::TcpListener;
 
-use grid::store::{Change, Store as _};
+use grid::store::Store as _;
 use rustix::process::Signal;
 
 use super::server::Etcd;
@@ -12,17 +12,6 @@ use crate::store::contract::{Fixture, contents, says};
 const SMALL: [&str; 2] = ["--quota-backend-bytes=16777216", "--backend-batch-limit=1"];
 const LOGIN: [(&str, &str); 2] = [("GRID_ETCD_USER", "ci"), ("GRID_ETCD_PASSWORD", "hunter2")];
 const WRITE: &str = "issue accounts/billing";
-
-/// Leaves about 1 MiB of old revisions each time.
-fn churn(f: &Fixture, times: usize) {
-    let mut writer = f.writer();
-    for _ in 0..times {
-        writer.commit(&contents(15).1).unwrap();
-        writer
-            .commit(&[Change::KeepContents(Default::default())])
-            .unwrap();
-    }
-}
 
 fn is_compacted(etcd: &Etcd, login: &[&str]) -> bool {
     let output = etcd.run(&[login, &["get", "/grid/@root", "--rev=1"]].concat());
@@ -34,13 +23,13 @@ fn history_is_discarded_at_half_of_the_configured_quota() {
     require!("etcd", "etcdctl");
     let etcd = Etcd::with(1, &SMALL);
     let f = Fixture::new(Some(etcd.url()));
-    churn(&f, 5);
+    etcd.fill(["overwritten"; 3]);
     let output = f.grid(WRITE).exits(0).all();
     assert!(
         !is_compacted(&etcd, &[]) && !output.contains("etcd"),
         "{output}"
     );
-    churn(&f, 4);
+    etcd.fill(["overwritten"; 6]);
     f.grid("rotate --all").exits(0);
     assert!(is_compacted(&etcd, &[]));
 }
@@ -50,7 +39,7 @@ fn live_data_near_the_quota_causes_a_warning() {
     require!("etcd", "etcdctl");
     let etcd = Etcd::with(1, &SMALL);
     let f = Fixture::new(Some(etcd.url()));
-    f.writer().commit(&contents(190).1).unwrap();
+    etcd.fill(0..13);
     f.grid(WRITE)
         .exits(0)
         .prints("of its quota of 16 MiB")
@@ -67,7 +56,7 @@ fn a_limited_user_compacts_or_is_warned_with_the_setting() {
     let listed = format!("[mesh]\nrecipients = [{{ name = 'otto', key = '{key}' }}]\n");
     f.bench.edit("[mesh]\n", &listed);
     f.grid(WRITE).exits(0);
-    churn(&f, 9);
+    etcd.fill(["overwritten"; 9]);
     etcd.enable_auth();
     let root = ["--user", "root:root"];
     let output = f.with(&LOGIN, "rotate --all").exits(0).all();
@@ -93,7 +82,8 @@ fn compact_goes_on_after_a_dead_member_and_names_it() {
     let etcd = Etcd::with(1, &["--quota-backend-bytes=1500000", SMALL[1]]);
     let f = Fixture::new(Some(etcd.url()));
     f.grid(WRITE).exits(0);
-    assert!(f.writer().commit(&contents(32).1).is_err());
+    etcd.fill(["large"]);
+    assert!(f.writer().commit(&contents(10).1).is_err());
     // Accepts connections and never answers.
     let dead = TcpListener::bind("127.0.0.1:0").unwrap();
     let dead = dead.local_addr().unwrap();
