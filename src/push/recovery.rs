@@ -195,9 +195,11 @@ pub(super) fn recover(
     if is_copy && has_newer_swim_key(state, manifest) {
         recovery.result.notes.push(RecoveryNote::SwimKey);
     }
-    // A manifest does not identify the values of generated secrets, so any of them may differ.
+    // A manifest does not identify the values of generated secrets, so any may differ in a release from elsewhere.
+    let machine = state.fleet.get(node);
+    let is_composed = machine.is_some_and(|machine| machine.is_composed(&manifest.digest()));
     for (name, source) in &mesh.secrets {
-        if matches!(source, SecretSource::Generated(_)) {
+        if !is_composed && matches!(source, SecretSource::Generated(_)) {
             recovery
                 .result
                 .notes

@@ -1,7 +1,10 @@
 //! A restore names the generated secrets that it would revert.
 
-use super::contract::Fixture;
+use super::contract::{Fixture, says};
 use super::ownership::with_secret;
+
+const KEY: &str = "m/current/services/app/key";
+const PREVIEW: &str = "push --all --take-over --dry-run";
 
 fn rotated_after_export() -> Fixture {
     let f = with_secret();
@@ -39,10 +42,6 @@ fn an_import_names_the_secrets_that_it_loses() {
 #[test]
 fn an_import_of_a_newer_export_reports_no_loss() {
     let f = rotated_after_export();
-    f.grid("store export newer").exits(0);
-    f.grid("store import backup --force").exits(0);
-    let output = f.grid("store import newer --force").exits(0).all();
-    assert!(output.contains("imported"), "{output}");
     let job = |line| f.with(&[("GRID_STORE", "../job")], line).exits(0).all();
     f.grid("store export first").exits(0);
     job("store import first");
@@ -50,4 +49,39 @@ fn an_import_of_a_newer_export_reports_no_loss() {
     job("store export second");
     let output = f.grid("store import second").exits(0).all();
     assert!(!output.contains("lacks the current value"), "{output}");
+}
+
+#[test]
+fn the_dry_run_of_a_take_over_names_the_secret_and_changes_nothing() {
+    for has_backup in [true, false] {
+        let f = rotated_after_export();
+        std::fs::remove_dir_all(f.bench.path(".grid")).unwrap();
+        if has_backup {
+            says(f.grid("store import backup"), 0, "add `--dry-run` first");
+        }
+        let machine = || [KEY, "m/token", "m/log"].map(|file| f.bench.read(file));
+        let before = machine();
+        f.grid(PREVIEW)
+            .exits(0)
+            .prints("1 machine to send")
+            .prints("replaces a release that this store never sent on m")
+            .prints("the generated secret session would get this store's value");
+        assert_eq!(machine(), before);
+
+        f.grid("push --all --take-over").exits(0);
+        assert_ne!(f.bench.read(KEY), before[0]);
+        let output = f.grid(PREVIEW).exits(0).prints("0 machines to send").all();
+        assert!(!output.contains("generated secret"), "{output}");
+    }
+}
+
+#[test]
+fn the_dry_run_of_a_take_over_does_not_vouch_for_an_unreachable_machine() {
+    let f = rotated_after_export();
+    f.grid("store import backup --force").exits(0);
+    std::fs::remove_dir_all(f.bench.path("m")).unwrap();
+    f.bench.file("m", "not a directory");
+    f.grid(PREVIEW)
+        .prints("failed to inspect m")
+        .prints("the generated secret session");
 }

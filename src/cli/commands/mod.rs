@@ -31,6 +31,7 @@ mod signals;
 mod site;
 mod status;
 mod store;
+mod take_over;
 mod trial;
 mod trust;
 mod unlock;

@@ -112,7 +112,13 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
         }
         context.ui.results(&lines(&view, max_files))?;
         let loaded = (reading.folder.as_path(), &reading.loaded);
-        summary::print(&mut context.ui, loaded, &report, &BTreeSet::new(), true)?;
+        summary::print(
+            &mut context.ui,
+            loaded,
+            &report,
+            &BTreeSet::new(),
+            summary::Mode::DryRun,
+        )?;
     }
     Ok(Exit::of_push(&report))
 }

@@ -21,7 +21,7 @@ use crate::mesh::Mesh;
 use crate::ops::background::drop_later;
 use crate::ops::lint::hazards;
 use crate::ops::persist::data_left_behind;
-use crate::ops::push::{DryRunStore, JournalingStore, PushLog, forgotten};
+use crate::ops::push::{DryRunStore, JournalingStore, PushLog, TakeOverPreview, forgotten};
 use crate::ops::store::{MAX_JOURNAL_ENTRIES, record_checkout, superseded_by};
 use crate::push::{
     DeployOptions, DryRunDispatch, Event, Named, Ports, PushOptions, Report, Superseded,
@@ -125,7 +125,13 @@ pub(super) fn run_after(
     if !context.ui.json || exit != Exit::Done {
         let forgotten = forgotten(&mut writing.store, MAX_JOURNAL_ENTRIES, &report)?;
         let loaded = (writing.folder.as_path(), &writing.loaded);
-        summary::print(&mut context.ui, loaded, &report, &forgotten, false)?;
+        summary::print(
+            &mut context.ui,
+            loaded,
+            &report,
+            &forgotten,
+            summary::Mode::Push,
+        )?;
     }
     drop(writing.store);
     drop_later((writing.loaded, writing.state.fleet));
@@ -148,6 +154,12 @@ pub(super) fn push_locked(
     refuse_renamed(&writing.loaded.mesh, &writing.state.fleet)?;
     if !arguments.older {
         refuse_superseded(writing.superseded.take())?;
+    } else if writing.superseded.is_some() {
+        // This push keeps the recipients, but the next one from the same declaration will not.
+        let access = writing
+            .store
+            .access_changes(&writing.loaded.mesh.recipients)?;
+        recipients::note_pending(context, &access);
     }
     let gate = context.gate()?.while_allowed(writing.store.watch_lock()?);
     let options = options(
@@ -251,7 +263,6 @@ pub(super) fn prepare_dry_run(
             store,
         )?)?;
     }
-    recipients::note(context, &reading);
     for warning in data_left_behind(&reading.loaded, &reading.state.fleet) {
         context.ui.note(&Line::note(warning));
     }
@@ -288,8 +299,20 @@ fn dry_run(
         sources,
     } = prepare_dry_run(context, arguments)?;
     let mesh = &reading.loaded.mesh;
+    let access = context.pending_access();
+    recipients::note_pending(context, &access);
     prepare(mesh, &mut store, &sources)?;
-    let mut couriers = DryRunDispatch;
+    let mut inspectors = arguments
+        .take_over
+        .then(|| super::take_over::couriers(context, &reading, arguments));
+    let mut preview = inspectors
+        .as_mut()
+        .map(|couriers| TakeOverPreview::new(couriers, &reading.state.fleet));
+    let mut simulated = DryRunDispatch;
+    let couriers: &mut dyn Dispatch = match &mut preview {
+        Some(preview) => preview,
+        None => &mut simulated,
+    };
     let heading = heading(context, reading.git.as_ref(), true);
     let report = execute(
         context,
@@ -299,7 +322,7 @@ fn dry_run(
         heading,
         PushIo {
             store: &mut store,
-            couriers: &mut couriers,
+            couriers,
             sources,
             gate: Gate::default(),
             send_time: &|_| None,
@@ -307,10 +330,17 @@ fn dry_run(
         },
         None,
     )?;
+    if let Some(preview) = &preview {
+        super::take_over::note_losses(context, mesh, preview);
+    }
     if !context.ui.json {
+        let mode = match arguments.take_over {
+            true => summary::Mode::InspectingDryRun,
+            false => summary::Mode::DryRun,
+        };
         let forgotten = BTreeSet::new();
         let loaded = (reading.folder.as_path(), &reading.loaded);
-        summary::print(&mut context.ui, loaded, &report, &forgotten, true)?;
+        summary::print(&mut context.ui, loaded, &report, &forgotten, mode)?;
     }
     Ok(Exit::of_push(&report))
 }

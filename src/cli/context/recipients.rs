@@ -115,11 +115,6 @@ fn other_stores_note(writing: &Writing, removed: &[Recipient]) -> Option<String>
     })
 }
 
-pub(in crate::cli) fn note(context: &mut Context, _: &super::Reading) {
-    let access = context.pending_access();
-    note_pending(context, &access);
-}
-
 /// Prints the changes that the next write will make.
 pub(in crate::cli) fn note_pending(context: &mut Context, access: &AccessChanges) {
     let mut notes = Vec::new();

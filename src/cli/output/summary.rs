@@ -20,6 +20,15 @@ use crate::types::{NodeName, ServiceName};
 /// Width of the status word before each machine name.
 const LABEL_WIDTH: usize = 12;
 
+/// The kind of run that a summary describes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Mode {
+    Push,
+    DryRun,
+    /// A dry run that read the state of machines.
+    InspectingDryRun,
+}
+
 /// Prints the summary. With `--json` it goes to stderr, because stdout carries the events.
 ///
 /// `directory` contains mesh.toml. `forgotten` lists the machines for which the journal records a `grid forget`.
@@ -28,8 +37,9 @@ pub(crate) fn print(
     (directory, loaded): (&Utf8Path, &Loaded),
     report: &Report,
     forgotten: &BTreeSet<NodeName>,
-    dry_run: bool,
+    mode: Mode,
 ) -> Result<(), CommandError> {
+    let dry_run = mode != Mode::Push;
     let Loaded {
         mesh,
         held_by_default,
@@ -57,9 +67,12 @@ pub(crate) fn print(
         ui.hint(hints::mesh::NO_MACHINES);
     }
     if dry_run {
-        ui.chat(&Line::of(
-            "nothing was minted, sent or written, and no machine was contacted",
-        ));
+        ui.chat(&Line::of(match mode {
+            Mode::InspectingDryRun => {
+                "nothing was minted, sent or written; the machines were only inspected"
+            }
+            _ => "nothing was minted, sent or written, and no machine was contacted",
+        }));
         let (current, behind) = failed_nodes(report);
         let failed: BTreeSet<_> = current
             .into_iter()

@@ -1,0 +1,92 @@
+//! The dry run of a take-over. An outdated store takes its machines for current, so they must be asked.
+
+use std::collections::BTreeSet;
+
+use crate::delivery::{
+    Answer, DeliveryEvent, Dispatch, ProbeResult, QueryMode, QueryRequest, RemoteState, SendRequest,
+};
+use crate::mesh::{Mesh, SecretSource};
+use crate::push::DryRunDispatch;
+use crate::state::sent::{Fleet, Machine};
+use crate::types::{NodeName, SecretName};
+
+/// Simulates sends, and answers queries from a read-only inspection of each machine.
+pub(crate) struct TakeOverPreview<'a> {
+    couriers: &'a mut dyn Dispatch,
+    fleet: &'a Fleet,
+    /// The machines whose release this store never sent.
+    pub foreign: BTreeSet<NodeName>,
+    /// The machines that could not be inspected.
+    pub unreached: BTreeSet<NodeName>,
+}
+
+impl<'a> TakeOverPreview<'a> {
+    pub fn new(couriers: &'a mut dyn Dispatch, fleet: &'a Fleet) -> Self {
+        Self {
+            couriers,
+            fleet,
+            foreign: BTreeSet::new(),
+            unreached: BTreeSet::new(),
+        }
+    }
+
+    /// The generated secrets that may have another value on a machine than in the store.
+    pub fn secrets_at_risk<'m>(&self, mesh: &'m Mesh) -> Vec<&'m SecretName> {
+        if self.foreign.is_empty() && self.unreached.is_empty() {
+            return Vec::new();
+        }
+        let secrets = mesh.secrets.iter();
+        secrets
+            .filter(|(_, source)| matches!(source, SecretSource::Generated(_)))
+            .map(|(name, _)| name)
+            .collect()
+    }
+}
+
+/// An inspection returns no manifest, so an unknown release counts as none, which shows the most that could be sent.
+fn remote_state(known: Option<&Machine>, seen: &ProbeResult) -> RemoteState {
+    let mut releases = known.into_iter().flat_map(Machine::releases);
+    let current = releases.find(|release| Some(release.digest()) == seen.current);
+    RemoteState {
+        token: seen.token,
+        manifest: current.cloned(),
+        ..RemoteState::default()
+    }
+}
+
+impl Dispatch for TakeOverPreview<'_> {
+    fn send(&mut self, requests: Vec<SendRequest>, hear: &mut dyn FnMut(&NodeName, DeliveryEvent)) {
+        DryRunDispatch.send(requests, hear);
+    }
+
+    fn ask(
+        &mut self,
+        mut queries: Vec<QueryRequest>,
+        hear: &mut dyn FnMut(&NodeName, DeliveryEvent),
+    ) {
+        for query in &mut queries {
+            query.manner = QueryMode::Look(None);
+        }
+        self.couriers.ask(queries, &mut |node, event| {
+            let DeliveryEvent::Answered(answer) = event else {
+                return;
+            };
+            let answer = match answer {
+                Answer::Seen(seen) => {
+                    let known = self.fleet.get(node);
+                    let is_composed =
+                        |release| known.is_some_and(|known| known.is_composed(&release));
+                    if seen.current.is_some_and(|release| !is_composed(release)) {
+                        self.foreign.insert(node.clone());
+                    }
+                    Answer::Holds(remote_state(known, &seen))
+                }
+                _ => {
+                    self.unreached.insert(node.clone());
+                    Answer::KeptBack
+                }
+            };
+            hear(node, DeliveryEvent::Answered(answer));
+        });
+    }
+}
