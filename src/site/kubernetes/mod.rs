@@ -177,15 +177,58 @@ struct Refresher {
 
 impl Refresher {
     async fn run(self, mut snapshot: Snapshot) {
+        // The last snapshot that loaded, while later ones do not.
+        let mut loadable = None;
         loop {
             tokio::select! {
                 _ = timeout(self.interval(&snapshot), self.changed.notified()) => {}
                 () = key_watch::changed(&self.cluster, &snapshot) => {}
             }
             sleep(DEBOUNCE).await;
-            snapshot = self.read_with_retries(&snapshot).await;
-            publish(&self.published, generate(&self.local, &snapshot));
+            let next = self.read_with_retries(&snapshot).await;
+            let previous = std::mem::replace(&mut snapshot, next);
+            let config = match self.load_error(&snapshot) {
+                None => {
+                    loadable = None;
+                    generate(&self.local, &snapshot)
+                }
+                Some(error) => {
+                    self.salvage(loadable.get_or_insert(previous), &mut snapshot, &error)
+                }
+            };
+            publish(&self.published, config);
         }
+    }
+
+    fn load_error(&self, snapshot: &Snapshot) -> Option<ConfigError> {
+        let (_, config) = channel(Arc::new(translate(&self.local, snapshot)));
+        ConfigSource::generated(config).read().err()
+    }
+
+    /// Applies only the sites of `invalid`, so that a broken certificate cannot block the removal of a peer.
+    fn salvage(
+        &self,
+        loadable: &mut Snapshot,
+        invalid: &mut Snapshot,
+        error: &ConfigError,
+    ) -> GeneratedConfig {
+        let identity = |snapshot: &Snapshot| {
+            let network = snapshot.network.as_ref()?;
+            let spec = &network.spec;
+            Some((
+                network.name.clone(),
+                spec.signal_transport.mode,
+                spec.peer_trust.mode,
+            ))
+        };
+        // Another network or mode may need a restart, even if it cannot be loaded.
+        if identity(loadable) != identity(invalid) {
+            return generate(&self.local, invalid);
+        }
+        loadable.sites = std::mem::take(&mut invalid.sites);
+        loadable.warnings.clone_from(&invalid.warnings);
+        loadable.fall_back(&format!("a valid configuration: {error}"));
+        generate(&self.local, loadable)
     }
 
     fn interval(&self, snapshot: &Snapshot) -> Duration {

@@ -157,7 +157,7 @@ impl Snapshot {
         Ok(snapshot)
     }
 
-    fn fall_back(&mut self, error: &dyn fmt::Display) {
+    pub(super) fn fall_back(&mut self, error: &dyn fmt::Display) {
         self.warnings.push(error.to_string());
         self.is_partial = true;
     }

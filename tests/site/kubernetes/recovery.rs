@@ -154,3 +154,20 @@ fn unreadable_networks_providers_and_secrets_do_not_block_the_removal_of_a_peer(
     fixture.status_has("failed to read Secret grid-system/identity");
     assert_eq!(fixture.atlas.counter("grid_site_files_taken_up"), 0);
 }
+
+#[test]
+fn an_invalid_certificate_does_not_block_the_removal_of_a_peer() {
+    let mut fixture = Fixture::new();
+    fixture.start("1");
+    let valid = fixture.api.state().documents["identity"].clone();
+    let entries = [("tls.crt", "invalid"), ("tls.key", "invalid")];
+    fixture.api.set_secret("identity", &entries);
+    fixture.status_has("tls.crt of Secret grid-system/identity: no PEM certificate");
+    fixture.remove_borealis();
+    fixture.status_has("\"peers\":0");
+    assert_eq!(fixture.atlas.counter("grid_site_files_taken_up"), 0);
+    fixture.api.state().documents.insert("identity", valid);
+    until("the configuration loads", || {
+        (fixture.atlas.counter("grid_site_files_taken_up") == 1).then_some(())
+    });
+}
