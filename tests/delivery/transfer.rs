@@ -200,13 +200,13 @@ fn random_edits_arrive(tools: &str, first_seed: u64) {
 #[test]
 fn random_edits_on_damaged_bases_arrive_with_coreutils() {
     require!("zstd");
-    random_edits_arrive("zstd grep", 0);
+    random_edits_arrive("zstd grep sed find", 0);
 }
 
 #[test]
 fn random_edits_on_damaged_bases_arrive_with_busybox() {
     require!("busybox");
-    random_edits_arrive("busybox gzip grep", 100);
+    random_edits_arrive("busybox gzip grep sed find", 100);
 }
 
 #[test]
@@ -252,7 +252,7 @@ fn file_rendered_from_a_secret_is_not_compressed() {
             .file("conf.j2", "{{ secrets.token }} guess=hunter2-hunter2");
         site.bench.edit(
             "content = 'first' }]",
-            "template = 'conf.j2' }]\n[secrets]\ntoken = { file = 'token' }",
+            "template = 'conf.j2' }]\n[secrets]\ntoken = { command = ['cat', 'token'] }",
         );
         let wire = site.push("atlas");
         let has = |text: &str| memchr::memmem::find(&wire, text.as_bytes()).is_some();
@@ -302,4 +302,28 @@ fn flush_leaves_an_unchanged_service_unverified_unless_its_directory_is_gone() {
     fs::remove_dir_all(site.delivered().parent().unwrap().canonicalize().unwrap()).unwrap();
     site.bench.edit("'third'", "'fourth'");
     site.push("--behind");
+}
+
+#[test]
+fn files_written_into_a_large_service_are_set_aside() {
+    let site = Site::new("gzip find", 0);
+    let set_aside = |name: &str| {
+        let files = tree(&site.bench.path("machine/set-aside"));
+        files
+            .into_keys()
+            .filter(|path| path.ends_with(name))
+            .count()
+    };
+    site.push("atlas");
+    let previous = site.delivered().canonicalize().unwrap();
+    let upload = fs::File::create(previous.join("upload")).unwrap();
+    upload.set_modified(std::time::UNIX_EPOCH).unwrap();
+    site.write("version", b"2");
+    site.push("atlas");
+    assert_eq!([set_aside("upload"), set_aside("large")], [1, 0]);
+    fs::write(previous.join("late"), "by an old worker").unwrap();
+    site.write("version", b"3");
+    site.push("atlas");
+    assert_eq!(["upload", "late", "large"].map(set_aside), [1, 1, 0]);
+    assert!(!previous.exists());
 }

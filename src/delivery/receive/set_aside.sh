@@ -85,14 +85,30 @@ print_listing() (
 	find_pinned
 	cd "$directory" && print_files ""
 )
+# Whether every entry of the selected directory is clearly older than its record, and has a name that a line can hold.
+# For a large release, GNU find tells that ten times faster than a listing. Without it, the answer is no.
+is_untouched() {
+	local time found
+	[ "$request_indexed" ] && time=$(LC_ALL=C find "$record.time" -printf %T@) || return 1
+	# The time has ten decimals, and -newermt needs the nanosecond before it.
+	case $time in [1-9]*.??????????) time=${time%?} && time=$((${time%.*}${time#*.} - 1)) ;; *) return 1 ;; esac
+	found=$(cd "$directory" && LC_ALL=C find . \( -newermt "@${time%?????????}.${time#"${time%?????????}"}" -o -name "*$nl*" \) -print -quit) &&
+		[ -z "$found" ]
+}
 # Records the files of the selected directory as deployed. Without room for the names, only the time is known.
 record_files() {
+	local pinned=""
+	[ -z "$request_indexed" ] || find_pinned
 	umask 077
-	print_listing /dev/null >"$record.files" || rm -f "$record.files"
+	if [ -z "$pinned" ] && is_untouched; then
+		(cd "$directory" && find . -type f ! -newer "$record.time" ! -path "*$nl*" -printf "=%P\n")
+	else
+		print_listing /dev/null
+	fi >"$record.files" || rm -f "$record.files"
 	umask 022
 }
 record_deployed_state() { true >"$record.time" && record_files; }
-has_new_files() { case $nl$(print_listing /dev/null) in *"$nl+"*) ;; *) return 1 ;; esac }
+has_new_files() { ! is_untouched && case $nl$(print_listing /dev/null) in *"$nl+"*) ;; *) return 1 ;; esac }
 
 # Prints the files in listing $1 that were written after the deployment or differ from the sums file $2.
 print_written() {
@@ -119,6 +135,7 @@ set_aside_written() {
 	local listing path files="" count=0 named=""
 	announce tidy - 300
 	true >"$record.next"
+	! is_untouched || return 0
 	listing=$(print_listing "$releases/$current/services/$svc")
 	has_line "$listing" "*" || return 0
 	for path in $(print_written "$listing" "$1"); do

@@ -62,10 +62,19 @@ print_verified_sums() {
 	say "$request_sums  ./sums"
 	for range in $request_verified; do print_range "$1" "${range% *}" "${range#* }" || say "$nl$request_sums  ./plan"; done
 }
+# Whether the working directory matches the sums file $1, by two processes that take alternate lines. sed is optional.
+passes_in_parallel() {
+	local status=0
+	printf "%s  ./sums\n" "$request_sums" | sha256sum -c || return 1
+	{ LC_ALL=C sed -n "p;n" "$1" || say "$nl$request_sums  ./plan"; } | sha256sum -c &
+	{ LC_ALL=C sed -n "n;p" "$1" || say "$nl$request_sums  ./plan"; } | sha256sum -c || status=1
+	wait $! && return $status
+}
 # Checks the working directory against the sums file $1. Reading a FIFO or a device in place of a file would never end.
 check_sums() {
 	local special line
 	special=$(each_batch print_special_files)
+	[ "$special$skipped" ] || [ -z "$request_indexed" ] || ! passes_in_parallel "$1" >/dev/null || return 0
 	[ "$special$skipped" ] || { printf "%s  ./sums\n" "$request_sums" | sha256sum -c - "$1"; return; }
 	[ "$special" ] || { print_verified_sums "$1" | sha256sum -c; return; }
 	for line in "$request_sums  ./sums" $(cat "$1"); do has_line "$special" "${line#*  ./}" || say "$line"; done | sha256sum -c

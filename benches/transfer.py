@@ -1,0 +1,240 @@
+#!/usr/bin/env python3
+"""Compares grid with rsync on a slow link, which all machines share. Prints time, bytes on the wire and memory.
+
+Needs root, openssh-server, rsync and pip. GRID=PROGRAM selects the program to measure.
+"""
+
+import argparse
+import asyncio
+import contextlib
+import os
+import random
+import shutil
+import socket
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from pathlib import Path
+
+REPOSITORY = Path(__file__).resolve().parent.parent
+PACKAGES = ["wagtail", "psycopg", "gunicorn", "celery", "boto3"]
+BYTES_PER_SECOND = 50e6 / 8
+ROUND_TRIP = 0.05
+
+
+class Link:
+    """A TCP proxy with latency, and one rate limit for all uploads. It counts the bytes of both directions."""
+
+    def __init__(self, upstream: int) -> None:
+        self.upstream = upstream
+        self.bytes = 0
+        self.busy_until = 0.0
+        self.listener = socket.create_server(("127.0.0.1", 0))
+        self.port: int = self.listener.getsockname()[1]
+        threading.Thread(target=lambda: asyncio.run(self.serve()), daemon=True).start()
+
+    async def serve(self) -> None:
+        server = await asyncio.start_server(self.connect, sock=self.listener)
+        await server.serve_forever()
+
+    async def connect(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        await asyncio.sleep(ROUND_TRIP)  # the TCP handshake
+        far_reader, far_writer = await asyncio.open_connection("127.0.0.1", self.upstream)
+        await asyncio.gather(
+            self.forward(reader, writer, far_writer, is_upload=True),
+            self.forward(far_reader, far_writer, writer, is_upload=False),
+        )
+
+    async def forward(
+        self, source: asyncio.StreamReader, back: asyncio.StreamWriter, target: asyncio.StreamWriter, is_upload: bool
+    ) -> None:
+        in_flight: asyncio.Queue[tuple[float, bytes]] = asyncio.Queue()
+
+        async def deliver() -> None:
+            while True:
+                due, data = await in_flight.get()
+                await asyncio.sleep(due - time.monotonic())
+                if not data or target.is_closing():
+                    target.close()
+                    return
+                target.write(data)
+
+        delivery = asyncio.create_task(deliver())
+        target.get_extra_info("socket").setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        with contextlib.suppress(OSError):
+            while data := await source.read(65536):
+                back.get_extra_info("socket").setsockopt(socket.IPPROTO_TCP, socket.TCP_QUICKACK, 1)
+                self.bytes += len(data)
+                sent = time.monotonic()
+                if is_upload:
+                    sent = self.busy_until = max(sent, self.busy_until) + len(data) / BYTES_PER_SECOND
+                in_flight.put_nowait((sent + ROUND_TRIP / 2, data))
+                # The link's queue holds one round trip.
+                await asyncio.sleep(sent - time.monotonic() - ROUND_TRIP)
+        in_flight.put_nowait((time.monotonic() + ROUND_TRIP / 2, b""))
+        await delivery
+
+
+@dataclass
+class Usage:
+    seconds: float
+    megabytes: float
+    mebibytes: float
+
+    def __str__(self) -> str:
+        return f"{self.seconds:6.2f} s {self.megabytes:8.3f} MB {self.mebibytes:5.0f} MiB"
+
+
+class Bed:
+    """A mesh with the tree in `app`, and its machines."""
+
+    def __init__(self, directory: Path, server: Path, link: Link, machines: int) -> None:
+        self.directory, self.link = directory, link
+        self.mesh = directory / "mesh"
+        self.names = [f"m{index}" for index in range(machines)]
+        self.release = 0
+        self.program = Path(os.environ.get("GRID", REPOSITORY / "target/release/grid")).resolve()
+        self.environment = {"PATH": os.environ["PATH"], "HOME": str(directory), "USER": "root"}
+        directory.mkdir()
+        subprocess.run([self.program, "init", self.mesh, "--name", "bench"], env=self.environment, check=True, capture_output=True)
+        key = server / "home/.ssh/id_ed25519"
+        (self.mesh / "known_hosts").write_text(f"[127.0.0.1]:{link.port} {(server / 'host_key.pub').read_text()}")
+        self.ssh = f"ssh -F none -o KexAlgorithms=curve25519-sha256 -p {link.port} -i {key} -o UserKnownHostsFile={self.mesh}/known_hosts"
+        nodes = "".join(
+            f"[nodes.{name}]\naddress = '127.0.0.1'\nuser = 'root'\nport = {link.port}\nidentity = '{key}'\n"
+            f"root = '{directory}/grid/{name}'\n"
+            for name in self.names
+        )
+        services = "".join(
+            f"[services.{name}]\nnodes = {self.names}\nfiles = [{{ path = 'files', source = '{name}/' }}]\n"
+            for name in ("app", "other")
+        )
+        (self.mesh / "mesh.toml").write_text(f"[mesh]\nname = 'bench'\n{nodes}{services}")
+        for name in ("app", "other"):
+            (self.mesh / name).mkdir()
+            (self.mesh / name / "VERSION").write_text("0.0")
+
+    def measure(self, command: list[str]) -> Usage:
+        os.sync()
+        before, started = self.link.bytes, time.monotonic()
+        with tempfile.TemporaryFile() as output:
+            process = subprocess.Popen(command, cwd=self.mesh, env=self.environment, stdin=subprocess.DEVNULL, stdout=output, stderr=output)
+            _, status, usage = os.wait4(process.pid, 0)
+            seconds = time.monotonic() - started
+            process.returncode = os.waitstatus_to_exitcode(status)
+            if process.returncode != 0:
+                output.seek(0)
+                sys.exit(f"{command} failed: {output.read().decode()}")
+        return Usage(seconds, (self.link.bytes - before) / 1e6, usage.ru_maxrss / 1024)
+
+    def verify(self, service: str, copy: str) -> None:
+        for name in self.names:
+            subprocess.run(["diff", "-rq", self.mesh / service, self.directory / copy.format(name)], check=True)
+
+    def grid(self, service: str, target: str) -> Usage:
+        usage = self.measure([str(self.program), "push", target])
+        self.verify(service, f"grid/{{}}/current/services/{service}/files")
+        return usage
+
+    def rsync(self) -> Usage:
+        """Copies into a new directory with hard links to the previous one, syncs, and switches a link."""
+        self.release += 1
+        for name in self.names:
+            (self.directory / "rsync" / name).mkdir(parents=True, exist_ok=True)
+        root, release = f"{self.directory}/rsync/{{}}", self.release
+        script = (
+            f"rsync -az --link-dest=../{release - 1} -e '{self.ssh}' app/ root@127.0.0.1:{root}/{release}/ && "
+            f"{self.ssh} root@127.0.0.1 'cd {root} && sync -f . && ln -s {release} next && mv -T next current'"
+        )
+        (self.directory / "names").write_text("\n".join(self.names))
+        usage = self.measure(["xargs", "-a", str(self.directory / "names"), "-P16", "-I{}", "sh", "-c", script])
+        self.verify("app", "rsync/{}/current")
+        return usage
+
+
+@contextlib.contextmanager
+def sshd(directory: Path) -> Iterator[int]:
+    with socket.create_server(("127.0.0.1", 0)) as probe:
+        port = probe.getsockname()[1]
+    script = REPOSITORY / "tests/beds/sshd.sh"
+    subprocess.run(["sh", "-c", '. "$0"; sshd_start "$1" "$2"', script, directory, str(port)], check=True)
+    try:
+        yield port
+    finally:
+        subprocess.run(["sh", "-c", '. "$0"; sshd_stop "$1"', script, directory], check=True)
+
+
+def pad(tree: Path, count: int) -> None:
+    """Adds small source files until the tree has `count` files."""
+    present = sum(path.is_file() for path in tree.rglob("*"))
+    for index in range(count - present):
+        path = tree / f"package{index // 1000}/module{index // 20}/file{index}.py"
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text("".join(f"def handler_{index}_{line}(request):\n    return {line * index}\n" for line in range(20)))
+
+
+def compare(bed: Bed, empty: Bed, repetitions: int) -> None:
+    app = bed.mesh / "app"
+    largest = max((path for path in app.rglob("*") if path.is_file()), key=lambda path: path.stat().st_size)
+
+    def bump(directory: Path) -> None:
+        path = directory / "VERSION"
+        path.write_text(f"{float(path.read_text()) + 0.1:.1f}")
+
+    def insert() -> None:
+        content = largest.read_bytes()
+        middle = len(content) // 2
+        largest.write_bytes(content[:middle] + random.randbytes(1000) + content[middle:])
+
+    def change_app(edit: Callable[[], None]) -> tuple[Usage, Usage]:
+        edit()
+        return bed.grid("app", "--all"), bed.rsync()
+
+    def change_other() -> tuple[Usage, Usage]:
+        bump(bed.mesh / "other")
+        bump(empty.mesh / "other")
+        return bed.grid("other", "--behind"), empty.grid("other", "--behind")
+
+    empty.grid("other", "--all")
+    steps: list[tuple[str, str, int, Callable[[], tuple[Usage, Usage]]]] = [
+        ("first delivery", "rsync", 1, lambda: change_app(lambda: None)),
+        ("a 3-byte file changes", "rsync", repetitions, lambda: change_app(lambda: bump(app))),
+        (f"1 kB into a {largest.stat().st_size / 1e6:.0f} MB file", "rsync", repetitions, lambda: change_app(insert)),
+        ("another service changes", "no tree", repetitions, change_other),
+    ]
+    for step, peer, count, run in steps:
+        ours, theirs = (sorted(runs, key=lambda usage: usage.seconds)[count // 2] for runs in zip(*(run() for _ in range(count))))
+        print(f"{step:<24} grid {ours} | {peer:<7} {theirs} | {ours.seconds / theirs.seconds:.2f} x", flush=True)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("cases", nargs="*", default=["1", "8", "1:100000"], metavar="MACHINES[:FILES]")
+    parser.add_argument("--tree", type=Path, help=f"the application; default: pip installs {', '.join(PACKAGES)}")
+    parser.add_argument("--repetitions", type=int, default=3)
+    arguments = parser.parse_args()
+    print(f"{os.cpu_count()} cores, load {os.getloadavg()[0]:.1f}")
+    with tempfile.TemporaryDirectory() as temporary, sshd(Path(temporary, "sshd")) as port:
+        work, link = Path(temporary), Link(port)
+        tree = arguments.tree or work / "tree"
+        if not arguments.tree:
+            subprocess.run([sys.executable, "-m", "pip", "install", "-q", "--no-compile", "--target", tree, *PACKAGES], check=True)
+        for case in arguments.cases:
+            machines, _, files = case.partition(":")
+            bed, empty = (Bed(work / name, work / "sshd", link, int(machines)) for name in ("full", "empty"))
+            shutil.copytree(tree, bed.mesh / "app", dirs_exist_ok=True)
+            pad(bed.mesh / "app", int(files or 0))
+            sizes = [path.stat().st_size for path in (bed.mesh / "app").rglob("*") if path.is_file()]
+            print(f"\nmachines: {machines}, files: {len(sizes)}, {sum(sizes) / 1e6:.0f} MB", flush=True)
+            del sizes
+            compare(bed, empty, arguments.repetitions)
+            for each in (bed, empty):
+                shutil.rmtree(each.directory)
+
+
+if __name__ == "__main__":
+    main()
