@@ -46,7 +46,7 @@ bed_close() {
   for broker in "${BROKERS[@]:-}"; do [ -z "$broker" ] || [ -L "$broker" ] || rabbitmq_stop "$broker"; done
   for pid in "$B"/sshd/*.pid "$B"/*.pid; do [ ! -s "$pid" ] || kill "$(cat "$pid")" 2>/dev/null; done
   jobs -p | xargs -r kill 2>/dev/null
-  for close in sites_close apart_close bare_close; do
+  for close in sites_close apart_close bare_close minio_close; do
     if declare -F "$close" >/dev/null; then "$close"; fi
   done
   if [ "${KEEP:-}" = 1 ]; then echo "kept: $B"; else rm -rf "$B"; fi

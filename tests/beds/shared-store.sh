@@ -1,11 +1,13 @@
 #!/usr/bin/env bash
-# bed: three controllers push from fresh clones through an etcd cluster while its leader dies and one outlives its lease
+# bed: three controllers push from fresh clones while etcd's leader dies or S3's responses are lost, and one outlives its lease
 # needs: root sshd git etcd etcdctl redis-server
+# all: s3
+# needs@s3: root sshd git curl conda:minio redis-server
 # slow
 . "$(dirname "$0")/bed.sh"
 pushes=20
 [ "${GRID_TEST_TIER:-}" != all ] || pushes=100
-export GRID_ETCD_LEASE=5
+export GRID_ETCD_LEASE=5 GRID_S3_LEASE=8
 machines atlas borealis cygnus
 
 client() { printf '127.0.0.1:%d' $((PORT_BASE + $1)); }
@@ -20,10 +22,21 @@ start_member() {
   echo $! >"$B/etcd$1.pid"
   disown
 }
-for member in 1 2 3; do start_member "$member"; done
+if [ "${BED_VARIANT:-}" = s3 ]; then
+  . "$BEDS/minio.sh"
+  minio_start --lose-every 7
+  store=s3://grid/bed data=$B/minio
+  lock_record() { s3 grid/bed/@root | sed -n 1p; }
+  dump() { s3 'grid?list-type=2' | grep -o '<Key>[^<]*' | cut -c6- | while read -r key; do s3 "grid/$key"; done; }
+else
+  for member in 1 2 3; do start_member "$member"; done
+  within 60 is_healthy
+  store=etcd://$endpoints/bed data=$B/etcd
+  lock_record() { ctl get /bed/@lock --print-value-only; }
+  dump() { ctl get --prefix ''; }
+fi
 redis_port=$((PORT_BASE + 7))
 redis-server --bind 127.0.0.1 --port "$redis_port" --save '' --dir "$B" >/dev/null &
-within 60 is_healthy
 
 recipients=
 for controller in 1 2 3; do
@@ -50,7 +63,7 @@ EOF
 cat >"$MESH/mesh.toml" <<EOF
 [mesh]
 name = "bed"
-store = "etcd://$endpoints/bed"
+store = "$store"
 recipients = [$recipients]
 
 $(nodes)
@@ -95,7 +108,7 @@ hold_a_push() {
   touch "$B/hold"
   within 120 test -e "$B/held"
 }
-lock_holder() { ctl get /bed/@lock --print-value-only | sed -n 's/.*"pid":\([0-9]*\).*/\1/p'; }
+lock_holder() { lock_record | sed -n 's/.*"pid":\([0-9]*\).*/\1/p'; }
 
 job 1
 controllers=()
@@ -104,16 +117,21 @@ for controller in 1 2 3; do
   controllers+=($!)
 done
 
-within 600 finished $((pushes / 5))
-hold_a_push
-leader=$(($(ctl endpoint status | awk -F ', ' '/true/ { sub(/.*:/, "", $1); print $1; exit }') - PORT_BASE))
-kill -KILL "$(cat "$B/etcd$leader.pid")"
-rm "$B/hold"
+leader=
+if [[ $store = etcd:* ]]; then
+  within 600 finished $((pushes / 5))
+  hold_a_push
+  leader=$(($(ctl endpoint status | awk -F ', ' '/true/ { sub(/.*:/, "", $1); print $1; exit }') - PORT_BASE))
+  kill -KILL "$(cat "$B/etcd$leader.pid")"
+  rm "$B/hold"
+fi
 
 within 600 finished $((pushes * 2 / 5))
 hold_a_push
-start_member "$leader"
-within 60 is_healthy
+if [ -n "$leader" ]; then
+  start_member "$leader"
+  within 60 is_healthy
+fi
 paused=$(lock_holder)
 kill -STOP "$paused"
 rm "$B/hold"
@@ -126,7 +144,12 @@ for controller in "${controllers[@]}"; do wait "$controller"; done
 cp "$B/failures" "$OUT"
 [ "$(grep -cx 0 "$B/results") $(grep -vx 0 "$B/results")" = "$((pushes - 1)) 7" ] || fail "exit codes: $(xargs <"$B/results")"
 says "its lease expired"
-seen "$pushes pushes: the leader's death failed none, and only the paused one lost its lease"
+fault="the leader's death"
+if [ -z "$leader" ]; then
+  grep -q 'root [0-9]* lost$' "$B/requests" || fail "no response to a write of the root was lost"
+  fault="$(grep -c ' lost$' "$B/requests") lost responses"
+fi
+seen "$pushes pushes: $fault failed none, and only the paused one lost its lease"
 
 install -D -m 600 "$B/identity2" "$B/home/.config/grid/identity.txt"
 grid 0 status --probe --exit-code
@@ -140,9 +163,9 @@ done
 [ "$(redis-cli -p "$redis_port" ACL USERS | grep -cvx default)" = 3 ] || fail "old accounts remain"
 seen "one intact journal lists every push, and every binding logs in"
 
-ctl get --prefix '' >"$B/etcd/dump"
-grep -aq provision/cache/app1 "$B/etcd/dump" || fail "the dump lacks the accounts"
+dump >"$data/dump"
+grep -aq provision/cache/app1 "$data/dump" || fail "the dump lacks the accounts"
 sort -u -o "$B/secrets" "$B/secrets"
 [ "$(wc -l <"$B/secrets")" -ge "$pushes" ] || fail "too few secrets were delivered"
-! LC_ALL=C grep -rlF -f "$B/secrets" "$B/etcd" || fail "etcd holds a plaintext secret"
-seen "none of $(wc -l <"$B/secrets") secrets is in a dump of etcd or in its data directories"
+! LC_ALL=C grep -rlF -f "$B/secrets" "$data" || fail "the server holds a plaintext secret"
+seen "none of $(wc -l <"$B/secrets") secrets is in a dump of the store or in the server's data directories"
