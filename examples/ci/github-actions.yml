@@ -8,20 +8,22 @@ on:
 
 permissions:
   contents: read
+  # For the OIDC token that grid exchanges for S3 credentials.
+  id-token: write
 
 jobs:
   grid:
-    # The runner must reach etcd and the machines.
+    # The runner must reach the store and the machines.
     runs-on: ubuntu-latest
     timeout-minutes: 45
-    # Lets you restrict the SSH key and the etcd user with write access to the main branch.
+    # Lets you restrict the SSH key and the role with write access to the main branch.
     environment: ${{ github.event_name == 'push' && 'production' || 'plan' }}
     concurrency:
       group: grid-${{ github.ref }}
       cancel-in-progress: ${{ github.event_name == 'pull_request' }}
     env:
-      GRID_ETCD_CACERT: ${{ vars.GRID_ETCD_CACERT }}
-      GRID_ETCD_USER: ${{ vars.GRID_ETCD_USER }}
+      AWS_REGION: ${{ vars.AWS_REGION }}
+      AWS_ROLE_ARN: ${{ vars.AWS_ROLE_ARN }}
     steps:
       - uses: actions/checkout@v5
 
@@ -37,19 +39,26 @@ jobs:
 
       - run: grid check
 
+      - name: Get an OIDC token
+        # Pull requests from forks get neither a token nor secrets.
+        if: github.event_name == 'push' || github.event.pull_request.head.repo.full_name == github.repository
+        run: |
+          umask 077
+          curl -fsS -H "Authorization: Bearer $ACTIONS_ID_TOKEN_REQUEST_TOKEN" -o "$RUNNER_TEMP/token.json" \
+            "$ACTIONS_ID_TOKEN_REQUEST_URL&audience=sts.amazonaws.com"
+          jq -j .value "$RUNNER_TEMP/token.json" >"$RUNNER_TEMP/token"
+          echo "AWS_WEB_IDENTITY_TOKEN_FILE=$RUNNER_TEMP/token" >>"$GITHUB_ENV"
+
       - name: Plan
-        # Pull requests from forks get no secrets.
         if: github.event.pull_request.head.repo.full_name == github.repository
         env:
           GRID_IDENTITY: ${{ secrets.GRID_IDENTITY }}
-          GRID_ETCD_PASSWORD: ${{ secrets.GRID_ETCD_PASSWORD }}
         run: grid plan
 
       - name: Push
         if: github.event_name == 'push'
         env:
           GRID_IDENTITY: ${{ secrets.GRID_IDENTITY }}
-          GRID_ETCD_PASSWORD: ${{ secrets.GRID_ETCD_PASSWORD }}
           SSH_PRIVATE_KEY: ${{ secrets.SSH_PRIVATE_KEY }}
           SSH_KNOWN_HOSTS: ${{ vars.SSH_KNOWN_HOSTS }}
         run: |

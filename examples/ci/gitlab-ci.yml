@@ -1,11 +1,17 @@
 # Copy to .gitlab-ci.yml. docs/ci.md lists the CI/CD variables to define; give them the type "Variable", not "File".
 default:
-  # The runner must reach etcd and the machines.
+  # The runner must reach the store and the machines.
   image: buildpack-deps:bookworm-scm
+  # grid exchanges this token for S3 credentials.
+  id_tokens:
+    OIDC_TOKEN:
+      aud: sts.amazonaws.com
   before_script:
     - curl -fsSL -o /usr/local/bin/grid "$GRID_URL"
     - echo "$GRID_SHA256  /usr/local/bin/grid" | sha256sum -c
     - chmod +x /usr/local/bin/grid
+    - export AWS_WEB_IDENTITY_TOKEN_FILE="$(mktemp)"
+    - printf %s "$OIDC_TOKEN" >"$AWS_WEB_IDENTITY_TOKEN_FILE"
 
 plan:
   stage: test
@@ -19,7 +25,7 @@ push:
   stage: deploy
   rules:
     - if: $CI_PIPELINE_SOURCE == "push" && $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH
-  # Protect the SSH key and the etcd user with write access, and scope them to this environment.
+  # Protect the SSH key and the role with write access, and scope them to this environment.
   environment: production
   resource_group: production
   script:

@@ -3,34 +3,51 @@
 use serde_yaml_ng::Value;
 
 use super::contract::{Fixture, PASSWORD};
-use super::etcd::server::Etcd;
+use super::s3::proxy::{self, Proxy};
+use super::s3::server::{Minio, minio};
 
 #[test]
 fn the_examples_plan_and_push_from_an_empty_home() {
-    require!("etcd", "etcdctl");
+    require!(minio(), "curl", "jq");
     let github: Value =
         serde_yaml_ng::from_str(include_str!("../../examples/ci/github-actions.yml")).unwrap();
     let gitlab: Value =
         serde_yaml_ng::from_str(include_str!("../../examples/ci/gitlab-ci.yml")).unwrap();
     let steps = github["jobs"]["grid"]["steps"].as_sequence().unwrap();
+    let run = |name: &str| {
+        let step = steps.iter().find(|step| step["name"] == name).unwrap();
+        step["run"].as_str().unwrap().to_owned()
+    };
     let step = |name: &str| {
-        steps.iter().find(|step| step["name"] == name).unwrap()["run"]
-            .as_str()
-            .unwrap()
-            .to_owned()
+        let token = run("Get an OIDC token");
+        format!("{token}\nset -a; . \"$GITHUB_ENV\"\n{}", run(name))
     };
+    let lines = |list: &Value| serde_yaml_ng::from_value::<Vec<String>>(list.clone()).unwrap();
     let job = |name: &str| {
-        serde_yaml_ng::from_value::<Vec<String>>(gitlab[name]["script"].clone())
-            .unwrap()
-            .join("\n")
+        let mut script = lines(&gitlab["default"]["before_script"]);
+        script.retain(|line| !line.contains("/usr/local/bin/grid"));
+        script.extend(lines(&gitlab[name]["script"]));
+        script.join("\n")
     };
-    let etcd = Etcd::start();
+    let server = Minio::start();
+    let reader = server.assume_role(r#"["s3:GetObject","s3:ListBucket"]"#);
+    let writer =
+        server.assume_role(r#"["s3:GetObject","s3:ListBucket","s3:PutObject","s3:DeleteObject"]"#);
+    // Stands in for both STS and GitHub's token service.
+    let tokens = Proxy::new(&server, move |request| match &request.line {
+        line if line.starts_with("GET /oidc") => proxy::response(200, r#"{"value":"jwt"}"#),
+        line if !line.ends_with("WebIdentityToken=jwt") => {
+            proxy::error(400, "InvalidIdentityToken")
+        }
+        line if line.contains("RoleArn=writer") => proxy::response(200, &writer),
+        _ => proxy::response(200, &reader),
+    });
     for (system, plan, push) in [
         ("github", step("Plan"), step("Push")),
         ("gitlab", job("plan"), job("push")),
     ] {
-        let f = Fixture::new(Some(format!("{}/{system}", etcd.url())));
-        for (script, deploys) in [(plan, false), (push, true)] {
+        let f = Fixture::on_s3(&server, system);
+        for (script, role) in [(plan, "reader"), (push, "writer")] {
             let home = tempfile::tempdir().unwrap();
             let output = std::process::Command::new("sh")
                 .args([
@@ -41,12 +58,29 @@ fn the_examples_plan_and_push_from_an_empty_home() {
                 .current_dir(&f.bench.mesh)
                 .env_clear()
                 .env("PATH", std::env::var_os("PATH").unwrap())
-                .env("HOME", home.path())
+                .envs(["HOME", "RUNNER_TEMP", "TMPDIR"].map(|name| (name, home.path())))
+                .env("GITHUB_ENV", home.path().join("env"))
+                .env(
+                    "ACTIONS_ID_TOKEN_REQUEST_URL",
+                    format!("{}/oidc?v=2", tokens.endpoint),
+                )
                 .env("GRID_IDENTITY", f.bench.read("../config/grid/identity.txt"))
-                .envs([("SSH_PRIVATE_KEY", "unused"), ("SSH_KNOWN_HOSTS", "unused")])
+                .envs([
+                    ("AWS_EC2_METADATA_DISABLED", "true"),
+                    ("AWS_ENDPOINT_URL", server.endpoint.as_str()),
+                    ("AWS_ENDPOINT_URL_STS", tokens.endpoint.as_str()),
+                    ("AWS_ROLE_ARN", role),
+                    ("OIDC_TOKEN", "jwt"),
+                    ("SSH_PRIVATE_KEY", "unused"),
+                    ("SSH_KNOWN_HOSTS", "unused"),
+                ])
                 .output();
             f.bench.seen(output.unwrap(), &[]).exits(0);
-            assert_eq!(f.bench.path(PASSWORD).exists(), deploys, "{system}");
+            assert_eq!(
+                f.bench.path(PASSWORD).exists(),
+                role == "writer",
+                "{system}"
+            );
         }
     }
 }

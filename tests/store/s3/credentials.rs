@@ -101,9 +101,7 @@ fn a_read_only_web_identity_can_plan_but_not_push() {
     require!(minio(), "curl");
     let server = Minio::start();
     let f = Fixture::on_s3(&server, "mesh");
-    let credentials = server
-        .assume_role(r#"["s3:GetObject","s3:ListBucket"]"#)
-        .replace("AssumeRoleRes", "AssumeRoleWithWebIdentityRes");
+    let credentials = server.assume_role(r#"["s3:GetObject","s3:ListBucket"]"#);
     let sts = Proxy::new(&server, move |request| {
         match request.line.contains("WebIdentityToken=valid-jwt") {
             true => proxy::response(200, &credentials),

@@ -4,5 +4,5 @@ mod credentials;
 mod faults;
 mod locking;
 mod packs;
-mod proxy;
+pub mod proxy;
 pub mod server;

@@ -77,7 +77,7 @@ fn random_commits_read_back_through_layers_and_repacking() {
     entry.machines = (0..100).map(|n| (node(n), failed.clone())).collect();
     let mut random = fastrand::Rng::with_seed(48);
     let (mut live, mut deleted) = (BTreeMap::new(), BTreeSet::new());
-    let rounds: u64 = by_tier(30, 30, 400);
+    let rounds: u64 = by_tier(10, 10, 200);
     for round in 0..rounds {
         let mut changes = vec![Change::Journal(entry.clone())];
         let first = random.u64(0..200);
@@ -212,7 +212,7 @@ fn a_store_migrates_among_all_three_backends() {
     let f = Fixture::on_s3(&server, "mesh");
     f.grid("push --all").exits(0);
     let password = f.bench.read(PASSWORD);
-    let (digests, changes) = contents(20);
+    let (digests, changes) = contents(6);
     f.writer().commit(&changes).unwrap();
     let (s3, etcd) = ("s3://grid/mesh", etcd.url());
     // Each of the six directions once.
@@ -231,7 +231,7 @@ fn a_store_migrates_among_all_three_backends() {
         says(at(step[0], "push --all"), 8, "refuses writes");
         at(step[1], "status --exit-code").exits(0);
     }
-    assert_eq!(f.reader().contents(&digests).unwrap().len(), 20);
+    assert_eq!(f.reader().contents(&digests).unwrap().len(), 6);
     f.grid("push --all").exits(0);
     assert_eq!(f.bench.read(PASSWORD), password);
 

@@ -153,7 +153,7 @@ impl Minio {
         serde_json::from_slice(root.split(|byte| *byte == b'\n').next().unwrap()).unwrap()
     }
 
-    /// An STS response with temporary credentials that allow only `actions`, a JSON list.
+    /// A response to AssumeRoleWithWebIdentity, with real credentials that allow only `actions`, a JSON list.
     pub fn assume_role(&self, actions: &str) -> String {
         let policy = format!(
             r#"Policy={{"Version":"2012-10-17","Statement":[{{"Effect":"Allow","Action":{actions},"Resource":["arn:aws:s3:::*"]}}]}}"#
@@ -164,7 +164,8 @@ impl Minio {
             "--data-urlencode",
             &policy,
         ];
-        String::from_utf8(self.curl("sts", "", &form).unwrap()).unwrap()
+        let response = String::from_utf8(self.curl("sts", "", &form).unwrap()).unwrap();
+        response.replace("AssumeRoleRes", "AssumeRoleWithWebIdentityRes")
     }
 }
 

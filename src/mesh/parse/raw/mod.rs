@@ -92,7 +92,7 @@ pub(crate) struct Mesh {
     /// The grid versions allowed to push this mesh, like ">=0.1".
     pub grid: Option<At<Versions>>,
     /// The store for delivery state and accounts. "sled" is an embedded database in `.grid/`, next to the declaration.
-    /// "etcd://HOST:PORT,HOST:PORT/PREFIX", or "etcds://…" for TLS, is a store that several hosts can share.
+    /// Several hosts can share "s3://BUCKET/PREFIX" or "etcd://HOST:PORT,HOST:PORT/PREFIX" ("etcds://…" for TLS).
     pub store: Option<Store>,
     /// Additional recipients that can decrypt the stored secrets.
     #[serde(default)]
