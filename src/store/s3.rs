@@ -22,7 +22,7 @@ mod snapshot;
 mod transport;
 
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 pub(super) use self::client::Client;
 use self::commit::Commit;
@@ -36,9 +36,22 @@ use super::{Compacted, StoreError};
 struct S3Backend {
     client: Arc<Client>,
     lock: Option<RootLock>,
+    warnings: Mutex<Vec<String>>,
 }
 
 impl S3Backend {
+    fn new(client: Arc<Client>, lock: Option<RootLock>) -> Self {
+        Self {
+            client,
+            lock,
+            warnings: Mutex::default(),
+        }
+    }
+
+    fn warnings(&self) -> MutexGuard<'_, Vec<String>> {
+        self.warnings.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     fn lease(&self) -> Result<&Lease, StoreError> {
         let lock = self.lock.as_ref().ok_or(StoreError::NotLocked)?;
         lock.check()?;
@@ -84,6 +97,10 @@ impl Backend for S3Backend {
         Commit::replacing(&self.client, rows, &mut |_, row| Ok(row.to_vec()))?.publish(lease)
     }
 
+    fn take_warnings(&self) -> Vec<String> {
+        std::mem::take(&mut *self.warnings())
+    }
+
     fn compact(&self) -> Result<Compacted, StoreError> {
         let lease = self.lease()?;
         let before = garbage::total_bytes(&self.client)?;
@@ -125,8 +142,11 @@ impl Session for S3Session<'_> {
     fn rewrite(self: Box<Self>, change: Rewrite<'_>) -> Result<(), StoreError> {
         let lease = self.backend.lease()?;
         Commit::replacing(&self.backend.client, &self.snapshot, change)?.publish(lease)?;
-        // A removed recipient can decrypt the old packs. After a failure, a later collection deletes them.
-        let _ = lease.collect_now();
+        if let Err(error) = lease.collect_now() {
+            self.backend.warnings().push(format!(
+                "a removed key still decrypts the old packs, which were not deleted ({error}); run `grid store compact`"
+            ));
+        }
         Ok(())
     }
 

@@ -36,10 +36,7 @@ impl Location for Arc<Client> {
     }
 
     fn reader(&self, _: Holder) -> Box<dyn Backend> {
-        Box::new(S3Backend {
-            client: Arc::clone(self),
-            lock: None,
-        })
+        Box::new(S3Backend::new(Arc::clone(self), None))
     }
 }
 
@@ -68,10 +65,8 @@ impl Lock for RootLock {
     }
 
     fn into_backend(self: Box<Self>) -> Box<dyn Backend> {
-        Box::new(S3Backend {
-            client: Arc::clone(&self.0.client),
-            lock: Some(*self),
-        })
+        let client = Arc::clone(&self.0.client);
+        Box::new(S3Backend::new(client, Some(*self)))
     }
 }
 

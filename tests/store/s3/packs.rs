@@ -11,7 +11,7 @@ use super::proxy::{Proxy, Request};
 use super::server::{Minio, minio};
 use crate::store::contract::{Fixture, PASSWORD, contents, machines, node, says};
 use crate::store::etcd::server::Etcd;
-use crate::support::requirements::by_tier;
+use crate::support::requirements::{by_tier, exhaustive};
 use crate::support::secret_search::Haystacks;
 
 /// The keys of the packs that the root refers to.
@@ -27,6 +27,9 @@ fn referenced(server: &Minio) -> Vec<String> {
 
 #[test]
 fn status_and_a_small_push_need_few_requests_and_no_artifact() {
+    if !exhaustive() {
+        return;
+    }
     require!(minio(), "curl");
     let server = Minio::start();
     let f = Fixture::on_s3(&server, "mesh");
@@ -167,6 +170,9 @@ fn unreferenced_packs_are_deleted_after_the_retention_even_beyond_one_listing() 
 
 #[test]
 fn a_reader_follows_rows_that_a_compaction_moves() {
+    if !exhaustive() {
+        return;
+    }
     require!(minio(), "curl");
     let server = Minio::start();
     for target in ["layers", "packs"] {
@@ -207,6 +213,9 @@ fn a_reader_follows_rows_that_a_compaction_moves() {
 
 #[test]
 fn a_store_migrates_among_all_three_backends() {
+    if !exhaustive() {
+        return;
+    }
     require!(minio(), "curl", "etcd", "etcdctl");
     let (server, etcd) = (Minio::start(), Etcd::start());
     let f = Fixture::on_s3(&server, "mesh");
@@ -246,19 +255,57 @@ fn a_store_migrates_among_all_three_backends() {
     assert!(objects.with(&[&password]).is_empty());
 }
 
-#[test]
-fn removing_a_recipient_deletes_the_old_packs_at_once() {
-    require!(minio(), "curl");
-    let server = Minio::start();
-    let f = Fixture::on_s3(&server, "mesh");
+/// Returns the text that was added.
+fn declare_recipient(f: &Fixture) -> String {
     let declared = format!(
         "[mesh]\nrecipients = [{{ name = \"otto\", key = \"{}\" }}]\n",
         age::x25519::Identity::generate().to_public()
     );
     f.bench.edit("[mesh]\n", &declared);
+    declared
+}
+
+#[test]
+fn removing_a_recipient_deletes_the_old_packs_at_once() {
+    if !exhaustive() {
+        return;
+    }
+    require!(minio(), "curl");
+    let server = Minio::start();
+    let f = Fixture::on_s3(&server, "mesh");
+    let declared = declare_recipient(&f);
     f.grid("push --all").exits(0);
     let old = server.packs("mesh");
     f.bench.edit(&declared, "[mesh]\n");
     says(f.grid("push --behind"), 0, "otto can no longer decrypt");
     assert!(server.packs("mesh").iter().all(|pack| !old.contains(pack)));
+}
+
+#[test]
+fn a_failure_to_delete_a_removed_recipients_packs_is_reported() {
+    if !exhaustive() {
+        return;
+    }
+    require!(minio(), "curl");
+    let server = Minio::start();
+    let f = Fixture::on_s3(&server, "mesh");
+    let declared = declare_recipient(&f);
+    f.grid("issue accounts/billing").exits(0);
+    f.bench.edit(&declared, "[mesh]\n");
+    let proxy = Proxy::new(&server, |request| match request.line.ends_with("delete") {
+        true => super::proxy::error(403, "AccessDenied"),
+        false => request.forward(),
+    });
+    says(
+        f.with(&[proxy.variable()], "push --behind"),
+        0,
+        "still decrypts the old packs",
+    );
+    says(
+        f.with(&[proxy.variable()], "store compact"),
+        1,
+        "s3:DeleteObject",
+    );
+    f.grid("store compact").exits(0);
+    assert_eq!(server.packs("mesh"), referenced(&server));
 }
