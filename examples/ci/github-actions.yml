@@ -8,7 +8,7 @@ on:
 
 permissions:
   contents: read
-  # For the OIDC token that grid exchanges for S3 credentials.
+  # For the OIDC token that is exchanged for S3 credentials.
   id-token: write
 
 jobs:
@@ -21,9 +21,6 @@ jobs:
     concurrency:
       group: grid-${{ github.ref }}
       cancel-in-progress: ${{ github.event_name == 'pull_request' }}
-    env:
-      AWS_REGION: ${{ vars.AWS_REGION }}
-      AWS_ROLE_ARN: ${{ vars.AWS_ROLE_ARN }}
     steps:
       - uses: actions/checkout@v5
 
@@ -39,15 +36,12 @@ jobs:
 
       - run: grid check
 
-      - name: Get an OIDC token
-        # Pull requests from forks get neither a token nor secrets.
+      - uses: aws-actions/configure-aws-credentials@v5
+        # Pull requests from forks get neither an OIDC token nor secrets.
         if: github.event_name == 'push' || github.event.pull_request.head.repo.full_name == github.repository
-        run: |
-          umask 077
-          curl -fsS -H "Authorization: Bearer $ACTIONS_ID_TOKEN_REQUEST_TOKEN" -o "$RUNNER_TEMP/token.json" \
-            "$ACTIONS_ID_TOKEN_REQUEST_URL&audience=sts.amazonaws.com"
-          jq -j .value "$RUNNER_TEMP/token.json" >"$RUNNER_TEMP/token"
-          echo "AWS_WEB_IDENTITY_TOKEN_FILE=$RUNNER_TEMP/token" >>"$GITHUB_ENV"
+        with:
+          role-to-assume: ${{ vars.AWS_ROLE_ARN }}
+          aws-region: ${{ vars.AWS_REGION }}
 
       - name: Plan
         if: github.event.pull_request.head.repo.full_name == github.repository

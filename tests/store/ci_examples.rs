@@ -8,19 +8,15 @@ use super::s3::server::{Minio, minio};
 
 #[test]
 fn the_examples_plan_and_push_from_an_empty_home() {
-    require!(minio(), "curl", "jq");
+    require!(minio(), "curl");
     let github: Value =
         serde_yaml_ng::from_str(include_str!("../../examples/ci/github-actions.yml")).unwrap();
     let gitlab: Value =
         serde_yaml_ng::from_str(include_str!("../../examples/ci/gitlab-ci.yml")).unwrap();
     let steps = github["jobs"]["grid"]["steps"].as_sequence().unwrap();
-    let run = |name: &str| {
+    let step = |name: &str| {
         let step = steps.iter().find(|step| step["name"] == name).unwrap();
         step["run"].as_str().unwrap().to_owned()
-    };
-    let step = |name: &str| {
-        let token = run("Get an OIDC token");
-        format!("{token}\nset -a; . \"$GITHUB_ENV\"\n{}", run(name))
     };
     let lines = |list: &Value| serde_yaml_ng::from_value::<Vec<String>>(list.clone()).unwrap();
     let job = |name: &str| {
@@ -33,9 +29,26 @@ fn the_examples_plan_and_push_from_an_empty_home() {
     let reader = server.assume_role(r#"["s3:GetObject","s3:ListBucket"]"#);
     let writer =
         server.assume_role(r#"["s3:GetObject","s3:ListBucket","s3:PutObject","s3:DeleteObject"]"#);
-    // Stands in for both STS and GitHub's token service.
-    let tokens = Proxy::new(&server, move |request| match &request.line {
-        line if line.starts_with("GET /oidc") => proxy::response(200, r#"{"value":"jwt"}"#),
+    // The variables that GitHub's configure-aws-credentials action exports.
+    let exports = |response: &str| {
+        let value = |name: &str| {
+            response
+                .split(&format!("<{name}>"))
+                .nth(1)
+                .unwrap()
+                .split('<')
+                .next()
+                .unwrap()
+                .to_owned()
+        };
+        let [id, secret, token] = ["AccessKeyId", "SecretAccessKey", "SessionToken"].map(value);
+        format!(
+            "export AWS_ACCESS_KEY_ID='{id}' AWS_SECRET_ACCESS_KEY='{secret}' AWS_SESSION_TOKEN='{token}'"
+        )
+    };
+    let github_plan = format!("{}\n{}", exports(&reader), step("Plan"));
+    let github_push = format!("{}\n{}", exports(&writer), step("Push"));
+    let sts = Proxy::new(&server, move |request| match &request.line {
         line if !line.ends_with("WebIdentityToken=jwt") => {
             proxy::error(400, "InvalidIdentityToken")
         }
@@ -43,7 +56,7 @@ fn the_examples_plan_and_push_from_an_empty_home() {
         _ => proxy::response(200, &reader),
     });
     for (system, plan, push) in [
-        ("github", step("Plan"), step("Push")),
+        ("github", github_plan, github_push),
         ("gitlab", job("plan"), job("push")),
     ] {
         let f = Fixture::on_s3(&server, system);
@@ -58,17 +71,12 @@ fn the_examples_plan_and_push_from_an_empty_home() {
                 .current_dir(&f.bench.mesh)
                 .env_clear()
                 .env("PATH", std::env::var_os("PATH").unwrap())
-                .envs(["HOME", "RUNNER_TEMP", "TMPDIR"].map(|name| (name, home.path())))
-                .env("GITHUB_ENV", home.path().join("env"))
-                .env(
-                    "ACTIONS_ID_TOKEN_REQUEST_URL",
-                    format!("{}/oidc?v=2", tokens.endpoint),
-                )
+                .envs(["HOME", "TMPDIR"].map(|name| (name, home.path())))
                 .env("GRID_IDENTITY", f.bench.read("../config/grid/identity.txt"))
                 .envs([
                     ("AWS_EC2_METADATA_DISABLED", "true"),
                     ("AWS_ENDPOINT_URL", server.endpoint.as_str()),
-                    ("AWS_ENDPOINT_URL_STS", tokens.endpoint.as_str()),
+                    ("AWS_ENDPOINT_URL_STS", sts.endpoint.as_str()),
                     ("AWS_ROLE_ARN", role),
                     ("OIDC_TOKEN", "jwt"),
                     ("SSH_PRIVATE_KEY", "unused"),
