@@ -3,6 +3,7 @@
 use super::proxy::{self, Proxy, Request};
 use super::server::{Minio, SECRET, minio};
 use crate::store::contract::{Fixture, PASSWORD, says};
+use crate::support::requirements::exhaustive;
 
 const NO_KEYS: [(&str, &str); 2] = [("AWS_ACCESS_KEY_ID", ""), ("AWS_SECRET_ACCESS_KEY", "")];
 
@@ -139,6 +140,9 @@ fn a_read_only_web_identity_can_plan_but_not_push() {
 
 #[test]
 fn tls_uses_the_ca_bundle_and_the_https_proxy() {
+    if !exhaustive() {
+        return;
+    }
     require!(minio(), "curl");
     let directory = tempfile::tempdir().unwrap();
     let [ours, other] =

@@ -8,6 +8,7 @@ use super::proxy::{self, Proxy, Request};
 use super::server::{Minio, minio};
 use crate::store::contract::{Fixture, PASSWORD, contents, says};
 use crate::store::interrupted::{assert_delivers_the_granted_secret, blocked_push, finish};
+use crate::support::requirements::exhaustive;
 
 #[test]
 fn a_server_without_conditional_writes_is_refused() {
@@ -82,6 +83,9 @@ fn throttling_and_lost_responses_are_retried() {
 
 #[test]
 fn an_outage_during_a_push_loses_no_minted_secret() {
+    if !exhaustive() {
+        return;
+    }
     require!(minio(), "curl");
     let server = Minio::start();
     type Fault = fn(&Request) -> Vec<u8>;
@@ -116,6 +120,9 @@ fn an_outage_during_a_push_loses_no_minted_secret() {
 
 #[test]
 fn a_silent_or_stopped_server_is_never_an_empty_store() {
+    if !exhaustive() {
+        return;
+    }
     require!(minio(), "curl");
     let server = Minio::start();
     let f = Fixture::on_s3(&server, "mesh");
@@ -190,6 +197,9 @@ fn a_lost_or_damaged_object_is_reported_and_an_import_repairs_it() {
 
 #[test]
 fn a_missing_artifact_pack_fails_only_the_reads_that_need_it() {
+    if !exhaustive() {
+        return;
+    }
     require!(minio(), "curl");
     let server = Minio::start();
     let f = Fixture::on_s3(&server, "mesh");

@@ -10,6 +10,7 @@ use crate::store::contract::{Fixture, says};
 use crate::store::interrupted::{
     assert_delivers_the_granted_secret, assert_resumes, blocked_push, finish, wait_until,
 };
+use crate::support::requirements::exhaustive;
 
 #[test]
 fn a_lease_is_renewed_and_a_paused_holder_cannot_commit() {
@@ -29,6 +30,9 @@ fn a_lease_is_renewed_and_a_paused_holder_cannot_commit() {
 
 #[test]
 fn only_the_servers_clock_expires_a_dead_holders_lock() {
+    if !exhaustive() {
+        return;
+    }
     require!(minio(), "curl", "faketime");
     let server = Minio::start();
     let f = Fixture::on_s3(&server, "mesh");
@@ -56,6 +60,9 @@ fn only_the_servers_clock_expires_a_dead_holders_lock() {
 
 #[test]
 fn a_push_without_wait_takes_an_expired_lock_and_unlock_clears_a_fresh_one() {
+    if !exhaustive() {
+        return;
+    }
     require!(minio(), "curl");
     let server = Minio::start();
     for lease in ["2", "300"] {
@@ -75,6 +82,9 @@ fn a_push_without_wait_takes_an_expired_lock_and_unlock_clears_a_fresh_one() {
 
 #[test]
 fn racing_controllers_create_one_store_and_push_in_turn() {
+    if !exhaustive() {
+        return;
+    }
     require!(minio(), "curl");
     let server = Minio::start();
     let f = Fixture::on_s3(&server, "mesh");
