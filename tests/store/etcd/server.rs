@@ -177,19 +177,26 @@ impl Etcd {
         client.to_string()
     }
 
-    /// Writes a little under 1 MiB to each key.
-    pub fn fill(&self, keys: impl IntoIterator<Item = impl ToString>) {
-        for key in keys {
-            let mut put = Command::new("etcdctl")
+    /// Writes 1 MB below each prefix. The values are small, because large ones inflate the database unpredictably.
+    pub fn fill(&self, prefixes: impl IntoIterator<Item = impl std::fmt::Display>) {
+        let value = "x".repeat(20_000);
+        for prefix in prefixes {
+            let mut txn = Command::new("etcdctl")
                 .arg(format!("--endpoints=127.0.0.1:{}", self.ports[0]))
-                .args(["--command-timeout=60s", "put", &key.to_string()])
+                .args(["--command-timeout=60s", "txn"])
                 .stdin(Stdio::piped())
                 .stdout(Stdio::null())
                 .spawn()
                 .unwrap();
-            let value = vec![b'x'; 1_000_000];
-            put.stdin.take().unwrap().write_all(&value).unwrap();
-            assert!(put.wait().unwrap().success());
+            let mut input = txn.stdin.take().unwrap();
+            // Empty lines end the comparisons, the operations and the alternatives.
+            writeln!(input).unwrap();
+            for key in 0..50 {
+                writeln!(input, "put {prefix}/{key} {value}").unwrap();
+            }
+            writeln!(input, "\n").unwrap();
+            drop(input);
+            assert!(txn.wait().unwrap().success());
         }
     }
 

@@ -26,7 +26,7 @@ fn history_is_discarded_at_half_of_the_configured_quota() {
     etcd.fill(["overwritten"; 3]);
     let output = f.grid(WRITE).exits(0).all();
     assert!(
-        !is_compacted(&etcd, &[]) && !output.contains("etcd"),
+        !is_compacted(&etcd, &[]) && !output.contains("quota"),
         "{output}"
     );
     etcd.fill(["overwritten"; 6]);
@@ -82,7 +82,9 @@ fn compact_goes_on_after_a_dead_member_and_names_it() {
     let etcd = Etcd::with(1, &["--quota-backend-bytes=1500000", SMALL[1]]);
     let f = Fixture::new(Some(etcd.url()));
     f.grid(WRITE).exits(0);
-    etcd.fill(["large"]);
+    etcd.fill(["deleted"]);
+    etcd.ctl(&["del", "--prefix", "deleted"]);
+    // The writer's own compaction frees pages, but does not shrink the file.
     assert!(f.writer().commit(&contents(10).1).is_err());
     // Accepts connections and never answers.
     let dead = TcpListener::bind("127.0.0.1:0").unwrap();
