@@ -52,6 +52,15 @@ fn bundle_is_delivered_over_ssh_and_resend_transfers_nothing() {
 
 /// What a call took from the socket in passing wakes nobody who waits for that: now and then a send slept, until the machine was
 /// asked whether it lives.
+/// Random bytes that repeat only beyond the reach of a compressed frame.
+fn incompressible(size: usize) -> Vec<u8> {
+    let mut block = vec![0; 1 << 20];
+    rand::Rng::fill_bytes(&mut rand::rng(), &mut block);
+    let mut bytes = block.repeat(size.div_ceil(block.len()));
+    bytes.truncate(size);
+    bytes
+}
+
 #[test]
 fn receiver_failure_during_upload_is_reported_without_waiting() {
     require!("root", "sshd");
@@ -65,9 +74,9 @@ fn receiver_failure_during_upload_is_reported_without_waiting() {
     bed.timeout = Duration::from_secs(200);
     let disk = Mount::new(&bed.dir.path().join("small"), 1024);
     bed.root = disk.at.join("root");
-    let began = Instant::now();
+    let (big, began) = (incompressible(8_000_000), Instant::now());
     for _ in 0..8 {
-        let outcome = bed.send(&[service("app").file("big", vec![b'x'; 8_000_000])]);
+        let outcome = bed.send(&[service("app").file("big", &big)]);
         assert_eq!(failure(&outcome).0, FailedStep::Unpack, "{outcome:?}");
         bed.applied(&[service("app").file("small", "x")]);
     }
@@ -395,7 +404,7 @@ fn disconnect_during_upload_changes_nothing() {
     let app = service("app").file("a", "1").logged(&bed);
     bed.applied(std::slice::from_ref(&app));
     let held = bed.held;
-    let big = app.clone().file("big", vec![7; 8_000_000]);
+    let big = app.clone().file("big", incompressible(8_000_000));
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = listener.local_addr().unwrap().port();
     cuts(listener, sshd.port, 1_000_000);

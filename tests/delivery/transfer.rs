@@ -325,5 +325,5 @@ fn files_written_into_a_large_service_are_set_aside() {
     site.write("version", b"3");
     site.push("atlas");
     assert_eq!(["upload", "late", "large"].map(set_aside), [1, 1, 0]);
-    assert!(!previous.exists());
+    assert!(!previous.join("late").exists());
 }

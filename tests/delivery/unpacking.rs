@@ -46,10 +46,11 @@ fn processes_of_a_push(files: usize) -> usize {
 #[test]
 fn unpacking_starts_no_process_for_each_file() {
     require!("strace");
-    let (few, many) = (processes_of_a_push(5), processes_of_a_push(405));
+    // Both are large releases, which take a fixed number of further processes.
+    let (few, many) = (processes_of_a_push(205), processes_of_a_push(605));
     assert!(few > 10, "{few}: what starts processes was traced");
     assert!(
         many <= few + DIFFER_MOST,
-        "{few} processes for 5 files, {many} for 405"
+        "{few} processes for 205 files, {many} for 605"
     );
 }
