@@ -327,3 +327,14 @@ fn files_written_into_a_large_service_are_set_aside() {
     assert_eq!(["upload", "late", "large"].map(set_aside), [1, 1, 0]);
     assert!(!previous.join("late").exists());
 }
+
+#[test]
+fn machines_that_share_frames_each_get_the_tree() {
+    let site = Site::new("gzip", 0);
+    let second = "[nodes.borealis]\ncourier = 'local'\nroot = 'second'\n\
+        [services.app]\nnodes = ['atlas', 'borealis']";
+    site.bench.edit("[services.app]\nnode = 'atlas'", second);
+    site.push("--all");
+    let copy = site.bench.path("second/current/services/app/app");
+    assert!(tree(&copy) == tree(&site.source()));
+}
