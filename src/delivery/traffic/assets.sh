@@ -19,6 +19,14 @@ write_list() {
 		[ ! -d "./$directory" ] || find -L "./$directory" -type f ! -path "*$nl*" ! -path '*\\*'
 	done | LC_ALL=C sort -u >"$scratch" && mv "$scratch" $list
 }
+# Writes the listed files to the archive $1. BusyBox's tar may be unable to read a list.
+archive() (
+	case $(tar --help 2>&1) in *" -T"* | *"	-T"*) exec tar -chf "$1" -T $list ;; esac
+	IFS=$nl
+	set -f
+	# shellcheck disable=SC2046 # one name per line
+	exec tar -chf "$1" $(cat $list)
+)
 # Moves the regular files of $scratch into the asset directories. No file is replaced, and none is seen half written.
 merge() {
 	chmod -R u-s,g-s "$scratch" || return
@@ -33,10 +41,10 @@ merge() {
 case $action in
 compare) [ "$(cd -P "$GRID_LIVE" 2>/dev/null && pwd)" != "$(pwd -P)" ] || echo same ;;
 identify) write_list "$@" && { [ ! -s $list ] || echo "set $(sha256sum <$list | cut -c-64)"; } ;;
-pack) tar -chf "$scratch" -T $list && base64 "$scratch" | sed 's/^/data /' ;;
+pack) archive "$scratch" && base64 "$scratch" | sed 's/^/data /' ;;
 add) write_list "$@" && mkdir "$scratch" && base64 -d | tar -xof - -C "$scratch" && merge "$@" ;;
 inherit)
 	[ -s "$GRID_LIVE/$list" ] || exit 0
-	write_list "$@" && mkdir "$scratch" && (cd "$GRID_LIVE" && tar -chf - -T $list) | tar -xof - -C "$scratch" && merge "$@"
+	write_list "$@" && mkdir "$scratch" && (cd "$GRID_LIVE" && archive -) | tar -xof - -C "$scratch" && merge "$@"
 	;;
 esac
