@@ -3,6 +3,7 @@
 use super::draining::log;
 use super::rollouts::push;
 use crate::support::Bench;
+use crate::support::requirements::exhaustive;
 
 /// The build writes a hashed file and a manifest. `apply` logs the hashed files that every machine has at that moment.
 const MESH: &str = r#"
@@ -69,6 +70,9 @@ fn every_machine_has_the_old_and_the_new_assets_throughout_a_rollout() {
 
 #[test]
 fn a_machine_added_during_a_halt_and_a_third_version_get_all_running_assets() {
+    if !exhaustive() {
+        return;
+    }
     let bench = deployed();
     bench.file("broken-web2-v2", "");
     bench.file("version", "v2");
@@ -90,6 +94,9 @@ fn a_machine_added_during_a_halt_and_a_third_version_get_all_running_assets() {
 
 #[test]
 fn the_first_rollout_with_assets_covers_the_running_version() {
+    if !exhaustive() {
+        return;
+    }
     let bench = declared();
     bench.edit("assets =", "# assets =");
     push(&bench).exits(0);

@@ -7,6 +7,7 @@ use serde_json::json;
 
 use super::rollouts::{document, push};
 use crate::support::Bench;
+use crate::support::requirements::exhaustive;
 
 /// Every command logs its run. The build "bad" fails its check, and `apply` waits while the file `pause` exists.
 const MESH: &str = r#"
@@ -160,6 +161,9 @@ fn a_neighbours_change_drains_only_for_drift_and_so_does_a_repair() {
 
 #[test]
 fn a_machine_whose_repair_failed_stays_drained_until_its_check_passes() {
+    if !exhaustive() {
+        return;
+    }
     let bench = deployed();
     bench.file("down-web1", "");
     let failed = bench.grid(&["push", "web1"]).exits(4);
@@ -198,6 +202,9 @@ fn a_failing_balancer_halts_the_rollout_but_not_a_cut_or_a_revocation() {
 
 #[test]
 fn an_unreachable_balancer_halts_the_rollout_until_it_is_put_on_hold() {
+    if !exhaustive() {
+        return;
+    }
     let bench = deployed();
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let port = listener.local_addr().unwrap().port();
@@ -224,6 +231,9 @@ fn an_unreachable_balancer_halts_the_rollout_until_it_is_put_on_hold() {
 
 #[test]
 fn a_failed_return_halts_the_rollout_and_is_repeated() {
+    if !exhaustive() {
+        return;
+    }
     let bench = deployed();
     bench.file("broken-enable", "");
     bench.file("build", "v2");

@@ -7,6 +7,7 @@ use std::process::{Child, Command, Stdio};
 use super::draining::{kill_during_apply, log, wait_until};
 use super::rollouts::push;
 use crate::support::Bench;
+use crate::support::requirements::exhaustive;
 
 /// `apply` logs the status of the machine in HAProxy, and waits while the file `pause` exists.
 const MESH: &str = r#"
@@ -173,8 +174,11 @@ impl Site {
 
 impl Drop for Site {
     fn drop(&mut self) {
-        self.signal("TERM");
-        let _ = self.haproxy.wait();
+        // The master may miss a signal while it reloads.
+        while let Ok(None) = self.haproxy.try_wait() {
+            self.signal("TERM");
+            std::thread::sleep(std::time::Duration::from_millis(50));
+        }
     }
 }
 
@@ -212,6 +216,9 @@ fn a_restart_waits_for_the_open_requests_of_the_drained_machine() {
 
 #[test]
 fn the_wait_ends_at_the_timeout_and_covers_a_process_that_a_reload_replaced() {
+    if !exhaustive() {
+        return;
+    }
     require!("haproxy", "perl");
     let site = Site::new(str::to_owned);
     let (bench, request) = (&site.bench, site.slow_request());
@@ -246,6 +253,9 @@ fn an_operators_states_outlast_drains_and_reloads_and_the_last_server_is_not_dra
 
 #[test]
 fn a_wave_leaves_a_server_that_haproxy_reports_as_active() {
+    if !exhaustive() {
+        return;
+    }
     require!("haproxy", "perl");
     let site = Site::new(str::to_owned);
     site.admin("set server web/web3 state maint");
@@ -282,6 +292,9 @@ fn the_drain_of_a_killed_controller_outlasts_a_reload_and_turns_away_sticky_requ
 
 #[test]
 fn maintenance_that_begins_during_a_drain_stays() {
+    if !exhaustive() {
+        return;
+    }
     require!("haproxy", "perl");
     let site = Site::new(str::to_owned);
     site.bench.file("build", "v2");
@@ -293,6 +306,9 @@ fn maintenance_that_begins_during_a_drain_stays() {
 
 #[test]
 fn a_missing_state_file_is_noted_and_an_unknown_backend_halts_the_rollout() {
+    if !exhaustive() {
+        return;
+    }
     require!("haproxy", "perl");
     let site = Site::new(|config| config.replace("load-server", "# load-server"));
     let (bench, note) = (&site.bench, "would forget");

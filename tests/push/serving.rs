@@ -3,6 +3,7 @@
 use super::draining::log;
 use super::rollouts::{push, rounds};
 use crate::support::Bench;
+use crate::support::requirements::exhaustive;
 
 /// The application fails on a machine with a `broken-` file.
 const MESH: &str = r#"
@@ -101,6 +102,9 @@ fn a_new_proxy_waits_for_a_serving_machine_even_on_its_own() {
 
 #[test]
 fn a_service_can_list_its_own_machines() {
+    if !exhaustive() {
+        return;
+    }
     let bench = declared();
     let files = "template = \"node.j2\" }";
     let peers = format!("{files}, {{ path = \"peers\", template = \"servers.j2\" }}");
