@@ -96,10 +96,14 @@ impl Cluster {
         }
     }
 
-    /// Whether [`Self::connect`] would now select another group or version.
+    /// Whether [`Self::connect`] would now select another group or version, or find no definition.
     pub(crate) async fn has_moved(&self, group: Option<&ObjectName>) -> bool {
         let found = discover(&self.client, &self.server, &candidate_groups(group)).await;
-        matches!(found.as_deref(), Ok([(group, version)]) if *group != self.group || *version != self.version)
+        match found.as_deref() {
+            Ok([]) => true,
+            Ok([(group, version)]) => *group != self.group || *version != self.version,
+            _ => false,
+        }
     }
 
     pub(crate) fn api_version(&self) -> String {

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 
 use ::kube::Config;
-use ::kube::config::{Kubeconfig, KubeconfigError};
+use ::kube::config::{AuthInfo, Kubeconfig, KubeconfigError};
 use hyper::Uri;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -54,7 +54,23 @@ pub(super) fn load(context: Option<&str>) -> Result<(Config, Option<String>), St
         }
         (None, _) => None,
     };
+    if is_exposed(&config) {
+        let user = std::mem::take(&mut config.auth_info);
+        config.auth_info = AuthInfo {
+            impersonate: user.impersonate,
+            impersonate_uid: user.impersonate_uid,
+            impersonate_groups: user.impersonate_groups,
+            impersonate_user_extra: user.impersonate_user_extra,
+            ..AuthInfo::default()
+        };
+    }
     Ok((config, context))
+}
+
+/// Whether requests leave this host without TLS. kubectl sends no credentials then.
+fn is_exposed(config: &Config) -> bool {
+    let is_local = is_loopback(&config.cluster_url) && config.proxy_url.is_none();
+    config.cluster_url.scheme_str() != Some("https") && !is_local
 }
 
 /// Merges the files that exist. The first value of each name wins.

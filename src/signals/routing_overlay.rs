@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use jiff::Timestamp;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::providers::{Credential, ProvidersFile};
@@ -67,6 +67,14 @@ impl<'a> Candidate<'a> {
     fn identity(&self) -> String {
         format!("{}\n{}\n{}", self.name, self.site, self.cluster)
     }
+}
+
+#[derive(Deserialize)]
+struct Scope {
+    network: MeshName,
+    gateway: ObjectName,
+    namespace: ObjectName,
+    local_site: NodeName,
 }
 
 /// A rendered routing overlay.
@@ -140,6 +148,15 @@ pub(crate) fn render(
         revision,
         problems,
     })
+}
+
+/// Replaces an earlier `document` with one that admits no request. It keeps the scope, which gateways verify.
+pub(crate) fn withdrawn(document: &Value, now: Timestamp) -> serde_json::Result<Value> {
+    let scope = Scope::deserialize(document.get("scope").unwrap_or(&Value::Null))?;
+    let mut config = ProvidersFile::default();
+    config.routing.gateway = Some(scope.gateway);
+    config.routing.namespace = Some(scope.namespace);
+    Ok(render(&scope.network, &scope.local_site, &[], &config, now)?.document)
 }
 
 /// One candidate for each model of each provider, best first, and the providers whose cluster name is invalid.

@@ -101,6 +101,11 @@ fn waiting_suffix(waits_for: &[String]) -> String {
 /// # Errors
 /// Returns the first mismatch.
 pub fn check(config: &Path) -> Result<(), CheckError> {
+    checked_status(config).map(drop)
+}
+
+/// Like [`check`], and returns the daemon's status.
+pub(crate) fn checked_status(config: &Path) -> Result<SiteStatus, CheckError> {
     let declared = ConfigSource::new(&[config.to_owned()])?.read()?;
     let site = &declared.site;
     let path = Path::new(site.state.as_str()).join("status.json");
@@ -141,7 +146,7 @@ pub fn check(config: &Path) -> Result<(), CheckError> {
     let identity = declared.identity.as_ref();
     match identity.and_then(|identity| check_certificate(&declared, identity, UnixTime::now())) {
         Some(why) => Err(CheckError::Unfit(why)),
-        None => Ok(()),
+        None => Ok(status),
     }
 }
 

@@ -32,6 +32,7 @@ mod state;
 mod swim;
 mod tls;
 
+pub(crate) use check::checked_status;
 pub use check::{CheckError, check};
 pub use client::dial::PollError;
 pub use client::read::{ReadError, ReadRequest, read};

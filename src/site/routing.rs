@@ -5,15 +5,16 @@ use std::io;
 use std::sync::Arc;
 
 use jiff::Timestamp;
+use serde_json::Value;
 use tokio::sync::watch;
 
 use super::config::LoadedConfig;
 use super::metrics::Metrics;
 use super::state::StateDir;
 use crate::signals::clock::MonotonicMs;
-use crate::signals::overlay::Overlay;
+use crate::signals::overlay::{MAX_BYTES, Overlay};
 use crate::signals::ranking::{Placement, RankedProvider, rank};
-use crate::signals::routing_overlay::render;
+use crate::signals::routing_overlay::{render, withdrawn};
 use crate::signals::weights::LoadHistory;
 use crate::types::{Digest, Routing};
 
@@ -110,7 +111,7 @@ impl RoutingPublisher {
         state: &StateDir,
     ) -> io::Result<()> {
         let Some(network) = loaded.site.network.mesh() else {
-            return Ok(());
+            return withdraw(state);
         };
         let config = &loaded.providers.file;
         let rendered = render(
@@ -130,5 +131,18 @@ impl RoutingPublisher {
             self.written = version;
         }
         Ok(())
+    }
+}
+
+/// Withdraws the routes of a network that no longer exists. Gateways would keep them if the file were deleted.
+pub(super) fn withdraw(state: &StateDir) -> io::Result<()> {
+    let bytes = state.read(FILE, MAX_BYTES).unwrap_or_default();
+    let previous: Value = serde_json::from_slice(&bytes).unwrap_or_default();
+    match withdrawn(&previous, Timestamp::now()) {
+        Ok(document) if document.get("revision") != previous.get("revision") => {
+            tracing::warn!("the site has no network: withdrawing the routes in {FILE}");
+            state.replace(FILE, &document)
+        }
+        _ => Ok(()),
     }
 }

@@ -39,16 +39,11 @@ pub(crate) fn output(
     max: u64,
     on_stderr: impl FnMut(String) + Send + 'static,
 ) -> Result<Zeroizing<Vec<u8>>, ChildError> {
-    command
-        .env_remove("GRID_IDENTITY")
-        .env_remove("GRID_ETCD_PASSWORD")
-        .env_remove("GRID_ETCD_KEY")
-        .stdin(Stdio::null())
-        .stderr(Stdio::piped());
+    command.stdin(Stdio::null()).stderr(Stdio::piped());
     run(command, timeout, max, on_stderr)
 }
 
-/// Like [`output`], but the caller chooses the environment, standard input and standard error.
+/// Like [`output`], but the caller chooses standard input and standard error.
 pub(crate) fn run(
     command: &mut Command,
     timeout: Duration,
@@ -57,6 +52,9 @@ pub(crate) fn run(
 ) -> Result<Zeroizing<Vec<u8>>, ChildError> {
     let started = Instant::now();
     let mut child = command
+        .env_remove("GRID_IDENTITY")
+        .env_remove("GRID_ETCD_PASSWORD")
+        .env_remove("GRID_ETCD_KEY")
         .stdout(Stdio::piped())
         .spawn()
         .map_err(ChildError::Start)?;

@@ -207,7 +207,14 @@ fn an_unreached_peer_is_reported_until_it_responds() {
     assert_eq!(status["crosses"], false);
     assert_eq!(atlas.counter(unreachable), 1);
     assert_eq!(atlas.log().matches("no SWIM response").count(), 1);
-    grid::site::check(&atlas.config()).unwrap();
+    let check = std::process::Command::new(env!("CARGO_BIN_EXE_grid"))
+        .args(["site", "check", "--config"])
+        .arg(atlas.config())
+        .output()
+        .unwrap();
+    let notes = String::from_utf8_lossy(&check.stderr);
+    assert!(check.status.success(), "{notes}");
+    assert!(notes.contains("a SWIM response from borealis"), "{notes}");
     borealis.start();
     until("the problem ends", || {
         let status = atlas.json("status.json")?;

@@ -10,6 +10,7 @@ use tracing_subscriber::prelude::*;
 
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandError, Exit};
+use crate::cli::ui::Line;
 use crate::kube::client::ClusterError;
 use crate::site::kubernetes::{self, KubernetesError, KubernetesOptions};
 use crate::site::{self, ConfigError, ExitReason, RunError};
@@ -97,12 +98,17 @@ enum LogFormat {
     Json,
 }
 
-pub(super) fn run(context: &Context, arguments: Arguments) -> crate::cli::Result {
+pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Result {
     let arguments = match arguments.command {
         SiteCommand::Run(arguments) => arguments,
         SiteCommand::Check(arguments) => {
-            site::check(&arguments.config)
+            let status = site::checked_status(&arguments.config)
                 .map_err(|error| CommandError::new(Exit::Failed, error))?;
+            // These do not fail the check, or one unreachable peer would block every push.
+            for problem in status.waits_for {
+                let text = format!("the site daemon is waiting for {problem}");
+                context.ui.note(&Line::note(text));
+            }
             return Ok(Exit::Done);
         }
     };

@@ -10,7 +10,7 @@ mod spec;
 mod translate;
 mod watch;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -26,7 +26,9 @@ use self::translate::translate;
 use super::config::{ConfigError, ConfigSource};
 use super::generated::{GeneratedConfig, SITE_FILE};
 use super::restart::Restart;
+use super::routing::withdraw;
 use super::run::{ExitReason, Platform, RunError, io, on_runtime, serve};
+use super::state::StateDir;
 use crate::kube::client::{Cluster, ClusterError};
 use crate::kube::{network, provider, site};
 use crate::types::{NodeName, ObjectName};
@@ -85,7 +87,9 @@ pub(crate) fn run(options: &KubernetesOptions) -> Result<ExitReason, KubernetesE
             let (cluster, snapshot) = tokio::select! {
                 _ = terminated.recv() => return Ok(ExitReason::Stopped),
                 _ = interrupted.recv() => return Ok(ExitReason::Stopped),
-                connected = connect(context.as_deref(), options) => connected?,
+                connected = connect(context.as_deref(), options) => {
+                    connected.inspect_err(|error| withdraw_if_undefined(error, &local))?
+                }
             };
             // Stay with this cluster, even if another context becomes current.
             context.clone_from(&cluster.context);
@@ -98,6 +102,19 @@ pub(crate) fn run(options: &KubernetesOptions) -> Result<ExitReason, KubernetesE
             }
         }
     })?
+}
+
+/// Deleting the definitions deletes the network, and leaves no daemon to withdraw its routes.
+fn withdraw_if_undefined(error: &KubernetesError, local: &LocalConfig) {
+    let directory = Path::new(local.site.state.as_str());
+    if matches!(
+        error,
+        KubernetesError::Cluster(ClusterError::Undefined { .. })
+    ) && directory.exists()
+        && let Err(error) = StateDir::open(directory).and_then(|state| withdraw(&state))
+    {
+        tracing::warn!(%error, "failed to write the routing overlay");
+    }
 }
 
 async fn connect(
@@ -249,7 +266,7 @@ impl Refresher {
                     let has_moved = is_gone && self.cluster.has_moved(self.group.as_ref()).await;
                     let mut config = GeneratedConfig {
                         restart: has_moved
-                            .then_some(Restart::Place("the API version of GridNetwork")),
+                            .then_some(Restart::Place("the definition of GridNetwork")),
                         ..GeneratedConfig::default()
                     };
                     config.add_text(SITE_FILE, "the cluster's resources", Err(error));

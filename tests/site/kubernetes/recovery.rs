@@ -1,11 +1,16 @@
 //! Failures that last, and credential plugins. tests/beds/kube-access.sh has the cases for a real API server.
 
 use std::fs;
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::net::TcpListener;
+use std::process::Command;
+use std::time::Duration;
 
 use serde_json::{Value, json};
 
 use super::api_server::{Fault, object};
 use super::{Fixture, grid_site};
+use crate::site::routing_overlay::accepted_candidates;
 use crate::support::site::until;
 
 impl Fixture {
@@ -28,6 +33,35 @@ impl Fixture {
     fn remove_borealis(&self) {
         let sites = vec![grid_site(&self.atlas)];
         self.api.state().lists.insert("gridsites", sites);
+    }
+
+    /// Starts atlas with one provider and a scope that is not the default.
+    fn start_with_routes(&mut self) {
+        self.declare(
+            "gatewayRefs",
+            json!([{ "name": "edge", "namespace": "llm" }]),
+        );
+        let spec =
+            json!({ "gridNetworkRef": "prod", "endpoint": format!("http://{}", self.api.address) });
+        let providers = vec![object("chat", spec)];
+        self.api
+            .state()
+            .lists
+            .insert("inferenceproviders", providers);
+        self.start("1");
+        until("the provider is a candidate", || {
+            (accepted_candidates(&self.atlas)[0]["name"] == "chat").then_some(())
+        });
+    }
+
+    fn expect_no_routes(&self) {
+        until("the routes are withdrawn", || {
+            (accepted_candidates(&self.atlas)[0]["admission_state"] == "none").then_some(())
+        });
+        assert_eq!(
+            self.atlas.json("routing-overlay.json").unwrap()["scope"],
+            json!({ "network": "prod", "gateway": "edge", "namespace": "llm", "local_site": "atlas" })
+        );
     }
 
     fn config_age(&self) -> u64 {
@@ -170,4 +204,80 @@ fn an_invalid_certificate_does_not_block_the_removal_of_a_peer() {
     until("the configuration loads", || {
         (fixture.atlas.counter("grid_site_files_taken_up") == 1).then_some(())
     });
+}
+
+#[test]
+fn deleting_the_network_withdraws_its_routes() {
+    let mut fixture = Fixture::new();
+    fixture.start_with_routes();
+    let networks = fixture.api.state().lists.insert("gridnetworks", Vec::new());
+    fixture.exits(75, "mode = \"gossip\" is declared");
+    fixture.spawn("1");
+    fixture.expect_no_routes();
+    fixture
+        .api
+        .state()
+        .lists
+        .insert("gridnetworks", networks.unwrap());
+    fixture.exits(75, "mode = \"poll\" is declared");
+    fixture.start_with_routes();
+}
+
+#[test]
+fn deleting_the_definitions_withdraws_the_routes_and_stops_the_daemon() {
+    let mut fixture = Fixture::new();
+    fixture.start_with_routes();
+    let mut state = fixture.api.state();
+    state.lists.clear();
+    state.documents.insert("apis", json!({ "groups": [] }));
+    drop(state);
+    fixture.exits(1, "grid signals crd");
+    fixture.expect_no_routes();
+}
+
+#[test]
+fn no_token_leaves_the_host_without_tls() {
+    let mut fixture = Fixture::new();
+    let proxy = TcpListener::bind("127.0.0.1:0").unwrap();
+    proxy.set_nonblocking(true).unwrap();
+    let proxy_url = format!("http://{}", proxy.local_addr().unwrap());
+    fixture.set_user(json!({ "token": "hunter2", "as": "reader" }));
+    fixture.edit_kubeconfig(|kubeconfig| {
+        kubeconfig["clusters"][0]["cluster"]["proxy-url"] = proxy_url.into();
+    });
+    fixture.spawn("1");
+    let (stream, _) = until("the daemon connects", || proxy.accept().ok());
+    stream.set_nonblocking(false).unwrap();
+    stream
+        .set_read_timeout(Some(Duration::from_secs(60)))
+        .unwrap();
+    let mut lines = BufReader::new(&stream).lines().map(Result::unwrap);
+    let mut head = || {
+        let head: Vec<_> = lines.by_ref().take_while(|line| !line.is_empty()).collect();
+        head.join("\n")
+    };
+    assert!(head().starts_with("CONNECT"));
+    (&stream).write_all(b"HTTP/1.1 200 OK\r\n\r\n").unwrap();
+    let request = head();
+    assert!(request.contains("impersonate-user: reader"), "{request}");
+    assert!(!request.contains("hunter2"), "{request}");
+}
+
+#[test]
+fn a_plugin_does_not_receive_the_keys_of_the_store() {
+    let fixture = Fixture::new();
+    let names = ["GRID_IDENTITY", "GRID_ETCD_PASSWORD", "GRID_ETCD_KEY"];
+    fixture.set_user(plugin(&format!(
+        r#"[ -z "${}" ] && exit 7"#,
+        names.join("$")
+    )));
+    let output = Command::new(env!("CARGO_BIN_EXE_grid"))
+        .args("site run --kubernetes --site atlas --context mock".split(' '))
+        .env_clear()
+        .env("KUBECONFIG", fixture.atlas.folder().join("kubeconfig"))
+        .envs(names.map(|name| (name, "hunter2")))
+        .output()
+        .unwrap();
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(stderr.contains("(exit status: 7)"), "{stderr}");
 }
