@@ -24,6 +24,13 @@ REPOSITORY = Path(__file__).resolve().parent.parent
 PACKAGES = ["wagtail", "psycopg", "gunicorn", "celery", "boto3"]
 BYTES_PER_SECOND = 50e6 / 8
 ROUND_TRIP = 0.05
+# A child's peak memory starts at its parent's, so a small process starts the measured one.
+LAUNCHER = """
+import resource, subprocess, sys, time
+started = time.monotonic()
+subprocess.run(sys.argv[1:], stdout=sys.stderr, check=True)
+print(time.monotonic() - started, resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss)
+"""
 
 
 class Link:
@@ -120,16 +127,13 @@ class Bed:
 
     def measure(self, command: list[str]) -> Usage:
         os.sync()
-        before, started = self.link.bytes, time.monotonic()
-        with tempfile.TemporaryFile() as output:
-            process = subprocess.Popen(command, cwd=self.mesh, env=self.environment, stdin=subprocess.DEVNULL, stdout=output, stderr=output)
-            _, status, usage = os.wait4(process.pid, 0)
-            seconds = time.monotonic() - started
-            process.returncode = os.waitstatus_to_exitcode(status)
-            if process.returncode != 0:
-                output.seek(0)
-                sys.exit(f"{command} failed: {output.read().decode()}")
-        return Usage(seconds, (self.link.bytes - before) / 1e6, usage.ru_maxrss / 1024)
+        before = self.link.bytes
+        launcher = [sys.executable, "-S", "-c", LAUNCHER, *command]
+        result = subprocess.run(launcher, cwd=self.mesh, env=self.environment, input=b"", capture_output=True, check=False)
+        if result.returncode != 0:
+            sys.exit(f"{command} failed: {result.stderr.decode()}")
+        seconds, kibibytes = map(float, result.stdout.split())
+        return Usage(seconds, (self.link.bytes - before) / 1e6, kibibytes / 1024)
 
     def verify(self, service: str, copy: str) -> None:
         for name in self.names:
@@ -230,7 +234,6 @@ def main() -> None:
             pad(bed.mesh / "app", int(files or 0))
             sizes = [path.stat().st_size for path in (bed.mesh / "app").rglob("*") if path.is_file()]
             print(f"\nmachines: {machines}, files: {len(sizes)}, {sum(sizes) / 1e6:.0f} MB", flush=True)
-            del sizes
             compare(bed, empty, arguments.repetitions)
             for each in (bed, empty):
                 shutil.rmtree(each.directory)
