@@ -412,6 +412,62 @@ fn an_older_export_brings_back_no_removed_key() {
         .prints("carol can still decrypt");
 }
 
+/// The encrypted row of an account in a new export.
+fn exported_account_row(bench: &Bench) -> Vec<u8> {
+    use std::io::Read as _;
+    bench.grid(&["store", "export", "rows"]).exits(0);
+    let identity = std::fs::read_to_string(bench.path("../config/grid/identity.txt")).unwrap();
+    let identity = identity.lines().find(|line| line.starts_with("AGE-"));
+    let identity: age::x25519::Identity = identity.unwrap().parse().unwrap();
+    let export = std::fs::read(bench.path("rows")).unwrap();
+    let stream = export.strip_prefix(b"grid-store-export 1\n").unwrap();
+    let keys = std::iter::once(&identity as &dyn age::Identity);
+    let mut stream = age::Decryptor::new(stream).unwrap().decrypt(keys).unwrap();
+    let mut field = || {
+        let mut length = [0; 4];
+        stream.read_exact(&mut length).unwrap();
+        let mut bytes = vec![0; u32::from_be_bytes(length) as usize];
+        stream.read_exact(&mut bytes).unwrap();
+        bytes
+    };
+    loop {
+        let (name, row) = (field(), field());
+        if name.starts_with(b"provision/") {
+            return row;
+        }
+    }
+}
+
+#[test]
+fn an_import_replaces_a_data_key_that_a_later_recipient_knows() {
+    let bench = all_current();
+    bench.grid(&["store", "export", "backup"]).exits(0);
+    let before = exported_account_row(&bench);
+    name_them(&bench, &[("carol", &Person::new().key)]);
+    bench.grid(&["push", "--behind"]).exits(0);
+    assert_eq!(exported_account_row(&bench), before);
+    name_them(&bench, &[]);
+    bench.grid(&["push", "--behind"]).exits(0);
+    let import = ["store", "import", "backup", "--force"];
+    bench.grid(&import).exits(0);
+    assert_ne!(exported_account_row(&bench), before);
+}
+
+#[test]
+fn a_damaged_journal_does_not_let_an_import_bring_back_a_removed_key() {
+    let carol = Person::new();
+    let (bench, _) = after_removal(&carol);
+    let database = ::sled::open(bench.path(".grid/db")).unwrap();
+    let first = format!("journal/{:020}", 1);
+    assert!(database.insert(first, "damaged").unwrap().is_some());
+    database.flush().unwrap();
+    drop(database);
+    bench.grid(&["store", "check"]).exits(8);
+    let import = ["store", "import", "backup", "--force"];
+    bench.grid(&import).exits(0).prints("stays removed");
+    carol.grid(&bench, &["provisions"]).exits(8);
+}
+
 #[test]
 fn a_removal_names_the_other_environments() {
     let bench = all_current();

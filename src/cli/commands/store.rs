@@ -146,21 +146,25 @@ fn open_own(context: &Context, folder: &Utf8Path, what: &str) -> Result<MeshStor
     Ok(store)
 }
 
-/// Ignores a store that cannot be read: the command either reports that itself, or needs no identity.
+/// Ignores a store that is damaged or cannot be decrypted: the command either reports that itself, or needs no identity.
 fn check_owner(
     context: &Context,
     folder: &Utf8Path,
     location: &StoreLocation,
 ) -> Result<(), CommandError> {
-    let (Ok(true), Ok(identity)) = (location.exists(), context.identity()) else {
-        return Ok(());
-    };
-    let mut store = MeshStore::reading(location.clone(), identity, context.holder("read"));
-    if let Ok(profile) = store.profile() {
+    let checked = location.require_store().and_then(|()| {
+        let Ok(identity) = context.identity() else {
+            return Ok(());
+        };
+        let mut store = MeshStore::reading(location.clone(), identity, context.holder("read"));
         let expected = ownership::selected(folder, context.environment());
-        ownership::check_store(location.path(), &profile, &expected)?;
+        ownership::check_store(location.path(), &store.profile()?, &expected)
+    });
+    match checked {
+        // Another owner, or a failed request, after which the command itself might succeed.
+        Err(error) if error.backend().is_some() => Err(error.into()),
+        _ => Ok(()),
     }
-    Ok(())
 }
 
 fn adopt(context: &mut Context, folder: &Utf8Path, location: &StoreLocation) -> crate::cli::Result {

@@ -69,17 +69,26 @@ impl Import {
         !self.profile.state.provisions.secrets.is_empty()
     }
 
-    /// Fails if the locked `store` belongs to another mesh or environment. With `force`, it may be unreadable for any reason.
+    /// Whether the import may replace a store that failed with `error`. A failed request is no sign of damage, and
+    /// would skip the checks of an intact store.
+    fn may_ignore(&self, error: &StoreError) -> bool {
+        self.adopt || error.backend().is_none()
+    }
+
+    /// Fails if the locked `store` belongs to another mesh or environment. With `force`, it may be unreadable.
     pub fn compare(&self, store: &mut MeshStore, force: bool) -> Result<Comparison, StoreError> {
         let needs_force = match store.is_replaceable_by(&self.export) {
-            Err(_) if force => true,
+            Err(error) if force && self.may_ignore(&error) => true,
             result => !result?,
         };
-        let Ok(current) = store.profile() else {
-            return Ok(Comparison {
-                needs_force,
-                ..Comparison::default()
-            });
+        let current = match store.profile() {
+            Err(error) if self.may_ignore(&error) => {
+                return Ok(Comparison {
+                    needs_force,
+                    ..Comparison::default()
+                });
+            }
+            result => result?,
         };
         if !self.adopt {
             ownership::check_store(store.path(), &current, &self.owner)?;
@@ -101,12 +110,12 @@ impl Import {
         store: &mut MeshStore,
         comparison: &Comparison,
     ) -> Result<ImportedAccess, StoreError> {
-        let mut export = self.export;
-        let former = match comparison.needs_force {
-            // A damaged journal must not prevent a restore.
-            true => store.former_recipients().unwrap_or_default(),
-            false => Vec::new(),
+        let former = match comparison.needs_force.then(|| store.former_recipients()) {
+            Some(Ok(former)) => former,
+            Some(Err(error)) if !self.may_ignore(&error) => return Err(error),
+            _ => Vec::new(),
         };
+        let mut export = self.export;
         let owner = StoreOwner {
             mesh: match self.adopt {
                 true => self.owner.mesh,

@@ -111,7 +111,8 @@ impl Export {
         Ok((export, summary))
     }
 
-    /// Re-encrypts the rows without the `former` recipients, and returns those that the export had.
+    /// Re-encrypts the rows without the `former` recipients, and returns those that the export had. The data key
+    /// changes in any case, because recipients that were added after the export know the old one.
     fn exclude(
         &mut self,
         identity: &Identity,
@@ -121,9 +122,6 @@ impl Export {
         let all = vault.meta.recipients.iter().cloned();
         let (removed, kept): (Vec<_>, Vec<_>) =
             all.partition(|one| one.key != vault.opened_by && has_key(former, &one.key));
-        if removed.is_empty() {
-            return Ok(Vec::new());
-        }
         let has_creator = kept.first() == vault.meta.recipients.first();
         let changes = RecipientChanges {
             recipients: kept,
@@ -181,8 +179,17 @@ impl MeshStore {
         }
     }
 
+    /// A damaged journal hides only the removals of earlier versions of grid.
     pub(crate) fn former_recipients(&mut self) -> Result<Vec<Recipient>, StoreError> {
-        self.read(former_recipients)
+        self.read(|vault| match former_recipients(vault) {
+            Err(error) if error.backend().is_none() => {
+                let mut former = to_recipients(&access_record(vault)?.removed);
+                let current = to_recipients(&vault.meta.recipients);
+                former.retain(|one| !has_key(&current, &one.key));
+                Ok(former)
+            }
+            result => result,
+        })
     }
 
     /// Replaces the store with an export. The `former` recipients stay removed; returns those that the export had.

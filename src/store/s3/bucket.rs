@@ -11,7 +11,7 @@ use bytes::Bytes;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use object_store::list::{PaginatedListOptions, PaginatedListStore as _};
 use object_store::path::Path as Key;
-use object_store::{Extensions, GetOptions, ObjectStore as _, PutMode, UpdateVersion};
+use object_store::{Extensions, GetOptions, ObjectStore as _, PutMode, PutResult, UpdateVersion};
 use tokio::runtime::Runtime;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -231,11 +231,37 @@ impl Bucket {
         bytes: Bytes,
         mode: PutMode,
     ) -> Result<Option<String>, Failure> {
-        let store = &self.settings.store;
-        let request = || store.put_opts(&key, bytes.clone().into(), mode.clone().into());
+        let request = || self.attempt_write(&key, &bytes, &mode);
         let response = self.send(bytes.len() as u64, request).await?;
         self.observe(&response.extensions);
         Ok(response.e_tag)
+    }
+
+    /// A server may close the connection instead of answering 412, and would do so for every retry.
+    async fn attempt_write(
+        &self,
+        key: &Key,
+        bytes: &Bytes,
+        mode: &PutMode,
+    ) -> object_store::Result<PutResult> {
+        let store = &self.settings.store;
+        let request = store.put_opts(key, bytes.clone().into(), mode.clone().into());
+        let error = match request.await {
+            Err(error) if matches!(Failure::of(&error), Failure::Network(_)) => error,
+            result => return result,
+        };
+        let expected = match mode {
+            PutMode::Overwrite => return Err(error),
+            PutMode::Create => None,
+            PutMode::Update(version) => version.e_tag.clone(),
+        };
+        match store.get_opts(key, GetOptions::default()).await {
+            Ok(current) if current.meta.e_tag != expected => Err(object_store::Error::Generic {
+                store: "S3",
+                source: Box::new(Failure::response(412, b"", None)),
+            }),
+            _ => Err(error),
+        }
     }
 
     async fn remove(self: Arc<Self>, keys: Vec<Key>) -> Result<(), Failure> {

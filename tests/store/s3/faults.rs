@@ -82,6 +82,56 @@ fn throttling_and_lost_responses_are_retried() {
 }
 
 #[test]
+fn a_closed_connection_in_place_of_412_is_a_failed_condition() {
+    if !exhaustive() {
+        return;
+    }
+    require!(minio(), "curl");
+    let server = Minio::start();
+    let f = Fixture::on_s3(&server, "mesh");
+    let proxy = Proxy::new(&server, |request| match request.forward() {
+        response if response.starts_with(b"HTTP/1.1 412") => Vec::new(),
+        response => response,
+    });
+    // The probe of a new store fails each condition once.
+    f.with(&[proxy.variable()], "push --all").exits(0);
+}
+
+#[test]
+fn a_failed_read_does_not_skip_the_check_of_a_stores_owner() {
+    if !exhaustive() {
+        return;
+    }
+    require!(minio(), "curl");
+    let server = Minio::start();
+    let f = Fixture::on_s3(&server, "mesh");
+    f.bench.file("env/staging.toml", "");
+    f.grid("issue accounts/billing").exits(0);
+    f.grid("store export backup").exits(0);
+    f.grid("--env staging issue accounts/billing").exits(0);
+    let epoch = || server.root("mesh/environments/staging")["epoch"].clone();
+    let before = epoch();
+    let run = |failures: usize, line: &str| {
+        let reads = AtomicUsize::new(0);
+        let proxy = Proxy::new(&server, move |request| {
+            let is_pack = request.line.starts_with("GET") && request.line.contains("packs/");
+            match is_pack && reads.fetch_add(1, Ordering::Relaxed) < failures {
+                true => proxy::error(403, "AccessDenied"),
+                false => request.forward(),
+            }
+        });
+        let staging = ("GRID_STORE", "s3://grid/mesh/environments/staging");
+        f.with(&[proxy.variable(), staging], line)
+    };
+    says(run(2, "store import backup --force"), 1, "denied access");
+    says(run(1, "store migrate ../elsewhere"), 1, "denied access");
+    assert_eq!(epoch(), before);
+    f.grid("--env staging store check").exits(0);
+    run(2, "store import backup --force --adopt").exits(0);
+    assert_ne!(epoch(), before);
+}
+
+#[test]
 fn an_outage_during_a_push_loses_no_minted_secret() {
     if !exhaustive() {
         return;
