@@ -266,6 +266,27 @@ fn a_removal_is_drained_and_the_last_machine_restarts_undrained() {
 }
 
 #[test]
+fn a_leaving_machine_serves_while_the_remaining_one_is_upgraded() {
+    let bench = declared();
+    let list = "{ path = \"servers\", template = \"servers.j2\" }, { path = \"admin.sh\"";
+    bench.edit("{ path = \"admin.sh\"", list);
+    let apply = "apply = [\"sh\", \"-c\", \"echo list $(cat servers) >> DIR/log\"]";
+    let apply = apply.replace("DIR", bench.mesh.to_str().unwrap());
+    bench.edit("[services.proxy]", &format!("[services.proxy]\n{apply}"));
+    bench.file("servers.j2", "{{ mesh.services.app.serving | join(' ') }}");
+    push(&bench).exits(0);
+    log(&bench);
+    bench.grid(&["assign", "app", "web2"]).exits(0);
+    bench.file("build", "v2");
+    push(&bench).exits(0);
+    let upgrade = drained("web2", "v2");
+    assert_eq!(
+        log(&bench),
+        format!("{upgrade}, list web2, disable web1, remove web1")
+    );
+}
+
+#[test]
 fn the_drain_of_a_killed_controller_shows_in_status_and_ends_with_the_next_push() {
     let bench = deployed();
     bench.file("build", "v2");

@@ -2,13 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::compose::rules::serving::marker;
 use crate::delivery::SendRequest;
 use crate::delivery::traffic::TrafficControl;
 use crate::mesh::Extensions;
 use crate::mesh::extensions::drain::Drain;
 use crate::push::Problem;
 use crate::push::run::Run;
-use crate::types::{NodeName, ServiceName};
+use crate::types::{Digest, NodeName, ServiceName};
 
 /// The services that `request` drains if it disturbs them. One whose account is closed already fails its requests.
 pub(in crate::push) fn drainable<'a>(
@@ -62,7 +63,46 @@ impl Run<'_> {
         };
         let declared = self.mesh.services.get(service).into_iter();
         let assigned = declared.flat_map(|service| &service.nodes);
-        assigned.filter(serves).cloned().collect()
+        let leaving = self.still_listed(service);
+        assigned.chain(&leaving).filter(serves).cloned().collect()
+    }
+
+    /// The unassigned machines that every balancer still has in the `serving` list of `service`.
+    fn still_listed(&self, service: &ServiceName) -> BTreeSet<NodeName> {
+        let extensions = self.sources.extensions();
+        let (Some(declared), Some(drain)) = (
+            self.mesh.services.get(service),
+            extensions.service(service).drain.clone(),
+        ) else {
+            return BTreeSet::new();
+        };
+        let is_listed = |node: &NodeName| {
+            let digest = Digest::of(marker(service, node).as_bytes());
+            let machines = self.state.fleet.values();
+            let mut balancers = machines
+                .filter_map(|machine| machine.holds(&drain.via))
+                .peekable();
+            balancers.peek().is_some()
+                && balancers.all(|held| held.files.digests().contains(&digest))
+        };
+        let fleet = self.state.fleet.iter();
+        fleet
+            .filter(|(node, machine)| {
+                !declared.nodes.contains(*node) && machine.holds(service).is_some()
+            })
+            .filter(|(node, _)| is_listed(node))
+            .map(|(node, _)| NodeName::clone(node))
+            .collect()
+    }
+
+    /// Whether only machines that are about to leave the balancers can serve while `request` drains its machine.
+    fn relies_on_leaving(&self, request: &SendRequest, extensions: &Extensions) -> bool {
+        drainable(extensions, request).into_keys().any(|name| {
+            let (leaving, mut others) = (self.still_listed(name), self.serving(name));
+            let node = &request.target.node.name;
+            others.remove(node);
+            !leaving.contains(node) && !others.is_empty() && others.is_subset(&leaving)
+        })
     }
 
     /// The machines of [`Self::serving`] that no balancer reports as down or in maintenance.
@@ -92,10 +132,16 @@ impl Run<'_> {
         control: &TrafficControl,
     ) -> Vec<SendRequest> {
         let reloads = |request: &SendRequest| reloaded(extensions, request).next().is_some();
+        let is_urgent = |request: &SendRequest| self.relies_on_leaving(request, extensions);
+        if pending.iter().any(reloads)
+            && let Some(index) = pending.iter().position(is_urgent)
+        {
+            return vec![pending.remove(index)];
+        }
         let (mut batch, mut draining): (Vec<_>, Vec<_>) = std::mem::take(pending)
             .into_iter()
             .partition(|request| drainable(extensions, request).is_empty());
-        // Balancers go first, since a drain may need their new configuration.
+        // Otherwise balancers go first, since a drain may need their new configuration.
         if !batch.iter().any(reloads) {
             match draining.iter().position(reloads) {
                 Some(index) => batch.push(draining.remove(index)),
