@@ -2,6 +2,7 @@
 //!
 //! `grid check` prints all notes. A push prints those of services whose commands failed.
 
+mod agent_weight;
 mod bare_name;
 mod clients;
 mod drain;
@@ -68,6 +69,7 @@ pub(crate) fn run(
     notes.extend(unrendered::run(directory, loaded));
     notes.extend(follows::missing(loaded));
     notes.extend(drain::run(directory, loaded));
+    notes.extend(agent_weight::run(directory, mesh));
     notes.extend(persist::unshared_data(loaded));
     notes.extend(clients::run(mesh));
     notes.extend(unused_tags(loaded));

@@ -45,7 +45,7 @@ pub(super) fn run(directory: &Utf8Path, loaded: &Loaded) -> BTreeSet<String> {
     notes
 }
 
-fn configuration(directory: &Utf8Path, proxy: &Service) -> String {
+pub(super) fn configuration(directory: &Utf8Path, proxy: &Service) -> String {
     let texts = proxy.files.iter().filter_map(|file| match &file.content {
         FileContent::Inline(text) => Some(text.clone()),
         FileContent::Source(path) | FileContent::Template(path) => {
