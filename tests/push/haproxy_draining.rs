@@ -333,3 +333,57 @@ fn a_missing_admin_socket_is_reported_by_check_and_halts_the_rollout() {
         .prints("HAProxy has no admin socket")
         .prints("rollout of app halted");
 }
+
+#[test]
+fn a_reload_gives_a_saved_server_its_new_port() {
+    require!("haproxy", "perl");
+    let site = Site::new(|config| config.replace("DIR/{{ name }}", "127.0.0.1:8001"));
+    site.admin("set server web/web1 state maint");
+    site.edit_config(":8001", ":8002");
+    site.reloads(|| drop(push(&site.bench).exits(0)));
+    let state = site.admin("show servers state web");
+    let servers = state.lines().skip(2);
+    let ports = Vec::from_iter(servers.filter_map(|line| line.split(' ').nth(18)));
+    assert_eq!(ports, ["8002"; 3]);
+    assert_eq!(site.flags(), "1 0 0");
+}
+
+#[test]
+fn a_backup_server_on_the_same_machine_is_no_other_server() {
+    if !exhaustive() {
+        return;
+    }
+    require!("haproxy", "perl");
+    let site = Site::new(|config| {
+        let servers = config.replace("DIR/{{ name }}", "127.0.0.1:800{{ loop.index }}");
+        format!("{servers}    server fallback 127.0.0.1:8001 backup\n")
+    });
+    site.admin("set server web/web2 state maint; set server web/web3 state maint");
+    let restart = site.bench.grid(&["restart", "app", "web1"]).exits(0);
+    restart.prints("proxy on edge has no other server");
+}
+
+#[test]
+fn check_reports_a_weight_that_the_agent_can_round_to_zero() {
+    let bench = declared(str::to_owned);
+    for (defaults, backend, server, is_reported) in [
+        ("", "", "", true),
+        ("", "default-server weight 100", "weight 9", true),
+        ("backend other\ndefault-server weight 100", "", "", true),
+        ("", "", "weight 10", false),
+        ("", "", "weight {{ 100 }}", false),
+        ("", "default-server weight 100", "", false),
+        (
+            "default-server weight 100",
+            "default-server check",
+            "",
+            false,
+        ),
+    ] {
+        let server = format!("server a 10.0.0.1:80 agent-check agent-send \"a/llm\\n\" {server}");
+        let config = format!("defaults\n{defaults}\nbackend llm\n{backend}\n{server}\n");
+        bench.file("haproxy.cfg", &config);
+        let output = bench.grid(&["check"]).exits(0).all();
+        assert_eq!(output.contains("round down to 0"), is_reported, "{config}");
+    }
+}

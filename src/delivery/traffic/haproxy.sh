@@ -2,7 +2,8 @@
 # Controls one backend through HAProxy's admin socket: ACTION PROXY BACKEND NODE ADDRESS TIMEOUT
 #
 # A file in $marks records that grid drained a server, so that an operator's drain or maintenance is never ended.
-# The fields of `show servers state`: 4 name, 5 address, 6 health, 7 admin flags, 8 weight, 14 check flags, 18 host name.
+# The fields of `show servers state`: 4 name, 5 address, 6 health, 7 admin flags, 8 weight, 14 check flags, 18 host name,
+# 19 port.
 set -u
 action=$1 proxy=$2 backend=$3 node=$4 address=$5 limit=$6
 marks=${GRID_RELEASE%/current}/drained/haproxy/$backend
@@ -23,7 +24,7 @@ pause() { [ "$(date +%s)" -lt "$end" ] && { sleep 0.2 2>/dev/null || sleep 1; };
 # --- the configuration
 
 settings() {
-	grep -rhE '^[[:space:]]*(global|stats|server-state-(file|base)|load-server-state-from-file|cookie|stick|use-server|persist)([[:space:]]|$)|shutdown-sessions' \
+	grep -rhE '^[[:space:]]*(global|backend|listen|server|stats|server-state-(file|base)|load-server-state-from-file|cookie|stick|use-server|persist)([[:space:]]|$)|shutdown-sessions' \
 		"$@" 2>/dev/null | sed "s/#.*//" | tr -d "\"'\r"
 }
 setting() { printf '%s\n' "$config" | awk "$1"; }
@@ -120,6 +121,20 @@ save_state() {
 		fail "failed to write $state_file"
 }
 
+# Gives each server that grid saved for a reload its configured port, which the saved line has overridden.
+correct_ports() {
+	[ -f "$reloading" ] && [ -f "$state_file" ] || return 0
+	for server in $(select_servers '$5 != "-"'); do
+		grep -qxF "# grid $backend $server" "$state_file" || continue
+		port=$(printf '%s\n' "$config" | awk -v backend="$backend" -v name="$server" '
+			$1 == "backend" || $1 == "listen" { section = $2 }
+			section == backend && $1 == "server" && $2 == name && sub(/.*:/, "", $3) { print $3 }' | sort -u)
+		case $port in "" | *[!0-9]*) continue ;; esac
+		host=$(printf '%s\n' "$servers" | awk -v name="$server" -v port="$port" '$4 == name && $19 != port { print $5 }')
+		[ -z "$host" ] || query "set server $backend/$server addr $host port $port"
+	done
+}
+
 # --- the actions
 
 # A drain still admits requests that stick to the server. Marking it as down sends those elsewhere too.
@@ -130,7 +145,12 @@ stop_sticky_requests() {
 }
 drain_servers() {
 	[ "$own" ] || { echo unlisted && return; }
-	others=$(select_servers 'active()' | grep -vxF "$own")
+	# A second server with the same address and port, such as a backup that tracks the first, is no alternative.
+	others=$(printf '%s\n' "$servers" | awk -v own=" $(printf '%s\n' "$own" | tr '\n' ' ')" "$predicates"'
+		{ target = $5 == "-" || $19 == 0 ? $4 : $5 " " $19 }
+		index(own, " " $4 " ") { is_own[target] = 1 }
+		NF && active() { is_active[target] = 1 }
+		END { for (target in is_active) if (!(target in is_own)) print target }')
 	[ "$others" ] || [ -z "$(select_servers 'active()')" ] || { echo last && return; }
 	for server in $own; do
 		! server_is "$server" 'forced()' || continue
@@ -163,6 +183,7 @@ await_requests() {
 }
 return_servers() {
 	returned=""
+	correct_ports
 	for server in $own; do
 		[ -f "$marks/$server" ] || continue
 		! server_is "$server" 'drained()' || { order "set server $backend/$server state ready" && returned="$returned $server"; }
@@ -189,6 +210,8 @@ after_reload() {
 	end=$(($(date +%s) + 5))
 	if [ "$state_file" ] && grep -q "^# grid $backend " "$state_file"; then
 		while read_pid && [ "$pid" = "$(cat "$reloading")" ] && pause; do :; done
+		read_servers
+		correct_ports
 	fi
 	rm -f "$reloading"
 	save_state
