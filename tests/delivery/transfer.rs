@@ -284,6 +284,33 @@ fn truncated_or_corrupt_stream_changes_nothing() {
 }
 
 #[test]
+fn stream_that_ends_before_an_initial_value_changes_nothing() {
+    let mut site = Site::new("gzip", 0);
+    site.bench.edit(
+        "source = 'app/' }]",
+        "source = 'app/' }, { path = 'seed', content = 'initial', mode = '0600' }]\npersist = ['seed']",
+    );
+    site.push("atlas");
+    let before = tree(&site.delivered());
+    // This file ends the first packet. The private initial value, which is never verified, is in the second.
+    let added = site.bytes(400_000);
+    site.write("added", &added);
+    let pid = site.bench.path("pid").display().to_string();
+    site.tool(
+        "sh",
+        &format!("/bin/dash -c 'echo $$ >\"$0\"; exec /bin/cat' '{pid}' | /bin/dash \"$@\""),
+    );
+    site.tool(
+        "dd",
+        &format!(
+            "/bin/dd \"$@\" || exit\ncase $1 in bs=??????*) kill \"$(cat '{pid}')\"; cat >/dev/null ;; esac"
+        ),
+    );
+    site.grid(&["push", "atlas"]).exits(4);
+    assert!(tree(&site.delivered()) == before);
+}
+
+#[test]
 fn flush_leaves_an_unchanged_service_unverified_unless_its_directory_is_gone() {
     let site = Site::new("gzip grep", 0);
     site.push("atlas");

@@ -6,19 +6,24 @@ codec=${grid_codec-}
 early_archive=${codec:+$request_early}
 
 # Prints the packets of a compressed archive (protocol/encoder.rs). With $1 "delta", it reads all of them even if the
-# output is closed, so that they are not taken for the start of the next archive.
+# output is closed, so that they are not taken for the start of the next archive. Fails if the input ends before the
+# last packet: a packet can end with a file, and then neither the decompressor nor tar notices.
 read_packets() {
 	local size word
 	while IFS=" " read -r size word; do
 		dd bs="$size" count=1 iflag=fullblock || [ "$1" = delta ] || return 0
 		[ "$word" = more ] || return 0
 	done
+	return 1
 }
 # Unpacks the archive $1 from standard input, and prints any errors.
 unpack() {
 	local size
 	if [ "$codec" ]; then
-		{ read_packets "$1" | { "$codec" -dc || say "$corrupt_stream" >&3; } | tar -xpomf - -C "$root" 2>&1; } 3>&1
+		{
+			{ read_packets "$1" || say "$corrupt_stream" >&3; } | { "$codec" -dc || say "$corrupt_stream" >&3; } |
+				tar -xpomf - -C "$root" 2>&1
+		} 3>&1
 	else
 		read -r size && head -c "$size" | {
 			tar -xpomf - -C "$root" 2>&1 || {
