@@ -93,7 +93,7 @@ impl Exit {
             Self::Incomplete => "a machine failed or is waiting for another",
             Self::OutOfRounds => "round limit reached",
             Self::Behind => {
-                "status --exit-code: a machine is behind, waiting or failed, a rollout is halted, a provider on hold has \
+                "status --exit-code: a machine is behind, waiting, failed or left drained, a rollout is halted, a provider on hold has \
                  an outdated grant list, or --probe found drift; evidence --exit-code: evidence is not clean; diff or \
                  signals diff --exit-code: a push would change something"
             }
@@ -101,7 +101,7 @@ impl Exit {
                 "another process has locked the mesh or a reporter's state, or a later push superseded this declaration"
             }
             Self::Store => {
-                "the store is corrupt, is encrypted for other recipients, or does not match a machine"
+                "the store is corrupt, is encrypted for other recipients, belongs to another mesh or environment, or does not match a machine"
             }
             Self::Restart => {
                 "site run: restart required because the mode, trust, identity or another start-up setting changed"

@@ -23,7 +23,7 @@ pub(super) const READS: &str = "grid-reads ";
 /// `dd` as the fallback, the script can report a missing `head`.
 pub(super) const LOADER: &str = concat!(
     "echo; dd iflag=fullblock count=0 </dev/null 2>/dev/null && for n in zstd gzip; do ",
-    "command -v $n >/dev/null && echo grid-reads $n && break; done; ",
+    "$n -c </dev/null >/dev/null 2>&1 && echo grid-reads $n && break; done; ",
     r#"echo grid-ready; read -r n grid_codec && eval "$(if [ "$grid_codec" ]; then "#,
     r#"dd bs="$n" count=1 iflag=fullblock 2>/dev/null | "$grid_codec" -dc; "#,
     r#"else head -c "$n" || dd bs=1 count="$n"; fi)""#,

@@ -311,6 +311,38 @@ fn stream_that_ends_before_an_initial_value_changes_nothing() {
 }
 
 #[test]
+fn plain_stream_that_is_cut_between_entries_changes_nothing() {
+    let site = Site::new("grep", 0);
+    fs::remove_dir_all(site.source()).unwrap();
+    site.write("code", b"code");
+    site.bench.edit(
+        "source = 'app/' }]",
+        "source = 'app/' }, { path = 'seed', content = 'initial', mode = '0600' }]\npersist = ['seed']",
+    );
+    // Ends the archive before the header of the initial value, which is never verified.
+    let copy = site.bench.path("archive").display().to_string();
+    site.tool(
+        "head",
+        &format!(
+            "/bin/head \"$@\" >'{copy}'$$\nat=$(grep -abo 'run/new/[a-z/]*seed' '{copy}'$$) || exec cat '{copy}'$$\n\
+             exec /bin/head -c \"${{at%%:*}}\" '{copy}'$$"
+        ),
+    );
+    site.grid(&["push", "atlas"]).exits(4);
+    assert!(!site.delivered().exists());
+    site.tool("head", "exec /bin/head \"$@\"");
+    site.push("atlas");
+}
+
+#[test]
+fn decompressor_that_does_not_run_is_not_used() {
+    let site = Site::new("", 0);
+    site.tool("zstd", "exit 127");
+    site.tool("gzip", "exit 127");
+    site.push("atlas");
+}
+
+#[test]
 fn flush_leaves_an_unchanged_service_unverified_unless_its_directory_is_gone() {
     let site = Site::new("gzip grep", 0);
     site.push("atlas");

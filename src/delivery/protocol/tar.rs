@@ -288,7 +288,10 @@ impl<'a> Tar<'a> {
         out: Output<'_>,
     ) -> Result<(), StreamError> {
         let mut encoder = Encoder::new(codec, self.size, cache, out).map_err(StreamError::Link)?;
-        for entry in &self.entries {
+        // tar accepts a plain stream that is cut between entries, so that stream ends with a file that is always verified.
+        let is_last = |entry: &&Entry<'_>| codec.is_none() && entry.path == "manifest.json";
+        let (last, others): (Vec<_>, Vec<_>) = self.entries.iter().partition(is_last);
+        for entry in others.into_iter().chain(last) {
             entry.stream(&mut encoder)?;
         }
         encoder.write(&END).map_err(StreamError::Link)?;
