@@ -319,6 +319,9 @@ fn plain_stream_that_is_cut_between_entries_changes_nothing() {
         "source = 'app/' }]",
         "source = 'app/' }, { path = 'seed', content = 'initial', mode = '0600' }]\npersist = ['seed']",
     );
+    site.push("atlas");
+    let before = tree(&site.delivered());
+    site.write("code", b"changed");
     // Ends the archive before the header of the initial value, which is never verified.
     let copy = site.bench.path("archive").display().to_string();
     site.tool(
@@ -329,7 +332,7 @@ fn plain_stream_that_is_cut_between_entries_changes_nothing() {
         ),
     );
     site.grid(&["push", "atlas"]).exits(4);
-    assert!(!site.delivered().exists());
+    assert!(tree(&site.delivered()) == before);
     site.tool("head", "exec /bin/head \"$@\"");
     site.push("atlas");
 }

@@ -130,6 +130,16 @@ pub(super) const CASES: &[Case] = &[
         reported_by: &["store import backup --force"],
         repair: nothing,
     },
+    Case {
+        name: "the store belongs to another mesh",
+        arrange: || {
+            let bench = all_current();
+            bench.file("mesh.toml", "[mesh]\nname = 'other'\n[nodes.m]\ncourier = 'local'\nroot = 'm'\n");
+            bench
+        },
+        reported_by: &["push --all"],
+        repair: nothing,
+    },
     Case { name: "a site has no identity", arrange: sites, reported_by: &["signals get atlas", "signals render --site eridanus"], repair: nothing },
     Case { name: "a CA rotation is in progress", arrange: || after(deployed_sites(), &["rotate --ca"]), reported_by: &["rotate --ca"], repair: nothing },
     Case { name: "the old CA is in use", arrange: || after(deployed_sites(), &["rotate --ca", "push --behind"]), reported_by: &["rotate --ca"], repair: nothing },

@@ -27,12 +27,13 @@ const NEED_A_SERVER: [&str; 5] = [
     "trust",
 ];
 /// Commands that notes mention, or that a hint only asks to repeat.
-const NOT_SUGGESTED: [&str; 5] = [
+const NOT_SUGGESTED: [&str; 6] = [
     "evidence report",
     "revoke",
     "rotate",
     "rotate --all",
     "rotate --ca",
+    "store readmit",
 ];
 /// Commands that report on an absent cluster or daemon here. They must be accepted, and then fail.
 const REPORT_A_FAILURE: [&str; 3] = [
