@@ -187,6 +187,13 @@ lacks() {
   [ ! -e "$B/machines/$1/current/$2" ] || fail "$1 has $2"
 }
 binding() { printf '%s/machines/%s/current/services/%s/bindings/%s' "$B" "$1" "$2" "$3"; }
+# Copies the binding of one release to $B/read, and sets $release. Fails if the machine switched during the copy.
+read_binding() { # MACHINE SERVICE PROVIDER
+  rm -rf "$B/read"
+  # Around a switch, the files are links.
+  release=$(readlink "$B/machines/$1/current") && cp -rL "$(binding "$@")" "$B/read" 2>/dev/null &&
+    [ "$release" = "$(readlink "$B/machines/$1/current")" ]
+}
 # Every release that a machine was switched to, and what ran there: equal before and after, nothing was applied.
 trace() { find "$B/machines/$1/releases" "$B/machines/$1/current" ! -type d ! -name .applied -printf '%p %i %T@ %s\n' 2>/dev/null | sort | sha256sum; }
 

@@ -34,9 +34,7 @@ seen "the consumer moved: removed from borealis, then started on castor, same ac
 # Throughout the move of the provider, what the consumer's current release says must be admitted.
 (
   while [ ! -e "$B/stop" ]; do
-    release=$(readlink "$B/machines/castor/current") || continue
-    rm -rf "$B/read"
-    cp -r "$B/machines/castor/$release/services/billing/bindings/broker" "$B/read" 2>/dev/null || continue
+    read_binding castor billing broker || continue
     amqp login "$B/read" >>"$B/logins" 2>&1 || echo "refused: $release" >>"$B/logins"
   done
 ) &

@@ -9,12 +9,9 @@ broker broker
 { mesh_head; nodes; provider broker broker '"atlas"'; consumer billing broker '"borealis"'; } >"$MESH/mesh.toml"
 grid 0 push borealis
 : >"$B/logins"
-# The release is read at one instant, as a program that starts reads it.
 (
   while [ ! -e "$B/stop" ]; do
-    release=$(readlink "$B/machines/borealis/current")
-    rm -rf "$B/read"
-    cp -r "$B/machines/borealis/$release/services/billing/bindings/broker" "$B/read" 2>/dev/null || continue
+    read_binding borealis billing broker || continue
     if amqp login "$B/read" >>"$B/logins" 2>&1; then :; else echo "refused: $release" >>"$B/logins"; fi
   done
 ) &
@@ -30,7 +27,7 @@ touch "$B/stop"
 wait "$client"
 logins=$(grep -c '^open$' "$B/logins")
 [ "$logins" -ge 5 ] || fail "only $logins logins"
-! grep -q refused "$B/logins" || fail "a login was refused: $(grep refused "$B/logins" | sed -n 1p)"
+! grep -q refused "$B/logins" || fail "a login was refused: $(grep -vx open "$B/logins" | head -n 30)"
 new=$(cat "$(binding borealis billing broker)/username")
 [ "$new" != "$old" ] || fail "the account is the old one"
 ! amqp login "$B/old" >"$OUT" || fail "the old credential still works"
