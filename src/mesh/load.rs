@@ -178,13 +178,22 @@ impl From<Diagnostics> for LoadError {
 /// # Errors
 /// Those of [`load`].
 pub fn load_again(directory: &Utf8Path, before: Loaded) -> Result<Loaded, Diagnostics> {
+    reload(directory, before, false)
+}
+
+/// Like [`load_again`]. If `before` is recent, its listings of directory sources count as unchanged.
+pub(crate) fn reload(
+    directory: &Utf8Path,
+    before: Loaded,
+    is_recent: bool,
+) -> Result<Loaded, Diagnostics> {
     // The digest covers neither CA files nor directory listings.
     let services = before.mesh.services.values();
     let uses_tls = services
         .filter_map(|service| service.provides.as_ref())
         .any(|provides| matches!(provides.provider, crate::kinds::Provider::Tls(_)));
     if !uses_tls
-        && before.directory_files.is_empty()
+        && (is_recent || before.directory_files.is_empty())
         && Sources::read(directory, before.environment())?.digest == before.digest
     {
         return Ok(before);

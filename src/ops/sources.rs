@@ -10,8 +10,9 @@ pub(crate) mod privacy;
 mod secret;
 
 use std::collections::{BTreeMap, HashMap};
-use std::fs::File;
+use std::fs::{File, Metadata};
 use std::io::Read as _;
+use std::os::unix::fs::MetadataExt as _;
 use std::sync::{Arc, Mutex, PoisonError};
 
 pub(crate) use age_header::EncryptionProblem;
@@ -54,9 +55,14 @@ pub struct FsSources {
 struct Cache {
     restrictions: privacy::Restrictions,
     templates: BTreeMap<Utf8PathBuf, Result<String, SourceError>>,
-    files: HashMap<String, Result<SourceFile, SourceError>>,
+    files: HashMap<String, Result<HashedFile, SourceError>>,
     chunk_lists: BTreeMap<Utf8PathBuf, Option<Arc<Zeroizing<Vec<u8>>>>>,
     secrets: BTreeMap<SecretName, Result<Secret, SourceError>>,
+}
+
+struct HashedFile {
+    source: SourceFile,
+    mode: u32,
 }
 
 impl std::fmt::Debug for FsSources {
@@ -133,7 +139,7 @@ impl FsSources {
         self
     }
 
-    fn open(&self, path: &Utf8Path) -> Result<(File, u64), SourceError> {
+    fn open(&self, path: &Utf8Path) -> Result<(File, Metadata), SourceError> {
         let error = |why: String| SourceError {
             what: path.to_string(),
             why,
@@ -146,11 +152,12 @@ impl FsSources {
             return Err(error("not a regular file".to_owned()));
         }
         let file = File::open(&full).map_err(|e| error(e.to_string()))?;
-        Ok((file, metadata.len()))
+        Ok((file, metadata))
     }
 
     fn read_at_most(&self, path: &Utf8Path, max: u64) -> Result<Zeroizing<Vec<u8>>, SourceError> {
-        Self::read_opened(path, self.open(path)?, max)
+        let (file, metadata) = self.open(path)?;
+        Self::read_opened(path, (file, metadata.len()), max)
     }
 
     fn read_opened(
@@ -191,8 +198,15 @@ impl FsSources {
         })
     }
 
-    fn read_file(&self, path: &Utf8Path) -> Result<SourceFile, SourceError> {
-        let (mut file, size) = self.open(path)?;
+    fn read_file(&self, path: &Utf8Path) -> Result<HashedFile, SourceError> {
+        let (file, metadata) = self.open(path)?;
+        Ok(HashedFile {
+            source: Self::hash(path, file, metadata.len())?,
+            mode: metadata.mode(),
+        })
+    }
+
+    fn hash(path: &Utf8Path, mut file: File, size: u64) -> Result<SourceFile, SourceError> {
         if size <= MAX_STORED_BYTES {
             let bytes = Self::read_opened(path, (file, size), MAX_STORED_BYTES)?;
             return Ok(SourceFile {
@@ -230,7 +244,12 @@ fn cached<K: Ord + Clone, V: Clone>(
 impl Sources for FsSources {
     fn is_private(&self, path: &Utf8Path) -> bool {
         let mut cache = self.cache.lock().unwrap_or_else(PoisonError::into_inner);
-        cache.restrictions.on(&self.directory, path).is_some()
+        match cache.files.get(path.as_str()) {
+            Some(&Ok(HashedFile { mode, .. })) => {
+                cache.restrictions.covers(&self.directory, path, mode)
+            }
+            _ => cache.restrictions.on(&self.directory, path).is_some(),
+        }
     }
 
     fn template(&self, path: &Utf8Path) -> Result<String, SourceError> {
@@ -255,7 +274,8 @@ impl Sources for FsSources {
     fn file(&self, path: &Utf8Path) -> Result<SourceFile, SourceError> {
         let mut cache = self.cache.lock().unwrap_or_else(PoisonError::into_inner);
         let entry = cache.files.entry(path.as_str().to_owned());
-        entry.or_insert_with(|| self.read_file(path)).clone()
+        let file = entry.or_insert_with(|| self.read_file(path)).as_ref();
+        file.map(|file| file.source.clone()).map_err(Clone::clone)
     }
 
     fn place(&self, path: &Utf8Path) -> Utf8PathBuf {

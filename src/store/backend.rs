@@ -25,6 +25,11 @@ pub(super) trait Rows {
         Ok(self.get(name)?.is_some())
     }
 
+    /// Whether [`Rows::names`] also reads the values.
+    fn is_slow_to_list(&self) -> bool {
+        false
+    }
+
     /// The names that start with `prefix`, in order.
     fn names(&self, prefix: &str) -> Result<Vec<String>, StoreError> {
         let mut names = Vec::new();

@@ -19,7 +19,7 @@ use super::cipher::DataKey;
 use super::random::SystemRandom;
 use super::recipients::{self, RecipientChanges};
 use super::record::{self, Meta, StoredRecipient};
-use super::vault::{self, KeyCache, Vault};
+use super::vault::{self, ContentLog, KeyCache, Vault};
 use super::{
     BackendError, BrokenLink, Change, CheckoutRecord, Compacted, Contents, Holder, Identity,
     JournalRecord, LockError, MeshLock, State, Store, StoreDir, StoreError, StoreLocation,
@@ -39,6 +39,7 @@ pub struct MeshStore {
     key_cache: Option<KeyCache>,
     /// Valid only while the mesh lock is held, since no other process can write then.
     cached_state: Option<State>,
+    content_log: ContentLog,
 }
 
 impl MeshStore {
@@ -142,6 +143,7 @@ impl MeshStore {
             declared: declared.to_vec(),
             key_cache: None,
             cached_state: None,
+            content_log: ContentLog::default(),
         }
     }
 
@@ -364,7 +366,7 @@ impl Store for MeshStore {
         let cached_state = self.cached_state.take();
         let session = self.begin_writing()?;
         let vault = self.vault(&*session)?;
-        let batch = vault.plan(changes, &self.declared)?;
+        let batch = vault.plan(changes, &self.declared, &self.content_log)?;
         let mut counters = counters(&vault)?;
         counters.commits = counters.commits.saturating_add(1);
         for change in changes {
@@ -374,6 +376,7 @@ impl Store for MeshStore {
         }
         let key_cache = vault.key_cache();
         session.apply(batch, Some(&counters))?;
+        self.content_log.record(changes);
         self.key_cache = Some(key_cache);
         self.cached_state = cached_state.map(|mut cached_state| {
             changes.iter().for_each(|change| cached_state.apply(change));

@@ -57,6 +57,8 @@ pub(super) mod name {
     pub const CATALOG: &str = "catalog";
     /// The machines that may be out of their load balancers. Optional.
     pub const DRAINS: &str = "drains";
+    /// The contents that the last garbage collection kept. Optional, and not JSON.
+    pub const CONTENT_INDEX: &str = "index";
     pub const DEPLOYMENTS: &str = "deployment/";
     pub const IDENTITIES: &str = "identity/";
     pub const PROVISIONS: &str = "provision/";

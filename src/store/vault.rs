@@ -1,5 +1,6 @@
 //! Reads and updates the encrypted records in a backend's rows.
 
+mod content_index;
 mod parallel_scan;
 mod plan;
 
@@ -9,6 +10,7 @@ use std::sync::Arc;
 
 use zeroize::Zeroizing;
 
+pub(super) use self::content_index::ContentLog;
 use self::plan::Plan;
 use super::backend::{Rows, WriteBatch};
 use super::cipher::DataKey;
@@ -316,8 +318,9 @@ impl<'a> Vault<'a> {
         &self,
         changes: &[Change],
         declared: &[Recipient],
+        log: &ContentLog,
     ) -> Result<WriteBatch, StoreError> {
-        let mut changed = Plan::of(self, changes)?;
+        let mut changed = Plan::of(self, changes, log)?;
         if let Some(meta) = self.recipient_changes(declared).added_to(&self.meta) {
             let meta = record::encode(&authenticated_meta(meta, &self.data_key)?);
             changed.insert(name::META.to_owned(), Some(meta.to_vec()));

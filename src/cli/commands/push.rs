@@ -267,6 +267,7 @@ pub(super) fn prepare_dry_run(
         context.ui.note(&Line::note(warning));
     }
     let sources = context.sources_of(&reading.folder, &reading.loaded, &reading.sealed_for);
+    sources.preload(&reading.loaded, &reading.state.fleet);
     let shared: Arc<dyn Sources> = sources.clone();
     for warning in hazards(&reading.folder, &reading.loaded, &shared) {
         context.ui.note(&Line::note(warning));
@@ -277,7 +278,6 @@ pub(super) fn prepare_dry_run(
         arguments,
         reading.git.as_ref(),
     )?;
-    sources.preload(&reading.loaded, &reading.state.fleet);
     let store = DryRunStore::new(reading.state.clone(), real);
     Ok(DryRun {
         reading,

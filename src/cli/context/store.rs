@@ -1,6 +1,6 @@
 //! Opens the store for a command, reports lock and recipient changes, and journals the command.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use camino::{Utf8Path, Utf8PathBuf};
 use jiff::Timestamp;
@@ -75,6 +75,7 @@ impl Context {
         what: &str,
         wait: Duration,
     ) -> Result<Writing, CommandError> {
+        let loaded_at = Instant::now();
         let location = self.location_of(&folder, &loaded)?;
         let identity = self.identity_for(&location)?;
         // Creating a store in a named location deserves a note, because the name may be a typo.
@@ -87,7 +88,9 @@ impl Context {
                 self.check_undeployed(&location, &folder, &loaded)?;
             }
         }
-        let loaded = mesh::load_again(&folder, loaded)?;
+        // Files may have been added during a passphrase prompt or a wait for the lock.
+        let is_recent = wait.is_zero() && loaded_at.elapsed() < Duration::from_secs(1);
+        let loaded = mesh::reload(&folder, loaded, is_recent)?;
         let public = identity.public();
         let store = MeshStore::under(lock, identity, &loaded.mesh.recipients)
             .kept_open()

@@ -82,6 +82,7 @@ impl<'a> Matcher<'a> {
     /// Fails if a `.gitignore` cannot be read, since skipping it could send private files.
     pub fn skips(&mut self, path: &Path, is_directory: bool) -> Result<bool, String> {
         let decide = |patterns: &Gitignore, base: &Path| {
+            let patterns = Some(patterns).filter(|patterns| !patterns.is_empty())?;
             let found = patterns.matched(path.strip_prefix(base).ok()?, is_directory);
             (!found.is_none()).then(|| found.is_ignore())
         };

@@ -12,6 +12,8 @@ use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 
 use camino::{Utf8Path, Utf8PathBuf};
+use rayon::iter::Either;
+use rayon::prelude::*;
 use walkdir::{DirEntry, WalkDir};
 
 pub(super) use self::exclude::Exclusions;
@@ -20,7 +22,7 @@ pub(crate) use self::private::PrivateFiles;
 use crate::types::ReleasePath;
 
 /// The limit on files and directories in one tree, excluded ones apart.
-const MAX_ENTRIES: usize = 100_000;
+const MAX_ENTRIES: usize = 200_000;
 const MAX_ERRORS: usize = 20;
 
 /// The files of a directory, by relative path.
@@ -69,28 +71,29 @@ pub(super) fn list(
             && skipped.map_err(|cause| unread = Some(cause)) == Ok(false)
             && !around_declaration.as_ref().is_some_and(is_private)
     };
-    let (mut tree, mut errors) = (Tree::new(), Vec::new());
     let walk = WalkDir::new(&root).min_depth(1).into_iter();
-    for (index, entry) in walk.filter_entry(is_included).enumerate() {
-        if index == MAX_ENTRIES {
-            let cause = format!("has too many files and directories (maximum {MAX_ENTRIES})");
-            return Err(vec![error("", &cause)]);
-        }
-        match entry {
-            Ok(entry) if entry.file_type().is_dir() => {}
-            Ok(entry) => {
-                let path = below(entry.path());
-                match classify(&entry, &path) {
-                    Ok(kind) => _ = tree.insert(path, kind),
-                    Err(cause) => errors.push(error(&path, &cause)),
-                }
-            }
-            Err(cause) => {
-                let path = cause.path().map(below).unwrap_or_default();
-                errors.push(error(&path, &unreadable(cause)));
-            }
-        }
+    let walk = walk.filter_entry(is_included).take(MAX_ENTRIES + 1);
+    let entries: Vec<_> = walk.collect();
+    if entries.len() > MAX_ENTRIES {
+        let cause = format!("has too many files and directories (maximum {MAX_ENTRIES})");
+        return Err(vec![error("", &cause)]);
     }
+    let files = entries.into_par_iter().with_min_len(256);
+    let files = files.filter_map(|entry| match entry {
+        Ok(entry) if entry.file_type().is_dir() => None,
+        Ok(entry) => {
+            let path = below(entry.path());
+            let kind = classify(&entry, &path).map_err(|cause| error(&path, &cause));
+            Some(kind.map(|kind| (path, kind)))
+        }
+        Err(cause) => {
+            let path = cause.path().map(below).unwrap_or_default();
+            Some(Err(error(&path, &unreadable(cause))))
+        }
+    });
+    let (files, mut errors): (Vec<_>, Vec<_>) =
+        files.partition_map(|file| file.map_or_else(Either::Right, Either::Left));
+    let tree = Tree::from_iter(files);
     errors.extend(unread);
     for (path, kind) in &tree {
         if let FileKind::Link(target) = kind

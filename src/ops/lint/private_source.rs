@@ -21,6 +21,8 @@ pub(super) fn run(
 ) -> Option<String> {
     let mut restrictions = Restrictions::default();
     let mut exposed = |file: &FileDeclaration| match (&file.content, file.mode) {
+        // The sources know the modes of the files that they have read.
+        (FileContent::Source(path), _) if !sources.is_private(path) => None,
         (FileContent::Source(path), None) => restrictions.on(directory, path),
         (FileContent::Source(path), Some(mode))
             if mode.bits() & 0o004 != 0 && loaded.directory_files.contains(path) =>

@@ -6,8 +6,7 @@ use std::sync::PoisonError;
 
 use rayon::prelude::*;
 
-use super::FsSources;
-use crate::compose::sources::SourceFile;
+use super::{FsSources, HashedFile};
 use crate::mesh::Loaded;
 use crate::state::sent::Fleet;
 use crate::store::{Change, Store, StoreError};
@@ -34,12 +33,19 @@ impl FsSources {
         fleet: &Fleet,
     ) -> Result<(), StoreError> {
         self.preload_with(loaded, fleet, |files| {
-            let held = files.iter().filter(|file| file.bytes.is_some());
+            let held = files
+                .iter()
+                .map(|file| &file.source)
+                .filter(|file| file.bytes.is_some());
             if held.map(|file| file.size).sum::<u64>() <= MAX_HELD_BYTES {
                 return Ok(());
             }
-            let contents = (files.iter_mut())
-                .filter_map(|file| Some(Change::Content(file.digest, file.bytes.take()?)));
+            let contents = (files.iter_mut()).filter_map(|file| {
+                Some(Change::Content(
+                    file.source.digest,
+                    file.source.bytes.take()?,
+                ))
+            });
             store.commit(&contents.collect::<Vec<_>>())
         })
     }
@@ -49,7 +55,7 @@ impl FsSources {
         &self,
         loaded: &Loaded,
         fleet: &Fleet,
-        mut offload: impl FnMut(&mut [SourceFile]) -> Result<(), E>,
+        mut offload: impl FnMut(&mut [HashedFile]) -> Result<(), E>,
     ) -> Result<(), E> {
         if loaded.directory_files.is_empty() {
             return Ok(());
@@ -61,14 +67,16 @@ impl FsSources {
         for batch in paths.chunks(BATCH_FILES) {
             let read = batch.par_iter().map(|path| {
                 let file = self.read_file(path).map(|mut file| {
-                    file.bytes.take_if(|_| stored.contains(&file.digest));
+                    file.source
+                        .bytes
+                        .take_if(|_| stored.contains(&file.source.digest));
                     file
                 });
                 (path.as_str().to_owned(), file)
             });
             for (path, file) in read.collect::<Vec<_>>() {
                 match file {
-                    Ok(file) if file.bytes.is_some() => {
+                    Ok(file) if file.source.bytes.is_some() => {
                         held_paths.push(path);
                         held.push(file);
                     }
@@ -76,7 +84,7 @@ impl FsSources {
                 }
             }
             offload(&mut held)?;
-            if held.iter().all(|file| file.bytes.is_none()) {
+            if held.iter().all(|file| file.source.bytes.is_none()) {
                 files.extend(held_paths.drain(..).zip(held.drain(..).map(Ok)));
             }
         }

@@ -14,13 +14,13 @@ pub(crate) struct Restriction {
 
 /// Caches the restrictions of the files below a declaration's directory, whose own mode does not count.
 #[derive(Default)]
-pub(crate) struct Restrictions(HashMap<Utf8PathBuf, Option<Restriction>>);
+pub(crate) struct Restrictions(HashMap<String, Option<Restriction>>);
 
 impl Restrictions {
     /// The outermost restriction on `path`, which is relative to `directory`.
     pub fn on(&mut self, directory: &Utf8Path, path: &Utf8Path) -> Option<Restriction> {
         path.file_name()?;
-        if let Some(known) = self.0.get(path) {
+        if let Some(known) = self.0.get(path.as_str()) {
             return known.clone();
         }
         let parent = path.parent().filter(|_| path.is_relative());
@@ -34,7 +34,13 @@ impl Restrictions {
                     mode: metadata.mode() & 0o777,
                 })
             });
-        self.0.insert(path.to_owned(), found.clone());
+        self.0.insert(path.to_string(), found.clone());
         found
+    }
+
+    /// Whether anything restricts the file `path`, whose own mode is known.
+    pub fn covers(&mut self, directory: &Utf8Path, path: &Utf8Path, mode: u32) -> bool {
+        let parent = path.parent().filter(|_| path.is_relative());
+        mode & 0o004 == 0 || parent.is_some_and(|parent| self.on(directory, parent).is_some())
     }
 }

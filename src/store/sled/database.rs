@@ -137,6 +137,10 @@ impl Drop for Database {
 }
 
 impl Rows for Database {
+    fn is_slow_to_list(&self) -> bool {
+        true
+    }
+
     fn get(&self, name: &str) -> Result<Option<Vec<u8>>, StoreError> {
         self.read(|sled| Ok(sled.get(name)?.map(|row| row.to_vec())))
     }

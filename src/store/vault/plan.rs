@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::Vault;
+use super::content_index::{self, ContentLog};
 use crate::state::deployment::DeploymentUpdate;
 use crate::state::sent::Machine;
 use crate::store::backend::WriteBatch;
@@ -19,16 +20,22 @@ use crate::types::{Digest, NodeName};
 /// Accumulates the rows of one commit. Later changes see the effects of earlier ones.
 pub(super) struct Plan<'v, 'r> {
     vault: &'v Vault<'r>,
+    log: &'v ContentLog,
     changed: WriteBatch,
     head: HeadRecord,
 }
 
 impl<'v, 'r> Plan<'v, 'r> {
     /// The batch that applies `changes` and updates the head record.
-    pub fn of(vault: &'v Vault<'r>, changes: &[Change]) -> Result<WriteBatch, StoreError> {
+    pub fn of(
+        vault: &'v Vault<'r>,
+        changes: &[Change],
+        log: &'v ContentLog,
+    ) -> Result<WriteBatch, StoreError> {
         check_contents(changes)?;
         let mut plan = Self {
             vault,
+            log,
             changed: WriteBatch::new(),
             head: vault.head()?,
         };
@@ -109,12 +116,36 @@ impl<'v, 'r> Plan<'v, 'r> {
             let digest = name.strip_prefix(name::CONTENTS).map(str::parse);
             digest.is_some_and(|digest| !digest.is_ok_and(|digest| kept.contains(&digest)))
         };
-        let mut garbage = self.vault.rows.names(name::CONTENTS)?;
+        let mut garbage = match self.update_content_index(kept)? {
+            Some(known) => {
+                let unused = known.iter().filter(|digest| !kept.contains(digest));
+                unused.map(name::content).collect()
+            }
+            None => self.vault.rows.names(name::CONTENTS)?,
+        };
         garbage.extend(self.changed.keys().cloned());
         garbage.retain(is_garbage);
         self.changed
             .extend(garbage.into_iter().map(|name| (name, None)));
         Ok(())
+    }
+
+    /// Replaces the index with `kept`. Returns the contents before this commit, if the previous index has them.
+    fn update_content_index(
+        &mut self,
+        kept: &BTreeSet<Digest>,
+    ) -> Result<Option<Vec<Digest>>, StoreError> {
+        if !self.vault.rows.is_slow_to_list() {
+            return Ok(None);
+        }
+        let previous = self.vault.get(name::CONTENT_INDEX)?;
+        let (name, commits) = (name::CONTENT_INDEX.to_owned(), self.head.commits);
+        match content_index::encode(kept, commits.saturating_add(1)) {
+            Some(index) => self.put(name, &index),
+            None if previous.is_some() => _ = self.changed.insert(name, None),
+            None => {}
+        }
+        Ok(previous.and_then(|index| self.log.complete(&index, commits)))
     }
 
     fn machine(&mut self, node: &NodeName, machine: &Machine) -> Result<(), StoreError> {

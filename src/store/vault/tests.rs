@@ -52,7 +52,10 @@ fn store() -> (Table, Identity) {
 }
 
 fn commit(table: &mut Table, identity: &Identity, changes: &[Change]) {
-    let changed = open(table, identity).unwrap().plan(changes, &[]).unwrap();
+    let changed = open(table, identity)
+        .unwrap()
+        .plan(changes, &[], &ContentLog::default())
+        .unwrap();
     for (name, row) in changed {
         match row {
             Some(row) => table.insert(name, row),
