@@ -10,6 +10,8 @@ use flate2::{Compression, Crc};
 use crate::types::Digest;
 
 const ZSTD_LEVEL: i32 = 3;
+/// Saves 6% on source code for three times the CPU time.
+const SLOW_LINK_ZSTD_LEVEL: i32 = 6;
 const GZIP_LEVEL: u32 = 4;
 /// The magic number, no optional fields, and a window of 128 KiB (RFC 8878).
 const ZSTD_HEADER: [u8; 6] = [0x28, 0xb5, 0x2f, 0xfd, 0, 0x38];
@@ -50,6 +52,14 @@ impl Compressor {
         let mut zstd = zstd::bulk::Compressor::new(ZSTD_LEVEL)?;
         zstd.include_checksum(true)?;
         Ok(Self { codec, zstd })
+    }
+
+    /// Selects the effort for the following frames.
+    pub fn adapt(&mut self, is_link_slow: bool) -> io::Result<()> {
+        self.zstd.set_compression_level(match self.codec {
+            Codec::Zstd if is_link_slow => SLOW_LINK_ZSTD_LEVEL,
+            Codec::Zstd | Codec::Gzip => ZSTD_LEVEL,
+        })
     }
 
     /// Appends a frame with `input` to `out`.

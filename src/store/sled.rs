@@ -106,7 +106,8 @@ impl SledBackend {
             self.release(transaction);
             return Ok(());
         }
-        let (disk_bytes, live) = transaction.sizes()?;
+        let (transaction, live) = transaction.live_bytes()?;
+        let disk_bytes = transaction.disk_bytes()?;
         marker.counted_at = disk_bytes;
         if disk_bytes > live.saturating_mul(COMPACT_RATIO) {
             transaction.rewrite(&mut |_, row| Ok(row.to_vec()))?;

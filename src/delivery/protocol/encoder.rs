@@ -4,6 +4,7 @@
 //! packets that each follow a line `SIZE more` or `SIZE last`, so that sending starts before the total size is known.
 
 use std::io;
+use std::time::{Duration, Instant};
 
 use zeroize::Zeroizing;
 
@@ -46,6 +47,9 @@ pub(super) struct Encoder<'a> {
     /// The archive bytes that have left `input`, and those that have left `packet`.
     encoded: u64,
     flushed: u64,
+    started: Instant,
+    /// The time spent in `out`, which blocks while the link is busy.
+    waited: Duration,
     out: Output<'a>,
 }
 
@@ -77,6 +81,8 @@ impl<'a> Encoder<'a> {
             packet,
             encoded: 0,
             flushed: 0,
+            started: Instant::now(),
+            waited: Duration::ZERO,
             out,
         })
     }
@@ -141,8 +147,13 @@ impl<'a> Encoder<'a> {
         }
         let line = format!("{} {word}\n", self.packet.len());
         self.packet.splice(..0, line.into_bytes());
+        let writing = Instant::now();
         for piece in self.packet.chunks(WRITE_BYTES) {
             (self.out)(piece, self.encoded)?;
+        }
+        self.waited += writing.elapsed();
+        if let Some(compressor) = &mut self.compressor {
+            compressor.adapt(self.waited > self.started.elapsed() / 2)?;
         }
         self.packet.clear();
         self.flushed = self.encoded;

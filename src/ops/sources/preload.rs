@@ -1,27 +1,36 @@
 //! Hashes the files of directory sources in parallel, ahead of composition.
 
 use std::collections::HashSet;
-use std::convert::Infallible;
 use std::sync::PoisonError;
+use std::sync::atomic::{AtomicU64, Ordering};
 
+use camino::Utf8Path;
 use rayon::prelude::*;
 
 use super::{FsSources, HashedFile};
+use crate::compose::sources::SourceError;
 use crate::mesh::Loaded;
 use crate::state::sent::Fleet;
 use crate::store::{Change, Store, StoreError};
 use crate::types::Digest;
 
-/// The files read at once, which have at most 16 MiB in memory.
+/// The files read at once for storing, which have at most 16 MiB in memory.
 const BATCH_FILES: usize = 256;
 /// The new contents that a push keeps in memory before it stores them.
 const MAX_HELD_BYTES: u64 = 4 * 1024 * 1024;
+
+struct PreloadedFile<'a> {
+    path: &'a Utf8Path,
+    file: Result<HashedFile, SourceError>,
+    /// The digest, if the store keeps files of this size and lacks this one.
+    missing: Option<Digest>,
+}
 
 impl FsSources {
     /// Fills the cache. Files that the store already has are streamed if a machine needs them, so memory grows with the
     /// change and not with the tree.
     pub(crate) fn preload(&self, loaded: &Loaded, fleet: &Fleet) {
-        let Ok(()) = self.preload_with(loaded, fleet, |_| Ok::<_, Infallible>(()));
+        self.add_to_cache(self.hash_all(loaded, fleet, u64::MAX).0);
     }
 
     /// Like [`Self::preload`], but stores the contents of a large change at once, and then streams those files too.
@@ -32,66 +41,84 @@ impl FsSources {
         loaded: &Loaded,
         fleet: &Fleet,
     ) -> Result<(), StoreError> {
-        self.preload_with(loaded, fleet, |files| {
-            let held = files
-                .iter()
-                .map(|file| &file.source)
-                .filter(|file| file.bytes.is_some());
-            if held.map(|file| file.size).sum::<u64>() <= MAX_HELD_BYTES {
-                return Ok(());
-            }
-            let contents = (files.iter_mut()).filter_map(|file| {
-                Some(Change::Content(
-                    file.source.digest,
-                    file.source.bytes.take()?,
-                ))
-            });
-            store.commit(&contents.collect::<Vec<_>>())
-        })
+        let (mut files, missing_bytes) = self.hash_all(loaded, fleet, MAX_HELD_BYTES);
+        if missing_bytes > MAX_HELD_BYTES {
+            self.store_missing(store, &mut files)?;
+        }
+        self.add_to_cache(files);
+        Ok(())
     }
 
-    /// After each batch, passes the files whose content is in memory to `offload`, which may take it.
-    fn preload_with<E>(
+    /// Returns the files, and the total size of the missing ones. Up to `limit` bytes of those stay in memory.
+    fn hash_all<'a>(
         &self,
-        loaded: &Loaded,
+        loaded: &'a Loaded,
         fleet: &Fleet,
-        mut offload: impl FnMut(&mut [HashedFile]) -> Result<(), E>,
-    ) -> Result<(), E> {
+        limit: u64,
+    ) -> (Vec<PreloadedFile<'a>>, u64) {
         if loaded.directory_files.is_empty() {
-            return Ok(());
+            return (Vec::new(), 0);
         }
-        let stored = stored_contents(fleet);
-        let paths: Vec<_> = loaded.directory_files.iter().collect();
-        let (mut files, mut held) = (Vec::with_capacity(paths.len()), Vec::new());
-        let mut held_paths = Vec::new();
-        for batch in paths.chunks(BATCH_FILES) {
-            let read = batch.par_iter().map(|path| {
-                let file = self.read_file(path).map(|mut file| {
-                    file.source
-                        .bytes
-                        .take_if(|_| stored.contains(&file.source.digest));
-                    file
-                });
-                (path.as_str().to_owned(), file)
-            });
-            for (path, file) in read.collect::<Vec<_>>() {
-                match file {
-                    Ok(file) if file.source.bytes.is_some() => {
-                        held_paths.push(path);
-                        held.push(file);
-                    }
-                    file => files.push((path, file)),
+        let (stored, total) = (stored_contents(fleet), AtomicU64::new(0));
+        let mut paths: Vec<_> = loaded.directory_files.iter().collect();
+        // Neighbours share directory lookups and read-ahead.
+        paths.sort_unstable_by_key(|path| path.as_str());
+        let files = paths.into_par_iter().map(|path| {
+            let (mut file, mut missing) = (self.read_file(path), None);
+            if let Ok(HashedFile { source, .. }) = &mut file {
+                source.bytes.take_if(|_| stored.contains(&source.digest));
+                if source.bytes.is_some() {
+                    missing = Some(source.digest);
+                    let before = total.fetch_add(source.size, Ordering::Relaxed);
+                    source.bytes.take_if(|_| before > limit);
                 }
             }
-            offload(&mut held)?;
-            if held.iter().all(|file| file.source.bytes.is_none()) {
-                files.extend(held_paths.drain(..).zip(held.drain(..).map(Ok)));
+            PreloadedFile {
+                path,
+                file,
+                missing,
+            }
+        });
+        (files.collect(), total.into_inner())
+    }
+
+    /// Reads the missing files again, in the order of the store's keys. In any other order, each commit would rewrite
+    /// pages all over the database.
+    fn store_missing(
+        &self,
+        store: &mut dyn Store,
+        files: &mut [PreloadedFile<'_>],
+    ) -> Result<(), StoreError> {
+        let mut missing: Vec<_> = files.iter_mut().filter(|it| it.missing.is_some()).collect();
+        missing.sort_unstable_by_key(|it| it.missing);
+        let (mut changes, mut held) = (Vec::new(), 0);
+        for batch in missing.chunks_mut(BATCH_FILES) {
+            batch
+                .par_iter_mut()
+                .for_each(|it| it.file = self.read_file(it.path));
+            for HashedFile { source, .. } in batch.iter_mut().flat_map(|it| &mut it.file) {
+                if let Some(bytes) = source.bytes.take() {
+                    held += source.size;
+                    changes.push(Change::Content(source.digest, bytes));
+                }
+            }
+            if held > MAX_HELD_BYTES {
+                store.commit(&std::mem::take(&mut changes))?;
+                held = 0;
             }
         }
-        files.extend(held_paths.into_iter().zip(held.into_iter().map(Ok)));
+        match changes.is_empty() {
+            true => Ok(()),
+            false => store.commit(&changes),
+        }
+    }
+
+    fn add_to_cache(&self, files: Vec<PreloadedFile<'_>>) {
         let mut cache = self.cache.lock().unwrap_or_else(PoisonError::into_inner);
-        cache.files.extend(files);
-        Ok(())
+        let files = files.into_iter();
+        cache
+            .files
+            .extend(files.map(|it| (it.path.to_string(), it.file)));
     }
 }
 

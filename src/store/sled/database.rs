@@ -91,6 +91,25 @@ impl Database {
         }
     }
 
+    /// Adds up the sizes of the rows from the name `start`, until they exceed `limit`. Also returns the next name, if any.
+    pub fn measure(
+        &self,
+        start: &[u8],
+        limit: usize,
+    ) -> Result<(usize, Option<Vec<u8>>), StoreError> {
+        self.read(|sled| {
+            let mut bytes = 0;
+            for item in sled.range(start..) {
+                let (name, row) = item?;
+                if bytes > limit {
+                    return Ok((bytes, Some(name.to_vec())));
+                }
+                bytes += name.len() + row.len();
+            }
+            Ok((bytes, None))
+        })
+    }
+
     /// Applies the batch atomically and syncs it to disk.
     pub fn apply(&self, changed: WriteBatch) -> Result<(), StoreError> {
         let mut batch = ::sled::Batch::default();

@@ -28,6 +28,8 @@ const MAX_BACKOFF: Duration = Duration::from_millis(32);
 const COPY_BATCH_BYTES: usize = 8 * 1024 * 1024;
 /// A shorter log is quick to replay.
 const MIN_SNAPSHOT_BYTES: usize = 1024 * 1024;
+/// sled checks its cache limit only after thousands of accesses, so it keeps large rows in memory until it is closed.
+const MAX_RESIDENT_BYTES: usize = 12 * 1024 * 1024;
 
 /// An open database, until it is dropped.
 pub(super) struct Transaction {
@@ -198,9 +200,10 @@ impl Transaction {
         marker.write(dir)
     }
 
-    /// Whether the lock is still in place and no other process is waiting for it.
+    /// Whether memory is within its limit, the lock is still in place and no other process is waiting for it.
     pub fn is_reusable(&self) -> bool {
-        self.lock.is_held()
+        self.written_bytes.get() < MAX_RESIDENT_BYTES
+            && self.lock.is_held()
             && fs::File::open(self.dir.queue())
                 .is_ok_and(|queue| queue.try_lock().is_ok() && queue.unlock().is_ok())
     }
@@ -227,15 +230,21 @@ impl Transaction {
         }
     }
 
-    /// The sizes of the files and of the live rows, in bytes.
-    pub fn sizes(&self) -> Result<(u64, u64), StoreError> {
-        let mut live = 0_u64;
-        self.database.scan("", &mut |name, row| {
-            let bytes = name.len().saturating_add(row.len());
+    /// Measures the live rows, in bytes, and reopens the database between parts of them.
+    pub fn live_bytes(mut self) -> Result<(Self, u64), StoreError> {
+        let (mut live, mut next) = (0_u64, Some(Vec::new()));
+        while let Some(start) = next {
+            drop(self.database);
+            self.database = Database::open(&self.dir.database(), self.dir.path(), Access::Write)?;
+            let bytes;
+            (bytes, next) = self.database.measure(&start, MAX_RESIDENT_BYTES)?;
             live = live.saturating_add(u64::try_from(bytes).unwrap_or(u64::MAX));
-            Ok(())
-        })?;
-        Ok((self.disk_bytes()?, live))
+        }
+        (self.dir.set_modes()).map_err(StoreError::io(
+            "failed to set permissions in",
+            self.dir.path(),
+        ))?;
+        Ok((self, live))
     }
 
     pub fn disk_bytes(&self) -> Result<u64, StoreError> {

@@ -32,8 +32,9 @@ impl ContentLog {
     }
 
     /// Every content that a store with `commits` commits may have. `None` if `index` is outdated.
-    pub(super) fn complete(&self, index: &[u8], commits: u64) -> Option<Vec<Digest>> {
-        let (indexed_at, digests) = index.split_first_chunk()?;
+    pub(super) fn complete(&self, index: Option<&[u8]>, commits: u64) -> Option<Vec<Digest>> {
+        let new_store = 0_u64.to_be_bytes();
+        let (indexed_at, digests) = index.unwrap_or(&new_store).split_first_chunk()?;
         let (digests, rest) = digests.as_chunks();
         let expected = u64::from_be_bytes(*indexed_at).checked_add(self.commits)?;
         let digests = digests.iter().copied().map(Digest::from_bytes);

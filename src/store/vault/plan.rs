@@ -145,7 +145,9 @@ impl<'v, 'r> Plan<'v, 'r> {
             None if previous.is_some() => _ = self.changed.insert(name, None),
             None => {}
         }
-        Ok(previous.and_then(|index| self.log.complete(&index, commits)))
+        Ok(self
+            .log
+            .complete(previous.as_deref().map(Vec::as_slice), commits))
     }
 
     fn machine(&mut self, node: &NodeName, machine: &Machine) -> Result<(), StoreError> {
