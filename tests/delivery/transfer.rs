@@ -9,6 +9,7 @@ use rand::rngs::StdRng;
 use rand::{Rng as _, RngExt as _, SeedableRng as _};
 
 use crate::support::requirements::by_tier;
+use crate::support::site::until;
 use crate::support::{Bench, Seen};
 
 const MESH: &str = "[mesh]\nname = 'prod'\n[nodes.atlas]\ncourier = 'local'\nroot = 'machine'\n\
@@ -399,4 +400,49 @@ fn machines_that_share_frames_each_get_the_tree() {
     site.push("--all");
     let copy = site.bench.path("second/current/services/app/app");
     assert!(tree(&copy) == tree(&site.source()));
+}
+
+#[test]
+fn large_directory_is_deleted_after_the_result_or_by_the_next_push() {
+    let site = Site::new("gzip find", 0);
+    for index in 0..500 {
+        site.write(&format!("{}/{index}", "x".repeat(240)), b"");
+    }
+    let copies = || {
+        let entries = walkdir::WalkDir::new(site.bench.path("machine/releases"));
+        let entries = entries.into_iter().flatten();
+        entries.filter(|entry| entry.file_name() == "large").count()
+    };
+    let push = |version: &str| {
+        site.write("version", version.as_bytes());
+        site.push("atlas");
+    };
+    push("1");
+    push("2");
+    site.tool(
+        "rm",
+        "case $3 in */.old-*) exit 1 ;; esac; exec /bin/rm \"$@\"",
+    );
+    push("3");
+    assert_eq!(copies(), 3);
+    let rm = site.bench.path("bin/rm");
+    fs::remove_file(&rm).unwrap();
+    symlink("/bin/rm", rm).unwrap();
+    push("4");
+    until("the deletion", || (copies() == 2).then_some(()));
+}
+
+#[test]
+fn change_that_is_too_large_for_memory_can_be_rolled_back() {
+    let mut site = Site::new("gzip", 0);
+    for index in 0..250 {
+        let bytes = site.bytes(60_000);
+        site.write(&format!("new/{index}"), &bytes);
+    }
+    site.push("atlas");
+    let first = tree(&site.source());
+    fs::remove_dir_all(site.source().join("new")).unwrap();
+    site.push("atlas");
+    site.grid(&["rollback", "app"]).exits(0);
+    assert!(tree(&site.delivered()) == first);
 }

@@ -165,7 +165,35 @@ on_every_backend!(
     an_export_restores_the_store,
     an_invalid_export_changes_nothing,
     migration_works_both_ways,
+    collection_deletes_exactly_the_unused_contents,
 );
+
+fn collection_deletes_exactly_the_unused_contents(f: &Fixture) {
+    let digest = |number: u32| Digest::of(&number.to_be_bytes());
+    let add = |n: u32| Change::Content(digest(n), Arc::new(n.to_be_bytes().to_vec().into()));
+    // More contents than a store in a directory needs for an index.
+    let all: BTreeSet<Digest> = (0..400).map(digest).collect();
+    let collect = |store: &mut MeshStore, added: u32, kept: std::ops::Range<u32>| {
+        let kept: BTreeSet<Digest> = kept.map(digest).collect();
+        let changes = [add(added), Change::KeepContents(kept.clone())];
+        store.commit(&changes).unwrap();
+        assert!(store.contents(&all).unwrap().keys().eq(&kept), "{added}");
+    };
+    let mut store = f.writer();
+    store.commit(&Vec::from_iter((0..350).map(add))).unwrap();
+    collect(&mut store, 390, 10..350);
+    drop(store);
+    let mut store = f.writer();
+    store.commit(&[add(350), add(360)]).unwrap();
+    collect(&mut store, 391, 20..351);
+    // A process that ends without a collection.
+    store.commit(&[add(370)]).unwrap();
+    drop(store);
+    let mut store = f.writer();
+    collect(&mut store, 392, 30..351);
+    collect(&mut store, 393, 30..40);
+    collect(&mut store, 394, 31..40);
+}
 
 fn only_a_valid_commit_under_the_lock_writes(f: &Fixture) {
     assert!(matches!(f.reader().load(), Err(StoreError::Missing { .. })));

@@ -15,6 +15,7 @@ send() {
 	# A resend replaced another store's release, so the unchanged services still need verifying.
 	[ "$new" = "$old" ] || ! has_line "$request_replaces" "$request_token" || repair_release verified || refuse
 	report_set_aside
+	postpone_large_trash
 	finish applied
 }
 
@@ -104,6 +105,7 @@ finish() {
 	}
 	release_lock
 	say "end $status"
+	[ -z "$late_trash" ] || rm -rf -- "$late_trash" </dev/null >/dev/null
 	exit 0
 }
 refuse() {

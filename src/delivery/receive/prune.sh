@@ -116,7 +116,7 @@ strip_release() {
 	[ "$is_live_home" ] || return 0
 	for line in $active_services; do
 		line=${line#S"$tab"} && svc=${line%%"$tab"*}
-		! has_line "$trash" "$1/services/$svc" || empty_trash
+		! has_line "$trash" "$1/services/$svc" || { postpone_large_trash; empty_trash; }
 		exists "$1/services/$svc" || siblings=$siblings../../../current/services/$svc$nl
 	done
 	[ -z "$siblings" ] || ln -s -- $siblings "$1/services/"

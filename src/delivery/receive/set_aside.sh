@@ -85,26 +85,26 @@ print_listing() (
 	find_pinned
 	cd "$directory" && print_files ""
 )
-# Whether every entry of the selected directory is clearly older than its record, and has a name that a line can hold.
-# For a large release, GNU find tells that ten times faster than a listing. Without it, the answer is no.
-is_untouched() {
-	local time found
+# Runs find on the selected directory. The arguments follow a test for entries that are not clearly older than its record,
+# or have a name that a line cannot hold. For a large release that is ten times faster than a listing. Needs GNU find.
+find_touched() {
+	local time
 	[ "$request_indexed" ] && time=$(LC_ALL=C find "$record.time" -printf %T@) || return 1
 	# The time has ten decimals, and -newermt needs the nanosecond before it.
 	case $time in [1-9]*.??????????) time=${time%?} && time=$((${time%.*}${time#*.} - 1)) ;; *) return 1 ;; esac
-	found=$(cd "$directory" && LC_ALL=C find . \( -newermt "@${time%?????????}.${time#"${time%?????????}"}" -o -name "*$nl*" \) -print -quit) &&
-		[ -z "$found" ]
+	(cd "$directory" && LC_ALL=C find . \( -newermt "@${time%?????????}.${time#"${time%?????????}"}" -o -name "*$nl*" \) "$@")
+}
+is_untouched() {
+	local found
+	[ "$request_indexed" ] && found=$(find_touched -print -quit) && [ -z "$found" ]
 }
 # Records the files of the selected directory as deployed. Without room for the names, only the time is known.
 record_files() {
 	local pinned=""
 	[ -z "$request_indexed" ] || find_pinned
 	umask 077
-	if [ -z "$pinned" ] && is_untouched; then
-		(cd "$directory" && find . -type f ! -newer "$record.time" ! -path "*$nl*" -printf "=%P\n")
-	else
-		print_listing /dev/null
-	fi >"$record.files" || rm -f "$record.files"
+	{ [ -z "$pinned" ] && find_touched -exec false {} + -o -type f -printf "=%P\n" >"$record.files"; } ||
+		print_listing /dev/null >"$record.files" || rm -f "$record.files"
 	umask 022
 }
 record_deployed_state() { true >"$record.time" && record_files; }

@@ -49,3 +49,23 @@ pub(super) fn encode(kept: &BTreeSet<Digest>, commits: u64) -> Option<Vec<u8>> {
     (kept.len() >= MIN_INDEXED_CONTENTS)
         .then(|| commits.to_be_bytes().into_iter().chain(digests).collect())
 }
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+
+    #[test]
+    fn index_is_used_only_if_every_later_commit_is_logged() {
+        let kept: BTreeSet<_> = (0..=255).map(|byte| Digest::of(&[byte])).collect();
+        let index = encode(&kept, 7).unwrap();
+        let (mut log, added) = (ContentLog::default(), Digest::of(b""));
+        log.record(&[Change::Content(added, Arc::default())]);
+        let all = Vec::from_iter(kept.into_iter().chain([added]));
+        assert_eq!(log.complete(Some(&index), 8), Some(all));
+        assert_eq!(log.complete(Some(&index), 9), None);
+        assert_eq!(log.complete(None, 1), Some(vec![added]));
+        assert_eq!(log.complete(None, 8), None);
+    }
+}
