@@ -105,7 +105,7 @@ finish() {
 	}
 	release_lock
 	say "end $status"
-	[ -z "$late_trash" ] || rm -rf -- "$late_trash" </dev/null >/dev/null
+	[ -z "$late_trash" ] || rm -rf -- "$late_trash"
 	exit 0
 }
 refuse() {
