@@ -10,7 +10,7 @@ use flate2::{Compression, Crc};
 use crate::types::Digest;
 
 const ZSTD_LEVEL: i32 = 3;
-/// Saves 6% on source code for three times the CPU time.
+/// Saves about 4% on the tree of an application, for more CPU time.
 const SLOW_LINK_ZSTD_LEVEL: i32 = 6;
 const GZIP_LEVEL: u32 = 4;
 /// The magic number, no optional fields, and a window of 128 KiB (RFC 8878).
