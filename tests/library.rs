@@ -8,8 +8,12 @@ use grid::Push;
 use grid::cli::exit::Exit;
 use grid::cli::sources::FsSources;
 use grid::compose::sources::Sources as _;
-use grid::push::{Event, Verdict};
-use grid::store::IdentityError;
+use grid::delivery::{
+    CourierSettings, Couriers, DeliveryEvent, Dispatch, Gate, QueryRequest, SendRequest,
+};
+use grid::push::{DryRunDispatch, Event, Named, Ports, Problem, PushOptions, Report, Verdict};
+use grid::store::{IdentityError, MemoryStore, SystemRandom};
+use grid::types::{Era, NodeName, StoreId};
 
 use crate::support::Bench;
 
@@ -79,4 +83,99 @@ fn sources_for_a_declaration_carry_all_its_settings() {
     assert!(Arc::ptr_eq(&sources.policies(), &loaded.policies));
     assert!(Arc::ptr_eq(&sources.variables(), &loaded.variables()));
     assert!(Arc::ptr_eq(&sources.extensions(), &loaded.extensions()));
+}
+
+/// Pushes as a caller that supplies its own ports.
+fn push_through(bench: &Bench, couriers: &mut dyn Dispatch) -> Report {
+    let mesh = grid::mesh::load(&path(bench, ".")).unwrap().mesh;
+    let no_identity = Box::new(|| Err(IdentityError::NoHome));
+    let sources = Arc::new(FsSources::new(
+        path(bench, "."),
+        mesh.secrets.clone(),
+        no_identity,
+    ));
+    let mut store = MemoryStore::new(StoreId([1; 8]), Era(1));
+    let mut push = |named| {
+        let options = PushOptions {
+            named,
+            max_rounds: None,
+            max_failures: None,
+            take_over: false,
+            sender: "test".into(),
+            today: jiff::civil::date(2026, 1, 1),
+        };
+        let ports = Ports {
+            store: &mut store,
+            couriers,
+            sources: sources.clone(),
+            chance: &mut SystemRandom,
+            gate: Gate::default(),
+            hear: &mut |_| {},
+        };
+        grid::push::push(&mesh, &options, ports).unwrap()
+    };
+    // The second push verifies, which may need a drain.
+    push(Named::Behind);
+    push(Named::Nodes(mesh.nodes.keys().cloned().collect()))
+}
+
+fn couriers(bench: &Bench) -> Couriers {
+    Couriers::new(CourierSettings::new(path(bench, ".")))
+}
+
+#[test]
+fn plain_sources_apply_the_declared_settings_unless_they_depend_on_the_environment() {
+    let bench = bench();
+    bench.edit("rollout =", "persist = ['media/']\nrollout =");
+    bench.file("env/staging.toml", "[services.app]\npersist = ['uploads/']");
+    let report = push_through(&bench, &mut couriers(&bench));
+    let Some(Problem::Uncomposable(error)) = report.failed.values().next() else {
+        panic!("{report:?}")
+    };
+    assert!(error.remedy().contains("FsSources::for_declaration"));
+    assert!(!bench.path("a/current").exists());
+
+    let bench = self::bench();
+bench.edit("rollout =", "persist = ['media/']\nrollout =");
+bench.file("env/staging.toml", "[mesh]\nname = 'staging'");
+    assert_eq!(
+        push_through(&bench, &mut couriers(&bench)).verdict(),
+        Verdict::Done
+    );
+    assert!(bench.path("a/current/services/app/media").is_symlink());
+    assert_eq!(bench.read("b/current/services/app/greeting"), "hello");
+    assert_eq!(bench.read("log"), "migrated\n");
+}
+
+#[test]
+fn a_dispatcher_that_cannot_drain_fails_the_machine_except_in_a_dry_run() {
+    struct Wrapper<D>(D);
+    impl<D: Dispatch> Dispatch for Wrapper<D> {
+        fn send(
+            &mut self,
+            requests: Vec<SendRequest>,
+            on_event: &mut dyn FnMut(&NodeName, DeliveryEvent),
+        ) {
+            self.0.send(requests, on_event);
+        }
+        fn ask(
+            &mut self,
+            queries: Vec<QueryRequest>,
+            on_event: &mut dyn FnMut(&NodeName, DeliveryEvent),
+        ) {
+            self.0.ask(queries, on_event);
+        }
+    }
+    let bench = bench();
+    let drain = "drain = { via = 'proxy', disable = ['true'], enable = ['true'] }\n[services.proxy]\nnode = 'a'";
+    bench.edit("rollout = { waves = [1] }", drain);
+    assert_eq!(
+        push_through(&bench, &mut Wrapper(DryRunDispatch)).verdict(),
+        Verdict::Done
+    );
+    let report = push_through(&bench, &mut Wrapper(couriers(&bench)));
+    let Some(Problem::Refused(failure)) = report.failed.get("b") else {
+        panic!("{report:?}")
+    };
+    assert!(failure.cause.contains("Dispatch::couriers"));
 }

@@ -98,6 +98,12 @@ impl Composer {
         }
     }
 
+    pub(crate) fn has_rollout(&self, name: &ServiceName) -> bool {
+        self.policies
+            .get(name)
+            .is_some_and(|policy| !policy.waves.is_empty())
+    }
+
     /// Composes one machine.
     ///
     /// # Errors

@@ -116,7 +116,7 @@ pub enum DeliveryEvent {
 /// at most a `Lull`. A `Settled` is soon followed by a `Lull` or by the end of the call.
 pub trait Dispatch {
     /// The couriers that reach real machines. If the declaration has `drain` or `assets`, a push sends through these
-    /// directly. With the default, it ignores both keys.
+    /// directly. With the default, a machine that needs either fails, except in a dry run.
     fn couriers(&self) -> Option<&super::Couriers> {
         None
     }

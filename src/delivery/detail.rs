@@ -4,24 +4,45 @@
 //! cause, such as ` [grid:timeout]`, which [`Failure::message`] removes.
 
 use super::receipt::{FailedStep, Failure, failure};
+use crate::state::steps::{DeployStep, Phase};
 use crate::types::ServiceName;
-
-/// The receiver's steps that [`FailedStep`] lacks, each with the nearest released step.
-const STEPS: [(&str, FailedStep); 4] = [
-    ("setup", FailedStep::Test),
-    ("build", FailedStep::Test),
-    ("persist", FailedStep::Install),
-    ("sync", FailedStep::Switch),
-];
 
 const TAG_START: &str = " [grid:";
 const TIMEOUT: &str = "timeout";
 const PARTIAL: &str = "partial";
 
-/// The released step that stands for the receiver's step `name`.
+/// The released step with the receiver's name `name`.
+pub(super) fn released_step(name: &str) -> Option<FailedStep> {
+    Some(match name {
+        "start" => FailedStep::Start,
+        "lock" => FailedStep::Lock,
+        "unpack" => FailedStep::Unpack,
+        "verify" => FailedStep::Verify,
+        "test" => FailedStep::Test,
+        "migrate" => FailedStep::Migrate,
+        "switch" => FailedStep::Switch,
+        "install" => FailedStep::Install,
+        "load" => FailedStep::Load,
+        "apply" => FailedStep::Apply,
+        "check" => FailedStep::Check,
+        "remove" => FailedStep::Remove,
+        _ => return None,
+    })
+}
+
+/// The released step that stands for the receiver's step `name`, if [`FailedStep`] lacks it.
 pub(super) fn nearest_step(name: &str) -> Option<FailedStep> {
-    let known = STEPS.iter().find(|(known, _)| *known == name);
-    known.map(|(_, step)| *step)
+    match (
+        name,
+        DeployStep::named(name).filter(|_| released_step(name).is_none()),
+    ) {
+        ("persist", _) => Some(FailedStep::Install),
+        ("sync", _) => Some(FailedStep::Switch),
+        (_, step) => step.map(|step| match step.phase {
+            Phase::Prepare => FailedStep::Test,
+            Phase::Activate => FailedStep::Apply,
+        }),
+    }
 }
 
 /// Splits a cause into its message and its details.

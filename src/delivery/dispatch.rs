@@ -67,10 +67,6 @@ impl Couriers {
         self
     }
 
-    pub(crate) fn activation_hook(&self) -> Option<Arc<dyn super::ActivationHook>> {
-        self.0.activation.clone()
-    }
-
     /// Looks up the duration of a machine's latest send, without its wait in the queue, also while sends are running.
     pub(crate) fn send_times(&self) -> impl Fn(&NodeName) -> Option<Duration> + use<> {
         let times = self.0.times.clone();

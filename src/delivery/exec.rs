@@ -19,7 +19,7 @@ use super::receipt::{FailedStep, Failure, failure};
 use super::remote::disconnected;
 use super::script::{Launch, READY};
 use super::worker::Worker;
-use crate::types::shell::quote;
+use crate::types::shell::ShellScript;
 use crate::types::{Command, NodeName, ServiceName};
 
 /// Longer lines are truncated. Splitting them could hide a secret from redaction.
@@ -150,13 +150,17 @@ impl Job<'_, '_> {
             (None, Some(_)) => ("run_with_input", request.command.to_shell()),
             (None, None) => ("run", request.command.to_shell()),
         };
-        format!(
-            "mark={mark} limit={} root={} service={}\n{}{function} {words}",
-            request.timeout.as_secs().max(1),
-            quote(self.target.node.root.as_str()),
-            quote(request.service.as_ref().map_or("", ServiceName::as_str)),
-            include_str!("exec.sh"),
-        )
+        let mut script = ShellScript::default();
+        script
+            .set("mark", mark)
+            .set("limit", &request.timeout.as_secs().max(1).to_string())
+            .set("root", self.target.node.root.as_str())
+            .set(
+                "service",
+                request.service.as_ref().map_or("", ServiceName::as_str),
+            )
+            .include(include_str!("exec.sh"));
+        script.line(format!("{function} {words}")).finish()
     }
 
     fn stream(&mut self, link: &mut dyn Link, emit: &dyn Fn(ExecEvent)) -> Result<u8, Failure> {

@@ -8,6 +8,7 @@ use std::sync::{LazyLock, OnceLock};
 
 use super::compression::{Codec, Compressor};
 use crate::mesh::Become;
+use crate::types::shell::ShellScript;
 
 /// The longest command, in bytes, quoting included: libssh2 sends it in one packet.
 pub(super) const MAX_COMMAND_BYTES: usize = 30_000;
@@ -63,12 +64,8 @@ const RECEIVER: &[&str] = &[
 
 /// The receiver, without comments and indentation.
 fn receive_script() -> &'static str {
-    static STRIPPED: LazyLock<String> = LazyLock::new(|| {
-        let lines = RECEIVER.iter().flat_map(|file| file.lines());
-        let lines = lines.map(str::trim_start);
-        let code = lines.filter(|line| !line.is_empty() && !line.starts_with('#'));
-        code.collect::<Vec<_>>().join("\n")
-    });
+    static STRIPPED: LazyLock<String> =
+        LazyLock::new(|| ShellScript::default().include(&RECEIVER.concat()).finish());
     &STRIPPED
 }
 

@@ -21,7 +21,8 @@ use super::{
     Account, Binding, Connection, Endpoint, Entry, GrantList, KindError, Owner, ProviderKind,
     Script, Templates,
 };
-use crate::types::{Command, Digest, Secret, SecretName, shell};
+use crate::types::shell::ShellScript;
+use crate::types::{Command, Digest, Secret, SecretName};
 
 /// A server that is administered through its command-line client.
 pub(super) trait DatabaseKind {
@@ -99,15 +100,14 @@ fn script<K: DatabaseKind>(kind: &K, owner: Owner<'_>, to: &Connection, mode: &s
         ("ca", to.ca.clone().unwrap_or_default()),
     ];
     variables.extend(kind.script_variables(owner, to));
-    let assignments: String = variables
-        .iter()
-        .map(|(name, value)| format!("{name}={}\n", shell::quote(value)))
-        .collect();
-    let prelude = include_str!("database/prelude.sh");
-    Script(format!(
-        "{assignments}set -- {client}\n{prelude}{}",
-        K::SCRIPT
-    ))
+    let mut script = ShellScript::default();
+    for (name, value) in &variables {
+        script.set(name, value);
+    }
+    script
+        .line(format!("set -- {client}"))
+        .text(include_str!("database/prelude.sh"));
+    Script(script.text(K::SCRIPT).finish())
 }
 
 fn grant_list(owner: Owner<'_>, rows: &str) -> GrantList {

@@ -1,7 +1,7 @@
 //! Provider kinds. A kind renders the grant list, the shell scripts that load and check the list, and the consumer's
 //! binding. No kind does I/O.
 //!
-//! To add a kind, add a module and one line to the `kinds!` invocation in this file.
+//! The list of kinds is closed, because callers match on [`Provider`] and [`Wants`]. docs/architecture.md has the alternative.
 
 #[cfg(test)]
 mod contract_tests;

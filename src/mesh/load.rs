@@ -280,6 +280,7 @@ fn load_all(
         environment: environment.cloned(),
         variables: Arc::new(variables),
         extensions: Arc::new(Extensions {
+            ambiguous: BTreeSet::new(),
             trims_blocks: settings.trims_blocks,
             services: drafts
                 .iter_mut()

@@ -5,6 +5,7 @@
 //! not inherit `$GRID_IDENTITY`.
 
 mod age_header;
+mod declared;
 mod preload;
 pub(crate) mod privacy;
 mod secret;
@@ -19,6 +20,7 @@ pub(crate) use age_header::EncryptionProblem;
 use camino::{Utf8Path, Utf8PathBuf};
 use zeroize::Zeroizing;
 
+use self::declared::DeclaredSettings;
 use crate::compose::render::MAX_STORED_BYTES;
 use crate::compose::sources::{SourceError, SourceFile, Sources, escapes_directory};
 use crate::mesh::{DeployPolicies, Extensions, Loaded, SecretSource, Variables};
@@ -26,6 +28,7 @@ use crate::state::chunk_list;
 use crate::store::{Identity, IdentityError};
 use crate::template::header::ANSIBLE_DEFAULTS;
 use crate::types::{Digest, Secret, SecretName};
+use std::sync::OnceLock;
 
 const MAX_TEMPLATE_BYTES: u64 = 4 * 1024 * 1024;
 
@@ -45,9 +48,11 @@ pub struct FsSources {
     /// The public keys of the store's recipients.
     sealed_for: Vec<String>,
     on_stderr: StderrHandler,
-    variables: Arc<Variables>,
-    policies: Arc<DeployPolicies>,
-    extensions: Arc<Extensions>,
+    variables: Option<Arc<Variables>>,
+    policies: Option<Arc<DeployPolicies>>,
+    extensions: Option<Arc<Extensions>>,
+    /// Stands in for the settings that the caller did not supply.
+    declared: OnceLock<DeclaredSettings>,
     cache: Mutex<Cache>,
 }
 
@@ -84,13 +89,13 @@ impl FsSources {
 
     /// Adopts every setting that a [`Mesh`](crate::mesh::Mesh) lacks.
     pub(crate) fn with_settings_of(mut self, loaded: &Loaded) -> Self {
-        self.extensions = loaded.extensions();
+        self.extensions = Some(loaded.extensions());
         self.with_variables(loaded.variables())
             .with_policies(Arc::clone(&loaded.policies))
     }
 
-    /// The files and secrets in `directory`, without variables, `rollout`, `migrate`, `persist` or later keys. Prefer
-    /// [`FsSources::for_declaration`].
+    /// The files and secrets in `directory`. The settings that a [`Mesh`](crate::mesh::Mesh) lacks are read from the
+    /// declaration there. A service whose settings depend on the environment needs [`FsSources::for_declaration`].
     #[must_use]
     pub fn new(
         directory: Utf8PathBuf,
@@ -104,24 +109,30 @@ impl FsSources {
             identity_hint: |_| None,
             sealed_for: Vec::new(),
             on_stderr: Arc::new(|_, _| ()),
-            variables: Arc::default(),
-            policies: Arc::default(),
-            extensions: Arc::default(),
+            variables: None,
+            policies: None,
+            extensions: None,
+            declared: OnceLock::new(),
             cache: Mutex::new(Cache::default()),
         }
+    }
+
+    fn declared(&self) -> &DeclaredSettings {
+        self.declared
+            .get_or_init(|| DeclaredSettings::read(&self.directory))
     }
 
     /// Sets the `rollout` and `migrate` settings of the services.
     #[must_use]
     pub fn with_policies(mut self, policies: Arc<DeployPolicies>) -> Self {
-        self.policies = policies;
+        self.policies = Some(policies);
         self
     }
 
     /// Sets the variables for templates.
     #[must_use]
     pub fn with_variables(mut self, variables: Arc<Variables>) -> Self {
-        self.variables = variables;
+        self.variables = Some(variables);
         self
     }
 
@@ -188,7 +199,7 @@ impl FsSources {
 
     fn read_template(&self, path: &Utf8Path) -> Result<String, SourceError> {
         let mut bytes = self.read_at_most(path, MAX_TEMPLATE_BYTES)?;
-        if self.extensions.trims_blocks {
+        if self.extensions().trims_blocks {
             bytes.extend(ANSIBLE_DEFAULTS.as_bytes());
         }
         String::from_utf8(bytes.to_vec()).map_err(|_| SourceError {
@@ -297,15 +308,27 @@ impl Sources for FsSources {
     }
 
     fn variables(&self) -> Arc<Variables> {
-        Arc::clone(&self.variables)
+        Arc::clone(
+            self.variables
+                .as_ref()
+                .unwrap_or_else(|| &self.declared().variables),
+        )
     }
 
     fn policies(&self) -> Arc<DeployPolicies> {
-        Arc::clone(&self.policies)
+        Arc::clone(
+            self.policies
+                .as_ref()
+                .unwrap_or_else(|| &self.declared().policies),
+        )
     }
 
     fn extensions(&self) -> Arc<Extensions> {
-        Arc::clone(&self.extensions)
+        Arc::clone(
+            self.extensions
+                .as_ref()
+                .unwrap_or_else(|| &self.declared().extensions),
+        )
     }
 
     fn told_secrets(&self) -> Vec<Secret> {

@@ -1,17 +1,22 @@
-//! Caches the survey until the state changes, since surveying dominates a push's CPU time.
+//! Caches the schedule and the survey until the state changes, since surveying dominates a push's CPU time.
 
+use std::cell::OnceCell;
 use std::ops::Deref;
 use std::sync::Arc;
 
-use super::behind::Survey;
+use super::behind::{Survey, survey};
+use crate::compose::schedule::Schedule;
+use crate::compose::{Composer, World};
+use crate::mesh::Mesh;
 use crate::state::drains::OpenDrains;
 use crate::store::State;
 
-/// The state and its cached survey. All changes go through [`CachedState::edit`].
+/// All changes go through [`CachedState::edit`].
 pub(super) struct CachedState {
     state: State,
-    survey: Option<Arc<Survey>>,
-    /// Whether the push's schedule was computed from this state.
+    survey: OnceCell<Arc<Survey>>,
+    pub schedule: Schedule,
+    /// Whether the schedule was computed from this state.
     pub is_scheduled: bool,
 }
 
@@ -19,14 +24,15 @@ impl CachedState {
     pub fn of(state: State) -> Self {
         Self {
             state,
-            survey: None,
+            survey: OnceCell::new(),
+            schedule: Schedule::default(),
             is_scheduled: false,
         }
     }
 
     /// Borrows the state mutably and invalidates the survey and the schedule.
     pub fn edit(&mut self) -> &mut State {
-        self.survey = None;
+        self.survey.take();
         self.is_scheduled = false;
         &mut self.state
     }
@@ -36,11 +42,13 @@ impl CachedState {
         &mut self.state.deployments.drains
     }
 
-    /// Returns the cached survey, computing it if needed.
-    pub fn survey(&mut self, compute: impl FnOnce(&State) -> Survey) -> Arc<Survey> {
-        let state = &self.state;
-        let survey = self.survey.get_or_insert_with(|| Arc::new(compute(state)));
-        Arc::clone(survey)
+    pub fn scheduled_world<'a>(&'a self, mesh: &'a Mesh) -> World<'a> {
+        self.state.world(mesh).with_schedule(&self.schedule)
+    }
+
+    pub fn survey(&self, mesh: &Mesh, composer: &Composer) -> Arc<Survey> {
+        let compute = || Arc::new(survey(composer, &self.scheduled_world(mesh)));
+        Arc::clone(self.survey.get_or_init(compute))
     }
 }
 

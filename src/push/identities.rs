@@ -69,7 +69,7 @@ impl Run<'_> {
                 continue;
             };
             if need != Need::GoesOn {
-                self.minted = self.minted.saturating_add(1);
+                self.progress.minted = self.progress.minted.saturating_add(1);
             }
             (self.emit)(Event::MintedIdentity { site, number, need });
         }

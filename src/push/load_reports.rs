@@ -50,7 +50,7 @@ pub(super) struct LoadReports {
     notes: Vec<String>,
     shown: usize,
     /// The partial loads of the last send, if its release is active.
-    failure: Option<Failure>,
+    pub failure: Option<Failure>,
 }
 
 impl LoadReports {
@@ -140,7 +140,7 @@ impl Run<'_> {
         mut outcome: Outcome,
         record: fn(&mut Self, &NodeName, &SendRequest, Outcome),
     ) {
-        let reports = self.load_reports.entry(node.clone()).or_default();
+        let reports = self.progress.load_reports.entry(node.clone()).or_default();
         let mut partial = std::mem::take(&mut reports.loads);
         partial.retain(|_, load| load.is_partial());
         reports.annotate(&mut outcome, &partial);
@@ -211,29 +211,13 @@ impl Run<'_> {
         load.all_failed || username().is_none_or(|name| load.failed_users.contains(&name))
     }
 
-    /// Whether `node` is behind only because of a partial load in this push, which another send would repeat.
-    pub(super) fn is_stalled(&self, node: &NodeName) -> bool {
-        if self
-            .load_reports
-            .get(node)
-            .is_none_or(|reports| reports.failure.is_none())
-        {
-            return false;
-        }
-        let sent = self
-            .state
-            .fleet
-            .get(node)
-            .and_then(|machine| machine.sent.as_ref());
-        let composed = self.composer.release(&self.world(), node).ok();
-        sent.zip(composed)
-            .is_some_and(|(sent, (release, _))| sent.manifest.digest() == release.digest())
-    }
-
     /// Fails the machines whose last send left a list partly loaded.
     pub(super) fn fail_partial_loads(&mut self) {
-        for (node, reports) in std::mem::take(&mut self.load_reports) {
-            if let Some(failure) = reports.failure.filter(|_| !self.failed.contains_key(&node)) {
+        for (node, reports) in std::mem::take(&mut self.progress.load_reports) {
+            if let Some(failure) = reports
+                .failure
+                .filter(|_| !self.progress.failed.contains_key(&node))
+            {
                 self.fail(&node, Problem::Unwell(failure));
             }
         }

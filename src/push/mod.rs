@@ -13,9 +13,12 @@ mod fence;
 mod held_credentials;
 mod identities;
 mod load_reports;
+mod mint;
 mod open_accounts;
 mod outcome;
 pub(crate) mod plan;
+mod planner;
+mod progress;
 mod provider_files;
 mod recovery;
 mod report;
@@ -23,10 +26,12 @@ mod restarts;
 mod rollback;
 mod rollout_status;
 mod rollouts;
-mod round;
 mod run;
-mod scheduling;
+mod send;
 mod settle;
+#[cfg(test)]
+#[path = "../../tests/push/simulation/traffic.rs"]
+mod simulation;
 mod superseded;
 mod traffic;
 mod verify;
@@ -53,11 +58,13 @@ pub use versions::retained_contents;
 
 pub use crate::compose::rules::rollouts::LeaderState;
 use crate::compose::sources::Sources;
+use crate::delivery::traffic::Machines;
 use crate::delivery::{Dispatch, Gate};
 use crate::mesh::Mesh;
 use crate::provision::certificate::CertificateError;
 use crate::store::{Store, StoreError};
 use crate::types::{NodeName, RandomSource};
+pub(crate) use planner::Batch;
 use run::Run;
 
 /// The targets of a push.
@@ -84,6 +91,21 @@ pub struct PushOptions {
     pub sender: String,
     /// The date used for the expiry of holds and certificates.
     pub today: jiff::civil::Date,
+}
+
+impl PushOptions {
+    fn names(&self, node: &NodeName) -> bool {
+        matches!(&self.named, Named::Nodes(named) if named.contains(node))
+    }
+
+    /// Whether `node` is named, or the push targets all machines that are behind.
+    fn requests(&self, node: &NodeName) -> bool {
+        self.names(node) || self.named == Named::Behind
+    }
+
+    fn takes_over(&self, node: &NodeName) -> bool {
+        self.take_over && self.requests(node)
+    }
 }
 
 /// The options of a push that concern rollouts and rollbacks.
@@ -152,65 +174,37 @@ pub fn push_with(
     deploy: DeployOptions,
     ports: Ports<'_>,
 ) -> Result<Report, PushError> {
-    push_with_notes(mesh, options, deploy, ports, &|_| {})
+    push_with_hooks(mesh, options, deploy, ports, Hooks::default())
 }
 
-/// Like [`push_with`], and passes to `note` the findings of a take-over and of drains, and at the end the accounts left open.
-pub(crate) fn push_with_notes(
+/// The parts of a push that only the crate can observe or replace.
+#[derive(Default)]
+pub(crate) struct Hooks<'a> {
+    /// Receives the findings of a take-over and of drains, and at the end the accounts left open.
+    pub note: Option<&'a dyn Fn(String)>,
+    /// Receives each batch before it runs.
+    pub on_batch: Option<&'a dyn Fn(&Batch)>,
+    /// Default: those that the couriers reach.
+    pub machines: Option<Arc<dyn Machines>>,
+}
+
+pub(crate) fn push_with_hooks(
     mesh: &Mesh,
     options: &PushOptions,
     deploy: DeployOptions,
     ports: Ports<'_>,
-    note: &dyn Fn(&dyn std::fmt::Display),
+    hooks: Hooks<'_>,
 ) -> Result<Report, PushError> {
-    let (mut run, couriers) = Run::begin(mesh, options, deploy, ports)?;
+    let (mut run, couriers) = Run::begin(mesh, options, deploy, ports, hooks)?;
     run.mint_secrets()?;
-    run.settle(couriers, &|found| note(found))?;
-    run.end_open_drains(couriers, false)?;
+    run.settle(couriers)?;
+    run.end_open_drains(false)?;
     run.mint_identities()?;
     run.start_rollouts()?;
-    let mut targets = run.first_targets();
-    let mut rounds_left = run.max_flush_rounds();
-    loop {
-        run.traffic.notes.drain(..).for_each(|text| note(&text));
-        if run.is_stopped() {
-            targets.clear();
-            break;
-        }
-        run.mint_for(&targets)?;
-        run.postpone(&mut targets);
-        let requests = run.compose(&targets)?;
-        run.send(requests, couriers)?;
-        run.mint_identities()?; // a new authority issues once all have acknowledged it
-        targets = run.next_targets()?;
-        if targets.is_empty() && !run.is_stopped() {
-            run.verify_named(couriers)?;
-            targets = run.next_targets()?; // a machine found empty is now behind
-        }
-        // Every wave updates or fails a machine, so waves need no limit.
-        let mut cost = usize::from(!targets.iter().any(|node| run.schedule.is_in_wave(node)));
-        if std::mem::take(&mut run.has_released) {
-            // The released service may be the first of a chain of consumers.
-            (cost, rounds_left) = (0, run.max_flush_rounds());
-        }
-        if targets.is_empty() || rounds_left < cost || run.is_stopped() {
-            break;
-        }
-        rounds_left -= cost;
-        run.next_round();
-    }
-    run.verify_named(couriers)?;
+    let left = run.execute(couriers)?;
     run.fail_partial_loads();
-    run.end_open_drains(couriers, true)?;
-    run.traffic.notes.drain(..).for_each(|text| note(&text));
-    let world = run.world();
-    for node in run.state.fleet.keys() {
-        for accounts in open_accounts::open_accounts(&world, node) {
-            note(&accounts);
-        }
-    }
-    drop(world);
-    run.finish(&targets)
+    run.end_open_drains(true)?;
+    run.finish(&left)
 }
 
 // Paths released in 0.1.0.

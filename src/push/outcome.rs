@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::event::Event;
 use super::report::Problem;
+use super::restarts::restarted_services;
 use super::run::Run;
 use crate::compose::rules::provider_handover::{closes, may_be_shared};
 use crate::delivery::{Outcome, SendRequest, SkippedServices, skipped_services};
@@ -23,13 +24,20 @@ impl Run<'_> {
             self.reload_elsewhere(node, &bundle.manifest, &bundle.goes_on);
         }
         if let Some(base) = &request.base
+            && base
+                .services
+                .keys()
+                .any(|name| self.composer.has_rollout(name))
             && !matches!(
                 outcome,
                 Outcome::KeptBack | Outcome::Fenced { held: None, .. }
             )
         {
-            let has_failed = !matches!(outcome, Outcome::Applied(_));
-            self.record_restarts(base, &request.bundle.manifest, has_failed);
+            for name in restarted_services(base, &request.bundle.manifest) {
+                let progress = self.progress.service(&name);
+                progress.restarted.insert(node.clone());
+                progress.has_failed_restart |= !matches!(outcome, Outcome::Applied(_));
+            }
         }
         let external_consumer_notes = self.external_consumer_notes(node, &request.bundle);
         self.unrecorded.insert(node.clone());
@@ -46,12 +54,12 @@ impl Run<'_> {
                     left.unverified.contains(service) || left.untouched.contains(service)
                 });
                 machine.unwell = failed_checks;
-                self.sent.insert(node.clone());
+                self.progress.sent.insert(node.clone());
                 self.leave_unverified(node, left.unverified);
                 self.drop_replaced_locations(node, replaced);
                 (self.emit)(Event::Sent {
                     node: node.clone(),
-                    round: self.round,
+                    round: self.progress.round_number(),
                     applied,
                 });
                 None
@@ -74,7 +82,7 @@ impl Run<'_> {
                 Some(Problem::RolledBack { failure, lists })
             }
             Outcome::Uncertain(failure) => Some(Problem::Uncertain(failure)),
-            Outcome::Fenced { held: None, .. } if self.emptied.insert(node.clone()) => {
+            Outcome::Fenced { held: None, .. } if self.progress.emptied.insert(node.clone()) => {
                 // No token means that the machine was wiped, not taken by another store. Resend everything.
                 *machine = emptied(machine, request);
                 (self.emit)(Event::Emptied { node: node.clone() });

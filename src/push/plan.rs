@@ -1,23 +1,27 @@
-//! Describes the sends of a push, by recording the requests of a dry run.
+//! Describes the sends of a push, as its planner returns them.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
-use super::DryRunDispatch;
 use super::diff::{Account, accounts};
+use super::planner::{Batch, Send};
 use super::restarts::restarted_services;
-use super::traffic::drainable;
-use crate::delivery::{DeliveryEvent, Dispatch, QueryRequest, SendRequest, applied_services};
-use crate::mesh::{Extensions, Mesh};
+use crate::delivery::applied_services;
+use crate::delivery::skippable_steps;
 use crate::state::manifest::{FileEntry, Grants, Manifest};
-use crate::state::sent::Fleet;
 use crate::types::{NodeName, ServiceName};
+
+pub(crate) use super::planner::Deferral;
 
 /// One send to a machine.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
 pub(crate) struct PlannedSend {
     /// The machine.
     pub node: NodeName,
+    /// The position in the round, counted from 0. The sends of one batch run in parallel.
+    pub batch: usize,
+    /// The steps that prepare the services, in order.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub steps: Vec<PlannedStep>,
     /// The files that change, by absolute path or path in the release. Generated command scripts are omitted.
     pub files: BTreeMap<String, FileChange>,
     /// The grant lists that change, by provider.
@@ -64,96 +68,51 @@ pub(crate) struct GrantChange {
     pub removed: Vec<Account>,
 }
 
-/// A [`DryRunDispatch`] that records its requests.
-#[derive(Debug)]
-pub(crate) struct PlanRecorder {
-    /// The sends of each round that has any.
-    pub rounds: Vec<Vec<PlannedSend>>,
-    extensions: Arc<Extensions>,
-    /// The services of each declared machine, after the rounds so far.
-    services: BTreeMap<NodeName, BTreeSet<ServiceName>>,
-    on_hold: BTreeSet<NodeName>,
+/// A step that the machine may skip.
+#[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
+pub(crate) struct PlannedStep {
+    /// The step, such as `setup` or `build`.
+    pub step: &'static str,
+    /// The service.
+    pub service: ServiceName,
+    /// The condition under which the machine skips the step.
+    pub skipped_if: &'static str,
 }
 
-impl PlanRecorder {
-    pub fn new(
-        mesh: &Mesh,
-        extensions: Arc<Extensions>,
-        fleet: &Fleet,
-        today: jiff::civil::Date,
-    ) -> Self {
-        let declared = fleet
-            .iter()
-            .filter(|(node, _)| mesh.nodes.contains_key(*node));
-        let services = declared.map(|(node, machine)| {
-            let names = machine.services().map(|(name, _)| name.clone());
-            (node.clone(), names.collect())
+/// One round of a push.
+#[derive(Debug, serde::Serialize, schemars::JsonSchema)]
+#[schemars(rename = "RoundView")]
+pub(crate) struct PlannedRound {
+    /// The round, counted from 0 as in the events of `grid push`.
+    pub round: usize,
+    /// The sends, in the order of their batches.
+    pub sends: Vec<PlannedSend>,
+    /// The reason that each machine is not in the round's first batch.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub deferred: BTreeMap<NodeName, Deferral>,
+}
+
+/// Adds the sends of `batch` to `rounds`.
+pub(crate) fn record(rounds: &mut Vec<PlannedRound>, batch: &Batch) {
+    if batch.is_verification || batch.sends.is_empty() {
+        return;
+    }
+    let mut round = rounds
+        .pop_if(|last| last.round == batch.round)
+        .unwrap_or(PlannedRound {
+            round: batch.round,
+            sends: Vec::new(),
+            deferred: BTreeMap::new(),
         });
-        let on_hold = mesh
-            .nodes
-            .values()
-            .filter(|node| node.hold_in_force(today).is_some());
-        Self {
-            rounds: Vec::new(),
-            extensions,
-            services: services.collect(),
-            on_hold: on_hold.map(|node| node.name.clone()).collect(),
-        }
-    }
-
-    fn holders(&self, service: &ServiceName) -> BTreeSet<NodeName> {
-        let holders = self
-            .services
-            .iter()
-            .filter(|(_, held)| held.contains(service));
-        holders.map(|(node, _)| node.clone()).collect()
-    }
-
-    fn drains(&self, request: &SendRequest) -> BTreeMap<ServiceName, PlannedDrain> {
-        let (new, mut drains) = (&request.bundle.manifest, BTreeMap::new());
-        for (name, drain) in drainable(&self.extensions, request) {
-            let stays = new.services.contains_key(name);
-            let mut base = request.base.iter();
-            let restarts = base.any(|old| restarted_services(old, new).contains(name));
-            let planned = PlannedDrain {
-                via: drain.via.clone(),
-                balancers: &self.holders(&drain.via) - &self.on_hold,
-                last: stays && self.holders(name).len() == 1,
-            };
-            if (restarts || !stays) && !planned.balancers.is_empty() {
-                drains.insert(name.clone(), planned);
-            }
-        }
-        drains
-    }
+    let number = round.sends.last().map_or(0, |last| last.batch + 1);
+    round
+        .sends
+        .extend(batch.sends.iter().map(|send| describe(send, number)));
+    round.deferred.extend(batch.deferred.clone());
+    rounds.push(round);
 }
 
-impl Dispatch for PlanRecorder {
-    fn send(&mut self, requests: Vec<SendRequest>, hear: &mut dyn FnMut(&NodeName, DeliveryEvent)) {
-        // A verification repeats the machine's token.
-        let sends = requests
-            .iter()
-            .filter(|request| !request.replaces.contains(&request.token));
-        let sends: Vec<PlannedSend> = sends
-            .map(|request| describe(request, self.drains(request)))
-            .collect();
-        for request in &requests {
-            let manifest = &request.bundle.manifest;
-            let names = manifest.services.keys().cloned().collect();
-            self.services.insert(manifest.node.clone(), names);
-        }
-        if !sends.is_empty() {
-            self.rounds.push(sends);
-        }
-        DryRunDispatch.send(requests, hear);
-    }
-
-    fn ask(&mut self, queries: Vec<QueryRequest>, hear: &mut dyn FnMut(&NodeName, DeliveryEvent)) {
-        DryRunDispatch.ask(queries, hear);
-    }
-}
-
-fn describe(request: &SendRequest, drains: BTreeMap<ServiceName, PlannedDrain>) -> PlannedSend {
+fn describe(request: &Send, batch: usize) -> PlannedSend {
     let new = &request.bundle.manifest;
     let empty = Manifest {
         format: new.format,
@@ -170,15 +129,46 @@ fn describe(request: &SendRequest, drains: BTreeMap<ServiceName, PlannedDrain>) 
             .cloned()
             .collect()
     };
+    let restarted = restarted_services(old, new);
+    let is_disturbed =
+        |name: &ServiceName| restarted.contains(name) || !new.services.contains_key(name);
+    let drains = request
+        .tasks
+        .drains
+        .iter()
+        .filter(|(name, _)| is_disturbed(name))
+        .map(|(name, task)| {
+            let balancers = task
+                .balancers
+                .iter()
+                .map(|one| one.node.name.clone())
+                .collect();
+            (
+                name.clone(),
+                PlannedDrain {
+                    via: task.drain.via.clone(),
+                    balancers,
+                    last: task.is_last,
+                },
+            )
+        });
+    let steps = skippable_steps(&request.bundle, request.base.as_deref()).into_iter();
+    let steps = steps.map(|(step, service)| PlannedStep {
+        step: step.name,
+        service: service.clone(),
+        skipped_if: step.skipped_if.unwrap_or_default(),
+    });
     PlannedSend {
         node: new.node.clone(),
+        batch,
+        steps: steps.collect(),
         files: file_changes(old, new),
         grants: grant_changes(old, new, &request.bundle.goes_on),
         migrations: new.migrations().keys().cloned().collect(),
         starts: only_in(new, old),
         restarts: applied_services(old, new),
         removals: only_in(old, new),
-        drains,
+        drains: drains.collect(),
     }
 }
 

@@ -1,4 +1,4 @@
-//! Sends the restarts of a service with `rollout` in waves, when their cause is not a new version.
+//! Finds the restarts of a service with `rollout` whose cause is not a new version. They go in waves too.
 //!
 //! A secret, a rotation or another machine's variable changes a service's files without changing its version. Such
 //! restarts are found by comparing each machine's composed release with its acknowledged one.
@@ -8,24 +8,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::civil::Date;
 
 use super::behind::map_nodes;
-use super::run::Run;
 use crate::compose::parts::Parts;
 use crate::compose::rules::closed_accounts::has_closed_account;
 use crate::compose::rules::waves::reachable;
-use crate::compose::schedule::{RestartWave, Schedule};
 use crate::compose::{Composer, World};
 use crate::delivery::applied_services;
 use crate::state::deployment::RestartHalt;
 use crate::state::manifest::{Manifest, ServiceManifest};
 use crate::types::{Digest, NodeName, ServiceName};
-
-/// The progress of one service's restarts in a push.
-#[derive(Debug, Default)]
-pub(super) struct RestartProgress {
-    pub restarted: BTreeSet<NodeName>,
-    /// Whether a wave failed, which ends the restarts for this push.
-    pub has_failed: bool,
-}
 
 /// The machines on which one service needs a restart that can wait, each with the digest of its new files.
 #[derive(Debug, Default)]
@@ -123,88 +113,4 @@ pub(super) fn inputs(name: &ServiceName, service: &ServiceManifest) -> Digest {
     let files: Vec<_> = parts.own.values().chain(parts.commands.values()).collect();
     // Cannot fail: there are no maps.
     Digest::of(&serde_json::to_vec(&(files, service.again)).unwrap_or_default())
-}
-
-impl Run<'_> {
-    /// Adds the restart waves to `schedule`, which has the version waves, and lifts the halts whose input has changed.
-    pub(super) fn schedule_restarts(&mut self, schedule: &mut Schedule) {
-        let world = self.state.world(self.mesh).with_schedule(schedule);
-        let (mut waves, mut lifted) = (BTreeMap::new(), Vec::new());
-        for (name, pending) in pending_restarts(&self.composer, &world, self.options.today) {
-            let stored = world.deployments.services.get(&name);
-            let halt = stored.and_then(|stored| stored.restart_halt.as_ref());
-            let is_halted = halt.is_some_and(|halt| pending.is_halted_by(halt));
-            if halt.is_some() && !is_halted {
-                lifted.push(name.clone());
-            }
-            let version_wave = schedule.waves.get(&name);
-            let mut nodes: Vec<&NodeName> = pending.nodes.keys().collect();
-            nodes.retain(|node| version_wave.is_none_or(|wave| !wave.nodes.contains(*node)));
-            if nodes.is_empty() {
-                continue;
-            }
-            let size = match is_halted || version_wave.is_some() {
-                true => 0,
-                false => self.restart_wave_size(&name, &pending),
-            };
-            // An unsettled machine may be restarting, so it takes up a place in the wave.
-            nodes.sort_by_key(|node| (world.machine(node).attempt.is_none(), !self.is_named(node)));
-            let wave = RestartWave {
-                nodes: nodes.iter().take(size).copied().cloned().collect(),
-                deferred: nodes.iter().skip(size).copied().cloned().collect(),
-            };
-            waves.insert(name, wave);
-        }
-        schedule.restarts = waves;
-        for name in lifted {
-            self.edit_deployment(&name, |deployment| deployment.restart_halt = None);
-        }
-    }
-
-    /// The size follows from the machines that this push has restarted with the current inputs, so each push begins
-    /// with the first wave.
-    fn restart_wave_size(&self, name: &ServiceName, pending: &PendingRestarts) -> usize {
-        let progress = self.restarts.get(name);
-        if progress.is_some_and(|progress| progress.has_failed) {
-            return 0;
-        }
-        let restarted = progress
-            .into_iter()
-            .flat_map(|progress| &progress.restarted);
-        self.wave_size(
-            name,
-            restarted
-                .filter(|node| !pending.nodes.contains_key(*node))
-                .count(),
-        )
-    }
-
-    /// The size of the wave of `name` that follows `done` machines.
-    pub(super) fn wave_size(&self, name: &ServiceName, done: usize) -> usize {
-        let declared = self
-            .composer
-            .policies
-            .get(name)
-            .zip(self.mesh.services.get(name));
-        declared.map_or(usize::MAX, |(policy, service)| {
-            policy.left_in_wave(done, service.nodes.len())
-        })
-    }
-
-    pub(super) fn has_rollout(&self, name: &ServiceName) -> bool {
-        let policy = self.composer.policies.get(name);
-        policy.is_some_and(|policy| !policy.waves.is_empty())
-    }
-
-    /// Records the restarts of a send that replaces `old` with `new`.
-    pub(super) fn record_restarts(&mut self, old: &Manifest, new: &Manifest, has_failed: bool) {
-        if !new.services.keys().any(|name| self.has_rollout(name)) {
-            return;
-        }
-        for name in restarted_services(old, new) {
-            let progress = self.restarts.entry(name).or_default();
-            progress.restarted.insert(new.node.clone());
-            progress.has_failed |= has_failed;
-        }
-    }
 }

@@ -204,12 +204,12 @@ fn restarts(
 impl Run<'_> {
     /// The statuses at the end of the push, including the rollbacks that it ended.
     pub(super) fn rollout_statuses(&self) -> BTreeMap<ServiceName, RolloutStatus> {
-        if self.state.deployments.services.is_empty() && self.ended_rollbacks.is_empty() {
+        if self.state.deployments.services.is_empty() && self.progress.ended_rollbacks.is_empty() {
             return BTreeMap::new();
         }
         let world = self.world();
         let mut statuses = rollout_statuses(&self.composer, &world, self.options.today);
-        for (name, to) in &self.ended_rollbacks {
+        for (name, to) in &self.progress.ended_rollbacks {
             let Some(service) = self.mesh.services.get(name) else {
                 continue;
             };

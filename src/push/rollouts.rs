@@ -8,8 +8,7 @@ use super::restarts::inputs;
 use super::run::Run;
 use super::versions::{Catalog, store_files};
 use crate::compose::World;
-use crate::compose::rules::rollouts::{Goal, identify, select, updated};
-use crate::compose::rules::services::has_revoked_account;
+use crate::compose::rules::rollouts::{Goal, identify, updated};
 use crate::compose::rules::waves::reachable;
 use crate::delivery::Failure;
 use crate::mesh::Service;
@@ -17,7 +16,7 @@ use crate::state::deployment::{Deployment, Halt, RestartHalt};
 use crate::state::manifest::Manifest;
 use crate::state::version::Version;
 use crate::store::{Change, StoreError};
-use crate::types::{Digest, NodeName, ServiceName};
+use crate::types::{Digest, ServiceName};
 
 impl Run<'_> {
     /// Starts a rollout for each changed version, ends superseded rollbacks and, on request, lifts halts.
@@ -48,7 +47,9 @@ impl Run<'_> {
                 .and_then(|stored| stored.rollback)
                 .filter(|_| !goal.is_started)
             {
-                self.ended_rollbacks.insert(name.clone(), rollback.to);
+                self.progress
+                    .ended_rollbacks
+                    .insert(name.clone(), rollback.to);
             }
             let mut next = match stored.filter(|_| goal.is_started) {
                 Some(stored) if goal.needs_deployment() || stored.rollback.is_some() => {
@@ -133,8 +134,8 @@ impl Run<'_> {
         let unused: Vec<ServiceName> = unused.map(|(name, _)| name.clone()).collect();
         let held = goals.iter().filter(|(_, goal)| goal.held.is_some());
         let held: BTreeSet<ServiceName> = held.map(|(name, _)| name.clone()).collect();
-        self.has_released |= !self.held.is_subset(&held);
-        self.held = held;
+        self.progress.has_released |= !self.progress.held.is_subset(&held);
+        self.progress.held = held;
         for name in &unused {
             self.set_deployment(name, None);
         }
@@ -189,6 +190,7 @@ impl Run<'_> {
         let is_at_fault =
             |name: &ServiceName| failure.service.as_ref().is_none_or(|failed| failed == name);
         let waves = self
+            .state
             .schedule
             .waves
             .iter()
@@ -198,7 +200,7 @@ impl Run<'_> {
             .collect();
         let mut is_halted = false;
         for (name, migrates) in waves {
-            let halts = (self.has_rollout(&name) || migrates) && is_at_fault(&name);
+            let halts = (self.composer.has_rollout(&name) || migrates) && is_at_fault(&name);
             is_halted |= halts;
             self.edit_deployment(&name, |deployment| {
                 // A machine activates a release, and so can roll it back, only after its migrations.
@@ -210,6 +212,7 @@ impl Run<'_> {
         }
         for (name, service) in sent.services.iter().filter(|(name, _)| is_at_fault(name)) {
             if self
+                .state
                 .schedule
                 .restarts
                 .get(name)
@@ -226,55 +229,8 @@ impl Run<'_> {
         }
         if is_halted {
             // The halt makes the machine current again, and verifying it would replace the failure in the journal.
-            self.contacted.insert(node.clone());
+            self.progress.contacted.insert(node.clone());
         }
-    }
-
-    /// Drops the targets whose release would lack a service only because their wave has not opened, while an earlier
-    /// wave is being sent. A machine that may already run the service is never sent such a release, which would remove it.
-    pub(super) fn postpone(&self, targets: &mut BTreeSet<NodeName>) {
-        if self.state.deployments.services.is_empty() {
-            return;
-        }
-        let world = self.world();
-        let mut postponed = BTreeSet::new();
-        for (name, goal) in self.composer.goals(&world) {
-            let wave = self.schedule.waves.get(name);
-            let Some(service) = self
-                .mesh
-                .services
-                .get(name)
-                .filter(|_| wave.is_some() || goal.is_halted || goal.held.is_some())
-            else {
-                continue;
-            };
-            if has_revoked_account(&world, service) {
-                continue; // no release has the service
-            }
-            let leader_wave = goal
-                .held
-                .as_ref()
-                .and_then(|held| self.schedule.waves.get(&held.leader));
-            let is_moving = wave
-                .or(leader_wave)
-                .is_some_and(|wave| !wave.nodes.is_disjoint(targets));
-            for node in service.nodes.intersection(targets) {
-                let machine = world.machine(node);
-                let may_run_service = match machine.sent {
-                    Some(_) => machine.holds(name).is_some(),
-                    None => self.may_take_over(node),
-                };
-                let lacks_service = machine.holds_composed(name).is_none()
-                    && select(&world, goal, service, node).is_none();
-                // Two rollouts must not postpone each other's waves, nor a follower its leader's provider.
-                let is_needed = self.schedule.is_in_version_wave(node)
-                    || (goal.held.is_some() && leader_wave.is_none() && self.is_awaited(node));
-                if lacks_service && (is_moving || may_run_service) && !is_needed {
-                    postponed.insert(node.clone());
-                }
-            }
-        }
-        targets.retain(|node| !postponed.contains(node));
     }
 
     /// Changes a service's deployment, if it has one. The next commit includes the change.

@@ -1,22 +1,24 @@
-//! The state of a running push.
+//! The executor: runs the planner's steps, and records their results in the store and in the push's progress.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::behind::{Survey, survey};
+use super::Hooks;
 use super::cached_state::CachedState;
 use super::event::Event;
 use super::fence::fence_owner;
-use super::load_reports::LoadReports;
+use super::open_accounts::open_accounts;
+use super::planner::{Planner, Step};
+use super::progress::{Observations, Progress};
 use super::report::{Problem, Report, report};
-use super::restarts::RestartProgress;
-use super::traffic::Traffic;
+use super::traffic::AssetExchanges;
+use crate::delivery::traffic::{Machines, machines_of};
+use crate::mesh::Extensions;
+
 use super::{DeployOptions, Named, Ports, PushError, PushOptions};
-use crate::compose::rules::services::Wait;
-use crate::compose::schedule::Schedule;
 use crate::compose::sources::Sources;
 use crate::compose::{Composer, World};
-use crate::delivery::{Dispatch, Gate, Secrets, Target};
+use crate::delivery::{Dispatch, Gate, Secrets};
 use crate::mesh::Mesh;
 use crate::state::deployment::DeploymentUpdate;
 use crate::state::manifest::Manifest;
@@ -24,14 +26,13 @@ use crate::state::sent::Machine;
 use crate::store::{Change, Store, StoreError};
 use crate::types::{NodeName, RandomSource, ServiceName, Token};
 
-/// Rounds allowed beyond two per link of the longest consumer chain. Moving a whole chain takes one round per link to
-/// start on the new machines and one to leave the old. Minting and an unrelated first round need the rest.
-const SPARE_ROUNDS: usize = 4;
 const MAX_BATCH_CHANGES: usize = 4096;
 
 pub(super) struct Run<'a> {
     pub(super) mesh: &'a Mesh,
     pub(super) options: &'a PushOptions,
+    pub(super) deploy: DeployOptions,
+    pub(super) extensions: Arc<Extensions>,
     pub(super) composer: Composer,
     pub(super) sources: Arc<dyn Sources>,
     pub(super) store: &'a mut dyn Store,
@@ -43,38 +44,14 @@ pub(super) struct Run<'a> {
     pub(super) unrecorded: BTreeSet<NodeName>,
     /// Whether the push number is stored. It is written with the first commit.
     is_numbered: bool,
-    pub(super) round: usize,
-    pub(super) failed: BTreeMap<NodeName, Problem>,
-    pub(super) contacted: BTreeSet<NodeName>,
-    pub(super) repaired: BTreeSet<NodeName>,
-    /// For each machine sent to, the services that no send of this push has verified.
-    pub(super) unverified: BTreeMap<NodeName, BTreeSet<ServiceName>>,
-    pub(super) sent: BTreeSet<NodeName>,
-    pub(super) emptied: BTreeSet<NodeName>,
+    pub(super) progress: Progress,
     /// Forgotten services that a send in progress delivers again.
     pub(super) redelivered: BTreeMap<NodeName, BTreeSet<ServiceName>>,
-    /// Machines skipped because the gate was closed, or because an earlier wave of repairs failed.
-    pub(super) skipped: BTreeSet<NodeName>,
-    /// The providers that a consumer waits for.
-    pub(super) awaited: BTreeSet<ServiceName>,
-    pub(super) minted: usize,
-    pub(super) load_reports: BTreeMap<NodeName, LoadReports>,
-    pub(super) deploy: DeployOptions,
-    pub(super) schedule: Schedule,
-    pub(super) restarts: BTreeMap<ServiceName, RestartProgress>,
-    /// For each service with `rollout`, the number of machines verified.
-    pub(super) verified: BTreeMap<ServiceName, usize>,
-    /// The services whose repair failed. With `rollout`, their other machines are not verified.
-    pub(super) failed_repairs: BTreeSet<ServiceName>,
-    /// The services that rule 7 holds.
-    pub(super) held: BTreeSet<ServiceName>,
-    /// Whether a service has stopped being held since the last round.
-    pub(super) has_released: bool,
-    /// The rollbacks that this push ended, each with the push that it had returned to.
-    pub(super) ended_rollbacks: BTreeMap<ServiceName, u64>,
     /// Uncommitted changes to rollouts.
     pub(super) deployment_update: DeploymentUpdate,
-    pub(super) traffic: Traffic,
+    pub(super) machines: Arc<dyn Machines>,
+    pub(super) assets: AssetExchanges,
+    pub(super) hooks: Hooks<'a>,
 }
 
 impl<'a> Run<'a> {
@@ -84,6 +61,7 @@ impl<'a> Run<'a> {
         options: &'a PushOptions,
         deploy: DeployOptions,
         ports: Ports<'p>,
+        mut hooks: Hooks<'a>,
     ) -> Result<(Self, &'a mut dyn Dispatch), PushError> {
         let Ports {
             couriers,
@@ -104,9 +82,16 @@ impl<'a> Run<'a> {
             mesh: mesh.name.clone(),
             push: state.push,
         });
+        let extensions = sources.extensions();
+        let machines = hooks.machines.take().unwrap_or_else(|| {
+            let is_needed = !state.deployments.drains.is_empty() || extensions.has_traffic_tasks();
+            machines_of(couriers, mesh, is_needed)
+        });
         let run = Self {
             mesh,
             options,
+            deploy,
+            extensions,
             composer: Composer::new(mesh, Arc::clone(&sources)),
             sources,
             store,
@@ -116,74 +101,97 @@ impl<'a> Run<'a> {
             state: CachedState::of(state),
             unrecorded: BTreeSet::new(),
             is_numbered: false,
-            round: 0,
-            failed: BTreeMap::new(),
-            contacted: BTreeSet::new(),
-            repaired: BTreeSet::new(),
-            unverified: BTreeMap::new(),
-            sent: BTreeSet::new(),
-            emptied: BTreeSet::new(),
+            progress: Progress::default(),
             redelivered: BTreeMap::new(),
-            skipped: BTreeSet::new(),
-            awaited: BTreeSet::new(),
-            minted: 0,
-            load_reports: BTreeMap::new(),
-            deploy,
-            schedule: Schedule::default(),
-            restarts: BTreeMap::new(),
-            verified: BTreeMap::new(),
-            failed_repairs: BTreeSet::new(),
-            held: BTreeSet::new(),
-            has_released: false,
-            ended_rollbacks: BTreeMap::new(),
             deployment_update: DeploymentUpdate::default(),
-            traffic: Traffic::default(),
+            machines,
+            assets: AssetExchanges::default(),
+            hooks,
         };
         Ok((run, couriers))
     }
 
-    pub(super) fn max_flush_rounds(&self) -> usize {
-        self.options.max_rounds.unwrap_or_else(|| {
-            let start_and_leave = self.mesh.longest_chain().saturating_mul(2);
-            start_and_leave.saturating_add(SPARE_ROUNDS)
-        })
-    }
-
-    pub(super) fn next_round(&mut self) {
-        self.round = self.round.saturating_add(1);
+    pub(super) fn planner(&self) -> Planner<'_> {
+        Planner {
+            mesh: self.mesh,
+            options: self.options,
+            resumes: self.deploy.resume,
+            composer: &self.composer,
+            extensions: &self.extensions,
+            state: &self.state,
+            progress: &self.progress,
+            gate: &self.gate,
+        }
     }
 
     pub(super) fn world(&self) -> World<'_> {
-        self.state.world(self.mesh).with_schedule(&self.schedule)
+        self.state.scheduled_world(self.mesh)
     }
 
-    /// Whether the push was interrupted.
-    pub(super) fn is_stopped(&self) -> bool {
-        self.gate.is_shut()
+    pub(super) fn note(&self, text: String) {
+        if let Some(note) = self.hooks.note {
+            note(text);
+        }
     }
 
-    /// Whether a consumer waits for a provider on `node`.
-    pub(super) fn is_awaited(&self, node: &NodeName) -> bool {
-        self.awaited.iter().any(|provider| {
-            let service = self.mesh.services.get(provider);
-            service.is_some_and(|service| service.nodes.contains(node))
-        })
+    /// Runs steps until the planner finishes. Returns the machines for which the rounds ran out.
+    pub(super) fn execute(
+        &mut self,
+        couriers: &mut dyn Dispatch,
+    ) -> Result<BTreeSet<NodeName>, PushError> {
+        loop {
+            self.update_schedule()?;
+            match self.planner().next_step() {
+                Step::OpenRound(round, awaited) => {
+                    let progress = &mut self.progress;
+                    (progress.round, progress.awaited) = (Some(round), awaited);
+                    (progress.has_released, progress.is_verifying) = (false, false);
+                }
+                Step::Mint(accounts) => self.mint_accounts(accounts)?,
+                Step::ListServers(services) => {
+                    let control = self.traffic_control();
+                    for (name, (drain, balancers)) in services {
+                        let answers = control.active_servers(&drain, &balancers).into_values();
+                        self.progress
+                            .observed
+                            .servers
+                            .insert(name, answers.flatten().collect());
+                    }
+                }
+                Step::RetryReturns => {
+                    self.end_open_drains(false)?;
+                    self.progress.observed.has_retried_returns = true;
+                }
+                Step::Send(batch) => {
+                    self.run_batch(batch, couriers)?;
+                    self.progress.observed = Observations::default();
+                    // A new authority issues once all have acknowledged it.
+                    self.mint_identities()?;
+                }
+                Step::Finish(left) => return Ok(left),
+            }
+        }
     }
 
-    pub(super) fn is_on_hold(&self, node: &NodeName) -> bool {
-        self.mesh
-            .nodes
-            .get(node)
-            .is_some_and(|node| node.hold_in_force(self.options.today).is_some())
-    }
-
-    pub(super) fn is_named(&self, node: &NodeName) -> bool {
-        matches!(&self.options.named, Named::Nodes(named) if named.contains(node))
-    }
-
-    /// Whether `--take-over` applies to `node`: it is named, or the push targets all machines that are behind.
-    pub(super) fn may_take_over(&self, node: &NodeName) -> bool {
-        self.options.take_over && (self.is_named(node) || self.options.named == Named::Behind)
+    /// Stores the progress of rollouts and recomputes the schedule, if the state has changed.
+    pub(super) fn update_schedule(&mut self) -> Result<(), StoreError> {
+        if self.state.is_scheduled {
+            return Ok(());
+        }
+        if !self.state.deployments.services.is_empty() {
+            self.record_progress()?;
+            self.release_held_services();
+        }
+        let (schedule, lifted) = self.planner().schedule();
+        for name in lifted {
+            self.edit_deployment(&name, |deployment| deployment.restart_halt = None);
+        }
+        if schedule != self.state.schedule {
+            self.state.edit(); // invalidates the survey
+            self.state.schedule = schedule;
+        }
+        self.state.is_scheduled = true;
+        self.commit(Vec::new())
     }
 
     /// The secrets to redact from these releases' command output: bound and granted accounts, site keys, and the
@@ -212,13 +220,6 @@ impl<'a> Run<'a> {
         Secrets::new(all)
     }
 
-    pub(super) fn target(&self, node: &NodeName) -> Option<Target> {
-        Some(Target {
-            mesh: self.mesh.name.clone(),
-            node: Arc::new(self.mesh.nodes.get(node)?.clone()),
-        })
-    }
-
     pub(super) fn fenced(&self, node: &NodeName, held: Option<Token>, log: Vec<String>) -> Problem {
         let whose = fence_owner(&self.state, self.state.push, node, held.as_ref());
         Problem::Fenced { held, whose, log }
@@ -226,65 +227,6 @@ impl<'a> Run<'a> {
 
     pub(super) fn draw_token(&mut self) -> Token {
         Token::draw(self.state.id, self.state.era, self.state.push, self.random)
-    }
-
-    /// The targets of the first round.
-    pub(super) fn first_targets(&mut self) -> BTreeSet<NodeName> {
-        match &self.options.named {
-            Named::Nodes(named) => named
-                .iter()
-                .filter(|node| !self.is_on_hold(node) && !self.failed.contains_key(*node))
-                .cloned()
-                .collect(),
-            Named::Behind => self.behind_now(),
-        }
-    }
-
-    /// Opens the next waves and returns the machines to send to.
-    pub(super) fn next_targets(&mut self) -> Result<BTreeSet<NodeName>, StoreError> {
-        self.update_schedule()?;
-        let mut targets = self.behind_now();
-        self.postpone(&mut targets);
-        Ok(targets)
-    }
-
-    /// The targets of the next round: machines that are behind, not on hold and not failed in this push. A rolled-back
-    /// bundle is retried only for a named machine or under `Named::Behind`. After too many failures, only awaited
-    /// providers remain.
-    pub(super) fn behind_now(&mut self) -> BTreeSet<NodeName> {
-        let survey = self.survey();
-        let is_narrow = self.gate.is_narrow();
-        let candidates = survey.iter().filter(|(node, _)| {
-            !self.is_on_hold(node) && (is_narrow || !self.failed.contains_key(*node))
-        });
-        let mut awaited = BTreeSet::new();
-        let mut behind = BTreeSet::new();
-        for (node, evaluation) in candidates {
-            awaited.extend(awaited_by(&evaluation.waits));
-            let is_requested = self.is_named(node) || self.options.named == Named::Behind;
-            let is_requested =
-                is_requested || (self.deploy.resume && self.schedule.is_in_wave(node));
-            if !self.failed.contains_key(node)
-                && evaluation.is_behind()
-                && !self.is_stalled(node)
-                && (is_requested || !evaluation.is_rolled_back)
-            {
-                behind.insert(node.clone());
-            }
-        }
-        self.awaited = awaited;
-        if is_narrow {
-            behind.retain(|node| self.is_awaited(node));
-        }
-        behind
-    }
-
-    fn survey(&mut self) -> Arc<Survey> {
-        let (mesh, composer) = (self.mesh, &self.composer);
-        self.state.survey(|state| {
-            let world = state.world(mesh).with_schedule(&self.schedule);
-            survey(composer, &world)
-        })
     }
 
     /// Commits `changes`, adding the push number to the first commit. A push without changes stores its number with its
@@ -356,17 +298,24 @@ impl<'a> Run<'a> {
 
     /// Prunes unused generations and builds the report.
     pub(super) fn finish(mut self, left: &BTreeSet<NodeName>) -> Result<Report, PushError> {
+        let world = self.world();
+        for node in self.state.fleet.keys() {
+            for accounts in open_accounts(&world, node) {
+                self.note(accounts.to_string());
+            }
+        }
+        drop(world);
         self.prune()?;
         self.prune_identities()?;
-        let survey = self.survey();
+        let survey = self.state.survey(self.mesh, &self.composer);
         self.record_versions(&survey)?;
         let mut report = report(&self.world(), &survey, self.options);
         report.rollouts = self.rollout_statuses();
         report.push = self.state.push;
-        report.rounds = self.round;
-        report.minted = self.minted;
+        report.rounds = self.progress.round_number();
+        report.minted = self.progress.minted;
         report.out_of_rounds = left.clone();
-        for (node, problem) in self.failed {
+        for (node, problem) in self.progress.failed {
             let is_current = report.behind.remove(&node).is_none()
                 && !report.rolled_back.contains(&node)
                 && !report.on_hold.contains_key(&node);
@@ -379,11 +328,11 @@ impl<'a> Run<'a> {
             report.failed.insert(node, problem);
         }
         let failed = report.failed.keys().cloned().collect();
-        report.contacted = &self.contacted - &failed;
+        report.contacted = &self.progress.contacted - &failed;
         // A skipped machine may have been sent to later, once a consumer waited for it.
-        report.kept_back = &(&self.skipped - &self.sent) - &failed;
-        report.mended = &self.repaired - &self.sent;
-        report.sent = self.sent;
+        report.kept_back = &(&self.progress.skipped - &self.progress.sent) - &failed;
+        report.mended = &self.progress.repaired - &self.progress.sent;
+        report.sent = self.progress.sent;
         report.interrupted = self.gate.is_shut();
         if self.gate.is_shut() || self.gate.is_narrow() {
             let behind = report.behind.keys().filter(|node| !left.contains(*node));
@@ -425,17 +374,4 @@ impl<'a> Run<'a> {
         }
         Ok(())
     }
-}
-
-/// The providers that a machine's services wait for.
-pub(super) fn awaited_by(waits: &BTreeMap<ServiceName, Wait>) -> BTreeSet<ServiceName> {
-    waits
-        .values()
-        .filter_map(|wait| match wait {
-            Wait::Grant(providers) => Some(providers),
-            Wait::Removal(_) => None,
-        })
-        .flatten()
-        .cloned()
-        .collect()
 }

@@ -23,11 +23,7 @@ use crate::types::{Digest, NodeName};
 
 impl Run<'_> {
     /// Queries uncertain machines and takeover targets, except those on hold. A failed query fails the machine.
-    pub(super) fn settle(
-        &mut self,
-        couriers: &mut dyn Dispatch,
-        note: &dyn Fn(&RecoveryNote),
-    ) -> Result<(), PushError> {
+    pub(super) fn settle(&mut self, couriers: &mut dyn Dispatch) -> Result<(), PushError> {
         let taken_over = self.take_over_targets();
         let recorded = match self.options.take_over {
             true => RecordedLists::of(&self.state.fleet),
@@ -38,12 +34,12 @@ impl Run<'_> {
         let queried: BTreeSet<NodeName> = known
             .filter(|node| is_uncertain(self.mesh, &self.state.fleet, node))
             .chain(&taken_over)
-            .filter(|node| !self.is_on_hold(node))
+            .filter(|node| !self.planner().is_on_hold(node))
             .cloned()
             .collect();
         let queries: Vec<QueryRequest> = queried
             .iter()
-            .filter_map(|node| self.target(node))
+            .filter_map(|node| self.planner().target(node))
             .map(|target| QueryRequest {
                 secrets: self.secrets_of(&target.node.name),
                 target,
@@ -83,7 +79,7 @@ impl Run<'_> {
             }
             DeliveryEvent::Settled(_) => {}
         });
-        notes.iter().for_each(note);
+        notes.iter().for_each(|found| self.note(found.to_string()));
         store_error.map_or_else(|| Ok(self.record_all()?), |error| Err(error.into()))
     }
 
@@ -96,11 +92,11 @@ impl Run<'_> {
 
     /// The machines to query before a takeover. Without names, these include all providers, because an outdated store
     /// cannot tell that they are behind.
-    fn take_over_targets(&mut self) -> BTreeSet<NodeName> {
+    fn take_over_targets(&self) -> BTreeSet<NodeName> {
         if !self.options.take_over {
             return BTreeSet::new();
         }
-        let mut targets = self.first_targets();
+        let mut targets = self.planner().first_targets().0;
         if self.options.named == Named::Behind {
             let providers = self
                 .mesh
@@ -119,7 +115,7 @@ impl Run<'_> {
         answer: &Answer,
         recorded: &RecordedLists,
     ) -> Result<Vec<RecoveryNote>, StoreError> {
-        let (Answer::Holds(remote), true) = (answer, self.may_take_over(node)) else {
+        let (Answer::Holds(remote), true) = (answer, self.options.takes_over(node)) else {
             return Ok(Vec::new());
         };
         let recovered = recover(self.mesh, &self.state, recorded, node, remote, self.random);
@@ -132,7 +128,7 @@ impl Run<'_> {
             let newest = provision.newest().generation;
             let old = self.state.provisions.get(&id.provider, &id.consumer);
             if !provision.is_revoked() && old.is_none_or(|old| old.newest().generation != newest) {
-                self.minted = self.minted.saturating_add(1);
+                self.progress.minted = self.progress.minted.saturating_add(1);
                 (self.emit)(Event::Minted {
                     provider: id.provider.clone(),
                     consumer: id.consumer.clone(),
@@ -164,7 +160,7 @@ impl Run<'_> {
             None => true,
             Some(held) => known.is_some_and(|known| known.took(held)),
         };
-        if !has_own_token && !self.may_take_over(node) {
+        if !has_own_token && !self.options.takes_over(node) {
             let problem = self.fenced(node, remote.token, remote.log);
             return self.fail(node, problem);
         }
@@ -210,14 +206,14 @@ impl Run<'_> {
     pub(super) fn fail(&mut self, node: &NodeName, problem: Problem) {
         (self.emit)(Event::Failed {
             node: node.clone(),
-            round: self.round,
+            round: self.progress.round_number(),
             problem: problem.clone(),
         });
-        self.failed.insert(node.clone(), problem);
+        self.progress.failed.insert(node.clone(), problem);
         if self
             .options
             .max_failures
-            .is_some_and(|limit| self.failed.len() >= limit)
+            .is_some_and(|limit| self.progress.failed.len() >= limit)
         {
             self.gate.narrow();
         }

@@ -13,6 +13,7 @@ mod packed_files;
 pub(crate) mod persist;
 pub mod release;
 pub mod sent;
+pub(crate) mod steps;
 pub(crate) mod version;
 
 pub use file_list::FileList;

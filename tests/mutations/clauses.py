@@ -6,7 +6,9 @@ clause is the one that is out."""
 GRANTS, BINDINGS, SERVICES, SENT, USES, LOCATION, WORLD, GOES_ON = (f"src/{name}.rs" for name in ("compose/rules/grants", "compose/rules/bindings", "compose/rules/services", "state/sent", "compose/rules/uses", "state/location", "compose/world", "compose/rules/provider_handover"))
 OUTCOME = "src/push/outcome.rs"
 MANIFEST, MINT, GENERATION = "src/state/manifest.rs", "src/provision/mint.rs", "src/provision/generation.rs"
-BEHIND, CONTACT, KNOWN, ROUND, RUN, SETTLE, REPORT, PUSH = (f"src/push/{name}.rs" for name in ("behind", "verify", "cached_state", "round", "run", "settle", "report", "mod"))
+BEHIND, CONTACT, KNOWN, SEND, RUN, SETTLE, REPORT, PUSH = (f"src/push/{name}.rs" for name in ("behind", "verify", "cached_state", "send", "run", "settle", "report", "mod"))
+PLANNER, VERIFICATION, BATCHES, TRAFFIC = (f"src/push/planner/{name}.rs" for name in ("mod", "verification", "batches", "traffic"))
+VERSIONS, WAVES, LEADERS, SERVING = (f"src/compose/rules/{name}.rs" for name in ("rollouts", "waves", "leaders", "serving"))
 
 def without(new): return "(if MUT { " + new + " } else { OLD })"
 
@@ -59,7 +61,7 @@ CLAUSES = [
     ("3: not in use by a circle that leaves", USES, "let mut seen = BTreeSet::new();", "if MUT { return self.is_machine_in_use(provider, node); }\n        OLD"),
     ("3: leaves when it is not in use", SERVICES, "world.uses.is_kept(name, node, assigned)", ALWAYS),
 
-    ("3: only what the declaration took from the machine", SERVICES, "if !is_assigned(world, name, node)", "if (MUT || !is_assigned(world, name, node))"),
+    ("3: only what the declaration took from the machine", SERVICES, "if is_assigned(world, name, node) {", "if !MUT && is_assigned(world, name, node) {"),
 
     ("3: one that provides no more closes its accounts first", SERVICES, "|| stops_providing(world, service, node)", "|| (!MUT && stops_providing(world, service, node))"),
     ("4: the removal is awaited", SERVICES, "!old.is_empty()", NEVER),
@@ -87,15 +89,15 @@ CLAUSES = [
     ("mint: for the consumers of the targets' services", MINT, "mesh.services.get(&id.provider).is_some_and(here)", NEVER),
     ("mint: not for a consumer on no machine", MINT, "!service.nodes.is_empty()", ALWAYS),
     ("mint: only what is lacking", MINT, ".map(|(_, id)| id)\n        .filter(|id| lacks(provisions, id))", ".map(|(_, id)| id)\n        .filter(|id| MUT || lacks(provisions, id))"),
-    ("mint: stored before anything is sent", ROUND, "self.commit_in_batches(changes)?;", skipped()),
-    ("attempts are recorded", ROUND, "self.commit_in_batches(stored_contents(&requests).chain(changes))?;", skipped()),
+    ("mint: stored before anything is sent", "src/push/mint.rs", "self.commit_in_batches(changes)?;", skipped()),
+    ("attempts are recorded", SEND, "self.commit_in_batches(stored_contents(&requests).chain(attempts))?;", skipped()),
 
-    ("attempts: none for a machine that is not behind", ROUND, "if !is_behind =>", "if !MUT && !is_behind =>"),
+    ("attempts: none for a machine that is not behind", PLANNER, "if !needs_send {", "if !MUT && !needs_send {"),
     ("attempts: what they bring is gone no more", SENT, "self.forgotten = gone;", "self.forgotten = gone;\n        if MUT { self.forgotten.extend(again.iter().cloned()); }"),
     ("record: what was said to be gone still is, where nothing was received", OUTCOME, "machine.forgotten.extend(redelivered);", skipped()),
     ("attempts: the number of the push is stored with the first", RUN, "if !self.is_numbered {", "if !MUT && !self.is_numbered {"),
 
-    ("attempts: or before any machine is contacted", ROUND, "self.store_push_number()?;\n        let by_node", "if !MUT { self.store_push_number()?; }\n        let by_node"),
+    ("attempts: or before any machine is contacted", SEND, "self.store_push_number()?;", skipped()),
 
     ("behind, and asked: uncertain", WORLD, "machine.attempt.is_some()\n", "(!MUT && machine.attempt.is_some())\n"),
     ("behind, and asked: uncertain at another address", WORLD, "|| is_elsewhere(mesh, machine, node)", "|| (!MUT && is_elsewhere(mesh, machine, node))"),
@@ -108,9 +110,9 @@ CLAUSES = [
     ("behind: composes differently", BEHIND, "digest == sent.manifest.digest()", ALWAYS),
     ("behind: until a list that stayed is in a release", BEHIND, "sent.lists.is_empty()", ALWAYS),
 
-    ("settle: every uncertain machine is asked", PUSH, "run.settle(couriers, note)?;", skipped()),
+    ("settle: every uncertain machine is asked", PUSH, "run.settle(couriers)?;", skipped()),
     ("settle: not what another store sent", SETTLE, "!has_own_token &&", "!MUT && !has_own_token &&"),
-    ("settle: that only where it is to be taken over", SETTLE, "&& !self.may_take_over(node)", "&& (MUT || !self.may_take_over(node))"),
+    ("settle: that only where it is to be taken over", SETTLE, "!self.options.takes_over(node)", ALWAYS),
     ("settle: a machine that holds nothing is nobody's", SETTLE, "None => true,", "None => !MUT,"),
     ("settle: one that took the send in question holds its token", SENT, "fn took_here(&self, token: &Token) -> bool {\n        let attempted = self.attempt.as_ref()", "OLD.filter(|_| !MUT)"),
     ("settle: what it was sent at another place is kept", SENT, "self.former\n                .push(FormerLocation::of(place, token).with(sent));", skipped()),
@@ -118,7 +120,7 @@ CLAUSES = [
     ("settle: with its token", SETTLE, "machine.token = remote.token;", skipped()),
     ("settle: the answer becomes last sent", SETTLE, "settle(self.machine(node), remote, declared, origin);", "if MUT { let machine = self.machine(node); machine.attempt = None; machine.token = remote.token.clone(); } else { OLD }"),
     ("settle: with the lists that stayed", SETTLE, "lists: remote.lists,", "lists: if MUT { Default::default() } else { remote.lists },"),
-    ("settle: not one on hold", SETTLE, "!self.is_on_hold(node)", ALWAYS),
+    ("settle: not one on hold", SETTLE, "!self.planner().is_on_hold(node)", ALWAYS),
     ("settle: who cannot be asked has failed", SETTLE, "return self.fail(node, problem);\n            }\n        };\n        let known", "if MUT { return; }\n                OLD"),
 
     ("record: an acknowledgement becomes last sent", OUTCOME, "acknowledge(machine, request);", "if MUT { machine.attempt = None; machine.token = Some(request.token); } else { OLD }"),
@@ -141,33 +143,32 @@ CLAUSES = [
     ("record: a contact that finds nothing has all of it sent", CONTACT, "*machine = emptied(machine, request);", skipped()),
     ("record: on disk, before the next round", RUN, "self.commit(changes)?;\n        self.unrecorded", "if !MUT { self.commit(changes)?; }\n        self.unrecorded"),
 
-    ("fence: a send names the token that it means to replace", ROUND, ".and_then(|machine| machine.token)\n                .into_iter()", ".and_then(|machine| machine.token).filter(|_| !MUT)\n                .into_iter()"),
-    ("fence: taking over, where it was asked for", RUN, "self.options.take_over && (", "!MUT && self.options.take_over && ("),
-    ("fence: only where it was asked for", RUN, "self.options.take_over && (", "(MUT | self.options.take_over) && ("),
-    ("fence: only a machine that was named, or all that are behind", RUN, "(self.is_named(node) || self.options.named == Named::Behind)\n", "(MUT || self.is_named(node) || self.options.named == Named::Behind)\n"),
+    ("fence: a send names the token that it means to replace", SEND, "held.into_iter()", "held.into_iter().filter(|_| !MUT)"),
+    ("fence: taking over, where it was asked for", PUSH, "self.take_over && ", "!MUT && OLD"),
+    ("fence: only where it was asked for", PUSH, "self.take_over && ", "(MUT | self.take_over) && "),
+    ("fence: only a machine that was named, or all that are behind", PUSH, "self.requests(node)", ALWAYS),
     ("fence: each send has a token of its own", RUN, "Token::draw(self.state.id, self.state.era, self.state.push, self.random)",
      "if MUT { Token { random: [1; 8], ..Token::draw(self.state.id, self.state.era, 1, self.random) } } else { OLD }"),
 
-    ("behind: looked at anew once something changed", KNOWN, "self.survey = None;", skipped()),
+    ("behind: looked at anew once something changed", KNOWN, "self.survey.take();", skipped()),
 
-    ("flush: whoever is behind, named or not", PUSH, "targets = run.next_targets()?;\n        if targets.is_empty()", "targets = run.next_targets()?;\n        if MUT { targets.retain(|node| run.is_named(node)); }\n        if targets.is_empty()"),
-    ("flush: not one on hold", RUN, "!self.is_on_hold(node) && (is_narrow", "(MUT || !self.is_on_hold(node)) && (is_narrow"),
-    ("targets: not one on hold", RUN, "|node| !self.is_on_hold(node) &&", "|node| (MUT || !self.is_on_hold(node)) &&"),
-    ("flush: only who is behind", RUN, "&& evaluation.is_behind()", "&& (MUT || evaluation.is_behind())"),
-    ("flush: a push of whoever is behind names them all", RUN, "let is_requested = self.is_named(node) || self.options.named == Named::Behind;", "let is_requested = self.is_named(node) || (!MUT && self.options.named == Named::Behind);"),
-    ("flush: not one that failed in this push", RUN, "!self.failed.contains_key(", "(MUT) | !self.failed.contains_key("),
-    ("flush: not what was rolled back, unless it is named", RUN, "(is_requested || !evaluation.is_rolled_back)", ALWAYS),
-    ("flush: what was rolled back, if it is named", RUN, "(is_requested || !evaluation.is_rolled_back)", without("!evaluation.is_rolled_back")),
-    ("rounds: two for each link", RUN, ".saturating_mul(2)", ".saturating_mul(if MUT { 1 } else { 2 })"),
-    ("rounds: and four more", RUN, "saturating_add(SPARE_ROUNDS)", "saturating_add(if MUT { 0 } else { SPARE_ROUNDS })"),
-    ("contact: not one that holds no release", CONTACT, "            is_known\n", "            (MUT || is_known)\n"),
-    ("contact: not who was sent to, where all was verified by that", CONTACT, "&& self.is_unverified(node)", "&& (MUT || self.is_unverified(node))"),
-    ("contact: who was sent to, where something was left as it was", CONTACT, "left.is_none_or(|left| !left.is_empty())", "left.is_none_or(|left| !MUT && !left.is_empty())"),
+    ("flush: whoever is behind, named or not", PLANNER, "!postponed.contains_key(node)", "OLD && (!MUT || self.options.names(node))"),
+    ("flush: not one on hold", PLANNER, "|(node, _)| !self.is_on_hold(node)", "|(node, _)| MUT || !self.is_on_hold(node)"),
+    ("targets: not one on hold", PLANNER, "|node: &&NodeName| !self.is_on_hold(node)", "|node: &&NodeName| (MUT || !self.is_on_hold(node))"),
+    ("flush: only who is behind", PLANNER, "summary.is_behind()", ALWAYS),
+    ("flush: a push of whoever is behind names them all", PLANNER, "self.options.requests(node)", without("self.options.names(node)")),
+    ("flush: not one that failed in this push", PLANNER, "if !has_failed\n", "if (MUT || !has_failed)\n"),
+    ("flush: not what was rolled back, unless it is named", PLANNER, "(is_requested || !summary.is_rolled_back)", ALWAYS),
+    ("flush: what was rolled back, if it is named", PLANNER, "(is_requested || !summary.is_rolled_back)", without("!summary.is_rolled_back")),
+    ("rounds: two for each link", PLANNER, ".saturating_mul(2)", ".saturating_mul(if MUT { 1 } else { 2 })"),
+    ("rounds: and four more", PLANNER, "saturating_add(SPARE_ROUNDS)", "saturating_add(if MUT { 0 } else { SPARE_ROUNDS })"),
+    ("contact: not who was sent to, where all was verified by that", VERIFICATION, "|left| !left.is_empty()", "|left| MUT || !left.is_empty()"),
+    ("contact: who was sent to, where something was left as it was", VERIFICATION, "!left.is_empty()", NEVER),
     ("contact: what an earlier send has verified is verified", CONTACT, "before.retain(|service| left.contains(service))", "*before = if MUT { left } else { before.intersection(&left).cloned().collect() }"),
-    ("contact: nobody twice", CONTACT, "&& !self.contacted.contains(*node)", "&& (MUT || !self.contacted.contains(*node))"),
-    ("contact: not one on hold", CONTACT, "&& !self.is_on_hold(node)\n        });", "&& (MUT || !self.is_on_hold(node))\n        });"),
-    ("contact: who turns out to hold nothing is behind", PUSH, "targets = run.next_targets()?; // a", "if !MUT { targets = run.next_targets()?; } // a"),
-    ("contact: named machines", CONTACT, "let Named::Nodes(named) = &self.options.named else {", "if MUT { return Ok(()); }\n        OLD"),
+    ("contact: nobody twice", VERIFICATION, "!progress.contacted.contains(*node)", ALWAYS),
+    ("contact: not one on hold", VERIFICATION, "!self.is_on_hold(node)", ALWAYS),
+    ("contact: who turns out to hold nothing is behind", PLANNER, "!pending.is_empty() && !self.gate.is_shut()", "OLD && !(MUT && self.progress.is_verifying)"),
+    ("contact: named machines", VERIFICATION, "let Named::Nodes(named) = &self.options.named else {", "if MUT { return None; }\n        OLD"),
     ("prune: not the generations in use", RUN, "in_use.contains(&generation)", NEVER),
     ("prune: all others but the newest", RUN, "in_use.contains(&generation)", ALWAYS),
 
@@ -182,4 +183,24 @@ CLAUSES = [
     ("done: not while a machine on hold owes somebody", REPORT, "|| !held.owes.is_empty()", "|| (!MUT && !held.owes.is_empty())"),
     ("done: not while a machine is behind", REPORT, "!self.out_of_rounds.is_empty() || !self.behind.is_empty()", NEVER),
     ("done: not while a service waits", REPORT, "!self.waiting.is_empty()", NEVER),
+
+    ("6: only the open wave gets the target", VERSIONS, "is_in_wave && !goal.is_halted", without("!goal.is_halted")),
+    ("6: a halted rollout has no wave", VERSIONS, "policy.is_some() && stored.is_some_and(|stored| stored.halt.is_some())", NEVER),
+    ("6: a new machine gets the stable version", VERSIONS, "stored.stable?", without("stored.target")),
+    ("6: a wave has its declared size", WAVES, ".take(size)", ".take(if MUT { usize::MAX } else { size })"),
+    ("6: one machine until the migration has run", WAVES, "true => 1,", "true => if MUT { 2 } else { 1 },"),
+    ("6: a wave passes over machines on hold", WAVES, "node.hold_in_force(today).is_none()", ALWAYS),
+    ("6: a wave passes over machines that wait", WAVES, "!outline.waits.contains_key(name)", ALWAYS),
+    ("7: an unfinished leader holds its followers", LEADERS, "has_work && !is_complete", NEVER),
+    ("7: so does a halted one", LEADERS, "if goal.is_halted {", "if !MUT && goal.is_halted {"),
+    ("7: and one that is rolled back", LEADERS, "if is_rolled_back(world, goals, name) {\n        return", "if !MUT && is_rolled_back(world, goals, name) {\n        return"),
+    ("7: a shared change holds a service too", LEADERS, "if changes.is_empty() {", "if MUT || changes.is_empty() {"),
+    ("8: a listed machine has acknowledged the service", SERVING, "has_acknowledged(world, name, node)", ALWAYS),
+    ("8: and is not due to lose it", SERVING, "(service.nodes.contains(*node) || is_kept_there(world, name, node))", ALWAYS),
+    ("8: a service stays while a list names it", SERVICES, "false => listed_by(world, name, node),", "false if MUT => BTreeSet::new(),\n            OLD"),
+    ("drain: a batch leaves a machine serving", BATCHES, "nodes.len() == 1 && nodes.contains(node)", NEVER),
+    ("drain: the last machine is not drained", BATCHES, "!task.is_leaving && serving.all(|other| *other == target.node.name)", NEVER),
+    ("drain: no balancer reloads meanwhile", BATCHES, "!send.tasks.reloads.is_empty()", NEVER),
+    ("drain: a restart is drained", TRAFFIC, "is_gone || !base.services.contains_key(name)", ALWAYS),
+    ("assets: they are shared", TRAFFIC, "is_staying && !settings.assets.is_empty()", NEVER),
 ]

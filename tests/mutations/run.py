@@ -5,12 +5,13 @@
 
 All clauses are put into one copy of the package below SCRATCH, each behind a number in the environment, so that the copy is compiled
 once. A text that is not found, or is found twice, is an error: then the sources changed, and clauses.py has to follow.
-Prints the table of README.md; exits 1 if a clause survives the property and the tests that count, or if the copy fails with every clause in its place."""
+Prints a table; exits 1 if a clause survives the property and the tests that count, or if the copy fails with every clause in its place."""
 import os, pathlib, re, subprocess, sys, time
 from clauses import CLAUSES
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PROPERTY = "push::simulation::one_push_leaves_the_mesh_consistent_in_every_history"
+ROLLOUTS = "push::simulation::the_invariants_hold_with_rollouts_and_rollbacks"
 MUTANT = """
 /// Which clause is out.
 #[must_use]
@@ -31,7 +32,7 @@ def sources():
     for number, (clause, path, old, new) in enumerate(CLAUSES, 1):
         text = texts[pathlib.Path(path)].decode()
         found = text.count(old)
-        if found != (3 if old == "!self.failed.contains_key(" else 1): sys.exit(f"{clause}: found {found} times in {path}: {old!r}")
+        if found != 1: sys.exit(f"{clause}: found {found} times in {path}: {old!r}")
         texts[pathlib.Path(path)] = text.replace(old, new.replace("OLD", old).replace("MUT", f"crate::mutant({number})")).encode()
     texts[pathlib.Path("src/lib.rs")] += MUTANT.encode()
     return texts
@@ -51,9 +52,9 @@ def copy(scratch):
 
 def build(scratch):
     environment = dict(os.environ, CARGO_PROFILE_DEV_OPT_LEVEL="2", CARGO_PROFILE_DEV_DEBUG="0")
-    built = subprocess.run(["cargo", "test", "--test", "integration", "--no-run"], cwd=scratch, env=environment, capture_output=True, text=True)
+    built = subprocess.run(["cargo", "test", "--lib", "--test", "integration", "--no-run"], cwd=scratch, env=environment, capture_output=True, text=True)
     if built.returncode: sys.exit(built.stderr[built.stderr.find("\nerror"):])
-    return scratch / re.search(r"Executable .*\((.*)\)", built.stderr)[1]
+    return [scratch / path for path in re.findall(r"Executable .*\((.*)\)", built.stderr)]
 
 
 def execute(binary, number, histories, arguments, limit):
@@ -66,9 +67,12 @@ def execute(binary, number, histories, arguments, limit):
     return ran.returncode, ran.stdout + ran.stderr
 
 
-def run(binary, number, histories, limit):
+def run(binaries, number, histories, limit):
     """Why the property fails (absent: it does not), and which tests that count fail."""
-    code, text = execute(binary, number, histories, ["--exact", PROPERTY], limit)
+    library, binary = binaries
+    code, text = execute(library, number, histories, ["push::simulation::"], limit)
+    if code == 0: code, text = execute(binary, number, histories, ["--exact", PROPERTY], limit)
+    if code == 0: code, text = execute(binary, number, histories, ["--exact", ROLLOUTS], limit)
     property_ = re.search(r"after (\d+) histories: history \d+ breaks an invariant: (.*)", text)
     missed = re.search(r"no history covered (.*)", text)
     if code is None: why = f"a push never ends (stopped after {limit:.0f} s)"
@@ -76,8 +80,8 @@ def run(binary, number, histories, limit):
     elif missed: why = f"{histories}: nothing is seen of {missed[1]}"
     elif code: why = "it panics: " + text[-300:]
     else: why = None
-    code, text = execute(binary, number, histories, ["push::simulation::", "--skip", PROPERTY], 60)
-    counted = sorted(set(re.findall(r"^    push::simulation::(?:progress|deaths)::(\w+)$", text, re.M)))
+    code, text = execute(binary, number, histories, ["push::simulation::", "--skip", PROPERTY, "--skip", ROLLOUTS], 60)
+    counted = sorted(set(re.findall(r"^    push::simulation::\w+::(\w+)$", text, re.M)))
     if code is None: counted = ["a push never ends"]
     return why, counted
 

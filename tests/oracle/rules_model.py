@@ -1,12 +1,6 @@
 #!/usr/bin/env python3
-"""The oracle: an executable model of the rules that was written, and run, apart from them. tests/oracle/driver.py has it tell
-its states. It differs from the model as it was first written in three clauses:
-  rule 4 also awaits the removal from a machine that holds the service only in an attempt that is not settled;
-  a service stays for `start-first` also while an attempt that is not settled may have taken it from the new machine;
-  a service that rule 5 takes away does not stay on its old machine for `start-first`: it will not start on the new one.
-What follows is the model's own description; its counts are those of the first version.
-
-A small executable model of docs/architecture.md: the rules, the push loop, random histories and faults.
+"""An executable model of rules 1 to 5 in docs/architecture.md and of the push loop, with random histories and faults.
+It shares no code with grid. tests/oracle/driver.py prints its states.
 
     rules_model.py [SEEDS] [FIRST]      runs SEEDS random histories (default 2000) from seed FIRST on
     rules_model.py --trace SEED         prints one history
@@ -14,11 +8,7 @@ A small executable model of docs/architecture.md: the rules, the push loop, rand
 It models generations, grant lists, bindings, waiting, leaving, moving, revoking, holds, uncertain machines and
 roll-back; it leaves out files, eras, fences, waves, `forget` and `wait = false`, and bounds the rounds loosely. After every event it checks that no generation in use is refused,
 and after every push that reported success that nothing is behind or waiting and that each provider admits just what rule 1
-says. 220,000 histories passed (seeds 200000 to 310000 and 400000 to 510000). Taking one clause out of a rule makes histories
-fail, of 6,000: rule 1 without generations in use 1,089; rule 2 without acknowledgement 2,617, with any live generation 41, with a
-provider that rule 5 takes away 10; rule 3 at once 725, blind to attempts 2; rule 4 stopping a provider in use 149; rule 5 stopping
-one 137; a waiting service's list frozen 21; an uncertain machine overwritten 3. Rule 2 blind to attempts: 3 of 110,000. Two clauses
-no history here can miss (the further machine, the list kept at roll-back): they are about progress, which it does not measure.
+says.
 """
 import random, sys
 from collections import Counter

@@ -327,3 +327,56 @@ fn an_invalid_drain_is_refused() {
         bench.grid(&["check"]).exits(3).prints(error);
     }
 }
+
+#[test]
+fn the_plan_shows_that_drained_machines_go_one_after_the_other() {
+    let bench = declared();
+    bench.edit("rollout = { waves = [1] }", "");
+    push(&bench).exits(0);
+    log(&bench);
+    bench.file("build", "v2");
+    bench
+        .grid(&["plan"])
+        .prints("web2 (after the others, so that app keeps serving)");
+    let plan = document(&bench, &["plan"]);
+    let sends = plan["rounds"][0]["sends"].as_array().unwrap().iter();
+    let batches = Vec::from_iter(sends.map(|send| (send["node"].clone(), send["batch"].clone())));
+    assert_eq!(json!(batches), json!([["web1", 0], ["web2", 1]]));
+    push(&bench).exits(0);
+    assert_eq!(
+        log(&bench),
+        "disable web1, apply web1 v2, enable web1, disable web2, apply web2 v2, enable web2"
+    );
+}
+
+#[test]
+fn the_plan_shows_no_drain_while_the_other_machine_has_failed_and_is_on_hold() {
+    let bench = deployed();
+    bench.file("down-web1", "");
+    bench.grid(&["push", "web1"]).exits(4);
+    bench.grid(&["hold", "web1", "broken"]).exits(0);
+    log(&bench);
+    bench.file("build", "v2");
+    bench
+        .grid(&["plan"])
+        .prints("do not drain app: no other machine serves it");
+    push(&bench).exits(0);
+    assert_eq!(log(&bench), "apply web2 v2");
+}
+
+#[test]
+fn the_plan_shows_setup_and_build() {
+    let bench = deployed();
+    bench.edit("rollout =", "setup = ['true']\nrollout =");
+    let plan = bench
+        .grid(&["plan"])
+        .prints("setup app (skipped if the machine has run it before)");
+    assert!(!plan.all().contains("no file changes") && !plan.all().contains("restart"));
+    bench.edit("rollout =", "build = ['true']\nrollout =");
+    push(&bench).exits(0);
+    bench.file("build", "v2");
+    let plan = bench
+        .grid(&["plan"])
+        .prints("build app (skipped if the machine still has this build)");
+    assert!(!plan.all().contains("setup"));
+}

@@ -9,13 +9,14 @@ use crate::cli::context::{Context, recipients};
 use crate::cli::exit::Exit;
 use crate::cli::output::{phrases, summary};
 use crate::cli::ui::{Line, TextStyle};
-use crate::cli::view::plan::{PlanView, RoundView};
+use crate::cli::view::plan::PlanView;
 use crate::cli::view::{AccessView, PushSummary};
 use crate::delivery::Gate;
 use crate::provision::ProvisionId;
-use crate::push::plan::{FileChange, PlanRecorder, PlannedSend};
-use crate::push::{Difference, Event, Ports, push_with};
+use crate::push::plan::{Deferral, FileChange, PlannedSend, PlannedStep, record};
+use crate::push::{Difference, DryRunDispatch, Event, Hooks, Ports, push_with_hooks};
 use crate::store::SystemRandom;
+use std::cell::RefCell;
 
 /// The number of files listed per send without `--verbose`.
 const MAX_FILES: usize = 12;
@@ -63,39 +64,33 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
         sources,
     } = push::prepare_dry_run(context, &arguments)?;
     let mesh = &reading.loaded.mesh;
-    let mut recorder = PlanRecorder::new(
-        mesh,
-        reading.loaded.extensions(),
-        &reading.state.fleet,
-        options.today,
-    );
-    let (mut accounts, mut numbers) = (Vec::new(), BTreeSet::new());
+    let (mut accounts, rounds) = (Vec::new(), RefCell::new(Vec::new()));
     let ports = Ports {
         store: &mut store,
-        couriers: &mut recorder,
+        couriers: &mut DryRunDispatch,
         sources,
         chance: &mut SystemRandom,
         gate: Gate::default(),
-        hear: &mut |event| match event {
-            Event::Minted {
+        hear: &mut |event| {
+            if let Event::Minted {
                 provider, consumer, ..
-            } => accounts.push(ProvisionId { provider, consumer }),
-            Event::Sending { round, .. } => {
-                numbers.insert(round);
+            } = event
+            {
+                accounts.push(ProvisionId { provider, consumer });
             }
-            _ => {}
         },
     };
-    let report = push_with(mesh, &options, arguments.deploy_options(), ports)?;
-    let rounds = numbers.into_iter().zip(recorder.rounds);
+    let hooks = Hooks {
+        on_batch: Some(&|batch| record(&mut rounds.borrow_mut(), batch)),
+        ..Hooks::default()
+    };
+    let report = push_with_hooks(mesh, &options, arguments.deploy_options(), ports, hooks)?;
     let access = context.pending_access();
     let view = PlanView {
         access: AccessView::of(&access),
         mesh: mesh.name.clone(),
         accounts,
-        rounds: rounds
-            .map(|(round, sends)| RoundView { round, sends })
-            .collect(),
+        rounds: rounds.into_inner(),
         verified: report.contacted.clone(),
         summary: PushSummary::of(report.clone(), true),
     };
@@ -132,7 +127,15 @@ fn lines(view: &PlanView, max_files: usize) -> Vec<Line> {
     for round in &view.rounds {
         lines.push(Line::new().look(TextStyle::Strong, format!("round {}", round.round)));
         for send in &round.sends {
-            lines.push(Line::of("  ").look(TextStyle::Strong, &send.node));
+            let why = round
+                .deferred
+                .get(&send.node)
+                .map(|why| format!(" ({})", reason(why)));
+            lines.push(
+                Line::of("  ")
+                    .look(TextStyle::Strong, &send.node)
+                    .plain(why.unwrap_or_default()),
+            );
             lines.extend(
                 steps(send, max_files)
                     .iter()
@@ -149,6 +152,18 @@ fn lines(view: &PlanView, max_files: usize) -> Vec<Line> {
     lines
 }
 
+fn reason(deferral: &Deferral) -> String {
+    match deferral {
+        Deferral::LaterWave(service) => format!("in a later wave of {service}"),
+        Deferral::KeepsServing(service) => {
+            format!("after the others, so that {service} keeps serving")
+        }
+        Deferral::AfterBalancer => "after the balancer".to_owned(),
+        Deferral::AfterDrain => "after a drain that needs the machines that leave".to_owned(),
+        Deferral::AfterProviders => "after its providers".to_owned(),
+    }
+}
+
 fn steps(send: &PlannedSend, max_files: usize) -> Vec<String> {
     let mut steps = Vec::new();
     for (path, change) in send.files.iter().take(max_files) {
@@ -162,6 +177,14 @@ fn steps(send: &PlannedSend, max_files: usize) -> Vec<String> {
     if send.files.len() > max_files {
         let more = phrases::count(send.files.len() - max_files, "more file");
         steps.push(format!("{more} (--verbose lists all)"));
+    }
+    for PlannedStep {
+        step,
+        service,
+        skipped_if,
+    } in &send.steps
+    {
+        steps.push(format!("{step} {service} (skipped if {skipped_if})"));
     }
     steps.extend(send.migrations.iter().map(|name| format!("migrate {name}")));
     for (provider, change) in &send.grants {

@@ -24,8 +24,8 @@ use crate::ops::persist::data_left_behind;
 use crate::ops::push::{DryRunStore, JournalingStore, PushLog, TakeOverPreview, forgotten};
 use crate::ops::store::{MAX_JOURNAL_ENTRIES, record_checkout, superseded_by};
 use crate::push::{
-    DeployOptions, DryRunDispatch, Event, Named, Ports, PushOptions, Report, Superseded,
-    push_with_notes,
+    DeployOptions, DryRunDispatch, Event, Hooks, Named, Ports, PushOptions, Report, Superseded,
+    push_with_hooks,
 };
 use crate::store::{Holder, MeshStore, Store, SystemRandom};
 use crate::types::NodeName;
@@ -458,9 +458,11 @@ fn execute(
             gate: io.gate,
             hear: &mut on_event,
         };
-        push_with_notes(mesh, options, deploy, ports, &|note| {
-            print_note(&Line::note(note.to_string()))
-        })
+        let hooks = Hooks {
+            note: Some(&|note| print_note(&Line::note(note))),
+            ..Hooks::default()
+        };
+        push_with_hooks(mesh, options, deploy, ports, hooks)
     };
     if let Some(listener) = listener {
         return Ok(run(listener)?);

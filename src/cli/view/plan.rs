@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::PushSummary;
 use crate::provision::ProvisionId;
-use crate::push::plan::PlannedSend;
+use crate::push::plan::PlannedRound;
 use crate::types::{MeshName, NodeName};
 
 /// The work of a push, assuming that every send succeeds.
@@ -18,18 +18,9 @@ pub(crate) struct PlanView {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub access: Option<super::AccessView>,
     /// The rounds that send anything, in order.
-    pub rounds: Vec<RoundView>,
+    pub rounds: Vec<PlannedRound>,
     /// The named machines that would be verified afterwards.
     pub verified: BTreeSet<NodeName>,
     /// The predicted result.
     pub summary: PushSummary,
-}
-
-/// One round of a push.
-#[derive(Debug, serde::Serialize, schemars::JsonSchema)]
-pub(crate) struct RoundView {
-    /// The round, counted from 0 as in the events of `grid push`.
-    pub round: usize,
-    /// The sends, which run in parallel.
-    pub sends: Vec<PlannedSend>,
 }

@@ -1,6 +1,6 @@
 //! The user and the environment in which an application's commands and processes run.
 
-use super::{Script, exec, sequence};
+use super::{ShellScript, exec, sequence};
 use crate::mesh::extensions::application::{Application, Steps};
 use crate::types::{Command, Digest, ServiceName, shell};
 
@@ -42,7 +42,7 @@ impl Context<'_> {
     }
 
     /// Ends `script` by running `body` in the context, with the script's arguments.
-    pub(super) fn enter(&self, body: &str, script: &mut Script) {
+    pub(super) fn enter(&self, body: &str, script: &mut ShellScript) {
         let body = self.exports() + body;
         match &self.application.user {
             Some(user) => script
@@ -53,19 +53,19 @@ impl Context<'_> {
         };
     }
 
-    fn script(&self, body: &str) -> Script {
-        let mut script = Script::default();
+    fn script(&self, body: &str) -> ShellScript {
+        let mut script = ShellScript::default();
         self.enter(body, &mut script);
         script
     }
 
     pub fn command(&self, command: &Command) -> String {
-        self.script(&exec(command)).finish()
+        self.script(&exec(command)).with_prelude()
     }
 
     /// The script through which `grid exec --service` runs its arguments.
     pub fn launcher(&self) -> String {
-        self.script("exec \"$@\"").finish()
+        self.script("exec \"$@\"").with_prelude()
     }
 
     /// A build can bake `env` and templates into its output, so the script changes with `inputs`.
@@ -77,6 +77,6 @@ impl Context<'_> {
         );
         let mut script = self.script(&body);
         script.line(format!("# inputs {}", inputs.short()));
-        script.finish()
+        script.with_prelude()
     }
 }

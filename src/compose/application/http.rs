@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::Script;
+use super::ShellScript;
 use crate::mesh::extensions::application::HttpCheck;
 use crate::types::{ScrapeUrl, shell};
 
@@ -16,7 +16,7 @@ pub(in crate::compose) struct HttpRequest<'a> {
 
 impl HttpRequest<'_> {
     /// With `has_units`, a failure also shows the processes' journal.
-    pub(super) fn check(&self, has_units: bool, script: &mut Script) {
+    pub(super) fn check(&self, has_units: bool, script: &mut ShellScript) {
         let (url, contains) = (&self.url, self.check.contains.as_deref());
         let (authority, path) = (url.authority(), url.path());
         let scheme = if url.is_https() { "https" } else { "http" };

@@ -1,6 +1,6 @@
 //! The scripts that open a database server to its consumers.
 
-use super::Script;
+use super::ShellScript;
 use crate::compose::World;
 use crate::kinds::Owner;
 use crate::mesh::extensions::setup::{Listener, Server, is_loopback};
@@ -60,7 +60,7 @@ impl<'a> OpenServer<'a> {
     }
 
     /// Calls a function that the script of every server defines.
-    pub(super) fn call(&self, function: &str, script: &mut Script) {
+    pub(super) fn call(&self, function: &str, script: &mut ShellScript) {
         script.line("require_root \"configure the database server\"");
         match self.server {
             Server::Postgresql => script

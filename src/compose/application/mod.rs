@@ -16,37 +16,8 @@ pub(super) use self::setup::script as setup_script;
 pub(super) use self::units::Units;
 use crate::mesh::Service;
 use crate::state::manifest::Step;
+use crate::types::shell::ShellScript;
 use crate::types::{Command, shell};
-
-/// A shell script under construction, which starts with the functions of `prelude.sh`.
-#[derive(Debug, Default)]
-struct Script(String);
-
-impl Script {
-    fn line(&mut self, line: impl AsRef<str>) -> &mut Self {
-        self.0.push_str(line.as_ref());
-        self.0.push('\n');
-        self
-    }
-
-    fn set(&mut self, variable: &str, value: &str) -> &mut Self {
-        self.line(format!("{variable}={}", shell::quote(value)))
-    }
-
-    fn include(&mut self, source: &str) -> &mut Self {
-        let lines = source.lines().map(str::trim_start);
-        for line in lines.filter(|line| !line.is_empty() && !line.starts_with('#')) {
-            self.line(line);
-        }
-        self
-    }
-
-    fn finish(&self) -> String {
-        let mut script = Self::default();
-        script.include(include_str!("prelude.sh"));
-        script.0 + &self.0
-    }
-}
 
 /// Runs `commands` in order, announcing each, and exits at the first failure.
 fn sequence(commands: &[Command]) -> String {
@@ -87,7 +58,7 @@ impl Commands<'_> {
     }
 
     fn test(&self) -> Option<String> {
-        let mut script = Script::default();
+        let mut script = ShellScript::default();
         if let Some(units) = self.units {
             units.test(&mut script);
         }
@@ -100,7 +71,7 @@ impl Commands<'_> {
         if self.units.is_none() && self.server.is_none() {
             return declared.map(|line| line + "\n");
         }
-        let mut script = Script::default();
+        let mut script = ShellScript::default();
         if let Some(line) = declared {
             script.line(format!("({line}) || exit"));
         }
@@ -111,11 +82,11 @@ impl Commands<'_> {
             let has_check = self.request.is_some() || self.service.check.is_some();
             units.apply(has_check, &mut script);
         }
-        Some(script.finish())
+        Some(script.with_prelude())
     }
 
     fn check(&self) -> Option<String> {
-        let mut script = Script::default();
+        let mut script = ShellScript::default();
         if let Some(server) = self.server {
             server.call("check_server", &mut script);
         }
@@ -129,7 +100,7 @@ impl Commands<'_> {
     }
 
     fn remove(&self) -> Option<String> {
-        let mut script = Script::default();
+        let mut script = ShellScript::default();
         if let Some(units) = self.units {
             units.stop(&mut script);
         }
@@ -151,16 +122,16 @@ impl Commands<'_> {
 
     /// The script that stops the processes when the next version has no `run`, and so no `apply` that would.
     pub fn stop(&self) -> Option<String> {
-        let mut script = Script::default();
+        let mut script = ShellScript::default();
         self.units?.stop(&mut script);
-        Some(script.finish())
+        Some(script.with_prelude())
     }
 
-    fn end_in_context(&self, mut script: Script, command: Option<&Command>) -> Option<String> {
+    fn end_in_context(&self, mut script: ShellScript, command: Option<&Command>) -> Option<String> {
         match command {
             Some(command) if self.context.is_active() => {
                 self.context.enter(&exec(command), &mut script);
-                Some(script.finish())
+                Some(script.with_prelude())
             }
             _ => end(script, command.map(exec)),
         }
@@ -168,10 +139,10 @@ impl Commands<'_> {
 }
 
 /// Ends `script` with a declared command. On its own, the command has the form that released versions gave it.
-fn end(mut script: Script, command: Option<String>) -> Option<String> {
-    match (script.0.is_empty(), command) {
+fn end(mut script: ShellScript, command: Option<String>) -> Option<String> {
+    match (script.is_empty(), command) {
         (true, line) => line.map(|line| line + "\n"),
-        (false, Some(line)) => Some(script.line(line).finish()),
-        (false, None) => Some(script.finish()),
+        (false, Some(line)) => Some(script.line(line).with_prelude()),
+        (false, None) => Some(script.with_prelude()),
     }
 }

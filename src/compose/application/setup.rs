@@ -1,6 +1,6 @@
 //! The script that installs packages, creates the user and runs `setup`.
 
-use super::{Script, sequence};
+use super::{ShellScript, sequence};
 use crate::mesh::Service;
 use crate::mesh::extensions::setup::Setup;
 use crate::state::manifest::FileEntry;
@@ -16,7 +16,7 @@ pub(in crate::compose) fn script(
     user: Option<&str>,
     files: &[FileEntry],
 ) -> Option<String> {
-    let mut script = Script::default();
+    let mut script = ShellScript::default();
     if !setup.packages.is_empty() {
         let provider = service
             .provides
@@ -50,5 +50,5 @@ pub(in crate::compose) fn script(
             script.line(format!("# file {}", file.sha256.short()));
         }
     }
-    (!script.0.is_empty()).then(|| script.finish())
+    (!script.is_empty()).then(|| script.with_prelude())
 }

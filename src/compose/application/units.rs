@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use super::{Context, Script, exec};
+use super::{Context, ShellScript, exec};
 use crate::mesh::extensions::application::{
     Process, ProcessName, SocketAddress, UnitSection, unit_prefix,
 };
@@ -155,7 +155,7 @@ impl Units<'_> {
         Vec::from_iter(processes.map(|(name, _)| self.unit(name, kind))).join(" ")
     }
 
-    fn include(&self, script: &mut Script) {
+    fn include(&self, script: &mut ShellScript) {
         script
             .set("prefix", &self.prefix())
             .set(
@@ -177,7 +177,7 @@ impl Units<'_> {
             .include(include_str!("systemd.sh"));
     }
 
-    pub(super) fn test(&self, script: &mut Script) {
+    pub(super) fn test(&self, script: &mut ShellScript) {
         script.include(include_str!("preflight.sh"));
         for (name, process) in self.processes() {
             if let Some(schedule) = &process.schedule {
@@ -195,7 +195,7 @@ impl Units<'_> {
     }
 
     /// With `has_check`, the check vouches for the processes that have a socket, which traffic would keep busy.
-    pub(super) fn apply(&self, has_check: bool, script: &mut Script) {
+    pub(super) fn apply(&self, has_check: bool, script: &mut ShellScript) {
         self.include(script);
         let unchecked = self.list("service", |process| !has_check || process.socket.is_none());
         script
@@ -204,12 +204,12 @@ impl Units<'_> {
             .line("watch_start");
     }
 
-    pub(super) fn check(&self, script: &mut Script) {
+    pub(super) fn check(&self, script: &mut ShellScript) {
         self.include(script);
         script.line("check_units");
     }
 
-    pub(super) fn stop(&self, script: &mut Script) {
+    pub(super) fn stop(&self, script: &mut ShellScript) {
         script
             .set("prefix", &self.prefix())
             .line("daemons= jobs= sockets= timers=")

@@ -11,6 +11,7 @@ use crate::compose::application::{
 };
 use crate::compose::files::{Files, locate};
 use crate::compose::serving::Serving;
+use crate::compose::sources::SourceError;
 use crate::compose::templates::Rendered;
 use crate::compose::{ComposeError, World, environment};
 use crate::kinds::{Binding, TemplateError};
@@ -20,6 +21,7 @@ use crate::mesh::extensions::application::{
 use crate::mesh::{FileContent, FilePath, Node, Service};
 use crate::provision::secrets;
 use crate::state::manifest::default_mode;
+use crate::state::steps::{BUILD, SETUP, STOP, USER_FILE};
 use crate::types::{AbsolutePath, Digest, ServiceName};
 
 /// Renders the values of one service on one machine.
@@ -43,6 +45,17 @@ impl Composer {
         files: &mut Files<'_>,
     ) -> Result<(), ComposeError> {
         let extensions = self.sources.extensions();
+        if extensions.ambiguous.contains(&service.name) {
+            let source = SourceError {
+                what: "the service's settings".to_owned(),
+                why: "they differ between environments, and the sources do not name one".to_owned(),
+                remedy: Some("create the sources with `FsSources::for_declaration`".to_owned()),
+            };
+            return Err(ComposeError::Source {
+                service: service.name.clone(),
+                source,
+            });
+        }
         let settings = extensions.service(&service.name);
         let (application, setup) = (&settings.application, &settings.setup);
         let renderer = Renderer {
@@ -83,20 +96,24 @@ impl Composer {
             Some(build) => Some(context.build(build, renderer.build_inputs(application)?)),
             None => None,
         };
-        // A timeout is no part of its script, whose change would run the step again.
-        let line = |seconds: Option<u64>| seconds.map(|seconds| format!("{seconds}\n"));
         let build_timeout = application
             .build
             .as_ref()
             .and_then(|build| build.timeout_seconds);
+        for (step, seconds) in [(SETUP, setup.timeout_seconds), (BUILD, build_timeout)] {
+            if let Some(seconds) = seconds {
+                files.command(&step.timeout_file(), &format!("{seconds}\n"))?;
+            }
+        }
         let others = [
-            ("setup.timeout", line(setup.timeout_seconds)),
-            ("build.timeout", line(build_timeout)),
-            ("setup", setup_script(service, setup, user, &files.entries)),
-            ("user", user.map(|user| format!("{user}\n"))),
-            ("build", build),
+            (
+                SETUP.name,
+                setup_script(service, setup, user, &files.entries),
+            ),
+            (USER_FILE, user.map(|user| format!("{user}\n"))),
+            (BUILD.name, build),
             ("exec", context.is_active().then(|| context.launcher())),
-            ("stop", commands.stop()),
+            (STOP.name, commands.stop()),
         ];
         let others = others
             .into_iter()

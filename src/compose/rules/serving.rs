@@ -29,6 +29,13 @@ fn is_unseen(machine: &Machine) -> bool {
     machine.sent.is_none() && machine.token.is_none() && machine.former.is_empty()
 }
 
+/// Whether the declared machine `node` is known to have `service`.
+pub(crate) fn has_acknowledged(world: &World<'_>, service: &ServiceName, node: &NodeName) -> bool {
+    world.mesh.nodes.contains_key(node)
+        && world.machine(node).surely_holds(service)
+        && !world.is_elsewhere(node)
+}
+
 pub(crate) fn lists(world: &World<'_>) -> ServingLists {
     let mut lists = ServingLists::new();
     for (name, service) in &world.mesh.services {
@@ -38,9 +45,7 @@ pub(crate) fn lists(world: &World<'_>) -> ServingLists {
                 // After a take-over of only the proxy, its configuration is the one record of the other machines.
                 return !listed_by(world, name, node).is_empty();
             }
-            world.mesh.nodes.contains_key(*node)
-                && machine.surely_holds(name)
-                && !world.is_elsewhere(node)
+            has_acknowledged(world, name, node)
                 && (service.nodes.contains(*node) || is_kept_there(world, name, node))
         };
         let nodes = BTreeSet::from_iter(service.nodes.iter().chain(world.uses.holders(name)));

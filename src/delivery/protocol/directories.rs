@@ -5,11 +5,9 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use super::patch::Patch;
 use crate::state::bundle::{Bundle, Content};
 use crate::state::manifest::{FileEntry, ServiceManifest};
+use crate::state::steps::{Effect, STEPS, USER_FILE};
 use crate::state::{Release, chunk_list, persist};
 use crate::types::{ReleasePath, ServiceName};
-
-/// The commands whose result is part of a service's directory.
-const DIRECTORY_COMMANDS: [&str; 2] = ["build", "user"];
 
 /// The origin of a file in one transfer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -120,7 +118,11 @@ impl<'a> Changes<'a> {
         let (base, release) = (self.base?, &*self.bundle.manifest);
         let old = base.services.get(name)?;
         let is_same = |command| old.command(name, command) == new.command(name, command);
-        if !DIRECTORY_COMMANDS.into_iter().all(is_same) {
+        let commands = STEPS.iter().map(|step| step.name).chain([USER_FILE]);
+        if !commands
+            .filter(|name| Effect::of(name) == Effect::Rebuild)
+            .all(is_same)
+        {
             return None;
         }
         let paths: BTreeSet<&ReleasePath> = new.files.iter().map(|file| &file.path).collect();

@@ -17,12 +17,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::ops::Range;
 
+use super::directories::Changes;
 use super::directories::relative;
 use super::layout::{DiskFile, on_disk};
 use crate::mesh::Owner;
+use crate::state::Release;
+use crate::state::bundle::Bundle;
 use crate::state::manifest::{FileEntry, Manifest, ServiceManifest, Step};
-use crate::state::persist;
-use crate::state::version::Version;
+use crate::state::steps::{DeployStep, Effect, STEPS};
 use crate::types::{Digest, ServiceName};
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -196,6 +198,24 @@ pub(crate) fn applied_services(base: &Manifest, manifest: &Manifest) -> Vec<Serv
         .collect()
 }
 
+/// The steps that a send of `bundle` runs unless the machine skips them, in order.
+pub(crate) fn skippable_steps<'a>(
+    bundle: &'a Bundle,
+    base: Option<&'a Release>,
+) -> Vec<(&'static DeployStep, &'a ServiceName)> {
+    let (kept, mut steps) = (Changes::new(bundle, base).kept, Vec::new());
+    for step in STEPS.iter().filter(|step| step.skipped_if.is_some()) {
+        for (name, service) in &bundle.manifest.services {
+            let script = service.command(name, step.name);
+            let old = base.and_then(|base| base.services.get(name)?.command(name, step.name));
+            let is_due =
+                script != old || (step.effect == Effect::Rebuild && !kept.contains_key(name));
+            steps.extend((script.is_some() && is_due).then_some((step, name)));
+        }
+    }
+    steps
+}
+
 fn step_digests(name: &ServiceName, service: &ServiceManifest) -> StepDigests {
     let command = |step: Step| service.command(name, step.name());
     let list = service.grant_file(name);
@@ -221,22 +241,14 @@ fn step_digests(name: &ServiceName, service: &ServiceManifest) -> StepDigests {
     }
     let commands_prefix = format!("commands/{name}/");
     for file in &service.files {
-        let of = match file.path.as_str().strip_prefix(&commands_prefix) {
-            Some("load" | "verify") => &mut loads,
-            Some(
-                "test"
-                | "check"
-                | "remove"
-                | "empty"
-                | "setup"
-                | "setup.timeout"
-                | "build.timeout"
-                | "stop"
-                | Version::MARKER
-                | Version::MIGRATE
-                | persist::FILE
-                | persist::CACHES_FILE,
-            ) => &mut others,
+        let of = match file
+            .path
+            .as_str()
+            .strip_prefix(&commands_prefix)
+            .map(Effect::of)
+        {
+            Some(Effect::Load) => &mut loads,
+            Some(Effect::Check) => &mut others,
             _ if list.is_some_and(|list| list.path == file.path) => &mut loads,
             _ => &mut applies,
         };

@@ -15,6 +15,7 @@ use crate::delivery::inspect::Inspection;
 use crate::delivery::receipt::{FailedStep, Failure, failure};
 use crate::delivery::script::Launch;
 use crate::state::manifest::Manifest;
+use crate::state::steps::STEPS;
 use crate::types::Digest;
 
 /// The slowest accepted hashing speed on a machine, in bytes per second.
@@ -106,8 +107,9 @@ pub(in crate::delivery) struct PreparedSend<'a> {
 /// The time that the commands of `manifest` may take, in seconds.
 fn command_seconds(manifest: &Manifest) -> u64 {
     let services = manifest.services.iter().flat_map(|(name, service)| {
-        let long = ["setup", "build"].map(|step| service.command(name, step));
-        let long = long.into_iter().flatten().map(|_| LONG_STEP_SECONDS);
+        let long = STEPS.iter().filter(|step| step.skipped_if.is_some());
+        let long =
+            long.filter_map(|step| service.command(name, step.name).map(|_| LONG_STEP_SECONDS));
         let l = service.limits;
         [360, l.test, l.load, l.load, l.apply, l.check, l.remove]
             .into_iter()

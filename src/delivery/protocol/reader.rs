@@ -224,7 +224,14 @@ impl<'a> MessageReader<'a> {
             .and_then(|service| self.wanted?.services.get(service)?.provides.as_ref());
         let hint = match removed {
             Some(service) => Some(removal_hint(service)),
-            None => failure_hint(provider, step, service.as_ref(), &codes, &cause, &output),
+            None => failure_hint(
+                provider,
+                step_name,
+                service.as_ref(),
+                &codes,
+                &cause,
+                &output,
+            ),
         };
         Failure {
             step,
@@ -309,20 +316,8 @@ fn relevant_line(lines: &[String]) -> Option<&String> {
     lines.iter().rev().find(is_relevant).or(lines.last())
 }
 
-fn step_of(step: &str) -> FailedStep {
-    match step {
-        "start" => FailedStep::Start,
-        "lock" => FailedStep::Lock,
-        "unpack" => FailedStep::Unpack,
-        "verify" => FailedStep::Verify,
-        "test" => FailedStep::Test,
-        "migrate" => FailedStep::Migrate,
-        "switch" => FailedStep::Switch,
-        "install" => FailedStep::Install,
-        "load" => FailedStep::Load,
-        "apply" => FailedStep::Apply,
-        "check" => FailedStep::Check,
-        "remove" => FailedStep::Remove,
-        other => detail::nearest_step(other).unwrap_or(FailedStep::Receipt),
-    }
+pub(super) fn step_of(name: &str) -> FailedStep {
+    detail::released_step(name)
+        .or(detail::nearest_step(name))
+        .unwrap_or(FailedStep::Receipt)
 }

@@ -1,12 +1,12 @@
 //! The named fields that precede the receiver. Each becomes the shell variable `request_NAME`.
 
-use std::fmt::Write as _;
 use std::time::Duration;
 
 use super::layout::Batches;
-use crate::delivery::script::{Launch, quote};
+use crate::delivery::script::Launch;
 use crate::mesh::Node;
 use crate::types::Digest;
+use crate::types::shell::ShellScript;
 
 /// Separates the fields from the receiver.
 const END: &str = ": end of request";
@@ -83,7 +83,7 @@ impl Request {
         let seconds = |time: Duration| time.as_secs().to_string();
         let sender = super::message::sanitize(&self.sender);
         let sender = Some(sender).filter(|sender| !sender.is_empty());
-        let mut script = String::new();
+        let mut script = ShellScript::default();
         for (name, value) in [
             ("mode", self.mode.to_owned()),
             ("root", node.root.to_string()),
@@ -115,9 +115,8 @@ impl Request {
             ("reserve", send.reserve.to_string()),
             ("pause", seconds(send.pause)),
         ] {
-            let _ = writeln!(script, "request_{name}={}", quote(&value));
+            script.set(&format!("request_{name}"), &value);
         }
-        let _ = writeln!(script, "{END}");
-        script
+        script.line(END).finish()
     }
 }

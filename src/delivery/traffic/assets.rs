@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{Results, Script, TrafficControl, fields};
+use super::invocation::Invocation;
+use super::{Operation, Results, TrafficControl, fields};
 use crate::delivery::Target;
 use crate::types::{Digest, ReleasePath, ServiceName};
 
@@ -34,16 +35,38 @@ pub(crate) struct AssetDirectories<'a> {
 
 /// The assets of one version, as a tar archive in Base64.
 #[derive(Debug, Clone)]
-pub(crate) struct AssetArchive(Arc<String>);
+pub(crate) struct AssetArchive(pub Arc<String>);
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum AssetAction<'a> {
+    Identify,
+    Compare,
+    Inherit,
+    Pack,
+    Add(&'a AssetArchive),
+}
 
 impl AssetDirectories<'_> {
-    fn script(self, action: &str) -> Script {
+    pub(super) fn invocation(self, action: AssetAction<'_>) -> Invocation {
+        let word = match action {
+            AssetAction::Identify => "identify",
+            AssetAction::Compare => "compare",
+            AssetAction::Inherit => "inherit",
+            AssetAction::Pack => "pack",
+            AssetAction::Add(_) => "add",
+        };
         let release = self.release.map(|digest| format!("releases/{digest}"));
         let release = release.as_deref().unwrap_or("current");
         let mut arguments = vec![release, self.service.as_str()];
-        arguments.extend(["sh", "-c", ASSETS, "grid", action]);
+        arguments.extend(["sh", "-c", ASSETS, "grid", word]);
         arguments.extend(self.paths.iter().map(ReleasePath::as_str));
-        Script::new(IN_SERVICE, &arguments, TIMEOUT)
+        let mut invocation = Invocation::new(IN_SERVICE, &arguments, TIMEOUT);
+        match action {
+            AssetAction::Pack => invocation.max_output_bytes = MAX_ARCHIVE_BYTES,
+            AssetAction::Add(archive) => invocation.input = Some(Arc::clone(&archive.0)),
+            _ => {}
+        }
+        invocation
     }
 }
 
@@ -58,7 +81,11 @@ impl TrafficControl {
         directories: AssetDirectories<'_>,
         machines: &[Target],
     ) -> Results<Option<String>> {
-        self.run(machines, &directories.script("identify"), set_id)
+        self.run(
+            machines,
+            Operation::Assets(AssetAction::Identify, directories),
+            set_id,
+        )
     }
 
     /// Whether the prepared release has the directory of the running one, and so needs no assets.
@@ -67,7 +94,10 @@ impl TrafficControl {
         directories: AssetDirectories<'_>,
         machine: &Target,
     ) -> Result<bool, String> {
-        let output = self.run_on(machine, &directories.script("compare"))?;
+        let output = self.run_on(
+            machine,
+            Operation::Assets(AssetAction::Compare, directories),
+        )?;
         Ok(fields(&output, "same").next().is_some())
     }
 
@@ -77,7 +107,11 @@ impl TrafficControl {
         directories: AssetDirectories<'_>,
         machine: &Target,
     ) -> Result<(), String> {
-        (self.run_on(machine, &directories.script("inherit"))).map(drop)
+        (self.run_on(
+            machine,
+            Operation::Assets(AssetAction::Inherit, directories),
+        ))
+        .map(drop)
     }
 
     pub fn fetch_assets(
@@ -85,11 +119,7 @@ impl TrafficControl {
         directories: AssetDirectories<'_>,
         machine: &Target,
     ) -> Result<AssetArchive, String> {
-        let script = Script {
-            max_output_bytes: MAX_ARCHIVE_BYTES,
-            ..directories.script("pack")
-        };
-        let output = self.run_on(machine, &script)?;
+        let output = self.run_on(machine, Operation::Assets(AssetAction::Pack, directories))?;
         let lines = fields(&output, "data").flat_map(|line| [line, "\n"]);
         Ok(AssetArchive(Arc::new(lines.collect())))
     }
@@ -101,10 +131,10 @@ impl TrafficControl {
         machines: &[Target],
         archive: &AssetArchive,
     ) -> Results<()> {
-        let script = Script {
-            input: Some(Arc::clone(&archive.0)),
-            ..directories.script("add")
-        };
-        self.run(machines, &script, |_| ())
+        self.run(
+            machines,
+            Operation::Assets(AssetAction::Add(archive), directories),
+            |_| (),
+        )
     }
 }

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::{Results, Script, TrafficControl, fields, notes};
+use super::invocation::Invocation;
+use super::{Operation, Results, TrafficControl, fields, notes};
 use crate::delivery::Target;
 use crate::mesh::extensions::drain::{Drain, DrainMethod};
 use crate::types::{Command, ServiceName};
@@ -38,35 +39,75 @@ fn time_limit(drain: &Drain) -> Duration {
     Duration::from_secs(drain.timeout_seconds).saturating_add(MARGIN)
 }
 
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum BalancerAction {
+    List,
+    Disable,
+    Wait,
+    Enable,
+    BeforeReload,
+    AfterReload,
+    /// Runs on the member itself, with this timeout.
+    Check(Duration),
+}
+
+impl BalancerAction {
+    fn word(self) -> &'static str {
+        match self {
+            Self::List => "list",
+            Self::Disable => "disable",
+            Self::Wait => "wait",
+            Self::Enable => "enable",
+            Self::BeforeReload => "before-reload",
+            Self::AfterReload => "after-reload",
+            Self::Check(_) => "check",
+        }
+    }
+}
+
 /// `None` for another kind of balancer.
-fn haproxy(drain: &Drain, action: &str, node: &str, address: &str) -> Option<Script> {
+pub(super) fn haproxy(
+    drain: &Drain,
+    action: BalancerAction,
+    node: &str,
+    address: &str,
+) -> Option<Invocation> {
     let DrainMethod::Haproxy { backend } = &drain.method else {
         return None;
     };
     let (via, limit) = (drain.via.as_str(), drain.timeout_seconds.to_string());
-    let arguments = [action, via, backend, node, address, &limit];
-    Some(Script::new(HAPROXY, &arguments, time_limit(drain)))
+    let arguments = [action.word(), via, backend, node, address, &limit];
+    Some(Invocation::new(HAPROXY, &arguments, time_limit(drain)))
 }
 
 impl Member<'_> {
-    fn haproxy(self, action: &str) -> Option<Script> {
-        let node = &self.machine.node;
-        haproxy(self.drain, action, node.name.as_str(), node.host())
-    }
-
-    fn script(self, action: &str) -> Option<Script> {
+    pub(super) fn invocation(self, action: BalancerAction) -> Option<Invocation> {
+        let (name, address) = (self.machine.node.name.as_str(), self.machine.node.host());
+        let (via, service) = (self.drain.via.as_str(), self.service.as_str());
+        let limit = self.drain.timeout_seconds.to_string();
+        let on_machine = |timeout| {
+            Some(Invocation::new(
+                MACHINE,
+                &[action.word(), service, &limit],
+                timeout,
+            ))
+        };
         let command = match (&self.drain.method, action) {
-            (DrainMethod::Haproxy { .. }, _) => return self.haproxy(action),
-            (DrainMethod::Commands { disable, .. }, "disable") => disable,
+            (_, BalancerAction::Check(timeout)) => return on_machine(timeout),
+            (DrainMethod::Haproxy { .. }, _) => return haproxy(self.drain, action, name, address),
+            (_, BalancerAction::Wait) => return on_machine(time_limit(self.drain)),
+            (DrainMethod::Commands { disable, .. }, BalancerAction::Disable) => disable,
             (DrainMethod::Commands { enable, .. }, _) => enable,
         };
-        let (name, address) = (self.machine.node.name.as_str(), self.machine.node.host());
         let words = command.words().iter();
         let words = words.map(|word| word.replace("{node}", name).replace("{address}", address));
         let line = Command::new(words.collect()).ok()?.to_shell();
-        let (via, service) = (self.drain.via.as_str(), self.service.as_str());
-        let arguments = [action, via, service, name, address, &line];
-        Some(Script::new(COMMANDS, &arguments, time_limit(self.drain)))
+        let arguments = [action.word(), via, service, name, address, &line];
+        Some(Invocation::new(
+            COMMANDS,
+            &arguments,
+            time_limit(self.drain),
+        ))
     }
 }
 
@@ -76,73 +117,75 @@ impl TrafficControl {
         time_limit(drain).saturating_add(MARGIN)
     }
 
-    fn run_if<T>(
-        &self,
-        balancers: &[Target],
-        script: Option<Script>,
-        parse: impl Fn(&str) -> T,
-    ) -> Results<T> {
-        script.map_or_else(Results::new, |script| self.run(balancers, &script, parse))
-    }
-
     /// Stops new requests to the machine. Two calls must not overlap on one balancer.
     pub fn disable(&self, member: Member<'_>, balancers: &[Target]) -> Results<Disabled> {
         let is_haproxy = matches!(member.drain.method, DrainMethod::Haproxy { .. });
-        self.run_if(balancers, member.script("disable"), |output| {
-            // The output of a declared command means nothing.
-            let output = if is_haproxy { output } else { "" };
-            Disabled {
-                is_last: fields(output, "last").next().is_some(),
-                is_unlisted: fields(output, "unlisted").next().is_some(),
-                notes: notes(output),
-            }
-        })
+        self.run(
+            balancers,
+            Operation::Member(BalancerAction::Disable, member),
+            |output| {
+                // The output of a declared command means nothing.
+                let output = if is_haproxy { output } else { "" };
+                Disabled {
+                    is_last: fields(output, "last").next().is_some(),
+                    is_unlisted: fields(output, "unlisted").next().is_some(),
+                    notes: notes(output),
+                }
+            },
+        )
     }
 
     /// Waits for the machine's open requests, up to the timeout. Returns the notes of the machines that watched.
     pub fn await_requests(&self, member: Member<'_>, balancers: &[Target]) -> Results<Vec<String>> {
-        if let Some(script) = member.haproxy("wait") {
-            return self.run(balancers, &script, notes);
-        }
-        let limit = member.drain.timeout_seconds.to_string();
-        let arguments = ["wait", member.service.as_str(), &limit];
-        let script = Script::new(MACHINE, &arguments, time_limit(member.drain));
-        self.run(std::slice::from_ref(member.machine), &script, notes)
+        let watchers = match member.drain.method {
+            DrainMethod::Haproxy { .. } => balancers,
+            DrainMethod::Commands { .. } => std::slice::from_ref(member.machine),
+        };
+        self.run(
+            watchers,
+            Operation::Member(BalancerAction::Wait, member),
+            notes,
+        )
     }
 
     /// Returns the machine to the balancers from which grid took it out.
     pub fn enable(&self, member: Member<'_>, balancers: &[Target]) -> Results<Vec<String>> {
         let is_haproxy = matches!(member.drain.method, DrainMethod::Haproxy { .. });
-        self.run_if(balancers, member.script("enable"), |output| {
-            notes(if is_haproxy { output } else { "" })
-        })
+        self.run(
+            balancers,
+            Operation::Member(BalancerAction::Enable, member),
+            |output| notes(if is_haproxy { output } else { "" }),
+        )
     }
 
     /// The names and addresses of the servers that take requests. Empty unless the balancers are HAProxy.
     pub fn active_servers(&self, drain: &Drain, balancers: &[Target]) -> Results<BTreeSet<String>> {
-        self.run_if(balancers, haproxy(drain, "list", "", ""), |output| {
-            let words = fields(output, "up").flat_map(str::split_whitespace);
-            words.map(str::to_owned).collect()
-        })
+        self.run(
+            balancers,
+            Operation::Backend(BalancerAction::List, drain),
+            |output| {
+                let words = fields(output, "up").flat_map(str::split_whitespace);
+                words.map(str::to_owned).collect()
+            },
+        )
     }
 
     /// Makes drains and maintenance outlast a reload of the balancer. A failure is ignored, since the reload may be
     /// the fix.
     pub fn before_reload(&self, drain: &Drain, balancer: &Target) {
-        let script = haproxy(drain, "before-reload", "", "");
-        self.run_if(std::slice::from_ref(balancer), script, |_| ());
+        let operation = Operation::Backend(BalancerAction::BeforeReload, drain);
+        self.run(std::slice::from_ref(balancer), operation, |_| ());
     }
 
     /// Removes the state that [`Self::before_reload`] saved, which would be outdated at a later reload.
     pub fn after_reload(&self, drain: &Drain, balancer: &Target) {
-        let script = haproxy(drain, "after-reload", "", "");
-        self.run_if(std::slice::from_ref(balancer), script, |_| ());
+        let operation = Operation::Backend(BalancerAction::AfterReload, drain);
+        self.run(std::slice::from_ref(balancer), operation, |_| ());
     }
 
     /// Runs the check of the member's current release.
     pub fn check(&self, member: Member<'_>, timeout: Duration) -> Result<(), String> {
-        let arguments = ["check", member.service.as_str(), "0"];
-        let script = Script::new(MACHINE, &arguments, timeout);
-        self.run_on(member.machine, &script).map(drop)
+        let operation = Operation::Member(BalancerAction::Check(timeout), member);
+        self.run_on(member.machine, operation).map(drop)
     }
 }

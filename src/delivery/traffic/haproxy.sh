@@ -13,11 +13,6 @@ end=$(($(date +%s) + limit))
 predicates='function drained() { return int($7 / 8) % 2 } function forced() { return $7 % 2 || drained() }
 	function healthy() { return $6 == 1 || $6 == 2 } function active() { return healthy() && $7 % 4 == 0 && $7 % 64 < 8 && $8 > 0 }'
 
-fail() {
-	printf '%s\n' "$1" >&2
-	exit 1
-}
-installed() { command -v "$1" >/dev/null; }
 # Fails once the timeout has passed.
 pause() { [ "$(date +%s)" -lt "$end" ] && { sleep 0.2 2>/dev/null || sleep 1; }; }
 

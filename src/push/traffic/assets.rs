@@ -8,14 +8,15 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use crate::delivery::traffic::{AssetArchive, AssetDirectories, Results, TrafficControl};
 use crate::delivery::{SendRequest, Target};
-use crate::types::{NodeName, ReleasePath, ServiceName};
+use crate::push::planner::AssetTask;
+use crate::types::{NodeName, ServiceName};
 
 /// Identifies the assets of a version by their names.
 type SetId = String;
 
-/// The copies of one service's assets in one push.
-#[derive(Debug, Default)]
-pub(super) struct AssetExchange(Mutex<Inventory>);
+/// The copies of each service's assets in one push. Clones share the data.
+#[derive(Debug, Clone, Default)]
+pub(in crate::push) struct AssetExchanges(Arc<Mutex<BTreeMap<ServiceName, Inventory>>>);
 
 #[derive(Debug, Default)]
 struct Inventory {
@@ -26,19 +27,10 @@ struct Inventory {
     published: BTreeSet<SetId>,
 }
 
-#[derive(Debug)]
-pub(super) struct SharedAssets {
-    pub paths: Vec<ReleasePath>,
-    /// The machines that run the service.
-    pub holders: Vec<Target>,
-    /// Whether a machine has no running version from which to take the old assets.
-    pub has_new_machines: bool,
-    pub exchange: Arc<AssetExchange>,
-}
-
 /// The copies for one prepared machine.
 struct Transfer<'a> {
-    shared: &'a SharedAssets,
+    shared: &'a AssetTask,
+    exchanges: &'a AssetExchanges,
     control: &'a TrafficControl,
     machine: &'a Target,
     running: AssetDirectories<'a>,
@@ -46,10 +38,11 @@ struct Transfer<'a> {
     notes: &'a mut Vec<String>,
 }
 
-impl SharedAssets {
+impl AssetExchanges {
     /// Exchanges assets between the release that `request` has prepared and all running versions.
-    pub fn share(
+    pub(super) fn share(
         &self,
+        shared: &AssetTask,
         control: &TrafficControl,
         service: &ServiceName,
         request: &SendRequest,
@@ -57,11 +50,12 @@ impl SharedAssets {
     ) {
         let running = AssetDirectories {
             service,
-            paths: &self.paths,
+            paths: &shared.paths,
             release: None,
         };
         let mut transfer = Transfer {
-            shared: self,
+            shared,
+            exchanges: self,
             control,
             machine: &request.target,
             running,
@@ -94,15 +88,17 @@ impl Transfer<'_> {
         }
         let missing = {
             // No machine activates its version before the others have its assets.
-            let shared = self.shared;
-            let inventory = shared.exchange.0.lock();
-            let mut inventory = inventory.unwrap_or_else(PoisonError::into_inner);
+            let exchanges = self.exchanges;
+            let mut inventories = exchanges.0.lock().unwrap_or_else(PoisonError::into_inner);
+            let inventory = inventories
+                .entry(self.prepared.service.clone())
+                .or_default();
             let running = match inventory.running.clone() {
                 Some(running) => running,
-                None => self.survey(&mut inventory),
+                None => self.survey(inventory),
             };
             if let Some(own) = &own {
-                self.publish(own, &running, &mut inventory)?;
+                self.publish(own, &running, inventory)?;
             }
             let inherited = running.get(&machine.node.name).and_then(Option::as_ref);
             let mut missing = inventory.archives.clone();

@@ -5,12 +5,13 @@ use std::time::Duration;
 
 use super::hook::{BatchHook, SendLog};
 use crate::delivery::traffic::{Member, TrafficControl};
-use crate::delivery::{Dispatch, FailedStep, Outcome, SendRequest, Target, failure};
+use crate::delivery::{FailedStep, Outcome, SendRequest, Target, failure};
 use crate::push::Problem;
 use crate::push::run::Run;
 use crate::state::drains::{OpenDrain, OpenDrains};
 use crate::store::StoreError;
 use crate::types::{NodeName, ServiceName};
+use std::sync::Arc;
 
 fn find(drains: &OpenDrains, node: &NodeName, service: &ServiceName) -> Option<OpenDrain> {
     drains.get(node)?.get(service).cloned()
@@ -40,7 +41,7 @@ fn is_healthy(
 
 impl Run<'_> {
     /// Stores every drain that the batch may start.
-    pub(super) fn open_drains(&mut self, hook: &BatchHook) -> Result<(), StoreError> {
+    pub(in crate::push) fn open_drains(&mut self, hook: &BatchHook) -> Result<(), StoreError> {
         for (node, tasks) in &hook.tasks {
             for (service, task) in tasks.drains.iter().filter(|(_, task)| !task.is_last) {
                 let mut balancers = names(&task.balancers);
@@ -54,7 +55,7 @@ impl Run<'_> {
     }
 
     /// Returns the machines of a finished batch that work. `earlier` has the drains from before the batch.
-    pub(super) fn close_drains(
+    pub(in crate::push) fn close_drains(
         &mut self,
         batch: &[SendRequest],
         hook: &BatchHook,
@@ -66,7 +67,7 @@ impl Run<'_> {
                 continue;
             };
             let notes = log.notes.iter().map(|note| format!("{node}: {note}"));
-            self.traffic.notes.extend(notes);
+            notes.for_each(|note| self.note(note));
             for drain in &tasks.reloads {
                 if log.disturbed.contains(&drain.via) {
                     hook.control.after_reload(drain, &request.target);
@@ -97,13 +98,13 @@ impl Run<'_> {
 
     /// Ends the drain from an earlier removal of each service that `request` started.
     fn enable_started(&mut self, control: &TrafficControl, request: &SendRequest) {
-        let (node, extensions) = (&request.target.node.name, self.sources.extensions());
+        let (node, extensions) = (&request.target.node.name, Arc::clone(&self.extensions));
         for service in request.bundle.manifest.services.keys() {
             let base = request.base.as_ref();
             if let Some(drain) = extensions.service(service).drain.clone()
                 && base.is_none_or(|base| !base.services.contains_key(service))
             {
-                let balancers = names(&self.holders(&drain.via));
+                let balancers = names(&self.planner().holders(&drain.via));
                 let mut open = OpenDrain { drain, balancers };
                 let _ = self.enable(control, node, service, &mut open);
                 self.set_drain(node, service, open);
@@ -112,17 +113,13 @@ impl Run<'_> {
     }
 
     /// Returns each machine that is still drained and passes its check. At the end of the push, the others fail.
-    pub(in crate::push) fn end_open_drains(
-        &mut self,
-        couriers: &dyn Dispatch,
-        is_final: bool,
-    ) -> Result<(), StoreError> {
+    pub(in crate::push) fn end_open_drains(&mut self, is_final: bool) -> Result<(), StoreError> {
         let drains = self.state.deployments.drains.clone();
-        let Some(couriers) = couriers.couriers().filter(|_| !drains.is_empty()) else {
+        if drains.is_empty() {
             return Ok(());
-        };
+        }
         self.store_push_number()?;
-        let control = self.traffic_control(couriers, &self.sources.extensions());
+        let control = self.traffic_control();
         for (node, services) in drains {
             for (service, mut open) in services {
                 let result = self.end_drain(&control, &node, &service, &mut open);
@@ -131,8 +128,8 @@ impl Run<'_> {
                     continue;
                 };
                 let cause = format!("{service} stays drained: {cause}");
-                if self.failed.contains_key(&node) {
-                    self.traffic.notes.push(format!("{node}: {cause}"));
+                if self.progress.failed.contains_key(&node) {
+                    self.note(format!("{node}: {cause}"));
                 } else {
                     self.fail(&node, Problem::Unwell(failure(FailedStep::Switch, cause)));
                 }
@@ -150,11 +147,16 @@ impl Run<'_> {
     ) -> Result<(), String> {
         let recorded = self.state.fleet.get(node);
         let held = recorded.and_then(|machine| machine.holds(service));
-        let (Some(machine), Some(held)) = (self.target(node), held) else {
+        let (Some(machine), Some(held)) = (self.planner().target(node), held) else {
             open.balancers.clear();
             return Ok(());
         };
-        if self.is_on_hold(node) || open.balancers.iter().all(|other| self.is_on_hold(other)) {
+        if self.planner().is_on_hold(node)
+            || open
+                .balancers
+                .iter()
+                .all(|other| self.planner().is_on_hold(other))
+        {
             return Ok(());
         }
         if crate::compose::is_uncertain(self.mesh, &self.state.fleet, node) {
@@ -170,7 +172,7 @@ impl Run<'_> {
         self.enable(control, node, service, open)?;
         if open.balancers.is_empty() {
             let note = format!("{node}: returned {service} to {}", open.drain.via);
-            self.traffic.notes.push(note);
+            self.note(note);
         }
         Ok(())
     }
@@ -183,13 +185,14 @@ impl Run<'_> {
         service: &ServiceName,
         open: &mut OpenDrain,
     ) -> Result<(), String> {
-        let Some(machine) = self.target(node) else {
+        let Some(machine) = self.planner().target(node) else {
             return Ok(());
         };
         let via = &open.drain.via;
-        let mut balancers = self.holders(via);
+        let mut balancers = self.planner().holders(via);
         balancers.retain(|balancer| open.balancers.contains(&balancer.node.name));
-        open.balancers.retain(|balancer| self.is_on_hold(balancer));
+        open.balancers
+            .retain(|balancer| self.planner().is_on_hold(balancer));
         let member = Member {
             service,
             machine: &machine,
@@ -199,8 +202,9 @@ impl Run<'_> {
         for (balancer, answer) in control.enable(member, &balancers) {
             match answer {
                 Ok(notes) => {
-                    let located = |note| format!("{via} on {balancer}: {note}");
-                    self.traffic.notes.extend(notes.into_iter().map(located));
+                    notes
+                        .iter()
+                        .for_each(|note| self.note(format!("{via} on {balancer}: {note}")));
                 }
                 Err(error) => {
                     let cause = error.cause;
@@ -213,8 +217,8 @@ impl Run<'_> {
         }
         let key = (service.clone(), node.clone());
         match &result {
-            Ok(()) => self.traffic.unreturned.remove(&key),
-            Err(cause) => self.traffic.unreturned.insert(key, cause.clone()),
+            Ok(()) => self.progress.unreturned.remove(&key),
+            Err(cause) => self.progress.unreturned.insert(key, cause.clone()),
         };
         result
     }

@@ -4,35 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use super::assets::SharedAssets;
+use super::assets::AssetExchanges;
 use crate::delivery::traffic::{Member, TrafficControl};
-use crate::delivery::{ActivationHook, Outcome, SendRequest, Target};
-use crate::mesh::extensions::drain::Drain;
+use crate::delivery::{ActivationHook, Outcome, SendRequest};
+use crate::push::planner::{DrainTask, Tasks};
 use crate::types::{NodeName, ServiceName};
 
 /// The time allowed for all copies of one service's assets.
 const ASSETS_TIME: Duration = Duration::from_secs(3600);
-
-#[derive(Debug)]
-pub(super) struct DrainTask {
-    pub drain: Drain,
-    pub balancers: Vec<Target>,
-    /// Whether the send removes the service.
-    pub is_leaving: bool,
-    /// Whether no other machine serves.
-    pub is_last: bool,
-    /// The failure to return another machine. Going on would take out one machine after the other.
-    pub obstacle: Option<String>,
-}
-
-/// The work for one machine, by the services that its send may disturb.
-#[derive(Debug, Default)]
-pub(super) struct Tasks {
-    pub drains: BTreeMap<ServiceName, DrainTask>,
-    pub assets: BTreeMap<ServiceName, SharedAssets>,
-    /// The drains for which the machine is a balancer.
-    pub reloads: Vec<Drain>,
-}
 
 /// The course of one send.
 #[derive(Debug, Default)]
@@ -49,9 +28,10 @@ pub(super) struct SendLog {
 }
 
 #[derive(Debug)]
-pub(super) struct BatchHook {
-    pub control: TrafficControl,
-    pub tasks: BTreeMap<NodeName, Tasks>,
+pub(in crate::push) struct BatchHook {
+    pub(super) control: TrafficControl,
+    pub(super) tasks: BTreeMap<NodeName, Tasks>,
+    assets: AssetExchanges,
     /// The hook that the couriers already had.
     inner: Option<Arc<dyn ActivationHook>>,
     logs: Mutex<BTreeMap<NodeName, SendLog>>,
@@ -60,9 +40,14 @@ pub(super) struct BatchHook {
 }
 
 impl BatchHook {
-    pub fn new(control: TrafficControl, tasks: BTreeMap<NodeName, Tasks>) -> Self {
+    pub fn new(
+        control: TrafficControl,
+        tasks: BTreeMap<NodeName, Tasks>,
+        assets: AssetExchanges,
+    ) -> Self {
         Self {
-            inner: control.couriers.activation_hook(),
+            assets,
+            inner: control.machines.activation_hook(),
             control,
             tasks,
             logs: Mutex::default(),
@@ -75,7 +60,7 @@ impl BatchHook {
         edit(logs.entry(node.clone()).or_default())
     }
 
-    pub fn take_log(&self, node: &NodeName) -> SendLog {
+    pub(super) fn take_log(&self, node: &NodeName) -> SendLog {
         self.log(node, std::mem::take)
     }
 
@@ -100,7 +85,8 @@ impl BatchHook {
         };
         for (service, assets) in &tasks.assets {
             if log.disturbed.contains(service) {
-                assets.share(&self.control, service, request, &mut log.notes);
+                self.assets
+                    .share(assets, &self.control, service, request, &mut log.notes);
             }
         }
         for (service, task) in &tasks.drains {

@@ -69,8 +69,9 @@ impl Run<'_> {
                     &mut small_files,
                 )?;
                 // A send has stored them already.
-                let was_sent =
-                    |node| self.sent.contains(node) && runs_declared(survey, service, node);
+                let was_sent = |node| {
+                    self.progress.sent.contains(node) && runs_declared(survey, service, node)
+                };
                 if !service.nodes.iter().any(was_sent) {
                     changes.append(&mut small_files);
                 }

@@ -7,5 +7,4 @@ mod fixture;
 mod locking;
 mod rekey;
 mod rekey_crash;
-mod scale;
 mod transactions;

@@ -4,9 +4,11 @@
 mod not_run;
 
 use super::message::ErrorCode;
+use super::reader::step_of;
 use crate::delivery::receipt::FailedStep;
 use crate::kinds::Provider;
 use crate::mesh::SITE_SERVICE;
+use crate::state::steps::{DeployStep, Effect};
 use crate::types::ServiceName;
 
 /// Errors of the operating system as tools print them. A shell script has no other access to `errno`.
@@ -22,19 +24,20 @@ const OS_ERRORS: [(&str, ErrorCode); 6] = [
 /// The hint for a failure that the receiving script reported.
 pub(super) fn failure_hint(
     provider: Option<&Provider>,
-    step: FailedStep,
+    name: &str,
     service: Option<&ServiceName>,
     codes: &[ErrorCode],
     cause: &str,
     output: &[String],
 ) -> Option<String> {
+    let step = step_of(name);
     match service {
         Some(service) if step == FailedStep::Remove => Some(format!(
             "this `remove` is from an earlier push: assign {service} to the machine again with a working `remove`, push, then unassign it; \
              or remove it by hand and run `grid forget NODE --service {service}`"
         )),
         Some(service) if step.runs_what_is_declared() => {
-            command_hint(provider, step, service, codes, output)
+            command_hint(provider, DeployStep::named(name)?, service, codes, output)
         }
         _ => machine_hint(step, codes, cause).map(str::to_owned),
     }
@@ -43,13 +46,13 @@ pub(super) fn failure_hint(
 /// The hint for a failed command of a service.
 fn command_hint(
     provider: Option<&Provider>,
-    step: FailedStep,
+    step: &DeployStep,
     service: &ServiceName,
     codes: &[ErrorCode],
     output: &[String],
 ) -> Option<String> {
     let is_read_back = codes.contains(&ErrorCode::ReadBack);
-    let is_provider = step == FailedStep::Load || is_read_back;
+    let is_provider = step.effect == Effect::Load || is_read_back;
     let status = codes.iter().find_map(|code| match code {
         ErrorCode::Exit(status) => Some(*status),
         _ => None,
@@ -67,11 +70,28 @@ fn command_hint(
     }
     if codes.contains(&ErrorCode::Timeout) {
         // Verifying a grant list has the time limit of `load`.
-        return timeout_hint(if is_provider { FailedStep::Load } else { step }, service);
+        return Some(timeout_hint(
+            if is_provider {
+                "load"
+            } else {
+                step.timeout_key
+            },
+            service,
+        ));
     }
     // A command that a signal killed had no chance to print a reason.
     if output.is_empty() && status.is_some_and(|status| !(129..=192).contains(&status)) {
-        return silent_failure_hint(step, service, is_read_back);
+        // Built-in provider scripts always print a cause, so a silent one belongs to a `custom` provider.
+        let of = if is_provider {
+            "the `provides` of "
+        } else {
+            ""
+        };
+        return Some(format!(
+            "`{}` of {of}{} printed nothing: make it print the cause of the failure",
+            step.name,
+            table_of(service)
+        ));
     }
     None
 }
@@ -167,28 +187,6 @@ pub(super) fn removal_hint(service: &ServiceName) -> String {
     )
 }
 
-/// The hint for a command that failed silently. Built-in provider scripts always print a cause, so a silent load or
-/// verification belongs to a `custom` provider.
-fn silent_failure_hint(
-    step: FailedStep,
-    service: &ServiceName,
-    is_read_back: bool,
-) -> Option<String> {
-    let (key, of) = match step {
-        FailedStep::Test => ("test", ""),
-        FailedStep::Migrate => ("migrate", ""),
-        FailedStep::Load => ("load", "the `provides` of "),
-        FailedStep::Apply => ("apply", ""),
-        FailedStep::Check if is_read_back => ("check", "the `provides` of "),
-        FailedStep::Check => ("check", ""),
-        _ => return None,
-    };
-    Some(format!(
-        "`{key}` of {of}{} printed nothing: make it print the cause of the failure",
-        table_of(service)
-    ))
-}
-
 /// The declaration table that defines a service's commands.
 fn table_of(service: &ServiceName) -> String {
     match service.as_str() {
@@ -198,39 +196,24 @@ fn table_of(service: &ServiceName) -> String {
 }
 
 /// The hint for a step that timed out.
-fn timeout_hint(step: FailedStep, service: &ServiceName) -> Option<String> {
-    let key = match step {
-        FailedStep::Test => "test",
-        FailedStep::Migrate => "migrate",
-        FailedStep::Load => "load",
-        FailedStep::Apply => "apply",
-        FailedStep::Check => "check",
-        _ => return None,
-    };
+fn timeout_hint(key: &str, service: &ServiceName) -> String {
     let table = table_of(service);
-    let suffix = match step {
-        FailedStep::Apply => {
+    let suffix = match key {
+        "apply" => {
             "; `apply` must exit, so start a daemon in the background, for example with `[\"sh\", \"-c\", \"… &\"]`"
         }
         _ => "",
     };
-    Some(format!(
-        "to allow more time, set `limits = {{ {key} = \"…\" }}` in {table}{suffix}"
-    ))
+    format!("to allow more time, set `limits = {{ {key} = \"…\" }}` in {table}{suffix}")
 }
 
 #[cfg(test)]
 mod tests {
     use super::ErrorCode::{Exit, MissingTools, ReadBack, ReadOnly, RootIo, Timeout};
-    use super::FailedStep::{Apply, Check, Load, Start, Test, Unpack};
+    use super::FailedStep::{Start, Unpack};
     use super::*;
 
-    fn command(
-        step: FailedStep,
-        service: &str,
-        codes: &[ErrorCode],
-        output: &str,
-    ) -> Option<String> {
+    fn command(step: &str, service: &str, codes: &[ErrorCode], output: &str) -> Option<String> {
         let output: Vec<String> = output.lines().map(str::to_owned).collect();
         failure_hint(
             Some(&Provider::Rabbitmq(Default::default())),
@@ -245,11 +228,13 @@ mod tests {
     #[test]
     fn a_timeout_names_the_limit_of_its_step() {
         for (step, service, codes, key, table) in [
-            (Test, "web", &[Timeout][..], "test", "services.web"),
-            (Apply, "web", &[Timeout], "apply", "services.web"),
-            (Load, "db", &[Timeout], "load", "services.db"),
-            (Check, "db", &[ReadBack, Timeout], "load", "services.db"),
-            (Check, "site", &[Timeout], "check", "signals"),
+            ("test", "web", &[Timeout][..], "test", "services.web"),
+            ("setup", "web", &[Timeout], "setup", "services.web"),
+            ("build", "web", &[Timeout], "build", "services.web"),
+            ("apply", "web", &[Timeout], "apply", "services.web"),
+            ("load", "db", &[Timeout], "load", "services.db"),
+            ("check", "db", &[ReadBack, Timeout], "load", "services.db"),
+            ("check", "site", &[Timeout], "check", "signals"),
         ] {
             let hint = command(step, service, codes, "").unwrap();
             let expected =
@@ -261,17 +246,17 @@ mod tests {
     #[test]
     fn a_command_that_fails_silently_is_named() {
         for (step, service, codes, named) in [
-            (Test, "web", &[Exit(1)][..], "`test` of [services.web]"),
-            (Apply, "web", &[Exit(1)], "`apply` of [services.web]"),
-            (Check, "site", &[Exit(1)], "`check` of [signals]"),
+            ("test", "web", &[Exit(1)][..], "`test` of [services.web]"),
+            ("apply", "web", &[Exit(1)], "`apply` of [services.web]"),
+            ("check", "site", &[Exit(1)], "`check` of [signals]"),
             (
-                Load,
+                "load",
                 "db",
                 &[Exit(1)],
                 "`load` of the `provides` of [services.db]",
             ),
             (
-                Check,
+                "check",
                 "db",
                 &[ReadBack, Exit(1)],
                 "`check` of the `provides` of [services.db]",
@@ -282,7 +267,7 @@ mod tests {
             assert_eq!(command(step, service, codes, ""), Some(expected));
             assert_eq!(command(step, service, codes, "no route to host"), None);
         }
-        assert_eq!(command(Load, "db", &[], ""), None);
+        assert_eq!(command("load", "db", &[], ""), None);
     }
 
     #[test]
@@ -292,7 +277,7 @@ mod tests {
             "sudo: unable to resolve host a",
         );
         assert!(
-            command(Load, "db", &[Exit(1)], asked)
+            command("load", "db", &[Exit(1)], asked)
                 .unwrap()
                 .contains("NOPASSWD")
         );
@@ -301,7 +286,7 @@ mod tests {
                 .unwrap()
                 .contains("NOPASSWD")
         );
-        assert_eq!(command(Load, "db", &[Exit(1)], other), None);
+        assert_eq!(command("load", "db", &[Exit(1)], other), None);
         assert_eq!(login_hint(&[other.to_owned()]), None);
     }
 

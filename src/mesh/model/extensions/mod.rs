@@ -7,7 +7,7 @@ pub(crate) mod drain;
 pub(crate) mod persist;
 pub(crate) mod setup;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 use std::time::Duration;
 
@@ -26,6 +26,8 @@ pub struct Extensions {
     pub(crate) nodes: BTreeMap<NodeName, NodeExtensions>,
     /// Whether template files get Ansible's whitespace handling.
     pub(crate) trims_blocks: bool,
+    /// The services whose settings depend on an environment that is not known. They cannot be composed.
+    pub(crate) ambiguous: BTreeSet<ServiceName>,
 }
 
 impl Extensions {
@@ -33,6 +35,12 @@ impl Extensions {
     pub(crate) fn service(&self, name: &ServiceName) -> &ServiceExtensions {
         static DEFAULT: LazyLock<ServiceExtensions> = LazyLock::new(ServiceExtensions::default);
         self.services.get(name).unwrap_or(&DEFAULT)
+    }
+
+    pub(crate) fn has_traffic_tasks(&self) -> bool {
+        self.services
+            .values()
+            .any(|service| service.drain.is_some() || !service.assets.is_empty())
     }
 
     /// The text of a template that is a value in the declaration. See [`application::InlineKey`].
@@ -50,7 +58,7 @@ impl Extensions {
     }
 }
 
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct ServiceExtensions {
     pub application: Application,
     pub setup: Setup,

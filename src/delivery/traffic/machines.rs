@@ -1,0 +1,156 @@
+//! The trait through which a push sends to machines and operates their balancers and assets.
+
+use std::sync::Arc;
+
+use super::assets::{AssetAction, AssetDirectories};
+use super::balancer::{BalancerAction, Member, haproxy};
+use super::{Results, ScriptError};
+use crate::delivery::{
+    ActivationHook, Answer, Couriers, DeliveryEvent, Dispatch, FailedStep, Outcome, QueryMode,
+    QueryRequest, Secrets, SendRequest, Target, failure,
+};
+use crate::mesh::Mesh;
+use crate::mesh::extensions::drain::Drain;
+use crate::types::NodeName;
+
+const UNSUPPORTED: &str =
+    "`drain` and `assets` need `Dispatch::couriers`, which this dispatcher does not implement";
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Operation<'a> {
+    /// Concerns one machine of a drained service.
+    Member(BalancerAction, Member<'a>),
+    /// Concerns a whole backend.
+    Backend(BalancerAction, &'a Drain),
+    Assets(AssetAction<'a>, AssetDirectories<'a>),
+}
+
+type OnEvent<'a> = &'a mut dyn FnMut(&NodeName, DeliveryEvent);
+
+pub(crate) trait Machines: std::fmt::Debug + Send + Sync {
+    /// Like [`Dispatch::send`], and calls `hook` for each prepared machine.
+    fn send(
+        &self,
+        dispatch: &mut dyn Dispatch,
+        requests: Vec<SendRequest>,
+        hook: Option<Arc<dyn ActivationHook>>,
+        on_event: OnEvent<'_>,
+    );
+
+    /// The output of `operation` on each target to which it applies. `secrets` are redacted from errors.
+    fn run(
+        &self,
+        operation: Operation<'_>,
+        targets: &[Target],
+        secrets: &Secrets,
+    ) -> Results<String>;
+
+    /// The caller's own hook, which a push's hook must call.
+    fn activation_hook(&self) -> Option<Arc<dyn ActivationHook>> {
+        None
+    }
+}
+
+/// The machines behind `dispatch`. If operations are needed and it has no couriers, a query tells whether it is a dry run.
+pub(crate) fn machines_of(
+    dispatch: &mut dyn Dispatch,
+    mesh: &Mesh,
+    needs_operations: bool,
+) -> Arc<dyn Machines> {
+    if let Some(couriers) = dispatch.couriers() {
+        return Arc::new(couriers.clone());
+    }
+    let mut is_dry_run = false;
+    if let Some(node) = mesh.nodes.values().next().filter(|_| needs_operations) {
+        let target = Target {
+            mesh: mesh.name.clone(),
+            node: Arc::new(node.clone()),
+        };
+        let query = QueryRequest {
+            target,
+            manner: QueryMode::Look(None),
+            secrets: Secrets::default(),
+        };
+        dispatch.ask(vec![query], &mut |_, event| {
+            is_dry_run |= matches!(event, DeliveryEvent::Answered(Answer::KeptBack))
+        });
+    }
+    Arc::new(PlainDispatch { is_dry_run })
+}
+
+impl Machines for Couriers {
+    fn send(
+        &self,
+        dispatch: &mut dyn Dispatch,
+        requests: Vec<SendRequest>,
+        hook: Option<Arc<dyn ActivationHook>>,
+        on_event: OnEvent<'_>,
+    ) {
+        match hook {
+            Some(hook) => Dispatch::send(
+                &mut self.clone().with_activation_hook(hook),
+                requests,
+                on_event,
+            ),
+            None => dispatch.send(requests, on_event),
+        }
+    }
+
+    fn run(
+        &self,
+        operation: Operation<'_>,
+        targets: &[Target],
+        secrets: &Secrets,
+    ) -> Results<String> {
+        let invocation = match operation {
+            Operation::Member(action, member) => member.invocation(action),
+            Operation::Backend(action, drain) => haproxy(drain, action, "", ""),
+            Operation::Assets(action, directories) => Some(directories.invocation(action)),
+        };
+        invocation.map_or_else(Results::new, |invocation| {
+            invocation.run(self, targets, secrets)
+        })
+    }
+
+    fn activation_hook(&self) -> Option<Arc<dyn ActivationHook>> {
+        self.worker().activation
+    }
+}
+
+/// A [`Dispatch`] that can only send and query. A dry run assumes that operations succeed.
+#[derive(Debug)]
+struct PlainDispatch {
+    is_dry_run: bool,
+}
+
+impl Machines for PlainDispatch {
+    fn send(
+        &self,
+        dispatch: &mut dyn Dispatch,
+        mut requests: Vec<SendRequest>,
+        hook: Option<Arc<dyn ActivationHook>>,
+        on_event: OnEvent<'_>,
+    ) {
+        let hook = hook.filter(|_| !self.is_dry_run);
+        let pauses = |request: &mut SendRequest| {
+            hook.as_ref()
+                .is_some_and(|hook| !hook.pause(request).is_zero())
+        };
+        for request in requests.extract_if(.., pauses) {
+            let refused = Outcome::Refused(failure(FailedStep::Start, UNSUPPORTED));
+            on_event(&request.target.node.name, DeliveryEvent::Settled(refused));
+        }
+        dispatch.send(requests, on_event);
+    }
+
+    fn run(&self, operation: Operation<'_>, targets: &[Target], _: &Secrets) -> Results<String> {
+        match operation {
+            Operation::Backend(..) => Results::new(),
+            _ if self.is_dry_run => targets
+                .iter()
+                .map(|target| (target.node.name.clone(), Ok(String::new())))
+                .collect(),
+            _ => ScriptError::on_all(targets, UNSUPPORTED),
+        }
+    }
+}

@@ -1,0 +1,259 @@
+//! Turns the declaration, the stored state and a push's progress into its next step, without I/O.
+//!
+//! A round's machines are fixed when it opens. They go in batches, each planned from the state that the last one left.
+
+mod batches;
+mod schedule;
+mod steps;
+mod traffic;
+mod verification;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+pub(super) use self::steps::Step;
+pub(crate) use self::steps::{AssetTask, Batch, Deferral, DrainTask, Omission, Send, Tasks};
+use super::behind::evaluate;
+use super::cached_state::CachedState;
+use super::progress::{Progress, Round};
+use super::{Named, PushOptions};
+use crate::compose::rules::provider_handover::continuing_providers;
+use crate::compose::rules::services::Wait;
+use crate::compose::{Composer, World};
+use crate::delivery::{Gate, Target};
+use crate::mesh::{Extensions, Mesh};
+use crate::provision;
+use crate::types::{NodeName, ServiceName};
+
+/// Rounds allowed beyond two per link of the longest consumer chain. Moving a whole chain takes one round per link to
+/// start on the new machines and one to leave the old. Minting and an unrelated first round need the rest.
+const SPARE_ROUNDS: usize = 4;
+
+pub(super) struct Planner<'a> {
+    pub mesh: &'a Mesh,
+    pub options: &'a PushOptions,
+    pub resumes: bool,
+    pub composer: &'a Composer,
+    pub extensions: &'a Extensions,
+    pub state: &'a CachedState,
+    pub progress: &'a Progress,
+    pub gate: &'a Gate,
+}
+
+impl Planner<'_> {
+    pub fn next_step(&self) -> Step {
+        let Some(round) = &self.progress.round else {
+            if self.gate.is_shut() {
+                return (self.verification()).unwrap_or(Step::Finish(BTreeSet::new()));
+            }
+            let (pending, awaited) = self.first_targets();
+            let round = Round {
+                number: 0,
+                pending,
+                remaining: self.max_rounds(),
+            };
+            return Step::OpenRound(round, awaited);
+        };
+        if !round.pending.is_empty() {
+            let wanted = provision::wanted_by(self.mesh, &self.state.provisions, &round.pending);
+            return match wanted.is_empty() {
+                true => self.next_batch(&round.pending),
+                false => Step::Mint(wanted),
+            };
+        }
+        if self.progress.is_verifying
+            && let Some(step) = self.verification()
+        {
+            return step;
+        }
+        let (mut pending, awaited) = self.behind();
+        let postponed = self.postponed(&pending, &awaited);
+        pending.retain(|node| !postponed.contains_key(node));
+        // A released service may be the first of a chain of consumers. Every wave updates or fails a machine, so waves
+        // need no limit.
+        let remaining = match self.progress.has_released {
+            true => Some(self.max_rounds()),
+            false
+                if pending
+                    .iter()
+                    .any(|node| self.state.schedule.is_in_wave(node)) =>
+            {
+                Some(round.remaining)
+            }
+            false => round.remaining.checked_sub(1),
+        };
+        match remaining.filter(|_| !pending.is_empty() && !self.gate.is_shut()) {
+            Some(remaining) => {
+                let number = round.number.saturating_add(1);
+                Step::OpenRound(
+                    Round {
+                        number,
+                        pending,
+                        remaining,
+                    },
+                    awaited,
+                )
+            }
+            None => self.verification().unwrap_or(Step::Finish(pending)),
+        }
+    }
+
+    fn max_rounds(&self) -> usize {
+        self.options.max_rounds.unwrap_or_else(|| {
+            let start_and_leave = self.mesh.longest_chain().saturating_mul(2);
+            start_and_leave.saturating_add(SPARE_ROUNDS)
+        })
+    }
+
+    pub fn world(&self) -> World<'_> {
+        self.state.scheduled_world(self.mesh)
+    }
+
+    pub fn is_on_hold(&self, node: &NodeName) -> bool {
+        let node = self.mesh.nodes.get(node);
+        node.is_some_and(|node| node.hold_in_force(self.options.today).is_some())
+    }
+
+    pub fn target(&self, node: &NodeName) -> Option<Target> {
+        Some(Target {
+            mesh: self.mesh.name.clone(),
+            node: Arc::new(self.mesh.nodes.get(node)?.clone()),
+        })
+    }
+
+    /// Whether `node` is assigned one of the `providers`.
+    fn provides_any(&self, node: &NodeName, providers: &BTreeSet<ServiceName>) -> bool {
+        let mut services = providers
+            .iter()
+            .filter_map(|name| self.mesh.services.get(name));
+        services.any(|service| service.nodes.contains(node))
+    }
+
+    /// The machines of the first round, and the providers that are known to be awaited.
+    pub fn first_targets(&self) -> (BTreeSet<NodeName>, BTreeSet<ServiceName>) {
+        let Named::Nodes(named) = &self.options.named else {
+            return self.behind();
+        };
+        let is_target =
+            |node: &&NodeName| !self.is_on_hold(node) && !self.progress.failed.contains_key(*node);
+        (
+            named.iter().filter(is_target).cloned().collect(),
+            BTreeSet::new(),
+        )
+    }
+
+    /// The machines that are behind, not on hold and not failed in this push, and the providers that consumers wait
+    /// for. A rolled-back bundle is retried only on request. After too many failures, only awaited providers remain.
+    fn behind(&self) -> (BTreeSet<NodeName>, BTreeSet<ServiceName>) {
+        let (failed, is_narrow) = (&self.progress.failed, self.gate.is_narrow());
+        let (mut behind, mut awaited) = (BTreeSet::new(), BTreeSet::new());
+        let survey = self.state.survey(self.mesh, self.composer);
+        for (node, summary) in survey.iter().filter(|(node, _)| !self.is_on_hold(node)) {
+            let has_failed = failed.contains_key(node);
+            if is_narrow || !has_failed {
+                awaited.extend(awaited_by(&summary.waits));
+            }
+            let is_requested = self.options.requests(node)
+                || (self.resumes && self.state.schedule.is_in_wave(node));
+            if !has_failed
+                && summary.is_behind()
+                && !self.is_stalled(node)
+                && (is_requested || !summary.is_rolled_back)
+            {
+                behind.insert(node.clone());
+            }
+        }
+        behind.retain(|node| !is_narrow || self.provides_any(node, &awaited));
+        (behind, awaited)
+    }
+
+    /// Whether `node` is behind only because of a partial load in this push, which another send would repeat.
+    fn is_stalled(&self, node: &NodeName) -> bool {
+        let reports = self.progress.load_reports.get(node);
+        let sent = self
+            .state
+            .fleet
+            .get(node)
+            .and_then(|machine| machine.sent.as_ref());
+        sent.filter(|_| reports.is_some_and(|reports| reports.failure.is_some()))
+            .is_some_and(|sent| {
+                let composed = self.composer.release(&self.world(), node);
+                composed.is_ok_and(|(release, _)| sent.manifest.digest() == release.digest())
+            })
+    }
+
+    fn next_batch(&self, pending: &BTreeSet<NodeName>) -> Step {
+        let mut batch = Batch {
+            deferred: self.postponed(pending, &self.progress.awaited),
+            awaited: self.progress.awaited.clone(),
+            ..Batch::default()
+        };
+        let world = self.world();
+        let nodes = pending
+            .iter()
+            .filter(|node| !batch.deferred.contains_key(*node));
+        for node in Vec::from_iter(nodes) {
+            self.add_send(&world, node, &mut batch);
+        }
+        for mut send in std::mem::take(&mut batch.sends) {
+            send.is_awaited = self.provides_any(send.node(), &batch.awaited);
+            match self.gate.admits(send.is_awaited) {
+                true => batch.sends.push(send),
+                false => batch.omitted.push((send.node().clone(), Omission::Skipped)),
+            }
+        }
+        self.divide(batch)
+    }
+
+    /// Composes `node`, and adds its send to `batch` if it needs one.
+    fn add_send(&self, world: &World<'_>, node: &NodeName, batch: &mut Batch) {
+        let Some(target) = self.target(node) else {
+            return;
+        };
+        let evaluation = evaluate(self.composer, world, node);
+        let needs_send = batch.is_verification || evaluation.is_behind();
+        let (mut bundle, outline) = match evaluation.composition {
+            Ok(composition) => (composition.bundle, composition.outline),
+            Err(error) => {
+                return batch
+                    .omitted
+                    .push((node.clone(), Omission::Uncomposable(Box::new(error))));
+            }
+        };
+        batch.awaited.extend(awaited_by(&outline.waits));
+        if !needs_send {
+            let waits = Some(outline.waits).filter(|waits| !waits.is_empty());
+            return batch
+                .omitted
+                .extend(waits.map(|waits| (node.clone(), Omission::Waits(waits))));
+        }
+        if self.options.takes_over(node) {
+            bundle.goes_on = continuing_providers(world, node, true);
+        }
+        // A dry run does not settle, so the recorded release may be at a previous location.
+        let sent = world
+            .machine(node)
+            .sent
+            .as_ref()
+            .filter(|sent| sent.at.is_at(&target.node));
+        batch.sends.push(Send {
+            base: sent.map(|sent| Arc::clone(&sent.manifest)),
+            target,
+            bundle,
+            is_awaited: false,
+            reasons: evaluation.reasons,
+            waits: outline.waits,
+            revoked: outline.revoked,
+            tasks: Tasks::default(),
+        });
+    }
+}
+
+/// The providers that a machine's services wait for.
+fn awaited_by(waits: &BTreeMap<ServiceName, Wait>) -> impl Iterator<Item = ServiceName> {
+    let providers = waits.values().filter_map(|wait| match wait {
+        Wait::Grant(providers) => Some(providers),
+        Wait::Removal(_) => None,
+    });
+    providers.flatten().cloned()
+}

@@ -1,0 +1,128 @@
+//! The steps that the planner returns and the executor runs.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use crate::compose::ComposeError;
+use crate::compose::rules::services::Wait;
+use crate::delivery::Target;
+use crate::mesh::extensions::drain::Drain;
+use crate::provision::ProvisionId;
+use crate::push::behind::Reason;
+use crate::push::progress::Round;
+use crate::state::Release;
+use crate::state::bundle::Bundle;
+use crate::types::{NodeName, ReleasePath, ServiceName};
+
+pub(in crate::push) enum Step {
+    /// Opens a round, in which consumers wait for these providers.
+    OpenRound(Round, BTreeSet<ServiceName>),
+    Mint(Vec<ProvisionId>),
+    /// Asks the balancers which servers of these services are active.
+    ListServers(BTreeMap<ServiceName, (Drain, Vec<Target>)>),
+    /// Tries again to return the machines that a balancer failed to take back.
+    RetryReturns,
+    Send(Batch),
+    /// Ends the push, which leaves these machines behind for lack of rounds.
+    Finish(BTreeSet<NodeName>),
+}
+
+/// The sends that run at the same time, and the reason that each other machine is left out.
+#[derive(Debug, Default)]
+pub(crate) struct Batch {
+    pub round: usize,
+    /// Whether the sends verify and repair current releases.
+    pub is_verification: bool,
+    pub sends: Vec<Send>,
+    /// The machines that wait for a later batch or round.
+    pub deferred: BTreeMap<NodeName, Deferral>,
+    pub omitted: Vec<(NodeName, Omission)>,
+    /// The providers that the round's consumers wait for.
+    pub awaited: BTreeSet<ServiceName>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Send {
+    pub target: Target,
+    pub bundle: Bundle,
+    /// The release that the machine is expected to have.
+    pub base: Option<Arc<Release>>,
+    /// Whether a consumer waits for a provider on the machine.
+    pub is_awaited: bool,
+    pub reasons: Vec<Reason>,
+    pub waits: BTreeMap<ServiceName, Wait>,
+    pub revoked: BTreeSet<ServiceName>,
+    pub tasks: Tasks,
+}
+
+impl Batch {
+    /// The machines that stay in the round.
+    pub fn rest(&self) -> BTreeSet<NodeName> {
+        let stays =
+            |why: &Deferral| !self.is_verification && !matches!(why, Deferral::LaterWave(_));
+        let rest = self.deferred.iter().filter(|(_, why)| stays(why));
+        rest.map(|(node, _)| node.clone()).collect()
+    }
+}
+
+impl Send {
+    pub fn node(&self) -> &NodeName {
+        &self.target.node.name
+    }
+}
+
+/// The reason that a machine goes later.
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "kebab-case", tag = "reason", content = "service")]
+pub(crate) enum Deferral {
+    /// The machine is in a later wave of this service.
+    LaterWave(ServiceName),
+    /// The machine serves while the other machines of this service are drained.
+    KeepsServing(ServiceName),
+    /// A balancer changes first, since a drain may need its new configuration.
+    AfterBalancer,
+    /// Another machine is drained first, while the balancers still list the machines that leave.
+    AfterDrain,
+    /// The machine's providers are verified first.
+    AfterProviders,
+}
+
+/// The reason that a machine gets no send.
+#[derive(Debug)]
+pub(crate) enum Omission {
+    /// The machine is current, apart from the services that wait.
+    Waits(BTreeMap<ServiceName, Wait>),
+    Uncomposable(Box<ComposeError>),
+    /// The gate is closed, or an earlier repair of one of its services failed.
+    Skipped,
+}
+
+/// The work between a machine's preparation and its activation, by the services that its send may disturb.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Tasks {
+    pub drains: BTreeMap<ServiceName, DrainTask>,
+    pub assets: BTreeMap<ServiceName, AssetTask>,
+    /// The drains for which the machine is a balancer that may reload.
+    pub reloads: Vec<Drain>,
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct DrainTask {
+    pub drain: Drain,
+    pub balancers: Vec<Target>,
+    /// Whether the send removes the service.
+    pub is_leaving: bool,
+    /// Whether no other machine serves.
+    pub is_last: bool,
+    /// The failure to return another machine. Going on would take out one machine after the other.
+    pub obstacle: Option<String>,
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct AssetTask {
+    pub paths: Vec<ReleasePath>,
+    /// The machines that run the service.
+    pub holders: Vec<Target>,
+    /// Whether a machine has no running version from which to take the old assets.
+    pub has_new_machines: bool,
+}

@@ -1,0 +1,133 @@
+//! Decides which machines can serve, and the drains and asset copies of a send.
+
+use std::collections::BTreeSet;
+
+use super::{AssetTask, DrainTask, Planner, Send, Tasks};
+use crate::compose::rules::serving::{has_acknowledged, marker};
+use crate::delivery::Target;
+use crate::push::report::Problem;
+use crate::types::{Digest, NodeName, ServiceName};
+
+impl Planner<'_> {
+    /// The machines that take requests for `service`, as far as the store, this push and the balancers know.
+    pub(super) fn serving(&self, service: &ServiceName) -> BTreeSet<NodeName> {
+        let world = self.world();
+        let can_serve = |node: &&NodeName| {
+            let drains = self.state.deployments.drains.get(*node);
+            let open = drains.and_then(|drains| drains.get(service));
+            let mut balancers = open.into_iter().flat_map(|open| &open.balancers);
+            let is_lost = matches!(
+                self.progress.failed.get(*node),
+                Some(Problem::NotReached(_) | Problem::Unsettled(_) | Problem::Uncertain(_))
+            );
+            let host = self.mesh.nodes.get(*node).map_or("", |node| node.host());
+            let mut answers = self
+                .progress
+                .observed
+                .servers
+                .get(service)
+                .into_iter()
+                .flatten();
+            has_acknowledged(&world, service, node)
+                && (self.is_assigned(service, node) || self.is_still_listed(service, node))
+                && !world.machine(node).unwell.services.contains_key(service)
+                && !is_lost
+                && balancers.all(|balancer| self.is_on_hold(balancer))
+                && answers.all(|servers| servers.contains(node.as_str()) || servers.contains(host))
+        };
+        world
+            .uses
+            .holders(service)
+            .filter(can_serve)
+            .cloned()
+            .collect()
+    }
+
+    pub(super) fn is_assigned(&self, service: &ServiceName, node: &NodeName) -> bool {
+        let declared = self.mesh.services.get(service);
+        declared.is_some_and(|service| service.nodes.contains(node))
+    }
+
+    /// Whether every balancer has `node` in the `serving` list of `service`.
+    pub(super) fn is_still_listed(&self, service: &ServiceName, node: &NodeName) -> bool {
+        let Some(drain) = &self.extensions.service(service).drain else {
+            return false;
+        };
+        let digest = Digest::of(marker(service, node).as_bytes());
+        let machines = self.state.fleet.values();
+        let mut balancers = machines
+            .filter_map(|machine| machine.holds(&drain.via))
+            .peekable();
+        balancers.peek().is_some() && balancers.all(|held| held.files.digests().contains(&digest))
+    }
+
+    /// The declared machines that have acknowledged `service` and are not on hold.
+    pub fn holders(&self, service: &ServiceName) -> Vec<Target> {
+        let fleet = self.state.fleet.iter();
+        fleet
+            .filter(|(node, machine)| machine.holds(service).is_some() && !self.is_on_hold(node))
+            .filter_map(|(node, _)| self.target(node))
+            .collect()
+    }
+
+    /// The tasks of `send`, except for [`DrainTask::is_last`], which depends on its batch.
+    pub(super) fn tasks(&self, send: &Send) -> Tasks {
+        let (bundle, mut tasks) = (&send.bundle, Tasks::default());
+        let base = send.base.as_deref();
+        for (name, settings) in &self.extensions.services {
+            let is_staying = bundle.manifest.services.contains_key(name);
+            if is_staying && !settings.assets.is_empty() {
+                let holders = self.holders(name);
+                let mut assigned = self
+                    .mesh
+                    .services
+                    .get(name)
+                    .into_iter()
+                    .flat_map(|service| &service.nodes);
+                let task = AssetTask {
+                    paths: settings.assets.clone(),
+                    has_new_machines: !assigned
+                        .all(|node| holders.iter().any(|one| one.node.name == *node)),
+                    holders,
+                };
+                if !task.holders.is_empty() {
+                    tasks.assets.insert(name.clone(), task);
+                }
+            }
+            let Some((drain, base)) = settings.drain.as_ref().zip(base) else {
+                continue;
+            };
+            // A verification may repair the balancer.
+            if let Some((old, new)) = base
+                .services
+                .get(&drain.via)
+                .zip(bundle.manifest.services.get(&drain.via))
+                && (base.digest() == bundle.digest || old != new)
+            {
+                tasks.reloads.push(drain.clone());
+            }
+            // A service whose account is closed already fails its requests.
+            let is_gone = bundle.shut_out.contains(&(base.digest(), name.clone()))
+                || bundle.said_gone.contains(name);
+            if is_gone || !base.services.contains_key(name) {
+                continue;
+            }
+            let mut unreturned = self.progress.unreturned.iter();
+            let obstacle =
+                unreturned.find(|((service, other), _)| service == name && other != send.node());
+            let task = DrainTask {
+                obstacle: obstacle.map(|((_, other), cause)| {
+                    format!("{name} is still drained on {other}: {cause}")
+                }),
+                drain: drain.clone(),
+                balancers: self.holders(&drain.via),
+                is_leaving: !is_staying,
+                is_last: false,
+            };
+            if !task.balancers.is_empty() {
+                tasks.drains.insert(name.clone(), task);
+            }
+        }
+        tasks
+    }
+}

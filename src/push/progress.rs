@@ -1,0 +1,74 @@
+//! The facts that a push has gathered so far. The executor records them, and the planner reads them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::load_reports::LoadReports;
+use super::report::Problem;
+use crate::types::{NodeName, ServiceName};
+
+#[derive(Debug, Default)]
+pub(super) struct Progress {
+    /// `None` before the first round.
+    pub round: Option<Round>,
+    /// Whether a verification has started since the round opened.
+    pub is_verifying: bool,
+    /// The answers received since the last batch.
+    pub observed: Observations,
+    pub failed: BTreeMap<NodeName, Problem>,
+    pub sent: BTreeSet<NodeName>,
+    pub contacted: BTreeSet<NodeName>,
+    pub repaired: BTreeSet<NodeName>,
+    pub emptied: BTreeSet<NodeName>,
+    /// Machines skipped because the gate was closed, or because an earlier wave of repairs failed.
+    pub skipped: BTreeSet<NodeName>,
+    /// For each machine sent to, the services that no send of this push has verified.
+    pub unverified: BTreeMap<NodeName, BTreeSet<ServiceName>>,
+    /// The providers that a consumer waits for.
+    pub awaited: BTreeSet<ServiceName>,
+    pub minted: usize,
+    pub load_reports: BTreeMap<NodeName, LoadReports>,
+    pub services: BTreeMap<ServiceName, ServiceProgress>,
+    /// The services that rule 7 holds.
+    pub held: BTreeSet<ServiceName>,
+    /// Whether a service has stopped being held since the round opened.
+    pub has_released: bool,
+    /// The rollbacks that this push ended, each with the push that it had returned to.
+    pub ended_rollbacks: BTreeMap<ServiceName, u64>,
+    /// The working machines that a balancer failed to take back, each with the cause.
+    pub unreturned: BTreeMap<(ServiceName, NodeName), String>,
+}
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct Round {
+    pub number: usize,
+    /// The round's machines that no batch has dealt with.
+    pub pending: BTreeSet<NodeName>,
+    /// The further rounds that the push may use.
+    pub remaining: usize,
+}
+
+/// The waves of restarts and repairs of a service with `rollout`. Each push begins with the first wave.
+#[derive(Debug, Default)]
+pub(super) struct ServiceProgress {
+    pub restarted: BTreeSet<NodeName>,
+    pub has_failed_restart: bool,
+    pub verified: usize,
+    pub has_failed_repair: bool,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Observations {
+    /// By service: the names and addresses of the active servers, for each balancer that answered.
+    pub servers: BTreeMap<ServiceName, Vec<BTreeSet<String>>>,
+    pub has_retried_returns: bool,
+}
+
+impl Progress {
+    pub fn round_number(&self) -> usize {
+        self.round.as_ref().map_or(0, |round| round.number)
+    }
+
+    pub fn service(&mut self, name: &ServiceName) -> &mut ServiceProgress {
+        self.services.entry(name.clone()).or_default()
+    }
+}

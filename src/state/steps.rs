@@ -1,0 +1,105 @@
+//! The deploy steps. A service's step is the script `commands/SERVICE/NAME` of its release.
+
+use super::persist;
+use super::version::Version;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Phase {
+    /// While the previous release still serves.
+    Prepare,
+    Activate,
+}
+
+/// The consequence of a change to a file in `commands/`. It selects the digest of the plan that the file enters.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Effect {
+    Check,
+    Load,
+    Apply,
+    /// The service gets a new directory, and is applied.
+    Rebuild,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct DeployStep {
+    pub name: &'static str,
+    pub phase: Phase,
+    /// The key of `limits`. A step with [`Self::skipped_if`] has its timeout in the file [`Self::timeout_file`].
+    pub timeout_key: &'static str,
+    pub effect: Effect,
+    /// The condition under which the machine skips the step, of which the controller has no record.
+    pub skipped_if: Option<&'static str>,
+}
+
+const fn step(
+    name: &'static str,
+    phase: Phase,
+    timeout_key: &'static str,
+    effect: Effect,
+) -> DeployStep {
+    DeployStep {
+        name,
+        phase,
+        timeout_key,
+        effect,
+        skipped_if: None,
+    }
+}
+
+pub(crate) const SETUP: DeployStep = DeployStep {
+    skipped_if: Some("the machine has run it before"),
+    ..step("setup", Phase::Prepare, "setup", Effect::Check)
+};
+pub(crate) const BUILD: DeployStep = DeployStep {
+    skipped_if: Some("the machine still has this build"),
+    ..step("build", Phase::Prepare, "build", Effect::Rebuild)
+};
+/// Stops the processes when the next version has no `run`.
+pub(crate) const STOP: DeployStep = step("stop", Phase::Activate, "remove", Effect::Check);
+
+/// In the order in which they run.
+pub(crate) const STEPS: &[DeployStep] = &[
+    SETUP,
+    BUILD,
+    step("test", Phase::Prepare, "test", Effect::Check),
+    step(Version::MIGRATE, Phase::Prepare, "migrate", Effect::Check),
+    step("load", Phase::Activate, "load", Effect::Load),
+    step("verify", Phase::Activate, "load", Effect::Load),
+    STOP,
+    step("apply", Phase::Activate, "apply", Effect::Apply),
+    step("check", Phase::Activate, "check", Effect::Check),
+    step("remove", Phase::Activate, "remove", Effect::Check),
+];
+
+/// The file that names the service's user.
+pub(crate) const USER_FILE: &str = "user";
+const TIMEOUT_SUFFIX: &str = ".timeout";
+
+impl DeployStep {
+    pub fn named(name: &str) -> Option<&'static Self> {
+        STEPS.iter().find(|step| step.name == name)
+    }
+
+    /// A timeout is no part of its script, whose change would run the step again.
+    pub fn timeout_file(&self) -> String {
+        format!("{}{TIMEOUT_SUFFIX}", self.name)
+    }
+}
+
+impl Effect {
+    /// The effect of the file `commands/SERVICE/NAME`.
+    pub fn of(name: &str) -> Self {
+        match name {
+            USER_FILE => Self::Rebuild,
+            "empty" | Version::MARKER | persist::FILE | persist::CACHES_FILE => Self::Check,
+            _ if name
+                .strip_suffix(TIMEOUT_SUFFIX)
+                .and_then(DeployStep::named)
+                .is_some() =>
+            {
+                Self::Check
+            }
+            _ => DeployStep::named(name).map_or(Self::Apply, |step| step.effect),
+        }
+    }
+}
