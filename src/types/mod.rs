@@ -7,6 +7,7 @@ pub(crate) mod atomic_file;
 pub(crate) mod child;
 mod command;
 mod digest;
+pub(crate) mod duration;
 mod etcd_url;
 mod gateway;
 mod generation;

@@ -183,7 +183,7 @@ provide = {}
       14 | owner = "a:b:c"
          |         ^^^^^^^
 
-    mesh.toml:15:20: `apply`: expected whole seconds or minutes, like "30s" or "2m"
+    mesh.toml:15:20: `apply`: a timeout must be between "1s" and "60m"
       15 | limits = { apply = "2h", lod = "1s", check = 30 }
          |                    ^^^^
 

@@ -89,7 +89,7 @@ text!(
     "a duration in quotes, like \"30s\" or \"2m\"",
     deserialize_str,
     limit,
-    { "type": "string", "pattern": "^[0-9]{1,4}[sm]$" }
+    { "type": "string", "pattern": "^([0-9]{1,4}[hms])+$" }
 );
 text!(
     /// Permission bits.
@@ -326,21 +326,10 @@ fn day(text: &str) -> Result<jiff::civil::Date, String> {
 }
 
 fn limit(text: &str) -> Result<Duration, String> {
-    let digits = text.trim_end_matches(['s', 'm']);
-    let seconds_each = match text.strip_prefix(digits) {
-        Some("s") => 1,
-        Some("m") => 60,
-        _ => 0,
-    };
-    if seconds_each == 0 || digits.is_empty() || !digits.bytes().all(|b| b.is_ascii_digit()) {
-        return Err("expected whole seconds or minutes, like \"30s\" or \"2m\"".into());
-    }
-    digits
-        .parse::<u64>()
-        .ok()
-        .and_then(|number| number.checked_mul(seconds_each))
-        .filter(|seconds| (1..=MAX_TIMEOUT).contains(seconds))
-        .map(Duration::from_secs)
+    let limit = crate::types::duration::parse(text)
+        .ok_or("expected a duration like \"30s\", \"2m\" or \"1h\"")?;
+    Some(limit)
+        .filter(|limit| (1..=MAX_TIMEOUT).contains(&limit.as_secs()))
         .ok_or_else(|| "a timeout must be between \"1s\" and \"60m\"".into())
 }
 
@@ -463,16 +452,17 @@ mod tests {
     }
 
     #[test]
-    fn a_limit_is_whole_seconds_or_minutes_up_to_an_hour() {
+    fn a_limit_is_whole_seconds_up_to_an_hour() {
         assert_eq!(limit("30s"), Ok(Duration::from_secs(30)));
         assert_eq!(limit("60m"), Ok(Duration::from_secs(3600)));
+        assert_eq!(limit("1h"), Ok(Duration::from_secs(3600)));
         for invalid in [
             "",
             "s",
             "0s",
             "61m",
             "3601s",
-            "1h",
+            "2h",
             "1.5s",
             "30",
             "-1s",

@@ -175,7 +175,7 @@ pub(crate) struct Node {
     pub courier: Option<CourierKind>,
     /// The output directory for `courier = "manifests"`, relative to the declaration.
     pub folder: Option<At<LocalPath>>,
-    /// The timeout for flushing written files to the machine's disks: whole seconds or minutes, up to one hour.
+    /// The timeout for flushing written files to the machine's disks, up to one hour.
     /// Default: "20s".
     pub sync_timeout: Option<Limit>,
     /// The machine's tags. `@tag` selects all machines with that tag.
@@ -488,7 +488,7 @@ pub(crate) struct File {
     pub owner: Option<OwnerAndGroup>,
 }
 
-/// The timeout of each step of a service: whole seconds or minutes, like "30s" or "2m", up to one hour.
+/// The timeout of each step of a service, like "30s" or "2m", up to one hour.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Limits {
