@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, BufRead as _, BufReader, BufWriter, Read, Write};
-use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
+use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
 use age::x25519;
@@ -26,7 +26,7 @@ const MAX_NAME_BYTES: u32 = 4096;
 pub(super) fn write(vault: &Vault<'_>, path: &Path) -> Result<(), StoreError> {
     let failed = |error| StoreError::io("failed to write", path)(error);
     let target = replaceable(path).map_err(failed)?;
-    let temporary = target.with_file_name(temporary_name());
+    let temporary = target.with_file_name(format!(".grid-export-{:016x}", rand::random::<u64>()));
     let (staged, file) = StagedFile::create(&temporary, FILE_MODE).map_err(failed)?;
     let mut stream = encrypt(vault, BufWriter::new(&file)).map_err(failed)?;
     vault.rows.scan("", &mut |name, row| {
@@ -42,10 +42,6 @@ pub(super) fn write(vault: &Vault<'_>, path: &Path) -> Result<(), StoreError> {
         atomic_file::sync_parent(&target)
     };
     finish().map_err(failed)
-}
-
-fn temporary_name() -> String {
-    format!(".grid-export-{:016x}", rand::random::<u64>())
 }
 
 /// The file to replace, with links resolved.
@@ -146,7 +142,7 @@ impl Export {
         })?;
         let mut export = Self {
             path: path.to_owned(),
-            spool: spool().map_err(spool_error)?,
+            spool: tempfile::tempfile().map_err(spool_error)?,
             spool_bytes: 0,
             index: BTreeMap::new(),
         };
@@ -184,18 +180,6 @@ pub(super) fn invalid(path: &Path, why: impl Into<String>) -> StoreError {
     StoreError::io("failed to import", path)(io::Error::other(BackendError::InvalidExport(
         why.into(),
     )))
-}
-
-fn spool() -> io::Result<File> {
-    let path = std::env::temp_dir().join(temporary_name());
-    let file = File::options()
-        .read(true)
-        .write(true)
-        .create_new(true)
-        .mode(FILE_MODE)
-        .open(&path)?;
-    fs::remove_file(path)?;
-    Ok(file)
 }
 
 fn spool_error(error: io::Error) -> StoreError {

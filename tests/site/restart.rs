@@ -315,6 +315,27 @@ fn systemd_is_notified_of_ready_and_stopping() {
     assert!(site.ended().success());
 }
 
+/// The `sd-notify` crate lacks this form of `NOTIFY_SOCKET`.
+#[test]
+#[cfg(target_os = "linux")]
+fn systemd_is_notified_on_an_abstract_socket() {
+    use std::os::linux::net::SocketAddrExt as _;
+    use std::os::unix::net::{SocketAddr, UnixDatagram};
+
+    let (_, mut site) = site("poll", "pin");
+    let name = site.folder().display().to_string();
+    let listener =
+        UnixDatagram::bind_addr(&SocketAddr::from_abstract_name(&name).unwrap()).unwrap();
+    listener
+        .set_read_timeout(Some(std::time::Duration::from_secs(60)))
+        .unwrap();
+    site.variables.push(("NOTIFY_SOCKET", format!("@{name}")));
+    site.start();
+    let mut bytes = [0; 7];
+    listener.recv(&mut bytes).unwrap();
+    assert_eq!(&bytes, b"READY=1");
+}
+
 #[test]
 fn site_check_detects_killed_daemon_despite_pid_reuse() {
     let (_, mut site) = site("poll", "pin");

@@ -4,10 +4,10 @@
 //! passphrase therefore enters no argument, variable or file.
 
 use std::collections::BTreeMap;
-use std::fs::{self, DirBuilder};
+use std::fs::Permissions;
 use std::io::{self, Read as _, Write as _};
 use std::net::Shutdown;
-use std::os::unix::fs::DirBuilderExt as _;
+use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -16,6 +16,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
+use tempfile::TempDir;
 use zeroize::Zeroizing;
 
 use crate::delivery::settings::AskPassphrase;
@@ -28,7 +29,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// The socket for one `ssh` and the jump connections that it starts.
 pub(super) struct Askpass {
     program: PathBuf,
-    directory: PathBuf,
+    directory: TempDir,
     flags: Arc<Flags>,
     thread: Option<JoinHandle<()>>,
 }
@@ -42,9 +43,12 @@ struct Flags {
 impl Askpass {
     /// `None` if `prompt` names no program or the socket cannot be created. `ssh` then runs without prompts.
     pub(super) fn start(prompt: &Arc<dyn AskPassphrase>) -> Option<Self> {
-        let name = format!("grid-ssh-{:016x}", rand::random::<u64>());
-        let (program, directory) = (prompt.askpass_program()?, std::env::temp_dir().join(name));
-        DirBuilder::new().mode(0o700).create(&directory).ok()?;
+        let program = prompt.askpass_program()?;
+        let directory = tempfile::Builder::new()
+            .prefix("grid-ssh-")
+            .permissions(Permissions::from_mode(0o700))
+            .tempdir()
+            .ok()?;
         let mut askpass = Self {
             program,
             directory,
@@ -79,7 +83,7 @@ impl Askpass {
     }
 
     fn socket(&self) -> PathBuf {
-        self.directory.join("socket")
+        self.directory.path().join("socket")
     }
 }
 
@@ -90,7 +94,6 @@ impl Drop for Askpass {
         if let (Ok(_), Some(thread)) = (UnixStream::connect(self.socket()), self.thread.take()) {
             let _ = thread.join();
         }
-        let _ = fs::remove_dir_all(&self.directory);
     }
 }
 

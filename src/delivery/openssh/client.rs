@@ -97,8 +97,8 @@ impl Client {
             .env_remove("GRID_ETCD_KEY")
             .arg("-T")
             .args(arguments);
-        let combined = self.combined_config.as_ref().map(|file| &file.path);
-        if let Some(config) = combined.or(self.config.as_ref()) {
+        let combined = self.combined_config.as_ref().map(|file| &*file.path);
+        if let Some(config) = combined.or(self.config.as_deref()) {
             command.arg("-F").arg(config);
         }
         for option in BATCH_OPTIONS {

@@ -88,7 +88,7 @@ impl OpenSsh {
         let left = deadline.saturating_duration_since(Instant::now());
         let mut arguments: Vec<OsString> = vec![
             "-E".into(),
-            log.path.clone().into(),
+            log.path.as_os_str().into(),
             format!("-oConnectTimeout={}", left.as_secs().max(1)).into(),
         ];
         arguments.extend(options.iter().map(|option| format!("-o{option}").into()));

@@ -1,9 +1,9 @@
 //! Private temporary files that are exchanged with `ssh`.
 
-use std::fs::{self, File, OpenOptions};
+use std::fs::File;
 use std::io::{self, Read as _, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
-use std::path::PathBuf;
+
+use tempfile::{NamedTempFile, TempPath};
 
 use crate::delivery::error::DeliveryError;
 
@@ -12,22 +12,21 @@ const MAX_READ: u64 = 64 * 1024;
 
 /// Removed when dropped.
 pub(super) struct TempFile {
-    pub path: PathBuf,
+    pub path: TempPath,
 }
 
 impl TempFile {
     pub(super) fn new(content: &str) -> Result<Self, DeliveryError> {
-        let path = std::env::temp_dir().join(format!("grid-ssh-{:016x}", rand::random::<u64>()));
-        let failed = |error: io::Error| DeliveryError::Spawn {
-            program: "ssh".to_owned(),
-            why: format!("cannot write {}: {error}", path.display()),
+        let write = || -> io::Result<TempPath> {
+            let mut file = NamedTempFile::with_prefix("grid-ssh-")?;
+            file.write_all(content.as_bytes())?;
+            Ok(file.into_temp_path())
         };
-        let mut options = OpenOptions::new();
-        options.write(true).create_new(true).mode(0o600);
-        let mut file = options.open(&path).map_err(failed)?;
-        let created = Self { path: path.clone() };
-        file.write_all(content.as_bytes()).map_err(failed)?;
-        Ok(created)
+        let path = write().map_err(|error| DeliveryError::Spawn {
+            program: "ssh".to_owned(),
+            why: format!("cannot write a temporary file: {error}"),
+        })?;
+        Ok(Self { path })
     }
 
     /// Empty if the file cannot be read.
@@ -35,11 +34,5 @@ impl TempFile {
         let mut bytes = Vec::new();
         let _ = File::open(&self.path).and_then(|file| file.take(MAX_READ).read_to_end(&mut bytes));
         String::from_utf8_lossy(&bytes).into_owned()
-    }
-}
-
-impl Drop for TempFile {
-    fn drop(&mut self) {
-        let _ = fs::remove_file(&self.path);
     }
 }
