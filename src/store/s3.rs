@@ -3,6 +3,7 @@
 //! ```text
 //! PREFIX/@root      the lock, the list of packs and the most recent changes
 //! PREFIX/@packs/ID  a layer of the index, or rows that are fetched on demand
+//! PREFIX/@probe     an empty object for testing the server
 //! ```
 //!
 //! A prefix cannot contain `@`, so stores with nested prefixes share no object.
@@ -10,6 +11,7 @@
 mod bucket;
 mod client;
 mod commit;
+mod container;
 mod error;
 mod garbage;
 mod layer;

@@ -178,9 +178,13 @@ fn s3_error(error: &S3Error) -> Option<&'static str> {
             "reading needs s3:GetObject and s3:ListBucket; writing also needs s3:PutObject and s3:DeleteObject"
         }
         S3Error::NoBucket => "create the bucket, or check the URL and $AWS_ENDPOINT_URL",
+        S3Error::BucketInEndpoint => {
+            "remove the bucket from the host name or path in $AWS_ENDPOINT_URL"
+        }
+        S3Error::ChecksumRequired(_) => "set AWS_CHECKSUM_ALGORITHM=sha256",
         S3Error::Throttled(_) => "retry later, or raise $GRID_S3_TIMEOUT",
         S3Error::Unsuitable(_) => {
-            "use a server that supports If-Match and If-None-Match on PUT, or etcd"
+            "use a server that supports If-Match and If-None-Match on PUT, or etcd; `grid store export` still reads an existing store"
         }
         _ => return None,
     })

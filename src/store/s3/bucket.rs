@@ -29,6 +29,8 @@ const CONCURRENT_READS: usize = 16;
 /// S3's limit for one DeleteObjects request.
 const MAX_DELETES: usize = 1000;
 const MAX_LISTED: usize = 1_000_000;
+/// Has the form of an ETag, but belongs to no object.
+const WRONG_ETAG: &str = "\"00000000000000000000000000000000\"";
 
 /// Separate from any runtime of the caller, which may block on these operations.
 static RUNTIME: LazyLock<io::Result<Runtime>> = LazyLock::new(|| {
@@ -45,6 +47,7 @@ pub(super) struct Bucket {
     pub settings: Settings,
     prefix: String,
     has_responded: AtomicBool,
+    quotes_etags: AtomicBool,
     server_time: AtomicI64,
 }
 
@@ -77,6 +80,7 @@ impl Bucket {
             settings,
             prefix,
             has_responded: AtomicBool::new(false),
+            quotes_etags: AtomicBool::new(true),
             server_time: AtomicI64::new(0),
         })
     }
@@ -110,9 +114,37 @@ impl Bucket {
         Ok(complete.collect())
     }
 
-    /// Writes an object whose name nothing else uses.
-    pub fn put(self: &Arc<Self>, name: &str, bytes: Bytes) -> Result<(), Failure> {
-        wait(Arc::clone(self).write(self.key(name), bytes, PutMode::Overwrite)).map(drop)
+    /// Writes an object whose name nothing else uses, and returns its ETag.
+    pub fn put(self: &Arc<Self>, name: &str, bytes: Bytes) -> Result<Option<String>, Failure> {
+        wait(Arc::clone(self).write(self.key(name), bytes, PutMode::Overwrite))
+    }
+
+    /// Sets whether `If-Match` keeps the quotes of an ETag.
+    pub fn set_etag_quoting(&self, is_quoted: bool) {
+        self.quotes_etags.store(is_quoted, Ordering::Relaxed);
+    }
+
+    fn if_match(&self, etag: &str) -> PutMode {
+        let etag = match self.quotes_etags.load(Ordering::Relaxed) {
+            true => etag,
+            false => unquoted(etag),
+        };
+        PutMode::Update(UpdateVersion {
+            e_tag: Some(etag.to_owned()),
+            version: None,
+        })
+    }
+
+    /// Whether the server itself reports that a false `If-Match` fails. Otherwise the object may now be empty.
+    pub fn rejects_wrong_etag(self: &Arc<Self>, name: &str) -> Result<bool, Failure> {
+        let mode = self.if_match(WRONG_ETAG);
+        match wait(Arc::clone(self).write(self.key(name), Bytes::new(), mode)) {
+            Err(failure) if failure.is_missing_object() => Ok(true),
+            // A 412 that was inferred from a closed connection has no code.
+            Err(failure) if failure.status() == Some(412) => Ok(!failure.code().is_empty()),
+            Err(failure) if !failure.is_bad_request() => Err(failure),
+            _ => Ok(false),
+        }
     }
 
     /// Writes an object if it has the ETag `expected`, or with `None` if it is absent. No other write may have the same
@@ -123,12 +155,7 @@ impl Bucket {
         bytes: &Bytes,
         expected: Option<&str>,
     ) -> Result<Swap, Failure> {
-        let mode = expected.map_or(PutMode::Create, |etag| {
-            PutMode::Update(UpdateVersion {
-                e_tag: Some(etag.to_owned()),
-                version: None,
-            })
-        });
+        let mode = expected.map_or(PutMode::Create, |etag| self.if_match(etag));
         let etag = match wait(Arc::clone(self).write(self.key(name), bytes.clone(), mode)) {
             Ok(etag) => etag,
             Err(failure)
@@ -155,7 +182,11 @@ impl Bucket {
             for _ in 0..MAX_LISTED / 100 {
                 let store = &bucket.settings.store;
                 let request = || store.list_paginated(Some(prefix.as_str()), options.clone());
-                let page = bucket.send(0, request).await?;
+                let page = match bucket.send(0, request).await {
+                    // The server took the bucket's name in the path for a key.
+                    Err(failure) if failure.code() == "NoSuchKey" => Err(Failure::BucketInEndpoint),
+                    page => page,
+                }?;
                 bucket.observe(&page.result.extensions);
                 for object in page.result.objects {
                     if let Some(name) = object.location.as_ref().strip_prefix(prefix.as_str()) {
@@ -253,13 +284,12 @@ impl Bucket {
         let expected = match mode {
             PutMode::Overwrite => return Err(error),
             PutMode::Create => None,
-            PutMode::Update(version) => version.e_tag.clone(),
+            PutMode::Update(version) => version.e_tag.as_deref().map(unquoted),
         };
         match store.get_opts(key, GetOptions::default()).await {
-            Ok(current) if current.meta.e_tag != expected => Err(object_store::Error::Generic {
-                store: "S3",
-                source: Box::new(Failure::response(412, b"", None)),
-            }),
+            Ok(current) if current.meta.e_tag.as_deref().map(unquoted) != expected => {
+                Err(Failure::response(412, b"", None).into())
+            }
             _ => Err(error),
         }
     }
@@ -288,7 +318,7 @@ impl Bucket {
         if let Err(failure) = self.retry(settings.credential_timeout, 0, login).await {
             return Err(Failure::Credentials {
                 origin: settings.credential_origin,
-                cause: failure.to_string(),
+                cause: format!("{failure}{}", settings.credential_advice),
             });
         }
         let result = self.retry(settings.timeout, transfer_bytes, request).await;
@@ -327,6 +357,10 @@ impl Bucket {
             delay = MAX_DELAY.min(delay * 2);
         }
     }
+}
+
+fn unquoted(etag: &str) -> &str {
+    etag.trim_matches('"')
 }
 
 /// Unlike `block_on`, this also works on a thread of another runtime.

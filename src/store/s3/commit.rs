@@ -265,6 +265,6 @@ impl Commit {
             return Err(S3Error::Request(why).at(client.path()));
         }
         let uploaded = client.bucket.put(&id.to_string(), bytes.into());
-        uploaded.map_err(|failure| client.error(failure))
+        uploaded.map(drop).map_err(|failure| client.error(failure))
     }
 }

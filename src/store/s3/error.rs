@@ -16,6 +16,22 @@ const AUTHENTICATION_CODES: [&str; 6] = [
     "TokenRefreshRequired",
 ];
 
+/// The codes for throttling that contain neither `Throttl` nor `SlowDown`. They do not all come with 429 or 503.
+const THROTTLING_CODES: [&str; 4] = [
+    "TooManyRequestsException",
+    "RequestLimitExceeded",
+    "BandwidthLimitExceeded",
+    "LimitExceededException",
+];
+
+const TRANSIENT_CODES: [&str; 5] = [
+    "RequestTimeout",
+    "RequestTimeoutException",
+    "PriorRequestNotComplete",
+    "InternalError",
+    "IDPCommunicationError",
+];
+
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum S3Error {
     #[error("failed to get credentials from {origin}: {cause}")]
@@ -26,6 +42,12 @@ pub(crate) enum S3Error {
     AccessDenied(String),
     #[error("the bucket does not exist")]
     NoBucket,
+    #[error(
+        "the endpoint already includes a bucket or another path, so the server cannot list the bucket"
+    )]
+    BucketInEndpoint,
+    #[error("the bucket requires a checksum on writes ({0})")]
+    ChecksumRequired(String),
     #[error("the bucket is in the region {0}; set $AWS_REGION to it")]
     Region(String),
     #[error("S3 kept throttling requests ({0})")]
@@ -63,6 +85,8 @@ pub(super) enum Failure {
     Network(String),
     #[error("{0}")]
     Tls(String),
+    #[error("the listing was answered with NoSuchKey")]
+    BucketInEndpoint,
     #[error("{cause}")]
     Credentials { origin: &'static str, cause: String },
     #[error("{0}")]
@@ -117,7 +141,7 @@ impl Failure {
         }
     }
 
-    fn code(&self) -> &str {
+    pub fn code(&self) -> &str {
         match self {
             Self::Response { code, .. } => code,
             _ => "",
@@ -128,14 +152,27 @@ impl Failure {
         self.status() == Some(404) && self.code() != "NoSuchBucket"
     }
 
+    /// Whether the server refuses the form of the request, rather than its sender or its timing.
+    pub fn is_bad_request(&self) -> bool {
+        matches!(self.status(), Some(400 | 405 | 501))
+            && !self.is_transient()
+            && matches!(S3Error::from(self.clone()), S3Error::Request(_))
+    }
+
+    fn is_throttling(&self) -> bool {
+        let code = self.code();
+        self.status() == Some(429)
+            || code.contains("Throttl")
+            || code.starts_with("SlowDown")
+            || THROTTLING_CODES.contains(&code)
+    }
+
     /// Whether a retry may succeed. S3 answers 409 to a conditional write that overlaps another.
     pub fn is_transient(&self) -> bool {
         matches!(self, Self::Network(_))
             || matches!(self.status(), Some(408 | 409 | 429 | 500 | 502..=504))
-            || matches!(
-                self.code(),
-                "RequestTimeout" | "Throttling" | "IDPCommunicationError"
-            )
+            || self.is_throttling()
+            || TRANSIENT_CODES.contains(&self.code())
     }
 
     pub fn at(self, store: &Path) -> StoreError {
@@ -143,15 +180,25 @@ impl Failure {
     }
 }
 
+impl From<Failure> for object_store::Error {
+    fn from(failure: Failure) -> Self {
+        Self::Generic {
+            store: "S3",
+            source: Box::new(failure),
+        }
+    }
+}
+
 impl From<Failure> for S3Error {
     fn from(failure: Failure) -> Self {
         let text = failure.to_string();
         match failure {
+            _ if failure.is_throttling() => Self::Throttled(text),
             Failure::Response {
                 status,
                 code,
+                message,
                 region,
-                ..
             } => match (status, code.as_str(), region) {
                 (_, "NoSuchBucket", _) => Self::NoBucket,
                 (301 | 307, _, Some(region))
@@ -160,11 +207,13 @@ impl From<Failure> for S3Error {
                     Self::Authentication(text)
                 }
                 (403, "AccessDenied" | "", _) => Self::AccessDenied(text),
-                (429, ..) | (_, "SlowDown" | "SlowDownRead" | "SlowDownWrite", _) => {
-                    Self::Throttled(text)
+                // AWS demands one in a bucket with Object Lock and a default retention period.
+                (400, "InvalidRequest", _) if message.contains("Content-MD5") => {
+                    Self::ChecksumRequired(text)
                 }
                 _ => Self::Request(text),
             },
+            Failure::BucketInEndpoint => Self::BucketInEndpoint,
             Failure::Network(_) => Self::Unreachable(text),
             Failure::Tls(_) => Self::Tls(text),
             Failure::Credentials { origin, cause } => Self::Credentials { origin, cause },

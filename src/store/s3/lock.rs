@@ -112,8 +112,10 @@ impl RootLock {
         holder: &Holder,
         current: RootVersion,
     ) -> Result<Result<Self, Box<RootVersion>>, StoreError> {
-        if current.etag.is_none() && current.damage.is_none() {
-            probe::require_conditional_writes(client)?;
+        match (&current.etag, current.damage) {
+            (None, None) => probe::require_conditional_writes(client)?,
+            (Some(_), None) => probe::confirm_conditional_writes(client)?,
+            (_, Some(_)) => {}
         }
         let record = LockRecord {
             id: rand::random(),
@@ -131,7 +133,14 @@ impl RootLock {
                 lock: Some(record.clone()),
                 ..current.root
             };
-            match swap(client, root, current.etag.as_deref())? {
+            let expected = current.etag.as_deref();
+            let mut swapped = swap(client, root.clone(), expected)?;
+            // The server rejected a true condition, so it may need the other form of If-Match.
+            if matches!(&swapped, Err(found) if found.etag == current.etag) {
+                probe::require_conditional_writes(client)?;
+                swapped = swap(client, root, expected)?;
+            }
+            match swapped {
                 Ok(version) => version,
                 Err(newer) => return Ok(Err(newer)),
             }

@@ -2,12 +2,15 @@
 
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
+use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
 use object_store::RetryConfig;
 use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey as Key};
 use object_store::signer::Url;
 
+use super::container::{Authorization, ContainerCredentials};
 use super::error::root_cause;
 use super::transport::Transport;
 
@@ -25,11 +28,17 @@ const OPTIONS: [&str; 6] = [
 ];
 /// Outside EC2, the metadata address usually drops packets.
 const METADATA_TIMEOUT: Duration = Duration::from_secs(3);
+/// The credential agents of ECS and EKS.
+const AGENT_HOSTS: [&str; 3] = ["169.254.170.2", "169.254.170.23", "[fd00:ec2::23]"];
+const PROFILE_ADVICE: &str =
+    "; grid does not read ~/.aws: run `eval \"$(aws configure export-credentials --format env)\"`";
 
 pub(super) struct Settings {
     pub store: AmazonS3,
     /// Where the credentials come from, for messages.
     pub credential_origin: &'static str,
+    /// Follows the cause in an error about the credentials.
+    pub credential_advice: &'static str,
     pub credential_timeout: Duration,
     /// The deadline of one request, including retries.
     pub timeout: Duration,
@@ -43,9 +52,10 @@ impl Settings {
         let environment = Environment(variables);
         let timeout =
             Duration::from_secs(environment.seconds("GRID_S3_TIMEOUT", 20, 2..=3600)?.into());
+        let transport = Transport::new(environment.get("AWS_CA_BUNDLE"));
         let mut builder = AmazonS3Builder::new()
             .with_bucket_name(bucket)
-            .with_http_connector(Transport::new(environment.get("AWS_CA_BUNDLE")))
+            .with_http_connector(transport.clone())
             // `Bucket` retries, because a conditional write needs its own rules.
             .with_retry(RetryConfig {
                 max_retries: 0,
@@ -64,7 +74,10 @@ impl Settings {
                 builder = builder.with_config(key, value);
             }
         }
-        let credentials = environment.credentials()?;
+        let credentials = environment.credentials(transport)?;
+        if let Some(provider) = credentials.provider {
+            builder = builder.with_credentials(Arc::new(provider));
+        }
         for (key, value) in credentials.settings {
             if let Some(value) = value {
                 builder = builder.with_config(key, value);
@@ -75,6 +88,7 @@ impl Settings {
                 .build()
                 .map_err(|error| format!("invalid AWS_* variable: {}", root_cause(&error)))?,
             credential_origin: credentials.origin,
+            credential_advice: credentials.advice,
             credential_timeout: credentials.timeout.unwrap_or(timeout),
             timeout,
             lease_seconds: environment.seconds("GRID_S3_LEASE", 30, 2..=3600)?,
@@ -83,8 +97,11 @@ impl Settings {
     }
 }
 
+#[derive(Default)]
 struct CredentialSource {
     origin: &'static str,
+    advice: &'static str,
+    provider: Option<ContainerCredentials>,
     settings: Vec<(Key, Option<String>)>,
     timeout: Option<Duration>,
 }
@@ -150,11 +167,11 @@ impl Environment<'_> {
     }
 
     /// Selects one source, in the order of the AWS SDKs. `object_store` uses the metadata service if it is given no other.
-    fn credentials(&self) -> Result<CredentialSource, String> {
+    fn credentials(&self, transport: Transport) -> Result<CredentialSource, String> {
         let source = |origin, settings| CredentialSource {
             origin,
             settings,
-            timeout: None,
+            ..CredentialSource::default()
         };
         let id = self.token("AWS_ACCESS_KEY_ID")?;
         let secret = self.get("AWS_SECRET_ACCESS_KEY");
@@ -178,33 +195,25 @@ impl Environment<'_> {
             ));
         }
         if self.get("AWS_PROFILE").is_some() {
-            return Err(
-                "$AWS_PROFILE is set, but grid does not read ~/.aws; export the profile's credentials with \
-                 `aws configure export-credentials --format env`"
-                    .to_owned(),
-            );
+            return Err(format!("$AWS_PROFILE is set{PROFILE_ADVICE}"));
         }
         if let Some(path) = self.token("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI")? {
             let settings = vec![(Key::ContainerCredentialsRelativeUri, Some(path))];
             return Ok(source("the ECS task role", settings));
         }
         if let Some(url) = self.url(&["AWS_CONTAINER_CREDENTIALS_FULL_URI"])? {
-            let file = self.get("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE").ok_or(
-                "$AWS_CONTAINER_CREDENTIALS_FULL_URI needs $AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE",
-            )?;
-            let settings = vec![
-                (Key::ContainerCredentialsFullUri, Some(url.to_string())),
-                (Key::ContainerAuthorizationTokenFile, Some(file)),
-            ];
-            return Ok(source("the container's credential endpoint", settings));
+            return Ok(CredentialSource {
+                provider: Some(self.container(&url, transport)?),
+                ..source("the container's credential endpoint", Vec::new())
+            });
         }
+        let advice = self.has_profile_files().then_some(PROFILE_ADVICE);
         let disabled = self.get("AWS_EC2_METADATA_DISABLED");
         if disabled.is_some_and(|value| !value.eq_ignore_ascii_case("false")) {
-            return Err(
-                "no AWS credentials found: set $AWS_ACCESS_KEY_ID and $AWS_SECRET_ACCESS_KEY, or \
-                 $AWS_WEB_IDENTITY_TOKEN_FILE and $AWS_ROLE_ARN"
-                    .to_owned(),
+            let advice = advice.unwrap_or(
+                ": set $AWS_ACCESS_KEY_ID and $AWS_SECRET_ACCESS_KEY, or $AWS_WEB_IDENTITY_TOKEN_FILE and $AWS_ROLE_ARN",
             );
+            return Err(format!("no AWS credentials found{advice}"));
         }
         let endpoint = self.url(&["AWS_EC2_METADATA_SERVICE_ENDPOINT"])?;
         let endpoint = endpoint.map(|url| url.as_str().trim_end_matches('/').to_owned());
@@ -212,7 +221,35 @@ impl Environment<'_> {
             origin: "the EC2 metadata service, because $AWS_ACCESS_KEY_ID is not set",
             settings: vec![(Key::MetadataEndpoint, endpoint)],
             timeout: Some(METADATA_TIMEOUT),
+            advice: advice.unwrap_or_default(),
+            provider: None,
         })
+    }
+
+    fn has_profile_files(&self) -> bool {
+        let named = self.first(&["AWS_SHARED_CREDENTIALS_FILE", "AWS_CONFIG_FILE"]);
+        let home = self.get("HOME");
+        named.is_some() || home.is_some_and(|home| Path::new(&home).join(".aws").is_dir())
+    }
+
+    fn container(&self, url: &Url, transport: Transport) -> Result<ContainerCredentials, String> {
+        let is_private = url.scheme() == "https"
+            || is_loopback(url)
+            || AGENT_HOSTS.contains(&url.host_str().unwrap_or_default());
+        let token = self.get("AWS_CONTAINER_AUTHORIZATION_TOKEN");
+        let authorization = match self.get("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE") {
+            // Released versions accept any host with a token file.
+            Some(path) => Authorization::File(path),
+            None if is_private => token.map_or(Authorization::None, Authorization::Token),
+            None => {
+                return Err(
+                    "$AWS_CONTAINER_CREDENTIALS_FULL_URI must use https://, unless it is on loopback or the agent of ECS or EKS"
+                        .to_owned(),
+                );
+            }
+        };
+        let url = url.as_str().parse().map_err(|error| root_cause(&error))?;
+        Ok(ContainerCredentials::new(url, authorization, transport))
     }
 
     fn web_identity(&self, file: String) -> Result<Vec<(Key, Option<String>)>, String> {
@@ -242,4 +279,26 @@ impl Environment<'_> {
 fn is_loopback(url: &Url) -> bool {
     let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
     host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn container_credentials_cross_no_network_without_tls() {
+        for (url, is_accepted) in [
+            ("https://agent.example.net/", true),
+            ("http://localhost:1338/", true),
+            ("http://agent.example.net/", false),
+        ] {
+            let variables =
+                |name: &str| (name == "AWS_CONTAINER_CREDENTIALS_FULL_URI").then(|| url.to_owned());
+            assert_eq!(
+                Settings::read("grid", &variables).is_ok(),
+                is_accepted,
+                "{url}"
+            );
+        }
+    }
 }

@@ -110,9 +110,10 @@ impl Transport {
     }
 
     /// Reads the whole response. Any status but success is a failure, which keeps the server's error code.
-    async fn send(&self, request: HttpRequest) -> Result<HttpResponse, Failure> {
+    pub async fn send(&self, request: HttpRequest) -> Result<HttpResponse, Failure> {
         let authority = request.uri().authority();
         let server = authority.map(ToString::to_string).unwrap_or_default();
+        let is_bulk_delete = request.uri().query() == Some("delete");
         let response = self.start(request)?.await;
         let (mut head, body) = response
             .map_err(|error| connection_failure(&server, &error))?
@@ -125,6 +126,11 @@ impl Transport {
             let region = head.headers.get("x-amz-bucket-region");
             let region = region.and_then(|value| value.to_str().ok());
             return Err(Failure::response(head.status.as_u16(), &body, region));
+        }
+        // DeleteObjects reports the failure of a key in a successful response.
+        let failure = is_bulk_delete.then(|| Failure::response(head.status.as_u16(), &body, None));
+        if let Some(failure) = failure.filter(Failure::is_transient) {
+            return Err(failure);
         }
         head.extensions.insert(ServerTimes {
             now: time(&head.headers, DATE),

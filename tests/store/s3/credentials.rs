@@ -6,6 +6,7 @@ use crate::store::contract::{Fixture, PASSWORD, says};
 use crate::support::requirements::exhaustive;
 
 const NO_KEYS: [(&str, &str); 2] = [("AWS_ACCESS_KEY_ID", ""), ("AWS_SECRET_ACCESS_KEY", "")];
+const EXPORT: &str = r#"eval "$(aws configure export-credentials --format env)""#;
 
 #[test]
 fn invalid_settings_fail_before_any_request() {
@@ -46,10 +47,14 @@ fn invalid_settings_fail_before_any_request() {
     ] {
         says(status(&[variable]), 1, text);
     }
+    let home = f.bench.path("operator");
+    std::fs::create_dir_all(home.join(".aws")).unwrap();
     let metadata = ("AWS_EC2_METADATA_SERVICE_ENDPOINT", proxy.endpoint.as_str());
     for (variable, text) in [
         (("AWS_REGION", ""), "no AWS credentials found"),
         (("AWS_PROFILE", "prod"), "does not read ~/.aws"),
+        (("HOME", home.to_str().unwrap()), EXPORT),
+        (("AWS_SHARED_CREDENTIALS_FILE", "keys"), EXPORT),
         (
             ("AWS_WEB_IDENTITY_TOKEN_FILE", "token"),
             "needs $AWS_ROLE_ARN",
@@ -63,6 +68,20 @@ fn invalid_settings_fail_before_any_request() {
     }
     assert_eq!(proxy.take_requests(), Vec::<String>::new());
     assert!(!f.bench.path(".grid").exists() && !f.bench.path("s3:").exists());
+
+    // The metadata service is a mock without a role.
+    let roleless = Proxy::new(&server, |_| proxy::response(404, ""));
+    for (home, has_advice) in [(home, true), (f.bench.path("nobody"), false)] {
+        let seen = status(&[
+            NO_KEYS[0],
+            NO_KEYS[1],
+            ("AWS_EC2_METADATA_SERVICE_ENDPOINT", &roleless.endpoint),
+            ("AWS_EC2_METADATA_DISABLED", "false"),
+            ("HOME", home.to_str().unwrap()),
+        ]);
+        assert_eq!(seen.all().contains(EXPORT), has_advice, "{}", seen.all());
+        says(seen, 1, "EC2 metadata service");
+    }
 }
 
 #[test]
@@ -136,6 +155,62 @@ fn a_read_only_web_identity_can_plan_but_not_push() {
     assert!(!seen.all().contains("expired-jwt"));
     says(seen, 1, "web identity: HTTP 400 InvalidIdentityToken");
     says(with_token("absent", "plan"), 1, "token file 'absent'");
+}
+
+#[test]
+fn a_container_endpoint_takes_a_token_a_token_file_or_neither() {
+    require!(minio(), "curl");
+    let server = Minio::start();
+    let f = Fixture::on_s3(&server, "mesh");
+    let role = server.assume_role(r#"["s3:*"]"#);
+    let element = |name: &str| {
+        let (_, rest) = role.split_once(&format!("<{name}>")).unwrap();
+        rest.split_once('<').unwrap().0.to_owned()
+    };
+    let lasting = serde_json::json!({
+        "AccessKeyId": element("AccessKeyId"),
+        "SecretAccessKey": element("SecretAccessKey"),
+        "Token": element("SessionToken"),
+        "Expiration": element("Expiration"),
+    });
+    let agent = Proxy::new(&server, move |request| {
+        let mut issued = lasting.clone();
+        match (request.line.as_str(), request.header("authorization")) {
+            ("GET /open", None) | ("GET /guarded", Some("Bearer valid")) => {}
+            ("GET /expiring", _) => issued["Expiration"] = "2020-01-01T00:00:00Z".into(),
+            ("GET /broken", _) => issued["Token"] = "hunter2\n".into(),
+            _ => return proxy::response(401, ""),
+        }
+        proxy::response(200, &issued.to_string())
+    });
+    let status = |path: &str, variables: &[(&str, &str)]| {
+        let url = format!("{}/{path}", agent.endpoint);
+        let url = [("AWS_CONTAINER_CREDENTIALS_FULL_URI", url.as_str())];
+        let seen = f.with(&[&NO_KEYS[..], &url, variables].concat(), "status");
+        assert!(!seen.all().contains("hunter2"));
+        (seen, agent.take_requests().len())
+    };
+    let token = |text| ("AWS_CONTAINER_AUTHORIZATION_TOKEN", text);
+    let file = |path| ("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE", path);
+    f.bench.file("token", "Bearer valid\n");
+    for (path, variables) in [
+        ("open", &[][..]),
+        ("guarded", &[token("Bearer valid")]),
+        ("guarded", &[token("hunter2"), file("token")]),
+    ] {
+        let (seen, requests) = status(path, variables);
+        says(seen, 0, "no store found");
+        assert_eq!(requests, 1);
+    }
+    assert!(status("expiring", &[]).1 > 1);
+    for (path, variable, text) in [
+        ("guarded", token("hunter2"), "endpoint: HTTP 401"),
+        ("guarded", token("hunter2\nx"), "contains a line break"),
+        ("guarded", file("absent"), "token file absent"),
+        ("broken", token(""), "no valid credentials"),
+    ] {
+        says(status(path, &[variable]).0, 1, text);
+    }
 }
 
 #[test]

@@ -53,6 +53,81 @@ fn a_server_without_conditional_writes_is_refused() {
         assert_eq!(objects.into_iter().flatten().count(), 0, "{text}");
     }
     assert!(!f.bench.path("machines").exists());
+
+    f.grid("issue accounts/billing").exits(0);
+    let root = server.get("mesh/@root");
+    for (proxy, text) in [
+        (ignoring("if-match"), "ignores If-Match"),
+        (rejecting(501, "NotImplemented"), "rejects a write with"),
+        (rejecting(412, "PreconditionFailed"), "rejects a valid"),
+    ] {
+        says(f.with(&[proxy.variable()], "push --all"), 1, text);
+        f.with(&[proxy.variable()], "store export backup").exits(0);
+        assert_eq!(server.get("mesh/@root"), root, "{text}");
+    }
+}
+
+#[test]
+fn if_match_loses_its_quotes_only_for_a_server_that_needs_it() {
+    if !exhaustive() {
+        return;
+    }
+    require!(minio(), "curl");
+    let server = Minio::start();
+    for (prefix, rejects_quotes) in [("bare", true), ("quoted", false)] {
+        let f = Fixture::on_s3(&server, prefix);
+        let proxy = Proxy::new(&server, move |request| match request.header("if-match") {
+            Some(etag) if etag.starts_with('"') == rejects_quotes => {
+                proxy::error(412, "PreconditionFailed")
+            }
+            _ => request.forward(),
+        });
+        for line in ["push --all", "rotate accounts/billing", "store check"] {
+            f.with(&[proxy.variable()], line).exits(0);
+        }
+    }
+    let unenforced = Proxy::new(&server, |request| match request.header("if-match") {
+        Some(etag) if etag.starts_with('"') => proxy::error(412, "PreconditionFailed"),
+        Some(_) => proxy::response(200, ""),
+        None => request.forward(),
+    });
+    let seen = Fixture::on_s3(&server, "bare").with(&[unenforced.variable()], "push --all");
+    says(seen, 1, "cannot prevent concurrent pushes");
+}
+
+#[test]
+fn a_setting_that_the_bucket_needs_is_not_blamed_on_conditional_writes() {
+    require!(minio(), "curl");
+    let server = Minio::start();
+    let f = Fixture::on_s3(&server, "mesh");
+    let demanding = |header: &'static str, message: &'static str| {
+        Proxy::new(&server, move |request| {
+            let body = format!("<Code>InvalidRequest</Code><Message>{message}</Message>");
+            match request.line.starts_with("PUT") && !request.has_header(header) {
+                true => proxy::response(400, &body),
+                false => request.forward(),
+            }
+        })
+    };
+    // As AWS does under Object Lock.
+    let locked = demanding("x-amz-checksum-sha256", "Content-MD5 is required");
+    let encrypted = demanding("x-amz-server-side-encryption", "Use encryption");
+    let with_bucket = format!("{}/grid", server.endpoint);
+    let expect_diagnoses = || {
+        for (variable, text) in [
+            (locked.variable(), "set AWS_CHECKSUM_ALGORITHM=sha256"),
+            (encrypted.variable(), "request failed (HTTP 400"),
+            (("AWS_ENDPOINT_URL", &with_bucket), "remove the bucket"),
+        ] {
+            let seen = f.with(&[variable], "issue accounts/billing");
+            assert!(!seen.all().contains("If-"), "{}", seen.all());
+            says(seen, 1, text);
+        }
+    };
+    expect_diagnoses();
+    let variables = [locked.variable(), ("AWS_CHECKSUM_ALGORITHM", "sha256")];
+    f.with(&variables, "issue accounts/billing").exits(0);
+    expect_diagnoses();
 }
 
 #[test]
@@ -60,11 +135,23 @@ fn throttling_and_lost_responses_are_retried() {
     require!(minio(), "curl");
     let server = Minio::start();
     let f = Fixture::on_s3(&server, "mesh");
-    let (requests, writes) = (AtomicUsize::new(0), AtomicUsize::new(0));
+    let [requests, writes, deletes] = [0; 3].map(AtomicUsize::new);
     let proxy = Proxy::new(&server, move |request| {
         let number = requests.fetch_add(1, Ordering::Relaxed);
         match (number % 7, request.line.starts_with("PUT")) {
-            (2, _) => proxy::error(503, "SlowDown"),
+            (2, _) => match number / 7 % 4 {
+                0 => proxy::error(400, "ThrottlingException"),
+                1 => proxy::error(400, "KMS.ThrottlingException"),
+                2 => proxy::error(400, "RequestLimitExceeded"),
+                _ => proxy::error(503, "SlowDown"),
+            },
+            _ if request.line.ends_with("?delete")
+                && deletes.fetch_add(1, Ordering::Relaxed) == 0 =>
+            {
+                let error = "<Key>k</Key><Code>InternalError</Code><Message>m</Message>";
+                let body = format!("<DeleteResult><Error>{error}</Error></DeleteResult>");
+                proxy::response(200, &body)
+            }
             (5, true) => proxy::error(409, "ConditionalRequestConflict"),
             // Every write is applied by an attempt whose response is lost.
             (_, true) if writes.fetch_add(1, Ordering::Relaxed).is_multiple_of(2) => {
@@ -94,7 +181,9 @@ fn a_closed_connection_in_place_of_412_is_a_failed_condition() {
         response => response,
     });
     // The probe of a new store fails each condition once.
-    f.with(&[proxy.variable()], "push --all").exits(0);
+    for line in ["push --all", "rotate accounts/billing"] {
+        f.with(&[proxy.variable()], line).exits(0);
+    }
 }
 
 #[test]

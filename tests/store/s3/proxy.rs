@@ -19,6 +19,11 @@ impl Request {
         self.head.contains(&format!("\r\n{name}:"))
     }
 
+    pub fn header(&self, name: &str) -> Option<&str> {
+        let mut lines = self.head.lines();
+        lines.find_map(|line| line.strip_prefix(name)?.strip_prefix(": "))
+    }
+
     /// MinIO's response.
     pub fn forward(&self) -> Vec<u8> {
         let mut server = TcpStream::connect(("127.0.0.1", self.port)).unwrap();
