@@ -4,18 +4,22 @@ use std::error::Error;
 use std::time::Duration;
 
 use ::kube::Client;
-use ::kube::api::{Api, ApiResource, DynamicObject, GroupVersionKind};
+use ::kube::api::{Api, ApiResource, DynamicObject, GroupVersionKind, ListParams};
 use ::kube::client::{AuthError, RustlsTlsError};
 use serde_json::Value;
 
 use super::connection::Connection;
-use super::network;
+use super::{network, provider, site};
 use crate::types::{ApiVersion, ObjectName};
 
 /// The groups that are searched if none is specified.
 const GROUPS: [&str; 2] = ["grid.praxis.fast", "grid.praxis-proxy.io"];
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Together these allow 10,000 objects of each kind.
+const PAGE_SIZE: u32 = 500;
+const MAX_PAGES: u32 = 20;
 
 /// Maximum length of a server's message in an error. A proxy may answer with a whole page.
 const MAX_MESSAGE_CHARS: usize = 500;
@@ -59,7 +63,38 @@ pub(crate) struct Cluster {
     /// The kubeconfig context, or `None` for a pod's service account.
     pub(crate) context: Option<String>,
     pub(crate) group: ObjectName,
-    pub(crate) version: ApiVersion,
+    versions: Versions,
+}
+
+/// The version in which each kind is used. A group need not serve all its kinds in the same ones.
+#[derive(Clone, PartialEq)]
+struct Versions {
+    network: ApiVersion,
+    site: ApiVersion,
+    provider: ApiVersion,
+}
+
+impl Versions {
+    /// `served` has the kinds of each version, in the server's order of preference. Other kinds follow the network
+    /// unless they are served only elsewhere.
+    fn select(served: &[(ApiVersion, Vec<String>)]) -> Option<Self> {
+        let serving = |kind: &str| -> Vec<&ApiVersion> {
+            let found = served
+                .iter()
+                .filter(|(_, all)| all.iter().any(|k| k == kind));
+            found.map(|(version, _)| version).collect()
+        };
+        let network = *serving(network::KIND).first()?;
+        let of = |kind| match serving(kind).as_slice() {
+            all @ [preferred, ..] if !all.contains(&network) => (*preferred).clone(),
+            _ => network.clone(),
+        };
+        Some(Self {
+            network: network.clone(),
+            site: of(site::KIND),
+            provider: of(provider::KIND),
+        })
+    }
 }
 
 impl Cluster {
@@ -78,12 +113,12 @@ impl Cluster {
         let wanted = candidate_groups(group);
         let mut found = discover(&client, &server, &wanted).await?.into_iter();
         match (found.next(), found.next()) {
-            (Some((group, version)), None) => Ok(Self {
+            (Some((group, versions)), None) => Ok(Self {
                 client,
                 server,
                 context,
                 group,
-                version,
+                versions,
             }),
             (Some((first, _)), Some((second, _))) => {
                 Err(ClusterError::AmbiguousGroup(first, second))
@@ -97,22 +132,30 @@ impl Cluster {
     }
 
     /// Whether [`Self::connect`] would now select another group or version, or find no definition.
-    pub(crate) async fn has_moved(&self, group: Option<&ObjectName>) -> bool {
-        let found = discover(&self.client, &self.server, &candidate_groups(group)).await;
-        match found.as_deref() {
-            Ok([]) => true,
-            Ok([(group, version)]) => *group != self.group || *version != self.version,
+    pub(crate) async fn has_moved(&self, group: Option<&ObjectName>) -> Result<bool, ClusterError> {
+        let found = discover(&self.client, &self.server, &candidate_groups(group)).await?;
+        Ok(match found.as_slice() {
+            [] => true,
+            [(group, versions)] => *group != self.group || *versions != self.versions,
             _ => false,
+        })
+    }
+
+    pub(crate) fn version(&self, kind: &str) -> &ApiVersion {
+        match kind {
+            site::KIND => &self.versions.site,
+            provider::KIND => &self.versions.provider,
+            _ => &self.versions.network,
         }
     }
 
-    pub(crate) fn api_version(&self) -> String {
-        format!("{}/{}", self.group, self.version)
+    pub(crate) fn api_version(&self, kind: &str) -> String {
+        self.resource(kind).api_version
     }
 
     /// A kind in the discovered group and version.
     pub(crate) fn resource(&self, kind: &str) -> ApiResource {
-        let (group, version) = (self.group.as_str(), self.version.as_str());
+        let (group, version) = (self.group.as_str(), self.version(kind).as_str());
         ApiResource::from_gvk(&GroupVersionKind::gvk(group, version, kind))
     }
 
@@ -124,7 +167,27 @@ impl Cluster {
         self.api(network::KIND)
     }
 
-    /// The installed schema of a kind, or `None` if the cluster does not serve the kind in this version.
+    pub(crate) async fn list(&self, kind: &str) -> Result<Vec<DynamicObject>, ClusterError> {
+        let (api, doing) = (self.api(kind), format!("list {kind}s at {}", self.server));
+        let mut parameters = ListParams::default().limit(PAGE_SIZE);
+        let mut objects = Vec::new();
+        for _ in 0..MAX_PAGES {
+            let page = request(&doing, api.list(&parameters)).await?;
+            objects.extend(page.items);
+            parameters.continue_token = page.metadata.continue_.filter(|token| !token.is_empty());
+            if parameters.continue_token.is_none() {
+                return Ok(objects);
+            }
+        }
+        let cause = format!("there are more than {}", PAGE_SIZE * MAX_PAGES);
+        Err(ClusterError::Request {
+            doing,
+            cause,
+            status: None,
+        })
+    }
+
+    /// The installed schema of a kind, or `None` if the cluster does not serve the kind.
     pub(crate) async fn schema(&self, kind: &str) -> Result<Option<Value>, ClusterError> {
         let definitions =
             GroupVersionKind::gvk("apiextensions.k8s.io", "v1", "CustomResourceDefinition");
@@ -136,7 +199,7 @@ impl Cluster {
         Ok(definition.and_then(|definition| {
             let versions = definition.data.pointer("/spec/versions")?.as_array()?;
             let served = versions.iter().find(|version| {
-                version.get("name").and_then(Value::as_str) == Some(self.version.as_str())
+                version.get("name").and_then(Value::as_str) == Some(self.version(kind).as_str())
                     && version.get("served") == Some(&Value::Bool(true))
             })?;
             served.pointer("/schema/openAPIV3Schema").cloned()
@@ -148,29 +211,25 @@ fn candidate_groups(group: Option<&ObjectName>) -> Vec<&str> {
     group.map_or(GROUPS.to_vec(), |group| vec![group.as_str()])
 }
 
-/// Each of the `wanted` groups that serves `GridNetwork`, with the version that the server prefers.
+/// Each of the `wanted` groups that serves `GridNetwork`.
 async fn discover(
     client: &Client,
     server: &str,
     wanted: &[&str],
-) -> Result<Vec<(ObjectName, ApiVersion)>, ClusterError> {
+) -> Result<Vec<(ObjectName, Versions)>, ClusterError> {
     let doing = format!("discover the API groups of {server}");
     let groups = request(&doing, client.list_api_groups()).await?.groups;
     let mut found = Vec::new();
     for group in groups.iter().filter(|g| wanted.contains(&g.name.as_str())) {
-        for served in &group.versions {
-            let list = client.list_api_group_resources(&served.group_version);
-            let resources = request(&doing, list).await?.resources;
-            if resources
-                .iter()
-                .any(|resource| resource.kind == network::KIND)
-                && let Ok(name) = ObjectName::new(&group.name)
-                && let Ok(version) = ApiVersion::new(&served.version)
-            {
-                found.push((name, version));
-                break;
-            }
+        let mut served = Vec::new();
+        for version in &group.versions {
+            let list = client.list_api_group_resources(&version.group_version);
+            let resources = request(&doing, list).await?.resources.into_iter();
+            let kinds = resources.map(|resource| resource.kind).collect();
+            served.extend(ApiVersion::new(&version.version).ok().zip(Some(kinds)));
         }
+        let name = ObjectName::new(&group.name).ok();
+        found.extend(name.zip(Versions::select(&served)));
     }
     Ok(found)
 }

@@ -27,7 +27,8 @@ pub(crate) struct UnsupportedFields(Vec<String>);
 pub(crate) struct InstalledDefinitions {
     pub(crate) generation: ApiGeneration,
     pub(crate) layout: ResourceLayout,
-    schemas: BTreeMap<&'static str, Value>,
+    /// The `apiVersion` and the schema of each kind.
+    schemas: BTreeMap<&'static str, (String, Value)>,
 }
 
 impl InstalledDefinitions {
@@ -39,9 +40,9 @@ impl InstalledDefinitions {
         let mut schemas = BTreeMap::new();
         for kind in [network::KIND, site::KIND, provider::KIND] {
             if let Some(schema) = cluster.schema(kind).await? {
-                schemas.insert(kind, schema);
+                schemas.insert(kind, (cluster.api_version(kind), schema));
             } else if kind != provider::KIND {
-                let (server, groups) = (cluster.server.clone(), cluster.api_version());
+                let (server, groups) = (cluster.server.clone(), cluster.group.to_string());
                 return Err(ClusterError::Undefined {
                     server,
                     kind,
@@ -52,7 +53,7 @@ impl InstalledDefinitions {
         let has = |kind, path: &str| {
             schemas
                 .get(kind)
-                .is_some_and(|schema| describes(schema, path))
+                .is_some_and(|(_, schema)| describes(schema, path))
         };
         let has_names = |names: &FieldNames| {
             has(
@@ -67,7 +68,7 @@ impl InstalledDefinitions {
         Ok(Self {
             generation: ApiGeneration {
                 group: cluster.group.clone(),
-                version: cluster.version.clone(),
+                version: cluster.version(network::KIND).clone(),
                 field_names: candidates.find(has_names).unwrap_or(preferred),
             },
             layout: match has(network::KIND, "spec.membership.swim.seeds") {
@@ -87,14 +88,16 @@ impl InstalledDefinitions {
         objects.retain_mut(|object| {
             let kind = object.get("kind").and_then(Value::as_str);
             let kind = kind.unwrap_or_default().to_owned();
-            let Some(schema) = self.schemas.get(kind.as_str()) else {
+            let Some((api_version, schema)) = self.schemas.get(kind.as_str()) else {
                 omitted.insert(kind);
                 return false;
             };
+            super::put(object, "apiVersion", Some(api_version.as_str()));
             let mut removed = Vec::new();
             if let (Some(spec), Some(schema)) =
                 (object.get_mut("spec"), schema.pointer("/properties/spec"))
             {
+                rename_fields(spec, schema);
                 prune(spec, schema, "spec", &mut removed);
             }
             for (path, value) in removed {
@@ -115,6 +118,19 @@ impl InstalledDefinitions {
         match essential.is_empty() {
             true => Ok(omitted),
             false => Err(UnsupportedFields(essential.into_iter().collect())),
+        }
+    }
+}
+
+/// Kinds in different versions may use different sets of field names.
+fn rename_fields(spec: &mut Value, schema: &Value) {
+    for field in [super::gateway_endpoint, super::cluster_name] {
+        let (old, new) = (field(FieldNames::Old), field(FieldNames::New));
+        for (from, to) in [(old, new), (new, old)] {
+            if !describes(schema, from) && describes(schema, to) {
+                let value = spec.as_object_mut().and_then(|spec| spec.remove(from));
+                super::put(spec, to, value);
+            }
         }
     }
 }

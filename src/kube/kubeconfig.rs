@@ -1,15 +1,17 @@
 //! Loads a kubeconfig as kubectl does, where the `kube` crate differs.
 
 use std::io::ErrorKind;
-use std::net::IpAddr;
 use std::path::PathBuf;
 
 use ::kube::Config;
-use ::kube::config::{AuthInfo, Kubeconfig, KubeconfigError};
-use hyper::Uri;
+use ::kube::config::{AuthInfo, Cluster, Kubeconfig, KubeconfigError};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
+
+use super::proxy::{self, is_loopback};
 
 const PATH_FIELDS: [&str; 4] = [
     "certificate-authority",
@@ -43,17 +45,20 @@ pub(super) fn load(context: Option<&str>) -> Result<(Config, Option<String>), St
     let context = context
         .map(str::to_owned)
         .or(kubeconfig.current_context.take());
-    kubeconfig.current_context.clone_from(&context);
-    let explicit_proxy = explicit_proxy(&kubeconfig).map(str::to_owned);
-    let mut config = Config::try_from(kubeconfig).map_err(describe)?;
-    // `NO_PROXY` and the exception for loopback apply only to a proxy from the environment.
-    config.proxy_url = match (explicit_proxy, config.proxy_url.take()) {
-        (Some(url), _) => Some(parse_proxy(&url)?),
-        (None, Some(url)) if !is_loopback(&config.cluster_url) => {
-            Some(parse_proxy(&url.to_string())?)
-        }
-        (None, _) => None,
-    };
+    let (cluster, user) = select(kubeconfig, context.as_deref()).map_err(describe)?;
+    let server = cluster
+        .server
+        .as_ref()
+        .ok_or(KubeconfigError::MissingClusterUrl);
+    let server = server.and_then(|url| url.parse().map_err(KubeconfigError::ParseClusterUrl));
+    // `Config::try_from` would fail on a `NO_PROXY` that kubectl accepts.
+    let mut config = Config::new(server.map_err(describe)?);
+    config.proxy_url = proxy::select(&config.cluster_url, cluster.proxy_url.as_deref())?;
+    config.root_cert = authorities(&cluster)
+        .map_err(|error| format!("failed to load the cluster's certificate authority: {error}"))?;
+    config.accept_invalid_certs = cluster.insecure_skip_tls_verify.unwrap_or_default();
+    config.tls_server_name = cluster.tls_server_name;
+    config.auth_info = user;
     if is_exposed(&config) {
         let user = std::mem::take(&mut config.auth_info);
         config.auth_info = AuthInfo {
@@ -117,31 +122,40 @@ fn normalize<T: Serialize + DeserializeOwned>(entry: &mut T) {
     }
 }
 
-fn explicit_proxy(kubeconfig: &Kubeconfig) -> Option<&str> {
-    let current = kubeconfig.current_context.as_ref()?;
-    let mut contexts = kubeconfig.contexts.iter();
-    let context = contexts.find(|named| named.name == *current)?;
-    let name = &context.context.as_ref()?.cluster;
-    let cluster = kubeconfig
+/// The cluster and the user of a context. Like kubectl, accepts a missing user.
+fn select(all: Kubeconfig, context: Option<&str>) -> Result<(Cluster, AuthInfo), KubeconfigError> {
+    let name = context.ok_or(KubeconfigError::CurrentContextNotSet)?;
+    let context = (all.contexts.into_iter().find(|named| named.name == name))
+        .and_then(|named| named.context)
+        .ok_or_else(|| KubeconfigError::LoadContext(name.to_owned()))?;
+    let cluster = (all
         .clusters
-        .iter()
-        .find(|named| named.name == *name)?;
-    cluster.cluster.as_ref()?.proxy_url.as_deref()
+        .into_iter()
+        .find(|named| named.name == context.cluster))
+    .and_then(|named| named.cluster)
+    .ok_or(KubeconfigError::LoadClusterOfContext(context.cluster))?;
+    let mut users = all.auth_infos.into_iter();
+    let user = users.find(|named| Some(&named.name) == context.user.as_ref());
+    let mut user = user.and_then(|named| named.auth_info).unwrap_or_default();
+    if let Some(plugin) = user.exec.as_mut().filter(|exec| exec.provide_cluster_info) {
+        plugin.cluster = Some((&cluster).try_into()?);
+    }
+    Ok((cluster, user))
 }
 
-/// Errors do not quote the URL, which may contain a password.
-fn parse_proxy(url: &str) -> Result<Uri, String> {
-    let parsed = match url.split_once("://") {
-        None => format!("http://{url}").parse::<Uri>(),
-        Some(("http" | "https" | "socks5" | "socks5h", _)) => url.parse::<Uri>(),
-        Some(_) => return Err("the proxy URL must use http, https or socks5".to_owned()),
+/// The certificates in DER, or `None` for the system's.
+fn authorities(cluster: &Cluster) -> Result<Option<Vec<Vec<u8>>>, Box<dyn std::error::Error>> {
+    let text = match (
+        &cluster.certificate_authority_data,
+        &cluster.certificate_authority,
+    ) {
+        (Some(data), _) => STANDARD.decode(data)?,
+        (None, Some(path)) => std::fs::read(path).map_err(|error| format!("{path}: {error}"))?,
+        (None, None) => return Ok(None),
     };
-    parsed.map_err(|error| format!("the proxy URL is invalid: {error}"))
-}
-
-fn is_loopback(server: &Uri) -> bool {
-    let host = server.host().unwrap_or_default().trim_matches(['[', ']']);
-    host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
+    let blocks = pem::parse_many(text)?.into_iter();
+    let certificates = blocks.filter(|block| block.tag() == "CERTIFICATE");
+    Ok(Some(certificates.map(pem::Pem::into_contents).collect()))
 }
 
 fn describe(error: KubeconfigError) -> String {

@@ -38,6 +38,8 @@ pub(super) struct GeneratedConfig {
     pub(super) declared: Option<(SignalMode, PeerTrust)>,
     /// Problems that affect only a part of the configuration.
     pub(super) warnings: Vec<String>,
+    /// The warning that keeps the site from being ready.
+    pub(super) unready: Option<String>,
     /// When the source was read. `None` if it failed, or if a part is left over from an earlier read.
     pub(super) read_at: Option<Instant>,
     /// A restart that the source needs before it can be read again.
@@ -51,6 +53,12 @@ impl std::fmt::Debug for GeneratedConfig {
 }
 
 impl GeneratedConfig {
+    /// Adds a warning that keeps the site from being ready.
+    pub(super) fn add_blocker(&mut self, warning: String) {
+        self.warnings.push(warning.clone());
+        self.unready = Some(warning);
+    }
+
     /// Adds a file that contains no secret.
     pub(super) fn add_text(
         &mut self,

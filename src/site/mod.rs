@@ -21,6 +21,7 @@ mod outcomes;
 mod overlay_writer;
 mod previous_run;
 mod provider_config;
+mod readiness;
 mod reload;
 mod restart;
 mod routing;

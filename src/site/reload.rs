@@ -16,6 +16,7 @@ use super::isolation::Isolation;
 use super::membership::PeerDirectory;
 use super::metrics::{ConfigGauges, Metrics};
 use super::outcomes::Outcomes;
+use super::readiness::{Readiness, gossip_problem};
 use super::restart::{Restart, restart};
 use super::self_check::{CertProblem, check_certificate};
 use super::state::{SiteStatus, StateDir};
@@ -46,6 +47,7 @@ pub struct Reloader {
     /// The locked status file, which shows that the daemon is running.
     pub status_lock: Option<File>,
     pub metrics: Arc<Metrics>,
+    pub(super) readiness: Readiness,
     /// Whether the last reload succeeded, so unchanged files need not be parsed again.
     pub reload_ok: bool,
     /// Whether the last status write succeeded. A failed write, as on a full disk, is retried on every check.
@@ -157,6 +159,19 @@ impl Reloader {
         if let Some(config) = self.source.latest_generated() {
             self.status.waits_for.extend_from_slice(&config.warnings);
         }
+        self.update_readiness();
+    }
+
+    fn update_readiness(&self) {
+        let generated = self.source.latest_generated();
+        let problem = (generated.as_ref().and_then(|config| config.unready.clone()))
+            .or_else(|| self.cert_problem.as_ref().map(|(why, _)| why.to_string()))
+            .or_else(|| gossip_problem(&self.loaded.borrow(), &self.swim));
+        // The kubelet's events omit the body of a failed probe.
+        if generated.is_some() && problem.is_some() && problem != self.readiness.problem() {
+            tracing::warn!(problem, "the site is not ready");
+        }
+        self.readiness.set(problem);
     }
 
     fn report_isolation(&mut self) {

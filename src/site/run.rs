@@ -23,6 +23,7 @@ use super::metrics::Metrics;
 use super::notify::SystemdNotifier;
 use super::outcomes::Outcomes;
 use super::overlay_writer::OverlayWriter;
+use super::readiness::Readiness;
 use super::reload::{Reloader, trust_store};
 use super::restart::Restart;
 use super::routing::RoutingPublisher;
@@ -263,7 +264,9 @@ pub(super) async fn serve(
         overlay_writer.run(routing).await;
         "overlay"
     });
+    let readiness = Readiness::starting();
     let metrics_server = MetricsServer {
+        readiness: readiness.clone(),
         metrics: Arc::clone(&metrics),
         admission,
         members: Arc::clone(&members) as _,
@@ -307,6 +310,7 @@ pub(super) async fn serve(
         status,
         status_lock: None,
         metrics,
+        readiness,
         reload_ok: true,
         is_written: true,
         waits: Vec::new(),

@@ -73,6 +73,14 @@ kubeconfigs() {
   both works "a file of empty fields" "KUBECONFIG=$K/empty:$K/case"
   both fails "only a missing file" "KUBECONFIG=$K/missing"
   both works "a proxy variable and a loopback server" NO_PROXY= no_proxy= "HTTPS_PROXY=http://127.0.0.1:$((PORT_BASE + 38))"
+  both works "an empty entry in NO_PROXY" "NO_PROXY=127.0.0.1," "HTTPS_PROXY=http://127.0.0.1:$((PORT_BASE + 38))"
+  both works "an invalid entry in NO_PROXY" "NO_PROXY=a b,<local>" "HTTPS_PROXY=http://127.0.0.1:$((PORT_BASE + 38))"
+  kubeconfig "token: \"$token\"" "certificate-authority: ca/crt"
+  both fails "another CA"
+  kubeconfig "token: \"$token\"" "insecure-skip-tls-verify: true"
+  both works "no verification"
+  kubeconfig "token: \"$token\"" "certificate-authority: certs/apiserver.crt, tls-server-name: other.example.net"
+  both fails "another server name"
   kubeconfig "tokenFile: token-file"
   both works "a token file that ends in a newline"
   kubeconfig "token: outdated, tokenFile: token-file"
@@ -127,16 +135,41 @@ nesting() {
   seen "a site nested 130 levels deep is skipped and named, and the others are still watched"
 }
 
+serve() { # RESOURCE VERSION…
+  kube get crd "$1.grid.praxis-proxy.io" -o json | python3 -S -c 'import json, sys
+definition = json.load(sys.stdin)
+old = definition["spec"]["versions"][0]
+definition["spec"]["versions"] = [
+    dict(old, name=name, served=name in sys.argv, storage=name == sys.argv[1]) for name in ["v1alpha1", "v1beta1"]]
+json.dump(definition, sys.stdout)' "${@:2}" | kube replace -f - >/dev/null
+}
+renders() { rendered render --context bed --site atlas 2>&1 | grep -B1 -x "kind: $1" | grep "/$2$" >/dev/null; }
+overlay_has() { cp "$B/state/routing-overlay.json" "$OUT" && grep -qF -- "$1" "$OUT"; }
+
+mixed_versions() {
+  serve gridnetworks v1alpha1 v1beta1
+  serve gridsites v1alpha1 v1beta1
+  within 30 renders GridSite v1beta1
+  renders InferenceProvider v1alpha1 || fail "the provider is not rendered in its own version"
+  rm -rf "$K/cache"
+  kube_apply
+  RESYNC=1 daemon_start
+  within 30 overlay_has '"name":"chat"'
+  serve inferenceproviders v1beta1
+  within 30 renders InferenceProvider v1beta1
+  kube create --cache-dir "$K/mixed-cache" -f - >/dev/null <<<'{"apiVersion": "grid.praxis-proxy.io/v1beta1",
+    "kind": "InferenceProvider", "metadata": {"name": "later"}, "spec": {"gridNetworkRef": "bed", "endpoint": "http://127.0.0.1"}}'
+  within 60 overlay_has '"name":"later"'
+  daemon_stop
+  for kind in inferenceproviders gridsites gridnetworks; do serve "$kind" v1alpha1; done
+  within 30 renders GridNetwork v1alpha1
+  seen "each kind is rendered and read in a version that serves it, also after one kind moves"
+}
+
 versions() {
   local kind
   RESYNC=1 daemon_start
-  for kind in inferenceproviders gridsites gridnetworks; do
-    kube get crd "$kind.grid.praxis-proxy.io" -o json | python3 -S -c 'import json, sys
-definition = json.load(sys.stdin)
-[old] = definition["spec"]["versions"]
-definition["spec"]["versions"] = [dict(old, name="v1beta1"), dict(old, served=False, storage=False)]
-json.dump(definition, sys.stdout)' | kube replace -f - >/dev/null
-  done
+  for kind in inferenceproviders gridsites gridnetworks; do serve "$kind" v1beta1; done
   within 60 grep -q 'grid.praxis-proxy.io/v1beta1' "$B/daemon.log"
   kube delete gridsites.v1beta1.grid.praxis-proxy.io borealis --cache-dir "$K/new-cache" >/dev/null
   within 60 status_has '"peers":0'
@@ -144,15 +177,18 @@ json.dump(definition, sys.stdout)' | kube replace -f - >/dev/null
   seen "the daemon follows the definitions to a new API version"
 }
 
-kube_mesh gossip pin
+kube_mesh gossip pin "[services.chat]
+node = \"atlas\"
+metrics = \"http://127.0.0.1:$METRICS_PORT/metrics\""
 kube_start --client-ca-file="$K/ca/crt"
 kube_install
 kube_apply
-for part in ${BED_VARIANT:-kubeconfigs expiry nesting versions}; do
+for part in ${BED_VARIANT:-kubeconfigs expiry nesting mixed-versions versions}; do
   case $part in
     kubeconfigs) kubeconfigs ;;
     expiry) expiry ;;
     nesting) nesting ;;
+    mixed-versions) mixed_versions ;;
     versions) versions ;;
     *) fail "unknown variant $part" ;;
   esac

@@ -135,6 +135,31 @@ says inferenceprovider.grid.praxis-proxy.io/chat
   "seed.example.net:7946 kvCachePressure e10" ] || fail "the 0.3 fields are missing"
 seen "--context renders the 0.3 layout with old names, and strict definitions accept every field"
 
+mkdir "$MESH/env"
+printf 'nodes.%s.root = "%s"\n' atlas "$B/staging/atlas" no "$B/staging/no" >"$MESH/env/staging.toml"
+echo 'mesh.name = "other"' >"$MESH/env/other.toml"
+grid 0 --env staging push --all
+grid 1 --env staging signals render --context bed --site atlas --secrets
+says 'GridNetwork bed belongs to a base declaration, with the store'
+silent apiVersion
+sed -i 's/^mode = "poll"/&\ntrust = "spiffe"/' "$MESH/mesh.toml"
+grid 1 --env other signals render --context bed
+says 'belongs to the GridNetwork bed'
+sed -i '/^trust = /d' "$MESH/mesh.toml"
+for member in gridsite/no inferenceprovider/chat; do
+  kube patch "$member" --type merge -p '{"spec": {"gridNetworkRef": "other"}}' >/dev/null
+  grid 1 signals render --context bed --site atlas
+  says "${member#*/} belongs to the GridNetwork other"
+  kube delete "$member" >/dev/null
+done
+kube delete gridnetwork bed >/dev/null
+GRID_ENV=staging apply_for_cluster
+grid 1 signals render --context bed
+says 'belongs to the environment staging'
+kube delete gridnetwork bed >/dev/null
+apply_for_cluster
+seen "another mesh or environment is refused and the owner is named, until the owner's object is deleted"
+
 kube patch gridnetwork bed --type merge -p '{"spec": {"peerTrust": {"mode": "pin", "signedState": "enforce"}}}' >/dev/null
 rendered crd | kube apply -f - >/dev/null
 accepts_unknown_field() {
@@ -144,6 +169,13 @@ within 20 accepts_unknown_field
 [ "$(network_field tls.swimKeyRef.name) $(network_field peerTrust.signedState)" = "grid-bed-swim enforce" ] ||
   fail "replacing the definition dropped a field"
 seen "swimKeyRef and signedState survive when our definitions replace another operator's"
+
+rendered crd --json --field-names old | python3 -c 'import json, sys; json.dump(json.load(sys.stdin)["items"][2], sys.stdout)' |
+  kube apply -f - >/dev/null
+rendered render --context bed --site atlas >"$OUT"
+says 'gatewayEndpoint:'
+says 'routingClusterRef:'
+seen "each kind gets the field names of its own definition"
 
 strict_definitions 'del spec["signalTransport"], spec["scoringPolicy"]'
 kube delete crd inferenceproviders.grid.praxis-proxy.io >/dev/null

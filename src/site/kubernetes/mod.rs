@@ -150,7 +150,7 @@ async fn serve_network(
 ) -> Result<ExitReason, KubernetesError> {
     tracing::info!(
         server = cluster.server,
-        api = cluster.api_version(),
+        api = cluster.api_version(network::KIND),
         "connected to Kubernetes"
     );
     let (published, generated) = channel(Arc::default());
@@ -263,10 +263,12 @@ impl Refresher {
                 Ok(snapshot) => return snapshot,
                 Err(error) => {
                     let is_gone = matches!(&error, KubernetesError::Cluster(error) if error.status() == Some(404));
-                    let has_moved = is_gone && self.cluster.has_moved(self.group.as_ref()).await;
+                    let has_moved = is_gone
+                        && matches!(self.cluster.has_moved(self.group.as_ref()).await, Ok(true));
                     let mut config = GeneratedConfig {
                         restart: has_moved
                             .then_some(Restart::Place("the definition of GridNetwork")),
+                        unready: self.published.borrow().unready.clone(),
                         ..GeneratedConfig::default()
                     };
                     config.add_text(SITE_FILE, "the cluster's resources", Err(error));

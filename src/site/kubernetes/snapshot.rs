@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use ::kube::api::{Api, DynamicObject, ListParams, ResourceExt as _};
+use ::kube::api::{Api, DynamicObject, ResourceExt as _};
 use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -17,10 +17,6 @@ use crate::kube::nesting::{MAX_DEPTH, is_truncated};
 use crate::kube::{network, provider, site};
 use crate::site::generated::GeneratedFile;
 use crate::types::{MeshName, NodeName, ObjectName, ProviderName};
-
-/// Together these allow 10,000 objects of each kind.
-const PAGE_SIZE: u32 = 500;
-const MAX_PAGES: u32 = 20;
 
 pub(super) struct Object<Name, Spec> {
     pub(super) name: Name,
@@ -119,7 +115,7 @@ impl Snapshot {
     /// Stays with the network of `previous` if another one has appeared.
     pub(super) async fn read(cluster: &Cluster, previous: &Self) -> Result<Self, KubernetesError> {
         let mut snapshot = Self::default();
-        let mut networks = list(cluster, network::KIND).await?;
+        let mut networks = cluster.list(network::KIND).await?;
         if networks.len() > 1 {
             let error = KubernetesError::SeveralNetworks(
                 networks.iter().map(DynamicObject::name_any).collect(),
@@ -139,12 +135,10 @@ impl Snapshot {
         };
         snapshot.catalog = network.annotations().get(ANNOTATION).cloned();
         let network = snapshot.parse_network(network, previous)?;
-        let sites = list(cluster, site::KIND).await?;
+        let sites = cluster.list(site::KIND).await?;
         snapshot.sites = snapshot.members(&network.name, site::KIND, sites);
-        let providers = match list(cluster, provider::KIND).await {
-            // This definition is optional.
-            Err(error) if error.status() == Some(404) => Vec::new(),
-            Err(error) if previous.network.is_some() => {
+        let providers = match snapshot.list_providers(cluster).await {
+            Err(error) if previous.network.is_some() && error.status() != Some(404) => {
                 snapshot.fall_back(&error);
                 previous.last_providers.clone()
             }
@@ -155,6 +149,23 @@ impl Snapshot {
         snapshot.network = Some(network);
         snapshot.read_data(cluster, previous).await?;
         Ok(snapshot)
+    }
+
+    /// The definition is optional. A 404 remains an error if it has moved to another version.
+    async fn list_providers(
+        &mut self,
+        cluster: &Cluster,
+    ) -> Result<Vec<DynamicObject>, ClusterError> {
+        let listed = cluster.list(provider::KIND).await;
+        let is_absent = matches!(&listed, Err(error) if error.status() == Some(404));
+        if !is_absent || cluster.has_moved(Some(&cluster.group)).await? {
+            return listed;
+        }
+        self.warnings.push(format!(
+            "the cluster does not define InferenceProvider in {}, so this site has no providers",
+            cluster.group
+        ));
+        Ok(Vec::new())
     }
 
     pub(super) fn fall_back(&mut self, error: &dyn fmt::Display) {
@@ -262,29 +273,6 @@ impl Snapshot {
         let origin = format!("{key} of {source}");
         GeneratedFile { origin, contents }
     }
-}
-
-async fn list(cluster: &Cluster, kind: &str) -> Result<Vec<DynamicObject>, ClusterError> {
-    let (api, doing) = (
-        cluster.api(kind),
-        format!("list {kind}s at {}", cluster.server),
-    );
-    let mut parameters = ListParams::default().limit(PAGE_SIZE);
-    let mut objects = Vec::new();
-    for _ in 0..MAX_PAGES {
-        let page = request(&doing, api.list(&parameters)).await?;
-        objects.extend(page.items);
-        parameters.continue_token = page.metadata.continue_.filter(|token| !token.is_empty());
-        if parameters.continue_token.is_none() {
-            return Ok(objects);
-        }
-    }
-    let cause = format!("there are more than {}", PAGE_SIZE * MAX_PAGES);
-    Err(ClusterError::Request {
-        doing,
-        cause,
-        status: None,
-    })
 }
 
 fn parse<Name: DeserializeOwned, Spec: DeserializeOwned>(

@@ -13,7 +13,7 @@ use crate::gossip::Keyring;
 use crate::gossip::config::{KEY_FILES, SECRET_ENTRIES, SETTINGS_FILE};
 use crate::signals::site::{AUTHORITIES, CERTIFICATE, KEY, PEERS, Peer, Peers, Pins, Site};
 use crate::site::generated::{GeneratedConfig, GeneratedFile, SITE_FILE};
-use crate::types::{Digest, PeerHost, Seed};
+use crate::types::{Digest, PeerHost, Seed, SignalMode};
 
 pub(super) fn translate(local: &LocalConfig, snapshot: &Snapshot) -> GeneratedConfig {
     let mut config = GeneratedConfig {
@@ -34,19 +34,21 @@ pub(super) fn translate(local: &LocalConfig, snapshot: &Snapshot) -> GeneratedCo
         }
         add_certificates(spec, snapshot, &mut config);
         if let Err(cause) = add_swim(spec, local, snapshot, &mut config) {
-            config.warnings.push(format!("SWIM is off: {cause}"));
+            let warning = format!("SWIM is off: {cause}");
+            match site.mode {
+                SignalMode::Gossip => config.add_blocker(warning),
+                SignalMode::Poll => config.warnings.push(warning),
+            }
         }
         providers::add(spec, local, snapshot, &mut site, &mut config);
         if !snapshot.sites.iter().any(|own| own.name == site.site) {
-            config.warnings.push(format!(
+            config.add_blocker(format!(
                 "GridNetwork {} has no GridSite {}",
                 network.name, site.site
             ));
         }
     } else {
-        config
-            .warnings
-            .push("the cluster has no GridNetwork".to_owned());
+        config.add_blocker("the cluster has no GridNetwork".to_owned());
     }
     let peers = peers(&site, snapshot, &mut config.warnings);
     config.add_text(PEERS, "the GridSites", peers.write());

@@ -1,4 +1,4 @@
-//! Serves the daemon's own metrics over plain HTTP on loopback.
+//! Serves the daemon's own metrics and its readiness over plain HTTP on loopback.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -15,6 +15,7 @@ use super::handler::text;
 use crate::site::admission::Admission;
 use crate::site::membership::Membership;
 use crate::site::metrics::{Gauges, Metrics};
+use crate::site::readiness::Readiness;
 
 const MAX_CONNECTIONS: usize = 64;
 
@@ -23,6 +24,7 @@ const CONNECTION_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub struct MetricsServer {
     pub metrics: Arc<Metrics>,
+    pub(in crate::site) readiness: Readiness,
     pub admission: Admission,
     pub members: Arc<dyn Membership>,
 }
@@ -37,6 +39,10 @@ impl MetricsServer {
                 let service = service_fn(|request: Request<hyper::body::Incoming>| {
                     let reply = match request.uri().path() {
                         "/metrics" => text(StatusCode::OK, &metrics_server.text()),
+                        "/ready" => match metrics_server.readiness.problem() {
+                            None => text(StatusCode::OK, "ready\n"),
+                            Some(why) => text(StatusCode::SERVICE_UNAVAILABLE, &format!("{why}\n")),
+                        },
                         _ => text(
                             StatusCode::NOT_FOUND,
                             "not found: metrics are at /metrics\n",

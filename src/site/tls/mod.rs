@@ -2,5 +2,5 @@
 
 pub(super) mod credentials;
 pub(super) mod identity;
-mod leaf;
+pub(super) mod leaf;
 pub(super) mod trust;

@@ -1,6 +1,7 @@
 //! `grid site run --kubernetes` with a failing API server or invalid resources. tests/beds/kube-daemon.sh uses a real one.
 
 mod api_server;
+mod readiness;
 mod recovery;
 mod settings;
 

@@ -34,6 +34,8 @@ spec:
   loadBalancerSourceRanges: {{ toJson . }}
   {{- end }}
   {{- end }}
+  # No other pod could take the traffic, so readiness only reports.
+  publishNotReadyAddresses: true
   selector:
     {{- include "grid-site.selector" .root | nindent 4 }}
   ports:

@@ -64,8 +64,14 @@ spec:
           livenessProbe:
             httpGet: { path: /metrics, port: metrics }
             timeoutSeconds: 5
+          readinessProbe:
+            httpGet: { path: /ready, port: metrics }
+            periodSeconds: 5
+            timeoutSeconds: 5
           resources: {{ toJson .Values.resources }}
           securityContext:
+            # The kubelet takes only the user from the image, and the runtime then falls back to group 0.
+            runAsGroup: {{ dig "runAsGroup" 65532 (.Values.podSecurityContext | default dict) | int }}
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities:

@@ -13,6 +13,7 @@ use crate::compose::resources::extended::{for_layout, full};
 use crate::compose::resources::{ResourceError, all_have_identities, secrets};
 use crate::kube::client::{Cluster, block_on};
 use crate::kube::installed::InstalledDefinitions;
+use crate::kube::ownership::{InstalledResources, Owner, OwnershipError};
 use crate::kube::{definitions::all_definitions, secret::Notation, yaml};
 use crate::mesh::{Mesh, Node, Resources};
 use crate::store::State;
@@ -94,6 +95,20 @@ impl From<ResourceError> for CommandError {
     }
 }
 
+impl From<OwnershipError> for CommandError {
+    fn from(error: OwnershipError) -> Self {
+        let object = match &error {
+            OwnershipError::Network(name) | OwnershipError::Store { name, .. } => {
+                format!("GridNetwork {name}")
+            }
+            OwnershipError::Member { kind, name, .. } => format!("{kind} {name}"),
+        };
+        Self::failed(error).hint(format!(
+            "check --context and --env; to take the cluster over, first delete its {object}"
+        ))
+    }
+}
+
 /// The declared `[signals.resources]`, or the defaults.
 fn declared(mesh: &Mesh) -> Resources {
     let signals = mesh.signals.as_ref();
@@ -162,12 +177,19 @@ fn print(
     let rendering = match &arguments.context {
         None => for_layout(&world, &settings, layout(arguments.layout, Some(mesh)), at)?,
         Some(name) => {
-            let installed = installed(name, &settings.generation, &arguments.generation)?;
+            let (installed, resources) =
+                installed(name, &settings.generation, &arguments.generation)?;
             settings.generation = installed.generation.clone();
             let mut rendering = full(&world, &settings, installed.layout, at)?;
             let omitted = installed.fit(&mut rendering.objects).map_err(|error| {
                 CommandError::failed(error).hint("upgrade the cluster's operator and definitions")
             })?;
+            let owner = Owner {
+                mesh: &mesh.name,
+                environment: context.environment(),
+                store: (state.push > 0).then_some(state.id),
+            };
+            resources.claim(&owner, &mut rendering.objects)?;
             for field in omitted {
                 rendering.notes.push(format!(
                     "{field} is omitted: the cluster does not define it"
@@ -204,12 +226,13 @@ fn installed(
     context: &str,
     wanted: &ApiGeneration,
     flags: &ApiOverrides,
-) -> Result<InstalledDefinitions, CommandError> {
+) -> Result<(InstalledDefinitions, InstalledResources), CommandError> {
     let is_chosen = flags.group.is_some() || wanted.group != ApiGeneration::default().group;
     let group = is_chosen.then_some(&wanted.group);
     Ok(block_on(async {
         let cluster = Cluster::connect(Some(context), group).await?;
-        InstalledDefinitions::read(&cluster, wanted.field_names).await
+        let definitions = InstalledDefinitions::read(&cluster, wanted.field_names).await?;
+        Ok((definitions, InstalledResources::read(&cluster).await?))
     })?)
 }
 
