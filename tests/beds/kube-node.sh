@@ -8,7 +8,7 @@
 #
 # The host's sysctls, firewall and cgroups stay unchanged, so resource limits are not enforced. There is no cluster DNS.
 
-BM_DIR=$TOOLS/bare-servers
+export BM_DIR=$TOOLS/bare-servers
 
 node_boot() {
   machines node
