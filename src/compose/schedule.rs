@@ -50,6 +50,29 @@ impl Schedule {
             || self.restarts.values().any(|wave| wave.nodes.contains(node))
     }
 
+    /// Whether `node` is in an open wave of `service`.
+    pub fn has_wave(&self, service: &ServiceName, node: &NodeName) -> bool {
+        self.waves
+            .get(service)
+            .is_some_and(|wave| wave.nodes.contains(node))
+            || self
+                .restarts
+                .get(service)
+                .is_some_and(|wave| wave.nodes.contains(node))
+    }
+
+    pub fn without_waves(&self) -> Self {
+        let mut closed = Self {
+            waves: BTreeMap::new(),
+            ..self.clone()
+        };
+        closed
+            .restarts
+            .values_mut()
+            .for_each(|wave| wave.deferred.append(&mut wave.nodes));
+        closed
+    }
+
     pub fn is_deferred(&self, service: &ServiceName, node: &NodeName) -> bool {
         let wave = self.restarts.get(service);
         wave.is_some_and(|wave| wave.deferred.contains(node))

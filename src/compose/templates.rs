@@ -378,7 +378,7 @@ impl Templates {
             },
             node => node_value(node, &self.variables),
             vars => self.variables.of(node),
-            service => minijinja::context! { name => service.name.as_str() },
+            service => minijinja::context! { name => service.name.as_str(), directory => format!("{}/current/services/{}", node.root, service.name), data => format!("{}/data/{}", node.root, service.name) },
             bindings => bindings,
             secrets => secrets,
         };

@@ -9,6 +9,7 @@ use crate::types::ServiceName;
 
 const TAG_START: &str = " [grid:";
 const TIMEOUT: &str = "timeout";
+const HEALTH: &str = "health";
 const PARTIAL: &str = "partial";
 
 /// The released step with the receiver's name `name`.
@@ -37,6 +38,7 @@ pub(super) fn nearest_step(name: &str) -> Option<FailedStep> {
         DeployStep::named(name).filter(|_| released_step(name).is_none()),
     ) {
         ("persist", _) => Some(FailedStep::Install),
+        (HEALTH, _) => Some(FailedStep::Check),
         ("sync", _) => Some(FailedStep::Switch),
         (_, step) => step.map(|step| match step.phase {
             Phase::Prepare => FailedStep::Test,
@@ -95,6 +97,15 @@ impl Failure {
             service: Some(provider),
             ..failure(FailedStep::Load, cause)
         }
+    }
+
+    /// Marks the failure as the finding of a health test.
+    pub(crate) fn of_health_test(self) -> Self {
+        self.with_details(HEALTH, false)
+    }
+
+    pub(crate) fn is_of_health_test(&self) -> bool {
+        self.exact_step() == Some(HEALTH)
     }
 
     pub(crate) fn is_partial_load(&self) -> bool {

@@ -39,6 +39,8 @@ pub(crate) struct ExecRequest {
     pub timeout: Duration,
 }
 
+pub(crate) type ExecJob = (Target, ExecRequest, Option<Box<dyn Input>>);
+
 #[derive(Debug)]
 pub(crate) enum ExecEvent {
     /// A line of standard output or standard error.
@@ -66,12 +68,24 @@ impl Couriers {
         request: &ExecRequest,
         on_event: &mut dyn FnMut(NodeName, ExecEvent),
     ) -> io::Result<()> {
+        let jobs = jobs
+            .into_iter()
+            .map(|(target, input)| (target, request.clone(), input));
+        self.exec_each(jobs.collect(), on_event)
+    }
+
+    /// Runs each target's own command.
+    pub(crate) fn exec_each(
+        &self,
+        jobs: Vec<ExecJob>,
+        on_event: &mut dyn FnMut(NodeName, ExecEvent),
+    ) -> io::Result<()> {
         let pool = tokio::runtime::Builder::new_current_thread()
             .max_blocking_threads(self.worker().parallel().max(1))
             .build()?;
         let (sender, events) = mpsc::sync_channel(MAX_PENDING_LINES);
-        for (target, input) in jobs {
-            let (worker, request, sender) = (self.worker(), request.clone(), sender.clone());
+        for (target, request, input) in jobs {
+            let (worker, sender) = (self.worker(), sender.clone());
             pool.spawn_blocking(move || {
                 let emit = |event| drop(sender.send((target.node.name.clone(), event)));
                 let job = Job {

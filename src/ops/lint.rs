@@ -5,6 +5,7 @@
 mod agent_weight;
 mod bare_name;
 mod clients;
+mod daemons;
 mod drain;
 mod environment;
 mod follows;
@@ -69,6 +70,7 @@ pub(crate) fn run(
     notes.extend(unrendered::run(directory, loaded));
     notes.extend(follows::missing(loaded));
     notes.extend(drain::run(directory, loaded));
+    notes.extend(daemons::untested_backends(directory, loaded));
     notes.extend(agent_weight::run(directory, mesh));
     notes.extend(persist::unshared_data(loaded));
     notes.extend(clients::run(mesh));
@@ -89,7 +91,11 @@ pub(crate) fn hazards(
         environment::run(directory, loaded),
         private_source::run(directory, loaded, sources),
     ];
-    notes.into_iter().flatten().collect()
+    notes
+        .into_iter()
+        .flatten()
+        .chain(daemons::unmanaged(directory, loaded))
+        .collect()
 }
 
 /// The content of a text file that is small enough to be a template.

@@ -10,6 +10,7 @@ use crate::delivery::exec::{ExecEvent, ExecRequest};
 use crate::delivery::{Couriers, Target};
 use crate::mesh::extensions::application::ProcessName;
 use crate::state::Release;
+use crate::types::shell::ShellScript;
 use crate::types::{Command, MeshName, NodeName, ServiceName};
 
 const UNIT_DIRECTORY: &str = "/etc/systemd/system";
@@ -43,12 +44,26 @@ impl JournalQuery<'_> {
                 && time.chars().all(|c| c.is_ascii_alphanumeric());
             format!("--since={}{time}", if is_duration { "-" } else { "" })
         }));
+        let follow = if self.follows { "--follow" } else { "" };
+        if let (Some(lines @ 1..), Some(_)) = (self.lines, self.since) {
+            // With --since, systemd 252 takes --lines from the start, so the first of the last lines is looked up.
+            let script = format!(
+                r#"first=$("$@" --reverse --lines={lines} --show-cursor | sed -n '$s/^-- cursor: //p')
+for word; do shift; case $word in --since=*) word=${{first:+--cursor=}}${{first:-$word}} ;; esac; set -- "$@" "$word"; done
+exec "$@" --lines=all {follow}"#
+            );
+            return ["sh", "-c", &script, "sh"]
+                .map(str::to_owned)
+                .into_iter()
+                .chain(words)
+                .collect();
+        }
         words.push(match (self.lines, self.since) {
             (Some(lines), _) => format!("--lines={lines}"),
             (None, Some(_)) => "--lines=all".to_owned(),
             (None, None) => "--lines=100".to_owned(),
         });
-        words.extend(self.follows.then(|| "--follow".to_owned()));
+        words.extend(self.follows.then(|| follow.to_owned()));
         words
     }
 }
@@ -64,6 +79,18 @@ pub(crate) struct ProcessStatus {
     pub state: ProcessState,
     /// The number of automatic restarts since the service was last applied or the machine started.
     pub restarts: u32,
+    /// The last finished run of a scheduled process since the machine started.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_run: Option<JobRun>,
+}
+
+/// A finished run of a scheduled process.
+#[derive(Debug, Clone, Serialize, JsonSchema)]
+pub(crate) struct JobRun {
+    /// The result according to systemd, such as `success`, `exit-code` or `timeout`.
+    pub result: String,
+    /// The time, as systemd writes it.
+    pub ended: String,
 }
 
 /// The state of a process.
@@ -74,6 +101,8 @@ pub(crate) enum ProcessState {
     Running,
     /// The process waits for its next scheduled run.
     Scheduled,
+    /// A run is still going at the time of the next one, which is therefore skipped.
+    Overdue,
     /// The process has exited and is about to start again.
     Restarting,
     /// The process, or its last scheduled run, failed.
@@ -93,6 +122,7 @@ impl ProcessState {
         match self {
             Self::Running => "running",
             Self::Scheduled => "scheduled",
+            Self::Overdue => "overdue",
             Self::Restarting => "restarting",
             Self::Failed => "failed",
             Self::Stopped => "stopped",
@@ -112,9 +142,10 @@ pub(crate) fn probe(
         .iter()
         .map(|(target, release)| (target, units(&prefix, release)));
     let machines: Vec<_> = machines.filter(|(_, units)| !units.is_empty()).collect();
-    let script = format!(
-        "cd {UNIT_DIRECTORY} && systemctl show --property Id,Type,ActiveState,SubState,NRestarts grid.{mesh}.*"
-    );
+    let script = ShellScript::default()
+        .set("prefix", &prefix)
+        .include(include_str!("processes.sh"))
+        .finish();
     let mut output: BTreeMap<NodeName, Vec<String>> = BTreeMap::new();
     if let Ok(command) = Command::new(vec!["sh".to_owned(), "-c".to_owned(), script]) {
         let request = ExecRequest {
@@ -198,6 +229,7 @@ impl Unit {
             _ if property("service", "SubState") == Some("auto-restart") => {
                 ProcessState::Restarting
             }
+            _ if property("service", "Overdue").is_some() => ProcessState::Overdue,
             (Some("active" | "activating" | "reloading"), _) => ProcessState::Running,
             (Some("failed"), _) => ProcessState::Failed,
             (_, Some("active")) => ProcessState::Scheduled,
@@ -205,11 +237,24 @@ impl Unit {
             _ => ProcessState::Stopped,
         };
         let restarts = property("service", "NRestarts").and_then(|count| count.parse().ok());
+        let ended = property("service", "ExecMainExitTimestamp")
+            .filter(|time| is_job && !["", "n/a"].contains(time));
+        let last_run = ended
+            .zip(property("service", "Result"))
+            .map(|(ended, result)| JobRun {
+                result: clean(result),
+                ended: clean(ended),
+            });
         Some(ProcessStatus {
+            last_run,
             service: self.service,
             process: self.process,
             state,
             restarts: restarts.unwrap_or(0),
         })
     }
+}
+
+fn clean(text: &str) -> String {
+    text.chars().filter(|c| !c.is_control()).take(64).collect()
 }

@@ -10,6 +10,7 @@ mod diff;
 mod dry_run;
 mod event;
 mod fence;
+pub(crate) mod health;
 mod held_credentials;
 mod identities;
 mod load_reports;
@@ -36,6 +37,7 @@ mod superseded;
 mod traffic;
 mod verify;
 mod versions;
+mod watch;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -203,6 +205,7 @@ pub(crate) fn push_with_hooks(
     run.start_rollouts()?;
     let left = run.execute(couriers)?;
     run.fail_partial_loads();
+    run.fail_unhealthy();
     run.end_open_drains(true)?;
     run.finish(&left)
 }

@@ -8,6 +8,7 @@ use super::report::Problem;
 use super::restarts::restarted_services;
 use super::run::Run;
 use crate::compose::rules::provider_handover::{closes, may_be_shared};
+use crate::delivery::Applied;
 use crate::delivery::{Outcome, SendRequest, SkippedServices, skipped_services};
 use crate::kinds::Provider;
 use crate::state::bundle::Bundle;
@@ -38,6 +39,9 @@ impl Run<'_> {
                 progress.restarted.insert(node.clone());
                 progress.has_failed_restart |= !matches!(outcome, Outcome::Applied(_));
             }
+        }
+        if let Outcome::Applied(applied) = &outcome {
+            self.record_applied(request, applied);
         }
         let external_consumer_notes = self.external_consumer_notes(node, &request.bundle);
         self.unrecorded.insert(node.clone());
@@ -97,6 +101,38 @@ impl Run<'_> {
         if let Some(problem) = problem {
             self.halt_rollouts(&request.bundle.manifest, &problem);
             self.fail(node, problem);
+        }
+    }
+
+    /// Notes the services that a send or a repair has applied, which a health test must cover.
+    pub(super) fn record_applied(&mut self, request: &SendRequest, applied: &Applied) {
+        let (node, new) = (&request.target.node.name, &request.bundle.manifest);
+        let mut names = BTreeSet::from_iter(applied.applied.iter().cloned());
+        // A dry run reports none.
+        names.extend(
+            request
+                .base
+                .iter()
+                .flat_map(|old| restarted_services(old, new)),
+        );
+        for name in names {
+            let deployment = self.state.deployments.services.get(&name);
+            let is_in_wave = self
+                .state
+                .schedule
+                .restarts
+                .get(&name)
+                .is_some_and(|wave| wave.nodes.contains(node));
+            let progress = self.progress.service(&name);
+            progress.tested.remove(node);
+            progress.waved.extend(
+                (is_in_wave && deployment.is_some_and(|it| !it.is_reverted)).then(|| node.clone()),
+            );
+            self.progress
+                .observed
+                .checked
+                .insert((node.clone(), name.clone()));
+            self.progress.changed.insert(name);
         }
     }
 

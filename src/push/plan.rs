@@ -34,6 +34,9 @@ pub(crate) struct PlannedSend {
     pub restarts: Vec<ServiceName>,
     /// The services that are removed.
     pub removals: Vec<ServiceName>,
+    /// The services that are watched afterwards, each with the time in seconds.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub soaks: BTreeMap<ServiceName, u64>,
     /// The services with `drain` that are restarted or removed.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub drains: BTreeMap<ServiceName, PlannedDrain>,
@@ -162,6 +165,7 @@ fn describe(request: &Send, batch: usize) -> PlannedSend {
         node: new.node.clone(),
         batch,
         steps: steps.collect(),
+        soaks: request.soaks.iter().cloned().collect(),
         files: file_changes(old, new),
         grants: grant_changes(old, new, &request.bundle.goes_on),
         migrations: new.migrations().keys().cloned().collect(),

@@ -2,8 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::health::Subjects;
 use super::load_reports::LoadReports;
 use super::report::Problem;
+use crate::delivery::traffic::health::Findings;
 use crate::types::{NodeName, ServiceName};
 
 #[derive(Debug, Default)]
@@ -12,7 +14,7 @@ pub(super) struct Progress {
     pub round: Option<Round>,
     /// Whether a verification has started since the round opened.
     pub is_verifying: bool,
-    /// The answers received since the last batch.
+    /// The answers received since the last batch began.
     pub observed: Observations,
     pub failed: BTreeMap<NodeName, Problem>,
     pub sent: BTreeSet<NodeName>,
@@ -25,6 +27,10 @@ pub(super) struct Progress {
     pub unverified: BTreeMap<NodeName, BTreeSet<ServiceName>>,
     /// The providers that a consumer waits for.
     pub awaited: BTreeSet<ServiceName>,
+    /// The services that a machine has applied.
+    pub changed: BTreeSet<ServiceName>,
+    pub unhealthy: Findings,
+    pub has_final_test: bool,
     pub minted: usize,
     pub load_reports: BTreeMap<NodeName, LoadReports>,
     pub services: BTreeMap<ServiceName, ServiceProgress>,
@@ -51,6 +57,10 @@ pub(super) struct Round {
 #[derive(Debug, Default)]
 pub(super) struct ServiceProgress {
     pub restarted: BTreeSet<NodeName>,
+    /// The machines whose restart in a wave has succeeded.
+    pub waved: BTreeSet<NodeName>,
+    /// The machines that have passed a health test since their last restart.
+    pub tested: BTreeSet<NodeName>,
     pub has_failed_restart: bool,
     pub verified: usize,
     pub has_failed_repair: bool,
@@ -61,6 +71,8 @@ pub(super) struct Observations {
     /// By service: the names and addresses of the active servers, for each balancer that answered.
     pub servers: BTreeMap<ServiceName, Vec<BTreeSet<String>>>,
     pub has_retried_returns: bool,
+    /// The services whose check has passed.
+    pub checked: Subjects,
 }
 
 impl Progress {

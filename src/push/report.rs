@@ -50,6 +50,16 @@ pub enum Problem {
     },
 }
 
+impl Problem {
+    /// Whether the machine's state is unknown, or it cannot be reached.
+    pub(super) fn is_lost(&self) -> bool {
+        matches!(
+            self,
+            Self::NotReached(_) | Self::Unsettled(_) | Self::Uncertain(_) | Self::Fenced { .. }
+        )
+    }
+}
+
 /// The reason a service waits, with the underlying causes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Waiting {
@@ -179,7 +189,8 @@ impl Report {
         if !self.out_of_rounds.is_empty() || !self.behind.is_empty() {
             return Verdict::OutOfRounds;
         }
-        let is_unfinished = |rollout: &RolloutStatus| !rollout.remaining.is_empty();
+        let is_unfinished =
+            |rollout: &RolloutStatus| !rollout.remaining.is_empty() || !rollout.unsoaked.is_empty();
         if !self.waiting.is_empty() || self.rollouts.values().any(is_unfinished) {
             return Verdict::Incomplete;
         }

@@ -23,14 +23,17 @@ pub(super) struct PendingRestarts {
     pub nodes: BTreeMap<NodeName, Digest>,
     /// The machines whose files are unknown, because the service waits or does not compose, or the machine is on hold.
     unknown: BTreeSet<NodeName>,
+    /// The digest of the files on each machine that needs no restart.
+    restarted: BTreeMap<NodeName, Digest>,
 }
 
 impl PendingRestarts {
-    /// Whether the restart that failed may still be pending, with the same files.
+    /// Whether the restart that failed, or whose soak did, may still be pending with the same files.
     pub fn is_halted_by(&self, failed: &RestartHalt) -> bool {
         let node = &failed.halt.node;
         self.nodes.get(node) == Some(&failed.inputs)
-            || (self.unknown.contains(node) && !self.nodes.is_empty())
+            || ((self.unknown.contains(node) || self.restarted.get(node) == Some(&failed.inputs))
+                && !self.nodes.is_empty())
     }
 }
 
@@ -60,10 +63,14 @@ pub(super) fn pending_restarts(
             true => BTreeSet::new(),
             false => restarted_services(&sent.manifest, &release),
         };
-        for (name, service) in &release.services {
+        for (name, service) in release
+            .services
+            .iter()
+            .filter(|(name, _)| composer.has_rollout(name))
+        {
             let can_wait = restarted.contains(name) && can_wait(world, name, node);
             if can_wait || !outline.waits.contains_key(name) {
-                found.insert(name.clone(), can_wait.then(|| inputs(name, service)));
+                found.insert(name.clone(), (can_wait, inputs(name, service)));
             }
         }
         found
@@ -75,9 +82,8 @@ pub(super) fn pending_restarts(
                 .get(node)
                 .and_then(|found| found.get(&service.name))
             {
-                Some(inputs) => pending
-                    .nodes
-                    .extend(inputs.map(|inputs| (node.clone(), inputs))),
+                Some((true, inputs)) => _ = pending.nodes.insert(node.clone(), *inputs),
+                Some((false, inputs)) => _ = pending.restarted.insert(node.clone(), *inputs),
                 None => _ = pending.unknown.insert(node.clone()),
             }
         }

@@ -47,6 +47,12 @@ pub struct RolloutStatus {
     /// If a change of the declaration ends a rollback: the push that the rollback had returned to.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ends_rollback_to: Option<u64>,
+    /// The machines that have the version, and have yet to pass its soak.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) unsoaked: BTreeSet<NodeName>,
+    /// Whether the halt returns the machines to the last completed version.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) reverted: bool,
     /// Whether an earlier version is kept that a rollback could deliver.
     #[serde(skip)]
     pub(crate) can_roll_back: bool,
@@ -82,6 +88,8 @@ impl RolloutStatus {
             held: None,
             ends_rollback_to: None,
             can_roll_back: false,
+            unsoaked: BTreeSet::new(),
+            reverted: false,
         }
     }
 
@@ -99,6 +107,7 @@ impl RolloutStatus {
             || self.held.is_some()
             || self.ends_rollback_to.is_some()
             || !self.remaining.is_empty()
+            || !self.unsoaked.is_empty()
     }
 }
 
@@ -144,6 +153,19 @@ fn version_status(world: &World<'_>, goal: &Goal, service: &Service, today: Date
             let remaining =
                 reachable().filter(|node| goal.policy.is_some() && !status.updated.contains(*node));
             status.remaining = remaining.cloned().collect();
+            status.reverted = stored.is_reverted && status.can_roll_back;
+            if stored.is_on_trial()
+                && !goal.is_halted
+                && goal
+                    .policy
+                    .as_ref()
+                    .is_some_and(|policy| policy.soak.is_some())
+            {
+                let unsoaked = reachable().filter(|node| {
+                    status.updated.contains(*node) && !stored.soaked.contains(*node)
+                });
+                status.unsoaked = unsoaked.cloned().collect();
+            }
         }
         stored => status.ends_rollback_to = stored.and_then(|stored| Some(stored.rollback?.to)),
     }

@@ -16,6 +16,7 @@ use crate::state::deployment::{Deployment, Halt, RestartHalt};
 use crate::state::manifest::Manifest;
 use crate::state::version::Version;
 use crate::store::{Change, StoreError};
+use crate::types::NodeName;
 use crate::types::{Digest, ServiceName};
 
 impl Run<'_> {
@@ -63,6 +64,9 @@ impl Run<'_> {
             if let Some(next) = next.as_mut().filter(|_| self.deploy.resume) {
                 next.halt = None;
                 next.restart_halt = None;
+                if std::mem::take(&mut next.is_reverted) {
+                    next.soaked.clear();
+                }
             }
             self.set_deployment(name, next);
         }
@@ -149,7 +153,12 @@ impl Run<'_> {
             let Some(service) = self.mesh.services.get(name) else {
                 continue;
             };
-            let next = advanced(&world, service, stored, self.options.today);
+            let soaks = self
+                .composer
+                .policies
+                .get(name)
+                .is_some_and(|policy| policy.soak.is_some());
+            let next = advanced(&world, service, stored, self.options.today, soaks);
             if next.is_complete && !stored.is_complete && next.rollback.is_none() {
                 completed.extend(
                     next.versions
@@ -270,7 +279,7 @@ impl Run<'_> {
 }
 
 /// The failed step and its cause, like `check: command exited with 1`.
-fn describe(failure: &Failure) -> String {
+pub(super) fn describe(failure: &Failure) -> String {
     let step = serde_json::to_value(failure.step).unwrap_or_default();
     let step = failure.exact_step().or(step.as_str()).unwrap_or_default();
     format!("{step}: {}", failure.message())
@@ -282,6 +291,7 @@ fn advanced(
     service: &Service,
     stored: &Deployment,
     today: jiff::civil::Date,
+    soaks: bool,
 ) -> Deployment {
     let name = &service.name;
     let mut next = stored.clone();
@@ -289,14 +299,17 @@ fn advanced(
     if !updated.is_empty() {
         next.is_migrated = true;
         // Putting the remaining machines on hold does not lift a halt.
-        if updated.len() == service.nodes.len() {
+        let has_passed = |node: &NodeName| {
+            updated.contains(node)
+                && (!soaks || !stored.is_on_trial() || stored.soaked.contains(node))
+        };
+        if service.nodes.iter().all(has_passed) && !stored.is_reverted {
             next.halt = None;
         }
-        if next.halt.is_none()
-            && reachable(world, service, today).all(|node| updated.contains(node))
-        {
+        if next.halt.is_none() && reachable(world, service, today).all(has_passed) {
             next.is_complete = true;
             next.stable = Some(stored.target);
+            next.soaked.clear();
         }
     }
     let releases = world

@@ -84,7 +84,12 @@ impl<'a> Run<'a> {
         });
         let extensions = sources.extensions();
         let machines = hooks.machines.take().unwrap_or_else(|| {
-            let is_needed = !state.deployments.drains.is_empty() || extensions.has_traffic_tasks();
+            let is_needed = !state.deployments.drains.is_empty()
+                || extensions.has_traffic_tasks()
+                || sources
+                    .policies()
+                    .values()
+                    .any(|policy| policy.soak.is_some());
             machines_of(couriers, mesh, is_needed)
         });
         let run = Self {
@@ -121,6 +126,7 @@ impl<'a> Run<'a> {
             state: &self.state,
             progress: &self.progress,
             gate: &self.gate,
+            tests_health: self.machines.tests_health(),
         }
     }
 
@@ -163,11 +169,13 @@ impl<'a> Run<'a> {
                     self.progress.observed.has_retried_returns = true;
                 }
                 Step::Send(batch) => {
-                    self.run_batch(batch, couriers)?;
                     self.progress.observed = Observations::default();
+                    self.run_batch(batch, couriers)?;
                     // A new authority issues once all have acknowledged it.
                     self.mint_identities()?;
                 }
+                Step::Watch(watch) => self.watch(&watch)?,
+                Step::FinalTest(subjects, test) => self.final_test(&subjects, &test)?,
                 Step::Finish(left) => return Ok(left),
             }
         }

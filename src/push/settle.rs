@@ -11,6 +11,7 @@ use super::report::Problem;
 use super::run::Run;
 use super::{Named, PushError};
 use crate::compose::is_uncertain;
+use crate::delivery::Progress;
 use crate::delivery::{
     Answer, DeliveryEvent, Dispatch, QueryMode, QueryRequest, RemoteState, Secrets,
 };
@@ -57,10 +58,15 @@ impl Run<'_> {
         }
         let mut store_error: Option<StoreError> = None;
         couriers.ask(queries, &mut |node, event| match event {
-            DeliveryEvent::Progress(progress) => (self.emit)(Event::Progress {
-                node: node.clone(),
-                progress,
-            }),
+            DeliveryEvent::Progress(progress) => {
+                if matches!(&progress, Progress::Step { step, .. } if step == "lock") {
+                    self.note(format!("{node}: waiting for an earlier send to end"));
+                }
+                (self.emit)(Event::Progress {
+                    node: node.clone(),
+                    progress,
+                });
+            }
             DeliveryEvent::Answered(answer) => {
                 match self.recover_accounts(node, &answer, &recorded) {
                     Ok(found) => {

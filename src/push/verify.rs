@@ -69,6 +69,12 @@ impl Run<'_> {
         match outcome {
             Outcome::Applied(applied) => {
                 self.clear_failed_checks(node);
+                self.record_applied(request, &applied);
+                let names = request.bundle.manifest.services.keys();
+                self.progress
+                    .observed
+                    .checked
+                    .extend(names.map(|name| (node.clone(), name.clone())));
                 if applied.has_mended() {
                     self.progress.repaired.insert(node.clone());
                 }

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::drains::OpenDrains;
 use super::version::{Chunks, Version};
 use crate::types::{Digest, NodeName, ServiceName};
+use std::collections::BTreeSet;
 
 /// The rollouts, rollbacks and retained versions of a mesh.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -83,6 +84,12 @@ pub(crate) struct Deployment {
     /// The failure that halted the restarts for an input outside the version, such as a secret.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restart_halt: Option<RestartHalt>,
+    /// The machines on which the target has passed its soak.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub soaked: BTreeSet<NodeName>,
+    /// Whether the halt comes from a health test, so that the machines with the target return to the stable version.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_reverted: bool,
     pub rollback: Option<Rollback>,
     /// The versions named above, and those that a machine may have.
     pub versions: BTreeMap<Digest, Arc<Version>>,
@@ -106,9 +113,16 @@ impl Deployment {
             unmarked: previous.and_then(|previous| previous.unmarked),
             halt: None,
             restart_halt: None,
+            soaked: BTreeSet::new(),
+            is_reverted: false,
             rollback: None,
             versions,
         }
+    }
+
+    /// Whether the target is a new version that has yet to complete its rollout.
+    pub fn is_on_trial(&self) -> bool {
+        !self.is_complete && self.rollback.is_none() && self.stable != Some(self.target)
     }
 
     /// The version that was declared when this deployment started. Declaring another one ends it.

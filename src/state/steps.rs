@@ -13,6 +13,7 @@ pub(crate) enum Phase {
 /// The consequence of a change to a file in `commands/`. It selects the digest of the plan that the file enters.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Effect {
+    None,
     Check,
     Load,
     Apply,
@@ -54,11 +55,16 @@ pub(crate) const BUILD: DeployStep = DeployStep {
     skipped_if: Some("the machine still has this build"),
     ..step("build", Phase::Prepare, "build", Effect::Rebuild)
 };
+/// Tests that the results of `setup` still exist.
+pub(crate) const REQUIRE: DeployStep = step("require", Phase::Prepare, "apply", Effect::None);
+/// Reloads the `units` that the service no longer has.
+pub(crate) const RELEASE: DeployStep = step("release", Phase::Activate, "remove", Effect::None);
 /// Stops the processes when the next version has no `run`.
 pub(crate) const STOP: DeployStep = step("stop", Phase::Activate, "remove", Effect::Check);
 
 /// In the order in which they run.
 pub(crate) const STEPS: &[DeployStep] = &[
+    REQUIRE,
     SETUP,
     BUILD,
     step("test", Phase::Prepare, "test", Effect::Check),
@@ -69,10 +75,13 @@ pub(crate) const STEPS: &[DeployStep] = &[
     step("apply", Phase::Activate, "apply", Effect::Apply),
     step("check", Phase::Activate, "check", Effect::Check),
     step("remove", Phase::Activate, "remove", Effect::Check),
+    RELEASE,
 ];
 
 /// The file that names the service's user.
 pub(crate) const USER_FILE: &str = "user";
+/// The file that lists `units`.
+pub(crate) const UNITS_FILE: &str = "units";
 const TIMEOUT_SUFFIX: &str = ".timeout";
 
 impl DeployStep {

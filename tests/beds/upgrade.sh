@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# bed: machines and stores that 7864271 left during a drain open whole, and a push restarts at most the services with `run`
+# bed: machines and stores that 7864271 left during a drain open whole, and a push restarts only the services with `run`, once
 # needs: root ip nsenter cgroup2 curl bare conda:minio
 #
 # tests/fixtures/upgrade/generate-machines.sh describes the fixture.
@@ -44,17 +44,19 @@ assert_store_opens
 seen "the directory store and the S3 objects open"
 
 before=$(all_starts)
+grid 0 plan
+says "restart app"
 grid 0 push --all
 grid 0 push --all
 grid 0 status --probe --exit-code
 expect "$before" all_starts
 for name in one two; do
   expect "" at "$name" cat /var/tmp/steps
-  expect 1 starts "$name" grid.shop.app.web.service
+  expect 2 starts "$name" grid.shop.app.web.service
   expect "upload on $name" at "$name" cat "$current/app/media/upload"
 done
 expect "a note" at two cat "$current/notes/notes.txt"
-seen "the pushes ended the drain, and ran no setup, build, migration or apply"
+seen "the pushes ended the drain and restarted \`run\` once, and ran no setup, build, migration or apply"
 
 grid 0 rollback app
 expect v2 get one

@@ -125,3 +125,22 @@ fn an_empty_directory_is_noted_and_an_invalid_one_refused() {
         bench.grid(&["check"]).exits(3).prints(error);
     }
 }
+
+#[test]
+fn a_version_gets_no_sprockets_manifest_of_another() {
+    let bench = declared();
+    bench.edit(
+        "static/manifest",
+        "static/.sprockets-manifest-$(cat version node).json",
+    );
+    push(&bench).exits(0);
+    bench.file("version", "v2");
+    push(&bench).exits(0);
+    let manifests = bench.path("machines/web1/current/services/app/static/.sprockets-*");
+    let found = Vec::from_iter(glob::glob(manifests.to_str().unwrap()).unwrap().flatten());
+    assert_eq!(
+        found,
+        [manifests.with_file_name(".sprockets-manifest-v2web1.json")]
+    );
+    assert_eq!(asset(&bench, "web1", "c s/v1"), "v1");
+}

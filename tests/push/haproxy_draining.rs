@@ -100,7 +100,8 @@ fn serve(bench: &Bench, name: &'static str) {
 impl Site {
     fn new(edit: impl Fn(&str) -> String) -> Self {
         let bench = declared(edit);
-        push(&bench).exits(0);
+        // HAProxy needs the delivered configuration.
+        push(&bench).exits(4).prints("failed to connect");
         for name in ["web1", "web2", "web3"] {
             serve(&bench, name);
         }
@@ -327,7 +328,7 @@ fn a_missing_admin_socket_is_reported_by_check_and_halts_the_rollout() {
     let bench = declared(|config| config.replace("level admin", "level user"));
     let checked = bench.grid(&["check"]).exits(0);
     checked.prints("`drain` needs an admin socket");
-    push(&bench).exits(0);
+    push(&bench).exits(4).prints("HAProxy has no admin socket");
     bench.file("build", "v2");
     (push(&bench).exits(4))
         .prints("HAProxy has no admin socket")
@@ -337,14 +338,15 @@ fn a_missing_admin_socket_is_reported_by_check_and_halts_the_rollout() {
 #[test]
 fn a_reload_gives_a_saved_server_its_new_port() {
     require!("haproxy", "perl");
-    let site = Site::new(|config| config.replace("DIR/{{ name }}", "127.0.0.1:8001"));
+    let [old, new] = [(); 2].map(|()| listen(Default::default(), None).to_string());
+    let site = Site::new(|config| config.replace("DIR/{{ name }}", &format!("127.0.0.1:{old}")));
     site.admin("set server web/web1 state maint");
-    site.edit_config(":8001", ":8002");
+    site.edit_config(&format!(":{old}"), &format!(":{new}"));
     site.reloads(|| drop(push(&site.bench).exits(0)));
     let state = site.admin("show servers state web");
     let servers = state.lines().skip(2);
     let ports = Vec::from_iter(servers.filter_map(|line| line.split(' ').nth(18)));
-    assert_eq!(ports, ["8002"; 3]);
+    assert_eq!(ports, [new.as_str(); 3]);
     assert_eq!(site.flags(), "1 0 0");
 }
 
@@ -354,9 +356,13 @@ fn a_backup_server_on_the_same_machine_is_no_other_server() {
         return;
     }
     require!("haproxy", "perl");
+    let port = listen(Default::default(), None);
     let site = Site::new(|config| {
-        let servers = config.replace("DIR/{{ name }}", "127.0.0.1:800{{ loop.index }}");
-        format!("{servers}    server fallback 127.0.0.1:8001 backup\n")
+        let servers = config.replace(
+            "DIR/{{ name }}",
+            &format!("127.0.0.{{{{ loop.index }}}}:{port}"),
+        );
+        format!("{servers}    server fallback 127.0.0.1:{port} backup\n")
     });
     site.admin("set server web/web2 state maint; set server web/web3 state maint");
     let restart = site.bench.grid(&["restart", "app", "web1"]).exits(0);
@@ -386,4 +392,159 @@ fn check_reports_a_weight_that_the_agent_can_round_to_zero() {
         let output = bench.grid(&["check"]).exits(0).all();
         assert_eq!(output.contains("round down to 0"), is_reported, "{config}");
     }
+}
+
+/// Deploys a version during a slow request to web1, and returns the answers to `request` during the drain.
+fn answers_during_drain(site: &Site, request: &str) -> String {
+    let (bench, slow) = (&site.bench, site.slow_request());
+    bench.file("build", "v2");
+    std::thread::scope(|scope| {
+        let pushing = scope.spawn(|| push(bench));
+        wait_until(|| bench.read("state").contains("web1") || pushing.is_finished());
+        // An agent answers several times meanwhile, and a push that did not wait would restart the machine.
+        std::thread::sleep(std::time::Duration::from_secs(1));
+        let (answer, early) = (read(site.send("front", request).unwrap()), log(bench));
+        site.finish(slow);
+        pushing.join().unwrap().exits(0);
+        assert_eq!(early, "");
+        assert!(read(site.send("front", request).unwrap()).ends_with("web1"));
+        answer
+    })
+}
+
+/// A TCP port that relays to the server `name`, or else answers as an agent.
+fn listen(
+    bench_directory: std::sync::Arc<std::sync::OnceLock<std::path::PathBuf>>,
+    name: Option<&'static str>,
+) -> u16 {
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = listener.local_addr().unwrap().port();
+    std::thread::spawn(move || {
+        for mut stream in listener.incoming().flatten() {
+            let directory = bench_directory.get().cloned();
+            std::thread::spawn(move || match name.zip(directory) {
+                Some((name, directory)) => {
+                    let mut server = UnixStream::connect(directory.join(name))?;
+                    let lines = BufReader::new(&stream).lines().map_while(Result::ok);
+                    write!(
+                        server,
+                        "{}\r\n\r\n",
+                        String::from_iter(lines.take_while(|line| !line.is_empty()))
+                    )?;
+                    std::io::copy(&mut server, &mut stream).map(drop)
+                }
+                None => stream.write_all(b"ready\n"),
+            });
+        }
+    });
+    port
+}
+
+#[test]
+fn a_drain_waits_although_a_frontend_has_the_name_of_the_backend() {
+    require!("haproxy", "perl");
+    let site = Site::new(|config| {
+        config
+            .replace("listen web", "frontend web\ndefault_backend web")
+            .replace("balance", "backend web\nbalance")
+    });
+    assert!(answers_during_drain(&site, "GET / HTTP/1.0\r\n\r\n").ends_with("web2"));
+}
+
+#[test]
+fn a_drain_holds_for_a_sticky_server_that_tracks_another_and_against_an_agent() {
+    require!("haproxy", "perl");
+    let agent = format!(
+        "agent-check agent-addr 127.0.0.1 agent-port {} agent-inter 100ms",
+        listen(Default::default(), None)
+    );
+    for options in ["track checks/{{ name }}", &agent] {
+        let site = Site::new(|config| {
+            let checks = "backend checks\nserver web1 DIR/web1 check\nserver web2 DIR/web2 check\nserver web3 DIR/web3 check\n";
+            config
+                .replace("balance first", "balance first\ncookie S insert")
+                .replace(
+                    "maxconn 50",
+                    &format!("maxconn 50 cookie {{{{ name }}}} {options}"),
+                )
+                + checks
+        });
+        assert!(
+            answers_during_drain(&site, "GET / HTTP/1.0\r\nCookie: S=web1\r\n\r\n")
+                .ends_with("web2"),
+            "{options}"
+        );
+    }
+}
+
+#[test]
+fn a_drain_covers_the_same_address_and_port_in_a_second_backend() {
+    require!("haproxy", "perl");
+    let directory = std::sync::Arc::new(std::sync::OnceLock::new());
+    let ports = ["web1", "web2", "web3"].map(|name| listen(directory.clone(), Some(name)));
+    let site = Site::new(|config| {
+        let config = config.replace(
+            "DIR/{{ name }}",
+            &format!("127.0.0.1:{{{{ {ports:?}[loop.index0] }}}}"),
+        );
+        config.replace(
+            "balance first",
+            "balance first\nuse_backend api if { path /api }",
+        ) + &format!(
+            "backend api\nbalance first\nserver x 127.0.0.1:{} maxconn 9\nserver y 127.0.0.1:{} maxconn 9\n",
+            ports[0], ports[1]
+        )
+    });
+    directory.set(site.bench.mesh.clone()).unwrap();
+    assert!(answers_during_drain(&site, "GET /api HTTP/1.0\r\n\r\n").ends_with("web2"));
+}
+
+#[test]
+fn the_state_file_undoes_no_change_of_the_configuration() {
+    require!("haproxy", "perl");
+    let site = Site::new(|config| {
+        config.replace(
+            "maxconn 50",
+            "maxconn 50 {{ 'disabled' if name == 'web3' else '' }}",
+        )
+    });
+    site.admin("set server web/web2 state maint");
+    site.edit_config(
+        "'disabled' if name == 'web3'",
+        "'ssl verify none' if name == 'web2'",
+    );
+    site.reloads(|| drop(push(&site.bench).exits(0)));
+    assert_eq!(site.flags(), "0 1 0");
+    let state = site.admin("show servers state web");
+    let uses_tls = state
+        .lines()
+        .find(|line| line.contains(" web2 "))
+        .unwrap()
+        .split(' ')
+        .nth(20);
+    assert_eq!(uses_tls, Some("1"), "{state}");
+}
+
+#[test]
+fn a_push_and_the_probe_fail_while_the_balancers_own_health_check_does() {
+    require!("haproxy", "perl");
+    let site = Site::new(str::to_owned);
+    let bench = &site.bench;
+    bench.edit("\"10m\"", "\"3s\"");
+    site.edit_config("maxconn 50", "maxconn 50 check inter 200ms");
+    site.edit_config(
+        "balance first",
+        "balance first\noption httpchk\nhttp-check expect status 204",
+    );
+    push(bench)
+        .exits(4)
+        .prints("web/web1 is down: its health check fails (L7STS 200)");
+    bench
+        .grid(&["status", "--probe", "--exit-code"])
+        .exits(6)
+        .prints("app is unhealthy: proxy on edge");
+    bench.grid(&["push", "--all"]).exits(4);
+    site.edit_config("status 204", "status 200");
+    push(bench).exits(0);
+    bench.grid(&["status", "--probe", "--exit-code"]).exits(0);
 }

@@ -6,6 +6,7 @@ mod draining;
 mod drift;
 mod fence;
 mod haproxy_draining;
+mod health;
 mod interrupt;
 mod leaders;
 mod machine_changes;

@@ -16,7 +16,7 @@ use crate::ops::processes::JournalQuery;
         grid logs app -f                      and new lines, until Ctrl-C\n  \
         grid logs app web1 --since 2h         one machine's last two hours\n  \
         grid logs app --process worker        one process\n\n\
-        Shows the output of the processes in `run`, with secrets redacted. Output and exit codes are those of `grid exec`.")]
+        Shows the output of the processes in `run`, of `units` and of a provider's server, with secrets redacted. Output and exit codes are those of `grid exec`.")]
 pub(in crate::cli) struct Arguments {
     /// The service
     #[arg(value_name = "SERVICE")]
@@ -46,14 +46,23 @@ pub(in crate::cli) fn run(context: &mut Context, arguments: Arguments) -> crate:
         context.choose_service(&directory, mesh, &arguments.service, &arguments.nodes)?;
     let name = &service.name;
     let processes = &extensions.service(name).application.run;
-    if processes.is_empty() {
-        let error = CommandError::usage(format!("{name} has no `run`, so its units are unknown"));
+    let mut units = extensions.service(name).units(&mesh.name, service);
+    if units.is_empty() {
+        let error = CommandError::usage(format!(
+            "{name} has neither `run` nor `units`, so its units are unknown"
+        ));
         return Err(error.hint(format!(
             "run `grid exec --service {name} -- journalctl -n 100 -u UNIT`"
         )));
     }
     let prefix = unit_prefix(&mesh.name, name);
     let units = match &arguments.process {
+        Some(process)
+            if units.contains(&format!("{process}.service"))
+                && !processes.contains_key(process.as_str()) =>
+        {
+            vec![format!("{process}.service")]
+        }
         Some(process) if processes.contains_key(process.as_str()) => {
             vec![format!("{prefix}{process}.service")]
         }
@@ -64,11 +73,16 @@ pub(in crate::cli) fn run(context: &mut Context, arguments: Arguments) -> crate:
             )));
         }
         // The pattern covers the processes of other versions, but only those that have logged already.
-        None => (processes
-            .keys()
-            .map(|process| format!("{prefix}{process}.service")))
-        .chain([format!("{prefix}*")])
-        .collect(),
+        None => {
+            // Debian runs each PostgreSQL cluster in a unit of its own.
+            units.extend(
+                units
+                    .contains(&"postgresql.service".to_owned())
+                    .then(|| "postgresql@*".to_owned()),
+            );
+            units.push(format!("{prefix}*"));
+            units
+        }
     };
     let query = JournalQuery {
         units,

@@ -158,6 +158,7 @@ fn reason(deferral: &Deferral) -> String {
         Deferral::KeepsServing(service) => {
             format!("after the others, so that {service} keeps serving")
         }
+        Deferral::AfterHealthTest(service) => format!("after the health test of {service}"),
         Deferral::AfterBalancer => "after the balancer".to_owned(),
         Deferral::AfterDrain => "after a drain that needs the machines that leave".to_owned(),
         Deferral::AfterProviders => "after its providers".to_owned(),
@@ -209,6 +210,11 @@ fn steps(send: &PlannedSend, max_files: usize) -> Vec<String> {
     ] {
         steps.extend(services.iter().map(|name| format!("{verb} {name}")));
     }
+    steps.extend(
+        send.soaks
+            .iter()
+            .map(|(name, seconds)| format!("soak {name} for {seconds} s")),
+    );
     if steps.is_empty() {
         steps.push("no file changes or restarts".to_owned());
     }

@@ -10,7 +10,9 @@ use crate::cli::exit::CommandError;
 use crate::delivery::{Applied, Progress};
 use crate::mesh::{Extensions, Mesh, Service};
 use crate::push::{Event, Problem, Reason, SendReason};
+use crate::state::steps::DeployStep;
 use crate::types::{NodeName, ServiceName};
+use std::io::IsTerminal as _;
 
 /// Output lines remembered per step, to suppress repeats.
 const MAX_SEEN_LINES: usize = 200;
@@ -51,6 +53,8 @@ struct ActiveSend {
     first: bool,
     /// Command output seen during the current step.
     seen: BTreeSet<String>,
+    /// Whether the current step can take minutes.
+    is_slow: bool,
 }
 
 impl<'a> Narrator<'a> {
@@ -168,6 +172,7 @@ impl<'a> Narrator<'a> {
                         .map(|service| format!("{service} is revoked")),
                 );
                 let active = ActiveSend {
+                    is_slow: false,
                     summons: *summons,
                     why: why.join("; "),
                     first: reasons.contains(&Reason::NeverSent) || reasons.contains(&Reason::Moved),
@@ -199,7 +204,7 @@ impl<'a> Narrator<'a> {
             } => {
                 self.bars.end(node);
                 let outcome = self.sent((self.send_time)(node), applied);
-                self.print_outcome(node, (*round, false), TextStyle::Plain, &outcome);
+                self.print_outcome(node, (*round, None), TextStyle::Plain, &outcome);
                 self.details(&applied.mended);
                 self.details(&applied.notes);
             }
@@ -247,19 +252,23 @@ impl<'a> Narrator<'a> {
         self.print_unless_quiet(&line);
     }
 
-    /// Prints a machine's reason and outcome, labelled `contact` if that is set and no send was in progress.
+    /// Prints a machine's reason and outcome, under `label` if that is set and no send was in progress.
     /// Returns whether this was the machine's first release.
     fn print_outcome(
         &mut self,
         node: &NodeName,
-        (round, contact): (usize, bool),
+        (round, label): (usize, Option<&str>),
         look: TextStyle,
         outcome: &str,
     ) -> bool {
         let active = self.active.remove(node);
         let summons = active.as_ref().map(|active| active.summons);
-        let mut line = match (summons, contact) {
-            (None, true) => self.columns.line("contact", node, Some(SendReason::Named)),
+        let mut line = match (summons, label) {
+            (None, Some(label)) => self.columns.line(
+                label,
+                node,
+                (label == "contact").then_some(SendReason::Named),
+            ),
             _ => self.columns.line(&format!("round {round}"), node, summons),
         };
         let mut first = false;
@@ -276,7 +285,10 @@ impl<'a> Narrator<'a> {
         let outcome = phrases::problem(problem);
         let was_queried = self.querying.remove(node);
         let contact = !was_queried && !matches!(problem, Problem::Uncomposable(_));
-        let first = self.print_outcome(node, (round, contact), TextStyle::Bad, &outcome);
+        let is_unhealthy =
+            phrases::failure_of(problem).is_some_and(|failure| failure.is_of_health_test());
+        let label = contact.then_some(if is_unhealthy { "health" } else { "contact" });
+        let first = self.print_outcome(node, (round, label), TextStyle::Bad, &outcome);
         if let Some(failure) = phrases::failure_of(problem) {
             let source = failure
                 .service
@@ -326,14 +338,21 @@ impl<'a> Narrator<'a> {
         let show = match progress {
             Progress::Retrying { .. } => !self.ui.quiet,
             Progress::Sent { .. } => false,
-            Progress::Step { .. } => {
+            Progress::Step { step, .. } => {
                 self.is_repeat(node, None);
+                if let Some(active) = self.active.get_mut(node) {
+                    active.is_slow =
+                        DeployStep::named(step).is_some_and(|step| step.skipped_if.is_some());
+                }
                 self.ui.verbose
             }
             // A retried check repeats its output.
             Progress::Output { service, line } => {
                 let line = format!("{service} | {line}");
-                !self.is_repeat(node, Some(line)) && self.ui.verbose
+                // Without a terminal, no progress bar shows the line.
+                let is_slow = self.active.get(node).is_some_and(|active| active.is_slow);
+                let is_hidden = !self.ui.quiet && !std::io::stderr().is_terminal();
+                !self.is_repeat(node, Some(line)) && (self.ui.verbose || (is_slow && is_hidden))
             }
         };
         if show {

@@ -26,8 +26,12 @@ pub(crate) fn lines(rollouts: &BTreeMap<ServiceName, RolloutStatus>) -> Vec<Line
         let not_updated = match &status.held {
             Some(held) => suffix("not updated", &held.nodes),
             None => suffix("not updated", &(&status.remaining - &status.updated)),
-        };
+        } + &suffix("not soaked", &status.unsoaked);
         if let Some(halt) = status.version_halt() {
+            let not_updated = match status.reverted && status.updated.is_empty() {
+                true => "; its machines have the last completed version".to_owned(),
+                false => not_updated,
+            };
             line(
                 TextStyle::Bad,
                 format!("rollout of {service} halted"),

@@ -15,8 +15,8 @@ pub(in crate::compose) struct HttpRequest<'a> {
 }
 
 impl HttpRequest<'_> {
-    /// With `has_units`, a failure also shows the processes' journal.
-    pub(super) fn check(&self, has_units: bool, script: &mut ShellScript) {
+    /// A failure also shows the journal of `units`, a list for the shell.
+    pub(super) fn check(&self, units: &str, script: &mut ShellScript) {
         let (url, contains) = (&self.url, self.check.contains.as_deref());
         let (authority, path) = (url.authority(), url.path());
         let scheme = if url.is_https() { "https" } else { "http" };
@@ -44,9 +44,9 @@ impl HttpRequest<'_> {
         let options = headers
             .iter()
             .map(|header| format!(" --header {}", shell::quote(header)));
-        let journal = match has_units {
-            true => "for unit in $daemons; do show_journal \"$unit\"; done; ",
-            false => "",
+        let journal = match units {
+            "" => String::new(),
+            _ => format!("for unit in {units}; do show_journal \"$unit\"; done; "),
         };
         script
             .set("url", &url.to_string())
@@ -60,7 +60,7 @@ impl HttpRequest<'_> {
             .set("contains", contains.unwrap_or_default())
             .include(include_str!("http.sh"))
             .line(format!(
-                "check_http{} || {{ {journal}fail \"$problem\"; }}",
+                "check_http{0} || {{ {journal}show_body{0}; fail \"$problem\"; }}",
                 String::from_iter(options)
             ));
     }

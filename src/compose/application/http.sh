@@ -28,3 +28,9 @@ check_http() {
 	fi
 	return 1
 }
+# Prints the start of the body of a failed response. Lines stay whole, so that the controller can redact them.
+show_body() {
+	[ "$status" ] || return 0
+	[ "$contains" ] || { amount="-c 65536" && response=$(fetch "$@" | tr -d '\000\r'); }
+	printf '%s\n' "$response" | sed '1,/^$/d' | grep -Ev '^([[:space:]]*|[0-9a-f]{1,5})$' | head -n 5
+}

@@ -6,13 +6,15 @@
 mod context;
 mod http;
 mod listener;
+mod packaged;
 mod setup;
 mod units;
 
 pub(super) use self::context::Context;
 pub(super) use self::http::HttpRequest;
 pub(super) use self::listener::OpenServer;
-pub(super) use self::setup::script as setup_script;
+pub(super) use self::packaged::PackagedUnits;
+pub(super) use self::setup::{requirements_script, script as setup_script};
 pub(super) use self::units::Units;
 use crate::mesh::Service;
 use crate::state::manifest::Step;
@@ -40,6 +42,7 @@ pub(super) struct Commands<'a> {
     pub service: &'a Service,
     pub context: &'a Context<'a>,
     pub units: Option<&'a Units<'a>>,
+    pub packaged: Option<&'a PackagedUnits<'a>>,
     pub request: Option<&'a HttpRequest<'a>>,
     pub server: Option<&'a OpenServer<'a>>,
 }
@@ -59,6 +62,11 @@ impl Commands<'_> {
 
     fn test(&self) -> Option<String> {
         let mut script = ShellScript::default();
+        if self.units.is_some() || self.packaged.is_some() {
+            script
+                .set("key", if self.units.is_some() { "run" } else { "units" })
+                .include(include_str!("preflight.sh"));
+        }
         if let Some(units) = self.units {
             units.test(&mut script);
         }
@@ -68,12 +76,15 @@ impl Commands<'_> {
     /// The declared command runs first, so that it can make way for the processes.
     fn apply(&self) -> Option<String> {
         let declared = self.as_login(self.service.apply.as_ref());
-        if self.units.is_none() && self.server.is_none() {
+        if self.units.is_none() && self.server.is_none() && self.packaged.is_none() {
             return declared.map(|line| line + "\n");
         }
         let mut script = ShellScript::default();
         if let Some(line) = declared {
             script.line(format!("({line}) || exit"));
+        }
+        if let Some(packaged) = self.packaged {
+            packaged.call("reload_all", &mut script);
         }
         if let Some(server) = self.server {
             server.call("open_server", &mut script);
@@ -93,8 +104,18 @@ impl Commands<'_> {
         if let Some(units) = self.units {
             units.check(&mut script);
         }
+        if let Some(packaged) = self.packaged {
+            packaged.call("check_units $units", &mut script);
+        }
         if let Some(request) = self.request {
-            request.check(self.units.is_some(), &mut script);
+            let lists = [
+                self.packaged.map(|_| "$units"),
+                self.units.map(|_| "$daemons"),
+            ];
+            request.check(
+                &Vec::from_iter(lists.into_iter().flatten()).join(" "),
+                &mut script,
+            );
         }
         self.end_in_context(script, self.service.check.as_ref())
     }

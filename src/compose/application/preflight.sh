@@ -1,6 +1,6 @@
-# shellcheck shell=sh
-# Finds the problems with `run` that would otherwise appear only after the old version has stopped.
-[ -d /run/systemd/system ] || fail "\`run\` needs systemd, which is not running on this machine"
+# shellcheck shell=sh disable=SC2154
+# Finds the problems with the key $key that would otherwise appear only after the old version has stopped.
+[ -d /run/systemd/system ] || fail "\`$key\` needs systemd, which is not running on this machine"
 require_root "install systemd units"
 
 test_schedule() {
@@ -12,7 +12,8 @@ test_schedule() {
 test_directives() {
 	directory=$(mktemp -d) || exit
 	printf '%s' "$2" >"$directory/$1"
-	errors=$(systemd-analyze verify --man=no "$directory/$1" 2>&1 | sed -n "s|^$directory/[^ ]* ||p" | grep -i 'ignoring\|fail\|invalid')
+	errors=$(systemd-analyze verify --man=no "$directory/$1" 2>&1 | sed -n "s|^$directory/[^ ]* ||p" |
+		grep -i 'ignoring\|fail\|invalid\|not absolute' | grep -v TimeoutStopFailureMode)
 	rm -r "$directory"
 	[ -z "$errors" ] || fail "$errors" "invalid directive in \`systemd\` for $1"
 }

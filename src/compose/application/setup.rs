@@ -52,3 +52,23 @@ pub(in crate::compose) fn script(
     }
     (!script.is_empty()).then(|| script.with_prelude())
 }
+
+/// The script that tests whether the packages, the user and the provider's server still exist.
+pub(in crate::compose) fn requirements_script(setup: &Setup, user: Option<&str>) -> Option<String> {
+    if setup.packages.is_empty() && user.is_none() {
+        return None;
+    }
+    let mut script = ShellScript::default();
+    script
+        .include(include_str!("packages.sh"))
+        .include(include_str!("requirements.sh"));
+    script.line(format!("require_packages {}", setup.packages.join(" ")));
+    if let Some(user) = user {
+        script.line(format!("require_user {user}"));
+    }
+    Some(
+        script
+            .line(format!("require_server {}", setup.server_units.join(" ")))
+            .with_prelude(),
+    )
+}

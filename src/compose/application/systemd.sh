@@ -1,17 +1,6 @@
 # shellcheck shell=sh disable=SC2086,SC2154
 # Controls the units whose names start with $prefix. The other variables list units: $daemons and $jobs have the services
 # without and with a schedule, $sockets and $timers their triggers.
-has() { case " $1 " in *" $2 "*) ;; *) return 1 ;; esac }
-property() { systemctl show --value --property "$2" "$1"; }
-is_active() { [ "$(property "$1" ActiveState)" = active ]; }
-show_journal() {
-	journalctl --sync
-	journalctl --quiet --no-pager --output cat --lines 25 --since "$since" --unit "$1"
-} 2>/dev/null
-unit_failed() {
-	show_journal "$1"
-	fail "$1 $2"
-}
 
 # Stops and disables the units that the lists lack. Their files may be gone, so systemd is asked for their names.
 stop_others() {
@@ -22,7 +11,10 @@ stop_others() {
 	# The timers go first, or one could start its job after the listing.
 	stop_matching "$prefix*.timer"
 	stop_matching "$prefix*"
-	systemctl reset-failed "$prefix*"
+	# A job's failure stays until its next run.
+	for unit in $(systemctl list-units --plain --full --no-legend --state failed "$prefix*" | cut -d' ' -f1); do
+		has "$jobs" "$unit" || systemctl reset-failed "$unit"
+	done
 }
 stop_matching() {
 	others=""
@@ -36,7 +28,10 @@ stop_matching() {
 }
 
 restart_all() {
-	since=@$(date +%s)
+	since=@$(date +%s) watch=2
+	# A restart alone would pass for the repair of a process that crashes some time after each start.
+	for unit in $daemons; do ! is_crashing "$unit" || [ "$lifetime" -lt $watch ] || watch=$((lifetime + 1)); done
+	[ $watch -le 2 ] || [ $watch -le $((${GRID_TIMEOUT:-60} / 2)) ] || watch=$((${GRID_TIMEOUT:-60} / 2))
 	stop_others
 	[ -z "$daemons$timers" ] || systemctl enable --quiet --no-reload $daemons $sockets $timers || exit
 	systemctl daemon-reload || exit
@@ -45,13 +40,25 @@ restart_all() {
 		[ "$(cat "/run/$unit" 2>/dev/null)" = "$(cat "/etc/systemd/system/$unit")" ] || systemctl stop "$unit" "${unit%.*}.service"
 	done
 	for unit in $sockets; do systemctl start "$unit" 2>/dev/null || unit_failed "$unit" "failed to listen"; done
-	[ -z "$daemons$timers" ] || systemctl restart $daemons $timers 2>/dev/null
-	for unit in $daemons $timers; do is_active "$unit" || unit_failed "$unit" "exited right after starting"; done
+	[ -z "$daemons" ] || restart_daemons
+	# A timer that starts with the time of an earlier run would make up for the runs since then.
+	for unit in $timers; do
+		is_active "$unit" || { rm -f "/var/lib/systemd/timers/stamp-$unit" && systemctl start "$unit"; } || unit_failed "$unit" "failed to start"
+	done
+}
+restart_daemons() {
+	earlier=$(property "$daemons" InvocationID | tr '\n' ' ')
+	output=$(systemctl restart $daemons 2>&1)
+	for unit in $daemons; do
+		is_active "$unit" || unit_failed "$unit" "exited right after starting"
+		! has "$earlier" "$(property "$unit" InvocationID)" || fail "$output" "systemd refused to restart $unit"
+	done
 	# Restarts are counted from here.
-	systemctl reset-failed "$prefix*"
+	systemctl reset-failed $daemons
+	mark_applied
 }
 
-# Watches the daemons for 2 seconds. An interpreter can take longer to reach its first error, so the watch lasts up to 10
+# Watches the daemons for $watch seconds. An interpreter can take longer to reach its first error, so the watch lasts up to 10
 # seconds while those in $unchecked use the CPU.
 watch_start() {
 	seconds=0 before=0
@@ -63,19 +70,7 @@ watch_start() {
 			nanoseconds=$(property "$unit" CPUUsageNSec)
 			case $nanoseconds in "" | *[!0-9]*) ;; *) used=$((used + nanoseconds / 1000000)) ;; esac
 		done
-		[ $seconds -lt 2 ] || { [ $seconds -lt 10 ] && [ $((used - before)) -gt 20 ]; } || break
+		[ $seconds -lt $watch ] || { [ $seconds -lt 10 ] && [ $((used - before)) -gt 20 ]; } || break
 		before=$used
-	done
-}
-
-# A daemon in a crash loop is active for a moment, so one that has restarted must have stayed up for 10 seconds.
-check_units() {
-	since=-2min
-	for unit in $sockets $timers $daemons; do is_active "$unit" || unit_failed "$unit" "is not running"; done
-	for unit in $daemons; do
-		[ "$(property "$unit" NRestarts)" != 0 ] || continue
-		read -r now _ </proc/uptime
-		[ $((${now%.*} - $(property "$unit" ActiveEnterTimestampMonotonic) / 1000000)) -ge 10 ] ||
-			unit_failed "$unit" "restarted less than 10 seconds ago"
 	done
 }

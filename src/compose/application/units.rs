@@ -21,12 +21,25 @@ RestrictSUIDSGID=yes
 LockPersonality=yes
 ";
 
+/// The main process gets SIGTERM first, so that it can let its workers finish. systemd then signals those that remain.
+const STOP_MAIN_FIRST: &str = "\
+ExecStop=-/bin/sh -c '[ -z \"$$MAINPID\" ] || { kill $$MAINPID; while kill -0 $$MAINPID; do sleep 0.05; done; } 2>/dev/null'
+TimeoutStopFailureMode=kill
+";
+/// systemd sets HOME only with `User`.
+const DEFAULT_HOME: &str = "export HOME=\"${HOME:-/root}\"; ";
+/// A job stays in the directory of its version, and the open descriptor keeps the receiver from deleting it.
+const PIN_DIRECTORY: &str =
+    "GRID_RELEASE=$(cd -P \"$GRID_RELEASE\" && pwd) && exec 9<\"$GRID_RELEASE\"; ";
+
 /// The processes of one service on one machine.
 pub(in crate::compose) struct Units<'a> {
     pub mesh: &'a MeshName,
     pub node: &'a Node,
     pub service: &'a Service,
     pub context: &'a Context<'a>,
+    /// The units of the providers on the same machine.
+    pub after: Vec<String>,
     pub sockets: BTreeMap<&'a ProcessName, SocketAddress>,
 }
 
@@ -108,6 +121,9 @@ impl Units<'_> {
         let mut text =
             "Wants=network-online.target\nAfter=network-online.target\nStartLimitIntervalSec=0\n"
                 .to_owned();
+        for unit in &self.after {
+            let _ = writeln!(text, "After={unit}");
+        }
         if self.sockets.contains_key(name) {
             let _ = writeln!(text, "Requires={0}\nAfter={0}", self.unit(name, "socket"));
         }
@@ -120,8 +136,22 @@ impl Units<'_> {
         if let Some(user) = &self.context.application.user {
             let _ = writeln!(text, "User={user}");
         }
-        let command = self.context.exports() + &exec(&process.command);
-        let _ = writeln!(text, "WorkingDirectory={}", directory.replace('%', "%%"));
+        if let Some(seconds) = process
+            .schedule
+            .as_ref()
+            .and_then(|schedule| schedule.timeout_seconds)
+        {
+            let _ = writeln!(text, "TimeoutStartSec={seconds}");
+        }
+        let home = if self.context.application.user.is_none() {
+            DEFAULT_HOME
+        } else {
+            ""
+        };
+        let pin = if is_daemon { "" } else { PIN_DIRECTORY };
+        let command = [home, pin, &self.context.exports(), &exec(&process.command)].concat();
+        // The directory is gone when a removed service stops.
+        let _ = writeln!(text, "WorkingDirectory=-{}", directory.replace('%', "%%"));
         let _ = writeln!(
             text,
             "Environment={}",
@@ -133,8 +163,21 @@ impl Units<'_> {
             quote(&command).replace('$', "$$")
         );
         let _ = writeln!(text, "SyslogIdentifier={}.{name}", self.service.name);
-        // Only the main process gets SIGTERM, so that it can let its workers finish. The wait fits the timeout of `apply`.
-        text += "KillMode=mixed\nTimeoutStopSec=30\n";
+        let declared = process
+            .directives
+            .get(&UnitSection::Service)
+            .into_iter()
+            .flatten();
+        let mut keys = declared.filter_map(|line| Some(line.split_once('=')?.0));
+        text += match keys
+            .any(|key| ["ExecStop", "KillMode", "KillSignal", "RestartKillSignal"].contains(&key))
+        {
+            true => "KillMode=mixed\n",
+            false if is_daemon => STOP_MAIN_FIRST,
+            false => "",
+        };
+        // The wait fits the timeout of `apply`.
+        text += "TimeoutStopSec=30\n";
         text += HARDENING;
         if !["/tmp/", "/var/tmp/"]
             .iter()
@@ -174,11 +217,11 @@ impl Units<'_> {
                 "timers",
                 &self.list("timer", |process| self.calendar(process).is_some()),
             )
+            .include(include_str!("unit_state.sh"))
             .include(include_str!("systemd.sh"));
     }
 
     pub(super) fn test(&self, script: &mut ShellScript) {
-        script.include(include_str!("preflight.sh"));
         for (name, process) in self.processes() {
             if let Some(schedule) = &process.schedule {
                 script.line(format!(
@@ -206,13 +249,14 @@ impl Units<'_> {
 
     pub(super) fn check(&self, script: &mut ShellScript) {
         self.include(script);
-        script.line("check_units");
+        script.line("check_units $sockets $timers $daemons");
     }
 
     pub(super) fn stop(&self, script: &mut ShellScript) {
         script
             .set("prefix", &self.prefix())
             .line("daemons= jobs= sockets= timers=")
+            .include(include_str!("unit_state.sh"))
             .include(include_str!("systemd.sh"))
             .line("stop_others");
     }

@@ -9,19 +9,21 @@ use super::Composer;
 use crate::compose::application::{
     Commands, Context, HttpRequest, OpenServer, Units, setup_script,
 };
+use crate::compose::application::{PackagedUnits, requirements_script};
 use crate::compose::files::{Files, locate};
 use crate::compose::serving::Serving;
 use crate::compose::sources::SourceError;
 use crate::compose::templates::Rendered;
 use crate::compose::{ComposeError, World, environment};
 use crate::kinds::{Binding, TemplateError};
+use crate::mesh::extensions::application::unit_prefix;
 use crate::mesh::extensions::application::{
     Application, HttpCheck, InlineKey, SocketAddress, is_template,
 };
 use crate::mesh::{FileContent, FilePath, Node, Service};
 use crate::provision::secrets;
 use crate::state::manifest::default_mode;
-use crate::state::steps::{BUILD, SETUP, STOP, USER_FILE};
+use crate::state::steps::{BUILD, RELEASE, REQUIRE, SETUP, STOP, UNITS_FILE, USER_FILE};
 use crate::types::{AbsolutePath, Digest, ServiceName};
 
 /// Renders the values of one service on one machine.
@@ -85,7 +87,14 @@ impl Composer {
             let path = format!("services/{}/{name}", service.name);
             files.add(path, 0o644, None, text.as_bytes(), None)?;
         }
+        let prefix = unit_prefix(&world.mesh.name, &service.name);
+        let packaged = Some(PackagedUnits {
+            prefix,
+            units: &application.units,
+        })
+        .filter(|it| !it.units.is_empty());
         let commands = Commands {
+            packaged: packaged.as_ref(),
             service,
             context: &context,
             units: units.as_ref(),
@@ -114,6 +123,12 @@ impl Composer {
             (BUILD.name, build),
             ("exec", context.is_active().then(|| context.launcher())),
             (STOP.name, commands.stop()),
+            (REQUIRE.name, requirements_script(setup, user)),
+            (RELEASE.name, packaged.as_ref().map(PackagedUnits::release)),
+            (
+                UNITS_FILE,
+                packaged.as_ref().map(|it| it.units.join(" ") + "\n"),
+            ),
         ];
         let others = others
             .into_iter()
@@ -258,6 +273,7 @@ impl Renderer<'_> {
             service: self.service,
             context,
             sockets,
+            after: self.local_provider_units(),
         };
         for (name, text) in units.files() {
             let path = format!("/etc/systemd/system/{name}");
@@ -270,6 +286,24 @@ impl Renderer<'_> {
             files.add(path, 0o644, None, text.as_bytes(), install)?;
         }
         Ok(Some(units))
+    }
+
+    fn local_provider_units(&self) -> Vec<String> {
+        let (mesh, extensions) = (self.world.mesh, self.composer.sources.extensions());
+        let awaited = self
+            .service
+            .consumes
+            .iter()
+            .filter(|(_, consumption)| consumption.wait);
+        let providers = awaited.filter_map(|(name, _)| mesh.services.get(name));
+        let local = providers.filter(|provider| provider.nodes.contains(&self.node.name));
+        local
+            .flat_map(|provider| {
+                extensions
+                    .service(&provider.name)
+                    .units(&mesh.name, provider)
+            })
+            .collect()
     }
 
     fn request<'a>(&self, check: &'a HttpCheck) -> Result<HttpRequest<'a>, ComposeError> {

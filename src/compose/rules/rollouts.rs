@@ -136,8 +136,20 @@ pub(crate) fn select<'a>(
             is_marked: true,
         },
     };
+    let stable = stored
+        .stable
+        .filter(|_| stored.is_reverted && goal.is_halted)
+        .and_then(|id| stored.versions.get(&id));
     match current.version.id == goal.target.id {
-        true => Some(target),
+        true => Some(
+            match stable.filter(|stable| missing_provider(stable, service).is_none()) {
+                Some(version) => Selected {
+                    version,
+                    is_marked: true,
+                },
+                None => target,
+            },
+        ),
         false => missing_provider(current.version, service)
             .is_none()
             .then_some(current),

@@ -247,6 +247,7 @@ fn step_digests(name: &ServiceName, service: &ServiceManifest) -> StepDigests {
             .strip_prefix(&commands_prefix)
             .map(Effect::of)
         {
+            Some(Effect::None) => continue,
             Some(Effect::Load) => &mut loads,
             Some(Effect::Check) => &mut others,
             _ if list.is_some_and(|list| list.path == file.path) => &mut loads,

@@ -73,7 +73,7 @@ run_script() {
 	started=$now
 	(
 		trap - HUP PIPE
-		cd "$3" && GRID_RELEASE=$3 && export GRID_RELEASE && exec timeout -k 5 "$2" sh "$1"
+		cd "$3" && GRID_RELEASE=$3 GRID_TIMEOUT=$2 && export GRID_RELEASE GRID_TIMEOUT && exec timeout -k 5 "$2" sh "$1"
 	) <"${4:-/dev/null}" >&4 2>&1 4>&- 5>&- 6>&-
 	status=$?
 	printf "\n%s\n" "$end_marker" >&4

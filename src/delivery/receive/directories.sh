@@ -124,7 +124,7 @@ merge_release() {
 # Whether the selected directory of the returning release must stay, or saves a build.
 is_reusable() {
 	find_pinned
-	[ -z "$pinned" ] && ! is_live "$directory" && ! is_twin "$releases/$new" || return 0
+	[ -z "$pinned" ] && ! is_live "$directory" && ! is_in_use && ! is_twin "$releases/$new" || return 0
 	[ "$first_line" = previous ] && ! has "$kept_services" "$svc"
 }
 # Brings an earlier directory of $svc back to the delivered state.

@@ -125,6 +125,8 @@ copy_into_place() {
 install_file() {
 	heartbeat install
 	! is_directory "$file_path" || fail install "$file_service" "$file_path is a directory" obstructed || return
+	# Any reload of systemd would make a running timer catch up with its new schedule. The service's apply starts it.
+	case $file_path in /etc/systemd/system/grid.*.timer) [ ! -f "$file_path" ] || systemctl stop "${file_path##*/}" ;; esac
 	name_temporary "$file_path"
 	error=$(copy_into_place "$1" 2>&1) && return
 	rm -f -- "$temporary"

@@ -36,7 +36,7 @@ is_locked() {
 claim_lock() { say "$2" >"$root/lock/new.$$" && ln "$root/lock/new.$$" "$root/lock/$1"; }
 # A step that fails is repeated in a subshell, to capture its error.
 acquire_lock() {
-	local identity deadline number
+	local identity deadline number is_announced=""
 	[ -d "$root/lock" ] && [ -d "$releases" ] || error=$(mkdir -p "$root/lock" "$releases" 2>&1) || unusable_root "$error"
 	read_boot_id
 	read_start_time $$
@@ -47,6 +47,8 @@ acquire_lock() {
 		if is_locked; then
 			read_clock
 			[ "$now" -lt "$deadline" ] || die lock - "locked by process $holder_pid: $holder" locked
+			[ "$is_announced" ] || announce lock - "$request_lock_wait"
+			is_announced=1
 			short_sleep 0.2
 			continue
 		fi

@@ -1,6 +1,6 @@
 # Prepares a release while the current one keeps serving. Apart from closing accounts, a failure changes no service.
 
-closed_early=""
+closed_early="" is_slow=""
 
 prepare() {
 	select_previous_release
@@ -83,25 +83,33 @@ close_accounts_early() {
 	fi
 }
 
-# Sets $script_timeout for script $1.
-read_script_timeout() {
-	read_line "$1.timeout"
-	script_timeout=${first_line:-1800}
+# Runs step $1 with script $2, which has its timeout beside it, in directory $3.
+run_slow_step() {
+	read_line "$2.timeout"
+	is_slow=1
+	run_step "$1" "$2" "${first_line:-1800}" "$3"
 }
-# Runs `setup` unless the same script has succeeded on this machine.
+# Whether the results of `setup` still exist for $svc, whose commands are in release directory $1.
+meets_requirements() {
+	[ -f "$1/commands/$svc/require" ] || return 0
+	announce require "$svc" "$svc_apply_timeout"
+	run_script "$1/commands/$svc/require" "$svc_apply_timeout" / && return
+	[ "$run_code" != exit-3 ] || return 1
+	[ "$run_code" != exit-2 ] || report_repair "$svc: its server was stopped or disabled"
+}
+# Runs `setup` unless the same script has succeeded on this machine, and its results exist.
 set_up_service() {
-	local script="$staging/commands/$svc/setup" hash script_timeout="" workdir="$staging/services/$svc"
+	local script="$staging/commands/$svc/setup" hash workdir="$staging/services/$svc"
 	[ -f "$script" ] || return 0
 	hash=$(sha256sum <"$script")
 	read_line "$root/setup/$svc"
-	[ "$first_line" != "$hash" ] || return 0
+	[ "$first_line" != "$hash" ] || { [ "$changes" ] && ! meets_requirements "$staging"; } || return 0
 	# Root must not run in files that the service's user could have written, so they are all received again.
 	if [ -f "$staging/commands/$svc/user" ]; then
 		[ "$transfer" = all ] || return 1
 		! has "$kept_services" "$svc" || workdir=$staging/swap/services/$svc
 	fi
-	read_script_timeout "$script"
-	run_step setup "$script" "$script_timeout" "$workdir" || return 1
+	run_slow_step setup "$script" "$workdir" || return 1
 	{ make_private "$root/setup" && write_durably "$root/setup/$svc" "$hash"; } 2>&6 || read_error || write_failed "the record of setup"
 }
 
@@ -126,16 +134,15 @@ link_reused_directory() {
 
 # Runs `build` once per directory.
 build_service() {
-	local script="$releases/$new/commands/$svc/build" script_timeout="" path status=0
+	local script="$releases/$new/commands/$svc/build" path status=0
 	[ -f "$script" ] && locate_directory "$releases/$new" && [ ! -s "$record.built" ] || return 0
 	read_user "$releases/$new"
 	GRID_CACHE=$root/cache/$svc
 	[ -z "$user" ] || [ ! -d "$GRID_CACHE" ] || [ "$(stat -c %U "$GRID_CACHE")" = "$user" ] || rm -rf "$GRID_CACHE"
 	{ mkdir -p "$GRID_CACHE" && { [ -z "$user" ] || chown_to_user "$GRID_CACHE"; }; } 2>&6 || read_error ||
 		fail build "$svc" "failed to create the cache directory: $error" root-io || return
-	read_script_timeout "$script"
 	export GRID_CACHE
-	run_step build "$script" "$script_timeout" "$directory" || status=1
+	run_slow_step build "$script" "$directory" || status=1
 	unset GRID_CACHE
 	[ $status = 0 ] || return 1
 	each_persistent "$releases/$new" link_path 2>&6 || read_error || fail_persist || return
@@ -161,7 +168,12 @@ migrate_service() {
 	local migration
 	#@ tested
 	for migration in $request_migrations; do
-		[ "${migration%:*}" != "$svc" ] || { own_data "$new" && run_incoming migrate "${migration#*:}" && note "ran the migration of $svc"; } || return 1
+		[ "${migration%:*}" = "$svc" ] || continue
+		# A controller that was cancelled during a build has closed this output.
+		[ -z "$is_slow" ] || say "step migrate $svc 20" || fail switch - "the controller has disconnected" || return
+		is_slow=1
+		own_data "$new" && run_incoming migrate "${migration#*:}" || return 1
+		note "ran the migration of $svc" || :
 	done
 }
 
@@ -184,8 +196,9 @@ print_disturbed() {
 		has_service "$new_services" "$svc" || printf " %s" "$svc"
 	done
 }
-# Lets the controller act before services are disturbed, if it asked to.
+# Lets the controller act before services are disturbed, if it asked to. After a slow step it may have been cancelled.
 await_controller() {
+	[ -z "$is_slow" ] || [ "$request_pause" != 0 ] || [ "$new" = "$current" ] || request_pause=60
 	[ "$request_pause" != 0 ] || return 0
 	discard_early_archive
 	say "prepared$(print_disturbed)"

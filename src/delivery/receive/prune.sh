@@ -24,10 +24,20 @@ select_sums() {
 	[ -f "$sums" ] || sums=${directory%/services/*}/sums
 	[ ! "$directory" -ef "$releases/$replaced/services/$svc" ] || sums=$releases/$replaced/sums
 }
+# Whether a job, which holds its directory open, still runs in the selected directory.
+is_in_use() {
+	local pid
+	[ -f "$releases/$current/commands/$svc/stop" ] || return 1
+	for pid in $(systemctl show --value --property MainPID "grid.*.$svc.*.service"); do
+		[ "/proc/$pid/fd/9" -ef "$directory" ] || [ "/proc/$pid/cwd" -ef "$directory" ] && return
+	done
+	return 1
+}
 # Deletes the selected directory, after setting aside the files written in it.
 delete_directory() {
 	local sums suffix
 	if is_directory "$directory"; then
+		! is_in_use || { remove_stale_secrets; return 0; }
 		read_line "$record.state"
 		select_sums
 		[ "$first_line" = new ] || set_aside_written "$sums" || return 1

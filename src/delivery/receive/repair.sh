@@ -7,7 +7,7 @@ repair_release() {
 	[ "${1-}" = verified ] || repair_files || return 1
 	select_new "$current"
 	select_old "$current"
-	each_new_service build_service && repair_installed_files && each_new_service repair_service && store_token || return 1
+	each_new_service repair_setup && each_new_service build_service && repair_installed_files && each_new_service repair_service && store_token || return 1
 	[ -z "$applies_all" ] || mark_applied
 }
 repair_files() {
@@ -23,6 +23,14 @@ repair_files() {
 	each_new_service restore_directory
 	find_drift "$releases/$current" "$staging"
 	await_controller && replace_drifted_files
+}
+# Runs `setup` again, in newly received files, if a package or the user is missing.
+repair_setup() {
+	meets_requirements "$releases/$current" && return
+	report_repair "$svc: a package or its user was missing"
+	drifted_services="$drifted_services $svc"
+	[ "$transfer" = all ] || receive_archive all || return 1
+	run_slow_step setup "$releases/$current/commands/$svc/setup" "$staging/services/$svc"
 }
 # Recreates the directory of $svc if it was deleted, and the links to its data.
 restore_directory() {

@@ -32,8 +32,11 @@ apply_service() {
 		#@ apply
 		run_step apply "$releases/$1/commands/$svc/apply" "$svc_apply_timeout" "$workdir" || status=1
 		#@ applied
+		[ $status != 0 ] || release_units "$other" "$1" || status=1
 		[ ! -f "$releases/$1/commands/$svc/persist" ] || ! locate_directory "$releases/$1" ||
 			each_persistent "$releases/$1" link_directory_path 2>&6 || read_error || fail_persist || status=1
+	else
+		release_units "$other" "$1" || status=1
 	fi
 	[ -z "$is_unused" ] || { locate_directory "$releases/$1" && record_deployed_state; }
 	return $status
@@ -43,6 +46,17 @@ stop_processes() {
 	[ -f "$releases/$1/commands/$svc/stop" ] && [ ! -f "$releases/$2/commands/$svc/stop" ] || return 0
 	select_workdir "$2" active
 	run_step apply "$releases/$1/commands/$svc/stop" "$svc_remove_timeout" "$workdir"
+}
+# Reloads the `units` that release $1 has and release $2 lacks, now that their files have left.
+release_units() {
+	local GRID_UNITS
+	[ -f "$releases/$1/commands/$svc/release" ] || return 0
+	read_line "$releases/$2/commands/$svc/units"
+	GRID_UNITS=$first_line
+	read_line "$releases/$1/commands/$svc/units"
+	[ "$first_line" != "$GRID_UNITS" ] || return 0
+	export GRID_UNITS
+	run_step release "$releases/$1/commands/$svc/release" "$svc_remove_timeout" /
 }
 # Runs the check until it passes or times out.
 passes_check() {
@@ -125,10 +139,10 @@ remove_service() {
 		#@ remove
 		run_step remove "$releases/$1/commands/$svc/remove" "$svc_remove_timeout" "$workdir" || ignore_if_forgotten "its remove command" || return 1
 		#@ removed
-	elif has_step a; then
+	elif has_step a && [ ! -f "$releases/$1/commands/$svc/release" ]; then
 		note "$svc has no remove command: its processes may still be running"
 	fi
-	uninstall_files "$2" "$3" "S$tab$svc$tab"
+	uninstall_files "$2" "$3" "S$tab$svc$tab" && { release_units "$1" - || ignore_if_forgotten "reloading its units"; }
 }
 # Ignores the failure of step $1 for a forgotten service.
 ignore_if_forgotten() {

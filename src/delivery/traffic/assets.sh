@@ -16,7 +16,7 @@ nl="
 write_list() {
 	[ ! -f $list ] || return 0
 	for directory; do
-		[ ! -d "./$directory" ] || find -L "./$directory" -type f ! -path "*$nl*" ! -path '*\\*'
+		[ ! -d "./$directory" ] || find -L "./$directory" -type f ! -path "*$nl*" ! -path '*\\*' ! -name '.sprockets-manifest-*'
 	done | LC_ALL=C sort -u >"$scratch" && mv "$scratch" $list
 }
 # Writes the listed files to the archive $1. BusyBox's tar may be unable to read a list.
@@ -27,12 +27,15 @@ archive() (
 	# shellcheck disable=SC2046 # one name per line
 	exec tar -chf "$1" $(cat $list)
 )
+# Sprockets reads the first manifest that it finds, whatever the random part of its name.
+is_manifest() { case $1 in .sprockets-manifest-* | manifest-????????????????????????????????.json) ;; *) return 1 ;; esac }
 # Moves the regular files of $scratch into the asset directories. No file is replaced, and none is seen half written.
 merge() {
 	chmod -R u-s,g-s "$scratch" || return
 	(cd "$scratch" && find . -type f ! -path "*$nl*") | while IFS= read -r file; do
 		for directory; do
 			case $file in "./$directory"/*) ;; *) continue ;; esac
+			! is_manifest "${file##*/}" || continue
 			[ -e "$file" ] || [ -L "$file" ] || { mkdir -p "${file%/*}" && mv "$scratch/$file" "$file"; } || exit
 		done
 	done

@@ -47,8 +47,7 @@ pub(crate) enum BalancerAction {
     Enable,
     BeforeReload,
     AfterReload,
-    /// Runs on the member itself, with this timeout.
-    Check(Duration),
+    Health,
 }
 
 impl BalancerAction {
@@ -60,7 +59,7 @@ impl BalancerAction {
             Self::Enable => "enable",
             Self::BeforeReload => "before-reload",
             Self::AfterReload => "after-reload",
-            Self::Check(_) => "check",
+            Self::Health => "health",
         }
     }
 }
@@ -85,17 +84,15 @@ impl Member<'_> {
         let (name, address) = (self.machine.node.name.as_str(), self.machine.node.host());
         let (via, service) = (self.drain.via.as_str(), self.service.as_str());
         let limit = self.drain.timeout_seconds.to_string();
-        let on_machine = |timeout| {
-            Some(Invocation::new(
-                MACHINE,
-                &[action.word(), service, &limit],
-                timeout,
-            ))
-        };
         let command = match (&self.drain.method, action) {
-            (_, BalancerAction::Check(timeout)) => return on_machine(timeout),
             (DrainMethod::Haproxy { .. }, _) => return haproxy(self.drain, action, name, address),
-            (_, BalancerAction::Wait) => return on_machine(time_limit(self.drain)),
+            (_, BalancerAction::Wait) => {
+                return Some(Invocation::new(
+                    MACHINE,
+                    &[service, &limit],
+                    time_limit(self.drain),
+                ));
+            }
             (DrainMethod::Commands { disable, .. }, BalancerAction::Disable) => disable,
             (DrainMethod::Commands { enable, .. }, _) => enable,
         };
@@ -181,11 +178,5 @@ impl TrafficControl {
     pub fn after_reload(&self, drain: &Drain, balancer: &Target) {
         let operation = Operation::Backend(BalancerAction::AfterReload, drain);
         self.run(std::slice::from_ref(balancer), operation, |_| ());
-    }
-
-    /// Runs the check of the member's current release.
-    pub fn check(&self, member: Member<'_>, timeout: Duration) -> Result<(), String> {
-        let operation = Operation::Member(BalancerAction::Check(timeout), member);
-        self.run_on(member.machine, operation).map(drop)
     }
 }

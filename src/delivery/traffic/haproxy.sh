@@ -1,15 +1,16 @@
 # shellcheck shell=sh disable=SC2016
-# Controls one backend through HAProxy's admin socket: ACTION PROXY BACKEND NODE ADDRESS TIMEOUT
+# Controls backends through HAProxy's admin socket: ACTION PROXY BACKENDS NODE ADDRESS TIMEOUT
+# For the action `health`, NODE is a list of NAME=ADDRESS.
 #
 # A file in $marks records that grid drained a server, so that an operator's drain or maintenance is never ended.
-# The fields of `show servers state`: 4 name, 5 address, 6 health, 7 admin flags, 8 weight, 14 check flags, 18 host name,
+# The fields of `show servers state`: 4 name, 5 address, 6 health, 7 admin flags, 8 weight, 14 check flags, 15 agent flags, 18 host name,
 # 19 port.
 set -u
-action=$1 proxy=$2 backend=$3 node=$4 address=$5 limit=$6
-marks=${GRID_RELEASE%/current}/drained/haproxy/$backend
-reloading=${marks%/*}/.$backend.pid
+action=$1 proxy=$2 declared=$3 node=$4 address=$5 limit=$6
+all_marks=${GRID_RELEASE%/current}/drained/haproxy
+reloading=$all_marks/.${declared%% *}.pid
 end=$(($(date +%s) + limit))
-# The admin flag 1 is a forced maintenance, 8 a forced drain.
+# The admin flag 1 is a forced maintenance, 4 one from the configuration, and 8 a forced drain.
 predicates='function drained() { return int($7 / 8) % 2 } function forced() { return $7 % 2 || drained() }
 	function healthy() { return $6 == 1 || $6 == 2 } function active() { return healthy() && $7 % 4 == 0 && $7 % 64 < 8 && $8 > 0 }'
 
@@ -74,6 +75,33 @@ find_own() {
 	own=$(select_servers '$4 == name' "$node")
 	[ "$own" ] || own=$(select_servers '$5 == name || $18 == name' "$address")
 }
+select_backend() {
+	backend=$1 marks=$all_marks/$1
+	read_servers
+	find_own
+	# In a backend that is not declared, the machine may have servers of other services.
+	case " $declared " in *" $1 "*) return ;; esac
+	own=$(printf '%s\n' "$servers" | awk -v targets="$targets" 'index(targets, " " $5 ":" $19 " ") { print $4 }')
+}
+# Sets $backends to the declared ones, and to those that have one of their servers under another name.
+find_backends() {
+	targets=" "
+	for name in $declared; do
+		select_backend "$name"
+		targets=$targets$(printf '%s\n' "$servers" | awk -v own=" $(echo "$own" | tr '\n' ' ')" -v node="$node" \
+			'(node == "" || index(own, " " $4 " ")) && $5 != "-" && $19 != 0 { printf "%s:%s ", $5, $19 }')
+	done
+	query "show servers state"
+	backends=$(printf '%s\n' "$answer" | awk -v targets="$targets" -v declared="$declared" '
+		BEGIN { print declared }
+		NF > 17 && $1 != "#" && index(targets, " " $5 ":" $19 " ") && !index(" " declared " ", " " $2 " ") && !seen[$2]++ { print $2 }')
+}
+# Sets $row to the statistics of server $1. A frontend may have the backend's name, so all proxies are listed.
+read_row() {
+	query "show stat -1 4 -1"
+	row=$(printf '%s\n' "$answer" | awk -F, -v backend="$backend" -v name="$1" '$1 == backend && $2 == name')
+	[ "$row" ] || fail "HAProxy has no statistics for $backend/$1"
+}
 read_pid() {
 	query "show info"
 	pid=$(printf '%s\n' "$answer" | sed -n 's/^Pid: //p')
@@ -94,7 +122,8 @@ old_workers() {
 # --- the state file
 
 # Brings the backend's forced states in the state file up to date. grid adds lines only while it has a drain or, with
-# $1, for a reload, because a line also restores a server's old port. A comment identifies the added lines.
+# $1, for a reload, because a line also restores a server's old port. A comment identifies the added lines. They end before
+# the fields that would restore old TLS and check settings, and leave out the servers that the configuration disables.
 save_state() {
 	read_servers
 	for mark in "$marks"/*; do [ ! -f "$mark" ] || server_is "${mark##*/}" 1 || rm -f "$mark"; done
@@ -109,7 +138,10 @@ save_state() {
 		!live { if ($1 == "#" && ($2 == "grid" || $2 == "be_id") || $1 ~ /^[0-9]+$/ && NF > 17) print; next }
 		!NF { next }
 		$4 in theirs { print (forced() || was_forced[$4] ? $0 : theirs[$4]); next }
-		forced() && adds { print "# grid", backend, $4; print }')
+		forced() && adds && int($7 / 4) % 2 == 0 {
+			print "# grid", backend, $4
+			for (field = 1; field <= 20; field++) printf "%s%s", $field, field < 20 ? " " : "\n"
+		}')
 	[ "$updated" != "$saved" ] || return 0
 	# The directory may belong to HAProxy's user, so no existing name is followed.
 	(umask 022 && set -C && rm -f "$state_file.grid" && printf '%s\n' "$updated" >"$state_file.grid" && mv -T "$state_file.grid" "$state_file") ||
@@ -128,45 +160,69 @@ correct_ports() {
 		host=$(printf '%s\n' "$servers" | awk -v name="$server" -v port="$port" '$4 == name && $19 != port { print $5 }')
 		[ -z "$host" ] || query "set server $backend/$server addr $host port $port"
 	done
+	return 0
 }
 
 # --- the actions
 
-# A drain still admits requests that stick to the server. Marking it as down sends those elsewhere too.
+# A mark has a line for each further change that the return must undo.
+has_mark() { grep -qx "$2" "$marks/$1"; }
+drain_server() {
+	# An agent that answers "ready" would end the drain.
+	! server_is "$1" 'int($15 / 4) % 2' || { echo agent >>"$marks/$1" && order "disable agent $backend/$1"; }
+	order "set server $backend/$1 state drain"
+	[ "$(setting /shutdown-sessions/)" ] || stop_sticky_requests "$1"
+	read_servers
+	server_is "$1" 'forced()' || fail "HAProxy did not drain $backend/$1"
+}
+# A drain still admits requests that stick to the server. Marking it as down sends those elsewhere too. A server that tracks
+# another has no health of its own.
 stop_sticky_requests() {
-	[ "$(setting '$1 ~ /^(cookie|stick|use-server|persist)$/')" ] && [ -z "$(setting /shutdown-sessions/)" ] && server_is "$1" 'healthy()' || return 0
-	if server_is "$1" 'int($14 / 4) % 2'; then echo checked; else echo unchecked; fi >"$marks/$1"
-	query "disable health $backend/$1; set server $backend/$1 health down"
+	[ "$(setting '$1 ~ /^(cookie|stick|use-server|persist)$/')" ] && server_is "$1" 'healthy()' || return 0
+	read_row "$1"
+	if [ "$(printf '%s\n' "$row" | cut -d, -f32)" ]; then
+		echo maintenance >>"$marks/$1" && order "set server $backend/$1 state maint"
+	else
+		if server_is "$1" 'int($14 / 4) % 2'; then echo checked; else echo unchecked; fi >>"$marks/$1"
+		order "disable health $backend/$1; set server $backend/$1 health down"
+	fi
 }
 drain_servers() {
-	[ "$own" ] || { echo unlisted && return; }
+	[ "$own" ] || { [ "$backend" != "${declared%% *}" ] || echo unlisted; return; }
 	# A second server with the same address and port, such as a backup that tracks the first, is no alternative.
 	others=$(printf '%s\n' "$servers" | awk -v own=" $(printf '%s\n' "$own" | tr '\n' ' ')" "$predicates"'
 		{ target = $5 == "-" || $19 == 0 ? $4 : $5 " " $19 }
 		index(own, " " $4 " ") { is_own[target] = 1 }
 		NF && active() { is_active[target] = 1 }
 		END { for (target in is_active) if (!(target in is_own)) print target }')
-	[ "$others" ] || [ -z "$(select_servers 'active()')" ] || { echo last && return; }
+	[ "$others" ] || [ -z "$(select_servers 'active()')" ] || {
+		[ "$backend" != "${declared%% *}" ] || { echo last && exit; }
+		echo "note $backend has no other server, so it was not drained" && return
+	}
 	for server in $own; do
 		! server_is "$server" 'forced()' || continue
 		{ mkdir -p "$marks" && true >>"$marks/$server"; } || exit
-		order "set server $backend/$server state drain"
-		stop_sticky_requests "$server"
+		drain_server "$server"
 	done
 	save_state
-	[ "$state_file" ] || echo "note HAProxy would forget the drain on a reload: set \`server-state-file\` and \`load-server-state-from-file global\`"
+	[ "$state_file" ] || [ "$backend" != "${declared%% *}" ] || echo "note HAProxy would forget the drain on a reload: set \`server-state-file\` and \`load-server-state-from-file global\`"
 }
 await_requests() {
+	[ "$backend" = "${declared%% *}" ] || [ -d "$marks" ] || return 0
 	while :; do
 		open=0
 		for server in $own; do
 			# A reload may have lost the drain.
-			[ ! -f "$marks/$server" ] || ! server_is "$server" '!forced()' || order "set server $backend/$server state drain"
-			query "show stat $backend 4 -1"
-			open=$((open + $(printf '%s\n' "$answer" | awk -F, -v name="$server" '$2 == name { sum += $3 + $5 } END { print sum + 0 }')))
+			[ ! -f "$marks/$server" ] || ! server_is "$server" '!forced()' || drain_server "$server"
+			read_row "$server"
+			open=$((open + $(printf '%s\n' "$row" | awk -F, '{ print $3 + $5 }')))
 		done
 		read_pid
-		[ $open != 0 ] || [ "$(old_workers)" ] || return 0
+		[ $open != 0 ] || [ "$(old_workers)" ] || {
+			# With shutdown-sessions this had to wait for the open requests.
+			for server in $own; do [ ! -f "$marks/$server" ] || server_is "$server" '$7 % 2' || stop_sticky_requests "$server"; done
+			return 0
+		}
 		pause || break
 		read_servers
 	done
@@ -181,47 +237,84 @@ return_servers() {
 	correct_ports
 	for server in $own; do
 		[ -f "$marks/$server" ] || continue
-		! server_is "$server" 'drained()' || { order "set server $backend/$server state ready" && returned="$returned $server"; }
-		[ ! -s "$marks/$server" ] || query "set server $backend/$server health up"
-		[ "$(cat "$marks/$server")" != checked ] || query "enable health $backend/$server"
+		if server_is "$server" 'drained()' || has_mark "$server" maintenance; then
+			order "set server $backend/$server state ready"
+			returned="$returned $server"
+		fi
+		! has_mark "$server" '\(un\)*checked' || query "set server $backend/$server health up"
+		! has_mark "$server" checked || query "enable health $backend/$server"
+		! has_mark "$server" agent || query "enable agent $backend/$server"
 		rm -f "$marks/$server"
 	done
 	save_state
 	rmdir "$marks" 2>/dev/null
-	# The health check may have failed during the restart, and the next wave relies on this machine.
+	# The health check may have failed during the restart, and the next batch relies on this machine.
 	for server in $returned; do
+		! server_is "$server" 'forced()' || fail "$backend/$server is still drained"
 		until server_is "$server" 'healthy()'; do
 			pause || { echo "note $backend/$server is still down after $limit s" && break; }
 			read_servers
 		done
 	done
 }
-before_reload() {
-	read_pid
-	mkdir -p "${marks%/*}" && echo "$pid" >"$reloading" && save_state all
+# Prints "up", "exempt", "unchecked" or a cause. HAProxy itself counts a server as up before its first health check.
+server_health() {
+	read_row "$1"
+	printf '%s\n' "$row" | awk -F, '{ check = $37; sub(/^\* */, "", check) }
+		$18 ~ /^(MAINT|DRAIN|NOLB)/ && $18 !~ /resolution/ { print "exempt"; next }
+		$18 == "no check" { print "unchecked"; next }
+		$18 ~ /^UP/ && (check ~ /OKC?$/ || $32 != "") { print "up"; next }
+		check == "" || check == "INI" { print "HAProxy has not checked it"; next }
+		{ print "its health check fails (" check ($38 == "" ? "" : " " $38) ")" }'
 }
-# A reload command may return before the new process has read the state file.
-after_reload() {
+# Sets $cause unless the machine's servers are up.
+find_cause() {
+	cause=""
+	for server in $own; do
+		state=$(server_health "$server") || exit
+		target=$(printf '%s\n' "$servers" | awk -v name="$server" '$4 == name && $5 != "-" && $19 != 0 { print $5 "/" $19 }')
+		case $state in
+		up | exempt) ;;
+		unchecked) [ -z "$target" ] || ! installed bash || timeout 5 bash -c ': <>"/dev/tcp/$1"' connect "$target" 2>/dev/null ||
+			cause="$backend/$server is down: ${target%/*} accepts no connection on port ${target#*/}" ;;
+		*) cause="$backend/$server is down: $state" ;;
+		esac
+	done
+}
+report_health() {
+	for member in $members; do
+		node=${member%%=*} address=${member#*=}
+		while select_backend "$1" && find_cause && [ "$cause" ] && pause; do :; done
+		if [ "$cause" ]; then echo "down $node $cause"; elif [ "$own" ]; then echo "listed $node"; fi
+	done
+}
+# A reload command may return before the new process has started.
+await_reload() {
 	end=$(($(date +%s) + 5))
-	if [ "$state_file" ] && grep -q "^# grid $backend " "$state_file"; then
-		while read_pid && [ "$pid" = "$(cat "$reloading")" ] && pause; do :; done
-		read_servers
-		correct_ports
-	fi
-	rm -f "$reloading"
-	save_state
+	while read_pid && [ "$pid" = "$(cat "$reloading")" ] && pause; do :; done
 }
 
-[ "$action" != enable ] || [ -d "$marks" ] || exit 0
+[ "$action" != enable ] || [ "$(find "$all_marks" -mindepth 2 2>/dev/null)" ] || exit 0
 read_config
-[ "$action" != before-reload ] || [ -S "$socket" ] || exit 0
-read_servers
-find_own
 case $action in
-list) printf '%s\n' "$servers" | awk "$predicates"' NF && active() { print "up", $4, $5, $18 }' ;;
-disable) drain_servers ;;
-wait) await_requests ;;
-enable) return_servers ;;
-before-reload) before_reload ;;
-after-reload) after_reload ;;
+before-reload) [ -S "$socket" ] && read_pid && mkdir -p "$all_marks" && echo "$pid" >"$reloading" || exit 0 ;;
+after-reload) [ ! -f "$reloading" ] || await_reload ;;
+list) select_backend "${declared%% *}" && printf '%s\n' "$servers" | awk "$predicates"' NF && active() { print "up", $4, $5, $18 }' && exit ;;
+health)
+	members=$node
+	for name in $declared; do report_health "$name"; done
+	echo end && exit
+	;;
 esac
+find_backends
+for name in $backends; do
+	select_backend "$name"
+	case $action in
+	disable) drain_servers ;;
+	wait) await_requests ;;
+	enable) return_servers ;;
+	before-reload) save_state all ;;
+	after-reload) correct_ports && save_state ;;
+	esac
+done
+[ "$action" != after-reload ] || rm -f "$reloading"

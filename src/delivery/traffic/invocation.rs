@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::{Results, ScriptError};
-use crate::delivery::exec::{ExecEvent, ExecRequest, Input, InputEvent};
+use crate::delivery::exec::{ExecEvent, ExecJob, ExecRequest, Input, InputEvent};
 use crate::delivery::protocol::message::sanitize;
 use crate::delivery::{Couriers, FailedStep, Failure, Secrets, Target};
 use crate::types::shell::ShellScript;
@@ -38,46 +38,54 @@ impl Invocation {
         }
     }
 
-    pub fn run(
-        &self,
+    fn job(&self, target: &Target) -> io::Result<ExecJob> {
+        let command = Command::new(self.words.clone()).map_err(io::Error::other)?;
+        let request = ExecRequest {
+            command,
+            service: None,
+            timeout: self.timeout,
+        };
+        let input = self.input.clone().map(|text| TextInput {
+            text,
+            offset: Some(0),
+        });
+        Ok((
+            target.clone(),
+            request,
+            input.map(|input| Box::new(input) as _),
+        ))
+    }
+
+    /// Runs each target's invocation, if it has one.
+    pub fn run_all(
         couriers: &Couriers,
         targets: &[Target],
         secrets: &Secrets,
+        of: impl Fn(&Target) -> Option<Self>,
     ) -> Results<String> {
-        let job = |target: &Target| {
-            let input = self.input.clone().map(|text| TextInput {
-                text,
-                offset: Some(0),
-            });
-            (
-                target.clone(),
-                input.map(|input| Box::new(input) as Box<dyn Input>),
-            )
-        };
+        let all: BTreeMap<&NodeName, (&Target, Self)> = targets
+            .iter()
+            .filter_map(|target| Some((&target.node.name, (target, of(target)?))))
+            .collect();
         let (mut outputs, mut results) = (BTreeMap::<NodeName, String>::new(), Results::new());
-        let mut on_event = |node: NodeName, event: ExecEvent| match event {
-            ExecEvent::Output { line, .. } => {
+        let mut on_event = |node: NodeName, event: ExecEvent| match (event, all.get(&node)) {
+            (ExecEvent::Output { line, .. }, Some((_, invocation))) => {
                 let output = outputs.entry(node).or_default();
-                if output.len() <= self.max_output_bytes {
+                if output.len() <= invocation.max_output_bytes {
                     output.extend([&line, "\n"]);
                 }
             }
-            ExecEvent::Finished(result) => {
+            (ExecEvent::Finished(result), Some((_, invocation))) => {
                 let output = outputs.remove(&node).unwrap_or_default();
-                results.insert(node, self.conclude(secrets, result, output));
+                results.insert(node, invocation.conclude(secrets, result, output));
             }
+            (_, None) => {}
         };
-        let started = Command::new(self.words.clone())
-            .map_err(io::Error::other)
-            .and_then(|command| {
-                let request = ExecRequest {
-                    command,
-                    service: None,
-                    timeout: self.timeout,
-                };
-                couriers.exec_with_input(targets.iter().map(job).collect(), &request, &mut on_event)
-            });
-        match started {
+        let jobs: io::Result<_> = all
+            .values()
+            .map(|(target, invocation)| invocation.job(target))
+            .collect();
+        match jobs.and_then(|jobs| couriers.exec_each(jobs, &mut on_event)) {
             Ok(()) => results,
             Err(error) => {
                 ScriptError::on_all(targets, &format!("failed to start the script: {error}"))

@@ -1,6 +1,6 @@
 # shellcheck shell=sh
-# Runs on a drained machine: ACTION SERVICE TIMEOUT
-release=$GRID_RELEASE service=$2 limit=$3
+# Waits for the connections of a drained machine: SERVICE TIMEOUT
+release=$GRID_RELEASE service=$1 limit=$2
 
 # Counts the established connections to the TCP sockets of the service's `run`.
 count_connections() {
@@ -10,18 +10,8 @@ count_connections() {
 	cat /proc/net/tcp /proc/net/tcp6 2>/dev/null | grep -cE "^ *[0-9]+: [0-9A-F]+:($(printf '%04X|' $ports)none) [0-9A-F:]+ 01 "
 }
 
-case $1 in
-wait)
-	end=$(($(date +%s) + limit))
-	while open=$(count_connections); [ "$open" != 0 ]; do
-		[ "$(date +%s)" -lt $end ] || { echo "note $open connections were still open after $limit s" && break; }
-		sleep 0.2 2>/dev/null || sleep 1
-	done
-	;;
-check)
-	[ -f "$release/.applied" ] || { echo "its release is not fully active" && exit 1; }
-	[ -f "$release/commands/$service/check" ] || exit 0
-	GRID_RELEASE=$release/services/$service
-	cd "$GRID_RELEASE" && exec sh "$release/commands/$service/check"
-	;;
-esac
+end=$(($(date +%s) + limit))
+while open=$(count_connections); [ "$open" != 0 ]; do
+	[ "$(date +%s)" -lt $end ] || { echo "note $open connections were still open after $limit s" && break; }
+	sleep 0.2 2>/dev/null || sleep 1
+done

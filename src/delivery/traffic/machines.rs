@@ -4,6 +4,8 @@ use std::sync::Arc;
 
 use super::assets::{AssetAction, AssetDirectories};
 use super::balancer::{BalancerAction, Member, haproxy};
+use super::health::{BackendTest, HealthTest};
+use super::invocation::Invocation;
 use super::{Results, ScriptError};
 use crate::delivery::{
     ActivationHook, Answer, Couriers, DeliveryEvent, Dispatch, FailedStep, Outcome, QueryMode,
@@ -12,9 +14,9 @@ use crate::delivery::{
 use crate::mesh::Mesh;
 use crate::mesh::extensions::drain::Drain;
 use crate::types::NodeName;
+use std::time::Duration;
 
-const UNSUPPORTED: &str =
-    "`drain` and `assets` need `Dispatch::couriers`, which this dispatcher does not implement";
+const UNSUPPORTED: &str = "`drain`, `assets` and `soak` need `Dispatch::couriers`, which this dispatcher does not implement";
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Operation<'a> {
@@ -23,6 +25,21 @@ pub(crate) enum Operation<'a> {
     /// Concerns a whole backend.
     Backend(BalancerAction, &'a Drain),
     Assets(AssetAction<'a>, AssetDirectories<'a>),
+    MachineHealth(&'a HealthTest),
+    BackendHealth(&'a BackendTest),
+}
+
+impl Operation<'_> {
+    /// The output of a success.
+    pub fn assumed_output(self) -> String {
+        let members = match self {
+            Self::BackendHealth(test) => test.members.as_slice(),
+            _ => &[],
+        };
+        members.iter().fold("end\n".to_owned(), |text, member| {
+            format!("{text}listed {}\n", member.node.name)
+        })
+    }
 }
 
 type OnEvent<'a> = &'a mut dyn FnMut(&NodeName, DeliveryEvent);
@@ -44,6 +61,16 @@ pub(crate) trait Machines: std::fmt::Debug + Send + Sync {
         targets: &[Target],
         secrets: &Secrets,
     ) -> Results<String>;
+
+    /// Lets time pass for the machines.
+    fn sleep(&self, time: Duration) {
+        std::thread::sleep(time);
+    }
+
+    /// Whether [`Self::run`] can test health. Without that, only the checks of a send count.
+    fn tests_health(&self) -> bool {
+        true
+    }
 
     /// The caller's own hook, which a push's hook must call.
     fn activation_hook(&self) -> Option<Arc<dyn ActivationHook>> {
@@ -75,7 +102,10 @@ pub(crate) fn machines_of(
             is_dry_run |= matches!(event, DeliveryEvent::Answered(Answer::KeptBack))
         });
     }
-    Arc::new(PlainDispatch { is_dry_run })
+    Arc::new(PlainDispatch {
+        is_dry_run,
+        needs_operations,
+    })
 }
 
 impl Machines for Couriers {
@@ -102,13 +132,12 @@ impl Machines for Couriers {
         targets: &[Target],
         secrets: &Secrets,
     ) -> Results<String> {
-        let invocation = match operation {
+        Invocation::run_all(self, targets, secrets, |target| match operation {
             Operation::Member(action, member) => member.invocation(action),
             Operation::Backend(action, drain) => haproxy(drain, action, "", ""),
             Operation::Assets(action, directories) => Some(directories.invocation(action)),
-        };
-        invocation.map_or_else(Results::new, |invocation| {
-            invocation.run(self, targets, secrets)
+            Operation::MachineHealth(test) => test.invocation(target),
+            Operation::BackendHealth(test) => test.invocation(),
         })
     }
 
@@ -121,6 +150,7 @@ impl Machines for Couriers {
 #[derive(Debug)]
 struct PlainDispatch {
     is_dry_run: bool,
+    needs_operations: bool,
 }
 
 impl Machines for PlainDispatch {
@@ -148,9 +178,15 @@ impl Machines for PlainDispatch {
             Operation::Backend(..) => Results::new(),
             _ if self.is_dry_run => targets
                 .iter()
-                .map(|target| (target.node.name.clone(), Ok(String::new())))
+                .map(|target| (target.node.name.clone(), Ok(operation.assumed_output())))
                 .collect(),
             _ => ScriptError::on_all(targets, UNSUPPORTED),
         }
+    }
+
+    fn sleep(&self, _: Duration) {}
+
+    fn tests_health(&self) -> bool {
+        self.needs_operations
     }
 }

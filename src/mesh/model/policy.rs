@@ -19,6 +19,8 @@ pub struct DeployPolicy {
     pub migrate: Option<Command>,
     /// The timeout of `migrate`.
     pub migrate_timeout: Duration,
+    /// How long each wave is watched.
+    pub(crate) soak: Option<Duration>,
 }
 
 impl Default for DeployPolicy {
@@ -26,6 +28,7 @@ impl Default for DeployPolicy {
         Self {
             waves: Vec::new(),
             migrate: None,
+            soak: None,
             migrate_timeout: Duration::from_secs(600),
         }
     }

@@ -125,6 +125,7 @@ fn draft<'a>(
     if let Some(raw) = read::<raw::Service>(table, problems) {
         draft.policy = policy(&raw, problems);
         draft.extensions = extensions::service(&raw, problems);
+        draft.service.apply = extensions::application::apply(&raw);
         if let (Some(_), Some(nodes)) = (&raw.node, &raw.nodes) {
             problems.push(Problem::new(
                 nodes.span,
@@ -140,7 +141,7 @@ fn draft<'a>(
         service.owner = raw.owner.map(|owner| owner.0).or(user);
         listen = raw.listen;
         service.test = raw.test;
-        service.apply = raw.apply;
+
         service.check = match raw.check {
             Some(OrTable::Short(command)) => Some(command),
             _ => None,
@@ -173,6 +174,7 @@ fn draft<'a>(
         );
         (draft.service.files, draft.files) = files.into_iter().unzip();
     }
+    draft.extensions.setup.server_units = extensions::setup::server_units(&draft);
     draft.extensions.setup.listener =
         extensions::setup::listener(&draft, listen.as_ref(), problems);
     draft
@@ -184,6 +186,7 @@ fn policy(raw: &raw::Service, problems: &mut Vec<Problem>) -> Option<DeployPolic
         ..DeployPolicy::default()
     };
     if let Some(rollout) = &raw.rollout {
+        policy.soak = rollout.soak.as_ref().map(|limit| limit.0);
         policy.waves = rollout.waves.value.iter().map(|wave| wave.0).collect();
         // An invalid size has been reported and dropped.
         let span = rollout.waves.span;

@@ -92,6 +92,14 @@ text!(
     { "type": "string", "pattern": "^([0-9]{1,4}[hms])+$" }
 );
 text!(
+    /// The timeout of a scheduled run.
+    JobLimit(Duration),
+    "a duration in quotes, like \"30m\" or \"2h\"",
+    deserialize_str,
+    job_limit,
+    { "type": "string", "pattern": "^([0-9]{1,4}[hms])+$" }
+);
+text!(
     /// Permission bits.
     Mode(FileMode),
     "octal digits in quotes, like \"0640\"",
@@ -331,6 +339,12 @@ fn limit(text: &str) -> Result<Duration, String> {
     Some(limit)
         .filter(|limit| (1..=MAX_TIMEOUT).contains(&limit.as_secs()))
         .ok_or_else(|| "a timeout must be between \"1s\" and \"60m\"".into())
+}
+
+fn job_limit(text: &str) -> Result<Duration, String> {
+    let limit = crate::types::duration::parse(text)
+        .filter(|limit| (1..=7 * 24 * 3600).contains(&limit.as_secs()));
+    limit.ok_or_else(|| "expected a duration from \"1s\" to \"168h\"".into())
 }
 
 fn mode(text: &str) -> Result<FileMode, String> {

@@ -23,6 +23,9 @@ impl Planner<'_> {
         let (mut serving, mut unlisted) = (Serving::new(), BTreeMap::new());
         for send in &mut batch.sends {
             send.tasks = self.tasks(send);
+            if !batch.deferred.contains_key(send.node()) {
+                send.soaks = self.soaks_after(send);
+            }
             for (name, task) in &send.tasks.drains {
                 if !serving.contains_key(name) {
                     serving.insert(name.clone(), self.serving(name));

@@ -3,6 +3,7 @@
 //! A round's machines are fixed when it opens. They go in batches, each planned from the state that the last one left.
 
 mod batches;
+mod health;
 mod schedule;
 mod steps;
 mod traffic;
@@ -11,8 +12,8 @@ mod verification;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-pub(super) use self::steps::Step;
 pub(crate) use self::steps::{AssetTask, Batch, Deferral, DrainTask, Omission, Send, Tasks};
+pub(super) use self::steps::{Step, Watch};
 use super::behind::evaluate;
 use super::cached_state::CachedState;
 use super::progress::{Progress, Round};
@@ -38,6 +39,7 @@ pub(super) struct Planner<'a> {
     pub state: &'a CachedState,
     pub progress: &'a Progress,
     pub gate: &'a Gate,
+    pub tests_health: bool,
 }
 
 impl Planner<'_> {
@@ -94,7 +96,11 @@ impl Planner<'_> {
                     awaited,
                 )
             }
-            None => self.verification().unwrap_or(Step::Finish(pending)),
+            None => (self
+                .last_soak()
+                .or_else(|| self.verification())
+                .or_else(|| self.final_test()))
+            .unwrap_or(Step::Finish(pending)),
         }
     }
 
@@ -189,9 +195,9 @@ impl Planner<'_> {
             ..Batch::default()
         };
         let world = self.world();
-        let nodes = pending
-            .iter()
-            .filter(|node| !batch.deferred.contains_key(*node));
+        let nodes = pending.iter().filter(|node| {
+            !batch.deferred.contains_key(*node) && !self.progress.failed.contains_key(*node)
+        });
         for node in Vec::from_iter(nodes) {
             self.add_send(&world, node, &mut batch);
         }
@@ -202,7 +208,44 @@ impl Planner<'_> {
                 false => batch.omitted.push((send.node().clone(), Omission::Skipped)),
             }
         }
-        self.divide(batch)
+        let mut gates = self.gates();
+        gates.retain(|gate| self.defer_wave(&gate.service, &mut batch));
+        match gates.pop().filter(|_| batch.sends.is_empty()) {
+            Some(gate) => Step::Watch(gate),
+            None => self.divide(batch),
+        }
+    }
+
+    /// Defers the sends in the open wave of `name`, and returns whether there were any. A machine that closes an account
+    /// cannot wait, so it goes without the wave's change.
+    fn defer_wave(&self, name: &ServiceName, batch: &mut Batch) -> bool {
+        let schedule = &self.state.schedule;
+        let wave = Vec::from_iter(
+            batch
+                .sends
+                .extract_if(.., |send| schedule.has_wave(name, send.node())),
+        );
+        for send in &wave {
+            batch
+                .deferred
+                .insert(send.node().clone(), Deferral::AfterHealthTest(name.clone()));
+            if send.closes_account()
+                && !self.progress.sent.contains(send.node())
+                && self
+                    .state
+                    .fleet
+                    .get(send.node())
+                    .is_some_and(|machine| machine.holds_composed(name).is_some())
+            {
+                let closed = schedule.without_waves();
+                self.add_send(
+                    &self.state.world(self.mesh).with_schedule(&closed),
+                    send.node(),
+                    batch,
+                );
+            }
+        }
+        !wave.is_empty()
     }
 
     /// Composes `node`, and adds its send to `batch` if it needs one.
@@ -245,6 +288,7 @@ impl Planner<'_> {
             waits: outline.waits,
             revoked: outline.revoked,
             tasks: Tasks::default(),
+            soaks: Vec::new(),
         });
     }
 }

@@ -6,13 +6,16 @@ use std::sync::Arc;
 use crate::compose::ComposeError;
 use crate::compose::rules::services::Wait;
 use crate::delivery::Target;
+use crate::delivery::traffic::health::HealthTest;
 use crate::mesh::extensions::drain::Drain;
 use crate::provision::ProvisionId;
 use crate::push::behind::Reason;
+use crate::push::health::Subjects;
 use crate::push::progress::Round;
 use crate::state::Release;
 use crate::state::bundle::Bundle;
 use crate::types::{NodeName, ReleasePath, ServiceName};
+use std::time::Duration;
 
 pub(in crate::push) enum Step {
     /// Opens a round, in which consumers wait for these providers.
@@ -23,8 +26,20 @@ pub(in crate::push) enum Step {
     /// Tries again to return the machines that a balancer failed to take back.
     RetryReturns,
     Send(Batch),
+    Watch(Watch),
+    FinalTest(Subjects, HealthTest),
     /// Ends the push, which leaves these machines behind for lack of rounds.
     Finish(BTreeSet<NodeName>),
+}
+
+/// The test of a service's earlier waves.
+pub(in crate::push) struct Watch {
+    pub service: ServiceName,
+    pub nodes: BTreeSet<NodeName>,
+    /// Those of the machines that have a new version. The others were only restarted.
+    pub on_trial: BTreeSet<NodeName>,
+    pub soak: Option<Duration>,
+    pub test: HealthTest,
 }
 
 /// The sends that run at the same time, and the reason that each other machine is left out.
@@ -53,6 +68,8 @@ pub(crate) struct Send {
     pub waits: BTreeMap<ServiceName, Wait>,
     pub revoked: BTreeSet<ServiceName>,
     pub tasks: Tasks,
+    /// The soaks that follow, in seconds.
+    pub soaks: Vec<(ServiceName, u64)>,
 }
 
 impl Batch {
@@ -69,6 +86,24 @@ impl Send {
     pub fn node(&self) -> &NodeName {
         &self.target.node.name
     }
+
+    /// Whether the send removes an account from a grant list, or replaces a closed one.
+    pub fn closes_account(&self) -> bool {
+        let mut held = self.base.iter().flat_map(|base| &base.services);
+        !self.bundle.shut_out.is_empty()
+            || held.any(|(name, old)| {
+                let new = self
+                    .bundle
+                    .manifest
+                    .services
+                    .get(name)
+                    .and_then(|new| new.grants.as_ref());
+                old.grants
+                    .as_ref()
+                    .zip(new)
+                    .is_some_and(|(old, new)| !old.is_subset(new))
+            })
+    }
 }
 
 /// The reason that a machine goes later.
@@ -83,6 +118,8 @@ pub(crate) enum Deferral {
     AfterBalancer,
     /// Another machine is drained first, while the balancers still list the machines that leave.
     AfterDrain,
+    /// The earlier waves of this service are tested first.
+    AfterHealthTest(ServiceName),
     /// The machine's providers are verified first.
     AfterProviders,
 }

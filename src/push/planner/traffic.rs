@@ -16,10 +16,11 @@ impl Planner<'_> {
             let drains = self.state.deployments.drains.get(*node);
             let open = drains.and_then(|drains| drains.get(service));
             let mut balancers = open.into_iter().flat_map(|open| &open.balancers);
-            let is_lost = matches!(
-                self.progress.failed.get(*node),
-                Some(Problem::NotReached(_) | Problem::Unsettled(_) | Problem::Uncertain(_))
-            );
+            let is_lost = self
+                .progress
+                .failed
+                .get(*node)
+                .is_some_and(Problem::is_lost);
             let host = self.mesh.nodes.get(*node).map_or("", |node| node.host());
             let mut answers = self
                 .progress

@@ -1,9 +1,9 @@
 //! Stores drains, and returns machines to their balancers.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use super::hook::{BatchHook, SendLog};
+use crate::delivery::traffic::health::HealthTest;
 use crate::delivery::traffic::{Member, TrafficControl};
 use crate::delivery::{FailedStep, Outcome, SendRequest, Target, failure};
 use crate::push::Problem;
@@ -11,6 +11,7 @@ use crate::push::run::Run;
 use crate::state::drains::{OpenDrain, OpenDrains};
 use crate::store::StoreError;
 use crate::types::{NodeName, ServiceName};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 fn find(drains: &OpenDrains, node: &NodeName, service: &ServiceName) -> Option<OpenDrain> {
@@ -162,13 +163,17 @@ impl Run<'_> {
         if crate::compose::is_uncertain(self.mesh, &self.state.fleet, node) {
             return Err("the machine's state is unknown".to_owned());
         }
-        let member = Member {
-            service,
-            machine: &machine,
-            drain: &open.drain,
-        };
-        (control.check(member, Duration::from_secs(held.limits.check)))
-            .map_err(|cause| format!("its check failed: {cause}"))?;
+        let mut test = HealthTest::default();
+        test.machines.insert(
+            node.clone(),
+            (
+                machine,
+                BTreeMap::from([(service.clone(), held.limits.check)]),
+            ),
+        );
+        if let Some((_, found)) = control.test_health(&test).pop_first() {
+            return Err(format!("its check failed: {}", found.cause));
+        }
         self.enable(control, node, service, open)?;
         if open.balancers.is_empty() {
             let note = format!("{node}: returned {service} to {}", open.drain.via);

@@ -6,7 +6,7 @@ mod assets;
 mod drains;
 mod hook;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 pub(super) use self::assets::AssetExchanges;
@@ -14,7 +14,6 @@ pub(super) use self::hook::BatchHook;
 use super::planner::Send;
 use super::run::Run;
 use crate::delivery::traffic::TrafficControl;
-use crate::types::ServiceName;
 
 impl Run<'_> {
     /// Takes the tasks of `sends`. `None` if no service has any.
@@ -33,17 +32,8 @@ impl Run<'_> {
     }
 
     pub(super) fn traffic_control(&self) -> TrafficControl {
-        let mut involved: BTreeSet<&ServiceName> = BTreeSet::new();
-        for (name, service) in &self.extensions.services {
-            involved.extend(service.drain.iter().flat_map(|drain| [name, &drain.via]));
-        }
-        for (name, open) in self.state.deployments.drains.values().flatten() {
-            involved.extend([name, &open.drain.via]);
-        }
         let sent = self.state.fleet.values().flat_map(|machine| &machine.sent);
         let manifests = sent.map(|sent| &**sent.manifest);
-        let manifests = manifests
-            .filter(|manifest| manifest.services.keys().any(|name| involved.contains(name)));
         TrafficControl {
             machines: Arc::clone(&self.machines),
             secrets: self.secrets(manifests),

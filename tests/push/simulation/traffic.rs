@@ -324,6 +324,8 @@ impl Machines for SimulatedMachines {
         }
     }
 
+    fn sleep(&self, _: std::time::Duration) {}
+
     fn run(&self, operation: Operation<'_>, targets: &[Target], _: &Secrets) -> Results<String> {
         let mut world = self.world();
         let mut run = |on: &str| match operation {
@@ -351,7 +353,7 @@ impl Machines for SimulatedMachines {
                 }
                 String::new()
             }
-            Operation::Backend(..) => String::new(),
+            _ => operation.assumed_output(),
         };
         let results = targets.iter().map(|target| {
             (
@@ -536,9 +538,12 @@ impl History {
         );
 
         let mut world = self.machines.world();
-        let unexpected = report.failed.values().find(|problem| !matches!(problem, super::Problem::RolledBack { .. }));
-assert_eq!(unexpected, None);
-let balancers = world.balancers();
+        let unexpected = report
+            .failed
+            .values()
+            .find(|problem| !matches!(problem, super::Problem::RolledBack { .. }));
+        assert_eq!(unexpected, None);
+        let balancers = world.balancers();
         let open = world.drained.iter().find(|(balancer, service, node)| {
             balancers.contains(balancer)
                 && world.listed(balancer, service).contains(node)
@@ -630,7 +635,7 @@ fn simulate(seed: u64) -> BTreeSet<&'static str> {
             "",
             "rollout.waves = [1]",
             "rollout.waves = [1, '100%']",
-            "rollout.waves = [2]",
+            "rollout = { waves = [2], soak = '1m' }",
         ];
         let nodes = history.some_machines(most);
         history.declaration.nodes.insert(name, nodes);

@@ -59,6 +59,7 @@ struct Row {
     probe: Option<ProbeView>,
     set_aside: Option<MachineSetAside>,
     processes: Vec<ProcessStatus>,
+    unhealthy: BTreeMap<ServiceName, String>,
 }
 
 struct MeshStatus {
@@ -79,18 +80,21 @@ impl Row {
             probe: None,
             set_aside: None,
             processes: Vec::new(),
+            unhealthy: BTreeMap::new(),
         }
     }
 
-    fn has_failed_process(&self) -> bool {
-        self.processes
-            .iter()
-            .any(|process| !process.state.is_healthy())
+    fn is_unhealthy(&self) -> bool {
+        !self.unhealthy.is_empty()
+            || self
+                .processes
+                .iter()
+                .any(|process| !process.state.is_healthy())
     }
 
     fn needs_attention(&self) -> bool {
         self.status.needs_attention()
-            || self.has_failed_process()
+            || self.is_unhealthy()
             || self.probe.as_ref().is_some_and(|probe| !probe.is_well())
     }
 }
@@ -155,6 +159,11 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         let drained = drained
             .map(|(node, row)| (node.clone(), row.status.drained.clone()))
             .collect();
+        let unhealthy = rows
+            .iter()
+            .filter(|(_, row)| !row.unhealthy.is_empty())
+            .map(|(node, row)| (node.clone(), row.unhealthy.clone()))
+            .collect();
         let mut view = view(&reading, context.today, rows);
         view.running = running;
         view.rollouts = rollouts;
@@ -163,6 +172,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
             access: crate::cli::view::AccessView::of(&access),
             set_aside,
             processes,
+            unhealthy,
             drained,
         };
         context.ui.json(&output, false)?;

@@ -1,6 +1,4 @@
 //! `grid status --probe`: compares each machine's files with the last release sent, without changing anything.
-//!
-//! No service command runs, so health checks and provider accounts are not verified.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -47,7 +45,7 @@ pub(super) fn probe(context: &mut Context, reading: &Reading, rows: &mut BTreeMa
             row.set_aside = MachineSetAside::take(&mut details);
         }
     });
-    super::processes::probe(&couriers, reading, rows);
+    super::processes::probe(context, &couriers, reading, rows);
 }
 
 /// For an unobserved node, the probe inspects its local output directory.

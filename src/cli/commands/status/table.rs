@@ -107,6 +107,11 @@ fn details(reading: &Reading, node: &NodeName, row: &Row, today: Date, verbose: 
     let probe = row.probe.as_ref().filter(|probe| !is_duplicate(probe));
     details.extend(probe.map(|probe| describe_probe(probe, is_observed)));
     details.extend(row.set_aside.as_ref().map(set_aside::summary));
+    details.extend(
+        row.unhealthy
+            .iter()
+            .map(|(name, cause)| format!("{name} is unhealthy: {cause}")),
+    );
     details.extend(super::processes::describe(&row.processes));
     if let Some(location) = previous_location(reading, node) {
         details.push(format!("last reached at {location}"));
@@ -163,12 +168,12 @@ fn observed_state(row: &Row) -> Option<&'static str> {
         return Some("fenced");
     }
     let probe = row.probe.as_ref()?;
-    let unhealthy = row.has_failed_process().then_some("unhealthy");
+    let unhealthy = row.is_unhealthy().then_some("unhealthy");
     (row.state == MachineState::Current).then(|| probe.word().or(unhealthy))?
 }
 
 fn style(row: &Row) -> TextStyle {
-    if row.has_failed_process() || row.probe.as_ref().is_some_and(|probe| !probe.is_well()) {
+    if row.is_unhealthy() || row.probe.as_ref().is_some_and(|probe| !probe.is_well()) {
         return TextStyle::Bad;
     }
     match row.state {

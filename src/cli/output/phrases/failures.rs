@@ -47,6 +47,14 @@ pub(crate) fn problem(problem: &Problem) -> String {
             format!("cannot be composed: {}", strip_errno(&why.to_string()))
         }
         Problem::NotReached(why) => format!("not reached, {}", failure(why)),
+        Problem::Unwell(why) if why.is_of_health_test() => {
+            let service = why
+                .service
+                .as_ref()
+                .map(ToString::to_string)
+                .unwrap_or_default();
+            format!("{service} is unhealthy: {}", why.message())
+        }
         Problem::Refused(why) | Problem::Unwell(why) => format!("failed at {}", failure(why)),
         Problem::RolledBack { failure: why, .. } => format!("failed at {}", failure(why)),
         Problem::Uncertain(why) => {
@@ -88,6 +96,7 @@ pub(crate) fn aftermath(problem: &Problem, first: bool) -> Option<String> {
         Problem::Unwell(why) if why.is_partial_load() => {
             "the release is active; the next push loads the grant list again".to_owned()
         }
+        Problem::Unwell(why) if why.is_of_health_test() => return None,
         Problem::Unwell(_) => "repair stopped; the release is unchanged".to_owned(),
         Problem::RolledBack { lists, .. } => {
             let rollback = if first {

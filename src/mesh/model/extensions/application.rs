@@ -23,6 +23,9 @@ pub(crate) struct Application {
     pub build: Option<Steps>,
     pub run: BTreeMap<ProcessName, Process>,
     pub http_check: Option<HttpCheck>,
+    /// Units that packages install. The names have their suffix, and need no shell quoting.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub units: Vec<String>,
 }
 
 /// Commands that run in order until one fails.
@@ -49,6 +52,8 @@ pub(crate) struct Schedule {
     pub calendar: String,
     /// Otherwise only the service's first machine has the timer.
     pub is_everywhere: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub timeout_seconds: Option<u64>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -17,7 +17,7 @@ pub(crate) struct Drain {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum DrainMethod {
-    /// The backend's name needs no quoting on HAProxy's socket, and is a valid file name.
+    /// Names separated by spaces. Each needs no quoting on HAProxy's socket, and is a valid file name.
     Haproxy {
         backend: String,
     },

@@ -88,9 +88,31 @@ impl ServiceExtensions {
             .chain(run.map(|process| ("run", &process.command)))
     }
 
+    /// The units that may run `service`: its processes, its `units` and its provider's server.
+    pub fn units(&self, mesh: &crate::types::MeshName, service: &super::Service) -> Vec<String> {
+        let prefix = application::unit_prefix(mesh, &service.name);
+        let kind = service
+            .provides
+            .as_ref()
+            .map_or("", |provides| provides.provider.name());
+        let own = self
+            .application
+            .run
+            .keys()
+            .map(|process| format!("{prefix}{process}.service"));
+        let server = setup::server_units(kind)
+            .iter()
+            .map(|unit| format!("{unit}.service"));
+        own.chain(self.application.units.iter().cloned())
+            .chain(server)
+            .collect()
+    }
+
     /// Whether the service has an `apply` script even without that key.
     pub fn generates_apply(&self) -> bool {
-        !self.application.run.is_empty() || self.setup.listener.is_some()
+        !self.application.run.is_empty()
+            || !self.application.units.is_empty()
+            || self.setup.listener.is_some()
     }
 
     /// Whether the service has a `check` script even without a command.

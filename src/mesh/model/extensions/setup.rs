@@ -10,6 +10,8 @@ pub(crate) struct Setup {
     /// For the packages and commands together. `None` for the default.
     pub timeout_seconds: Option<u64>,
     pub listener: Option<Listener>,
+    /// The possible unit names of the provider's server, if `packages` installs it and the service leaves it to that unit.
+    pub server_units: &'static [&'static str],
 }
 
 /// A database server that grid opens to its consumers.
@@ -33,4 +35,15 @@ pub(crate) fn is_loopback(host: &str) -> bool {
         || host
             .parse()
             .is_ok_and(|ip: std::net::IpAddr| ip.is_loopback())
+}
+
+/// The names that distributions give the unit of a provider kind's server.
+pub(crate) fn server_units(kind: &str) -> &'static [&'static str] {
+    match kind {
+        "postgresql" => &["postgresql"],
+        "mysql" => &["mariadb", "mysql", "mysqld"],
+        "redis" => &["redis-server", "valkey-server", "redis", "valkey"],
+        "rabbitmq" => &["rabbitmq-server"],
+        _ => &[],
+    }
 }

@@ -56,6 +56,10 @@ pub(super) fn read(raw: &raw::Service, problems: &mut Vec<Problem>) -> Applicati
             .map(|(name, value)| (name.clone(), value.value.0.clone()))
             .collect(),
         docker_env: raw.docker_env,
+        units: super::limited("units", &raw.units, problems)
+            .iter()
+            .filter_map(|name| unit(name, problems))
+            .collect(),
         build: (!build.is_empty()).then(|| Steps {
             commands: build,
             timeout_seconds: timeout.map(|limit| limit.0.as_secs()),
@@ -68,6 +72,44 @@ pub(super) fn read(raw: &raw::Service, problems: &mut Vec<Problem>) -> Applicati
             _ => None,
         },
     }
+}
+
+/// A list of commands becomes one command that stops at the first failure.
+pub(crate) fn apply(raw: &raw::Service) -> Option<Command> {
+    match raw.apply.as_ref()? {
+        raw::application::Apply::One(command) => Some(command.clone()),
+        raw::application::Apply::Many(commands) => {
+            let line = Vec::from_iter(commands.iter().map(Command::to_shell)).join(" && ");
+            Command::new(vec!["sh".to_owned(), "-c".to_owned(), line]).ok()
+        }
+    }
+}
+
+fn unit(name: &At<String>, problems: &mut Vec<Problem>) -> Option<String> {
+    let text = name.value.as_str();
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || ":_.@-".contains(c);
+    if text.len() > 200
+        || !text.starts_with(|c: char| c.is_ascii_alphanumeric())
+        || !text.chars().all(is_plain)
+    {
+        let hint = "write one unit per string, without a pattern, like \"nginx\"";
+        problems.push(Problem::new(
+            name.span,
+            format!("invalid unit name {}", quoted(text)),
+            hint,
+        ));
+        return None;
+    }
+    let has_suffix = [
+        ".service", ".socket", ".timer", ".target", ".path", ".mount",
+    ]
+    .iter()
+    .any(|end| text.ends_with(end));
+    Some(if has_suffix {
+        text.to_owned()
+    } else {
+        format!("{text}.service")
+    })
 }
 
 /// The checks that need the rest of the service.
@@ -168,6 +210,7 @@ fn process(
         problems.extend(invalid_calendar(calendar));
         process.schedule = Some(Schedule {
             calendar: calendar.value.clone(),
+            timeout_seconds: raw.timeout.as_ref().map(|limit| limit.value.0.as_secs()),
             is_everywhere: raw.everywhere.as_ref().is_some_and(|flag| flag.value),
         });
     } else if let Some(everywhere) = &raw.everywhere {
@@ -176,6 +219,9 @@ fn process(
             "`everywhere` requires `schedule`",
             "a process without a schedule runs on every machine of its service",
         ));
+    }
+    if let (Some(timeout), None) = (&raw.timeout, &raw.schedule) {
+        problems.push(Problem::bare(timeout.span, "`timeout` requires `schedule`"));
     }
     let Some(extra) = &raw.systemd else {
         return process;

@@ -12,14 +12,22 @@ const DEFAULT_TIMEOUT_SECONDS: u64 = 30;
 
 pub(super) fn read(raw: &At<raw::drain::Drain>, problems: &mut Vec<Problem>) -> Option<Drain> {
     let table = &raw.value;
+    let are_backends = |names: &[String]| {
+        (1..=16).contains(&names.len()) && names.iter().all(|name| is_backend_name(name))
+    };
     let method = match (&table.haproxy, &table.disable, &table.enable) {
-        (Some(backend), None, None) if is_backend_name(&backend.value) => DrainMethod::Haproxy {
-            backend: backend.value.clone(),
-        },
+        (Some(backend), None, None) if are_backends(backend.value.as_slice()) => {
+            DrainMethod::Haproxy {
+                backend: backend.value.as_slice().join(" "),
+            }
+        }
         (Some(backend), None, None) => {
             problems.push(Problem::new(
                 backend.span,
-                format!("invalid HAProxy backend {}", quoted(&backend.value)),
+                format!(
+                    "invalid HAProxy backend {}",
+                    quoted(&backend.value.as_slice().join(", "))
+                ),
                 "write the name of a `backend` or `listen` section",
             ));
             return None;

@@ -1,6 +1,6 @@
 //! Parses and validates the keys that are kept in [`Extensions`](crate::mesh::Extensions).
 
-mod application;
+pub(super) mod application;
 mod assets;
 mod become_password;
 mod caches;

@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use super::application::commands;
 use super::span_of;
 use crate::mesh::diagnostics::span::{At, Problem};
+use crate::mesh::extensions::setup;
 use crate::mesh::model::FilePath;
 use crate::mesh::model::extensions::setup::{Listener, Server, Setup, is_loopback};
 use crate::mesh::parse::raw::{self, application::OrTable};
@@ -31,6 +32,7 @@ pub(super) fn read(raw: &raw::Service, problems: &mut Vec<Problem>) -> Setup {
         commands: commands("setup", raw.setup.as_ref(), problems),
         timeout_seconds: timeout.map(|limit| limit.0.as_secs()),
         listener: None,
+        server_units: &[],
     }
 }
 
@@ -108,8 +110,8 @@ fn local_server(draft: &Draft<'_>) -> Option<Server> {
     }
 }
 
-/// Whether `packages` installs the server, and the service does not configure it by itself.
-fn listens_by_default(draft: &Draft<'_>) -> bool {
+/// Whether `packages` installs a provider's server, which the service does not start by itself.
+fn has_packaged_server(draft: &Draft<'_>) -> bool {
     let is_server = |package: &String| {
         let name = package.trim_end_matches(|c: char| c.is_ascii_digit() || "-.".contains(c));
         let name = name.strip_suffix("-server").unwrap_or(name);
@@ -121,9 +123,27 @@ fn listens_by_default(draft: &Draft<'_>) -> bool {
             "default-mysql",
             "redis",
             "valkey",
+            "rabbitmq",
         ]
         .contains(&name)
     };
+    draft.extensions.setup.packages.iter().any(is_server) && draft.service.apply.is_none()
+}
+
+pub(crate) fn server_units(draft: &Draft<'_>) -> &'static [&'static str] {
+    let is_packaged = has_packaged_server(draft) && draft.extensions.application.run.is_empty();
+    let provides = draft
+        .service
+        .provides
+        .as_ref()
+        .filter(|provides| is_packaged && provides.runs.via.is_none());
+    provides.map_or(&[], |provides| {
+        setup::server_units(provides.provider.name())
+    })
+}
+
+/// Whether the server is packaged, and the service does not configure it by itself.
+fn listens_by_default(draft: &Draft<'_>) -> bool {
     let is_configuration = |path: &str| {
         let ends = ["/pg_hba.conf", "/redis.conf", "/valkey.conf", ".cnf"];
         ends.iter().any(|end| path.ends_with(end))
@@ -131,9 +151,7 @@ fn listens_by_default(draft: &Draft<'_>) -> bool {
     let has_own_rules = draft.service.files.iter().any(
         |file| matches!(&file.path, FilePath::Absolute(path) if is_configuration(path.as_str())),
     );
-    draft.extensions.setup.packages.iter().any(is_server)
-        && draft.service.apply.is_none()
-        && !has_own_rules
+    has_packaged_server(draft) && !has_own_rules
 }
 
 fn network(entry: &At<String>) -> Result<String, Problem> {

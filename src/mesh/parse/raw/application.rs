@@ -157,6 +157,39 @@ impl JsonSchema for Scalar {
 /// One command, or a list of commands.
 pub(crate) type Commands = At<Vec<OneOrMany<String>>>;
 
+/// One command, with the errors of a [`Command`], or a list of commands.
+#[derive(Debug, Clone, JsonSchema)]
+#[schemars(untagged, inline)]
+pub(crate) enum Apply {
+    One(Command),
+    Many(Vec<Command>),
+}
+
+impl<'de> Deserialize<'de> for Apply {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let items = match OneOrMany::<OneOrMany<String>>::deserialize(deserializer)? {
+            OneOrMany::One(word) => {
+                return Command::deserialize(word.as_slice().concat().into_deserializer())
+                    .map(Self::One);
+            }
+            OneOrMany::Many(items) => items,
+        };
+        let command = |words: Vec<String>| Command::deserialize(words.into_deserializer());
+        let lists = items.iter().map(|item| item.as_slice().to_vec());
+        match items
+            .iter()
+            .filter(|item| matches!(item, OneOrMany::Many(_)))
+            .count()
+        {
+            0 => command(lists.flatten().collect()).map(Self::One),
+            count if count == items.len() => {
+                lists.map(command).collect::<Result<_, _>>().map(Self::Many)
+            }
+            _ => Err(de::Error::custom("the command mixes strings and lists")),
+        }
+    }
+}
+
 /// A process that systemd runs.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -170,6 +203,8 @@ pub(crate) struct Process {
     pub schedule: Option<At<String>>,
     /// Whether a schedule runs on every machine of the service. Default: only on the first, by name.
     pub everywhere: Option<At<bool>>,
+    /// The longest run of a scheduled command, like "30m". Default: no limit.
+    pub timeout: Option<At<crate::mesh::parse::strings::JobLimit>>,
     /// Additional directives for the generated units, by section.
     pub systemd: Option<Directives>,
 }

@@ -13,8 +13,8 @@ use crate::types::{Command, ServiceName};
 pub(crate) struct Drain {
     /// The service whose machines are the load balancers.
     pub via: ServiceName,
-    /// The HAProxy backend. A machine's server has the machine's name, or else its address.
-    pub haproxy: Option<At<String>>,
+    /// The HAProxy backend, or several. A machine's server has the machine's name, or else its address.
+    pub haproxy: Option<At<super::application::OneOrMany<String>>>,
     /// Runs on each balancer to take a machine out. `{node}` and `{address}` expand to the machine's name and address.
     pub disable: Option<Command>,
     /// Runs on each balancer to return the machine, with the same placeholders.

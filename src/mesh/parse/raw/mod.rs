@@ -391,8 +391,12 @@ pub(crate) struct Service {
     #[serde(default)]
     #[schemars(length(max = 64))]
     pub caches: Vec<At<String>>,
-    /// The command that makes the service load its new files.
-    pub apply: Option<Command>,
+    /// One command, or a list of commands, that makes the service load its new files.
+    pub apply: Option<application::Apply>,
+    /// The systemd units of packaged daemons, like "nginx". They are enabled, reloaded on a change, and checked.
+    #[serde(default)]
+    #[schemars(length(max = 64))]
+    pub units: Vec<At<String>>,
     /// The health check, retried until it succeeds or times out: a command, or `{ http = "URL" }`.
     pub check: Option<OrTable<Command, HttpCheck>>,
     /// Runs when the service is removed from a machine.

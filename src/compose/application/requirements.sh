@@ -1,0 +1,35 @@
+# shellcheck shell=sh disable=SC2034,SC2154
+# Tests that the results of `setup` still exist. Exits with 3 if `setup` must run again, and with 2 after a repair of
+# its own. With $GRID_READ_ONLY it repairs nothing.
+missing() {
+	echo "$1"
+	exit 3
+}
+require_packages() {
+	for manager in apt-get dnf apk ""; do installed "$manager" && break; done
+	for package; do has_package "$package" || missing "the package $package is not installed"; done
+}
+require_user() { id -u "$1" >/dev/null 2>&1 || missing "the user $1 does not exist"; }
+
+# Requires the first of the units "$@" that the machine has. Debian's unit of PostgreSQL stays active without a server.
+require_server() {
+	[ -d /run/systemd/system ] || return 0
+	for unit in "$@" ""; do
+		[ "$unit" ] || return 0
+		state=$(systemctl is-enabled "$unit" 2>/dev/null)
+		case $state in enabled | disabled) break ;; esac
+	done
+	running=$unit
+	[ "$unit" != postgresql ] || [ ! -d /etc/postgresql ] || running="postgresql@*"
+	if ! systemctl is-active --quiet "$running"; then
+		problem="$unit is not running"
+	elif [ "$state" = disabled ]; then
+		problem="$unit is disabled, so it would not start at boot"
+	else
+		return 0
+	fi
+	[ -z "${GRID_READ_ONLY-}" ] || fail "$problem"
+	{ systemctl enable --quiet "$unit" && systemctl start "$unit"; } 2>&1 || fail "$problem"
+	echo "$problem"
+	exit 2
+}

@@ -1,0 +1,40 @@
+# shellcheck shell=sh disable=SC2034,SC2046,SC2086,SC2154
+# Reads the state of systemd units. $prefix names the service, and $since is the start of the journal that a failure shows.
+has() { case " $1 " in *" $2 "*) ;; *) return 1 ;; esac }
+property() { TZ=UTC systemctl show --value --property "$2" $1; }
+is_active() { [ "$(property "$1" ActiveState)" = active ]; }
+# With --since, systemd 252 takes --lines from the start.
+show_journal() {
+	journalctl --sync
+	journalctl --quiet --no-pager --output cat --since "$since" --unit "$1" | tail -n 12
+} 2>/dev/null
+unit_failed() {
+	show_journal "$1"
+	fail "$1 $2"
+}
+
+# Failures before this moment belong to the previous version.
+mark_applied() { echo $(($(date +%s) + 1)) >"/run/${prefix}applied"; }
+# Succeeds if systemd restarted unit $1 after two failures within ten minutes, and sets $lifetime to the seconds between them.
+is_crashing() {
+	case $(property "$1" NRestarts) in "" | 0 | 1) return 1 ;; esac
+	start=$(($(date +%s) - 600)) applied=$(cat "/run/${prefix}applied" 2>/dev/null)
+	[ "${applied:-0}" -lt $start ] || start=$applied
+	# The message is "Failed with result".
+	set -- $(journalctl --quiet --output short-unix --since "@$start" "UNIT=$1" MESSAGE_ID=d9b373ed55a64feb8242e02dbe79a49c 2>/dev/null | tail -n 2 | cut -d. -f1) -
+	[ $# = 3 ] && lifetime=$(($2 - $1))
+}
+
+# A daemon in a crash loop is active for a moment, so one that has restarted must have stayed up for 10 seconds.
+check_units() {
+	since=-10min
+	for unit; do
+		is_active "$unit" || unit_failed "$unit" "is not running"
+		case $(property "$unit" UnitFileState) in disabled | masked*) fail "$unit is disabled, so it would not start at boot" ;; esac
+		case $(property "$unit" NRestarts) in "" | 0) continue ;; esac
+		! is_crashing "$unit" || unit_failed "$unit" "failed twice in ten minutes"
+		read -r now _ </proc/uptime
+		[ $((${now%.*} - $(property "$unit" ActiveEnterTimestampMonotonic) / 1000000)) -ge 10 ] ||
+			unit_failed "$unit" "restarted less than 10 seconds ago"
+	done
+}

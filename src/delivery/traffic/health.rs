@@ -1,0 +1,189 @@
+//! Tests whether services are healthy: on their machines, and at their balancers.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use super::balancer::{BalancerAction, haproxy};
+use super::invocation::Invocation;
+use super::{Operation, Results, TrafficControl, fields};
+use crate::delivery::protocol::message::sanitize;
+use crate::delivery::{FailedStep, Failure, Target, failure};
+use crate::mesh::extensions::drain::Drain;
+use crate::types::{NodeName, ServiceName};
+
+/// A service has up to three scripts, each tried twice.
+const RUNS_PER_SERVICE: u64 = 6;
+
+/// The step of an unhealthy service is [`FailedStep::Check`]. Any other means that its health is unknown.
+pub(crate) type Findings = BTreeMap<(NodeName, ServiceName), Failure>;
+
+#[derive(Debug, Default)]
+pub(crate) struct HealthTest {
+    /// The services to test on each machine, with the timeout of their `check` in seconds.
+    pub machines: BTreeMap<NodeName, (Target, BTreeMap<ServiceName, u64>)>,
+    pub backends: Vec<BackendTest>,
+}
+
+#[derive(Debug)]
+pub(crate) struct BackendTest {
+    pub service: ServiceName,
+    /// Its timeout is the deadline for the members to be up.
+    pub drain: Drain,
+    pub balancers: Vec<Target>,
+    pub members: Vec<Target>,
+    /// Whether a member that no balancer has is unhealthy.
+    pub requires_listing: bool,
+}
+
+impl HealthTest {
+    pub fn is_empty(&self) -> bool {
+        self.machines.is_empty() && self.backends.is_empty()
+    }
+
+    pub(super) fn invocation(&self, target: &Target) -> Option<Invocation> {
+        let (_, services) = self.machines.get(&target.node.name)?;
+        let words = Vec::from_iter(
+            services
+                .iter()
+                .map(|(name, seconds)| format!("{name}:{seconds}")),
+        );
+        let seconds = services
+            .values()
+            .map(|seconds| (seconds + 5) * RUNS_PER_SERVICE)
+            .sum();
+        let arguments = Vec::from_iter(words.iter().map(String::as_str));
+        Some(Invocation::new(
+            include_str!("health.sh"),
+            &arguments,
+            Duration::from_secs(seconds),
+        ))
+    }
+}
+
+impl BackendTest {
+    pub(super) fn invocation(&self) -> Option<Invocation> {
+        let members = self
+            .members
+            .iter()
+            .map(|member| format!("{}={}", member.node.name, member.node.host()));
+        haproxy(
+            &self.drain,
+            BalancerAction::Health,
+            &Vec::from_iter(members).join(" "),
+            "",
+        )
+    }
+}
+
+impl TrafficControl {
+    pub fn test_health(&self, test: &HealthTest) -> Findings {
+        let mut findings = Findings::new();
+        let targets = Vec::from_iter(test.machines.values().map(|(target, _)| target.clone()));
+        let answers = self
+            .machines
+            .run(Operation::MachineHealth(test), &targets, &self.secrets);
+        for (node, (_, services)) in &test.machines {
+            for service in services.keys() {
+                let found = match complete(&answers, node) {
+                    Ok(output) => self.unhealthy(output, service),
+                    Err(unknown) => Some(unknown),
+                };
+                findings.extend(found.map(|found| finding(node, service, found)));
+            }
+        }
+        for backend in &test.backends {
+            // The machine's own cause says more than the balancer's.
+            let mut found = self.test_backend(backend);
+            found.append(&mut findings);
+            findings = found;
+        }
+        findings
+    }
+
+    fn unhealthy(&self, output: &str, service: &ServiceName) -> Option<Failure> {
+        let lines =
+            fields(output, "unhealthy").filter_map(|line| fields(line, service.as_str()).next());
+        let mut lines =
+            Vec::from_iter(lines.map(|line| sanitize(&self.secrets.redact(line.to_owned()))));
+        let last = lines.pop()?;
+        let cause = match last.strip_prefix("exit ") {
+            Some("124" | "137") => "its check timed out".to_owned(),
+            Some(code) => lines
+                .pop()
+                .unwrap_or_else(|| format!("its check exited with {code}")),
+            None => last,
+        };
+        Some(Failure {
+            output: lines,
+            ..failure(FailedStep::Check, cause)
+        })
+    }
+
+    fn test_backend(&self, test: &BackendTest) -> Findings {
+        let (service, via) = (&test.service, &test.drain.via);
+        let answers = self.machines.run(
+            Operation::BackendHealth(test),
+            &test.balancers,
+            &self.secrets,
+        );
+        let (mut findings, mut listed, mut is_complete) = (Findings::new(), BTreeSet::new(), true);
+        for balancer in test.balancers.iter().map(|balancer| &balancer.node.name) {
+            let output = complete(&answers, balancer).unwrap_or_else(|unknown| {
+                is_complete = false;
+                findings.extend([finding(balancer, via, unknown)]);
+                ""
+            });
+            listed.extend(fields(output, "listed"));
+            for node in test.members.iter().map(|member| &member.node.name) {
+                if let Some(cause) =
+                    fields(output, "down").find_map(|line| fields(line, node.as_str()).next())
+                {
+                    let cause = format!("{via} on {balancer}: {}", sanitize(cause));
+                    findings.extend([finding(node, service, failure(FailedStep::Check, cause))]);
+                }
+            }
+        }
+        let members = test.members.iter().map(|member| &member.node.name);
+        for node in members
+            .filter(|node| test.requires_listing && is_complete && !listed.contains(node.as_str()))
+        {
+            let (key, unlisted) = finding(
+                node,
+                service,
+                failure(
+                    FailedStep::Check,
+                    format!("{via} has no server with this machine's name or address"),
+                ),
+            );
+            findings.entry(key).or_insert(unlisted);
+        }
+        findings
+    }
+}
+
+fn finding(
+    node: &NodeName,
+    service: &ServiceName,
+    found: Failure,
+) -> ((NodeName, ServiceName), Failure) {
+    (
+        (node.clone(), service.clone()),
+        Failure {
+            service: Some(service.clone()),
+            ..found
+        },
+    )
+}
+
+/// The output of `node`, if its script ran to the end.
+fn complete<'a>(answers: &'a Results<String>, node: &NodeName) -> Result<&'a str, Failure> {
+    let cause = match answers.get(node) {
+        Some(Ok(output)) if fields(output, "end").next().is_some() => return Ok(output),
+        Some(Err(error)) => &error.cause,
+        _ => "the answer is incomplete",
+    };
+    Err(failure(
+        FailedStep::Verify,
+        format!("its health test failed: {cause}"),
+    ))
+}

@@ -1,0 +1,92 @@
+//! Finds the packaged daemons that nothing reloads or checks, and the HAProxy backends that nothing tests.
+
+use camino::Utf8Path;
+
+use super::drain::configuration;
+use crate::mesh::{Loaded, Service};
+
+const DAEMONS: [&str; 9] = [
+    "nginx", "apache2", "httpd", "caddy", "haproxy", "lighttpd", "varnish", "uwsgi", "tomcat",
+];
+
+/// The word by which a command or a unit refers to the daemon of `package`, and a likely name of its unit.
+fn daemon(package: &str) -> Option<(&str, &str)> {
+    match package {
+        "php-fpm" => Some(("fpm", "phpVERSION-fpm")),
+        _ if package.starts_with("php") && package.ends_with("-fpm") => Some(("fpm", package)),
+        "nginx-light" | "nginx-full" | "nginx-core" | "nginx-extras" => Some(("nginx", "nginx")),
+        _ => DAEMONS
+            .into_iter()
+            .find(|name| package.trim_end_matches(char::is_numeric) == name.trim_end_matches('2'))
+            .map(|name| (name.trim_end_matches('2'), package)),
+    }
+}
+
+pub(super) fn unmanaged(directory: &Utf8Path, loaded: &Loaded) -> Vec<String> {
+    let (extensions, mut notes) = (loaded.extensions(), Vec::new());
+    let manages = |service: &Service, word: &str| {
+        let settings = extensions.service(&service.name);
+        let commands = service.apply.iter().chain(
+            settings
+                .application
+                .run
+                .values()
+                .map(|process| &process.command),
+        );
+        let mut words = commands
+            .flat_map(|command| command.words())
+            .chain(&settings.application.units);
+        // A delivered script may do the reload.
+        let runs_script = service
+            .apply
+            .iter()
+            .flat_map(|apply| apply.words())
+            .any(|word| {
+                word.starts_with("./") || word.contains("{release}") || word.ends_with(".sh")
+            });
+        words.any(|text| text.contains(word))
+            || (runs_script && configuration(directory, service).contains(word))
+    };
+    for service in loaded.mesh.services.values() {
+        let packages = extensions.service(&service.name).setup.packages.iter();
+        for (word, unit) in packages.filter_map(|package| daemon(package)) {
+            let mut neighbours = loaded.mesh.services.values().filter(|other| {
+                other.name == service.name || !other.nodes.is_disjoint(&service.nodes)
+            });
+            if !neighbours.any(|other| manages(other, word)) {
+                notes.push(format!("nothing reloads or checks {unit}, which {} installs, so it may keep serving old files: add `units = [\"{unit}\"]`", service.name));
+            }
+        }
+    }
+    notes
+}
+
+/// Without `drain`, grid does not know that a balancer decides whether the service is reachable.
+pub(super) fn untested_backends(directory: &Utf8Path, loaded: &Loaded) -> Vec<String> {
+    let (extensions, mut notes) = (loaded.extensions(), Vec::new());
+    let is_haproxy = |service: &&Service| {
+        extensions
+            .service(&service.name)
+            .setup
+            .packages
+            .iter()
+            .any(|package| package == "haproxy")
+    };
+    for proxy in loaded.mesh.services.values().filter(is_haproxy) {
+        let text = configuration(directory, proxy);
+        for name in loaded
+            .mesh
+            .services
+            .keys()
+            .filter(|name| extensions.service(name).drain.is_none())
+        {
+            if ["serving", "nodes"]
+                .iter()
+                .any(|list| text.contains(&format!("services.{name}.{list}")))
+            {
+                notes.push(format!("a push does not test whether {0} can reach {name}: add `drain = {{ via = \"{0}\", haproxy = \"BACKEND\" }}` to {name}", proxy.name));
+            }
+        }
+    }
+    notes
+}

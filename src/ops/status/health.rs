@@ -1,0 +1,60 @@
+//! The health of services, for `grid status --probe`.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use crate::delivery::traffic::TrafficControl;
+use crate::delivery::{Couriers, Secrets};
+use crate::mesh::Loaded;
+use crate::push::health::health_test;
+use crate::store::State;
+use crate::types::{NodeName, ServiceName};
+
+/// Long enough for the first health check after a reload of the balancer.
+const BALANCER_SECONDS: u64 = 5;
+
+/// The cause for each unhealthy service, by machine.
+pub(crate) fn probe(
+    couriers: &Couriers,
+    secrets: Secrets,
+    loaded: &Loaded,
+    state: &State,
+    nodes: &BTreeSet<NodeName>,
+    today: jiff::civil::Date,
+) -> BTreeMap<NodeName, BTreeMap<ServiceName, String>> {
+    let world = state.world(&loaded.mesh);
+    let held = |node| {
+        world
+            .machine(node)
+            .services()
+            .map(move |(name, _)| (node.clone(), name.clone()))
+    };
+    let is_reachable = |node: &NodeName| {
+        loaded
+            .mesh
+            .nodes
+            .get(node)
+            .is_some_and(|node| node.hold_in_force(today).is_none())
+    };
+    let mut test = health_test(
+        &world,
+        &loaded.extensions(),
+        &nodes.iter().flat_map(held).collect(),
+        is_reachable,
+    );
+    test.backends
+        .iter_mut()
+        .for_each(|backend| backend.drain.timeout_seconds = BALANCER_SECONDS);
+    let control = TrafficControl {
+        machines: Arc::new(couriers.clone()),
+        secrets,
+    };
+    let mut unhealthy = BTreeMap::<_, BTreeMap<_, _>>::new();
+    for ((node, service), failure) in control.test_health(&test) {
+        unhealthy
+            .entry(node)
+            .or_default()
+            .insert(service, failure.cause);
+    }
+    unhealthy
+}

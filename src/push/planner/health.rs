@@ -1,0 +1,193 @@
+//! Plans the health tests of a push: of earlier waves before a later one, the last soak, and the final test.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use super::steps::Watch;
+use super::{Planner, Send, Step};
+use crate::compose::rules::rollouts::updated;
+use crate::delivery::traffic::health::HealthTest;
+use crate::push::health::{Subjects, health_test};
+use crate::types::{NodeName, ServiceName};
+
+impl Planner<'_> {
+    pub fn health_test(&self, subjects: &Subjects) -> HealthTest {
+        let progress = self.progress;
+        let is_reachable = |node: &NodeName| {
+            !self.is_on_hold(node)
+                && progress
+                    .failed
+                    .get(node)
+                    .is_none_or(|problem| !problem.is_lost())
+        };
+        health_test(&self.world(), self.extensions, subjects, is_reachable)
+    }
+
+    /// The machines that have the version of a rollout in progress, which a failed test would revert.
+    fn on_trial(&self, name: &ServiceName) -> BTreeSet<NodeName> {
+        let stored = self
+            .state
+            .deployments
+            .services
+            .get(name)
+            .filter(|stored| stored.is_on_trial() && stored.halt.is_none());
+        let declared = stored.zip(self.mesh.services.get(name));
+        declared.map_or_else(BTreeSet::new, |(stored, service)| {
+            updated(&self.world(), service, stored.target)
+        })
+    }
+
+    fn soak(&self, name: &ServiceName) -> Option<Duration> {
+        self.composer.policies.get(name)?.soak
+    }
+
+    /// The test of the earlier waves of `name`, unless they have passed it.
+    fn watch(&self, name: &ServiceName) -> Option<Watch> {
+        let (progress, stored) = (
+            self.progress.services.get(name),
+            self.state.deployments.services.get(name)?,
+        );
+        let (on_trial, restarted) = (
+            self.on_trial(name),
+            progress.filter(|progress| !progress.has_failed_restart),
+        );
+        let mut earlier = on_trial.clone();
+        earlier.extend(
+            restarted
+                .into_iter()
+                .flat_map(|progress| progress.waved.iter().cloned()),
+        );
+        earlier.retain(|node| !self.is_on_hold(node));
+        let has_passed = |node: &NodeName| match progress {
+            Some(progress) if progress.tested.contains(node) => true,
+            Some(progress) if progress.waved.contains(node) => false,
+            _ => stored.soaked.contains(node),
+        };
+        if !self.tests_health || self.gate.is_shut() || earlier.iter().all(has_passed) {
+            return None;
+        }
+        let subjects = earlier
+            .iter()
+            .map(|node| (node.clone(), name.clone()))
+            .collect();
+        let mut test = self.health_test(&subjects);
+        // A new balancer may still wait for its own send.
+        test.backends
+            .iter_mut()
+            .for_each(|backend| backend.requires_listing = false);
+        Some(Watch {
+            service: name.clone(),
+            nodes: earlier,
+            on_trial,
+            soak: self.soak(name),
+            test,
+        })
+    }
+
+    /// The services whose next wave is open, but must wait for the test of the earlier ones.
+    pub(super) fn gates(&self) -> Vec<Watch> {
+        let schedule = &self.state.schedule;
+        let names = BTreeSet::from_iter(schedule.waves.keys().chain(schedule.restarts.keys()));
+        let starts_wave = |name: &&ServiceName| {
+            let done = match schedule.waves.contains_key(*name) {
+                true => self.on_trial(name).len(),
+                false => self
+                    .progress
+                    .services
+                    .get(*name)
+                    .map_or(0, |progress| progress.waved.len()),
+            };
+            self.composer.has_rollout(name)
+                && done
+                    .checked_sub(1)
+                    .is_some_and(|before| self.wave_size(name, before) == 1)
+        };
+        names
+            .into_iter()
+            .filter(starts_wave)
+            .filter_map(|name| self.watch(name))
+            .collect()
+    }
+
+    /// The soak of a wave that no other follows.
+    pub(super) fn last_soak(&self) -> Option<Step> {
+        let mut names = self
+            .composer
+            .policies
+            .keys()
+            .filter(|name| self.soak(name).is_some());
+        names.find_map(|name| self.watch(name)).map(Step::Watch)
+    }
+
+    /// The soaks that follow `send`, in seconds.
+    pub(super) fn soaks_after(&self, send: &Send) -> Vec<(ServiceName, u64)> {
+        let names = send.bundle.manifest.services.keys().filter(|name| {
+            let stored = self.state.deployments.services.get(*name);
+            let is_tried = stored.is_some_and(|stored| {
+                !stored.is_reverted
+                    && (stored.is_on_trial() || !self.state.schedule.waves.contains_key(*name))
+            });
+            is_tried && self.state.schedule.has_wave(name, send.node())
+        });
+        names
+            .filter_map(|name| Some((name.clone(), self.soak(name)?.as_secs())))
+            .collect()
+    }
+
+    /// The test of the services that the push has changed or verified, or whose balancer it has changed. A push that sent
+    /// nothing tests the services that failed before, so that a retry cannot pass by itself.
+    pub(super) fn final_test(&self) -> Option<Step> {
+        let progress = self.progress;
+        if !self.tests_health || self.gate.is_shut() || progress.has_final_test {
+            return None;
+        }
+        let mut subjects = Subjects::new();
+        for (node, machine) in self
+            .state
+            .fleet
+            .iter()
+            .filter(|(node, _)| !progress.failed.contains_key(*node))
+        {
+            let is_due = |name: &&ServiceName| {
+                let via = self
+                    .extensions
+                    .service(name)
+                    .drain
+                    .as_ref()
+                    .map(|drain| &drain.via);
+                progress.changed.contains(*name)
+                    || via.is_some_and(|via| {
+                        progress.changed.contains(via) || progress.contacted.contains(node)
+                    })
+                    || (progress.sent.is_empty() && machine.unwell.services.contains_key(*name))
+            };
+            subjects.extend(
+                machine
+                    .services()
+                    .map(|(name, _)| name)
+                    .filter(is_due)
+                    .map(|name| (node.clone(), name.clone())),
+            );
+        }
+        subjects.retain(|subject| !progress.unhealthy.contains_key(subject));
+        let mut test = self.health_test(&subjects);
+        test.machines.retain(|node, (_, services)| {
+            services.retain(|name, _| {
+                !progress
+                    .observed
+                    .checked
+                    .contains(&(node.clone(), name.clone()))
+            });
+            !services.is_empty()
+        });
+        let survey = self.state.survey(self.mesh, self.composer);
+        for backend in &mut test.backends {
+            let mut balancers = backend
+                .balancers
+                .iter()
+                .filter_map(|balancer| survey.get(&balancer.node.name));
+            backend.requires_listing &= balancers.all(|summary| !summary.is_behind());
+        }
+        (!test.is_empty()).then_some(Step::FinalTest(subjects, test))
+    }
+}

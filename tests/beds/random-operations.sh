@@ -1,0 +1,207 @@
+#!/usr/bin/env bash
+# bed: after each random operation under load, an observer compares grid's exit codes with the answers through the balancer
+# needs: root ip nsenter cgroup2 curl bare
+# slow
+# all: long
+#
+# SEED and OPERATIONS select the history; the variant `long` has 40 operations. Each function op_NAME is one operation.
+# shellcheck source=tests/beds/bed.sh
+. "$(dirname "$0")/bed.sh"
+# shellcheck source=tests/beds/bare.sh
+. "$BEDS/bare.sh"
+
+# --- the model: the assigned machines, the versions that completed, and the exit code of a push
+
+assigned=(web1 web2) spare=(web3) completed=() version=0 soak="" outcome=0
+
+declare_mesh() {
+  local name nodes=""
+  for name in "${assigned[@]}"; do nodes+="\"$name\","; done
+  {
+    printf '[mesh]\nname = "bed"\n[defaults]\nuser = "root"\n[nodes]\n'
+    for name in "${MACHINES[@]}"; do echo "$name = { address = \"$(address "$name")\" }"; done
+    cat <<END
+[services.db]
+node = "edge"
+packages = ["postgresql"]
+provides = { kind = "postgresql" }
+[services.app]
+nodes = [$nodes]
+consumes = ["db"]
+packages = ["postgresql-client", "hello"]
+user = "app"
+files = [{ path = ".", source = "app/" }]
+env = { MACHINE = "{{ node.name }}" }
+build = ["sleep", "0.5"]
+run.web = ["perl", "server.pl"]
+check = { http = "http://127.0.0.1:8000/health" }
+limits = { check = "4s" }
+rollout = { waves = [1, "100%"]$soak }
+drain = { via = "proxy", haproxy = "web" }
+[services.proxy]
+node = "edge"
+packages = ["haproxy"]
+files = [{ path = "/etc/haproxy/haproxy.cfg", template = "haproxy.cfg.j2" }]
+units = ["haproxy"]
+END
+  } >"$MESH/mesh.toml"
+}
+release() { # BEHAVIOUR
+  version=$((version + 1))
+  echo "v$version $1" >"$MESH/app/version"
+  declare_mesh
+}
+pick() { # WORD...: sets $picked
+  shift $((RANDOM % $#))
+  picked=$1
+}
+
+# --- the observer, which uses only HTTP
+
+load() {
+  until [ -e "$B/stop" ]; do
+    get edge / >/dev/null 2>>"$B/failures" || :
+    sleep 0.1
+  done
+}
+answers() { for _ in 1 2 3 4 5 6 7 8 9 10 11 12; do get edge / 2>&1 || :; done | sort -u | xargs; }
+wanted() { for name in "${assigned[@]}"; do echo "${completed[-1]} $name"; done | sort | xargs; }
+observe() {
+  local found
+  for _ in 1 2 3; do
+    found=$(answers)
+    [ "$found" != "$(wanted)" ] || break
+  done
+  [ "$found" = "$(wanted)" ] || fail "the balancer answers with '$found', not '$(wanted)'"
+  [ -z "$1" ] || [ ! -s "$B/failures" ] || fail "requests failed: $(sort "$B/failures" | uniq -c)"
+  : >"$B/failures"
+}
+all_answer() { [ "$(answers)" = "$(wanted)" ]; }
+
+# --- the operations. One that may fail requests clears $lossless.
+
+op_deploy() {
+  release good
+  grid 0 push --behind
+  completed+=("v$version") outcome=0
+}
+op_bad_deploy() {
+  release broken
+  grid 4 push --behind
+  outcome=4
+}
+op_crashing_deploy() {
+  soak=', soak = "12s"'
+  release crashing
+  grid 4 push --behind
+  soak="" outcome=4 lossless=""
+}
+op_rotate() {
+  grid 0 rotate db/app
+  grid $outcome push --behind
+}
+op_roll_back() {
+  # The store keeps five versions, so the one before the last is still there.
+  op_deploy
+  grid 0 rollback app
+  unset 'completed[-1]'
+}
+op_add() {
+  [ ${#spare[@]} != 0 ] || op_retire
+  assigned+=("${spare[0]}") spare=("${spare[@]:1}")
+  declare_mesh
+  grid $outcome push "${assigned[-1]}"
+}
+op_retire() {
+  [ ${#assigned[@]} -gt 2 ] || op_add
+  spare+=("${assigned[0]}") assigned=("${assigned[@]:1}")
+  declare_mesh
+  grid $outcome push --behind
+}
+op_reboot() {
+  pick edge "${assigned[@]}"
+  bare reboot "$picked"
+  lossless=""
+  within 60 all_answer
+  grid $outcome push --all
+}
+op_interrupt() {
+  release good
+  "$GRID" --mesh "$MESH" push --behind >"$OUT" 2>&1 </dev/null &
+  local controller=$!
+  sleep "$((RANDOM % 8)).$((RANDOM % 10))"
+  pick KILL TERM
+  kill -s "$picked" $controller 2>/dev/null || :
+  wait $controller 2>/dev/null || :
+  grid 0 push --behind --wait
+  completed+=("v$version") outcome=0
+}
+op_break() {
+  [ $outcome = 0 ] || op_deploy
+  pick "${assigned[@]}"
+  pick "$picked systemctl stop grid.bed.app.web" "$picked systemctl disable grid.bed.app.web" "$picked dpkg --remove hello" \
+    "$picked echo >>/var/lib/grid/bed/current/services/app/server.pl" "edge systemctl stop haproxy" "edge systemctl stop postgresql" \
+    "$picked for i in 1 2; do systemctl kill -s KILL grid.bed.app.web; sleep 3; done"
+  at "${picked%% *}" sh -c "${picked#* }" >/dev/null 2>&1
+  lossless=""
+  grid 6 status --probe --exit-code
+  grid 0 push --all
+  grid 0 status --probe --exit-code
+}
+
+machines edge web1 web2 web3
+grid 0 init "$B/fresh"
+mkdir "$MESH/app"
+cat >"$MESH/app/server.pl" <<'END'
+use IO::Socket;
+my ($version, $behaviour) = split " ", `cat version`;
+alarm 7 if $behaviour eq "crashing";
+$SIG{CHLD} = "IGNORE";
+my $listener = IO::Socket::INET->new(LocalPort => 8000, Listen => 64, ReuseAddr => 1) or die $!;
+while (my $client = $listener->accept) {
+  next if fork;
+  my $request = <$client>;
+  while (<$client>) { last if /^\r$/ }
+  my $works = $behaviour ne "broken" && ($request !~ /health/ || `psql -Atc "SELECT 1" "\$DATABASE_URL"` == 1);
+  print $client "HTTP/1.0 ", $works ? 200 : 500, " -\r\n\r\n$version $ENV{MACHINE}\n";
+  exit;
+}
+END
+cat >"$MESH/haproxy.cfg.j2" <<'END'
+global
+    stats socket /run/haproxy/admin.sock mode 600 level admin
+    server-state-file /run/haproxy/state
+defaults
+    mode http
+    load-server-state-from-file global
+    retries 0
+    timeout connect 2s
+    timeout client 30s
+    timeout server 30s
+listen web
+    bind :80
+    balance roundrobin
+    option httpchk GET /
+    timeout check 10s
+{%- for name in mesh.services.app.serving %}
+    server {{ name }} {{ mesh.nodes[name].address }}:8000 check inter 1s
+{%- endfor %}
+END
+op_deploy
+observe ""
+load &
+loader=$!
+
+RANDOM=${SEED:-1}
+count=${OPERATIONS:-$([ "$BED_VARIANT" = long ] && echo 40 || echo 5)}
+mapfile -t operations < <(compgen -A function op_)
+for number in $(seq "$count"); do
+  pick "${operations[@]}"
+  operation=$picked lossless=1
+  printf '   %s %s' "$number" "${operation#op_}"
+  $operation
+  observe "$lossless"
+  [ "$operation" = op_break ] && echo ": $picked" || echo
+done
+touch "$B/stop"
+wait $loader
