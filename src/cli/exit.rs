@@ -94,7 +94,7 @@ impl Exit {
             Self::OutOfRounds => "round limit reached",
             Self::Behind => {
                 "status --exit-code: a machine is behind, waiting, failed or left drained, a rollout is halted, a provider on hold has \
-                 an outdated grant list, or --probe found drift; evidence --exit-code: evidence is not clean; diff or \
+                 an outdated grant list, or --probe found drift or bad health; evidence --exit-code: evidence is not clean; diff or \
                  signals diff --exit-code: a push would change something"
             }
             Self::Locked => {
@@ -289,7 +289,7 @@ mod tests {
         3 the declaration is invalid or requires another version of grid; site run: more than one network
         4 a machine failed or is waiting for another
         5 round limit reached
-        6 status --exit-code: a machine is behind, waiting, failed or left drained, a rollout is halted, a provider on hold has an outdated grant list, or --probe found drift; evidence --exit-code: evidence is not clean; diff or signals diff --exit-code: a push would change something
+        6 status --exit-code: a machine is behind, waiting, failed or left drained, a rollout is halted, a provider on hold has an outdated grant list, or --probe found drift or bad health; evidence --exit-code: evidence is not clean; diff or signals diff --exit-code: a push would change something
         7 another process has locked the mesh or a reporter's state, or a later push superseded this declaration
         8 the store is corrupt, is encrypted for other recipients, belongs to another mesh or environment, or does not match a machine
         75 site run: restart required because the mode, trust, identity or another start-up setting changed

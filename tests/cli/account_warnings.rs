@@ -322,7 +322,6 @@ fn failed_verification_clears_when_later_release_checks_service() {
     bench.file("machines/borealis/broken", "");
     bench.grid(&["push", "borealis"]).exits(4);
     std::fs::remove_file(bench.path("machines/borealis/broken")).unwrap();
-    bench.grid(&["push", "--behind"]).exits(0);
     let json = bench
         .grid(&["status", "--json", "--exit-code", "borealis"])
         .exits(6);

@@ -65,7 +65,10 @@ fn a_service_without_processes_has_nothing_to_restart_and_no_logs() {
         .grid(&["restart", "app"])
         .exits(2)
         .prints("neither `run` nor `apply`");
-    bench.grid(&["logs", "app"]).exits(2).prints("no `run`");
+    bench
+        .grid(&["logs", "app"])
+        .exits(2)
+        .prints("neither `run` nor `units`");
     bench
         .grid(&["logs", "ap"])
         .exits(2)

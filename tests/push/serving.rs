@@ -26,7 +26,7 @@ apply = ["sh", "-c", "echo list $(cat servers) >> DIR/log"]
 [services.app]
 nodes = ["web1"]
 files = [{ path = "node", template = "node.j2" }]
-check = ["sh", "-c", "! test -e DIR/broken-$(cat node) && echo check $(cat node) >> DIR/log"]
+check = ["sh", "-c", "! test -e DIR/broken-$(cat node) && { test $GRID_READ_ONLY || echo check $(cat node) >> DIR/log; }"]
 remove = ["sh", "-c", "test -e DIR/broken-$(cat node) || echo remove $(cat node) >> DIR/log"]
 limits = { check = "3s" }
 "#;

@@ -141,6 +141,7 @@ impl Planner<'_> {
         if !self.tests_health || self.gate.is_shut() || progress.has_final_test {
             return None;
         }
+        let is_retry = progress.sent.is_empty() && self.options.named == crate::push::Named::Behind;
         let mut subjects = Subjects::new();
         for (node, machine) in self
             .state
@@ -159,7 +160,7 @@ impl Planner<'_> {
                     || via.is_some_and(|via| {
                         progress.changed.contains(via) || progress.contacted.contains(node)
                     })
-                    || (progress.sent.is_empty() && machine.unwell.services.contains_key(*name))
+                    || (is_retry && machine.unwell.services.contains_key(*name))
             };
             subjects.extend(
                 machine

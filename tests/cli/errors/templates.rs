@@ -370,7 +370,7 @@ fn printing_map_or_list_is_an_error() {
     error: notice.j2:1:1: `node.tags` is a list and cannot be printed; use `node.tags | join(", ")` or `node.tags | tojson`
       1 | {{ node.tags }}
         | ^^^^^^^^^^^^^^^
-    error: notice.j2:1:1: `service` is a map and cannot be printed; available: name; did you mean `service.name`?
+    error: notice.j2:1:1: `service` is a map and cannot be printed; available: name, directory, data; did you mean `service.name`?
       1 | {{ service }}
         | ^^^^^^^^^^^^^
     error: notice.j2:1:1: `bindings` is a map and cannot be printed; select one of its keys

@@ -48,7 +48,7 @@ pub struct Arguments {
     /// or revocation
     #[arg(long)]
     exit_code: bool,
-    /// Connect to each machine to check its files for drift and its processes, and list set-aside files
+    /// Connect to each machine to check its files for drift and its services' health, and list set-aside files
     #[arg(long)]
     probe: bool,
 }

@@ -167,13 +167,7 @@ pub(crate) enum Apply {
 
 impl<'de> Deserialize<'de> for Apply {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let items = match OneOrMany::<OneOrMany<String>>::deserialize(deserializer)? {
-            OneOrMany::One(word) => {
-                return Command::deserialize(word.as_slice().concat().into_deserializer())
-                    .map(Self::One);
-            }
-            OneOrMany::Many(items) => items,
-        };
+        let items = Vec::<OneOrMany<String>>::deserialize(deserializer)?;
         let command = |words: Vec<String>| Command::deserialize(words.into_deserializer());
         let lists = items.iter().map(|item| item.as_slice().to_vec());
         match items
