@@ -90,7 +90,11 @@ pub fn tree() -> clap::Command {
 }
 
 /// Runs grid. The first argument is the program name.
-pub fn run(arguments: Vec<OsString>) -> Exit {
+pub fn run(mut arguments: Vec<OsString>) -> Exit {
+    if arguments.get(1).is_some_and(|word| word == "help") {
+        arguments.remove(1);
+        arguments.push("--help".into());
+    }
     if let Some(exit) = complete::answer(&arguments).or_else(|| passphrase::relay(&arguments)) {
         return exit;
     }

@@ -7,10 +7,10 @@ use super::commands::{self, Command};
 use super::context::Context;
 use super::{GlobalArgs, Result, environment};
 
-pub(super) const LONG_ABOUT: &str = "Deploys a mesh of machines: one push leaves it consistent.\n\n\
-    mesh.toml declares the machines, their services, and the accounts that consumers need on providers. \
-    `grid push NODE` deploys to NODE, then flushes (deploys to) every other machine that is behind, and lists \
-    each one. A consumer starts only after its account has been minted and its provider has granted it.";
+pub(super) const LONG_ABOUT: &str = "Deploys applications to your own machines, with HTTPS, databases and no downtime.\n\n\
+    mesh.toml declares the machines and their services. `grid push NODE` takes NODE from bare SSH access to a healthy \
+    application. It creates the accounts that services need on each other, and then flushes (deploys to) every other \
+    machine that is behind, so one push leaves the mesh consistent.";
 
 #[derive(Debug, Parser)]
 #[command(

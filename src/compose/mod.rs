@@ -27,6 +27,7 @@ pub mod templates;
 pub mod validate;
 mod variables;
 mod versions;
+mod web;
 pub mod world;
 
 pub use error::ComposeError;

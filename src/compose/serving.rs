@@ -40,11 +40,12 @@ impl Serving {
         })
     }
 
-    fn list(&self, service: &str) -> Option<Value> {
+    /// The list of `service`, which then counts as read.
+    pub fn nodes(&self, service: &str) -> Option<&[NodeName]> {
         let (name, nodes) = self.lists.as_ref()?.get_key_value(service)?;
         let mut read = self.read.lock().unwrap_or_else(PoisonError::into_inner);
         read.insert(name.clone());
-        Some(nodes.iter().map(ToString::to_string).collect())
+        Some(nodes)
     }
 }
 
@@ -89,7 +90,8 @@ impl Object for Service {
         if key.as_str() != Some("serving") {
             return item(&self.declared, key);
         }
-        let list = self.serving.list(self.name.as_str()?);
+        let nodes = self.serving.nodes(self.name.as_str()?);
+        let list = nodes.map(|nodes| nodes.iter().map(ToString::to_string).collect());
         list.or_else(|| item(&self.declared, &Value::from("nodes")))
     }
 

@@ -52,6 +52,7 @@ const RECEIVER: &[&str] = &[
     include_str!("receive/entries.sh"),
     include_str!("receive/services.sh"),
     include_str!("receive/partial_load.sh"),
+    include_str!("receive/overlap.sh"),
     include_str!("receive/prepare.sh"),
     include_str!("receive/activate.sh"),
     include_str!("receive/rollback.sh"),

@@ -11,7 +11,7 @@ const SCHEMA: &str = "schemas/mesh.schema.json";
 #[must_use]
 pub fn starter(name: &MeshName) -> Vec<(&'static str, String)> {
     vec![
-        ("mesh.toml", mesh_toml(name)),
+        ("mesh.toml", mesh_toml(name, None)),
         (
             ".gitignore",
             "# Delivery state and issued accounts. Secrets are encrypted, but do not commit them.\n.grid/\n"
@@ -21,11 +21,43 @@ pub fn starter(name: &MeshName) -> Vec<(&'static str, String)> {
     ]
 }
 
-/// Lines that start with `#` and no space are examples, and must be valid when uncommented.
-fn mesh_toml(name: &MeshName) -> String {
+/// The starter for an application at `domain` on the machine `host`. Without them, the same declaration is commented out.
+pub(crate) fn mesh_toml(name: &MeshName, site: Option<(&str, &str)>) -> String {
+    let (host, domain) = site.unwrap_or(("203.0.113.10", "shop.example"));
+    let form = format!(
+        r#"# A Debian machine that accepts your SSH key. For another login than root, add `become = "sudo"`.
+[nodes.box]
+address = "{host}"
+user = "root"
+
+# A database server. Each service that consumes it gets a database, an account and a DATABASE_URL.
+[services.db]
+node = "box"
+packages = ["postgresql"]
+provides = {{ kind = "postgresql", host = "127.0.0.1" }}
+
+# Your application. Adapt `packages` and the commands to its language.
+[services.app]
+node = "box"
+consumes = ["db"]
+packages = ["nodejs"]
+user = "app"
+files = [{{ path = ".", source = ".", gitignore = true }}]
+run.web = ["node", "server.js"]     # listens on $PORT
+check = {{ http = "/" }}
+# HTTPS from Let's Encrypt, once the domain points to the machine. With `overlap`, the old version serves until the new one works.
+web = {{ domains = ["{domain}"], email = "ops@{domain}", overlap = true }}
+"#
+    );
+    let lines =
+        form.lines().map(
+            |line| match site.is_some() || line.is_empty() || line.starts_with('#') {
+                true => format!("{line}\n"),
+                false => format!("#{line}\n"),
+            },
+        );
     format!(
         r#"#:schema ./{SCHEMA}
-
 # The machines and services of this mesh. Run `grid check` to validate and `grid push` to deploy.
 # Any `mesh.d/*.toml` files are loaded too.
 
@@ -33,39 +65,9 @@ fn mesh_toml(name: &MeshName) -> String {
 name = "{name}"
 grid = ">={version}"
 
-# Default settings for all machines.
-[defaults]
-#user = "grid"          # SSH user; default: from ssh_config, otherwise your local user
-#become = "sudo"        # privilege escalation; default: none
-
-# A machine. Without an address, its name is resolved through ssh_config and DNS.
-#[nodes.atlas]
-#address = "10.0.0.1"
-#tags = ["eu"]          # "@eu" selects all machines with this tag
-
-#[nodes.borealis]
-#address = "10.0.0.2"
-
-# A provider. grid mints an account on it for each consumer.
-#[services.broker]
-#node = "atlas"
-#provides = {{ kind = "rabbitmq" }}
-
-# A consumer. It receives its credentials as files and environment variables.
-# `grid push borealis` creates the account on the broker, then deploys the service.
-#[services.billing]
-#node = "borealis"
-#consumes = ["broker"]
-#apply = ["systemctl", "reload-or-restart", "billing"]
-#check = ["systemctl", "is-active", "billing"]
-#remove = ["systemctl", "disable", "--now", "billing"]     # runs on removal from a machine
-#rollout = {{ waves = [1, "50%"] }}                         # updates machines in waves; a failure halts it
-#
-#[[services.billing.files]]
-#path = "/etc/billing/billing.conf"
-#content = "queue = invoices\n"
-"#,
-        version = env!("CARGO_PKG_VERSION")
+{form}"#,
+        version = env!("CARGO_PKG_VERSION"),
+        form = String::from_iter(lines),
     )
 }
 
@@ -101,10 +103,11 @@ mod tests {
             });
             lines.collect::<Vec<_>>().join("\n")
         });
+        std::fs::write(directory.path().join("server.js"), "").unwrap();
         let mesh = load(directory.path().try_into().unwrap())
             .unwrap_or_else(|error| panic!("{error}"))
             .mesh;
-        assert_eq!(mesh.nodes["borealis"].user.as_deref(), Some("grid"));
-        assert_eq!(mesh.services["billing"].files.len(), 1);
+        assert_eq!(mesh.nodes["box"].user.as_deref(), Some("root"));
+        assert_eq!(mesh.services["app-web"].nodes, mesh.services["app"].nodes);
     }
 }

@@ -247,7 +247,16 @@ fn load_all(
     let signals = signals::read(&items, context, &machines, &mut problems);
     // After a syntax error, references into the unparsed part would be falsely reported as unknown.
     if parsed.complete {
+        if let Some(name) = &settings.name {
+            extensions::web::expand(
+                &mut drafts,
+                name,
+                |secret| items.secrets.contains_key(secret.as_str()),
+                &mut problems,
+            );
+        }
         service::assign(&mut drafts, &machines, &mut problems);
+        extensions::web::find_local_hops(&mut drafts);
         consumption::read_all(&mut drafts, &mut problems);
         extensions::validate(&drafts, &mut problems);
         validate::admin_secrets(&drafts, &items.secrets, &mut problems);

@@ -18,6 +18,7 @@ mod validate;
 pub use diagnostics::{Diagnostic, DiagnosticKind, Diagnostics, Position};
 pub use edit::{EditError, set_hold, set_nodes};
 pub(crate) use edit::{set_hold_in, set_nodes_in};
+pub(crate) use init::mesh_toml;
 pub use init::starter;
 pub(crate) use load::reload;
 pub use load::{LoadError, Loaded, load, load_again, load_in, load_to_check, this_version};
@@ -34,6 +35,7 @@ pub use model::{
 };
 pub(crate) use name_setting::declared_name;
 pub(crate) use parse::environment::list as environments;
+pub(crate) use parse::extensions::web::is_domain;
 pub(crate) use parse::names::names_in;
 pub use parse::names::{Names, ServiceNames, names};
 pub use parse::raw::schema::schema;

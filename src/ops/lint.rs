@@ -73,6 +73,7 @@ pub(crate) fn run(
     notes.extend(daemons::untested_backends(directory, loaded));
     notes.extend(agent_weight::run(directory, mesh));
     notes.extend(persist::unshared_data(loaded));
+    notes.extend(persist::shared_by_overlap(loaded));
     notes.extend(clients::run(mesh));
     notes.extend(unused_tags(loaded));
     let misspelt = misspelt(loaded);

@@ -79,7 +79,7 @@ pub(crate) struct ProcessStatus {
     pub state: ProcessState,
     /// The number of automatic restarts since the service was last applied or the machine started.
     pub restarts: u32,
-    /// The last finished run of a scheduled process since the machine started.
+    /// The last finished run of a scheduled process.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_run: Option<JobRun>,
 }
@@ -232,6 +232,9 @@ impl Unit {
             _ if property("service", "Overdue").is_some() => ProcessState::Overdue,
             (Some("active" | "activating" | "reloading"), _) => ProcessState::Running,
             (Some("failed"), _) => ProcessState::Failed,
+            (_, Some("active")) if property("service", "JournalResult").is_some() => {
+                ProcessState::Failed
+            }
             (_, Some("active")) => ProcessState::Scheduled,
             (_, None) if is_job => return None,
             _ => ProcessState::Stopped,
@@ -245,6 +248,17 @@ impl Unit {
                 result: clean(result),
                 ended: clean(ended),
             });
+        let last_run = last_run.or_else(|| {
+            let ended = jiff::Timestamp::from_microsecond(
+                property("service", "JournalTime")?.parse().ok()?,
+            )
+            .ok()?;
+            let result = clean(property("service", "JournalResult").unwrap_or("success"));
+            Some(JobRun {
+                result,
+                ended: ended.strftime("%a %F %T UTC").to_string(),
+            })
+        });
         Some(ProcessStatus {
             last_run,
             service: self.service,

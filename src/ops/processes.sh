@@ -11,5 +11,10 @@ for file in "$prefix"*; do
 			sed -n 's/^ *\(Next elapse\|(in UTC)\): //p' | tail -n 1)
 		[ -z "$next" ] || [ "$next" = never ] || [ "$(date -d "$next" +%s)" -ge "$(date +%s)" ] || echo Overdue=yes
 	fi
+	# systemd forgets a job's result at a reboot. The messages are "Failed with result" and "Deactivated successfully".
+	if [ -f "$timer" ] && [ "$timer" != "$file" ]; then
+		journalctl --quiet --lines 1 --output export "UNIT=$unit" MESSAGE_ID=d9b373ed55a64feb8242e02dbe79a49c MESSAGE_ID=7ad2d189f7e94e70a38c781354912448 2>/dev/null |
+			sed -n 's/^UNIT_RESULT=/JournalResult=/p; s/^__REALTIME_TIMESTAMP=/JournalTime=/p'
+	fi
 	echo
 done

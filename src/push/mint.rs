@@ -3,18 +3,30 @@
 use super::PushError;
 use super::event::Event;
 use super::run::Run;
+use crate::mesh::extensions::web::{ACME_ACCOUNT, Tls};
 use crate::provision;
 use crate::provision::ProvisionId;
 use crate::store::Change;
+use crate::types::Secret;
 
 impl Run<'_> {
     /// Mints and stores the generated secrets that have no value yet.
     pub(super) fn mint_secrets(&mut self) -> Result<(), PushError> {
-        let minted = provision::secrets::mint_missing(
+        let mut minted = provision::secrets::mint_missing(
             self.mesh,
             &self.state.provisions.secrets,
             self.random,
         );
+        let mut routes = self
+            .extensions
+            .services
+            .values()
+            .filter_map(|settings| settings.route.as_ref());
+        if routes.any(|route| matches!(route.tls, Tls::Acme { .. }))
+            && !self.state.provisions.secrets.contains_key(ACME_ACCOUNT)
+        {
+            minted.extend(ACME_ACCOUNT.parse().ok().zip(acme_account_key()));
+        }
         if !minted.is_empty() {
             let changes = minted.clone().into_iter();
             self.commit(
@@ -56,4 +68,12 @@ impl Run<'_> {
         }
         Ok(())
     }
+}
+
+/// After a failure the balancers reject the route, because its key is invalid.
+fn acme_account_key() -> Option<Secret> {
+    let pem = openssl::rsa::Rsa::generate(2048)
+        .and_then(|key| key.private_key_to_pem())
+        .ok()?;
+    Some(Secret::new(String::from_utf8(pem).ok()?))
 }

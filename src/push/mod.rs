@@ -14,6 +14,7 @@ pub(crate) mod health;
 mod held_credentials;
 mod identities;
 mod load_reports;
+pub(crate) mod maintenance;
 mod mint;
 mod open_accounts;
 mod outcome;

@@ -9,7 +9,7 @@ use super::restarts::inputs;
 use super::rollouts::describe;
 use super::run::Run;
 use crate::delivery::FailedStep;
-use crate::delivery::traffic::health::{Findings, HealthTest};
+use crate::delivery::traffic::health::{Fact, Findings, HealthTest};
 use crate::state::deployment::{Halt, RestartHalt};
 use crate::store::StoreError;
 use crate::types::NodeName;
@@ -115,7 +115,13 @@ impl Run<'_> {
         self.progress.has_final_test = true;
         self.store_push_number()?;
         self.store.idle();
-        let findings = self.traffic_control().test_health(test);
+        let findings = self
+            .traffic_control()
+            .test_health_with(test, &mut |node, via, fact| {
+                if let Fact::NoTraffic(cause) = fact {
+                    self.note(format!("{via} on {node}: {cause}"));
+                }
+            });
         for (node, name) in subjects
             .iter()
             .filter(|subject| !findings.contains_key(subject))

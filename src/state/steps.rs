@@ -59,6 +59,11 @@ pub(crate) const BUILD: DeployStep = DeployStep {
 pub(crate) const REQUIRE: DeployStep = step("require", Phase::Prepare, "apply", Effect::None);
 /// Reloads the `units` that the service no longer has.
 pub(crate) const RELEASE: DeployStep = step("release", Phase::Activate, "remove", Effect::None);
+/// Runs the temporary instance of the web process.
+pub(crate) const OVERLAP: DeployStep = step("overlap", Phase::Prepare, "check", Effect::None);
+/// Reports a route's certificate, and orders a missing one. A health test runs it, so that its failure rolls nothing back.
+pub(crate) const CERTIFICATE: DeployStep =
+    step("certificate", Phase::Activate, "check", Effect::None);
 /// Stops the processes when the next version has no `run`.
 pub(crate) const STOP: DeployStep = step("stop", Phase::Activate, "remove", Effect::Check);
 
@@ -69,6 +74,7 @@ pub(crate) const STEPS: &[DeployStep] = &[
     BUILD,
     step("test", Phase::Prepare, "test", Effect::Check),
     step(Version::MIGRATE, Phase::Prepare, "migrate", Effect::Check),
+    OVERLAP,
     step("load", Phase::Activate, "load", Effect::Load),
     step("verify", Phase::Activate, "load", Effect::Load),
     STOP,
@@ -76,12 +82,17 @@ pub(crate) const STEPS: &[DeployStep] = &[
     step("check", Phase::Activate, "check", Effect::Check),
     step("remove", Phase::Activate, "remove", Effect::Check),
     RELEASE,
+    CERTIFICATE,
 ];
 
 /// The file that names the service's user.
 pub(crate) const USER_FILE: &str = "user";
 /// The file that lists `units`.
 pub(crate) const UNITS_FILE: &str = "units";
+/// The script that manages the machine's balancer.
+pub(crate) const BALANCER_FILE: &str = "balancer";
+/// The start of the names of the files that describe a release to its balancers.
+pub(crate) const WEB_MARKER: &str = "web.";
 const TIMEOUT_SUFFIX: &str = ".timeout";
 
 impl DeployStep {
@@ -100,6 +111,7 @@ impl Effect {
     pub fn of(name: &str) -> Self {
         match name {
             USER_FILE => Self::Rebuild,
+            _ if name == BALANCER_FILE || name.starts_with(WEB_MARKER) => Self::None,
             "empty" | Version::MARKER | persist::FILE | persist::CACHES_FILE => Self::Check,
             _ if name
                 .strip_suffix(TIMEOUT_SUFFIX)

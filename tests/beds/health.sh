@@ -26,7 +26,7 @@ release 1
 cat >"$MESH/app/start.sh" <<'END'
 #!/bin/sh
 seq 40
-perl -e '$SIG{TERM} = sub { sleep 1; system "echo $ENV{HOME} >>/srv/stopped"; exit }; sleep'
+perl -e '$task = fork or exec "sleep 999"; $SIG{TERM} = sub { sleep 1; system "echo $ENV{HOME} >>/srv/stopped" unless waitpid $task, 1; exit }; sleep'
 END
 chmod +x "$MESH/app/start.sh"
 worker='run.w = ["./start.sh"]'
@@ -34,7 +34,7 @@ declare_app "$worker" 'packages = ["hello"]'
 grid 0 push one
 grid 0 restart app
 expect /root at one cat /srv/stopped
-seen "a worker behind a script without exec gets SIGTERM, time to finish, and a HOME"
+seen "a worker behind a script without exec gets SIGTERM before its own child, time to finish, and a HOME"
 
 grid 0 logs app --since 1h -n 2
 expect "39 40" eval "grep -o '[0-9]*$' '$OUT' | xargs"
@@ -88,6 +88,7 @@ grid 0 push one
 at one systemctl start grid.bed.app.job.service 2>/dev/null || :
 release 2
 grid 0 push one
+bare reboot one
 probe 6
 says "app.job failed (last run: timeout"
 # shellcheck disable=SC2016 # for the job's shell
@@ -100,16 +101,24 @@ for version in 3 4 5; do
 done
 probe 6
 says "app.job overdue"
-at one systemctl stop grid.bed.app.job.timer
+sed -i 's/^run.job = .*/run.renamed = { command = ["true"], schedule = "daily" }/' "$MESH/mesh.toml"
+grid 0 push one
+says "its current run continues"
 at one touch /srv/go
 within 10 is dead unit job.service SubState
 expect "2 2" at one xargs -a /srv/read
 release 6
 grid 0 push one
 expect 2 at one sh -c 'ls /var/lib/grid/bed/releases | wc -l'
-seen "a job's timeout and failure outlast a push; a slow one is overdue, and keeps its directory until it ends"
+seen "a job's timeout and failure outlast a push and a reboot; a slow one is overdue, and finishes in its directory after a rename"
 
 [ "$BED_VARIANT" = full ] || exit 0
+
+declare_app 'run.w = { command = ["sh", "-c", "trap : TERM; while :; do sleep 1; done"], systemd.Service.TimeoutStopSec = "2" }'
+grid 0 push one
+grid 0 restart app
+says "was killed, because it had not stopped after 2s"
+seen "a push notes a process that had to be killed"
 
 crash='run.w = ["sh", "-c", "sleep 15; exit 1"]'
 declare_app "$crash"

@@ -4,7 +4,8 @@
 # slow
 # all: full
 #
-# The variant `full` adds a second balancer, requests that last 5 s, a killed controller, and a machine that joins and one that retires.
+# The variant `full` has a hand-written balancer on two machines. It adds requests that last 5 s, a killed controller, and a
+# machine that joins and one that retires.
 # shellcheck source=tests/beds/bed.sh
 . "$(dirname "$0")/bed.sh"
 # shellcheck source=tests/beds/bare.sh
@@ -47,12 +48,13 @@ is_activating() { at "$1" grep -q "^VERSION = .$2" /var/lib/grid/webapp/current/
 export REDIS_PASSWORD=redis-admin-of-the-bed
 machines edge data web1 web2 web3 staging
 grid 0 init "$B/fresh"
-# Only the addresses differ from the example.
+# The addresses differ from the example, and so do the domains, for which no authority is at hand.
 cp -a "$REPOSITORY/examples/webapp/." "$MESH"
 for last in 0 1 2 3 4 5; do sed -i "s/10\.0\.0\.1$last/$BM_NET.1$((last + 1))/" "$MESH/mesh.toml" "$MESH/env/staging.toml"; done
 [ "$(cat "$MESH/mesh.toml" "$MESH"/env/*.toml | wc -l)" -lt 80 ] || fail "the example has 80 lines of TOML or more"
 # Neither a retry nor a graceful stop may hide a failure.
-sed -i 's/^    mode http/&\n    retries 0/' "$MESH/haproxy.cfg.j2"
+sed -i "s/^web = .*/web = { domains = [\"$BM_NET.11\"], https = false, on = \"edge\", port = 8080, haproxy = [\"retries 0\", \"timeout server 30s\"] }/" "$MESH/mesh.toml"
+sed -i "s/staging.shop.example/$(address staging)/" "$MESH/env/staging.toml"
 sed -i 's/"--preload"/&, "--graceful-timeout", "0"/' "$MESH/mesh.toml"
 cat >>"$MESH/app/server.py" <<'END'
 import time
@@ -73,7 +75,17 @@ unset 'MACHINES[-1]'
 if is_full; then
   machines edge2
   edges+=(edge2)
-  sed -i "s/^edge = .*/&\nedge2 = { address = \"$(address edge2)\" }/; s/^node = \"edge\"/nodes = [\"edge\", \"edge2\"]/" "$MESH/mesh.toml"
+  cp "$BEDS/webapp-haproxy.cfg.j2" "$MESH/haproxy.cfg.j2"
+  sed -i "s/^edge = .*/&\nedge2 = { address = \"$(address edge2)\" }/; /^web = /d; s|\"/health\"|\"http://127.0.0.1:8080/health\"|
+    s/^run.web = \(.*\)/run.web = { command = \1, socket = 8080 }/" "$MESH/mesh.toml"
+  cat >>"$MESH/mesh.toml" <<'END'
+drain = { via = "proxy", haproxy = "web" }
+[services.proxy]
+nodes = ["edge", "edge2"]
+packages = ["haproxy"]
+files = [{ path = "/etc/haproxy/haproxy.cfg", template = "haproxy.cfg.j2" }]
+units = ["haproxy"]
+END
 fi
 grid 0 push --all
 expect "v1 v1 v1" versions
@@ -112,10 +124,10 @@ release v3
 sed -i 's/return counting(/return miscounting(/' "$MESH/app/server.py"
 grid 4 push web2
 says "rollout of app halted"
-sed -i 's/timeout client 30s/timeout client 40s/' "$MESH/haproxy.cfg.j2"
+sed -i 's/timeout server 30s/timeout server 40s/' "$MESH"/*.*
 grid 4 push edge
 says "rollout of app halted"
-at edge grep -q 'client 40s' /etc/haproxy/haproxy.cfg || fail "the unrelated change was not delivered"
+at edge grep -qs 'server 40s' /etc/haproxy/haproxy.cfg /var/lib/grid-balancer/haproxy.cfg || fail "the unrelated change was not delivered"
 expect "v2 v2 v2" versions
 survived "a bad build halted, and stayed halted through an unrelated push"
 

@@ -269,7 +269,7 @@ fn run_without_systemd_fails_before_the_activation() {
         .seen(push.output().unwrap(), &[])
         .exits(4)
         .prints("`run` needs systemd")
-        .prints("fix `run` of app");
+        .prints("fix app or the error");
     assert_eq!(bench.read(&format!("{DIRECTORY}/version")), "1");
 }
 

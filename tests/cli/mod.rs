@@ -35,3 +35,4 @@ mod special_files;
 mod stale_checkouts;
 mod undefined;
 mod variables;
+mod web;

@@ -7,10 +7,16 @@ use clap::Args;
 
 use super::change::commit;
 use crate::cli::context::Context;
+use crate::cli::context::Writing;
 use crate::cli::exit::CommandError;
+use crate::cli::exit::Exit;
 use crate::cli::output::phrases;
+use crate::cli::ui::Line;
 use crate::cli::view::Changed;
+use crate::delivery::CourierSettings;
 use crate::mesh::{Hold, hold_reason, set_hold_in};
+use crate::push::{Hooks, Named, Ports, PushOptions, maintenance};
+use crate::store::{Store as _, SystemRandom};
 use crate::types::NodeName;
 
 /// Arguments of `grid hold`.
@@ -28,6 +34,9 @@ pub struct HoldArguments {
     /// Date on which pushes resume
     #[arg(long, value_name = "DATE", value_parser = parse_day)]
     until: Option<jiff::civil::Date>,
+    /// Also take the machine out of its load balancers, until the hold ends
+    #[arg(long)]
+    drain: bool,
 }
 
 /// Arguments of `grid unhold`.
@@ -63,13 +72,17 @@ pub(super) fn hold(context: &mut Context, arguments: HoldArguments) -> crate::cl
     let mut writing = context.writing("hold", Duration::ZERO)?;
     writing.loaded = set_hold_in(&writing.folder, context.environment(), &nodes, Some(&hold))?;
     let changed = nodes
-        .into_iter()
+        .iter()
         .map(|node| Changed::Held {
-            node,
+            node: node.clone(),
             hold: phrases::hold(&hold),
         })
         .collect();
-    commit(context, writing, Vec::new(), changed)
+    let failures = match arguments.drain {
+        true => set_drained(context, &mut writing, &nodes, true)?,
+        false => Vec::new(),
+    };
+    finish(context, writing, changed, &failures)
 }
 
 pub(super) fn unhold(context: &mut Context, arguments: UnholdArguments) -> crate::cli::Result {
@@ -84,7 +97,73 @@ pub(super) fn unhold(context: &mut Context, arguments: UnholdArguments) -> crate
         .map(|node| Changed::Unheld { node: node.clone() });
     let changed: Vec<Changed> = unheld.chain(not_held).collect();
     writing.loaded = set_hold_in(&writing.folder, context.environment(), &held, None)?;
-    commit(context, writing, Vec::new(), changed)
+    let is_drained = held
+        .iter()
+        .any(|node| writing.state.deployments.drains.contains_key(node));
+    let failures = match is_drained {
+        true => set_drained(context, &mut writing, &held, false)?,
+        false => Vec::new(),
+    };
+    finish(context, writing, changed, &failures)
+}
+
+fn set_drained(
+    context: &mut Context,
+    writing: &mut Writing,
+    nodes: &BTreeSet<NodeName>,
+    is_drained: bool,
+) -> Result<Vec<String>, CommandError> {
+    let mut settings = CourierSettings::new(writing.folder.clone());
+    let gate = context.gate()?;
+    settings.passphrases = context.ui.passphrase_prompt(&gate);
+    let options = PushOptions {
+        named: Named::Behind,
+        max_rounds: None,
+        max_failures: None,
+        take_over: false,
+        sender: String::new(),
+        today: context.today,
+    };
+    let print_note = context.ui.stderr_printer();
+    let ports = Ports {
+        couriers: &mut context.couriers(settings, &writing.loaded),
+        sources: context.sources_of(&writing.folder, &writing.loaded, &writing.sealed_for),
+        store: &mut writing.store,
+        chance: &mut SystemRandom,
+        gate,
+        hear: &mut |_| {},
+    };
+    let hooks = Hooks {
+        note: Some(&|note| print_note(&Line::note(note))),
+        ..Hooks::default()
+    };
+    let failures = maintenance::set_drained(
+        &writing.loaded.mesh,
+        &options,
+        ports,
+        hooks,
+        nodes,
+        is_drained,
+    )?;
+    writing.state = writing.store.load()?;
+    Ok(failures)
+}
+
+/// The hold stands even if a balancer failed.
+fn finish(
+    context: &mut Context,
+    writing: Writing,
+    changed: Vec<Changed>,
+    failures: &[String],
+) -> crate::cli::Result {
+    let exit = commit(context, writing, Vec::new(), changed)?;
+    match failures {
+        [] => Ok(exit),
+        _ => Err(CommandError::new(
+            Exit::Incomplete,
+            anyhow::anyhow!(failures.join("; ")),
+        )),
+    }
 }
 
 /// Resolves a name or tag without taking the lock.

@@ -15,7 +15,7 @@ use crate::cli::output::phrases::{count, first_of};
 use crate::cli::ui::Line;
 use crate::cli::who;
 use crate::mesh::inventory::{self, Converted};
-use crate::mesh::starter;
+use crate::mesh::{is_domain, mesh_toml, starter};
 use crate::store::{Identity, IdentityError, write_new};
 use crate::types::MeshName;
 
@@ -23,7 +23,8 @@ use crate::types::MeshName;
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  \
         grid init\n  \
-        grid init ops/mesh --name prod\n  \
+        grid init --host 203.0.113.10 --domain shop.example\n  \
+    grid init ops/mesh --name prod\n  \
         grid init --inventory hosts.ini\n  \
         ansible-inventory -i aws_ec2.yml --list | grid init --inventory -\n\n\
         Writes an example mesh.toml, its JSON Schema for your editor, and a .gitignore. If you have no identity (the \
@@ -39,6 +40,25 @@ pub struct Arguments {
     /// Convert this Ansible inventory into mesh.d/inventory.toml: INI, YAML or the output of `ansible-inventory --list`
     #[arg(long, value_name = "FILE", value_hint = clap::ValueHint::FilePath)]
     inventory: Option<Utf8PathBuf>,
+    /// Declare an application on this machine, given as an address or a name
+    #[arg(long, requires = "domain", conflicts_with = "inventory", value_parser = parse_host)]
+    host: Option<String>,
+    /// The application's domain
+    #[arg(long, requires = "host", value_parser = parse_domain)]
+    domain: Option<String>,
+}
+
+fn parse_domain(text: &str) -> Result<String, &'static str> {
+    is_domain(text)
+        .then(|| text.to_owned())
+        .ok_or("expected a DNS name like shop.example")
+}
+
+fn parse_host(text: &str) -> Result<String, &'static str> {
+    let is_host = is_domain(text) || text.parse::<std::net::IpAddr>().is_ok();
+    is_host
+        .then(|| text.to_owned())
+        .ok_or("expected an IP address or a host name, without a user")
 }
 
 const INVENTORY_FILE: &str = "mesh.d/inventory.toml";
@@ -70,6 +90,12 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
         .map(|file| convert(file, &dir, &mesh));
     let converted = converted.transpose()?;
     let mut files = starter(&mesh);
+    if let Some((_, text)) = files.first_mut() {
+        *text = mesh_toml(
+            &mesh,
+            arguments.host.as_deref().zip(arguments.domain.as_deref()),
+        );
+    }
     files.extend(
         converted
             .iter()

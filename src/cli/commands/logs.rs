@@ -81,6 +81,7 @@ pub(in crate::cli) fn run(context: &mut Context, arguments: Arguments) -> crate:
                     .then(|| "postgresql@*".to_owned()),
             );
             units.push(format!("{prefix}*"));
+            units.push(prefix.replacen("grid", "grid-overlap", 1) + "*");
             units
         }
     };

@@ -11,7 +11,9 @@ use crate::cli::output::{phrases, summary};
 use crate::cli::ui::{Line, TextStyle};
 use crate::cli::view::plan::PlanView;
 use crate::cli::view::{AccessView, PushSummary};
+use crate::compose::Composer;
 use crate::delivery::Gate;
+use crate::ops::status::rollouts;
 use crate::provision::ProvisionId;
 use crate::push::plan::{Deferral, FileChange, PlannedSend, PlannedStep, record};
 use crate::push::{Difference, DryRunDispatch, Event, Hooks, Ports, push_with_hooks};
@@ -64,6 +66,14 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
         sources,
     } = push::prepare_dry_run(context, &arguments)?;
     let mesh = &reading.loaded.mesh;
+    let composer = Composer::new(mesh, sources.clone());
+    let earlier = rollouts(&composer, mesh, &reading.state, context.today);
+    let earlier = earlier.into_iter().filter(|(_, rollout)| {
+        !rollout.unsoaked.is_empty() && (arguments.resume || rollout.halted.is_none())
+    });
+    let pending_soaks = earlier
+        .map(|(service, rollout)| (service, rollout.unsoaked))
+        .collect();
     let (mut accounts, rounds) = (Vec::new(), RefCell::new(Vec::new()));
     let ports = Ports {
         store: &mut store,
@@ -90,6 +100,7 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
         access: AccessView::of(&access),
         mesh: mesh.name.clone(),
         accounts,
+        pending_soaks,
         rounds: rounds.into_inner(),
         verified: report.contacted.clone(),
         summary: PushSummary::of(report.clone(), true),
@@ -124,6 +135,10 @@ fn lines(view: &PlanView, max_files: usize) -> Vec<Line> {
         .iter()
         .map(|id| Line::of(format!("mint {id}")))
         .collect();
+    let soaks = view.pending_soaks.iter();
+    lines.extend(soaks.map(|(service, nodes)| {
+        Line::of(format!("soak {service} on {}", phrases::short_list(nodes)))
+    }));
     for round in &view.rounds {
         lines.push(Line::new().look(TextStyle::Strong, format!("round {}", round.round)));
         for send in &round.sends {

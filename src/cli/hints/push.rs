@@ -76,6 +76,10 @@ fn is_anything_left(report: &Report) -> bool {
         || !report.rolled_back.is_empty()
         || !report.waiting.is_empty()
         || report
+            .rollouts
+            .values()
+            .any(|rollout| !rollout.unsoaked.is_empty())
+        || report
             .failed
             .keys()
             .any(|node| !report.failed_current.contains(node))
@@ -343,7 +347,7 @@ fn failed_command(mesh: &Mesh, problem: &Problem) -> Option<String> {
     // Without the declared command, the step consists of the script that grid generates for another key.
     let generated = |has_command: fn(&Service) -> bool| {
         let declared = declared.filter(|declared| !has_command(declared))?;
-        Some(declared.provides.as_ref().map_or("run", |_| "listen"))
+        Some(declared.provides.as_ref().map_or("", |_| "listen"))
     };
     let key = match failure.step {
         FailedStep::Test => (failure.exact_step())
@@ -360,7 +364,10 @@ fn failed_command(mesh: &Mesh, problem: &Problem) -> Option<String> {
         "load" => " (it receives the grant list on stdin)",
         _ => "",
     };
-    Some(format!("`{key}` of {service}{reads}"))
+    Some(match key {
+        "" => service.to_string(),
+        _ => format!("`{key}` of {service}{reads}"),
+    })
 }
 
 #[cfg(test)]

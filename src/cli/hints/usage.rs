@@ -57,6 +57,9 @@ pub(crate) fn format_error(mut error: Error, arguments: &[OsString]) -> Result<U
         ErrorKind::MissingRequiredArgument => {
             missing_argument_hint(name, &words).or_else(|| example(&command))
         }
+        ErrorKind::InvalidSubcommand if name == "grid" && words.contains(&"deploy") => {
+            Some("`grid push --all` deploys every machine".to_owned())
+        }
         ErrorKind::ArgumentConflict => duration::wait_syntax_hint(words.iter().copied()),
         _ => None,
     };

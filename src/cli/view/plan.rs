@@ -1,11 +1,11 @@
 //! `grid plan --json`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::PushSummary;
 use crate::provision::ProvisionId;
 use crate::push::plan::PlannedRound;
-use crate::types::{MeshName, NodeName};
+use crate::types::{MeshName, NodeName, ServiceName};
 
 /// The work of a push, assuming that every send succeeds.
 #[derive(Debug, serde::Serialize, schemars::JsonSchema)]
@@ -17,6 +17,9 @@ pub(crate) struct PlanView {
     /// Differences between the store's recipients and the declared ones.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub access: Option<super::AccessView>,
+    /// The machines whose soak of a service an earlier push left unfinished.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub pending_soaks: BTreeMap<ServiceName, BTreeSet<NodeName>>,
     /// The rounds that send anything, in order.
     pub rounds: Vec<PlannedRound>,
     /// The named machines that would be verified afterwards.

@@ -16,7 +16,9 @@ pub(super) use self::listener::OpenServer;
 pub(super) use self::packaged::PackagedUnits;
 pub(super) use self::setup::{requirements_script, script as setup_script};
 pub(super) use self::units::Units;
+use super::web::WebService;
 use crate::mesh::Service;
+use crate::mesh::extensions::application::HttpCheck;
 use crate::state::manifest::Step;
 use crate::types::shell::ShellScript;
 use crate::types::{Command, shell};
@@ -43,6 +45,7 @@ pub(super) struct Commands<'a> {
     pub context: &'a Context<'a>,
     pub units: Option<&'a Units<'a>>,
     pub packaged: Option<&'a PackagedUnits<'a>>,
+    pub web: Option<&'a WebService<'a>>,
     pub request: Option<&'a HttpRequest<'a>>,
     pub server: Option<&'a OpenServer<'a>>,
 }
@@ -70,6 +73,9 @@ impl Commands<'_> {
         if let Some(units) = self.units {
             units.test(&mut script);
         }
+        if let Some(web) = self.web {
+            web.test(&mut script);
+        }
         self.end_in_context(script, self.service.test.as_ref())
     }
 
@@ -82,6 +88,9 @@ impl Commands<'_> {
         let mut script = ShellScript::default();
         if let Some(line) = declared {
             script.line(format!("({line}) || exit"));
+        }
+        if let Some(web) = self.web {
+            web.on_hop("add", &mut script);
         }
         if let Some(packaged) = self.packaged {
             packaged.call("reload_all", &mut script);
@@ -107,6 +116,12 @@ impl Commands<'_> {
         if let Some(packaged) = self.packaged {
             packaged.call("check_units $units", &mut script);
         }
+        if let Some(web) = self.web {
+            web.on_hop("check", &mut script);
+            if self.request.is_none() {
+                web.require_listener(&mut script);
+            }
+        }
         if let Some(request) = self.request {
             let lists = [
                 self.packaged.map(|_| "$units"),
@@ -125,6 +140,9 @@ impl Commands<'_> {
         if let Some(units) = self.units {
             units.stop(&mut script);
         }
+        if let Some(web) = self.web {
+            web.remove(&mut script);
+        }
         if let Some(server) = self.server {
             server.call("close_server", &mut script);
         }
@@ -139,6 +157,27 @@ impl Commands<'_> {
             Some(_) => format!("cd / && {line}"),
             None => line,
         })
+    }
+
+    /// The script that controls and checks the temporary instance of the web process.
+    pub fn overlap(&self) -> Option<String> {
+        let (web, request) = (self.web?, self.request?);
+        let port = web.web.overlap?.port;
+        let (unit, text) = self.units?.overlap(port)?;
+        let url =
+            HttpCheck::parse_url(&format!("http://127.0.0.1:{port}{}", request.url.path())).ok()?;
+        let mut script = ShellScript::default();
+        script
+            .set("prefix", "")
+            .include(include_str!("unit_state.sh"));
+        web.overlap(&unit, &text, &mut script);
+        HttpRequest {
+            url,
+            check: request.check,
+            headers: request.headers.clone(),
+        }
+        .check("$unit", &mut script);
+        Some(script.with_prelude())
     }
 
     /// The script that stops the processes when the next version has no `run`, and so no `apply` that would.

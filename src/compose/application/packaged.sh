@@ -27,6 +27,8 @@ reload_unit() {
 	if needs_restart "$1"; then verb=restart; else verb=reload before=$(workers "$1"); fi
 	systemctl $verb "$1" 2>/dev/null || unit_failed "$1" "failed to $verb"
 	await_workers "$1" "$before"
+	# A daemon that has dropped its privileges can die of a reload, such as one that adds a privileged port.
+	[ $verb = restart ] || { sleep 0.3 && is_active "$1"; } || { verb=restart && systemctl restart "$1" 2>/dev/null; }
 	is_active "$1" || unit_failed "$1" "stopped after a $verb"
 }
 load_unit_files() {

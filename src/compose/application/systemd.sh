@@ -21,7 +21,11 @@ stop_matching() {
 	for unit in $(systemctl list-units --plain --full --no-legend --state active,activating,deactivating,reloading "$1" | cut -d' ' -f1); do
 		has "$daemons $sockets $timers" "$unit" && continue
 		# A running job may finish, but a daemon that became a job may not.
-		has "$jobs" "$unit" && [ "$(property "$unit" SubState)" = start ] && continue
+		if [ "$(property "$unit" SubState)" = start ] && [ "$(property "$unit" Restart)" = no ]; then
+			has "$jobs" "$unit" && continue
+			[ -z "$daemons$jobs" ] || { echo "grid-note: $unit is no longer declared, but its current run continues" && continue; }
+			echo "grid-note: the current run of $unit was stopped"
+		fi
 		others="$others $unit"
 	done
 	[ -z "$others" ] || output=$(systemctl stop $others 2>&1) || fail "$output" "failed to stop$others"
@@ -52,6 +56,8 @@ restart_daemons() {
 	for unit in $daemons; do
 		is_active "$unit" || unit_failed "$unit" "exited right after starting"
 		! has "$earlier" "$(property "$unit" InvocationID)" || fail "$output" "systemd refused to restart $unit"
+		[ -z "$(journalctl --quiet --since "$since" "UNIT=$unit" UNIT_RESULT=timeout 2>/dev/null)" ] ||
+			echo "grid-note: $unit was killed, because it had not stopped after $(property "$unit" TimeoutStopUSec)"
 	done
 	# Restarts are counted from here.
 	systemctl reset-failed $daemons

@@ -21,11 +21,11 @@ RestrictSUIDSGID=yes
 LockPersonality=yes
 ";
 
-/// The main process gets SIGTERM first, so that it can let its workers finish. systemd then signals those that remain.
-const STOP_MAIN_FIRST: &str = "\
-ExecStop=-/bin/sh -c '[ -z \"$$MAINPID\" ] || { kill $$MAINPID; while kill -0 $$MAINPID; do sleep 0.05; done; } 2>/dev/null'
-TimeoutStopFailureMode=kill
-";
+/// Each process gets SIGTERM only when its parent has ended, so that a parent can let its workers finish.
+const STOP_PARENTS_FIRST: &str = r#"exec 2>/dev/null; set -- $MAINPID; while :; do \
+[ $# = 0 ] || kill "$@" || exit; for p; do while kill -0 $p; do sleep 0.05; done; done; set --; \
+for p in $(cat "/sys/fs/cgroup$(sed -n s/^0:://p /proc/self/cgroup)/cgroup.procs"); do \
+[ $p = $$ ] || ! grep -qx PPid:.1 /proc/$p/status || set -- "$@" $p; done; [ $# != 0 ] || exit 0; done"#;
 /// systemd sets HOME only with `User`.
 const DEFAULT_HOME: &str = "export HOME=\"${HOME:-/root}\"; ";
 /// A job stays in the directory of its version, and the open descriptor keeps the receiver from deleting it.
@@ -78,7 +78,7 @@ impl Units<'_> {
         );
         let mut files = vec![(
             self.unit(name, "service"),
-            head.clone() + &self.service_unit(name, process),
+            head.clone() + &self.service_unit(name, process, None),
         )];
         if let Some(address) = self.sockets.get(name) {
             let text = format!(
@@ -113,10 +113,39 @@ impl Units<'_> {
         }
     }
 
+    /// The name and text of the unit for the temporary instance of the web process, which runs in `@DIRECTORY@`.
+    pub(super) fn overlap(&self, port: u16) -> Option<(String, String)> {
+        let application = self.context.application;
+        let (name, process) = application
+            .run
+            .get_key_value(application.web.as_ref()?.process.as_ref()?)?;
+        let unit = self
+            .unit(name, "service")
+            .replacen("grid", "grid-overlap", 1);
+        Some((
+            unit,
+            "[Unit]\n".to_owned() + &self.service_unit(name, process, Some(port)),
+        ))
+    }
+
+    fn web_port(&self, name: &ProcessName) -> Option<u16> {
+        let web = self.context.application.web.as_ref();
+        web.filter(|web| web.process.as_ref() == Some(name))
+            .map(|web| web.port)
+    }
+
     /// The service unit, after its description.
-    fn service_unit(&self, name: &ProcessName, process: &Process) -> String {
+    fn service_unit(
+        &self,
+        name: &ProcessName,
+        process: &Process,
+        overlap_port: Option<u16>,
+    ) -> String {
         let root = self.node.root.as_str();
-        let directory = format!("{root}/current/services/{}", self.service.name);
+        let directory = match overlap_port {
+            Some(_) => format!("{root}/@DIRECTORY@"),
+            None => format!("{root}/current/services/{}", self.service.name),
+        };
         let is_daemon = process.schedule.is_none();
         let mut text =
             "Wants=network-online.target\nAfter=network-online.target\nStartLimitIntervalSec=0\n"
@@ -149,7 +178,17 @@ impl Units<'_> {
             ""
         };
         let pin = if is_daemon { "" } else { PIN_DIRECTORY };
-        let command = [home, pin, &self.context.exports(), &exec(&process.command)].concat();
+        let port = overlap_port
+            .or(self.web_port(name))
+            .map(|port| format!("export PORT={port}; "));
+        let command = [
+            home,
+            pin,
+            &self.context.exports(),
+            &port.unwrap_or_default(),
+            &exec(&process.command),
+        ]
+        .concat();
         // The directory is gone when a removed service stops.
         let _ = writeln!(text, "WorkingDirectory=-{}", directory.replace('%', "%%"));
         let _ = writeln!(
@@ -169,13 +208,17 @@ impl Units<'_> {
             .into_iter()
             .flatten();
         let mut keys = declared.filter_map(|line| Some(line.split_once('=')?.0));
-        text += match keys
+        if keys
             .any(|key| ["ExecStop", "KillMode", "KillSignal", "RestartKillSignal"].contains(&key))
         {
-            true => "KillMode=mixed\n",
-            false if is_daemon => STOP_MAIN_FIRST,
-            false => "",
-        };
+            text += "KillMode=mixed\n";
+        } else if is_daemon {
+            let stop = STOP_PARENTS_FIRST.replace('$', "$$");
+            let _ = writeln!(
+                text,
+                "ExecStop=-/bin/sh -c '{stop}'\nTimeoutStopFailureMode=kill"
+            );
+        }
         // The wait fits the timeout of `apply`.
         text += "TimeoutStopSec=30\n";
         text += HARDENING;
@@ -186,7 +229,7 @@ impl Units<'_> {
             text += "PrivateTmp=yes\n";
         }
         text += &directives(process, UnitSection::Service);
-        if is_daemon {
+        if is_daemon && overlap_port.is_none() {
             text += "\n[Install]\nWantedBy=multi-user.target\n";
         }
         text
@@ -237,10 +280,18 @@ impl Units<'_> {
         }
     }
 
-    /// With `has_check`, the check vouches for the processes that have a socket, which traffic would keep busy.
+    /// With `has_check`, the check vouches for the processes that have a socket or a web port, which traffic would keep busy.
     pub(super) fn apply(&self, has_check: bool, script: &mut ShellScript) {
         self.include(script);
-        let unchecked = self.list("service", |process| !has_check || process.socket.is_none());
+        let is_checked = |(name, process): &(&ProcessName, &Process)| {
+            self.web_port(name).is_some() || (has_check && process.socket.is_some())
+        };
+        let unchecked = Vec::from_iter(
+            self.processes()
+                .filter(|entry| !is_checked(entry))
+                .map(|(name, _)| self.unit(name, "service")),
+        )
+        .join(" ");
         script
             .set("unchecked", &unchecked)
             .line("restart_all")

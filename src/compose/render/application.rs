@@ -14,15 +14,18 @@ use crate::compose::files::{Files, locate};
 use crate::compose::serving::Serving;
 use crate::compose::sources::SourceError;
 use crate::compose::templates::Rendered;
+use crate::compose::web::{WebService, route_files};
 use crate::compose::{ComposeError, World, environment};
 use crate::kinds::{Binding, TemplateError};
 use crate::mesh::extensions::application::unit_prefix;
 use crate::mesh::extensions::application::{
     Application, HttpCheck, InlineKey, SocketAddress, is_template,
 };
+use crate::mesh::extensions::web::{ACME_ACCOUNT, Route, Tls};
 use crate::mesh::{FileContent, FilePath, Node, Service};
 use crate::provision::secrets;
 use crate::state::manifest::default_mode;
+use crate::state::steps::OVERLAP;
 use crate::state::steps::{BUILD, RELEASE, REQUIRE, SETUP, STOP, UNITS_FILE, USER_FILE};
 use crate::types::{AbsolutePath, Digest, ServiceName};
 
@@ -93,7 +96,22 @@ impl Composer {
             units: &application.units,
         })
         .filter(|it| !it.units.is_empty());
+        if let Some(route) = &settings.route {
+            renderer.route(route, files)?;
+        }
+        let web = application.web.as_ref().map(|web| WebService {
+            mesh: &world.mesh.name,
+            service: &service.name,
+            web,
+        });
+        for (name, text) in web
+            .iter()
+            .flat_map(|web| web.files(application.http_check.as_ref()))
+        {
+            files.command(&name, &text)?;
+        }
         let commands = Commands {
+            web: web.as_ref(),
             packaged: packaged.as_ref(),
             service,
             context: &context,
@@ -123,6 +141,7 @@ impl Composer {
             (BUILD.name, build),
             ("exec", context.is_active().then(|| context.launcher())),
             (STOP.name, commands.stop()),
+            (OVERLAP.name, commands.overlap()),
             (REQUIRE.name, requirements_script(setup, user)),
             (RELEASE.name, packaged.as_ref().map(PackagedUnits::release)),
             (
@@ -286,6 +305,64 @@ impl Renderer<'_> {
             files.add(path, 0o644, None, text.as_bytes(), install)?;
         }
         Ok(Some(units))
+    }
+
+    /// Adds the files of a balancer's route.
+    fn route(&self, route: &Route, files: &mut Files<'_>) -> Result<(), ComposeError> {
+        let extensions = self.composer.sources.extensions();
+        let application = &extensions.service(&route.service).application;
+        let origin = application
+            .web
+            .as_ref()
+            .map(|web| format!("http://127.0.0.1:{}/", web.port))
+            .unwrap_or_default();
+        let check = application
+            .http_check
+            .as_ref()
+            .filter(|check| check.url.starts_with(&origin));
+        let serving = self
+            .serving
+            .nodes(route.service.as_str())
+            .unwrap_or_default();
+        for (name, text) in route_files(self.world, self.node, route, check, serving) {
+            files.command(&name, &text)?;
+        }
+        let (name, secret) = match &route.tls {
+            Tls::Acme { .. } => {
+                let account = self.world.provisions.secrets.get(ACME_ACCOUNT);
+                (
+                    "account.pem",
+                    Zeroizing::new(
+                        account
+                            .map_or("not minted yet", |key| key.expose())
+                            .to_owned(),
+                    ),
+                )
+            }
+            Tls::Declared { certificate, key } => {
+                let read = |name| {
+                    self.composer
+                        .sources
+                        .secret(name)
+                        .map_err(|source| ComposeError::Source {
+                            service: self.service.name.clone(),
+                            source,
+                        })
+                };
+                (
+                    "declared.pem",
+                    Zeroizing::new(format!(
+                        "{}\n{}\n",
+                        read(certificate)?.expose(),
+                        read(key)?.expose()
+                    )),
+                )
+            }
+            Tls::None => return Ok(()),
+        };
+        files.command(name, &secret)?;
+        files.mask_last(|| None);
+        Ok(())
     }
 
     fn local_provider_units(&self) -> Vec<String> {

@@ -16,6 +16,7 @@ use crate::mesh::{Consumption, Service};
 use crate::provision::Provision;
 use crate::state::manifest::{Bound, Grant};
 use crate::state::sent::AcknowledgedGrants;
+use crate::state::steps::OVERLAP;
 use crate::types::{NodeName, ServiceName};
 
 /// Binds `consumer` on `node` to `provider`, or returns `None` if it must wait. `here` holds the services placed on
@@ -100,9 +101,12 @@ fn is_acknowledged(
     here: &BTreeMap<ServiceName, Placed>,
     endpoint_unchanged: &dyn Fn() -> bool,
 ) -> bool {
+    // A temporary instance starts before its release loads any list.
+    let held = world.machine(node).holds(&grant.consumer);
+    let overlaps = held.is_some_and(|held| held.command(&grant.consumer, OVERLAP.name).is_some());
     let mut acknowledging = 0_usize;
     for machine in &provider.nodes {
-        let admits = if machine == node {
+        let admits = if machine == node && !overlaps {
             let list = here.get(&provider.name).and_then(Placed::grants);
             Some(list.map_or(AcknowledgedGrants::Nothing, AcknowledgedGrants::List))
         } else {

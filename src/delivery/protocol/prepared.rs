@@ -107,7 +107,9 @@ pub(in crate::delivery) struct PreparedSend<'a> {
 /// The time that the commands of `manifest` may take, in seconds.
 fn command_seconds(manifest: &Manifest) -> u64 {
     let services = manifest.services.iter().flat_map(|(name, service)| {
-        let long = STEPS.iter().filter(|step| step.skipped_if.is_some());
+        let long = STEPS
+            .iter()
+            .filter(|step| step.skipped_if.is_some() || **step == crate::state::steps::OVERLAP);
         let long =
             long.filter_map(|step| service.command(name, step.name).map(|_| LONG_STEP_SECONDS));
         let l = service.limits;

@@ -134,6 +134,7 @@ mark_applied() {
 	[ ! -f "$releases/$current/.broken" ] || rm -f "$releases/$current/.broken"
 }
 clean_up() {
+	end_overlaps
 	delete_backups "$old_installs" "$new_installs"
 	each_new_service report_dropped_paths
 	[ ! -d "$releases/$current/view" ] || discard "$releases/$current/view"

@@ -8,7 +8,7 @@ send() {
 	if [ "$current" = "$request_digest" ]; then
 		repair_release || refuse
 	else
-		prepare && await_controller && commit || abandon
+		prepare && await_controller && each_new_service switch_overlap && commit || abandon
 		activate || roll_back_and_finish
 	fi
 	clean_up
@@ -93,6 +93,7 @@ restore_current_link() {
 
 finish() {
 	local status="$1"
+	end_overlaps
 	[ "$request_mode" != send ] || append_log "$request_digest" "$status"
 	# Clean up before the slow sync, so that a kill during it leaves no scratch files.
 	[ -z "$lock_number" ] || empty_trash "$scratch" "$root/lock/new.$$" "$root/lock/$((lock_number - 1))"

@@ -11,7 +11,8 @@ prepare() {
 		each_new_service build_service &&
 		each_new_service test_service &&
 		record_permissions &&
-		each_new_service migrate_service
+		each_new_service migrate_service &&
+		each_new_service start_overlap_if_applied
 }
 
 # Calls function $1 for each service of $new, with its $changes.

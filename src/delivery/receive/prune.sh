@@ -28,7 +28,7 @@ select_sums() {
 is_in_use() {
 	local pid
 	[ -f "$releases/$current/commands/$svc/stop" ] || return 1
-	for pid in $(systemctl show --value --property MainPID "grid.*.$svc.*.service"); do
+	for pid in $(systemctl show --value --property MainPID "grid*.$svc.*.service"); do
 		[ "/proc/$pid/fd/9" -ef "$directory" ] || [ "/proc/$pid/cwd" -ef "$directory" ] && return
 	done
 	return 1
@@ -154,6 +154,7 @@ prune_releases() {
 # Deletes $new, which did not become current.
 discard_new_release() {
 	local active_services="$old_services"
+	end_overlaps
 	end_swaps
 	[ "$new" != - ] && [ "$new" != "$current" ] && [ -d "$releases/$new" ] || return 0
 	prune_directories "$releases/$new"

@@ -26,6 +26,7 @@ require_valid_state() {
 
 recover() {
 	recovering=1
+	[ ! -d "$root/overlap" ] || overlaps=1
 	if [ -f "$root/undo" ]; then
 		resume_rollback
 	elif [ "$current" = - ]; then
@@ -35,6 +36,7 @@ recover() {
 	else
 		resume_activation
 	fi
+	end_overlaps
 	# The send that follows may recreate one of these releases.
 	empty_trash
 	clear_failure

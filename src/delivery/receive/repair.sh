@@ -81,5 +81,5 @@ repair_service() {
 		steps="apply check verify"
 	fi
 	has "$steps" apply || { run_steps "$current" "$steps"; return; }
-	await_controller && run_steps "$current" "$steps" && report "applied $svc"
+	await_controller && overlap_repair && run_steps "$current" "$steps" && report "applied $svc"
 }

@@ -10,6 +10,7 @@ use crate::mesh::extensions::drain::{Drain, DrainMethod};
 use crate::types::{Command, ServiceName};
 
 const HAPROXY: &str = include_str!("haproxy.sh");
+const MANAGED: &str = include_str!("managed.sh");
 const COMMANDS: &str = include_str!("commands.sh");
 const MACHINE: &str = include_str!("machine.sh");
 
@@ -43,6 +44,8 @@ fn time_limit(drain: &Drain) -> Duration {
 pub(crate) enum BalancerAction {
     List,
     Disable,
+    /// Like [`Self::Disable`], for a machine that does not return soon, so no request may wait for it.
+    Withdraw,
     Wait,
     Enable,
     BeforeReload,
@@ -55,6 +58,7 @@ impl BalancerAction {
         match self {
             Self::List => "list",
             Self::Disable => "disable",
+            Self::Withdraw => "withdraw",
             Self::Wait => "wait",
             Self::Enable => "enable",
             Self::BeforeReload => "before-reload",
@@ -71,12 +75,17 @@ pub(super) fn haproxy(
     node: &str,
     address: &str,
 ) -> Option<Invocation> {
-    let DrainMethod::Haproxy { backend } = &drain.method else {
+    let DrainMethod::Haproxy {
+        backend,
+        is_managed,
+    } = &drain.method
+    else {
         return None;
     };
     let (via, limit) = (drain.via.as_str(), drain.timeout_seconds.to_string());
     let arguments = [action.word(), via, backend, node, address, &limit];
-    Some(Invocation::new(HAPROXY, &arguments, time_limit(drain)))
+    let source = [HAPROXY, if *is_managed { MANAGED } else { "" }, "main"].concat();
+    Some(Invocation::new(&source, &arguments, time_limit(drain)))
 }
 
 impl Member<'_> {
@@ -93,13 +102,21 @@ impl Member<'_> {
                     time_limit(self.drain),
                 ));
             }
-            (DrainMethod::Commands { disable, .. }, BalancerAction::Disable) => disable,
+            (
+                DrainMethod::Commands { disable, .. },
+                BalancerAction::Disable | BalancerAction::Withdraw,
+            ) => disable,
             (DrainMethod::Commands { enable, .. }, _) => enable,
         };
         let words = command.words().iter();
         let words = words.map(|word| word.replace("{node}", name).replace("{address}", address));
         let line = Command::new(words.collect()).ok()?.to_shell();
-        let arguments = [action.word(), via, service, name, address, &line];
+        let word = if action == BalancerAction::Enable {
+            "enable"
+        } else {
+            "disable"
+        };
+        let arguments = [word, via, service, name, address, &line];
         Some(Invocation::new(
             COMMANDS,
             &arguments,
@@ -115,21 +132,27 @@ impl TrafficControl {
     }
 
     /// Stops new requests to the machine. Two calls must not overlap on one balancer.
-    pub fn disable(&self, member: Member<'_>, balancers: &[Target]) -> Results<Disabled> {
+    pub fn disable(
+        &self,
+        member: Member<'_>,
+        balancers: &[Target],
+        is_leaving: bool,
+    ) -> Results<Disabled> {
+        let action = if is_leaving {
+            BalancerAction::Withdraw
+        } else {
+            BalancerAction::Disable
+        };
         let is_haproxy = matches!(member.drain.method, DrainMethod::Haproxy { .. });
-        self.run(
-            balancers,
-            Operation::Member(BalancerAction::Disable, member),
-            |output| {
-                // The output of a declared command means nothing.
-                let output = if is_haproxy { output } else { "" };
-                Disabled {
-                    is_last: fields(output, "last").next().is_some(),
-                    is_unlisted: fields(output, "unlisted").next().is_some(),
-                    notes: notes(output),
-                }
-            },
-        )
+        self.run(balancers, Operation::Member(action, member), |output| {
+            // The output of a declared command means nothing.
+            let output = if is_haproxy { output } else { "" };
+            Disabled {
+                is_last: fields(output, "last").next().is_some(),
+                is_unlisted: fields(output, "unlisted").next().is_some(),
+                notes: notes(output),
+            }
+        })
     }
 
     /// Waits for the machine's open requests, up to the timeout. Returns the notes of the machines that watched.

@@ -187,6 +187,8 @@ stop_sticky_requests() {
 		order "disable health $backend/$1; set server $backend/$1 health down"
 	fi
 }
+# Fails, since only a managed balancer can let requests wait for its last server.
+hold_requests() { return 1; }
 drain_servers() {
 	[ "$own" ] || { [ "$backend" != "${declared%% *}" ] || echo unlisted; return; }
 	# A second server with the same address and port, such as a backup that tracks the first, is no alternative.
@@ -195,7 +197,7 @@ drain_servers() {
 		index(own, " " $4 " ") { is_own[target] = 1 }
 		NF && active() { is_active[target] = 1 }
 		END { for (target in is_active) if (!(target in is_own)) print target }')
-	[ "$others" ] || [ -z "$(select_servers 'active()')" ] || {
+	[ "$others" ] || [ -z "$(select_servers 'active()')" ] || hold_requests || {
 		[ "$backend" != "${declared%% *}" ] || { echo last && exit; }
 		echo "note $backend has no other server, so it was not drained" && return
 	}
@@ -287,6 +289,7 @@ report_health() {
 		while select_backend "$1" && find_cause && [ "$cause" ] && pause; do :; done
 		if [ "$cause" ]; then echo "down $node $cause"; elif [ "$own" ]; then echo "listed $node"; fi
 	done
+	[ "$(select_servers '!forced() && $7 % 8 < 4')" ] || [ -z "$servers" ] || echo "idle every server of $1 is drained or in maintenance"
 }
 # A reload command may return before the new process has started.
 await_reload() {
@@ -294,27 +297,29 @@ await_reload() {
 	while read_pid && [ "$pid" = "$(cat "$reloading")" ] && pause; do :; done
 }
 
-[ "$action" != enable ] || [ "$(find "$all_marks" -mindepth 2 2>/dev/null)" ] || exit 0
-read_config
-case $action in
-before-reload) [ -S "$socket" ] && read_pid && mkdir -p "$all_marks" && echo "$pid" >"$reloading" || exit 0 ;;
-after-reload) [ ! -f "$reloading" ] || await_reload ;;
-list) select_backend "${declared%% *}" && printf '%s\n' "$servers" | awk "$predicates"' NF && active() { print "up", $4, $5, $18 }' && exit ;;
-health)
-	members=$node
-	for name in $declared; do report_health "$name"; done
-	echo end && exit
-	;;
-esac
-find_backends
-for name in $backends; do
-	select_backend "$name"
+main() {
+	[ "$action" != enable ] || [ "$(find "$all_marks" -mindepth 2 2>/dev/null)" ] || exit 0
+	read_config
 	case $action in
-	disable) drain_servers ;;
-	wait) await_requests ;;
-	enable) return_servers ;;
-	before-reload) save_state all ;;
-	after-reload) correct_ports && save_state ;;
+	before-reload) [ -S "$socket" ] && read_pid && mkdir -p "$all_marks" && echo "$pid" >"$reloading" || exit 0 ;;
+	after-reload) [ ! -f "$reloading" ] || await_reload ;;
+	list) select_backend "${declared%% *}" && printf '%s\n' "$servers" | awk "$predicates"' NF && active() { print "up", $4, $5, $18 }' && exit ;;
+	health)
+		members=$node
+		for name in $declared; do report_health "$name"; done
+		echo end && exit
+		;;
 	esac
-done
-[ "$action" != after-reload ] || rm -f "$reloading"
+	find_backends
+	for name in $backends; do
+		select_backend "$name"
+		case $action in
+		disable | withdraw) drain_servers ;;
+		wait) await_requests ;;
+		enable) return_servers ;;
+		before-reload) save_state all ;;
+		after-reload) correct_ports && save_state ;;
+		esac
+	done
+	[ "$action" != after-reload ] || rm -f "$reloading"
+}

@@ -13,15 +13,26 @@ use crate::types::{NodeName, ServiceName};
 
 /// A service has up to three scripts, each tried twice.
 const RUNS_PER_SERVICE: u64 = 6;
+const ORDER_SECONDS: u64 = 600;
 
 /// The step of an unhealthy service is [`FailedStep::Check`]. Any other means that its health is unknown.
 pub(crate) type Findings = BTreeMap<(NodeName, ServiceName), Failure>;
+
+/// A result that does not make a machine unhealthy.
+pub(crate) enum Fact {
+    /// The expiry of a route's certificate.
+    Certificate(String),
+    /// An operator has taken all servers out of a balancer's backend.
+    NoTraffic(String),
+}
 
 #[derive(Debug, Default)]
 pub(crate) struct HealthTest {
     /// The services to test on each machine, with the timeout of their `check` in seconds.
     pub machines: BTreeMap<NodeName, (Target, BTreeMap<ServiceName, u64>)>,
     pub backends: Vec<BackendTest>,
+    /// Whether a missing certificate is ordered.
+    pub orders_certificates: bool,
 }
 
 #[derive(Debug)]
@@ -50,8 +61,14 @@ impl HealthTest {
         let seconds = services
             .values()
             .map(|seconds| (seconds + 5) * RUNS_PER_SERVICE)
-            .sum();
-        let arguments = Vec::from_iter(words.iter().map(String::as_str));
+            .sum::<u64>()
+            + ORDER_SECONDS;
+        let order = if self.orders_certificates {
+            "order"
+        } else {
+            ""
+        };
+        let arguments = Vec::from_iter([order].into_iter().chain(words.iter().map(String::as_str)));
         Some(Invocation::new(
             include_str!("health.sh"),
             &arguments,
@@ -77,6 +94,15 @@ impl BackendTest {
 
 impl TrafficControl {
     pub fn test_health(&self, test: &HealthTest) -> Findings {
+        self.test_health_with(test, &mut |_, _, _| {})
+    }
+
+    /// Like [`Self::test_health`], and passes to `on_info` the other facts.
+    pub fn test_health_with(
+        &self,
+        test: &HealthTest,
+        on_info: &mut dyn FnMut(&NodeName, &ServiceName, Fact),
+    ) -> Findings {
         let mut findings = Findings::new();
         let targets = Vec::from_iter(test.machines.values().map(|(target, _)| target.clone()));
         let answers = self
@@ -85,7 +111,14 @@ impl TrafficControl {
         for (node, (_, services)) in &test.machines {
             for service in services.keys() {
                 let found = match complete(&answers, node) {
-                    Ok(output) => self.unhealthy(output, service),
+                    Ok(output) => {
+                        let facts =
+                            fields(output, "info").flat_map(|line| fields(line, service.as_str()));
+                        facts.take(1).for_each(|fact| {
+                            on_info(node, service, Fact::Certificate(sanitize(fact)))
+                        });
+                        self.unhealthy(output, service)
+                    }
                     Err(unknown) => Some(unknown),
                 };
                 findings.extend(found.map(|found| finding(node, service, found)));
@@ -93,7 +126,7 @@ impl TrafficControl {
         }
         for backend in &test.backends {
             // The machine's own cause says more than the balancer's.
-            let mut found = self.test_backend(backend);
+            let mut found = self.test_backend(backend, on_info);
             found.append(&mut findings);
             findings = found;
         }
@@ -119,7 +152,11 @@ impl TrafficControl {
         })
     }
 
-    fn test_backend(&self, test: &BackendTest) -> Findings {
+    fn test_backend(
+        &self,
+        test: &BackendTest,
+        on_info: &mut dyn FnMut(&NodeName, &ServiceName, Fact),
+    ) -> Findings {
         let (service, via) = (&test.service, &test.drain.via);
         let answers = self.machines.run(
             Operation::BackendHealth(test),
@@ -134,6 +171,8 @@ impl TrafficControl {
                 ""
             });
             listed.extend(fields(output, "listed"));
+            fields(output, "idle")
+                .for_each(|text| on_info(balancer, via, Fact::NoTraffic(sanitize(text))));
             for node in test.members.iter().map(|member| &member.node.name) {
                 if let Some(cause) =
                     fields(output, "down").find_map(|line| fields(line, node.as_str()).next())

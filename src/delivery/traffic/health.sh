@@ -1,7 +1,9 @@
 # shellcheck shell=sh
-# Tests the health of services in the current release, and changes nothing: SERVICE:TIMEOUT...
+# Tests the health of services in the current release, and changes nothing: ORDER SERVICE:TIMEOUT...
+# Unless ORDER is empty, a missing certificate is ordered.
 release=$GRID_RELEASE
-export GRID_READ_ONLY=1
+export GRID_READ_ONLY=1 GRID_ORDER="$1"
+shift
 
 # Runs script $1, if it exists, with the input $2. Sets $output.
 passes() {
@@ -18,9 +20,13 @@ is_healthy() {
 	list=$(readlink "$release") && list=${release%/*}/lists/${list##*/}/$service
 	if [ -f "$list/list" ]; then passes "$list/verify" "$list/list"; else set -- grants.* && passes "$commands/verify" "$1"; fi
 }
+has_certificate() {
+	[ -f "$commands/certificate" ] || return 0
+	limit=500 && passes "$commands/certificate" /dev/null && printf '%s\n' "$output" | sed -n "s/^certificate /info $service &/p"
+}
 
 for subject; do
 	service=${subject%:*} limit=${subject#*:}
-	is_healthy || { sleep 1 && is_healthy; } || printf '%s\n' "$output" | sed "s/^/unhealthy $service /"
+	{ is_healthy || { sleep 1 && is_healthy; }; } && has_certificate || printf '%s\n' "$output" | sed "s/^/unhealthy $service /"
 done
 echo end

@@ -33,6 +33,8 @@ pub(crate) struct Draft<'a> {
     /// `None` without `rollout` and `migrate`.
     pub policy: Option<DeployPolicy>,
     pub extensions: ServiceExtensions,
+    /// Expanded once all services are read.
+    pub web: Option<At<raw::web::Web>>,
     /// `None` if the value is not a table, which has been reported.
     pub table: Option<Table<'a>>,
     /// The span of the service name.
@@ -47,6 +49,39 @@ pub(crate) struct Draft<'a> {
     pub files: Vec<FileSpans>,
     /// The span of each provider name in `consumes`.
     pub consumes: BTreeMap<ServiceName, Span>,
+}
+
+impl<'a> Draft<'a> {
+    pub fn new(name: ServiceName, span: Span, table: Option<Table<'a>>) -> Self {
+        Self {
+            service: Service {
+                name,
+                nodes: BTreeSet::new(),
+                provides: None,
+                consumes: BTreeMap::new(),
+                owner: None,
+                files: Vec::new(),
+                test: None,
+                apply: None,
+                check: None,
+                remove: None,
+                metrics: None,
+                signals: None,
+                moves: Move::default(),
+                limits: Limits::default(),
+            },
+            table,
+            span,
+            policy: None,
+            web: None,
+            extensions: ServiceExtensions::default(),
+            named: Vec::new(),
+            provides: None,
+            kind_sources: Vec::new(),
+            files: Vec::new(),
+            consumes: BTreeMap::new(),
+        }
+    }
 }
 
 pub(crate) fn read_all<'a>(
@@ -93,33 +128,7 @@ fn draft<'a>(
     private: &PrivateFiles,
     problems: &mut Vec<Problem>,
 ) -> Draft<'a> {
-    let mut draft = Draft {
-        service: Service {
-            name,
-            nodes: BTreeSet::new(),
-            provides: None,
-            consumes: BTreeMap::new(),
-            owner: None,
-            files: Vec::new(),
-            test: None,
-            apply: None,
-            check: None,
-            remove: None,
-            metrics: None,
-            signals: None,
-            moves: Move::default(),
-            limits: Limits::default(),
-        },
-        table,
-        span,
-        policy: None,
-        extensions: ServiceExtensions::default(),
-        named: Vec::new(),
-        provides: None,
-        kind_sources: Vec::new(),
-        files: Vec::new(),
-        consumes: BTreeMap::new(),
-    };
+    let mut draft = Draft::new(name, span, table);
     let Some(table) = table else { return draft };
     let mut listen = None;
     if let Some(raw) = read::<raw::Service>(table, problems) {
@@ -140,6 +149,7 @@ fn draft<'a>(
         let user = raw.user.and_then(|user| Owner::parse(user.0.as_str()));
         service.owner = raw.owner.map(|owner| owner.0).or(user);
         listen = raw.listen;
+        draft.web = raw.web;
         service.test = raw.test;
 
         service.check = match raw.check {
@@ -346,7 +356,10 @@ fn span_of_text(table: Table<'_>, text: &str) -> Option<Span> {
 /// Resolves each service's machine names and tags.
 pub(crate) fn assign(drafts: &mut Drafts<'_>, machines: &Machines, problems: &mut Vec<Problem>) {
     for draft in drafts.values_mut() {
-        let service = draft.service.name.clone();
+        let route = draft.extensions.route.as_ref();
+        let service = route
+            .map_or(&draft.service.name, |route| &route.service)
+            .clone();
         for (key, named) in &draft.named {
             match &named.value.0 {
                 MachinesRef::Node(name) => {

@@ -48,7 +48,16 @@ pub(super) fn unmanaged(directory: &Utf8Path, loaded: &Loaded) -> Vec<String> {
             || (runs_script && configuration(directory, service).contains(word))
     };
     for service in loaded.mesh.services.values() {
-        let packages = extensions.service(&service.name).setup.packages.iter();
+        let settings = extensions.service(&service.name);
+        let is_managed = |package: &&String| {
+            *package == "haproxy"
+                && (settings.route.is_some() || settings.application.web.is_some())
+        };
+        let packages = settings
+            .setup
+            .packages
+            .iter()
+            .filter(|package| !is_managed(package));
         for (word, unit) in packages.filter_map(|package| daemon(package)) {
             let mut neighbours = loaded.mesh.services.values().filter(|other| {
                 other.name == service.name || !other.nodes.is_disjoint(&service.nodes)

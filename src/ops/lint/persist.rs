@@ -22,3 +22,17 @@ pub(super) fn unshared_data(loaded: &Loaded) -> Vec<String> {
         })
         .collect()
 }
+
+/// Warns about services whose two overlapping instances share a persistent directory.
+pub(super) fn shared_by_overlap(loaded: &Loaded) -> Vec<String> {
+    let extensions = loaded.extensions();
+    let services = extensions.services.iter().filter(|(_, settings)| {
+        !settings.persist.is_empty()
+            && settings
+                .application
+                .web
+                .as_ref()
+                .is_some_and(|web| web.overlap.is_some())
+    });
+    services.map(|(name, settings)| format!("with `overlap`, two instances of {name} use {} at once: that suits uploads, but may corrupt a database there", short_list(&settings.persist))).collect()
+}

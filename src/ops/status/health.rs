@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crate::delivery::traffic::TrafficControl;
+use crate::delivery::traffic::health::Fact;
 use crate::delivery::{Couriers, Secrets};
 use crate::mesh::Loaded;
 use crate::push::health::health_test;
@@ -13,7 +14,14 @@ use crate::types::{NodeName, ServiceName};
 /// Long enough for the first health check after a reload of the balancer.
 const BALANCER_SECONDS: u64 = 5;
 
-/// The cause for each unhealthy service, by machine.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct MachineHealth {
+    /// The cause for each unhealthy service.
+    pub unhealthy: BTreeMap<ServiceName, String>,
+    /// The expiry of each route's certificate.
+    pub certificates: BTreeMap<ServiceName, String>,
+}
+
 pub(crate) fn probe(
     couriers: &Couriers,
     secrets: Secrets,
@@ -21,7 +29,7 @@ pub(crate) fn probe(
     state: &State,
     nodes: &BTreeSet<NodeName>,
     today: jiff::civil::Date,
-) -> BTreeMap<NodeName, BTreeMap<ServiceName, String>> {
+) -> BTreeMap<NodeName, MachineHealth> {
     let world = state.world(&loaded.mesh);
     let held = |node| {
         world
@@ -49,12 +57,20 @@ pub(crate) fn probe(
         machines: Arc::new(couriers.clone()),
         secrets,
     };
-    let mut unhealthy = BTreeMap::<_, BTreeMap<_, _>>::new();
-    for ((node, service), failure) in control.test_health(&test) {
-        unhealthy
+    let mut machines = BTreeMap::<NodeName, MachineHealth>::new();
+    let findings = control.test_health_with(&test, &mut |node, service, fact| {
+        let machine = machines.entry(node.clone()).or_default();
+        match fact {
+            Fact::Certificate(expiry) => machine.certificates.insert(service.clone(), expiry),
+            Fact::NoTraffic(cause) => machine.unhealthy.insert(service.clone(), cause),
+        };
+    });
+    for ((node, service), failure) in findings {
+        machines
             .entry(node)
             .or_default()
+            .unhealthy
             .insert(service, failure.cause);
     }
-    unhealthy
+    machines
 }

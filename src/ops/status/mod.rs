@@ -93,7 +93,7 @@ impl NodeStatus {
         self.needs_push()
             || !self.owes.is_empty()
             || self.is_unhealthy()
-            || !self.drained.is_empty()
+            || (!self.drained.is_empty() && self.state != NodeState::OnHold)
     }
 }
 

@@ -48,7 +48,8 @@ impl Planner<'_> {
         for Send { target, tasks, .. } in &mut batch.sends {
             for (name, task) in &mut tasks.drains {
                 let mut serving = serving.get(name).into_iter().flatten();
-                task.is_last = !task.is_leaving && serving.all(|other| *other == target.node.name);
+                let is_last = !task.is_leaving && serving.all(|other| *other == target.node.name);
+                task.is_last = is_last && !task.drain.is_managed();
             }
         }
         Step::Send(batch)

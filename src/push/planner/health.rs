@@ -156,7 +156,12 @@ impl Planner<'_> {
                     .drain
                     .as_ref()
                     .map(|drain| &drain.via);
+                let route = self.extensions.service(name).route.as_ref();
                 progress.changed.contains(*name)
+                    || route.is_some_and(|route| {
+                        progress.changed.contains(&route.service)
+                            || progress.contacted.contains(node)
+                    })
                     || via.is_some_and(|via| {
                         progress.changed.contains(via) || progress.contacted.contains(node)
                     })
@@ -172,12 +177,14 @@ impl Planner<'_> {
         }
         subjects.retain(|subject| !progress.unhealthy.contains_key(subject));
         let mut test = self.health_test(&subjects);
+        test.orders_certificates = true;
         test.machines.retain(|node, (_, services)| {
             services.retain(|name, _| {
-                !progress
-                    .observed
-                    .checked
-                    .contains(&(node.clone(), name.clone()))
+                self.extensions.service(name).route.is_some()
+                    || !progress
+                        .observed
+                        .checked
+                        .contains(&(node.clone(), name.clone()))
             });
             !services.is_empty()
         });

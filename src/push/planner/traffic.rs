@@ -6,6 +6,7 @@ use super::{AssetTask, DrainTask, Planner, Send, Tasks};
 use crate::compose::rules::serving::{has_acknowledged, marker};
 use crate::delivery::Target;
 use crate::push::report::Problem;
+use crate::state::steps::OVERLAP;
 use crate::types::{Digest, NodeName, ServiceName};
 
 impl Planner<'_> {
@@ -110,6 +111,22 @@ impl Planner<'_> {
             // A service whose account is closed already fails its requests.
             let is_gone = bundle.shut_out.contains(&(base.digest(), name.clone()))
                 || bundle.said_gone.contains(name);
+            // The machine restarts such a service by itself without a failed request.
+            let overlaps = [&**base, &**bundle.manifest].iter().all(|release| {
+                release
+                    .services
+                    .get(name)
+                    .is_some_and(|service| service.command(name, OVERLAP.name).is_some())
+            });
+            let has_no_balancer = !is_staying
+                && self
+                    .mesh
+                    .services
+                    .get(&drain.via)
+                    .is_none_or(|via| via.nodes.is_empty());
+            if overlaps || has_no_balancer {
+                continue;
+            }
             if is_gone || !base.services.contains_key(name) {
                 continue;
             }

@@ -69,7 +69,7 @@ impl Run<'_> {
             };
             let notes = log.notes.iter().map(|note| format!("{node}: {note}"));
             notes.for_each(|note| self.note(note));
-            for drain in &tasks.reloads {
+            for drain in tasks.reloads.iter().filter(|drain| !drain.is_managed()) {
                 if log.disturbed.contains(&drain.via) {
                     hook.control.after_reload(drain, &request.target);
                 }
@@ -115,28 +115,37 @@ impl Run<'_> {
 
     /// Returns each machine that is still drained and passes its check. At the end of the push, the others fail.
     pub(in crate::push) fn end_open_drains(&mut self, is_final: bool) -> Result<(), StoreError> {
-        let drains = self.state.deployments.drains.clone();
-        if drains.is_empty() {
-            return Ok(());
-        }
-        self.store_push_number()?;
-        let control = self.traffic_control();
-        for (node, services) in drains {
-            for (service, mut open) in services {
-                let result = self.end_drain(&control, &node, &service, &mut open);
-                self.set_drain(&node, &service, open);
-                let Some(cause) = result.err().filter(|_| is_final) else {
-                    continue;
-                };
-                let cause = format!("{service} stays drained: {cause}");
-                if self.progress.failed.contains_key(&node) {
-                    self.note(format!("{node}: {cause}"));
-                } else {
-                    self.fail(&node, Problem::Unwell(failure(FailedStep::Switch, cause)));
+        for node in Vec::from_iter(self.state.deployments.drains.keys().cloned()) {
+            for cause in self.end_drains_of(&node)?.into_iter().filter(|_| is_final) {
+                match self.progress.failed.contains_key(&node) {
+                    true => self.note(format!("{node}: {cause}")),
+                    false => self.fail(&node, Problem::Unwell(failure(FailedStep::Switch, cause))),
                 }
             }
         }
-        self.commit(Vec::new())
+        Ok(())
+    }
+
+    /// Returns the causes for the services that stay drained.
+    pub(in crate::push) fn end_drains_of(
+        &mut self,
+        node: &NodeName,
+    ) -> Result<Vec<String>, StoreError> {
+        let Some(services) = self.state.deployments.drains.get(node).cloned() else {
+            return Ok(Vec::new());
+        };
+        self.store_push_number()?;
+        let (control, mut causes) = (self.traffic_control(), Vec::new());
+        for (service, mut open) in services {
+            let result = self.end_drain(&control, node, &service, &mut open);
+            self.set_drain(node, &service, open);
+            causes.extend(
+                result
+                    .err()
+                    .map(|cause| format!("{service} stays drained: {cause}")),
+            );
+        }
+        self.commit(Vec::new()).map(|()| causes)
     }
 
     fn end_drain(
@@ -229,7 +238,12 @@ impl Run<'_> {
     }
 
     /// Replaces a drain, or removes it if it has no balancer. The next commit includes the change.
-    fn set_drain(&mut self, node: &NodeName, service: &ServiceName, open: OpenDrain) {
+    pub(in crate::push) fn set_drain(
+        &mut self,
+        node: &NodeName,
+        service: &ServiceName,
+        open: OpenDrain,
+    ) {
         let open = Some(open).filter(|open| !open.balancers.is_empty());
         if find(&self.state.deployments.drains, node, service) == open {
             return;

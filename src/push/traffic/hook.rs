@@ -99,7 +99,7 @@ impl BatchHook {
                 self.drain(member, task, log)?;
             }
         }
-        for drain in &tasks.reloads {
+        for drain in tasks.reloads.iter().filter(|drain| !drain.is_managed()) {
             if log.disturbed.contains(&drain.via) {
                 self.control.before_reload(drain, &request.target);
             }
@@ -120,7 +120,8 @@ impl BatchHook {
         };
         let answers = {
             let _turn = self.balancers.lock();
-            self.control.disable(member, &task.balancers)
+            self.control
+                .disable(member, &task.balancers, task.is_leaving)
         };
         let disabled = log.disabled.entry(service.clone()).or_default();
         let (mut watching, mut error) = (task.balancers.clone(), None);

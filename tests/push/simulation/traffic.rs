@@ -343,7 +343,9 @@ impl Machines for SimulatedMachines {
             Operation::Member(action, member) => {
                 let (service, node) = (member.service.as_str(), member.machine.node.name.as_str());
                 match action {
-                    BalancerAction::Disable => return world.disable(on, service, node),
+                    BalancerAction::Disable | BalancerAction::Withdraw => {
+                        return world.disable(on, service, node);
+                    }
                     BalancerAction::Enable => {
                         _ = world
                             .drained

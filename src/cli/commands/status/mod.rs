@@ -59,7 +59,7 @@ struct Row {
     probe: Option<ProbeView>,
     set_aside: Option<MachineSetAside>,
     processes: Vec<ProcessStatus>,
-    unhealthy: BTreeMap<ServiceName, String>,
+    health: crate::ops::status::health::MachineHealth,
 }
 
 struct MeshStatus {
@@ -80,12 +80,12 @@ impl Row {
             probe: None,
             set_aside: None,
             processes: Vec::new(),
-            unhealthy: BTreeMap::new(),
+            health: Default::default(),
         }
     }
 
     fn is_unhealthy(&self) -> bool {
-        !self.unhealthy.is_empty()
+        !self.health.unhealthy.is_empty()
             || self
                 .processes
                 .iter()
@@ -134,7 +134,9 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         probe::probe(context, &reading, &mut rows);
     }
     let needs_attention = rows.values().any(Row::needs_attention)
-        || rollouts.values().any(|rollout| rollout.halted.is_some());
+        || rollouts
+            .values()
+            .any(|rollout| rollout.halted.is_some() || !rollout.unsoaked.is_empty());
     let access = context.pending_access();
     recipients::note_pending(context, &access);
     let superseded = match needs_attention {
@@ -159,11 +161,15 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         let drained = drained
             .map(|(node, row)| (node.clone(), row.status.drained.clone()))
             .collect();
-        let unhealthy = rows
-            .iter()
-            .filter(|(_, row)| !row.unhealthy.is_empty())
-            .map(|(node, row)| (node.clone(), row.unhealthy.clone()))
-            .collect();
+        let by_machine = |of: fn(&Row) -> &BTreeMap<ServiceName, String>| {
+            let rows = rows.iter().filter(|(_, row)| !of(row).is_empty());
+            rows.map(|(node, row)| (node.clone(), of(row).clone()))
+                .collect()
+        };
+        let (unhealthy, certificates) = (
+            by_machine(|row| &row.health.unhealthy),
+            by_machine(|row| &row.health.certificates),
+        );
         let mut view = view(&reading, context.today, rows);
         view.running = running;
         view.rollouts = rollouts;
@@ -173,6 +179,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
             set_aside,
             processes,
             unhealthy,
+            certificates,
             drained,
         };
         context.ui.json(&output, false)?;

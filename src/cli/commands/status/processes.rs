@@ -38,10 +38,11 @@ pub(super) fn probe(
     ) {
         if !unreadable.is_empty() {
             found
+                .unhealthy
                 .values_mut()
                 .for_each(|cause| UNREDACTED.clone_into(cause));
         }
-        rows.entry(node).and_modify(|row| row.unhealthy = found);
+        rows.entry(node).and_modify(|row| row.health = found);
     }
     let targets = targets(mesh, &reached);
     let machines = targets.into_iter().filter_map(|target| {

@@ -108,7 +108,14 @@ fn details(reading: &Reading, node: &NodeName, row: &Row, today: Date, verbose: 
     details.extend(probe.map(|probe| describe_probe(probe, is_observed)));
     details.extend(row.set_aside.as_ref().map(set_aside::summary));
     details.extend(
-        row.unhealthy
+        row.health
+            .certificates
+            .iter()
+            .map(|(name, fact)| format!("{name}: {fact}")),
+    );
+    details.extend(
+        row.health
+            .unhealthy
             .iter()
             .map(|(name, cause)| format!("{name} is unhealthy: {cause}")),
     );

@@ -26,6 +26,8 @@ pub(crate) struct Application {
     /// Units that packages install. The names have their suffix, and need no shell quoting.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub units: Vec<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub web: Option<super::web::WebProcess>,
 }
 
 /// Commands that run in order until one fails.

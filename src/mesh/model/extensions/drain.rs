@@ -20,9 +20,24 @@ pub(crate) enum DrainMethod {
     /// Names separated by spaces. Each needs no quoting on HAProxy's socket, and is a valid file name.
     Haproxy {
         backend: String,
+        /// Whether the balancer is the one of `web`, which can hold requests while its last server restarts.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        is_managed: bool,
     },
     Commands {
         disable: Command,
         enable: Command,
     },
+}
+
+impl Drain {
+    pub fn is_managed(&self) -> bool {
+        matches!(
+            self.method,
+            DrainMethod::Haproxy {
+                is_managed: true,
+                ..
+            }
+        )
+    }
 }

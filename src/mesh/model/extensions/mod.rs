@@ -6,6 +6,7 @@ pub(crate) mod caches;
 pub(crate) mod drain;
 pub(crate) mod persist;
 pub(crate) mod setup;
+pub(crate) mod web;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
@@ -71,6 +72,8 @@ pub(crate) struct ServiceExtensions {
     pub drain: Option<Drain>,
     /// Directories in the service's directory, outside `persist`.
     pub assets: Vec<ReleasePath>,
+    /// Set for the service that `web` generates for the balancers.
+    pub route: Option<web::Route>,
 }
 
 impl ServiceExtensions {
@@ -103,7 +106,11 @@ impl ServiceExtensions {
         let server = setup::server_units(kind)
             .iter()
             .map(|unit| format!("{unit}.service"));
-        own.chain(self.application.units.iter().cloned())
+        let balancer = self.route.iter().flat_map(|_| {
+            ["grid-balancer.service", "grid-balancer-renew.service"].map(str::to_owned)
+        });
+        own.chain(balancer)
+            .chain(self.application.units.iter().cloned())
             .chain(server)
             .collect()
     }
@@ -113,6 +120,7 @@ impl ServiceExtensions {
         !self.application.run.is_empty()
             || !self.application.units.is_empty()
             || self.setup.listener.is_some()
+            || self.route.is_some()
     }
 
     /// Whether the service has a `check` script even without a command.

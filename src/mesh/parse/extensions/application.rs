@@ -56,6 +56,7 @@ pub(super) fn read(raw: &raw::Service, problems: &mut Vec<Problem>) -> Applicati
             .map(|(name, value)| (name.clone(), value.value.0.clone()))
             .collect(),
         docker_env: raw.docker_env,
+        web: None,
         units: super::limited("units", &raw.units, problems)
             .iter()
             .filter_map(|name| unit(name, problems))
@@ -68,7 +69,7 @@ pub(super) fn read(raw: &raw::Service, problems: &mut Vec<Problem>) -> Applicati
             .map(|(name, entry)| (name.clone(), process(entry, problems)))
             .collect(),
         http_check: match &raw.check {
-            Some(OrTable::Table(check)) => Some(http_check(check, problems)),
+            Some(OrTable::Table(check)) => Some(http_check(check, raw.web.is_some(), problems)),
             _ => None,
         },
     }
@@ -307,10 +308,20 @@ fn invalid_calendar(calendar: &At<String>) -> Option<Problem> {
     Some(Problem::new(calendar.span, message, hint))
 }
 
-fn http_check(raw: &raw::application::HttpCheck, problems: &mut Vec<Problem>) -> HttpCheck {
+/// With `has_web`, the URL may be a path, which `web` completes.
+fn http_check(
+    raw: &raw::application::HttpCheck,
+    has_web: bool,
+    problems: &mut Vec<Problem>,
+) -> HttpCheck {
+    let origin = if has_web && raw.http.value.starts_with('/') {
+        "http://127.0.0.1"
+    } else {
+        ""
+    };
     problems.extend(invalid(
         "http",
-        &raw.http.value,
+        &format!("{origin}{}", raw.http.value),
         raw.http.span,
         HttpCheck::parse_url,
     ));

@@ -8,7 +8,7 @@ use crate::mesh::parse::read_error::{nearest_of_many, quoted};
 use crate::mesh::parse::service::Drafts;
 use crate::types::ServiceName;
 
-const DEFAULT_TIMEOUT_SECONDS: u64 = 30;
+pub(super) const DEFAULT_TIMEOUT_SECONDS: u64 = 30;
 
 pub(super) fn read(raw: &At<raw::drain::Drain>, problems: &mut Vec<Problem>) -> Option<Drain> {
     let table = &raw.value;
@@ -19,6 +19,7 @@ pub(super) fn read(raw: &At<raw::drain::Drain>, problems: &mut Vec<Problem>) -> 
         (Some(backend), None, None) if are_backends(backend.value.as_slice()) => {
             DrainMethod::Haproxy {
                 backend: backend.value.as_slice().join(" "),
+                is_managed: false,
             }
         }
         (Some(backend), None, None) => {

@@ -8,6 +8,7 @@ mod drain;
 mod follows;
 mod persist;
 pub(super) mod setup;
+pub(crate) mod web;
 
 use super::items::Items;
 use super::raw;
@@ -33,6 +34,7 @@ pub(crate) fn service(raw: &raw::Service, problems: &mut Vec<Problem>) -> Servic
         assets,
         drain: (raw.drain.as_ref()).and_then(|table| drain::read(table, problems)),
         follows: raw.follows.clone(),
+        route: None,
     }
 }
 

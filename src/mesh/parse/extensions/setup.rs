@@ -154,7 +154,7 @@ fn listens_by_default(draft: &Draft<'_>) -> bool {
     has_packaged_server(draft) && !has_own_rules
 }
 
-fn network(entry: &At<String>) -> Result<String, Problem> {
+pub(super) fn network(entry: &At<String>) -> Result<String, Problem> {
     let text = entry.value.as_str();
     let (address, length) = text
         .split_once('/')

@@ -9,6 +9,7 @@ pub(crate) mod drain;
 mod rollout;
 pub(crate) mod schema;
 mod signals;
+pub(crate) mod web;
 
 use std::collections::BTreeMap;
 
@@ -393,6 +394,8 @@ pub(crate) struct Service {
     pub caches: Vec<At<String>>,
     /// One command, or a list of commands, that makes the service load its new files.
     pub apply: Option<application::Apply>,
+    /// Serves the service on a domain, with HTTPS.
+    pub web: Option<At<web::Web>>,
     /// The systemd units of packaged daemons, like "nginx". They are enabled, reloaded on a change, and checked.
     #[serde(default)]
     #[schemars(length(max = 64))]

@@ -1,0 +1,133 @@
+//! Expands `web` into the files and scripts of a route on the machine's balancer, and of an overlapping restart.
+//!
+//! A service with `overlap` has a *local hop*: a frontend on its own machine, in front of its main and its temporary
+//! instance. So the machine switches between them by itself, wherever the public balancers are.
+
+mod route;
+
+pub(super) use self::route::route_files;
+use crate::mesh::extensions::application::HttpCheck;
+use crate::mesh::extensions::web::{Overlap, WebProcess, route_key};
+use crate::state::steps::{BALANCER_FILE, WEB_MARKER};
+use crate::types::shell::ShellScript;
+use crate::types::{Digest, MeshName, ServiceName};
+
+/// Files in `commands/NAME/`, by name.
+pub(super) type CommandFiles = Vec<(String, String)>;
+
+/// The script that manages the machine's balancer.
+fn balancer() -> (String, String) {
+    let parts = [
+        include_str!("ports.sh"),
+        include_str!("configuration.sh"),
+        include_str!("certificates.sh"),
+        include_str!("balancer.sh"),
+    ];
+    (
+        BALANCER_FILE.to_owned(),
+        ShellScript::default()
+            .include(&parts.concat())
+            .with_prelude(),
+    )
+}
+
+/// The line that runs `action` of the balancer's script, which is beside the calling one.
+fn call(action: &str, key: &str) -> String {
+    format!("sh \"${{0%/*}}/{BALANCER_FILE}\" {action} {key} || exit")
+}
+
+/// The file that tells the balancers which health check a release answers.
+fn check_marker(check: &HttpCheck) -> String {
+    // Cannot fail: all map keys are strings.
+    let digest = Digest::of(&serde_json::to_vec(check).unwrap_or_default());
+    format!("{WEB_MARKER}check.{}", digest.short())
+}
+
+/// The part of `web` that runs on the service's own machines.
+pub(super) struct WebService<'a> {
+    pub mesh: &'a MeshName,
+    pub service: &'a ServiceName,
+    pub web: &'a WebProcess,
+}
+
+impl WebService<'_> {
+    fn hop(&self) -> String {
+        route_key(self.mesh, self.service) + ".local"
+    }
+
+    pub fn test(&self, script: &mut ShellScript) {
+        let owner = format!("/grid[-a-z]*[.]{}[.]", self.mesh);
+        let ports = self
+            .web
+            .process
+            .iter()
+            .map(|_| self.web.port)
+            .chain(self.web.overlap.map(|overlap| overlap.port));
+        script.include(include_str!("ports.sh"));
+        for port in ports {
+            script.line(format!("require_port {port} '{owner}' '; set `web.port`'"));
+        }
+        self.on_hop("test", script);
+    }
+
+    pub fn on_hop(&self, action: &str, script: &mut ShellScript) {
+        if self.web.overlap.is_some() {
+            script.line(call(action, &self.hop()));
+        }
+    }
+
+    pub fn require_listener(&self, script: &mut ShellScript) {
+        script
+            .include(include_str!("ports.sh"))
+            .line(format!("require_listener {}", self.web.port));
+    }
+
+    /// The hop outlives `overlap`, because the balancers use it until they have the next list.
+    pub fn remove(&self, script: &mut ShellScript) {
+        script.line(format!("[ ! -f /var/lib/grid-balancer/balancer ] || sh /var/lib/grid-balancer/balancer remove {} || exit", self.hop()));
+    }
+
+    /// The markers for the balancers, and the files of the local hop.
+    pub fn files(&self, check: Option<&HttpCheck>) -> CommandFiles {
+        let port = self
+            .web
+            .overlap
+            .map_or(self.web.port, |overlap| overlap.hop_port);
+        let markers = [format!("{WEB_MARKER}port.{port}")]
+            .into_iter()
+            .chain(check.map(check_marker));
+        let mut files: CommandFiles = markers.map(|name| (name.clone(), name)).collect();
+        if let Some(Overlap {
+            port: next,
+            hop_port,
+            is_local,
+        }) = self.web.overlap
+        {
+            let host = if is_local { "127.0.0.1:" } else { "" };
+            // The public balancer tries another machine after a 425, since the request reached no process.
+            let backend = "timeout server 1h\nretries 0\nhttp-error status 503 errorfile @FILES@/refused.http\n";
+            files.extend([
+                balancer(),
+                ("route".to_owned(), format!("bind={host}{hop_port}\n")),
+                (
+                    "servers".to_owned(),
+                    format!(
+                        "main 127.0.0.1 {}\nnext 127.0.0.1 {next} backup\n",
+                        self.web.port
+                    ),
+                ),
+                ("backend".to_owned(), backend.to_owned()),
+            ]);
+        }
+        files
+    }
+
+    /// Starts the script of the step `overlap`. The check of the temporary instance follows.
+    pub fn overlap(&self, unit: &str, text: &str, script: &mut ShellScript) {
+        script
+            .set("key", &self.hop())
+            .set("unit", unit)
+            .set("text", text)
+            .include(include_str!("overlap.sh"));
+    }
+}

@@ -1,0 +1,60 @@
+//! A service's `web`: its web process, and its route on the balancers.
+
+use serde::{Deserialize, Serialize};
+
+use super::application::ProcessName;
+use crate::types::{MeshName, SecretName, ServiceName};
+
+/// The generated secret with the key of the mesh's ACME account.
+pub(crate) const ACME_ACCOUNT: &str = "grid-acme-account";
+
+/// Part of a version and therefore stored, so this type may only gain optional fields.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct WebProcess {
+    /// The process that gets `PORT`. `None` if a socket or another daemon has the port.
+    pub process: Option<ProcessName>,
+    pub port: u16,
+    pub overlap: Option<Overlap>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Overlap {
+    /// The port of the temporary instance.
+    pub port: u16,
+    /// The port on which the balancers reach whichever instance serves.
+    pub hop_port: u16,
+    /// Whether the only balancer is on the service's only machine.
+    pub is_local: bool,
+}
+
+/// The settings of the generated service that runs on the balancers.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Route {
+    pub service: ServiceName,
+    /// In lower case, and without characters that need quoting.
+    pub domains: Vec<String>,
+    pub tls: Tls,
+    /// The networks whose `X-Forwarded-*` headers are kept.
+    pub proxies: Vec<String>,
+    /// Lines for HAProxy's backend.
+    pub directives: Vec<String>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Tls {
+    /// Neither value has a quote.
+    Acme {
+        directory: String,
+        email: String,
+    },
+    Declared {
+        certificate: SecretName,
+        key: SecretName,
+    },
+    None,
+}
+
+/// The name of a service's route and backend, which is unique on a machine.
+pub(crate) fn route_key(mesh: &MeshName, service: &ServiceName) -> String {
+    format!("{mesh}.{service}")
+}

@@ -1,0 +1,421 @@
+//! Expands `web` into the service's port, check and drain, and into a service for its balancers.
+
+use std::collections::BTreeMap;
+
+use super::drain::DEFAULT_TIMEOUT_SECONDS;
+use super::setup::network;
+use crate::mesh::diagnostics::span::{At, Problem, Span};
+use crate::mesh::extensions::application::ProcessName;
+use crate::mesh::extensions::drain::{Drain, DrainMethod};
+use crate::mesh::extensions::web::{Overlap, Route, Tls, WebProcess, route_key};
+use crate::mesh::parse::raw::web::Web;
+use crate::mesh::parse::read_error::quoted;
+use crate::mesh::parse::service::{Draft, Drafts};
+use crate::types::{Digest, MeshName, SecretName, ServiceName};
+
+const LETS_ENCRYPT: &str = "https://acme-v02.api.letsencrypt.org/directory";
+/// Each service takes three ports from here on, all below the kernel's ephemeral range.
+const FIRST_PORT: u16 = 20_000;
+const PORT_SLOTS: u16 = 4_000;
+/// A line of HAProxy's configuration has at most 64 words.
+const MAX_ENTRIES: usize = 40;
+const SECTIONS: [&str; 14] = [
+    "global",
+    "defaults",
+    "frontend",
+    "backend",
+    "listen",
+    "server",
+    "peers",
+    "resolvers",
+    "userlist",
+    "cache",
+    "program",
+    "ring",
+    "mailers",
+    "http-errors",
+];
+
+/// Adds a service `NAME-web` for each service with `web`. Runs before machines are assigned.
+pub(crate) fn expand(
+    drafts: &mut Drafts<'_>,
+    mesh: &MeshName,
+    is_secret: impl Fn(&SecretName) -> bool,
+    problems: &mut Vec<Problem>,
+) {
+    let (mut generated, mut owners) = (Vec::new(), BTreeMap::new());
+    for (name, draft) in drafts.iter_mut() {
+        let Some(At { value: web, span }) = draft.web.take() else {
+            continue;
+        };
+        let Ok(via) = ServiceName::new(&format!("{name}-web")) else {
+            problems.push(Problem::bare(
+                span,
+                "the name of a service with `web` may have at most 59 characters",
+            ));
+            continue;
+        };
+        let route = route(name, &web, span, &is_secret, problems);
+        let result = configure(draft, mesh, &web, &route, &via);
+        problems.extend(
+            result
+                .err()
+                .map(|(message, hint)| Problem::new(span, message, hint)),
+        );
+        let ports = draft.extensions.application.web.iter().flat_map(|web| {
+            [web.port].into_iter().chain(
+                web.overlap
+                    .into_iter()
+                    .flat_map(|overlap| [overlap.port, overlap.hop_port]),
+            )
+        });
+        let derived = ports
+            .filter(|port| web.port.is_none_or(|fixed| fixed.0 != *port))
+            .map(|port| format!("port {port}"));
+        for claim in route.domains.iter().cloned().chain(derived) {
+            if let Some(other) = owners.insert(claim.clone(), name.clone()) {
+                problems.push(Problem::bare(
+                    span,
+                    format!("{claim} belongs to {other} already"),
+                ));
+            }
+        }
+        let mut balancer = Draft::new(via, span, None);
+        balancer.named = match &web.on {
+            Some(on) if !draft.named.is_empty() => on
+                .value
+                .as_slice()
+                .iter()
+                .map(|named| {
+                    (
+                        "on",
+                        At {
+                            value: named.clone(),
+                            span: on.span,
+                        },
+                    )
+                })
+                .collect(),
+            _ => draft.named.clone(),
+        };
+        let acme =
+            matches!(route.tls, Tls::Acme { .. }).then_some(["ca-certificates", "dehydrated"]);
+        let packages = acme
+            .into_iter()
+            .flatten()
+            .chain(["haproxy", "openssl", "socat"]);
+        balancer.extensions.setup.packages = packages.map(str::to_owned).collect();
+        balancer.extensions.route = Some(route);
+        generated.push(balancer);
+    }
+    for balancer in generated {
+        let (name, span) = (balancer.service.name.clone(), balancer.span);
+        if drafts.insert(name.clone(), balancer).is_some() {
+            problems.push(Problem::new(
+                span,
+                format!("`web` generates the service {name}, which is declared too"),
+                "rename that service",
+            ));
+        }
+    }
+}
+
+/// Sets the port, the check and the drain of the service itself. An error has a message and a hint.
+fn configure(
+    draft: &mut Draft<'_>,
+    mesh: &MeshName,
+    web: &Web,
+    route: &Route,
+    via: &ServiceName,
+) -> Result<(), (String, &'static str)> {
+    let error = |message: &str, hint| Err((message.to_owned(), hint));
+    let (key, settings) = (route_key(mesh, &draft.service.name), &mut draft.extensions);
+    let method = DrainMethod::Haproxy {
+        backend: key.clone(),
+        is_managed: true,
+    };
+    if settings
+        .drain
+        .replace(Drain {
+            via: via.clone(),
+            method,
+            timeout_seconds: DEFAULT_TIMEOUT_SECONDS,
+        })
+        .is_some()
+    {
+        return error(
+            "`web` and `drain` cannot both be set",
+            "`web` drains through its own balancer",
+        );
+    }
+    let application = &mut settings.application;
+    let daemons = Vec::from_iter(
+        application
+            .run
+            .iter()
+            .filter(|(_, process)| process.schedule.is_none()),
+    );
+    let is_selected = |name: &ProcessName| {
+        web.process
+            .as_ref()
+            .map_or(daemons.len() == 1 || name.as_str() == "web", |wanted| {
+                wanted == name
+            })
+    };
+    let selected = daemons.iter().find(|(name, _)| is_selected(name));
+    let socket = selected.and_then(|(_, process)| process.socket.as_ref());
+    let process = selected
+        .filter(|_| socket.is_none())
+        .map(|(name, _)| (*name).clone());
+    let slot = u16::from_str_radix(
+        Digest::of(key.as_bytes())
+            .short()
+            .get(..4)
+            .unwrap_or_default(),
+        16,
+    )
+    .unwrap_or_default()
+        % PORT_SLOTS;
+    let derived = FIRST_PORT + 3 * slot;
+    let fixed = web
+        .port
+        .map(|port| port.0)
+        .or(socket.and_then(|socket| socket.rsplit(':').next()?.parse().ok()));
+    if (process.is_none() && fixed.is_none()) || (selected.is_none() && web.process.is_some()) {
+        return error(
+            "`web` finds no process that listens on `$PORT`",
+            "name it in `web.process`, or set `web.port`",
+        );
+    }
+    if process.is_some() && application.env.contains_key("PORT") {
+        return error(
+            "`web` sets `PORT`",
+            "move the value from `env` to `web.port`",
+        );
+    }
+    let port = fixed.unwrap_or(derived);
+    let check = application
+        .http_check
+        .as_mut()
+        .filter(|check| check.url.starts_with('/'));
+    if web.overlap && (process.is_none() || check.is_none()) {
+        return error(
+            "`overlap` needs a process without `socket`, and a check that it can send to either instance",
+            "write `check = { http = \"/\" }`, with a path only",
+        );
+    }
+    if let Some(check) = check {
+        check.url.insert_str(0, &format!("http://127.0.0.1:{port}"));
+        let scheme = if route.tls == Tls::None && route.proxies.is_empty() {
+            "http"
+        } else {
+            "https"
+        };
+        for (name, value) in [
+            (
+                "host",
+                route.domains.first().map_or("localhost", String::as_str),
+            ),
+            ("x-forwarded-proto", scheme),
+        ] {
+            check
+                .headers
+                .entry(name.to_owned())
+                .or_insert_with(|| value.to_owned());
+        }
+    }
+    if let Some(file) = settings
+        .persist
+        .iter()
+        .find(|path| web.overlap && !path.is_directory)
+    {
+        return Err((
+            format!("with `overlap`, two instances would write the persistent file {file}"),
+            "remove `overlap`: requests then wait during a restart",
+        ));
+    }
+    let overlap = web.overlap.then_some(Overlap {
+        port: derived + 1,
+        hop_port: derived + 2,
+        is_local: false,
+    });
+    application.web = Some(WebProcess {
+        process,
+        port,
+        overlap,
+    });
+    if web.overlap {
+        settings
+            .setup
+            .packages
+            .extend(["haproxy", "socat"].map(str::to_owned));
+        settings.setup.packages.sort();
+        settings.setup.packages.dedup();
+    }
+    Ok(())
+}
+
+/// Notes where a hop need not listen on the network. Runs after machines are assigned.
+pub(crate) fn find_local_hops(drafts: &mut Drafts<'_>) {
+    let routes = drafts.values().filter_map(|draft| {
+        Some((
+            draft.extensions.route.as_ref()?.service.clone(),
+            draft.service.nodes.clone(),
+        ))
+    });
+    for (name, balancers) in Vec::from_iter(routes) {
+        if let Some(draft) = drafts.get_mut(&name)
+            && let Some(overlap) = draft
+                .extensions
+                .application
+                .web
+                .as_mut()
+                .and_then(|web| web.overlap.as_mut())
+        {
+            overlap.is_local = balancers.len() == 1 && balancers == draft.service.nodes;
+        }
+    }
+}
+
+fn route(
+    service: &ServiceName,
+    web: &Web,
+    span: Span,
+    is_secret: &impl Fn(&SecretName) -> bool,
+    problems: &mut Vec<Problem>,
+) -> Route {
+    let mut require = |is_valid: bool, text: &At<String>, what: &str, hint: &str| {
+        problems.extend((!is_valid).then(|| {
+            Problem::new(
+                text.span,
+                format!("invalid {what} {}", quoted(&text.value)),
+                hint,
+            )
+        }));
+    };
+    for domain in &web.domains.value {
+        require(
+            is_domain(&domain.value),
+            domain,
+            "domain",
+            "write a DNS name in ASCII, like \"shop.example\", without a scheme, a port or a wildcard",
+        );
+    }
+    let is_plain = |text: &str| {
+        text.len() <= 512
+            && text
+                .chars()
+                .all(|c| c.is_ascii_alphanumeric() || "@.:/_+-%[]".contains(c))
+    };
+    if let Some(email) = &web.email {
+        let has_domain = email
+            .value
+            .split_once('@')
+            .is_some_and(|(user, domain)| !user.is_empty() && is_domain(domain));
+        require(
+            has_domain && is_plain(&email.value),
+            email,
+            "address",
+            "write one e-mail address",
+        );
+    }
+    if let Some(acme) = &web.acme {
+        require(
+            acme.value.starts_with("https://") && is_plain(&acme.value),
+            acme,
+            "URL",
+            "write the authority's directory URL, starting with https://",
+        );
+    }
+    for line in &web.haproxy {
+        let is_directive = line
+            .value
+            .split_whitespace()
+            .next()
+            .is_some_and(|word| !SECTIONS.contains(&word) && !word.starts_with('.'));
+        require(
+            is_directive && !line.value.contains(char::is_control),
+            line,
+            "directive",
+            "write one line of a backend section, other than `server`",
+        );
+    }
+    let tls = match (
+        &web.email,
+        &web.certificate,
+        &web.key,
+        web.https.unwrap_or(true),
+    ) {
+        (Some(email), None, None, true) => Tls::Acme {
+            directory: web
+                .acme
+                .as_ref()
+                .map_or(LETS_ENCRYPT, |url| &url.value)
+                .to_owned(),
+            email: email.value.clone(),
+        },
+        (None, Some(certificate), Some(key), true) => {
+            let unknown = [certificate, key]
+                .into_iter()
+                .filter(|name| !is_secret(name));
+            problems.extend(unknown.map(|name| {
+                Problem::new(
+                    span,
+                    format!("unknown secret {name}"),
+                    "declare it in `[secrets]`",
+                )
+            }));
+            Tls::Declared {
+                certificate: certificate.clone(),
+                key: key.clone(),
+            }
+        }
+        (None, None, None, false) => Tls::None,
+        _ => {
+            let hint = "set either `email`, or `certificate` and `key`, or `https = false`";
+            problems.push(Problem::new(
+                span,
+                "`web` needs one source of certificates",
+                hint,
+            ));
+            Tls::None
+        }
+    };
+    if !(1..=MAX_ENTRIES).contains(&web.domains.value.len())
+        || web.proxies.len().max(web.haproxy.len()) > MAX_ENTRIES
+    {
+        problems.push(Problem::bare(
+            span,
+            format!("`web` needs a domain, and its lists may have at most {MAX_ENTRIES} entries"),
+        ));
+    }
+    Route {
+        service: service.clone(),
+        domains: web
+            .domains
+            .value
+            .iter()
+            .map(|domain| domain.value.to_ascii_lowercase())
+            .collect(),
+        tls,
+        proxies: web
+            .proxies
+            .iter()
+            .filter_map(|entry| {
+                network(entry)
+                    .map_err(|problem| problems.push(problem))
+                    .ok()
+            })
+            .collect(),
+        directives: web.haproxy.iter().map(|line| line.value.clone()).collect(),
+    }
+}
+
+pub(crate) fn is_domain(text: &str) -> bool {
+    let is_label = |label: &str| {
+        (1..=63).contains(&label.len())
+            && !label.starts_with('-')
+            && label.chars().all(|c| c.is_ascii_alphanumeric() || c == '-')
+    };
+    text.len() <= 253 && text.split('.').all(is_label)
+}

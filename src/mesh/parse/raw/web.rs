@@ -1,0 +1,41 @@
+//! The `web` table of a service.
+
+use schemars::JsonSchema;
+use serde::Deserialize;
+
+use super::application::OneOrMany;
+use super::{At, Machines, Port};
+use crate::types::{SecretName, ServiceName};
+
+/// Serves the service on its domains, through an HAProxy that grid manages.
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Web {
+    /// The domains, whose DNS records must point to the balancers.
+    pub domains: At<Vec<At<String>>>,
+    /// The contact address of the ACME account. Setting it accepts the authority's terms.
+    pub email: Option<At<String>>,
+    /// The directory URL of the ACME authority. Default: Let's Encrypt.
+    pub acme: Option<At<String>>,
+    /// Instead of `email`: the secret with the certificate chain, in PEM.
+    pub certificate: Option<SecretName>,
+    /// The secret with the key of `certificate`.
+    pub key: Option<SecretName>,
+    /// `false` serves plain HTTP, for use behind another proxy.
+    pub https: Option<bool>,
+    /// The networks of other proxies, whose `X-Forwarded-*` headers are kept.
+    #[serde(default)]
+    pub proxies: Vec<At<String>>,
+    /// The balancers, as names or "@TAG". Default: the service's machines.
+    pub on: Option<At<OneOrMany<Machines>>>,
+    /// The port of the web process. Default: derived from the names of the mesh and the service.
+    pub port: Option<Port>,
+    /// The process in `run` that listens on `$PORT`. Default: "web", or the only one.
+    pub process: Option<ServiceName>,
+    /// Lets a temporary instance of the new version serve while the web process restarts.
+    #[serde(default)]
+    pub overlap: bool,
+    /// Additional lines for HAProxy's backend, like "timeout server 5m".
+    #[serde(default)]
+    pub haproxy: Vec<At<String>>,
+}

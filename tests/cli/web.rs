@@ -1,0 +1,106 @@
+//! The declaration of `web`, and the commands that lead to it. The bed `web` covers the balancer.
+
+use crate::support::Bench;
+
+const RUN: &str = "run.web = [\"server\"]\ncheck = { http = \"/\" }";
+const SITE: &str = "domains = [\"shop.example\"], email = \"ops@shop.example\"";
+
+fn declare(lines: &str) -> Bench {
+    let bench = Bench::bare();
+    let head = "[mesh]\nname = \"shop\"\n[nodes.box]\n[services.app]\nnode = \"box\"";
+    bench.file("mesh.toml", &format!("{head}\n{lines}\n"));
+    bench
+}
+
+#[test]
+fn invalid_settings_are_reported() {
+    let domain = |name: &str| format!("domains = [{name:?}], https = false");
+    let with = |keys: &str| format!("{SITE}, {keys}");
+    for (lines, web, message) in [
+        (RUN, domain("https://shop.example"), "invalid domain"),
+        (RUN, domain("*.shop.example"), "invalid domain"),
+        (RUN, domain("a.example }\nbind :1"), "invalid domain"),
+        (RUN, "domains = [], https = false".into(), "needs a domain"),
+        (
+            RUN,
+            "domains = [\"a\"]".into(),
+            "one source of certificates",
+        ),
+        (RUN, with("https = false"), "one source of certificates"),
+        (RUN, SITE.replace("ops@", "o'ps@"), "invalid address"),
+        (RUN, with("acme = \"http://ca\""), "invalid URL"),
+        (RUN, with("haproxy = [\"listen x\"]"), "invalid directive"),
+        (RUN, with("proxies = [\"edge\"]"), "network"),
+        (RUN, with("on = \"edge\""), "edge"),
+        (RUN, with("process = \"api\""), "finds no process"),
+        ("", SITE.into(), "finds no process"),
+        (&format!("{RUN}\nenv.PORT = 1"), SITE.into(), "sets `PORT`"),
+        ("run.web = [\"server\"]", with("overlap = true"), "a check"),
+        (
+            &format!("{RUN}\npersist = [\"db.sqlite\"]"),
+            with("overlap = true"),
+            "two instances would write",
+        ),
+        (
+            &format!("{RUN}\ndrain = {{ via = \"app\", haproxy = \"b\" }}"),
+            SITE.into(),
+            "cannot both be set",
+        ),
+    ] {
+        let result = declare(&format!("{lines}\nweb = {{ {web} }}")).grid(&["check"]);
+        assert_ne!(result.code(), 0, "{web}");
+        result.prints(message);
+    }
+}
+
+#[test]
+fn a_domain_and_the_generated_name_have_one_owner() {
+    let app = format!("{RUN}\nweb = {{ {SITE} }}");
+    for (other, message) in [
+        (
+            format!(
+                "[services.blog]\nnode = \"box\"\n{}",
+                app.replace("\"shop.", "\"SHOP.")
+            ),
+            "shop.example belongs to app",
+        ),
+        ("[services.app-web]".to_owned(), "which is declared too"),
+    ] {
+        let result = declare(&format!("{app}\n{other}")).grid(&["check"]);
+        assert_ne!(result.code(), 0);
+        result.prints(message);
+    }
+}
+
+#[test]
+fn overlap_with_a_persistent_directory_gets_a_warning() {
+    let lines = format!("{RUN}\npersist = [\"uploads/\"]\nweb = {{ {SITE}, overlap = true }}");
+    declare(&lines).grid(&["check"]).exits(0).prints("uploads");
+}
+
+#[test]
+fn the_route_is_delivered_after_the_application() {
+    let bench = declare(&format!("{RUN}\nweb = {{ {SITE} }}"));
+    let plan = bench.grid(&["plan"]).exits(0).stdout();
+    let position = |step| plan.find(step).unwrap_or_else(|| panic!("{plan}"));
+    assert!(position("start app\n") < position("start app-web"));
+}
+
+#[test]
+fn init_declares_an_application_from_a_host_and_a_domain() {
+    let bench = Bench::bare();
+    let init = |host| bench.grid(&["init", "--host", host, "--domain", "shop.example"]);
+    init("root@box").exits(2).prints("without a user");
+    init("192.0.2.1").exits(0);
+    bench.file("server.js", "");
+    bench.grid(&["check"]).exits(0);
+    bench.grid(&["plan"]).exits(0).prints("start app-web");
+}
+
+#[test]
+fn help_works_and_deploy_points_to_push() {
+    let bench = Bench::bare();
+    bench.grid(&["help"]).exits(0).prints("application");
+    bench.grid(&["help", "push"]).exits(0).prints("--behind");
+    bench.grid(&["deploy"]).exits(2).prints("grid push");
+}
