@@ -48,20 +48,10 @@ impl From<Decimal> for String {
     }
 }
 
-impl schemars::JsonSchema for Decimal {
-    fn inline_schema() -> bool {
-        true
-    }
-    fn schema_name() -> std::borrow::Cow<'static, str> {
-        "Decimal".into()
-    }
-    fn json_schema(_: &mut schemars::SchemaGenerator) -> schemars::Schema {
-        schemars::json_schema!({
-            "type": "string",
-            "pattern": "^(0|[1-9][0-9]{0,19})$"
-        })
-    }
-}
+crate::types::inline_schema!(Decimal, {
+    "type": "string",
+    "pattern": "^(0|[1-9][0-9]{0,19})$"
+});
 
 #[cfg(test)]
 mod tests {

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::decimal::Decimal;
 use super::ledger::{EvidenceState, Ledger, MAX_EPOCHS, Record};
-use super::versioned::{self, ParseError};
+use super::versioned;
 use super::{AnyReplica, Condition, Epoch, Report};
 
 /// The document format version that this release writes.
@@ -72,7 +72,7 @@ impl Document {
     /// # Errors
     /// Fails if the input is too large, corrupt or in a newer format. Empty input counts as corrupt.
     pub fn from_json(json: &[u8]) -> Result<Self, DocumentError> {
-        Ok(versioned::from_json(json, MAX_DOCUMENT_BYTES, FORMAT)?)
+        versioned::from_json(json, MAX_DOCUMENT_BYTES, FORMAT)
     }
 
     /// Serializes the document as pretty-printed JSON.
@@ -81,16 +81,6 @@ impl Document {
     /// Fails only if the JSON serializer does.
     pub fn to_json(&self) -> Result<Vec<u8>, serde_json::Error> {
         versioned::to_json(self)
-    }
-}
-
-impl From<ParseError> for DocumentError {
-    fn from(why: ParseError) -> Self {
-        match why {
-            ParseError::Damaged(why) => Self::Damaged { why },
-            ParseError::Newer(format) => Self::Newer { format },
-            ParseError::TooLarge => Self::TooLarge,
-        }
     }
 }
 
@@ -181,17 +171,9 @@ impl From<&Record> for Entry {
 impl TryFrom<Entry> for Record {
     type Error = String;
     fn try_from(entry: Entry) -> Result<Self, String> {
-        let Entry {
-            epoch,
-            sequence: Decimal(sequence),
-            rejected: Decimal(rejected),
-            clean,
-            replica: AnyReplica(replica),
-            received,
-            standing,
-            cleared,
-        } = entry;
-        let standing = match (standing, cleared) {
+        let (epoch, Decimal(sequence), Decimal(rejected)) =
+            (entry.epoch, entry.sequence, entry.rejected);
+        let standing = match (entry.standing, entry.cleared) {
             (StoredState::Clean, None) => EvidenceState::Clean,
             (StoredState::Rejected, None) => EvidenceState::Rejected,
             (StoredState::Cleared, Some(at)) => EvidenceState::Cleared { at },
@@ -201,9 +183,9 @@ impl TryFrom<Entry> for Record {
                 ));
             }
         };
-        let report = Report::new(epoch, sequence, rejected, clean, replica)
+        let report = Report::new(epoch, sequence, rejected, entry.clean, entry.replica.0)
             .map_err(|error| format!("epoch {epoch}: {error}"))?;
-        Self::from_stored(report, received, standing)
+        Self::from_stored(report, entry.received, standing)
             .ok_or_else(|| format!("epoch {epoch}: `standing` is `clean` but `clean` is false"))
     }
 }

@@ -79,17 +79,7 @@ impl From<Epoch> for String {
     }
 }
 
-impl schemars::JsonSchema for Epoch {
-    fn inline_schema() -> bool {
-        true
-    }
-    fn schema_name() -> std::borrow::Cow<'static, str> {
-        "Epoch".into()
-    }
-    fn json_schema(_: &mut schemars::SchemaGenerator) -> schemars::Schema {
-        schemars::json_schema!({ "type": "string", "pattern": "^[0-9a-f]{32}$" })
-    }
-}
+crate::types::inline_schema!(Epoch, { "type": "string", "pattern": "^[0-9a-f]{32}$" });
 
 #[cfg(test)]
 mod tests {

@@ -3,20 +3,10 @@
 //! Values are untrusted: their length is checked first, only the canonical form is accepted, and errors never quote
 //! them. The version is validated first, since other versions may use other headers. Unknown headers are ignored.
 
-use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
-
 use super::decimal::{self, DecimalError};
 pub use super::report::{Header, MAX_VALUE_BYTES, ReportError};
 use super::{Epoch, Report};
 use crate::types::Replica;
-
-/// The values that a request has for one header name.
-#[derive(Debug, Clone, Copy)]
-enum Value<'a> {
-    One(&'a [u8]),
-    Several,
-}
 
 /// Parses a report from request headers. Names are case-insensitive and values are raw bytes.
 ///
@@ -25,29 +15,20 @@ enum Value<'a> {
 pub fn parse<'a>(
     headers: impl IntoIterator<Item = (&'a str, &'a [u8])>,
 ) -> Result<Report, ReportError> {
-    let mut values = BTreeMap::new();
-    for (name, value) in headers {
-        let Some(header) = Header::from_name(name) else {
-            continue;
-        };
-        match values.entry(header) {
-            Entry::Vacant(free) => {
-                free.insert(Value::One(value));
+    let headers: Vec<_> = headers.into_iter().collect();
+    let only = |header: Header| {
+        let mut lines = headers
+            .iter()
+            .filter(|(name, _)| name.eq_ignore_ascii_case(header.name()));
+        let &(_, value) = lines.next().ok_or(ReportError::Missing { header })?;
+        match (lines.next(), value.len()) {
+            (None, bytes) if bytes > MAX_VALUE_BYTES => {
+                Err(ReportError::Oversized { header, bytes })
             }
-            Entry::Occupied(mut taken) => {
-                taken.insert(Value::Several);
-            }
+            // A proxy may join repeated headers with commas.
+            (None, _) if !value.contains(&b',') => Ok(value),
+            _ => Err(ReportError::Repeated { header }),
         }
-    }
-    let only = |header| match values.get(&header) {
-        None => Err(ReportError::Missing { header }),
-        Some(Value::Several) => Err(ReportError::Repeated { header }),
-        Some(Value::One(value)) if value.len() > MAX_VALUE_BYTES => Err(ReportError::Oversized {
-            header,
-            bytes: value.len(),
-        }),
-        Some(Value::One(value)) if value.contains(&b',') => Err(ReportError::Repeated { header }),
-        Some(Value::One(value)) => Ok(*value),
     };
     let number = |header| {
         decimal::parse(only(header)?).map_err(|error| match error {

@@ -93,7 +93,7 @@ pub(super) fn is_ages_condition(condition: &Value) -> bool {
 }
 
 fn optional<'a, T: Deserialize<'a>>(value: Option<&'a Value>) -> Result<Option<T>, DocumentError> {
-    Ok(Option::deserialize(value.unwrap_or(&Value::Null)).map_err(damaged)?)
+    Option::deserialize(value.unwrap_or(&Value::Null)).map_err(damaged)
 }
 
 impl NetworkEvidence {

@@ -29,14 +29,4 @@ impl TryFrom<String> for AnyReplica {
     }
 }
 
-impl schemars::JsonSchema for AnyReplica {
-    fn inline_schema() -> bool {
-        true
-    }
-    fn schema_name() -> std::borrow::Cow<'static, str> {
-        "AnyReplica".into()
-    }
-    fn json_schema(_: &mut schemars::SchemaGenerator) -> schemars::Schema {
-        schemars::json_schema!({ "type": "string", "pattern": "^[A-Za-z0-9._-]+$", "maxLength": 128 })
-    }
-}
+crate::types::inline_schema!(AnyReplica, { "type": "string", "pattern": "^[A-Za-z0-9._-]+$", "maxLength": 128 });

@@ -118,12 +118,6 @@ impl Header {
             Self::Replica => "x-grid-ingest-replica",
         }
     }
-
-    pub(super) fn from_name(name: &str) -> Option<Self> {
-        Self::ALL
-            .into_iter()
-            .find(|header| header.name().eq_ignore_ascii_case(name))
-    }
 }
 
 impl fmt::Display for Header {

@@ -3,33 +3,29 @@
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use super::DocumentError;
+
 /// Parser messages are truncated to this many characters.
 const MAX_ERROR_CHARS: usize = 200;
-
-#[derive(Debug)]
-pub(super) enum ParseError {
-    Damaged(String),
-    /// Written by a newer version of grid, in this format.
-    Newer(u64),
-    TooLarge,
-}
 
 /// Parses at most `max` bytes of JSON whose `format` is no greater than `newest`.
 pub(super) fn from_json<T: DeserializeOwned>(
     json: &[u8],
     max: usize,
     newest: u64,
-) -> Result<T, ParseError> {
+) -> Result<T, DocumentError> {
     #[derive(serde::Deserialize)]
     struct Head {
         format: u64,
     }
     if json.len() > max {
-        return Err(ParseError::TooLarge);
+        return Err(DocumentError::TooLarge);
     }
     let head: Head = serde_json::from_slice(json).map_err(damaged)?;
     if head.format > newest {
-        return Err(ParseError::Newer(head.format));
+        return Err(DocumentError::Newer {
+            format: head.format,
+        });
     }
     serde_json::from_slice(json).map_err(damaged)
 }
@@ -43,12 +39,11 @@ pub(super) fn to_json<T: Serialize>(value: &T) -> Result<Vec<u8>, serde_json::Er
 
 /// Truncates a parser error and replaces control characters, because the error quotes untrusted input.
 #[expect(clippy::needless_pass_by_value, reason = "for map_err")]
-pub(super) fn damaged(error: serde_json::Error) -> ParseError {
+pub(super) fn damaged(error: serde_json::Error) -> DocumentError {
     let message = error.to_string();
     let clean = message.chars().take(MAX_ERROR_CHARS);
-    ParseError::Damaged(
-        clean
-            .map(|c| if c.is_control() { '\u{fffd}' } else { c })
-            .collect(),
-    )
+    let why = clean
+        .map(|c| if c.is_control() { '\u{fffd}' } else { c })
+        .collect();
+    DocumentError::Damaged { why }
 }

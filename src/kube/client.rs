@@ -10,6 +10,7 @@ use serde_json::Value;
 
 use super::connection::Connection;
 use super::{network, provider, site};
+use crate::types::runtime;
 use crate::types::{ApiVersion, ObjectName};
 
 /// The groups that are searched if none is specified.
@@ -308,12 +309,6 @@ fn describe_auth_provider(error: &AuthError) -> String {
 pub(crate) fn block_on<T>(
     calls: impl Future<Output = Result<T, ClusterError>>,
 ) -> Result<T, ClusterError> {
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()
-        .map_err(|error| ClusterError::Config(format!("failed to start the runtime: {error}")))?;
-    let result = runtime.block_on(calls);
-    // A DNS lookup may outlive its request's deadline.
-    runtime.shutdown_background();
-    result
+    runtime::block_on(calls)
+        .map_err(|error| ClusterError::Config(format!("failed to start the runtime: {error}")))?
 }

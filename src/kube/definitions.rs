@@ -27,71 +27,55 @@ pub fn all_definitions(generation: &ApiGeneration, layout: ResourceLayout) -> [V
     [
         definition(
             generation,
-            &Names {
-                kind: network::KIND,
-                plural: "gridnetworks",
-                singular: "gridnetwork",
-                short: "gnw",
-            },
+            network::KIND,
+            "gnw",
             network_definition::schema(generation, layout),
             network_definition::columns(),
         ),
         definition(
             generation,
-            &Names {
-                kind: site::KIND,
-                plural: "gridsites",
-                singular: "gridsite",
-                short: "gs",
-            },
+            site::KIND,
+            "gs",
             site_definition::schema(generation),
             site_definition::columns(),
         ),
         definition(
             generation,
-            &Names {
-                kind: provider::KIND,
-                plural: "inferenceproviders",
-                singular: "inferenceprovider",
-                short: "infp",
-            },
+            provider::KIND,
+            "infp",
             provider_definition::schema(generation),
             provider_definition::columns(),
         ),
     ]
 }
 
-struct Names {
-    kind: &'static str,
-    plural: &'static str,
-    singular: &'static str,
-    short: &'static str,
-}
-
 fn definition(
     generation: &ApiGeneration,
-    names: &Names,
+    kind: &str,
+    short_name: &str,
     mut schema: Value,
     columns: Value,
 ) -> Value {
     preserve_unknown(&mut schema);
     let (label, value) = MANAGED_BY;
+    let singular = kind.to_lowercase();
+    let plural = format!("{singular}s");
     json!({
         "apiVersion": "apiextensions.k8s.io/v1",
         "kind": "CustomResourceDefinition",
         "metadata": {
-            "name": format!("{}.{}", names.plural, generation.group),
+            "name": format!("{plural}.{}", generation.group),
             "labels": { label: value },
         },
         "spec": {
             "group": generation.group.as_str(),
             "scope": "Cluster",
             "names": {
-                "kind": names.kind,
-                "listKind": format!("{}List", names.kind),
-                "plural": names.plural,
-                "singular": names.singular,
-                "shortNames": [names.short],
+                "kind": kind,
+                "listKind": format!("{kind}List"),
+                "plural": plural,
+                "singular": singular,
+                "shortNames": [short_name],
             },
             "versions": [{
                 "name": generation.version.as_str(),

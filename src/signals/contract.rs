@@ -16,7 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::clock::EpochMs;
 use super::counts::Counts;
 use super::exposition::{ExpositionError, Item, Kind, Label, Limits, LineError, Reader, Sample};
-use super::row::{Labels, PROVIDER, Row, SITE};
+use super::row::{Labels, PROVIDER, Row, SITE, sort_unique};
 use crate::types::NodeName;
 use crate::types::{LabelName, MetricName, ProviderName};
 
@@ -193,14 +193,7 @@ pub fn scrape(
         }
         keep
     });
-    rows.sort_by(Row::order); // stable, so the first duplicate wins
-    rows.dedup_by(|later, first| {
-        let same = later.order(first).is_eq();
-        if same {
-            withheld.add(WithholdReason::Repeated);
-        }
-        same
-    });
+    withheld.add_many(WithholdReason::Repeated, sort_unique(&mut rows));
     Ok(Scrape {
         rows,
         flaws: reader.into_flaws(),

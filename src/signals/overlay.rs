@@ -12,7 +12,7 @@ use super::measure::{Load, Measured};
 use super::observation::Observation;
 use super::score::Score;
 use crate::types::ProviderName;
-use crate::types::{MeshName, NodeName, SignalMode};
+use crate::types::{FormatHeader, MeshName, NodeName, SignalMode};
 
 /// The format version that this grid reads and writes.
 pub const FORMAT: u32 = 1;
@@ -174,14 +174,10 @@ impl Overlay {
     /// # Errors
     /// Fails if the document is too large, malformed or in an unsupported format.
     pub fn read(document: &[u8]) -> Result<Self, OverlayError> {
-        #[derive(Deserialize)]
-        struct Header {
-            format: u32,
-        }
         if document.len() > MAX_BYTES {
             return Err(OverlayError::TooLarge(document.len()));
         }
-        let Header { format } = serde_json::from_slice(document)?;
+        let FormatHeader { format } = serde_json::from_slice(document)?;
         if format != FORMAT {
             return Err(OverlayError::Format(format));
         }

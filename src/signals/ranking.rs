@@ -196,7 +196,7 @@ fn assess(
         weight: if state == Availability::NotReady {
             0
         } else {
-            percent(score)
+            percent(score, 1.0)
         },
         queue_depth,
         kv_cache_pressure,
@@ -215,6 +215,6 @@ fn assess(
     clippy::cast_sign_loss,
     reason = "the value is clamped"
 )]
-fn percent(score: f64) -> u8 {
-    (score * 100.0).round().clamp(1.0, 100.0) as u8
+pub(super) fn percent(score: f64, minimum: f64) -> u8 {
+    (score * 100.0).round().clamp(minimum, 100.0) as u8
 }

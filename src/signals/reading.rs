@@ -10,10 +10,10 @@
 use std::collections::BTreeSet;
 
 use super::clock::EpochMs;
-use super::contract::{Accepted, MAX_AGE_MS, Scale};
+use super::contract::{Accepted, MAX_AGE_MS};
 use super::counts::Counts;
 use super::exposition::{ExpositionError, Item, Limits, LineError, Reader, Sample};
-use super::row::{Labels, PROVIDER, Row, SITE};
+use super::row::{Labels, PROVIDER, Row, SITE, sort_unique};
 use crate::types::NodeName;
 use crate::types::{LabelName, MetricName, ProviderName};
 
@@ -115,20 +115,16 @@ pub fn read(
         let Some(scale) = accepted.scale(sample.name) else {
             continue;
         };
-        let age = check_range(scale, &sample).and_then(|()| age(&sample, date));
+        let age = match scale.holds(sample.value) {
+            true => age(&sample, date),
+            false => Err(RejectReason::Value),
+        };
         match age.and_then(|age| row(site, &sample, now.before(age))) {
             Ok(row) => rows.push(row),
             Err(refusal) => refused.add(refusal),
         }
     }
-    rows.sort_by(Row::order); // stable, so the first duplicate wins
-    rows.dedup_by(|later, first| {
-        let same = later.order(first).is_eq();
-        if same {
-            refused.add(RejectReason::Repeated);
-        }
-        same
-    });
+    refused.add_many(RejectReason::Repeated, sort_unique(&mut rows));
     let mut providers = BTreeSet::new();
     rows.retain(|row: &Row| {
         // Rows are sorted by provider, so this keeps the first providers by name.
@@ -145,14 +141,6 @@ pub fn read(
         refused,
         flaws: reader.into_flaws(),
     })
-}
-
-fn check_range(scale: Scale, sample: &Sample<'_, '_>) -> Result<(), RejectReason> {
-    if scale.holds(sample.value) {
-        Ok(())
-    } else {
-        Err(RejectReason::Value)
-    }
 }
 
 /// A sample's age in milliseconds, by the sender's clock.

@@ -154,6 +154,14 @@ fn label(out: &mut String, first: &mut bool, name: &str, value: &str) {
 #[doc(hidden)]
 pub use self::MAX_LABELS as MOST_LABELS;
 
+/// Sorts `rows` and drops repeated series, whose number it returns. The sort is stable, so the first one wins.
+pub(super) fn sort_unique(rows: &mut Vec<Row>) -> u64 {
+    let before = rows.len();
+    rows.sort_by(Row::order);
+    rows.dedup_by(|later, first| later.order(first).is_eq());
+    (before - rows.len()) as u64
+}
+
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;

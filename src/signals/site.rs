@@ -14,9 +14,9 @@ use super::contract::Accepted;
 use super::measure::Mapping;
 use super::observation::Watch;
 use crate::types::{
-    AbsolutePath, Digest, MAX_PINS, METRICS_PORT, MachinePath, MeshName, MetricName, NodeName,
-    PeerHost, PeerTrust, ProviderName, ReleasePath, SIGNALS_PORT, ScrapeUrl, Signal, SignalMode,
-    Strategy,
+    AbsolutePath, Digest, FormatHeader, MAX_PINS, METRICS_PORT, MachinePath, MeshName, MetricName,
+    NodeName, PeerHost, PeerTrust, ProviderName, ReleasePath, SIGNALS_PORT, ScrapeUrl, Signal,
+    SignalMode, Strategy,
 };
 
 pub use crate::types::{MAX_METRIC_MAPPINGS as MAX_MAPS, Milliseconds, Settings, SettingsError};
@@ -520,17 +520,13 @@ pub enum SiteError {
 
 /// Parses size-limited TOML. The format version is checked first, because a newer format may have unknown keys.
 pub(super) fn parse<T: serde::de::DeserializeOwned>(bytes: &[u8]) -> Result<T, SiteError> {
-    #[derive(Deserialize)]
-    struct Header {
-        format: u32,
-    }
     if bytes.len() > MAX_BYTES {
         return Err(SiteError::TooLarge(bytes.len()));
     }
     let text = std::str::from_utf8(bytes).map_err(|_| SiteError::NotText)?;
     let syntax =
         |error: toml::de::Error| SiteError::Syntax(error.to_string().trim_end().to_owned());
-    let header: Header = toml::from_str(text).map_err(syntax)?;
+    let header: FormatHeader = toml::from_str(text).map_err(syntax)?;
     check_format(header.format)?;
     toml::from_str(text).map_err(syntax)
 }

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::clock::MonotonicMs;
-use super::ranking::{Availability, Placement, RankedProvider};
+use super::ranking::{Availability, Placement, RankedProvider, percent};
 use super::score::Strategy;
 use crate::types::ProviderName;
 
@@ -120,7 +120,7 @@ impl LoadHistory {
             let share = ((1.0 + lowest) / (1.0 + level)).powi(2) * ranked.ready.unwrap_or(1.0);
             ranked.agent_weight = match ranked.state {
                 Availability::NotReady => 0,
-                _ => percent(share),
+                _ => percent(share, MIN_WEIGHT),
             };
         }
     }
@@ -208,21 +208,10 @@ pub(crate) fn neutral_weight(weights: impl Iterator<Item = u8>) -> u8 {
         mean.add(f64::from(weight) / 100.0);
     }
     if mean.count > 0.0 {
-        percent(mean.value)
+        percent(mean.value, MIN_WEIGHT)
     } else {
         MAX_WEIGHT
     }
-}
-
-#[expect(
-    clippy::cast_possible_truncation,
-    clippy::cast_sign_loss,
-    reason = "the value is clamped"
-)]
-fn percent(share: f64) -> u8 {
-    (share * 100.0)
-        .round()
-        .clamp(MIN_WEIGHT, f64::from(MAX_WEIGHT)) as u8
 }
 
 #[cfg(test)]

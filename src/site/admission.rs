@@ -14,13 +14,14 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use tokio::sync::{Notify, oneshot};
 
 use super::tls::trust::Caller;
 use crate::types::NodeName;
+use crate::types::sync::MutexExt as _;
 
 /// The age at which a handshake counts as stalled and may be evicted.
 pub const STALL_AGE: Duration = Duration::from_millis(500);
@@ -261,7 +262,8 @@ fn decrement<K: std::hash::Hash + Eq>(counts: &mut HashMap<K, u32>, key: &K) {
 #[derive(Debug, Clone)]
 pub struct Admission {
     table: Arc<Mutex<SlotTable>>,
-    freed: Arc<Notify>,
+    /// Notified whenever a slot may have become available.
+    pub freed: Arc<Notify>,
 }
 
 impl Admission {
@@ -285,13 +287,7 @@ impl Admission {
     /// The current connection counts.
     #[must_use]
     pub fn held(&self) -> ConnectionCounts {
-        self.table().held
-    }
-
-    /// Notified whenever a slot may have become available.
-    #[must_use]
-    pub fn freed(&self) -> &Notify {
-        &self.freed
+        self.table.locked().held
     }
 
     /// Takes a slot for a new connection. `is_own` means that it comes from one of the machine's own addresses. The
@@ -312,7 +308,7 @@ impl Admission {
         address: IpAddr,
         now: Instant,
     ) -> Result<(Slot, oneshot::Receiver<()>), LimitExceeded> {
-        if !self.table().is_full_of_own() {
+        if !self.table.locked().is_full_of_own() {
             return Err(LimitExceeded::Full);
         }
         self.acquire_evicting(address, true, now, Duration::ZERO)
@@ -320,7 +316,7 @@ impl Admission {
 
     /// Evicts the oldest stalled handshake. Returns whether there was one.
     pub fn evict_stalled(&self, now: Instant) -> bool {
-        self.table().evict(now, STALL_AGE)
+        self.table.locked().evict(now, STALL_AGE)
     }
 
     fn acquire_evicting(
@@ -335,7 +331,7 @@ impl Admission {
         } else {
             SlotKind::Foreign(Source::of(address))
         };
-        let mut table = self.table();
+        let mut table = self.table.locked();
         match table.check_new(&kind) {
             Err(LimitExceeded::Full) if is_own && table.evict(now, min_age) => {}
             checked => checked?,
@@ -358,10 +354,6 @@ impl Admission {
         };
         Ok((slot, evicted))
     }
-
-    fn table(&self) -> MutexGuard<'_, SlotTable> {
-        self.table.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 /// A connection's slot, released on drop.
@@ -380,7 +372,7 @@ impl Slot {
             Caller::Local => SlotKind::Local,
             Caller::Peer(site) => SlotKind::Peer(site.clone()),
         };
-        let mut table = self.admission.table();
+        let mut table = self.admission.table.locked();
         let Some(id) = self.id.filter(|id| table.pending.contains_key(id)) else {
             return Err(LimitExceeded::Full); // already evicted
         };
@@ -407,7 +399,7 @@ impl Slot {
 
 impl Drop for Slot {
     fn drop(&mut self) {
-        let mut table = self.admission.table();
+        let mut table = self.admission.table.locked();
         let is_held = match self.id {
             Some(id) => table.pending.remove(&id).is_some(),
             None => true,

@@ -9,7 +9,7 @@ mod gossiped;
 mod restricted;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock};
 
 use hyper::body::Bytes;
 
@@ -25,6 +25,7 @@ use crate::signals::query::Query;
 use crate::signals::reading::TTL_MS;
 use crate::signals::response::respond;
 use crate::signals::{EpochMs, Moment, ProviderName, Row};
+use crate::types::sync::MutexExt as _;
 use crate::types::{MeshName, NodeName, SignalMode};
 
 /// A larger change in the offset between the wall clock and the monotonic clock is treated as a step, not as slewing.
@@ -106,22 +107,15 @@ impl State {
     }
 }
 
-/// The unfiltered response, rendered once per snapshot.
-#[derive(Debug)]
-struct FullPage {
-    body: Bytes,
-    oldest: Option<EpochMs>,
-    left_out: u64,
-}
-
 /// An immutable copy of the state for readers.
 #[derive(Debug, Default)]
 struct Snapshot {
     own: Vec<Arc<[Row]>>,
     peers: Vec<Arc<[Row]>>,
     last_clock: Option<Moment>,
-    to_peer: OnceLock<FullPage>,
-    to_local: OnceLock<FullPage>,
+    /// The unfiltered responses with their oldest rows' times, rendered once per snapshot.
+    to_peer: OnceLock<(Page, Option<EpochMs>)>,
+    to_local: OnceLock<(Page, Option<EpochMs>)>,
 }
 
 impl Snapshot {
@@ -177,30 +171,28 @@ impl Snapshot {
             Caller::Local => (TO_GATEWAY, &self.to_local),
             Caller::Peer(_) => (to_peer, &self.to_peer),
         };
-        let rows = || self.in_order(caller, options.accepted);
-        if let Some(query) = query {
-            let response = respond(rows(), query, now, limits);
-            return Page {
+        let render = |query: &Query| {
+            let response = respond(self.in_order(caller, options.accepted), query, now, limits);
+            Page {
                 body: response.body.into(),
                 age: response.age,
                 date: response.date,
                 left_out: response.left_out,
-            };
-        }
-        let full = full.get_or_init(|| {
-            let response = respond(rows(), &Query::default(), now, limits);
-            FullPage {
-                body: response.body.into(),
-                // Includes omitted rows, so the age may be overstated but never understated.
-                oldest: self.rows(caller).map(|row| row.stamp).min(),
-                left_out: response.left_out,
             }
+        };
+        if let Some(query) = query {
+            return render(query);
+        }
+        let (page, oldest) = full.get_or_init(|| {
+            // Includes omitted rows, so the age may be overstated but never understated.
+            let oldest = self.rows(caller).map(|row| row.stamp).min();
+            (render(&Query::default()), oldest)
         });
         Page {
-            body: full.body.clone(),
-            age: full.oldest.map(|stamp| stamp.age_at(now) / 1000),
+            body: page.body.clone(),
+            age: oldest.map(|stamp| stamp.age_at(now) / 1000),
             date: now.http_date(),
-            left_out: full.left_out,
+            left_out: page.left_out,
         }
     }
 }
@@ -220,7 +212,7 @@ impl SignalCache {
             at: at.steady,
             rows: rows.into(),
         };
-        let mut state = self.state();
+        let mut state = self.state.locked();
         state.sync_clock(at);
         state.own.insert(provider.clone(), entry);
         self.publish(&state);
@@ -237,7 +229,7 @@ impl SignalCache {
             at: at.steady,
             rows: rows.into(),
         };
-        let mut state = self.state();
+        let mut state = self.state.locked();
         state.sync_clock(at);
         state.peers.insert(peer.clone(), entry);
         self.publish(&state);
@@ -251,7 +243,7 @@ impl SignalCache {
         peers: &BTreeSet<NodeName>,
     ) {
         self.gossiped.prune(now, peers);
-        let mut state = self.state();
+        let mut state = self.state.locked();
         let stepped = state.sync_clock(now);
         let before = (state.own.len(), state.peers.len());
         state
@@ -300,17 +292,13 @@ impl SignalCache {
         )
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// The current snapshot, rebuilt first if the wall clock was stepped.
     fn snapshot(&self, now: Moment) -> Arc<Snapshot> {
         let snapshot = Arc::clone(&self.snapshot.read().unwrap_or_else(PoisonError::into_inner));
         if clock_step(snapshot.last_clock, now).is_none() {
             return snapshot;
         }
-        let mut state = self.state();
+        let mut state = self.state.locked();
         state.sync_clock(now);
         self.publish(&state);
         Arc::clone(&self.snapshot.read().unwrap_or_else(PoisonError::into_inner))

@@ -1,7 +1,6 @@
 //! `grid site check`: verifies that the running daemon matches its configuration. A push waits for this check to pass.
 
 use std::fs::File;
-use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
 use rustls::pki_types::UnixTime;
@@ -9,10 +8,12 @@ use rustls::pki_types::UnixTime;
 use super::config::{ConfigError, ConfigSource};
 use super::self_check::{CertProblem, check_certificate};
 use super::state::{FORMAT, LockState, SiteStatus};
+use crate::store::process_exists;
+use crate::types::file::read_up_to;
 use crate::types::{PeerTrust, SignalMode};
 
 /// Maximum size of `status.json`.
-const MAX_STATUS_BYTES: u64 = 64 * 1024;
+const MAX_STATUS_BYTES: usize = 64 * 1024;
 
 /// Maximum attempts to read a status file that keeps being replaced.
 const MAX_READS: usize = 8;
@@ -163,18 +164,11 @@ fn read(path: &Path) -> Result<(SiteStatus, bool), CheckError> {
             }
             LockState::Locked => true,
             LockState::Released | LockState::Replaced => false,
-            LockState::Unknown => has_process(status.pid),
+            // Less reliable than a lock, because the PID may have been reused.
+            LockState::Unknown => process_exists(status.pid),
         };
         return Ok((status, runs));
     }
-}
-
-/// Fallback for file systems without locks. Less reliable, because the PID may have been reused.
-fn has_process(pid: u32) -> bool {
-    let pid = i32::try_from(pid).ok();
-    let pid = pid.and_then(rustix::process::Pid::from_raw);
-    // EPERM means that the process exists but belongs to another user.
-    pid.is_some_and(|pid| rustix::process::test_kill_process(pid) != Err(rustix::io::Errno::SRCH))
 }
 
 fn parse(path: &Path, file: &File) -> Result<SiteStatus, CheckError> {
@@ -182,10 +176,7 @@ fn parse(path: &Path, file: &File) -> Result<SiteStatus, CheckError> {
         path: path.to_owned(),
         why,
     };
-    let mut bytes = Vec::new();
-    file.take(MAX_STATUS_BYTES)
-        .read_to_end(&mut bytes)
-        .map_err(|e| invalid(e.to_string()))?;
+    let bytes = read_up_to(file, MAX_STATUS_BYTES).map_err(|e| invalid(e.to_string()))?;
     let status: SiteStatus = serde_json::from_slice(&bytes).map_err(|e| invalid(e.to_string()))?;
     if status.format != FORMAT {
         return Err(invalid(format!("unsupported format {}", status.format)));

@@ -9,7 +9,7 @@ use std::time::Instant;
 use zeroize::Zeroizing;
 
 use super::config::ConfigError;
-use super::restart::{Restart, restart};
+use super::restart::{Restart, restarts};
 use crate::signals::site::Site;
 use crate::types::{PeerTrust, SignalMode};
 
@@ -106,6 +106,6 @@ impl GeneratedConfig {
             trust,
             ..running.clone()
         };
-        restart(running, None, &declared, None)
+        restarts(running, None, &declared, None).into_iter().next()
     }
 }

@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 
 use crate::signals::site::Peer;
+use crate::types::sync::MutexExt as _;
 use crate::types::{NodeName, PeerHost};
 
 /// A live peer.
@@ -12,15 +13,6 @@ use crate::types::{NodeName, PeerHost};
 pub struct Member {
     pub name: NodeName,
     pub host: PeerHost,
-}
-
-/// Tracks which peers are alive.
-pub trait Membership: Send + Sync {
-    /// The live peers, excluding this site.
-    fn alive(&self) -> Vec<Member>;
-
-    /// Reports that a peer could not be polled at this host.
-    fn poll_failed(&self, member: &Member);
 }
 
 /// Lists every declared peer, because UDP may be blocked where TCP is not. A SWIM member is listed at its advertised
@@ -40,7 +32,7 @@ impl PeerDirectory {
     /// Replaces the declared peers.
     pub fn replace(&self, site: &NodeName, peers: &[Peer]) {
         let others = peers.iter().filter(|peer| peer.name != *site);
-        let hosts = &mut *self.hosts();
+        let hosts = &mut *self.0.locked();
         hosts.declared = others
             .map(|peer| (peer.name.clone(), peer.host.clone()))
             .collect();
@@ -51,17 +43,12 @@ impl PeerDirectory {
 
     /// Replaces the addresses of the live SWIM members.
     pub fn set_advertised(&self, members: impl Iterator<Item = (NodeName, IpAddr)>) {
-        self.hosts().advertised = members.collect();
+        self.0.locked().advertised = members.collect();
     }
 
-    fn hosts(&self) -> MutexGuard<'_, Hosts> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-impl Membership for PeerDirectory {
-    fn alive(&self) -> Vec<Member> {
-        let hosts = self.hosts();
+    /// The live peers, excluding this site.
+    pub fn alive(&self) -> Vec<Member> {
+        let hosts = self.0.locked();
         let members = hosts.declared.iter().map(|(name, declared)| Member {
             name: name.clone(),
             host: match hosts.advertised.get(name) {
@@ -72,8 +59,9 @@ impl Membership for PeerDirectory {
         members.collect()
     }
 
-    fn poll_failed(&self, member: &Member) {
-        let mut hosts = self.hosts();
+    /// Reports that a peer could not be polled at this host.
+    pub fn poll_failed(&self, member: &Member) {
+        let mut hosts = self.0.locked();
         if hosts.declared.get(&member.name) == Some(&member.host) {
             hosts.fallen_back.remove(&member.name);
         } else {

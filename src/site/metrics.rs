@@ -3,9 +3,9 @@
 //! Label values are constants or the validated names of sites and providers, never text supplied by a client.
 
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
-use std::sync::atomic::{AtomicI64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::fmt::{Display, Write as _};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
 use super::admission::{ConnectionCounts, LimitExceeded};
@@ -14,6 +14,7 @@ use crate::evidence::{Event, Reason};
 use crate::gossip::DropReason;
 use crate::signals::ranking::RankedProvider;
 use crate::types::PeerTrust;
+use crate::types::sync::MutexExt as _;
 
 /// Describes a metric family.
 #[derive(Debug, Clone, Copy)]
@@ -33,13 +34,6 @@ pub enum FamilyKind {
     Gauge,
     /// A value that only rises until the daemon restarts.
     Counter,
-}
-
-/// Writes the `HELP` and `TYPE` lines.
-fn head(text: &mut String, family: Family, kind: FamilyKind) {
-    let Family { name, help, .. } = family;
-    let kind = kind.as_str();
-    let _ = write!(text, "# HELP {name} {help}\n# TYPE {name} {kind}\n");
 }
 
 impl FamilyKind {
@@ -88,7 +82,7 @@ gauges! {
 macro_rules! families {
     ($($key:ident: $name:literal [$($label:literal),*] $help:literal;)*) => {
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-        enum Counter { $($key,)* }
+        pub enum Counter { $($key,)* }
         impl Counter {
             const ALL: &'static [(Self, Family)] = &[
                 $((Self::$key, Family { name: $name, help: $help, labels: &[$($label),*] }),)*
@@ -114,13 +108,6 @@ families! {
     SwimFailures: "grid_swim_failures_total" ["operation"] "Failed DNS lookups and socket operations of SWIM.";
     Overlays: "grid_overlay_write_failures_total" [] "Failed writes of the routing overlay.";
     Files: "grid_site_file_failures_total" [] "Failed configuration reloads.";
-}
-
-/// Gauges that are sampled on each request.
-#[derive(Debug, Clone, Copy, Default)]
-pub struct Gauges {
-    pub held: ConnectionCounts,
-    pub peers: usize,
 }
 
 /// Gauges that are updated on each reload check.
@@ -154,27 +141,25 @@ pub struct Metrics {
     config_gauges: Mutex<ConfigGauges>,
     config_confirmed: Mutex<Instant>,
     isolation: Mutex<Isolation>,
-    swim_members: AtomicI64,
+    swim_members: AtomicUsize,
     ranking: Mutex<Arc<[RankedProvider]>>,
-    /// The constant labels of `grid_site_info`.
-    info: String,
+    /// The mode, network and site of `grid_site_info`.
+    info: [String; 3],
 }
 
 impl Metrics {
     /// Counters with a small fixed label set start at 0, so that Prometheus sees the first event as an increase.
     #[must_use]
     pub fn new(mesh: &str, site: &str, mode: &str) -> Self {
-        // These are validated names and need no escaping.
-        let info = format!("mode=\"{mode}\",network=\"{mesh}\",site=\"{site}\"");
         let metrics = Self {
             counts: Mutex::default(),
             condition: Mutex::default(),
             config_gauges: Mutex::default(),
             config_confirmed: Mutex::new(Instant::now()),
             isolation: Mutex::default(),
-            swim_members: AtomicI64::default(),
+            swim_members: AtomicUsize::default(),
             ranking: Mutex::default(),
-            info,
+            info: [mode, mesh, site].map(str::to_owned),
         };
         for event in Event::ALL {
             metrics.add(Counter::Feedback, [event.label()], 0);
@@ -186,13 +171,13 @@ impl Metrics {
             metrics.add(Counter::Connections, [refused.as_str()], 0);
         }
         for direction in ["received", "sent"] {
-            metrics.swim_bytes(direction, 0);
+            metrics.add(Counter::SwimBytes, [direction], 0);
         }
         for operation in ["bind", "receive", "resolve", "send"] {
             metrics.add(Counter::SwimFailures, [operation], 0);
         }
         for reason in DropReason::ALL {
-            metrics.swim_dropped(reason.as_str(), 0);
+            metrics.add(Counter::SwimDropped, [reason.as_str()], 0);
         }
         for counter in [Counter::LeftOut, Counter::Overlays, Counter::Files] {
             metrics.add(counter, [], 0);
@@ -200,9 +185,14 @@ impl Metrics {
         metrics
     }
 
-    fn add<const N: usize>(&self, counter: Counter, labels: [&str; N], times: u64) {
+    /// Counts one event. `labels` has the values of the counter's labels, in their order.
+    pub fn count<const N: usize>(&self, counter: Counter, labels: [&str; N]) {
+        self.add(counter, labels, 1);
+    }
+
+    pub fn add<const N: usize>(&self, counter: Counter, labels: [&str; N], times: u64) {
         let labels = labels.map(str::to_owned).to_vec();
-        let mut counts = self.counts();
+        let mut counts = self.counts.locked();
         let count = counts.entry((counter, labels)).or_default();
         *count = count.saturating_add(times);
     }
@@ -214,48 +204,20 @@ impl Metrics {
 
     /// Sets the reason of the persisted condition. `None` if no evidence is persisted.
     pub fn condition(&self, reason: Option<Reason>) {
-        *lock(&self.condition) = reason;
+        *self.condition.locked() = reason;
     }
 
     pub fn set_config(&self, config_gauges: ConfigGauges) {
-        *self
-            .config_gauges
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner) = config_gauges;
+        *self.config_gauges.locked() = config_gauges;
     }
 
     /// Records that the loaded configuration was current at `at`.
     pub fn confirm_config(&self, at: Instant) {
-        *lock(&self.config_confirmed) = at;
+        *self.config_confirmed.locked() = at;
     }
 
     pub fn set_isolation(&self, isolation: Isolation) {
-        *lock(&self.isolation) = isolation;
-    }
-
-    /// Counts a gateway report.
-    pub fn report(&self, code: u16) {
-        self.add(Counter::Reports, [&code.to_string()], 1);
-    }
-
-    /// Counts a finished poll.
-    pub fn poll(&self, peer: &str, outcome: &'static str) {
-        self.add(Counter::Polls, [peer, outcome], 1);
-    }
-
-    /// Counts rows rejected from a peer.
-    pub fn refused(&self, peer: &str, reason: &'static str, times: u64) {
-        self.add(Counter::RejectedRows, [peer, reason], times);
-    }
-
-    /// Counts a finished scrape.
-    pub fn scrape(&self, provider: &str, outcome: &'static str) {
-        self.add(Counter::Scrapes, [provider, outcome], 1);
-    }
-
-    /// Counts scraped samples that are not served.
-    pub fn withheld(&self, provider: &str, reason: &'static str, times: u64) {
-        self.add(Counter::Withheld, [provider, reason], times);
+        *self.isolation.locked() = isolation;
     }
 
     /// Counts a request.
@@ -263,50 +225,18 @@ impl Metrics {
         self.add(Counter::Requests, [&code.to_string()], 1);
     }
 
-    /// Counts rows that did not fit in a response.
-    pub fn left_out(&self, rows: u64) {
-        self.add(Counter::LeftOut, [], rows);
-    }
-
     /// Counts a rejected connection.
     pub fn connection(&self, refused: LimitExceeded) {
         self.add(Counter::Connections, [refused.as_str()], 1);
     }
 
-    pub fn handshake_failed(&self, reason: &'static str) {
-        self.add(Counter::Handshakes, [reason], 1);
-    }
-
     pub fn set_swim_members(&self, members: usize) {
-        self.swim_members.store(
-            i64::try_from(members).unwrap_or(i64::MAX),
-            Ordering::Relaxed,
-        );
-    }
-
-    pub fn swim_bytes(&self, direction: &'static str, bytes: usize) {
-        self.add(Counter::SwimBytes, [direction], bytes as u64);
-    }
-
-    pub fn swim_dropped(&self, reason: &'static str, times: u64) {
-        self.add(Counter::SwimDropped, [reason], times);
-    }
-
-    pub fn swim_failed(&self, operation: &'static str) {
-        self.add(Counter::SwimFailures, [operation], 1);
-    }
-
-    pub fn overlay_failed(&self) {
-        self.add(Counter::Overlays, [], 1);
-    }
-
-    pub fn reload_failed(&self) {
-        self.add(Counter::Files, [], 1);
+        self.swim_members.store(members, Ordering::Relaxed);
     }
 
     /// Drops the counters of removed peers, so that memory does not grow as the mesh changes.
     pub fn keep_peers(&self, is_peer: impl Fn(&str) -> bool) {
-        self.counts().retain(|(counter, labels), _| {
+        self.counts.locked().retain(|(counter, labels), _| {
             !matches!(counter, Counter::Polls | Counter::RejectedRows)
                 || labels.first().is_some_and(|peer| is_peer(peer))
         });
@@ -314,129 +244,117 @@ impl Metrics {
 
     /// Drops the counters of removed providers.
     pub fn keep_providers(&self, is_provider: impl Fn(&str) -> bool) {
-        self.counts().retain(|(counter, labels), _| {
+        self.counts.locked().retain(|(counter, labels), _| {
             !matches!(counter, Counter::Scrapes | Counter::Withheld)
                 || labels.first().is_some_and(|provider| is_provider(provider))
         });
     }
 
-    pub fn agent_check(&self, outcome: &'static str) {
-        self.add(Counter::AgentChecks, [outcome], 1);
-    }
-
     pub(super) fn set_ranking(&self, ranking: Arc<[RankedProvider]>) {
-        *self.ranking.lock().unwrap_or_else(PoisonError::into_inner) = ranking;
-    }
-
-    fn write_provider_load(&self, text: &mut String) {
-        let ranking = Arc::clone(&self.ranking.lock().unwrap_or_else(PoisonError::into_inner));
-        let mut gauge = |family: Family, value: fn(&RankedProvider) -> Option<f64>| {
-            head(text, family, FamilyKind::Gauge);
-            for ranked in ranking.iter() {
-                let (name, provider, site) = (family.name, &ranked.provider, &ranked.site);
-                if let Some(value) = value(ranked) {
-                    let _ = writeln!(
-                        text,
-                        "{name}{{grid_provider=\"{provider}\",grid_site=\"{site}\"}} {value}"
-                    );
-                }
-            }
-        };
-        gauge(QUEUE_DEPTH, |ranked| ranked.queue_depth);
-        gauge(KV_CACHE, |ranked| ranked.kv_cache_pressure);
-        gauge(READY, |ranked| ranked.ready);
-        gauge(WEIGHT, |ranked| Some(ranked.agent_weight.into()));
+        *self.ranking.locked() = ranking;
     }
 
     /// Renders all metrics in the Prometheus text format.
     #[must_use]
-    pub fn text(&self, gauges: Gauges) -> String {
-        let config_gauges = *self
-            .config_gauges
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
-        let info = format!(
-            "{{{},trust=\"{}\",version=\"{}\"}}",
-            self.info,
-            config_gauges.trust,
-            env!("CARGO_PKG_VERSION")
-        );
-        let held = gauges.held;
+    pub fn text(&self, held: ConnectionCounts, peers: usize) -> String {
+        let config = *self.config_gauges.locked();
         let mut text = String::new();
-        let mut gauge = |family: Family, values: &[(&str, i64)]| {
-            head(&mut text, family, FamilyKind::Gauge);
-            for (labels, value) in values {
-                let _ = writeln!(text, "{}{labels} {value}", family.name);
+        let [mode, mesh, site] = &self.info;
+        let version = env!("CARGO_PKG_VERSION");
+        gauge(&mut text, INFO).sample(
+            &[mode.as_str(), mesh, site, config.trust.as_str(), version],
+            1,
+        );
+        gauge(&mut text, CONNECTIONS)
+            .sample(&["foreign_handshake"], held.foreign)
+            .sample(&["own_handshake"], held.own)
+            .sample(&["peer"], held.peers)
+            .sample(&["local"], held.local);
+        gauge(&mut text, PEERS).value(peers);
+        gauge(&mut text, SWIM_MEMBERS).value(self.swim_members.load(Ordering::Relaxed));
+        gauge(&mut text, EXPIRY).value(config.not_after);
+        let mut admitted = gauge(&mut text, ADMITTED);
+        if let Some(accepted) = config.accepted {
+            admitted.value(u8::from(accepted));
+        }
+        gauge(&mut text, TAKEN_UP).value(u8::from(config.reloaded));
+        gauge(&mut text, CONFIG_AGE).value(self.config_confirmed.locked().elapsed().as_secs());
+
+        let isolation = self.isolation.locked();
+        let mut unreachable = gauge(&mut text, UNREACHABLE);
+        for (peer, is_unreachable) in &isolation.unreachable {
+            unreachable.sample(&[peer.as_str()], u8::from(*is_unreachable));
+        }
+        gauge(&mut text, DUPLICATE).value(u8::from(isolation.has_duplicate));
+        drop(isolation);
+
+        // Without persisted evidence there is no condition, so omit the series instead of reporting zeros.
+        let mut condition = gauge(&mut text, CONDITION);
+        if let Some(current) = *self.condition.locked() {
+            for reason in Reason::ALL {
+                condition.sample(&[reason.label()], u8::from(reason == current));
+            }
+        }
+
+        let ranking = Arc::clone(&self.ranking.locked());
+        let mut load = |family, value: fn(&RankedProvider) -> Option<f64>| {
+            let mut samples = gauge(&mut text, family);
+            for ranked in ranking.iter() {
+                if let Some(value) = value(ranked) {
+                    samples.sample(&[ranked.provider.as_str(), ranked.site.as_str()], value);
+                }
             }
         };
-        gauge(INFO, &[(&info, 1)]);
-        gauge(
-            CONNECTIONS,
-            &[
-                ("{kind=\"foreign_handshake\"}", held.foreign.into()),
-                ("{kind=\"own_handshake\"}", held.own.into()),
-                ("{kind=\"peer\"}", held.peers.into()),
-                ("{kind=\"local\"}", held.local.into()),
-            ],
-        );
-        let peers = i64::try_from(gauges.peers).unwrap_or(i64::MAX);
-        gauge(PEERS, &[("", peers)]);
-        gauge(
-            SWIM_MEMBERS,
-            &[("", self.swim_members.load(Ordering::Relaxed))],
-        );
-        gauge(EXPIRY, &[("", config_gauges.not_after)]);
-        let accepted = config_gauges.accepted.map(|value| ("", i64::from(value)));
-        gauge(ADMITTED, accepted.as_slice());
-        gauge(TAKEN_UP, &[("", config_gauges.reloaded.into())]);
-        let age = lock(&self.config_confirmed).elapsed().as_secs();
-        gauge(CONFIG_AGE, &[("", age.cast_signed())]);
-        let isolation = lock(&self.isolation);
-        let peers = isolation.unreachable.keys();
-        let labels: Vec<String> = peers.map(|peer| format!("{{peer=\"{peer}\"}}")).collect();
-        let values = isolation.unreachable.values().copied().map(i64::from);
-        let unreachable: Vec<_> = labels.iter().map(String::as_str).zip(values).collect();
-        gauge(UNREACHABLE, &unreachable);
-        gauge(DUPLICATE, &[("", isolation.has_duplicate.into())]);
-        drop(isolation);
-        let now = *lock(&self.condition);
-        let reasons = Reason::ALL.map(|reason| {
-            let labels = format!("{{reason=\"{}\"}}", reason.label());
-            (labels, i64::from(now == Some(reason)))
-        });
-        // Without persisted evidence there is no condition, so omit the series instead of reporting zeros.
-        let shown = now.map_or(0, |_| reasons.len());
-        let reasons: Vec<(&str, i64)> = reasons
-            .iter()
-            .take(shown)
-            .map(|(labels, value)| (labels.as_str(), *value))
-            .collect();
-        gauge(CONDITION, &reasons);
-        self.write_provider_load(&mut text);
-        let counts = self.counts();
+        load(QUEUE_DEPTH, |ranked| ranked.queue_depth);
+        load(KV_CACHE, |ranked| ranked.kv_cache_pressure);
+        load(READY, |ranked| ranked.ready);
+        load(WEIGHT, |ranked| Some(ranked.agent_weight.into()));
+
+        let counts = self.counts.locked();
         for (counter, family) in Counter::ALL {
-            head(&mut text, *family, FamilyKind::Counter);
+            let mut samples = Samples::begin(&mut text, *family, FamilyKind::Counter);
             let of = counts.range((*counter, Vec::new())..);
-            for ((_, values), count) in of.take_while(|((of, _), _)| of == counter) {
-                text.push_str(family.name);
-                for (n, (label, value)) in family.labels.iter().zip(values).enumerate() {
-                    let before = if n == 0 { '{' } else { ',' };
-                    let _ = write!(text, "{before}{label}=\"{value}\"");
-                }
-                let end = if family.labels.is_empty() { "" } else { "}" };
-                let _ = writeln!(text, "{end} {count}");
+            for ((_, labels), count) in of.take_while(|((of, _), _)| of == counter) {
+                samples.sample(labels, count);
             }
         }
         text
     }
-
-    fn counts(&self) -> MutexGuard<'_, BTreeMap<(Counter, Vec<String>), u64>> {
-        self.counts.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+/// Writes the samples of one family.
+struct Samples<'a> {
+    text: &'a mut String,
+    family: Family,
+}
+
+fn gauge(text: &mut String, family: Family) -> Samples<'_> {
+    Samples::begin(text, family, FamilyKind::Gauge)
+}
+
+impl<'a> Samples<'a> {
+    /// Writes the `HELP` and `TYPE` lines.
+    fn begin(text: &'a mut String, family: Family, kind: FamilyKind) -> Self {
+        let (Family { name, help, .. }, kind) = (family, kind.as_str());
+        let _ = write!(text, "# HELP {name} {help}\n# TYPE {name} {kind}\n");
+        Self { text, family }
+    }
+
+    fn value(&mut self, value: impl Display) {
+        let _ = writeln!(self.text, "{} {value}", self.family.name);
+    }
+
+    /// Label values are validated names or constants, and need no escaping.
+    fn sample(&mut self, labels: &[impl Display], value: impl Display) -> &mut Self {
+        self.text.push_str(self.family.name);
+        for (n, (name, label)) in self.family.labels.iter().zip(labels).enumerate() {
+            let before = if n == 0 { '{' } else { ',' };
+            let _ = write!(self.text, "{before}{name}=\"{label}\"");
+        }
+        let end = if labels.is_empty() { "" } else { "}" };
+        let _ = writeln!(self.text, "{end} {value}");
+        self
+    }
 }
 
 #[cfg(test)]
@@ -446,14 +364,14 @@ mod tests {
     #[test]
     fn counters_are_grouped_by_family_and_removed_peers_are_pruned() {
         let metrics = Metrics::new("prod", "atlas", "poll");
-        metrics.poll("borealis", "success");
-        metrics.poll("gone", "timeout");
+        metrics.count(Counter::Polls, ["borealis", "success"]);
+        metrics.count(Counter::Polls, ["gone", "timeout"]);
         metrics.feedback(Event::Unauthorized);
         metrics.keep_peers(|peer| peer == "borealis");
-        let before = metrics.text(Gauges::default());
+        let before = metrics.text(ConnectionCounts::default(), 0);
         assert!(!before.contains("grid_gateway_ingest_condition{"));
         metrics.condition(Some(Reason::Rejected));
-        let text = metrics.text(Gauges::default());
+        let text = metrics.text(ConnectionCounts::default(), 0);
         for line in [
             "grid_peer_poll_total{peer=\"borealis\",outcome=\"success\"} 1",
             "grid_gateway_feedback_events_total{event=\"unauthorized\"} 1",

@@ -29,6 +29,7 @@ mod run;
 mod scraper;
 mod self_check;
 mod server;
+mod shared;
 mod state;
 mod swim;
 mod tls;

@@ -1,7 +1,9 @@
 //! Remembers the last outcome for each peer or provider, so that only changes are logged.
 
 use std::collections::HashMap;
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
+
+use crate::types::sync::MutexExt as _;
 
 /// The last outcomes.
 #[derive(Debug, Default)]
@@ -10,20 +12,20 @@ pub struct Outcomes(Mutex<HashMap<String, &'static str>>);
 impl Outcomes {
     /// Records an outcome and returns whether it differs from the previous one, which is initially `success`.
     pub fn record_change(&self, name: &str, outcome: &'static str) -> bool {
-        let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.0.locked();
         let before = last.insert(name.to_owned(), outcome);
         before.unwrap_or("success") != outcome
     }
 
     /// Whether the last outcome was a failure.
     pub fn is_failing(&self, name: &str) -> bool {
-        let last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let last = self.0.locked();
         last.get(name).is_some_and(|outcome| *outcome != "success")
     }
 
     /// Drops the entries of removed peers or providers.
     pub fn keep(&self, exists: impl Fn(&str) -> bool) {
-        let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.0.locked();
         last.retain(|name, _| exists(name));
     }
 }

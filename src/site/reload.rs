@@ -13,22 +13,24 @@ use tokio::sync::watch;
 
 use super::config::{ConfigSource, LoadedConfig};
 use super::isolation::Isolation;
-use super::membership::PeerDirectory;
-use super::metrics::{ConfigGauges, Metrics};
+use super::metrics::{ConfigGauges, Counter};
 use super::outcomes::Outcomes;
-use super::readiness::{Readiness, gossip_problem};
-use super::restart::{Restart, restart};
+use super::readiness::gossip_problem;
+use super::restart::{Restart, restarts};
 use super::self_check::{CertProblem, check_certificate};
+use super::shared::Shared;
 use super::state::{SiteStatus, StateDir};
 use super::swim::SwimHandle;
 use super::tls::credentials::Credentials;
 use super::tls::identity::Identity;
 use super::tls::trust::TrustStore;
 use crate::signals::site::Site;
+use crate::types::sync::MutexExt as _;
 use crate::types::{Digest, PeerTrust, SignalMode};
 
 /// Reloads the configuration and maintains `status.json`.
 pub struct Reloader {
+    pub shared: Arc<Shared>,
     pub source: ConfigSource,
     /// The configuration at startup.
     pub running: Site,
@@ -36,7 +38,6 @@ pub struct Reloader {
     pub identity: Option<Arc<Identity>>,
     /// `None` in gossip mode.
     pub credentials: Option<Arc<Credentials>>,
-    pub members: Arc<PeerDirectory>,
     pub swim: Arc<SwimHandle>,
     /// The last poll of each peer.
     pub polls: Arc<Outcomes>,
@@ -46,8 +47,6 @@ pub struct Reloader {
     pub status: SiteStatus,
     /// The locked status file, which shows that the daemon is running.
     pub status_lock: Option<File>,
-    pub metrics: Arc<Metrics>,
-    pub(super) readiness: Readiness,
     /// Whether the last reload succeeded, so unchanged files need not be parsed again.
     pub reload_ok: bool,
     /// Whether the last status write succeeded. A failed write, as on a full disk, is retried on every check.
@@ -91,7 +90,7 @@ impl Reloader {
                     let problem = format!("a valid configuration: {error}");
                     if self.waits.first() != Some(&problem) {
                         tracing::warn!(%error, "failed to reload the configuration");
-                        self.metrics.reload_failed();
+                        self.shared.metrics.count(Counter::Files, []);
                     }
                     self.waits = vec![problem];
                 }
@@ -168,17 +167,18 @@ impl Reloader {
             .or_else(|| self.cert_problem.as_ref().map(|(why, _)| why.to_string()))
             .or_else(|| gossip_problem(&self.loaded.borrow(), &self.swim));
         // The kubelet's events omit the body of a failed probe.
-        if generated.is_some() && problem.is_some() && problem != self.readiness.problem() {
+        let mut unready = self.shared.unready.locked();
+        if generated.is_some() && problem.is_some() && problem != *unready {
             tracing::warn!(problem, "the site is not ready");
         }
-        self.readiness.set(problem);
+        *unready = problem;
     }
 
     fn report_isolation(&mut self) {
         let mut isolation = Isolation::assess(&self.loaded.borrow(), &self.swim, &self.polls);
         self.status.crosses = isolation.crosses;
         self.status.waits_for.append(&mut isolation.problems);
-        self.metrics.set_isolation(isolation);
+        self.shared.metrics.set_isolation(isolation);
     }
 
     pub fn update_metrics(&self) {
@@ -189,9 +189,9 @@ impl Reloader {
         };
         let current_at = read_at.filter(|_| self.reload_ok);
         if let Some(at) = current_at {
-            self.metrics.confirm_config(at);
+            self.shared.metrics.confirm_config(at);
         }
-        self.metrics.set_config(ConfigGauges {
+        self.shared.metrics.set_config(ConfigGauges {
             trust: self.status.trust,
             not_after: identity.map_or(0, |identity| identity.leaf.not_after),
             accepted: (self.running.mode == SignalMode::Poll)
@@ -209,8 +209,8 @@ impl Reloader {
             .identity
             .as_ref()
             .map(|identity| identity.leaf.digest);
-        if let Some(why) = restart(&self.running, self.own(), &loaded.site, new_cert) {
-            return Some(why);
+        if let [why, ..] = &*restarts(&self.running, self.own(), &loaded.site, new_cert) {
+            return Some(why.clone());
         }
         if loaded.agent() != self.loaded.borrow().agent() {
             return Some(Restart::AGENT);
@@ -232,8 +232,9 @@ impl Reloader {
             let trust_store = trust_store(&loaded, identity.leaf.digest);
             credentials.replace(Arc::clone(identity), trust_store);
         }
-        self.members.replace(site, peers);
-        self.metrics
+        self.shared.members.replace(site, peers);
+        self.shared
+            .metrics
             .keep_peers(|name| peers.iter().any(|peer| peer.name.as_str() == name));
         self.status.trust = loaded.site.trust;
         self.status.certificate = self.own();

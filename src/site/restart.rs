@@ -71,19 +71,6 @@ pub fn restarts(
     why
 }
 
-/// The first of the [`restarts`], if any.
-#[must_use]
-pub fn restart(
-    running: &Site,
-    running_cert: Option<Digest>,
-    declared: &Site,
-    declared_cert: Option<Digest>,
-) -> Option<Restart> {
-    restarts(running, running_cert, declared, declared_cert)
-        .into_iter()
-        .next()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -100,7 +87,9 @@ mod tests {
     }
 
     fn why(running: &Site, declared: &Site) -> Option<String> {
-        restart(running, None, declared, None).map(|why| why.to_string())
+        restarts(running, None, declared, None)
+            .first()
+            .map(ToString::to_string)
     }
 
     #[test]
@@ -121,15 +110,15 @@ mod tests {
     #[test]
     fn a_new_identity_restarts_under_poll_and_pin_only() {
         let (old, new) = (Some(Digest::of(b"old")), Some(Digest::of(b"new")));
-        for (mode, trust, restarts) in [
+        for (mode, trust, expected) in [
             (SignalMode::Poll, PeerTrust::Pin, true),
             (SignalMode::Poll, PeerTrust::Spiffe, false),
             (SignalMode::Gossip, PeerTrust::Pin, false),
             (SignalMode::Gossip, PeerTrust::Spiffe, false),
         ] {
             let site = site(mode, trust);
-            assert_eq!(restart(&site, old, &site, new).is_some(), restarts);
-            assert_eq!(restart(&site, old, &site, old), None);
+            assert_eq!(!restarts(&site, old, &site, new).is_empty(), expected);
+            assert_eq!(restarts(&site, old, &site, old), []);
         }
     }
 

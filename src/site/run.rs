@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ::kube::api::{Api, DynamicObject};
+use futures_util::FutureExt as _;
 use jiff::Timestamp;
 use tokio::runtime::Handle;
 use tokio::signal::unix::{SignalKind, signal};
@@ -18,12 +19,10 @@ use super::admission::{Admission, Limits};
 use super::cache::SignalCache;
 use super::client::poller::Poller;
 use super::config::{ConfigError, ConfigSource, LoadedConfig};
-use super::membership::{Membership as _, PeerDirectory};
+use super::membership::PeerDirectory;
 use super::metrics::Metrics;
-use super::notify::SystemdNotifier;
+use super::notify::notify;
 use super::outcomes::Outcomes;
-use super::overlay_writer::OverlayWriter;
-use super::readiness::Readiness;
 use super::reload::{Reloader, trust_store};
 use super::restart::Restart;
 use super::routing::RoutingPublisher;
@@ -32,11 +31,12 @@ use super::server::agent;
 use super::server::handler::Handler;
 use super::server::listener::{Listener, bind};
 use super::server::metrics_server::MetricsServer;
-use super::server::report_writer::{self, ReportQueue};
+use super::server::report_writer;
+use super::shared::Shared;
 use super::state::{FORMAT, SiteStatus, StateDir};
 use super::swim::{SwimHandle, SwimTask};
 use super::tls::credentials::Credentials;
-use super::{clock, previous_run};
+use super::{clock, overlay_writer, previous_run};
 use crate::evidence::storage::{FileStatusStore, NetworkStatusStore};
 use crate::types::{MeshName, SignalMode};
 
@@ -135,8 +135,7 @@ pub(super) async fn serve(
     let mut terminated = signal(SignalKind::terminate()).map_err(io("failed to handle SIGTERM"))?;
     let mut interrupted = signal(SignalKind::interrupt()).map_err(io("failed to handle SIGINT"))?;
 
-    let cache = Arc::new(SignalCache::default());
-    let members = Arc::new(PeerDirectory::default());
+    let members = PeerDirectory::default();
     members.replace(&name, &loaded.peers.peers);
     let peers = members.alive().len();
     let identity = loaded.identity.clone();
@@ -144,24 +143,25 @@ pub(super) async fn serve(
         .as_ref()
         .map(|identity| trust_store(&loaded, identity.leaf.digest));
     let config_digest = loaded.digest();
-    let (files, config_rx) = watch::channel(Arc::new(loaded));
-    let changed = Arc::new(Notify::new());
+    let (files, loaded) = watch::channel(Arc::new(loaded));
+    let shared = Arc::new(Shared {
+        loaded,
+        cache: SignalCache::default(),
+        members,
+        changed: Notify::new(),
+        metrics: Arc::clone(&metrics),
+        unready: Some("the daemon is starting".to_owned()).into(),
+    });
     let (shutdown_tx, shutdown) = watch::channel(false);
     let mut tasks: JoinSet<&'static str> = JoinSet::new();
 
     let scraper = Scraper {
-        loaded: config_rx.clone(),
-        cache: Arc::clone(&cache),
-        changed: Arc::clone(&changed),
-        metrics: Arc::clone(&metrics),
+        shared: Arc::clone(&shared),
         last: Outcomes::default(),
     };
-    let not_ready = previous_run::not_ready(&state, &config_rx.borrow(), clock::now().wall);
+    let not_ready = previous_run::not_ready(&state, &shared.config(), clock::now().wall);
     let histories = scraper.restore(&not_ready);
-    tasks.spawn(async move {
-        scraper.run(histories).await;
-        "scraper"
-    });
+    tasks.spawn(scraper.run(histories).map(|()| "scraper"));
 
     let admission = Admission::new(Limits {
         all: site.settings.connections,
@@ -194,87 +194,52 @@ pub(super) async fn serve(
             admission: admission.clone(),
             settings: site.settings.clone(),
             handler: Arc::new(Handler {
-                loaded: config_rx.clone(),
+                shared: Arc::clone(&shared),
                 to_peer: usize::try_from(site.settings.poll_bytes).unwrap_or(usize::MAX),
                 last: Outcomes::default(),
-                cache: Arc::clone(&cache),
-                ingest: ReportQueue::clone(&ingest),
+                ingest,
                 budget: site.settings.ingest_ms.duration(),
-                metrics: Arc::clone(&metrics),
             }),
             metrics: Arc::clone(&metrics),
         });
-        drop(ingest);
         listener = Some((
             tokio::spawn(accepting.run(socket, shutdown.clone())),
             thread,
         ));
         let poller = Poller {
-            loaded: config_rx.clone(),
-            members: Arc::clone(&members) as _,
+            shared: Arc::clone(&shared),
             credentials: Arc::clone(&credentials),
-            cache: Arc::clone(&cache),
-            changed: Arc::clone(&changed),
-            metrics: Arc::clone(&metrics),
             last: Arc::clone(&polls),
         };
-        tasks.spawn(async move {
-            poller.run().await;
-            "poller"
-        });
+        tasks.spawn(poller.run().map(|()| "poller"));
         polling = Some((credentials, address));
     }
 
-    let candidates = previous_run::candidates(&state, &config_rx.borrow());
+    let candidates = previous_run::candidates(&state, &shared.config());
     let routing = RoutingPublisher::new(candidates, clock::now().steady);
-    let agent_address = config_rx.borrow().agent();
+    let agent_address = shared.config().agent();
     if let Some(address) = agent_address {
         let socket = bind(address.ip(), address.port()).map_err(io(format!(
             "failed to listen on {address} for agent checks"
         )))?;
         let agent = agent::run(socket, routing.weights(), Arc::clone(&metrics));
-        tasks.spawn(async move {
-            agent.await;
-            "agent"
-        });
+        tasks.spawn(agent.map(|()| "agent"));
     }
     let swim = Arc::new(SwimHandle::default());
     let swim_task = SwimTask {
-        loaded: config_rx.clone(),
-        cache: Arc::clone(&cache),
-        members: Arc::clone(&members),
-        changed: Arc::clone(&changed),
-        metrics: Arc::clone(&metrics),
+        shared: Arc::clone(&shared),
+        loaded: shared.loaded.clone(),
         handle: Arc::clone(&swim),
     };
-    tasks.spawn(async move {
-        swim_task.run().await;
-        "SWIM"
-    });
+    tasks.spawn(swim_task.run().map(|()| "SWIM"));
 
-    let overlay_writer = OverlayWriter {
-        loaded: config_rx.clone(),
-        cache: Arc::clone(&cache),
-        members: Arc::clone(&members) as _,
-        state: state.clone(),
-        metrics: Arc::clone(&metrics),
-        changed,
-    };
-    tasks.spawn(async move {
-        overlay_writer.run(routing).await;
-        "overlay"
-    });
-    let readiness = Readiness::starting();
+    let writer = overlay_writer::run(Arc::clone(&shared), state.clone(), routing);
+    tasks.spawn(writer.map(|()| "overlay"));
     let metrics_server = MetricsServer {
-        readiness: readiness.clone(),
-        metrics: Arc::clone(&metrics),
+        shared: Arc::clone(&shared),
         admission,
-        members: Arc::clone(&members) as _,
     };
-    tasks.spawn(async move {
-        metrics_server.run(own_metrics).await;
-        "metrics"
-    });
+    tasks.spawn(metrics_server.run(own_metrics).map(|()| "metrics"));
 
     let status = SiteStatus {
         format: FORMAT,
@@ -302,15 +267,13 @@ pub(super) async fn serve(
         running: site,
         identity,
         credentials: polling.map(|(credentials, _)| credentials),
-        members,
         swim: Arc::clone(&swim),
         polls,
         loaded: files,
         state,
         status,
         status_lock: None,
-        metrics,
-        readiness,
+        shared,
         reload_ok: true,
         is_written: true,
         waits: Vec::new(),
@@ -319,8 +282,7 @@ pub(super) async fn serve(
     reloader.self_check();
     reloader.update_metrics();
     reloader.write();
-    let notify = SystemdNotifier::from_environment();
-    notify.send("READY=1");
+    notify("READY=1");
 
     let ended = tokio::select! {
         _ = terminated.recv() => Ok(ExitReason::Stopped),
@@ -344,7 +306,7 @@ pub(super) async fn serve(
     };
     // Update the status first, so that `grid site check` cannot pass once the listener is closed.
     reloader.mark_stopping();
-    notify.send("STOPPING=1");
+    notify("STOPPING=1");
     shutdown_tx.send_replace(true);
     // A restart is shorter than the suspicion time, so the site stays a member.
     if !matches!(ended, Ok(ExitReason::Restart(_))) {

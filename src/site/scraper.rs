@@ -3,17 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use tokio::sync::{Notify, Semaphore, watch};
+use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval};
 
-use super::cache::SignalCache;
 use super::client::scrape::{ScrapeError, fetch};
 use super::clock::now;
 use super::config::LoadedConfig;
-use super::metrics::Metrics;
+use super::metrics::Counter;
 use super::outcomes::Outcomes;
 use super::provider_config::ScrapeTarget;
+use super::shared::Shared;
 use crate::signals::contract;
 use crate::signals::derive::{Deriver, Warning};
 use crate::signals::exposition::Limits;
@@ -33,18 +33,14 @@ pub struct History {
 }
 
 pub struct Scraper {
-    pub loaded: watch::Receiver<Arc<LoadedConfig>>,
-    pub cache: Arc<SignalCache>,
-    /// Notified when rows arrive.
-    pub changed: Arc<Notify>,
-    pub metrics: Arc<Metrics>,
+    pub shared: Arc<Shared>,
     pub last: Outcomes,
 }
 
 impl Scraper {
     /// Marks providers as not ready until a scrape shows otherwise. Returns the histories for [`Self::run`].
     pub fn restore(&self, not_ready: &BTreeSet<ProviderName>) -> BTreeMap<ProviderName, History> {
-        let (loaded, at) = (Arc::clone(&self.loaded.borrow()), now());
+        let (loaded, at) = (self.shared.config(), now());
         let mut histories = BTreeMap::new();
         let targets = loaded.providers.targets.iter();
         for (provider, target) in targets.filter(|(provider, _)| not_ready.contains(*provider)) {
@@ -54,8 +50,8 @@ impl Scraper {
                 labels: &target.labels,
                 mapping: &Mapping::default(),
             };
-            self.cache
-                .set_provider_rows(provider, deriver.down(at.wall), at);
+            let rows = deriver.down(at.wall);
+            self.shared.cache.set_provider_rows(provider, rows, at);
             let history = History {
                 readiness: Readiness::not_ready(at.steady),
                 warning: None,
@@ -68,18 +64,19 @@ impl Scraper {
     /// Runs until the task is aborted.
     pub async fn run(self, mut histories: BTreeMap<ProviderName, History>) {
         let self_ = Arc::new(self);
-        let every = self_.loaded.borrow().site.settings.scrape_interval_ms;
+        let every = self_.shared.config().site.settings.scrape_interval_ms;
         let mut ticks = interval(every.duration());
         ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
         loop {
             ticks.tick().await;
-            let loaded = Arc::clone(&self_.loaded.borrow());
+            let loaded = self_.shared.config();
             let permits = Arc::new(Semaphore::new(MAX_CONCURRENT));
             let mut scrapes = JoinSet::new();
             let targets = &loaded.providers.targets;
             // No scrape is running now, so none can bring a removed provider's counters back.
             self_.last.keep(|name| targets.contains_key(name));
             self_
+                .shared
                 .metrics
                 .keep_providers(|name| targets.contains_key(name));
             for (provider, target) in targets.clone() {
@@ -103,7 +100,7 @@ impl Scraper {
             while let Some(finished) = scrapes.join_next().await {
                 histories.extend(finished.flatten());
             }
-            self_.changed.notify_one();
+            self_.shared.changed.notify_one();
         }
     }
 
@@ -115,6 +112,7 @@ impl Scraper {
         body: Result<Vec<u8>, ScrapeError>,
         history: &mut History,
     ) {
+        let (metrics, cache) = (&self.shared.metrics, &self.shared.cache);
         let built_in = Mapping::default();
         let deriver = Deriver {
             site: &loaded.site.site,
@@ -128,7 +126,7 @@ impl Scraper {
         let Err(error) = body.and_then(|body| self.store(&deriver, &body, history)) else {
             return;
         };
-        self.metrics.scrape(provider.as_str(), error.outcome());
+        metrics.count(Counter::Scrapes, [provider.as_str(), error.outcome()]);
         if self.last.record_change(provider.as_str(), error.outcome()) {
             tracing::warn!(%provider, %error, "failed to scrape provider");
         } else {
@@ -137,8 +135,7 @@ impl Scraper {
         let at = now();
         let is_unreachable = matches!(error, ScrapeError::Connect(_));
         if history.readiness.failed(is_unreachable, at.steady) {
-            self.cache
-                .set_provider_rows(provider, deriver.unknown(at.wall), at);
+            cache.set_provider_rows(provider, deriver.unknown(at.wall), at);
         }
     }
 
@@ -148,6 +145,7 @@ impl Scraper {
         body: &[u8],
         history: &mut History,
     ) -> Result<(), ScrapeError> {
+        let (metrics, cache) = (&self.shared.metrics, &self.shared.cache);
         let (provider, at) = (deriver.provider, now());
         let limits = Limits {
             body: body.len(), // limited by `fetch`
@@ -156,7 +154,7 @@ impl Scraper {
         let mut scrape = contract::scrape(deriver.site, provider, body, at.wall, limits)?;
         let is_empty = scrape.samples() == 0;
         let outcome = if is_empty { "empty" } else { "success" };
-        self.metrics.scrape(provider.as_str(), outcome);
+        metrics.count(Counter::Scrapes, [provider.as_str(), outcome]);
         if self.last.record_change(provider.as_str(), outcome) {
             if is_empty {
                 tracing::warn!(%provider, flaws = scrape.flaws.total(), "provider returned no valid samples");
@@ -165,12 +163,14 @@ impl Scraper {
             }
         }
         for (reason, times) in scrape.withheld.iter() {
-            self.metrics
-                .withheld(provider.as_str(), reason.as_str(), times);
+            metrics.add(
+                Counter::Withheld,
+                [provider.as_str(), reason.as_str()],
+                times,
+            );
         }
         for (flaw, times) in scrape.flaws.iter() {
-            self.metrics
-                .withheld(provider.as_str(), flaw.as_str(), times);
+            metrics.add(Counter::Withheld, [provider.as_str(), flaw.as_str()], times);
         }
         let warning = deriver.apply(&mut scrape.rows, body, &mut history.readiness, at);
         if !is_empty && warning != history.warning {
@@ -179,7 +179,7 @@ impl Scraper {
             }
             history.warning = warning;
         }
-        self.cache.set_provider_rows(provider, scrape.rows, at);
+        cache.set_provider_rows(provider, scrape.rows, at);
         Ok(())
     }
 }

@@ -5,14 +5,14 @@
 //! disappears with the process.
 
 use std::fs::{self, File, TryLockError};
-use std::io::{self, Read as _, Write as _};
-use std::os::unix::fs::MetadataExt as _;
+use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::types::atomic_file::StagedFile;
+use crate::types::file::{is_at, read_up_to};
 use crate::types::{Digest, MeshName, NodeName, PeerTrust, SignalMode};
 
 /// The format of `status.json`.
@@ -99,12 +99,7 @@ impl StateDir {
 
     /// Reads at most `limit` bytes of the file `name`.
     pub(super) fn read(&self, name: &str, limit: usize) -> io::Result<Vec<u8>> {
-        let mut bytes = Vec::new();
-        let limit = u64::try_from(limit).unwrap_or(u64::MAX);
-        File::open(self.0.join(name))?
-            .take(limit)
-            .read_to_end(&mut bytes)?;
-        Ok(bytes)
+        read_up_to(File::open(self.0.join(name))?, limit)
     }
 
     /// Atomically replaces a JSON file. Recreates a deleted directory, which also lets evidence writes resume.
@@ -169,11 +164,7 @@ impl LockState {
             Err(TryLockError::Error(_)) => return Self::Unknown,
             Ok(()) => {}
         }
-        let is_current = match (file.metadata(), fs::metadata(path)) {
-            (Ok(read), Ok(current)) => (read.dev(), read.ino()) == (current.dev(), current.ino()),
-            _ => false,
-        };
-        if is_current {
+        if is_at(file, path) {
             Self::Released
         } else {
             Self::Replaced

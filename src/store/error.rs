@@ -4,6 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::holder::{Holder, describe_holder};
+use super::journal::clean;
 use crate::types::{Digest, StoreUrl};
 
 fn remedy(store: &Path) -> &'static str {
@@ -174,6 +175,12 @@ impl StoreError {
         }
     }
 
+    /// The backend's error, or this error's message in its place.
+    pub(super) fn to_backend(&self) -> BackendError {
+        let other = || BackendError::Other(self.to_string());
+        self.backend().cloned().unwrap_or_else(other)
+    }
+
     /// Builds an `Io` error, for use with `map_err`.
     pub(super) fn io(
         doing: &'static str,
@@ -193,4 +200,12 @@ pub(super) fn damaged(path: &Path, why: impl Into<String>) -> StoreError {
         path: path.to_owned(),
         why: why.into(),
     }
+}
+
+/// The innermost cause, without control characters.
+pub(super) fn root_cause(mut error: &dyn std::error::Error) -> String {
+    while let Some(source) = error.source() {
+        error = source;
+    }
+    clean(&error.to_string())
 }

@@ -15,7 +15,7 @@ mod snapshot;
 use std::collections::BTreeSet;
 use std::ops::Bound;
 use std::path::Path;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock};
 
 pub(super) use self::client::Client;
 use self::commit::Commit;
@@ -23,6 +23,7 @@ use self::lock::LeaseLock;
 use self::snapshot::Snapshot;
 use super::backend::{Backend, Counters, Lock, Rewrite, RowVisitor, Rows, Session, WriteBatch};
 use super::{Compacted, StoreError};
+use crate::types::sync::MutexExt as _;
 
 #[derive(Debug)]
 pub(super) struct EtcdBackend {
@@ -64,7 +65,7 @@ impl EtcdBackend {
     }
 
     fn warn(&self, warning: Option<String>) {
-        let mut warnings = self.warnings.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut warnings = self.warnings.locked();
         warnings.extend(warning);
     }
 
@@ -75,7 +76,7 @@ impl EtcdBackend {
         snapshot: &Snapshot,
         operation: impl FnOnce(&mut BTreeSet<String>) -> T,
     ) -> Result<T, StoreError> {
-        let mut names = self.names.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut names = self.names.locked();
         if names.is_none() {
             let inventory = snapshot.inventory()?;
             Commit::after(snapshot, self.lease()?).delete(inventory.garbage)?;
@@ -164,7 +165,7 @@ impl Backend for EtcdBackend {
         if self.lock.is_some() {
             self.check_quota();
         }
-        std::mem::take(&mut *self.warnings.lock().unwrap_or_else(PoisonError::into_inner))
+        std::mem::take(&mut *self.warnings.locked())
     }
 }
 

@@ -17,6 +17,7 @@ pub(crate) use self::transfer::StoreSummary;
 use super::backend::{Backend, Counters, Lock, Session, WriteBatch};
 use super::cipher::DataKey;
 use super::random::SystemRandom;
+use super::recipients::to_recipients;
 use super::recipients::{self, RecipientChanges};
 use super::record::{self, Meta, StoredRecipient};
 use super::vault::{self, ContentLog, KeyCache, Vault};
@@ -340,14 +341,6 @@ fn counters(vault: &Vault<'_>) -> Result<Counters, StoreError> {
     })
 }
 
-fn to_recipients(sealed_for: &[StoredRecipient]) -> Vec<Recipient> {
-    let to_recipients = sealed_for.iter().map(|one| Recipient {
-        name: one.name.clone(),
-        key: one.key.clone(),
-    });
-    to_recipients.collect()
-}
-
 impl Store for MeshStore {
     fn load(&mut self) -> Result<State, StoreError> {
         let has_lock = self.held_lock().is_ok();
@@ -386,7 +379,7 @@ impl Store for MeshStore {
     }
 
     fn content(&mut self, digest: &Digest) -> Result<Option<Zeroizing<Vec<u8>>>, StoreError> {
-        self.read(|vault| vault.content(digest))
+        self.read(|vault| vault.get(&record::name::content(digest)))
     }
 
     fn contents(&mut self, digests: &BTreeSet<Digest>) -> Result<Contents, StoreError> {

@@ -23,6 +23,7 @@ mod recipients;
 mod record;
 mod s3;
 mod sled;
+mod variables;
 mod vault;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -44,6 +45,7 @@ pub use error::StoreError;
 pub(crate) use export::Export;
 pub use files::write_new;
 pub use holder::Holder;
+pub(crate) use holder::process_exists;
 pub use identity::{Identity, IdentityError, default_path, open_age_file};
 pub use journal::{BrokenLink, Entry, Fence, GitCommit, JournalRecord, Outcome, Touch, Touched};
 pub(crate) use location::{ExitRelease, StoreLocation, StoreLock};

@@ -88,6 +88,14 @@ fn differs(some: &[StoredRecipient], others: &[StoredRecipient]) -> bool {
     some.len() != others.len() || !some.iter().all(|one| others.contains(one))
 }
 
+pub(super) fn to_recipients(stored: &[StoredRecipient]) -> Vec<Recipient> {
+    let recipient = |one: &StoredRecipient| Recipient {
+        name: one.name.clone(),
+        key: one.key.clone(),
+    };
+    stored.iter().map(recipient).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

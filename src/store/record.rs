@@ -25,7 +25,7 @@ use super::StoreError;
 use super::journal::{Head, JournalRecord};
 use crate::provision::{Credential, Provision, ProvisionId, State};
 use crate::state::manifest::Manifest;
-use crate::types::{Digest, Era, Generation, NodeName, Salt, Secret, StoreId};
+use crate::types::{Digest, Era, FormatHeader, Generation, NodeName, Salt, Secret, StoreId};
 
 pub(super) use deployment::{CatalogRecord, DeploymentRecord, DrainsRecord};
 pub(super) use identities::{AuthoritiesRecord, IdentityRecord};
@@ -109,6 +109,9 @@ macro_rules! versioned {
     };
 }
 versioned!(
+    access::AccessRecord,
+    owner::OwnerRecord,
+    secret::SecretRecord,
     Meta,
     CheckoutRecord,
     CatalogRecord,
@@ -132,10 +135,6 @@ pub(super) fn encode(record: &impl Versioned) -> Zeroizing<Vec<u8>> {
 
 /// Parses a record, decompressing it if necessary.
 pub(super) fn decode<R: Versioned>(name: &str, bytes: &[u8]) -> Result<R, StoreError> {
-    #[derive(Deserialize)]
-    struct Probe {
-        format: u32,
-    }
     let unknown = |why: String| StoreError::Format {
         record: name.to_owned(),
         why,
@@ -148,7 +147,7 @@ pub(super) fn decode<R: Versioned>(name: &str, bytes: &[u8]) -> Result<R, StoreE
     match parsed {
         Ok(record) if record.format() == FORMAT => Ok(record),
         Ok(record) => Err(other(record.format())),
-        Err(e) => match serde_json::from_slice::<Probe>(bytes) {
+        Err(e) => match serde_json::from_slice::<FormatHeader>(bytes) {
             Ok(probe) if probe.format != FORMAT => Err(other(probe.format)),
             _ => Err(unknown(format!(
                 "format {FORMAT} with unexpected data at line {}, column {}",

@@ -24,7 +24,7 @@ mod snapshot;
 mod transport;
 
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 pub(super) use self::client::Client;
 use self::commit::Commit;
@@ -33,6 +33,7 @@ use self::lock::{Lease, RootLock};
 use self::snapshot::Snapshot;
 use super::backend::{Backend, Counters, Lock, Rewrite, Rows, Session, WriteBatch};
 use super::{Compacted, StoreError};
+use crate::types::sync::MutexExt as _;
 
 #[derive(Debug)]
 struct S3Backend {
@@ -48,10 +49,6 @@ impl S3Backend {
             lock,
             warnings: Mutex::default(),
         }
-    }
-
-    fn warnings(&self) -> MutexGuard<'_, Vec<String>> {
-        self.warnings.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn lease(&self) -> Result<&Lease, StoreError> {
@@ -100,7 +97,7 @@ impl Backend for S3Backend {
     }
 
     fn take_warnings(&self) -> Vec<String> {
-        std::mem::take(&mut *self.warnings())
+        std::mem::take(&mut *self.warnings.locked())
     }
 
     fn compact(&self) -> Result<Compacted, StoreError> {
@@ -145,7 +142,7 @@ impl Session for S3Session<'_> {
         let lease = self.backend.lease()?;
         Commit::replacing(&self.backend.client, &self.snapshot, change)?.publish(lease)?;
         if let Err(error) = lease.collect_now() {
-            self.backend.warnings().push(format!(
+            self.backend.warnings.locked().push(format!(
                 "a removed key still decrypts the old packs, which were not deleted ({error}); run `grid store compact`"
             ));
         }

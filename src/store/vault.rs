@@ -18,6 +18,7 @@ use super::error::damaged;
 use super::journal::ChainVerifier;
 use super::random::SystemRandom;
 use super::recipients::RecipientChanges;
+use super::recipients::to_recipients;
 use super::record::secret::SecretRecord;
 use super::record::{
     self, AuthoritiesRecord, HeadRecord, IdentityRecord, MachineRecord, Meta, ProvisionRecord,
@@ -108,87 +109,85 @@ impl<'a> Vault<'a> {
         decrypt_row(&self.data_key, self.path, name, row)
     }
 
-    fn get(&self, name: &str) -> Result<Option<Zeroizing<Vec<u8>>>, StoreError> {
+    pub fn get(&self, name: &str) -> Result<Option<Zeroizing<Vec<u8>>>, StoreError> {
         let row = self.rows.get(name)?;
         row.map(|row| self.decrypt_row(name, &row)).transpose()
     }
 
     /// Maps each record under `prefix` with `take`, which also gets the rest of the row name. The order is unspecified.
-    fn all<R: record::Versioned, T: Send>(
+    fn all<K: Send, R: record::Versioned, T: Send>(
         &self,
         prefix: &str,
-        take: impl Fn(&str, R) -> Result<T, StoreError> + Sync,
-    ) -> Result<Vec<T>, StoreError> {
+        parse_key: fn(&str) -> Option<K>,
+        take: impl Fn(&K, R) -> Result<T, String> + Sync,
+    ) -> Result<Vec<(K, T)>, StoreError> {
         let (data_key, path) = (&*self.data_key, self.path);
         parallel_scan::read_all(self.rows, prefix, |name, row| {
-            let plain = decrypt_row(data_key, path, name, row)?;
-            let rest = name.strip_prefix(prefix).unwrap_or(name);
-            take(rest, record::decode(name, &plain)?)
+            let record = record::decode(name, &decrypt_row(data_key, path, name, row)?)?;
+            let key = name.strip_prefix(prefix).and_then(parse_key);
+            let key =
+                key.ok_or_else(|| damaged(path, format!("{name} is not a valid record name")))?;
+            let value = take(&key, record).map_err(|why| damaged(path, why))?;
+            Ok((key, value))
         })
     }
 
     pub fn head(&self) -> Result<HeadRecord, StoreError> {
-        let plain = self.get(name::HEAD)?;
-        let plain = plain.ok_or_else(|| damaged(self.path, "the record head is missing"))?;
-        record::decode(name::HEAD, &plain)
+        self.record(name::HEAD)?
+            .ok_or_else(|| damaged(self.path, "the record head is missing"))
     }
 
     pub fn load(&self) -> Result<State, StoreError> {
         let head = self.head()?;
         let mut state = State::new(self.meta.id(), self.meta.era);
         state.push = head.push;
-        let path = self.path;
-        let invalid_name = |prefix: &str, rest: &str| {
-            damaged(path, format!("{prefix}{rest} is not a valid record name"))
-        };
-        let provisions = self.all(name::PROVISIONS, |rest, record: ProvisionRecord| {
-            let id = provision_id(rest).ok_or_else(|| invalid_name(name::PROVISIONS, rest))?;
-            let provision = record.into_provision();
-            let missing = || damaged(path, format!("the provision {id} has no generation"));
-            Ok((id.clone(), provision.ok_or_else(missing)?))
-        })?;
+        let provisions = self.all(
+            name::PROVISIONS,
+            provision_id,
+            |id, record: ProvisionRecord| {
+                let missing = || format!("the provision {id} has no generation");
+                record.into_provision().ok_or_else(missing)
+            },
+        )?;
         for (id, provision) in provisions {
             state.provisions.insert(id, provision);
         }
-        let secrets = self.all(name::SECRETS, |rest, record: SecretRecord| {
-            let secret = rest
-                .parse()
-                .map_err(|_| invalid_name(name::SECRETS, rest))?;
-            Ok((secret, record.into_secret()))
+        let secrets = self.all(name::SECRETS, parse, |_, record: SecretRecord| {
+            Ok(record.into_secret())
         })?;
         state.provisions.secrets = secrets.into_iter().collect();
         // A commit by grid 0.1.0 resets this count, so only a shortfall is damage.
         let (found, expected) = (state.provisions.secrets.len(), head.secrets);
         if u64::try_from(found).is_ok_and(|found| found < expected) {
             return Err(damaged(
-                path,
+                self.path,
                 format!("found {found} of {expected} secrets"),
             ));
         }
         self.load_identities(&mut state)?;
         self.load_deployments(&mut state)?;
-        let manifests: HashMap<String, Arc<Release>> = self
-            .all(name::MANIFESTS, |rest, mut manifest: Manifest| {
+        let manifests = self.all(
+            name::MANIFESTS,
+            manifest_id,
+            |(_, digest), mut manifest: Manifest| {
                 for service in manifest.services.values_mut() {
                     service.files.pack();
                 }
                 // Encryption authenticates the row name, so its digest need not be recomputed.
-                let digest = rest.rsplit_once('/').map(|(_, digest)| digest.parse());
-                let Some(Ok(digest)) = digest else {
-                    return Err(invalid_name(name::MANIFESTS, rest));
-                };
-                Ok((rest.to_owned(), Arc::new(Release::named(manifest, digest))))
-            })?
-            .into_iter()
-            .collect();
-        let machines = self.all(name::MACHINES, |rest, record: MachineRecord| {
-            let node = NodeName::new(rest).map_err(|_| invalid_name(name::MACHINES, rest))?;
-            let manifest = |digest: &Digest| manifests.get(&format!("{node}/{digest}")).cloned();
-            let machine = record.into_machine(manifest);
-            let missing = || damaged(path, format!("a manifest of {node} is missing"));
-            let machine = machine.ok_or_else(missing)?;
-            Ok((node, machine))
-        })?;
+                Ok(Arc::new(Release::named(manifest, *digest)))
+            },
+        )?;
+        let manifests: HashMap<_, _> = manifests.into_iter().collect();
+        let machines = self.all(
+            name::MACHINES,
+            parse,
+            |node: &NodeName, record: MachineRecord| {
+                let manifest =
+                    |digest: &Digest| manifests.get(&(node.to_string(), *digest)).cloned();
+                let missing = || format!("a manifest of {node} is missing");
+                record.into_machine(manifest).ok_or_else(missing)
+            },
+        )?;
         state.fleet.extend(machines);
         for (what, found, expected) in [
             ("provisions", state.provisions.len(), head.provisions),
@@ -215,56 +214,36 @@ impl<'a> Vault<'a> {
     }
 
     fn load_deployments(&self, state: &mut State) -> Result<(), StoreError> {
-        let path = self.path;
-        if let Some(plain) = self.get(name::CATALOG)? {
-            state.deployments.catalog =
-                record::decode::<record::CatalogRecord>(name::CATALOG, &plain)?.chunks;
+        if let Some(record::CatalogRecord { chunks, .. }) = self.record(name::CATALOG)? {
+            state.deployments.catalog = chunks;
         }
-        if let Some(plain) = self.get(name::DRAINS)? {
-            state.deployments.drains =
-                record::decode::<record::DrainsRecord>(name::DRAINS, &plain)?.drains;
+        if let Some(record::DrainsRecord { drains, .. }) = self.record(name::DRAINS)? {
+            state.deployments.drains = drains;
         }
-        let services = self.all(
-            name::DEPLOYMENTS,
-            |rest, record: record::DeploymentRecord| {
-                let invalid = format!("{}{rest} is not a valid record name", name::DEPLOYMENTS);
-                Ok((
-                    ServiceName::new(rest).map_err(|_| damaged(path, invalid))?,
-                    record.deployment,
-                ))
-            },
-        )?;
+        let deployment = |_: &ServiceName, record: record::DeploymentRecord| Ok(record.deployment);
+        let services = self.all(name::DEPLOYMENTS, parse, deployment)?;
         state.deployments.services.extend(services);
         Ok(())
     }
 
     fn load_identities(&self, state: &mut State) -> Result<(), StoreError> {
-        let path = self.path;
-        if let Some(plain) = self.get(name::AUTHORITIES)? {
-            let record: AuthoritiesRecord = record::decode(name::AUTHORITIES, &plain)?;
-            let missing = || damaged(path, "a certificate authority has an invalid key");
+        if let Some(record) = self.record::<AuthoritiesRecord>(name::AUTHORITIES)? {
+            let missing = || damaged(self.path, "a certificate authority has an invalid key");
             let authorities = record.into_authorities().ok_or_else(missing)?;
             state.identities.set_authorities(authorities);
         }
-        let identities = self.all(name::IDENTITIES, |rest, record: IdentityRecord| {
-            let invalid_name = || {
-                damaged(
-                    path,
-                    format!("{}{rest} is not a valid record name", name::IDENTITIES),
-                )
-            };
-            let site = NodeName::new(rest).map_err(|_| invalid_name())?;
-            let missing = || damaged(path, format!("the identity of {rest} has no valid key"));
-            Ok((site, record.into_identity().ok_or_else(missing)?))
-        })?;
+        let identities = self.all(
+            name::IDENTITIES,
+            parse,
+            |site: &NodeName, record: IdentityRecord| {
+                let missing = || format!("the identity of {site} has no valid key");
+                record.into_identity().ok_or_else(missing)
+            },
+        )?;
         for (site, identity) in identities {
             state.identities.insert(site, identity);
         }
         Ok(())
-    }
-
-    pub fn content(&self, digest: &Digest) -> Result<Option<Zeroizing<Vec<u8>>>, StoreError> {
-        self.get(&name::content(digest))
     }
 
     /// An optional record that is not part of [`State`].
@@ -383,6 +362,15 @@ fn describe(recipient: &StoredRecipient) -> String {
     format!("{} {}", recipient.name, recipient.key)
 }
 
+fn parse<K: std::str::FromStr>(text: &str) -> Option<K> {
+    text.parse().ok()
+}
+
+fn manifest_id(text: &str) -> Option<(String, Digest)> {
+    let (node, digest) = text.rsplit_once('/')?;
+    Some((node.to_owned(), parse(digest)?))
+}
+
 fn provision_id(text: &str) -> Option<ProvisionId> {
     let (provider, consumer) = text.split_once('/')?;
     Some(ProvisionId {
@@ -393,15 +381,7 @@ fn provision_id(text: &str) -> Option<ProvisionId> {
 
 /// Wraps the data key for the recipients in `meta` and authenticates the result.
 pub(super) fn authenticated_meta(mut meta: Meta, data_key: &DataKey) -> Result<Meta, StoreError> {
-    let recipients: Vec<Recipient> = meta
-        .recipients
-        .iter()
-        .map(|recipient| Recipient {
-            name: recipient.name.clone(),
-            key: recipient.key.clone(),
-        })
-        .collect();
-    meta.key = data_key.wrap(&recipients)?;
+    meta.key = data_key.wrap(&to_recipients(&meta.recipients))?;
     meta.seal = data_key.encrypt(&meta.associated_data(), &[], &mut SystemRandom);
     Ok(meta)
 }

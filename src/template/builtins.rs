@@ -19,7 +19,7 @@ pub(super) fn register(registry: &mut Registry) {
 fn register_filters(registry: &mut Registry) {
     macro_rules! add {
         ($accepts:expr => $($name:ident)*) => {
-            $(registry.add_filter_with($accepts, stringify!($name), filters::$name);)*
+            $(registry.add_filter($accepts, stringify!($name), filters::$name);)*
         };
     }
     add!(Allowed => default);
@@ -30,10 +30,10 @@ fn register_filters(registry: &mut Registry) {
     add!(ByAttribute(None) => max min sort unique);
     add!(ByAttribute(Some(1)) => sum);
     add!(ByAttribute(Some(2)) => join);
-    registry.add_filter_with(Allowed, "d", filters::default);
-    registry.add_filter_with(Nested, "count", filters::length);
-    registry.add_filter("e", filters::escape);
-    registry.add_filter("replace", replace);
+    registry.add_filter(Allowed, "d", filters::default);
+    registry.add_filter(Nested, "count", filters::length);
+    registry.add_filter(Refused, "e", filters::escape);
+    registry.add_filter(Refused, "replace", replace);
     for (accepts, name) in [
         (Nested, "dictsort"),
         (ByAttribute(Some(1)), "groupby"),
@@ -47,14 +47,14 @@ fn register_filters(registry: &mut Registry) {
             let arguments = arguments.into_values();
             in_plain_engine(state, |plain| plain.apply_filter(name, &arguments))
         };
-        registry.add_filter_with(accepts, name, filter);
+        registry.add_filter(accepts, name, filter);
     }
 }
 
 fn register_tests(registry: &mut Registry) {
     macro_rules! add {
         ($accepts:expr => $($function:ident: $($name:literal)*),*) => {
-            $($(registry.add_test_with($accepts, $name, tests::$function);)*)*
+            $($(registry.add_test($accepts, $name, tests::$function);)*)*
         };
     }
     add!(Allowed => is_defined: "defined", is_undefined: "undefined");
@@ -73,7 +73,7 @@ fn register_tests(registry: &mut Registry) {
         let arguments = arguments.into_values();
         in_plain_engine(state, |plain| plain.perform_test("divisibleby", &arguments))
     };
-    registry.add_test("divisibleby", divisible);
+    registry.add_test(Refused, "divisibleby", divisible);
 }
 
 /// The exported `replace` follows `{% autoescape %}`, but takes no count.

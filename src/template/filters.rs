@@ -15,6 +15,7 @@ use base64::engine::general_purpose::{STANDARD, URL_SAFE};
 use minijinja::value::{Kwargs, Rest, ValueKind, ValueOrKwargs};
 use minijinja::{Error, ErrorKind, State, Value};
 
+use self::encodings::with_defaults;
 use super::error::TemplateError;
 use super::explain::safe_error;
 use super::limits::{BYTES_PER_STEP, Limit, MAX_BYTES};
@@ -68,7 +69,7 @@ pub(super) fn register(registry: &mut Registry) {
         scalars::FILTERS,
     ];
     for &(name, parameters, filter) in filters.into_iter().flatten() {
-        registry.add_filter(name, callable(parameters, filter));
+        registry.add_filter(Undefined::Refused, name, callable(parameters, filter));
     }
     let tests = [
         collections::TESTS,
@@ -78,9 +79,9 @@ pub(super) fn register(registry: &mut Registry) {
         versions::TESTS,
     ];
     for &(name, parameters, test) in tests.into_iter().flatten() {
-        registry.add_test(name, callable(parameters, test));
+        registry.add_test(Undefined::Refused, name, callable(parameters, test));
     }
-    registry.add_filter_with(Undefined::Allowed, "ternary", scalars::ternary);
+    registry.add_filter(Undefined::Allowed, "ternary", scalars::ternary);
     registry
         .engine
         .add_global("ansible_managed", "Managed by grid");
@@ -361,20 +362,12 @@ fn to_yaml(state: &mut State<'_, '_>, value: &Value, arguments: &Kwargs) -> Resu
     })
 }
 
-/// Copies the arguments for a library filter, which checks them itself.
-fn forwarded(arguments: &Kwargs) -> Result<Kwargs, Error> {
-    let pairs = arguments
-        .args()
-        .map(|name| Ok((name, arguments.get::<Value>(name)?)));
-    pairs.collect()
-}
-
 fn truncate(state: &mut State<'_, '_>, value: &Value, arguments: &Kwargs) -> Result<Value, Error> {
     // The library adds these without checking for overflow.
     for name in ["length", "leeway"] {
         arguments.get::<Option<i32>>(name)?;
     }
-    minijinja_contrib::filters::truncate(state, &text(value)?.into(), forwarded(arguments)?)
+    minijinja_contrib::filters::truncate(state, &text(value)?.into(), with_defaults(arguments, [])?)
 }
 
 fn wordwrap(_: &mut State<'_, '_>, value: &Value, arguments: &Kwargs) -> Result<Value, Error> {
@@ -385,5 +378,5 @@ fn wordwrap(_: &mut State<'_, '_>, value: &Value, arguments: &Kwargs) -> Result<
     if text.len().saturating_mul(separator) > MAX_BYTES {
         return Err(Limit::StringSize.into());
     }
-    minijinja_contrib::filters::wordwrap(&text.into(), forwarded(arguments)?)
+    minijinja_contrib::filters::wordwrap(&text.into(), with_defaults(arguments, [])?)
 }

@@ -24,17 +24,7 @@ impl Registry {
         }
     }
 
-    /// Adds a filter that never receives an undefined value.
-    pub fn add_filter<F, Rv, Args>(&mut self, name: &'static str, filter: F)
-    where
-        F: Function<Rv, Args>,
-        Rv: FunctionResult,
-        Args: for<'a> FunctionArgs<'a>,
-    {
-        self.add_filter_with(Undefined::Refused, name, filter);
-    }
-
-    pub fn add_filter_with<F, Rv, Args>(&mut self, accepts: Undefined, name: &'static str, f: F)
+    pub fn add_filter<F, Rv, Args>(&mut self, accepts: Undefined, name: &'static str, f: F)
     where
         F: Function<Rv, Args>,
         Rv: FunctionResult,
@@ -45,17 +35,7 @@ impl Registry {
         self.engine.add_filter(name, filter);
     }
 
-    /// Adds a test that never receives an undefined value.
-    pub fn add_test<F, Rv, Args>(&mut self, name: &'static str, test: F)
-    where
-        F: Function<Rv, Args>,
-        Rv: FunctionResult,
-        Args: for<'a> FunctionArgs<'a>,
-    {
-        self.add_test_with(Undefined::Refused, name, test);
-    }
-
-    pub fn add_test_with<F, Rv, Args>(&mut self, accepts: Undefined, name: &'static str, test: F)
+    pub fn add_test<F, Rv, Args>(&mut self, accepts: Undefined, name: &'static str, test: F)
     where
         F: Function<Rv, Args>,
         Rv: FunctionResult,

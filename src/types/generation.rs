@@ -61,17 +61,7 @@ impl TryFrom<String> for Generation {
     }
 }
 
-impl schemars::JsonSchema for Generation {
-    fn inline_schema() -> bool {
-        true
-    }
-    fn schema_name() -> std::borrow::Cow<'static, str> {
-        "Generation".into()
-    }
-    fn json_schema(_: &mut schemars::SchemaGenerator) -> schemars::Schema {
-        schemars::json_schema!({ "type": "string", "pattern": "^[0-9]+@[0-9]+$" })
-    }
-}
+crate::types::inline_schema!(Generation, { "type": "string", "pattern": "^[0-9]+@[0-9]+$" });
 
 #[cfg(test)]
 mod tests {

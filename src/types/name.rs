@@ -111,21 +111,11 @@ macro_rules! name {
             }
         }
 
-        impl schemars::JsonSchema for $name {
-            fn inline_schema() -> bool {
-                true
-            }
-            fn schema_name() -> std::borrow::Cow<'static, str> {
-                stringify!($name).into()
-            }
-            fn json_schema(_: &mut schemars::SchemaGenerator) -> schemars::Schema {
-                schemars::json_schema!({
-                    "type": "string",
-                    "pattern": $pattern,
-                    "maxLength": $max_length
-                })
-            }
-        }
+        $crate::types::inline_schema!($name, {
+            "type": "string",
+            "pattern": $pattern,
+            "maxLength": $max_length
+        });
     };
 }
 pub(super) use name;

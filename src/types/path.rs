@@ -166,17 +166,7 @@ macro_rules! path {
             }
         }
 
-        impl schemars::JsonSchema for $name {
-            fn inline_schema() -> bool {
-                true
-            }
-            fn schema_name() -> std::borrow::Cow<'static, str> {
-                stringify!($name).into()
-            }
-            fn json_schema(_: &mut schemars::SchemaGenerator) -> schemars::Schema {
-                schemars::json_schema!({ "type": "string", "minLength": 1, "maxLength": MAX_BYTES })
-            }
-        }
+        $crate::types::inline_schema!($name, { "type": "string", "minLength": 1, "maxLength": MAX_BYTES });
     };
 }
 

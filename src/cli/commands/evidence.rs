@@ -5,7 +5,7 @@ mod network;
 mod remote;
 mod report;
 
-use std::io::{self, Read as _};
+use std::io;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
@@ -20,6 +20,7 @@ use crate::cli::view::{EvidenceStateView, EvidenceView, ProcessView};
 use crate::evidence::storage::{FileStatusStore, StorageError};
 use crate::evidence::{Document, DocumentError, MAX_DOCUMENT_BYTES, Status};
 use crate::types::ObjectName;
+use crate::types::file::read_up_to;
 
 /// The argument that selects standard input.
 const STDIN: &str = "-";
@@ -68,33 +69,37 @@ enum EvidenceCommand {
     Report(Box<report::Arguments>),
 }
 
-/// The source of a status document.
-enum Source {
-    Stdin,
-    Site(String),
-    File(PathBuf),
-    Cluster(String),
-}
-
 pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Result {
     match &arguments.command {
         Some(EvidenceCommand::Clear(arguments)) => return clear::run(context, arguments),
         Some(EvidenceCommand::Report(arguments)) => return report::run(context, arguments),
         None => {}
     }
-    let is_clean = match source(&arguments)? {
-        Source::Site(site) => {
+    let is_clean = match (
+        &arguments.context,
+        arguments.site.as_deref(),
+        arguments.file,
+    ) {
+        (Some(name), ..) => Connection::open(name, arguments.group.as_ref())?
+            .network
+            .show(context, Some(name))?,
+        (_, Some(STDIN), _) => show_input(context, &from_stdin()?, None)?,
+        (_, None, Some(path)) if path == Path::new(STDIN) => {
+            show_input(context, &from_stdin()?, None)?
+        }
+        (_, None, Some(path)) => show_input(context, &from_file(&path)?, Some(path))?,
+        (_, Some(site), _) => {
             let (directory, loaded) = context.load()?;
-            let machine = RemoteSite::find(context, &directory, &loaded, &site)?;
+            let machine = RemoteSite::find(context, &directory, &loaded, site)?;
             let view = machine.read();
             machine.note_fallback(&mut context.ui);
             show(context, &view?)?
         }
-        Source::Cluster(name) => Connection::open(&name, arguments.group.as_ref())?
-            .network
-            .show(context, Some(&name))?,
-        Source::Stdin => show_input(context, &from_stdin()?, None)?,
-        Source::File(path) => show_input(context, &from_file(&path)?, Some(path))?,
+        (None, None, None) => {
+            return Err(CommandError::usage(
+                "no evidence source given: run `grid evidence SITE`, or pass `--context NAME`, `--file FILE` or `-` for standard input",
+            ));
+        }
     };
     Ok(if arguments.exit_code && !is_clean {
         Exit::Behind
@@ -103,30 +108,9 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
     })
 }
 
-fn source(arguments: &Arguments) -> Result<Source, CommandError> {
-    if let Some(name) = &arguments.context {
-        return Ok(Source::Cluster(name.clone()));
-    }
-    match (arguments.site.as_deref(), arguments.file.clone()) {
-        (Some(STDIN), _) => Ok(Source::Stdin),
-        (None, Some(path)) if path == Path::new(STDIN) => Ok(Source::Stdin),
-        (None, Some(path)) => Ok(Source::File(path)),
-        (Some(site), _) => Ok(Source::Site(site.to_owned())),
-        (None, None) => Err(CommandError::usage(
-            "no evidence source given: run `grid evidence SITE`, or pass `--context NAME`, `--file FILE` or `-` for standard input",
-        )),
-    }
-}
-
 fn from_stdin() -> Result<Vec<u8>, CommandError> {
-    let max_bytes = u64::try_from(MAX_DOCUMENT_BYTES).unwrap_or(u64::MAX);
-    let mut bytes = Vec::new();
-    io::stdin()
-        .lock()
-        .take(max_bytes.saturating_add(1))
-        .read_to_end(&mut bytes)
-        .map_err(|e| CommandError::failed(format!("failed to read standard input: {e}")))?;
-    Ok(bytes)
+    read_up_to(io::stdin(), MAX_DOCUMENT_BYTES + 1)
+        .map_err(|e| CommandError::failed(format!("failed to read standard input: {e}")))
 }
 
 /// Parses a status document. `origin` names its source in errors.

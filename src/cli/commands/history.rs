@@ -257,18 +257,18 @@ fn details(entry: &Entry, recipients: &RecipientNames) -> Vec<Line> {
     if let Some(job) = &entry.ci {
         line(format!("job {job}"));
     }
-    for (how, is_repaired) in [
-        (Touch::Applied, false),
-        (Touch::Verified, true),
-        (Touch::Verified, false),
-        (Touch::NotReached, false),
-        (Touch::Uncomposed, false),
-        (Touch::Refused, false),
-        (Touch::RolledBack, false),
-        (Touch::Uncertain, false),
-        (Touch::Fenced, false),
-        (Touch::Forgotten, false),
-        (Touch::Cleared, false),
+    for (how, is_repaired, word) in [
+        (Touch::Applied, false, "sent"),
+        (Touch::Verified, true, "repaired"),
+        (Touch::Verified, false, "verified"),
+        (Touch::NotReached, false, "not reached"),
+        (Touch::Uncomposed, false, "not composed"),
+        (Touch::Refused, false, "refused"),
+        (Touch::RolledBack, false, "rolled back"),
+        (Touch::Uncertain, false, "uncertain"),
+        (Touch::Fenced, false, "fenced"),
+        (Touch::Forgotten, false, "forgotten"),
+        (Touch::Cleared, false, "cleared"),
     ] {
         let touched: Vec<_> = entry
             .machines
@@ -278,19 +278,6 @@ fn details(entry: &Entry, recipients: &RecipientNames) -> Vec<Line> {
         if touched.is_empty() {
             continue;
         }
-        let word = match how {
-            Touch::Applied => "sent",
-            Touch::Verified if is_repaired => "repaired",
-            Touch::Verified => "verified",
-            Touch::NotReached => "not reached",
-            Touch::Uncomposed => "not composed",
-            Touch::Refused => "refused",
-            Touch::RolledBack => "rolled back",
-            Touch::Uncertain => "uncertain",
-            Touch::Fenced => "fenced",
-            Touch::Forgotten => "forgotten",
-            Touch::Cleared => "cleared",
-        };
         let names = touched.iter().map(|(node, touched)| match &touched.why {
             Some(why) => format!("{node} ({why})"),
             None => node.to_string(),

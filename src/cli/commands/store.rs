@@ -95,11 +95,8 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
             )
         }
         Action::Import { file, force, adopt } => {
-            let options = import::Options {
-                force: *force,
-                adopt: *adopt,
-            };
-            import::run(context, (&folder, &location), require_path(file)?, options)
+            let file = require_path(file)?;
+            import::run(context, (&folder, &location), file, *force, *adopt)
         }
         Action::Adopt => adopt(context, &folder, &location),
         Action::Readmit { name } => readmit::run(context, &location, name),
@@ -204,8 +201,17 @@ fn migrate(
     check_owner(context, folder, from)?;
     let holder = context.holder("store migrate");
     let open = |location: &StoreLocation| open(context, location, "store migrate");
-    let (mut destination, summary) = transfer::migrate(from, &to, &holder, open)
-        .map_err(|error| transfer_error(error, &to, "choose an unused prefix or directory"))?;
+    let (mut destination, summary) =
+        transfer::migrate(from, &to, &holder, open).map_err(|error| match error {
+            TransferError::Open(error) => error,
+            TransferError::Occupied(error) => {
+                CommandError::from(error).hint("choose an unused prefix or directory")
+            }
+            TransferError::SameLocation => {
+                CommandError::usage(format!("the store is already at {to}"))
+            }
+            TransferError::Store(error) => error.into(),
+        })?;
     context
         .journal(&mut destination)
         .map_err(|error| error.context("migrated, but failed to write the journal"))?;
@@ -220,21 +226,6 @@ fn migrate(
             (_, false, directory) => format!("set $GRID_STORE to {directory}"),
         });
     Ok(Exit::Done)
-}
-
-fn transfer_error(
-    error: TransferError<CommandError>,
-    destination: &StoreLocation,
-    hint_if_occupied: &str,
-) -> CommandError {
-    match error {
-        TransferError::Open(error) => error,
-        TransferError::Occupied(error) => CommandError::from(error).hint(hint_if_occupied),
-        TransferError::SameLocation => {
-            CommandError::usage(format!("the store is already at {destination}"))
-        }
-        TransferError::Store(error) => error.into(),
-    }
 }
 
 fn compact(

@@ -74,10 +74,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     let offered = host_keys(&target, &settings, wanted).map_err(|failure| {
         let text = format!("{name}: {}: {}", phrases::step(failure.step), failure.cause);
         let error = CommandError::new(Exit::Incomplete, anyhow::anyhow!("{text}"));
-        match failure.hint {
-            Some(hint) => error.hint(hint),
-            None => error,
-        }
+        failure.hint.into_iter().fold(error, CommandError::hint)
     })?;
     let Some(key) = offered.iter().find(|key| key.fingerprint == wanted) else {
         return Err(mismatch(&name, &offered));

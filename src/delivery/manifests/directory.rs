@@ -11,7 +11,7 @@
 
 use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
-use std::io::{self, Read as _, Write as _};
+use std::io::{self, Read as _};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -22,11 +22,12 @@ use serde::{Deserialize, Serialize};
 use crate::delivery::protocol::message::sanitize;
 use crate::delivery::receipt::{FailedStep, Failure, failure};
 use crate::state::manifest::{FileEntry, Manifest};
+use crate::types::file::read_up_to;
 use crate::types::{Digest, Token, atomic_file};
 
 const RECORD: &str = ".grid.json";
 const FORMAT: u32 = 1;
-const MAX_RECORD_BYTES: u64 = 1024 * 1024;
+const MAX_RECORD_BYTES: usize = 1024 * 1024;
 /// The number of bytes of a file that are hashed at most.
 const MAX_FILE_BYTES: u64 = 64 * 1024 * 1024;
 const MAX_LOG_LINES: usize = 20;
@@ -300,11 +301,9 @@ fn read_record(path: &Utf8Path) -> Result<Record, Failure> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Record::none()),
         Err(error) => return Err(failed(FailedStep::Start, path, &error)),
     };
-    let mut bytes = Vec::new();
-    file.take(MAX_RECORD_BYTES.saturating_add(1))
-        .read_to_end(&mut bytes)
-        .map_err(|e| failed(FailedStep::Start, path, &e))?;
-    if u64::try_from(bytes.len()).unwrap_or(u64::MAX) > MAX_RECORD_BYTES {
+    let bytes =
+        read_up_to(file, MAX_RECORD_BYTES + 1).map_err(|e| failed(FailedStep::Start, path, &e))?;
+    if bytes.len() > MAX_RECORD_BYTES {
         return Err(invalid(format!(
             "file is larger than {MAX_RECORD_BYTES} bytes"
         )));
@@ -358,17 +357,14 @@ fn staged_path(path: &Utf8Path) -> Utf8PathBuf {
 /// Writes and syncs the staged copy of `path`, and removes it on failure.
 fn stage(path: &Utf8Path, bytes: &[u8], mode: u32) -> io::Result<()> {
     let staged_path = staged_path(path);
-    let mut file = OpenOptions::new()
+    let file = OpenOptions::new()
         .write(true)
         .create_new(true)
         .mode(mode)
         .open(&staged_path)?;
-    file.set_permissions(fs::Permissions::from_mode(mode))
-        .and_then(|()| file.write_all(bytes))
-        .and_then(|()| file.sync_all())
-        .inspect_err(|_| {
-            let _ = fs::remove_file(&staged_path);
-        })
+    atomic_file::write_synced(&file, bytes, mode).inspect_err(|_| {
+        let _ = fs::remove_file(&staged_path);
+    })
 }
 
 /// Makes the renames in a directory durable.

@@ -139,15 +139,7 @@ impl Courier for OpenSsh {
         launch: &Launch,
         deadline: Instant,
     ) -> Result<Box<dyn Link>, DeliveryError> {
-        let line = launch.line();
-        if line.len() > MAX_COMMAND_BYTES {
-            return Err(DeliveryError::Channel {
-                why: format!(
-                    "the command has {} bytes; the limit is {MAX_COMMAND_BYTES}",
-                    line.len()
-                ),
-            });
-        }
+        let line = command_line(launch)?;
         Ok(Box::new(self.spawn(&target.node, &[], &line, deadline)?))
     }
 }
@@ -288,6 +280,17 @@ fn step_of(stderr: &str) -> FailedStep {
         FailedStep::Resolve
     } else {
         FailedStep::Connect
+    }
+}
+
+/// The remote command, if it is short enough for sshd.
+pub(super) fn command_line(launch: &Launch) -> Result<String, DeliveryError> {
+    let line = launch.line();
+    match line.len() {
+        ..=MAX_COMMAND_BYTES => Ok(line),
+        bytes => Err(DeliveryError::Channel {
+            why: format!("the command has {bytes} bytes; the limit is {MAX_COMMAND_BYTES}"),
+        }),
     }
 }
 

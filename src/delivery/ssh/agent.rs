@@ -6,8 +6,8 @@
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
+use std::sync::Mutex;
 use std::sync::mpsc::{self, Sender};
-use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::Instant;
 
@@ -20,6 +20,7 @@ use super::host_key::kind_of;
 use super::route::Route;
 use crate::delivery::error::DeliveryError;
 use crate::delivery::ssh_files::{embedded_public_key, read_limited};
+use crate::types::sync::MutexExt as _;
 
 /// Servers disconnect before this many attempts (`MaxAuthTries`).
 const MAX_KEYS: usize = 20;
@@ -63,7 +64,7 @@ impl Agents {
         deadline: Instant,
         is_last: bool,
     ) -> Result<AgentOutcome, DeliveryError> {
-        let dead = || self.dead.lock().unwrap_or_else(PoisonError::into_inner);
+        let dead = || self.dead.locked();
         if dead().contains(socket) {
             return Ok(AgentOutcome::Silent(Some(connection)));
         }

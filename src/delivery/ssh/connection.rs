@@ -85,14 +85,6 @@ impl Socket {
             Self::Proxied(socket, _) => socket.as_fd(),
         }
     }
-
-    /// The proxy's error output, if any.
-    fn stderr(&self) -> Option<String> {
-        match self {
-            Self::Tcp(_) => None,
-            Self::Proxied(_, process) => process.stderr(),
-        }
-    }
 }
 
 impl Connection {
@@ -138,9 +130,11 @@ impl Connection {
 
     /// The proxy's error output as a message suffix.
     pub(super) fn proxy_error_suffix(&self) -> String {
-        self.socket.stderr().map_or_else(String::new, |stderr| {
-            format!("; the proxy reported: {stderr}")
-        })
+        let Socket::Proxied(_, proxy) = &self.socket else {
+            return String::new();
+        };
+        let suffix = |stderr| format!("; the proxy reported: {stderr}");
+        proxy.stderr().map(suffix).unwrap_or_default()
     }
 
     /// Whether the last operation stopped in the middle of an outgoing packet.

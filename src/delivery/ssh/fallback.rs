@@ -1,9 +1,10 @@
 //! Tracks the machines that switch from the built-in SSH client to the system's `ssh`.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 
 use crate::types::NodeName;
+use crate::types::sync::MutexExt as _;
 
 /// A note names up to this many machines, and counts more.
 const MAX_NAMED: usize = 3;
@@ -25,16 +26,16 @@ impl Fallback {
 
     /// Switches `node` for all later connections. Returns false if it may not switch, or already has.
     pub(in crate::delivery) fn activate(&self, node: &NodeName, reason: String) -> bool {
-        self.allowed.contains(node) && self.reasons().insert(node.clone(), reason).is_none()
+        self.allowed.contains(node) && self.reasons.locked().insert(node.clone(), reason).is_none()
     }
 
     pub(in crate::delivery) fn is_active(&self, node: &NodeName) -> bool {
-        self.reasons().contains_key(node)
+        self.reasons.locked().contains_key(node)
     }
 
     /// One line per reason.
     pub(in crate::delivery) fn notes(&self) -> Vec<String> {
-        let reasons = self.reasons();
+        let reasons = self.reasons.locked();
         let mut by_reason: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
         for (node, reason) in reasons.iter() {
             by_reason.entry(reason).or_default().push(node.as_str());
@@ -49,9 +50,5 @@ impl Fallback {
             )
         };
         by_reason.into_iter().map(note).collect()
-    }
-
-    fn reasons(&self) -> MutexGuard<'_, BTreeMap<NodeName, String>> {
-        self.reasons.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::{Condvar, Mutex, PoisonError};
 
+use crate::types::sync::MutexExt as _;
+
 /// By default sshd starts dropping connections at 10 unauthenticated ones (`MaxStartups`). Two are left for other
 /// clients.
 const MAX_HANDSHAKES: usize = 8;
@@ -25,7 +27,7 @@ pub(in crate::delivery) struct HandshakeLimiter {
 impl HandshakeLimiter {
     /// Waits for a permit. The connection timeouts of the current holders bound the wait.
     pub(in crate::delivery) fn acquire(&self, hop: FirstHop) -> Permit<'_> {
-        let active = self.active.lock().unwrap_or_else(PoisonError::into_inner);
+        let active = self.active.locked();
         let mut active = self
             .released
             .wait_while(active, |active| {
@@ -47,11 +49,7 @@ pub(in crate::delivery) struct Permit<'a> {
 
 impl Drop for Permit<'_> {
     fn drop(&mut self) {
-        let mut active = self
-            .limiter
-            .active
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut active = self.limiter.active.locked();
         if let Some(count) = active.get_mut(&self.hop) {
             *count = count.saturating_sub(1);
         }

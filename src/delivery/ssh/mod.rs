@@ -44,8 +44,8 @@ use self::setting::Proxy;
 use super::courier::Target;
 use super::error::DeliveryError;
 use super::link::{Courier, Link, MAX_STDERR_READS, append_stderr};
-use super::openssh::OpenSsh;
-use super::script::{Launch, MAX_COMMAND_BYTES};
+use super::openssh::{OpenSsh, command_line};
+use super::script::Launch;
 use super::settings::CourierSettings;
 use super::ssh_files::has_passphrase;
 
@@ -286,15 +286,7 @@ impl Courier for Ssh {
         launch: &Launch,
         deadline: Instant,
     ) -> Result<Box<dyn Link>, DeliveryError> {
-        let line = launch.line();
-        if line.len() > MAX_COMMAND_BYTES {
-            return Err(DeliveryError::Channel {
-                why: format!(
-                    "the command has {} bytes; the limit is {MAX_COMMAND_BYTES}",
-                    line.len()
-                ),
-            });
-        }
+        let line = command_line(launch)?;
         let (connection, deadline) = self.connect(target, deadline)?;
         let refused = |stop: SessionError| DeliveryError::Channel {
             why: stop.to_string(),

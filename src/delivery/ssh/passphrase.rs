@@ -4,11 +4,12 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use crate::delivery::settings::AskPassphrase;
 use crate::types::Secret;
+use crate::types::sync::MutexExt as _;
 
 pub(in crate::delivery) const MAX_ATTEMPTS: u32 = 3;
 /// The time for all attempts. By default sshd disconnects after two minutes (`LoginGraceTime`).
@@ -57,7 +58,7 @@ impl Passphrases {
             return Ok(UnlockOutcome::NotEntered);
         };
         // Holding the lock allows one prompt at a time.
-        let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.known.locked();
         match known.get(file).cloned() {
             Some(CacheEntry::Valid(secret)) => {
                 drop(known);
@@ -67,21 +68,19 @@ impl Passphrases {
             None => {}
         }
         let until = Instant::now() + PROMPT_TIMEOUT;
+        let mut failure = UnlockOutcome::Wrong;
         for attempt in 1..=MAX_ATTEMPTS {
             let Some(secret) = ask.ask(file, attempt, until) else {
-                known.insert(
-                    file.to_owned(),
-                    CacheEntry::Failed(UnlockOutcome::NotEntered),
-                );
-                return Ok(UnlockOutcome::NotEntered);
+                failure = UnlockOutcome::NotEntered;
+                break;
             };
             if let Some(wanted) = try_key(&secret)? {
                 known.insert(file.to_owned(), CacheEntry::Valid(secret));
                 return Ok(UnlockOutcome::Tried(wanted));
             }
         }
-        known.insert(file.to_owned(), CacheEntry::Failed(UnlockOutcome::Wrong));
-        Ok(UnlockOutcome::Wrong)
+        known.insert(file.to_owned(), CacheEntry::Failed(failure));
+        Ok(failure)
     }
 }
 

@@ -8,7 +8,7 @@ use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt as _;
 use std::process::{Child, Command, Stdio};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -19,6 +19,7 @@ use super::setting::Proxy;
 use crate::delivery::error::DeliveryError;
 use crate::delivery::openssh::{Client, JumpHost, summarize};
 use crate::delivery::settings::CourierSettings;
+use crate::types::sync::MutexExt as _;
 
 const MAX_STDERR_BYTES: u64 = 4096;
 /// The wait for an exiting proxy's error message.
@@ -41,7 +42,7 @@ impl ProxyProcess {
         while Arc::strong_count(&self.stderr) > 1 && Instant::now() < end {
             thread::sleep(Duration::from_millis(5));
         }
-        let stderr = self.stderr.lock().unwrap_or_else(PoisonError::into_inner);
+        let stderr = self.stderr.locked();
         summarize(&String::from_utf8_lossy(&stderr))
     }
 }
@@ -98,7 +99,7 @@ pub(super) fn start(
         let _ = thread::Builder::new().spawn(move || {
             let mut buffer = [0; 1024];
             while let Ok(n @ 1..) = pipe.read(&mut buffer) {
-                let mut stderr = stderr.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut stderr = stderr.locked();
                 let is_room = u64::try_from(stderr.len()).is_ok_and(|len| len < MAX_STDERR_BYTES);
                 if is_room {
                     stderr.extend_from_slice(buffer.get(..n).unwrap_or_default());
@@ -146,16 +147,11 @@ fn jump(jumps: &[String], route: &Route) -> Result<Vec<OsString>, DeliveryError>
         return Err(invalid());
     }
     let (last, before) = jumps.split_last().ok_or_else(invalid)?;
-    let to = if route.host.contains(':') {
-        format!("[{}]:{}", route.host, route.port)
-    } else {
-        format!("{}:{}", route.host, route.port)
-    };
     let mut arguments = Vec::new();
     if !before.is_empty() {
         arguments.extend(["-J", &before.join(",")].map(OsString::from));
     }
-    arguments.extend(["-W", &to].map(OsString::from));
+    arguments.extend(["-W", &route.shown()].map(OsString::from));
     arguments.extend(JumpHost::parse(last).destination());
     Ok(arguments)
 }

@@ -4,8 +4,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{MAX_EARLIER_RUNS, Reporter, Run};
 use crate::evidence::decimal::Decimal;
-use crate::evidence::versioned::{self, ParseError};
-use crate::evidence::{AnyReplica, Epoch, Protocol, Report, ReportError};
+use crate::evidence::{AnyReplica, Epoch, Protocol, Report};
+use crate::evidence::{DocumentError, versioned};
 
 /// The state format version that this release writes.
 pub const FORMAT: u64 = 1;
@@ -33,7 +33,11 @@ impl Reporter {
     /// # Errors
     /// Fails if the input is too large, corrupt or in a newer format.
     pub fn from_json(json: &[u8]) -> Result<Self, StateError> {
-        Ok(versioned::from_json(json, MAX_STATE_BYTES, FORMAT)?)
+        versioned::from_json(json, MAX_STATE_BYTES, FORMAT).map_err(|error| match error {
+            DocumentError::Damaged { why } => StateError::Damaged(why),
+            DocumentError::Newer { format } => StateError::Newer(format),
+            DocumentError::TooLarge => StateError::TooLarge,
+        })
     }
 
     /// Serializes the state as pretty-printed JSON.
@@ -42,16 +46,6 @@ impl Reporter {
     /// Fails only if the JSON serializer does.
     pub fn to_json(&self) -> Result<Vec<u8>, serde_json::Error> {
         versioned::to_json(self)
-    }
-}
-
-impl From<ParseError> for StateError {
-    fn from(why: ParseError) -> Self {
-        match why {
-            ParseError::Damaged(why) => Self::Damaged(why),
-            ParseError::Newer(format) => Self::Newer(format),
-            ParseError::TooLarge => Self::TooLarge,
-        }
     }
 }
 
@@ -131,30 +125,20 @@ impl From<Run> for StoredRun {
 impl TryFrom<StoredRun> for Run {
     type Error = String;
     fn try_from(stored: StoredRun) -> Result<Self, String> {
-        let StoredRun {
-            epoch,
-            replica: AnyReplica(replica),
-            sequence: Decimal(sequence),
-            rejected: Decimal(rejected),
-            acknowledged: Decimal(acknowledged),
-            sent,
-            unsent,
-        } = stored;
-        let sent = sent.map(|sent| {
-            let Decimal(rejected) = sent.rejected;
-            Report::new(epoch, sequence, rejected, sent.clean, sent.replica.0)
-        });
-        let sent = sent
-            .transpose()
-            .map_err(|error: ReportError| format!("epoch {epoch}: {error}"))?;
+        let (epoch, sequence) = (stored.epoch, stored.sequence.0);
+        let sent = stored
+            .sent
+            .map(|sent| Report::new(epoch, sequence, sent.rejected.0, sent.clean, sent.replica.0));
         let run = Self {
             epoch,
-            replica,
+            replica: stored.replica.0,
             sequence,
-            rejected,
-            acknowledged,
-            sent,
-            unsent,
+            rejected: stored.rejected.0,
+            acknowledged: stored.acknowledged.0,
+            sent: sent
+                .transpose()
+                .map_err(|error| format!("epoch {epoch}: {error}"))?,
+            unsent: stored.unsent,
         };
         match run.inconsistency() {
             Some(why) => Err(format!("epoch {epoch}: {why}")),

@@ -9,13 +9,14 @@
 
 use std::ffi::OsString;
 use std::fs::{self, File, OpenOptions, TryLockError};
-use std::io::{self, Read as _};
+use std::io;
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, fchown};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use super::StorageError;
 use crate::types::atomic_file::{StagedFile, sync_parent, write_synced};
+use crate::types::file::{is_at, locks_unsupported, read_up_to};
 
 const LOCK_MODE: u32 = 0o600;
 
@@ -84,11 +85,8 @@ impl AtomicFile {
             Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(None),
             Err(e) => return Err(failed("failed to open")(e)),
         };
-        let max = u64::try_from(self.max).unwrap_or(u64::MAX);
-        let mut bytes = Vec::new();
-        file.take(max.saturating_add(1))
-            .read_to_end(&mut bytes)
-            .map_err(failed("failed to read"))?;
+        let bytes =
+            read_up_to(file, self.max.saturating_add(1)).map_err(failed("failed to read"))?;
         Ok(Some(bytes))
     }
 
@@ -188,21 +186,6 @@ impl Drop for Lock {
         // Closing is not enough: a child forked by another thread shares the descriptor until it calls exec.
         let _ = self.0.unlock();
     }
-}
-
-fn is_at(file: &File, path: &Path) -> bool {
-    match (file.metadata(), fs::metadata(path)) {
-        (Ok(locked), Ok(metadata)) => {
-            (locked.dev(), locked.ino()) == (metadata.dev(), metadata.ino())
-        }
-        _ => false,
-    }
-}
-
-/// NFS without its lock service returns `ENOLCK` rather than "unsupported".
-fn locks_unsupported(error: &io::Error) -> bool {
-    let none = rustix::io::Errno::NOLCK.raw_os_error();
-    error.kind() == io::ErrorKind::Unsupported || error.raw_os_error() == Some(none)
 }
 
 pub(super) fn io_error(doing: &'static str, path: &Path) -> impl FnOnce(io::Error) -> StorageError {

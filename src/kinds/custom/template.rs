@@ -61,17 +61,7 @@ impl Inline {
     }
 }
 
-impl schemars::JsonSchema for Inline {
-    fn inline_schema() -> bool {
-        true
-    }
-    fn schema_name() -> std::borrow::Cow<'static, str> {
-        "Inline".into()
-    }
-    fn json_schema(_: &mut schemars::SchemaGenerator) -> schemars::Schema {
-        schemars::json_schema!({ "type": "string" })
-    }
-}
+crate::types::inline_schema!(Inline, { "type": "string" });
 
 /// The names that neither the template `source` nor `known` defines.
 pub(super) fn unknown(source: &str, known: &[&str]) -> Vec<Unknown> {

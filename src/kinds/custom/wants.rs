@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::de::{self, Visitor};
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde::{Deserialize, Deserializer, Serialize};
 
 use super::names::WantName;
 
 /// An option's value. Floats are excluded, because options need a canonical form and a total order.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(untagged)]
 pub enum WantValue {
     /// A string.
     Text(String),
@@ -25,16 +26,6 @@ impl WantValue {
             Self::Text(text) => text.as_str().into(),
             Self::Whole(number) => (*number).into(),
             Self::Truth(truth) => (*truth).into(),
-        }
-    }
-}
-
-impl Serialize for WantValue {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        match self {
-            Self::Text(text) => serializer.serialize_str(text),
-            Self::Whole(number) => serializer.serialize_i64(*number),
-            Self::Truth(truth) => serializer.serialize_bool(*truth),
         }
     }
 }
@@ -66,17 +57,7 @@ impl<'de> Deserialize<'de> for WantValue {
     }
 }
 
-impl schemars::JsonSchema for WantValue {
-    fn inline_schema() -> bool {
-        true
-    }
-    fn schema_name() -> std::borrow::Cow<'static, str> {
-        "WantValue".into()
-    }
-    fn json_schema(_: &mut schemars::SchemaGenerator) -> schemars::Schema {
-        schemars::json_schema!({ "type": ["string", "integer", "boolean"] })
-    }
-}
+crate::types::inline_schema!(WantValue, { "type": ["string", "integer", "boolean"] });
 
 /// A consumer's options for a custom provider. Any key is allowed; templates read it as `wants.KEY`.
 #[derive(

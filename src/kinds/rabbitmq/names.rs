@@ -98,21 +98,11 @@ impl fmt::Display for Vhost {
     }
 }
 
-impl schemars::JsonSchema for Vhost {
-    fn inline_schema() -> bool {
-        true
-    }
-    fn schema_name() -> std::borrow::Cow<'static, str> {
-        "Vhost".into()
-    }
-    fn json_schema(_: &mut schemars::SchemaGenerator) -> schemars::Schema {
-        schemars::json_schema!({
-            "type": "string",
-            "pattern": "^(/|[^/\"'\\\\]+)$",
-            "maxLength": MAX_VHOST_BYTES
-        })
-    }
-}
+crate::types::inline_schema!(Vhost, {
+    "type": "string",
+    "pattern": "^(/|[^/\"'\\\\]+)$",
+    "maxLength": MAX_VHOST_BYTES
+});
 
 /// A PCRE regular expression over queue and exchange names. The empty expression permits nothing.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -170,18 +160,8 @@ impl From<Permission> for String {
     }
 }
 
-impl schemars::JsonSchema for Permission {
-    fn inline_schema() -> bool {
-        true
-    }
-    fn schema_name() -> std::borrow::Cow<'static, str> {
-        "Permission".into()
-    }
-    fn json_schema(_: &mut schemars::SchemaGenerator) -> schemars::Schema {
-        schemars::json_schema!({
-            "type": "string",
-            "default": ".*",
-            "maxLength": MAX_PERMISSION_BYTES
-        })
-    }
-}
+crate::types::inline_schema!(Permission, {
+    "type": "string",
+    "default": ".*",
+    "maxLength": MAX_PERMISSION_BYTES
+});

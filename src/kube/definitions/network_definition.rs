@@ -80,14 +80,10 @@ fn seeds(layout: ResourceLayout) -> (&'static str, Value) {
 
 pub(super) fn schema(generation: &ApiGeneration, layout: ResourceLayout) -> Value {
     let (seeds_field, seeds) = seeds(layout);
-    let tls = json!({
-        "type": "object",
-        "description": "References to the network's Secrets.",
-        "properties": {
-            "caSecretRef": secret_reference("The network's CA certificate."),
-            "siteSecretRef": secret_reference("The site's own certificate and key."),
-            swim_key(generation.field_names): secret_reference("The 32-byte key that encrypts SWIM messages."),
-        },
+    let references = json!({
+        "caSecretRef": secret_reference("The network's CA certificate."),
+        "siteSecretRef": secret_reference("The site's own certificate and key."),
+        swim_key(generation.field_names): secret_reference("The 32-byte key that encrypts SWIM messages."),
     });
     let spec = json!({
         "type": "object",
@@ -112,22 +108,18 @@ pub(super) fn schema(generation: &ApiGeneration, layout: ResourceLayout) -> Valu
             "gridId": text("The network's ID."),
             "region": text("The site's region."),
             "zone": text("The site's zone within the region."),
-            "swim": {
-                "type": "object",
-                "description": "SWIM's settings.",
-                "properties": {
-                    "gossipNodes": {
-                        "type": "integer",
-                        "format": "int64",
-                        "description": "How many members probe indirectly.",
-                        "minimum": 0,
-                        "maximum": 4_294_967_295_u32,
-                    },
-                    "probeInterval": seconds("How often a member probes."),
-                    "suspicionTimeout": seconds("How long a member is suspected before it counts as dead."),
+            "swim": object("SWIM's settings.", json!({
+                "gossipNodes": {
+                    "type": "integer",
+                    "format": "int64",
+                    "description": "How many members probe indirectly.",
+                    "minimum": 0,
+                    "maximum": 4_294_967_295_u32,
                 },
-            },
-            "tls": tls,
+                "probeInterval": seconds("How often a member probes."),
+                "suspicionTimeout": seconds("How long a member is suspected before it counts as dead."),
+            })),
+            "tls": object("References to the network's Secrets.", references),
             "metricsRefreshInterval": {
                 "type": "string",
                 "description": "How often metrics are refreshed: whole seconds, or 1000 ms or more.",

@@ -28,23 +28,19 @@ pub(super) fn schema(generation: &ApiGeneration) -> Value {
                 "pattern": HOST_AND_PORT,
                 "maxLength": 262,
             },
-            "tls": {
-                "type": "object",
-                "description": "TLS settings for connections to the gateway.",
-                "properties": {
-                    "mode": {
-                        "type": "string",
-                        "description": "Mutual TLS, or none.",
-                        "enum": ["Mutual", "Plaintext"],
-                    },
-                    "serverName": {
-                        "type": "string",
-                        "description": "The DNS name in the server's certificate. Must not be an IP address.",
-                        "minLength": 1,
-                        "maxLength": 253,
-                    },
+            "tls": object("TLS settings for connections to the gateway.", json!({
+                "mode": {
+                    "type": "string",
+                    "description": "Mutual TLS, or none.",
+                    "enum": ["Mutual", "Plaintext"],
                 },
-            },
+                "serverName": {
+                    "type": "string",
+                    "description": "The DNS name in the server's certificate. Must not be an IP address.",
+                    "minLength": 1,
+                    "maxLength": 253,
+                },
+            })),
         },
     });
     let spec = json!({
@@ -57,20 +53,16 @@ pub(super) fn schema(generation: &ApiGeneration) -> Value {
             "signalsEndpoint": object("The endpoint at which peers poll the site.", json!({
                 "address": { "type": "string", "description": "The host and port.", "maxLength": 262 },
             })),
-            "trust": {
-                "type": "object",
-                "description": "How peers authenticate the site.",
-                "properties": {
-                    "canonicalFingerprints": {
-                        "type": "array",
-                        "description": "SHA-256 of the site's DER-encoded leaf certificate. During a renewal, lists \
-                                        both the current and the next certificate.",
-                        "minItems": 1,
-                        "maxItems": 2,
-                        "items": { "type": "string", "pattern": "^[0-9a-f]{64}$" },
-                    },
+            "trust": object("How peers authenticate the site.", json!({
+                "canonicalFingerprints": {
+                    "type": "array",
+                    "description": "SHA-256 of the site's DER-encoded leaf certificate. During a renewal, lists \
+                                    both the current and the next certificate.",
+                    "minItems": 1,
+                    "maxItems": 2,
+                    "items": { "type": "string", "pattern": "^[0-9a-f]{64}$" },
                 },
-            },
+            })),
             "region": text("The site's region."),
             "zone": text("The site's zone within the region."),
         },

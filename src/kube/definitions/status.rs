@@ -6,14 +6,8 @@ pub(super) fn network() -> Value {
     json!({
         "type": "object",
         "description": "The observed state of the network.",
-        "x-kubernetes-preserve-unknown-fields": true,
         "properties": {
-            "observedGeneration": {
-                "type": "integer",
-                "format": "int64",
-                "description": "The spec generation that this status reflects.",
-                "minimum": 0,
-            },
+            "observedGeneration": integer("The spec generation that this status reflects.", 0),
             "conditions": {
                 "type": "array",
                 "description": "The conditions. GatewayAgesRejected is True while a gateway rejects signals.",
@@ -46,7 +40,6 @@ fn reports() -> Value {
         "items": {
             "type": "object",
             "required": ["replica", "epoch", "sequence", "skew", "rejected", "reportedRejected", "receivedAt"],
-            "x-kubernetes-preserve-unknown-fields": true,
             "properties": {
                 "replica": {
                     "type": "string",
@@ -78,7 +71,6 @@ fn condition() -> Value {
     json!({
         "type": "object",
         "description": "One aspect of the state.",
-        "x-kubernetes-preserve-unknown-fields": true,
         "required": ["type", "status", "reason", "message", "lastTransitionTime"],
         "properties": {
             "type": {
@@ -109,12 +101,7 @@ fn condition() -> Value {
                 "format": "date-time",
                 "description": "When the status last changed.",
             },
-            "observedGeneration": {
-                "type": "integer",
-                "format": "int64",
-                "description": "The spec generation that this condition reflects.",
-                "minimum": 0,
-            },
+            "observedGeneration": integer("The spec generation that this condition reflects.", 0),
         },
     })
 }

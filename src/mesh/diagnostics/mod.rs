@@ -183,11 +183,8 @@ impl Diagnostic {
             }
         };
         Self {
-            kind: DiagnosticKind::Template,
-            file,
             at: Some(at),
-            message,
-            help: None,
+            ..Self::of_template(file, message)
         }
     }
 

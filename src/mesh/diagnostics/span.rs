@@ -65,12 +65,8 @@ impl Problem {
     /// A problem with a hint.
     pub fn new(span: Span, message: impl Into<String>, help: impl Into<String>) -> Self {
         Self {
-            kind: DiagnosticKind::Declaration,
-            span,
-            message: message.into(),
             help: Some(help.into()),
-            hidden: false,
-            is_recoverable: false,
+            ..Self::bare(span, message)
         }
     }
 

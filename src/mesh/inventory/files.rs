@@ -1,14 +1,13 @@
 //! Reads an inventory file, and the `group_vars` and `host_vars` beside it.
 
-use std::io::Read as _;
-
 use camino::{Utf8Path, Utf8PathBuf};
 use walkdir::WalkDir;
 
 use super::{Inventory, InventoryError, Variables, structured};
+use crate::types::file::read_up_to;
 use crate::types::yaml_reader::Data;
 
-const MAX_BYTES: u32 = 64 * 1024 * 1024;
+const MAX_BYTES: usize = 64 * 1024 * 1024;
 const EXTENSIONS: [&str; 4] = ["", "yml", "yaml", "json"];
 const VAULT_HEADER: &str = "$ANSIBLE_VAULT;";
 pub(super) const USE_LISTING: &str =
@@ -30,14 +29,12 @@ pub(super) fn read(path: &Utf8Path) -> Result<String, String> {
 
 /// Invalid bytes become U+FFFD, which only comments may contain. Windows PowerShell writes UTF-16.
 fn read_text(path: &Utf8Path) -> Result<String, String> {
-    let (mut bytes, limit) = (Vec::new(), u64::from(MAX_BYTES) + 1);
-    let length = match path == "-" {
-        true => std::io::stdin().take(limit).read_to_end(&mut bytes),
-        false => {
-            std::fs::File::open(path).and_then(|file| file.take(limit).read_to_end(&mut bytes))
-        }
+    let bytes = match path == "-" {
+        true => read_up_to(std::io::stdin(), MAX_BYTES + 1),
+        false => std::fs::File::open(path).and_then(|file| read_up_to(file, MAX_BYTES + 1)),
     };
-    if length.map_err(|error| format!("cannot be read: {error}"))? > MAX_BYTES as usize {
+    let bytes = bytes.map_err(|error| format!("cannot be read: {error}"))?;
+    if bytes.len() > MAX_BYTES {
         return Err(format!("exceeds the limit of {MAX_BYTES} bytes"));
     }
     let utf16 = |unit: fn([u8; 2]) -> u16| {

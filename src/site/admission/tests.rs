@@ -226,7 +226,7 @@ fn connections_are_limited_to_8_per_site_and_excess_counts_until_closed() {
     drop(past);
     drop(slots);
     assert_eq!(admission.held(), ConnectionCounts::default());
-    let table = admission.table();
+    let table = admission.table.locked();
     assert!(table.sites.is_empty() && table.sources.is_empty());
     assert!(table.pending.is_empty());
 }

@@ -1,12 +1,13 @@
 //! The observations that other sites have gossiped.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 
 use crate::signals::Moment;
 use crate::signals::observation::Observation;
 use crate::signals::reading::TTL_MS;
 use crate::types::NodeName;
+use crate::types::sync::MutexExt as _;
 
 type Sites = BTreeMap<NodeName, (Vec<Observation>, Moment)>;
 
@@ -16,18 +17,19 @@ pub struct Gossiped(Mutex<Sites>);
 impl Gossiped {
     /// Replaces the observations of a site.
     pub fn set(&self, site: NodeName, observations: Vec<Observation>, at: Moment) {
-        self.sites().insert(site, (observations, at));
+        self.0.locked().insert(site, (observations, at));
     }
 
     pub(super) fn prune(&self, now: Moment, peers: &BTreeSet<NodeName>) {
-        self.sites()
+        self.0
+            .locked()
             .retain(|site, (_, at)| peers.contains(site) && at.steady.age_at(now.steady) < TTL_MS);
     }
 
     /// All observations, with their timestamps shifted by any step of the wall clock.
     pub(super) fn observations(&self, now: Moment) -> Vec<Observation> {
         let mut all = Vec::new();
-        for (observations, at) in self.sites().values() {
+        for (observations, at) in self.0.locked().values() {
             let step = now.set_since(*at);
             all.extend(observations.iter().cloned().map(|mut observation| {
                 let signals = &mut observation.signals;
@@ -51,9 +53,5 @@ impl Gossiped {
             }));
         }
         all
-    }
-
-    fn sites(&self) -> MutexGuard<'_, Sites> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -7,7 +7,6 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep, sleep_until, timeout_at};
 
@@ -19,12 +18,12 @@ use crate::signals::contract::Accepted;
 use crate::signals::exposition::Limits;
 use crate::signals::reading::{PeerSignals, read};
 use crate::site::SIGNALS_PATH;
-use crate::site::cache::SignalCache;
 use crate::site::clock::now;
 use crate::site::config::LoadedConfig;
-use crate::site::membership::{Member, Membership};
-use crate::site::metrics::Metrics;
+use crate::site::membership::Member;
+use crate::site::metrics::Counter;
 use crate::site::outcomes::Outcomes;
+use crate::site::shared::Shared;
 use crate::site::tls::credentials::Credentials;
 
 /// Delay before the first retry, doubled for each later one, with ±25% jitter. The retries outlast a peer's restart,
@@ -38,13 +37,8 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 const MEMBERSHIP_INTERVAL: Duration = Duration::from_secs(1);
 
 pub struct Poller {
-    pub loaded: watch::Receiver<Arc<LoadedConfig>>,
-    pub members: Arc<dyn Membership>,
+    pub shared: Arc<Shared>,
     pub credentials: Arc<Credentials>,
-    pub cache: Arc<SignalCache>,
-    /// Notified when rows arrive.
-    pub changed: Arc<Notify>,
-    pub metrics: Arc<Metrics>,
     pub last: Arc<Outcomes>,
 }
 
@@ -52,11 +46,11 @@ impl Poller {
     /// Runs until the task is aborted.
     pub async fn run(self) {
         let poller = Arc::new(self);
-        let settings = poller.loaded.borrow().site.settings.clone();
+        let settings = poller.shared.config().site.settings.clone();
         let parallel = usize::try_from(settings.poll_parallel).unwrap_or(1);
         let mut scheduler = PollScheduler::new(settings.poll_interval_ms.duration(), parallel);
         let mut polls = JoinSet::new();
-        let mut loaded = poller.loaded.clone();
+        let mut loaded = poller.shared.loaded.clone();
         let mut ticks = interval(MEMBERSHIP_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
@@ -84,7 +78,7 @@ impl Poller {
                 _ = ticks.tick() => {}
                 changed = loaded.changed() => if changed.is_err() { return },
             }
-            let alive = poller.members.alive();
+            let alive = poller.shared.members.alive();
             let names: BTreeSet<&str> = alive.iter().map(|member| member.name.as_str()).collect();
             poller.last.keep(|name| names.contains(name));
             scheduler.set_members(alive, Instant::now().into_std());
@@ -92,22 +86,23 @@ impl Poller {
     }
 
     async fn poll_peer(&self, member: &Member, state: PeerState) -> PollOutcome {
-        let loaded = Arc::clone(&self.loaded.borrow());
+        let (metrics, cache) = (&self.shared.metrics, &self.shared.cache);
+        let loaded = self.shared.config();
         let peer = member.name.as_str();
         match self.poll_with_retries(member, state, &loaded).await {
             Ok((pulled, at)) => {
-                self.metrics.poll(peer, "success");
+                metrics.count(Counter::Polls, [peer, "success"]);
                 if self.last.record_change(peer, "success") {
                     tracing::info!(peer, "peer poll recovered");
                 }
                 for (reason, times) in pulled.refused.iter() {
-                    self.metrics.refused(peer, reason.as_str(), times);
+                    metrics.add(Counter::RejectedRows, [peer, reason.as_str()], times);
                 }
                 for (flaw, times) in pulled.flaws.iter() {
-                    self.metrics.refused(peer, flaw.as_str(), times);
+                    metrics.add(Counter::RejectedRows, [peer, flaw.as_str()], times);
                 }
-                self.cache.set_peer_rows(&member.name, pulled.rows, at);
-                self.changed.notify_one();
+                cache.set_peer_rows(&member.name, pulled.rows, at);
+                self.shared.changed.notify_one();
                 PollOutcome::Succeeded
             }
             // A probe timeout is not a failure yet: the peer is polled again with the full timeout.
@@ -115,8 +110,8 @@ impl Poller {
                 PollOutcome::ProbeTimedOut
             }
             Err(error) => {
-                self.members.poll_failed(member);
-                self.metrics.poll(peer, error.outcome());
+                self.shared.members.poll_failed(member);
+                metrics.count(Counter::Polls, [peer, error.outcome()]);
                 if self.last.record_change(peer, error.outcome()) {
                     tracing::warn!(peer, host = %member.host, %error, "failed to poll peer");
                 } else {

@@ -15,6 +15,7 @@ use crate::site::SIGNALS_PATH;
 use crate::site::tls::credentials::Credentials;
 use crate::site::tls::identity::{Identity, IdentityError, authorities};
 use crate::site::tls::trust::TrustStore;
+use crate::types::runtime::block_on;
 use crate::types::{NodeName, PeerHost, PeerTrust};
 
 /// Timeout for the whole request, including DNS resolution.
@@ -92,13 +93,8 @@ pub fn read(request: &ReadRequest<'_>) -> Result<local::LocalSignals, ReadError>
         max_bytes: local::LIMITS.body,
         allow_special: true, // the operator chose the address
     };
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()
+    let result = block_on(async { timeout(TIMEOUT, dial.get(&credentials)).await })
         .map_err(ReadError::Runtime)?;
-    let result = runtime.block_on(async { timeout(TIMEOUT, dial.get(&credentials)).await });
-    // Must precede any return: dropping the runtime would wait for a pending DNS lookup.
-    runtime.shutdown_background();
     let response = result.unwrap_or(Err(PollError::Timeout))?;
     let signals = local::read(&response.body, response.date.as_deref(), local::LIMITS);
     Ok(signals.map_err(PollError::from)?)

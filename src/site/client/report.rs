@@ -9,12 +9,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use hyper::Method;
-use rustls::client::Resumption;
-use rustls::client::danger::{ServerCertVerified, ServerCertVerifier};
-use rustls::crypto::WebPkiSupportedAlgorithms;
-use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-use rustls::sign::SingleCertAndKey;
-use rustls::{CertificateError, ClientConfig, Error, OtherError};
+use rustls::pki_types::ServerName;
 use tokio::time::timeout_at;
 use tokio_rustls::TlsConnector;
 
@@ -24,9 +19,10 @@ use crate::evidence::reporter::ResponseKind;
 use crate::evidence::{Protocol, Report};
 use crate::site::INGEST_PATH;
 use crate::site::config::{ConfigError, ConfigSource, invalid_identity, read_limited};
-use crate::site::tls::credentials::signature_methods;
+use crate::site::tls::credentials::local_client;
 use crate::site::tls::identity::Identity;
-use crate::types::{Digest, PeerHost, SignalMode};
+use crate::types::runtime::block_on;
+use crate::types::{PeerHost, SignalMode};
 
 /// Maximum size of a response body. Error responses are a single line.
 const MAX_BODY_BYTES: usize = 4 * 1024;
@@ -125,20 +121,12 @@ impl Endpoint {
             PeerHost::Address(address) => SocketAddr::new(*address, port).to_string(),
             PeerHost::Name(name) => format!("{name}:{port}"),
         };
-        let failed = |why: String| SendError::Transport {
-            at: at.clone(),
-            why,
-        };
-        let runtime = tokio::runtime::Builder::new_current_thread()
-            .enable_all()
-            .build()
-            .map_err(|error| failed(error.to_string()))?;
-        let sent = runtime.block_on(async {
+        let sent = block_on(async {
             let exchanged = post_report(&host, port, &identity, &at, protocol, report);
             timeout_at(until.into(), exchanged).await
         });
         // Do not wait for a pending DNS lookup.
-        runtime.shutdown_background();
+        let sent = sent.map_err(|error| transport_error(&at, error))?;
         sent.unwrap_or_else(|_| Err(SendError::Late(at.clone())))
     }
 
@@ -182,19 +170,15 @@ async fn post_report(
     protocol: Protocol,
     report: &Report,
 ) -> Result<ReportResponse, SendError> {
-    let failed = |why: String| SendError::Transport {
-        at: at.to_owned(),
-        why,
-    };
     let send_error = |error: PollError| match error {
         PollError::Refused => SendError::NobodyListens(at.to_owned()),
         PollError::Identity(_) => SendError::NotOwn(at.to_owned()),
-        other => failed(other.to_string()),
+        other => transport_error(at, other),
     };
     // Allow special addresses: the site is usually on loopback.
     let stream = connect(host, port, true).await.map_err(send_error)?;
-    let config = config(identity).map_err(|error| failed(error.to_string()))?;
-    let name = ServerName::try_from("site.grid.internal").map_err(|e| failed(e.to_string()))?;
+    let config = local_client(identity).map_err(|error| transport_error(at, error))?;
+    let name = ServerName::try_from("site.grid.internal").map_err(|e| transport_error(at, e))?;
     let stream = TlsConnector::from(Arc::new(config))
         .connect(name, stream)
         .await
@@ -205,7 +189,7 @@ async fn post_report(
     }
     let request = request
         .body(http_body_util::Empty::new())
-        .map_err(|error| failed(error.to_string()))?;
+        .map_err(|error| transport_error(at, error))?;
     let (head, body) = exchange(stream, request, MAX_BODY_BYTES)
         .await
         .map_err(|error| send_error(error.into()))?;
@@ -235,49 +219,7 @@ fn first_line(body: &[u8]) -> String {
         .collect()
 }
 
-/// A TLS configuration that presents the site's certificate and requires the same one from the server.
-fn config(identity: &Identity) -> Result<ClientConfig, Error> {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let verifier = OwnCertVerifier {
-        leaf: identity.leaf.digest,
-        algorithms: provider.signature_verification_algorithms,
-    };
-    let resolver = SingleCertAndKey::from(Arc::clone(&identity.certified));
-    let mut config = ClientConfig::builder_with_provider(provider)
-        .with_protocol_versions(&[&rustls::version::TLS13, &rustls::version::TLS12])?
-        .dangerous()
-        .with_custom_certificate_verifier(Arc::new(verifier))
-        .with_client_cert_resolver(Arc::new(resolver));
-    config.resumption = Resumption::disabled();
-    config.alpn_protocols = vec![b"http/1.1".to_vec()];
-    Ok(config)
-}
-
-/// Accepts exactly one certificate. Ignores expiry so that a late renewal does not cut gateways off from their site.
-#[derive(Debug)]
-struct OwnCertVerifier {
-    leaf: Digest,
-    algorithms: WebPkiSupportedAlgorithms,
-}
-
-#[derive(Debug, thiserror::Error)]
-#[error("server did not present the site's own certificate")]
-struct CertMismatch;
-
-impl ServerCertVerifier for OwnCertVerifier {
-    fn verify_server_cert(
-        &self,
-        leaf: &CertificateDer<'_>,
-        _: &[CertificateDer<'_>],
-        _: &ServerName<'_>,
-        _: &[u8],
-        _: UnixTime,
-    ) -> Result<ServerCertVerified, Error> {
-        if Digest::of(leaf) == self.leaf {
-            Ok(ServerCertVerified::assertion())
-        } else {
-            Err(CertificateError::Other(OtherError(Arc::new(CertMismatch))).into())
-        }
-    }
-    signature_methods!();
+fn transport_error(at: &str, why: impl ToString) -> SendError {
+    let (at, why) = (at.to_owned(), why.to_string());
+    SendError::Transport { at, why }
 }

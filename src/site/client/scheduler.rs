@@ -12,7 +12,7 @@ use crate::site::membership::Member;
 use crate::types::NodeName;
 
 /// A peer's state, in order of priority.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum PeerState {
     /// The last poll succeeded.
     Healthy,
@@ -53,10 +53,7 @@ pub struct PollScheduler {
     /// Maximum concurrent polls of peers that are not healthy.
     max_unhealthy: usize,
     peers: BTreeMap<NodeName, Peer>,
-    healthy: Queue,
-    suspect: Queue,
-    unknown: Queue,
-    failing: Queue,
+    queues: BTreeMap<PeerState, Queue>,
     polls: usize,
     unhealthy_polls: usize,
 }
@@ -72,10 +69,7 @@ impl PollScheduler {
             max,
             max_unhealthy: max.saturating_sub(reserved),
             peers: BTreeMap::new(),
-            healthy: Queue::new(),
-            suspect: Queue::new(),
-            unknown: Queue::new(),
-            failing: Queue::new(),
+            queues: BTreeMap::new(),
             polls: 0,
             unhealthy_polls: 0,
         }
@@ -179,32 +173,23 @@ impl PollScheduler {
     /// The queues that may use a free slot, in order of priority.
     fn eligible(&self) -> impl Iterator<Item = &Queue> {
         let is_open = self.unhealthy_polls < self.max_unhealthy;
-        let unhealthy = [&self.suspect, &self.unknown, &self.failing];
-        [&self.healthy]
-            .into_iter()
-            .chain(unhealthy.into_iter().filter(move |_| is_open))
-    }
-
-    fn queue_mut(&mut self, state: PeerState) -> &mut Queue {
-        match state {
-            PeerState::Healthy => &mut self.healthy,
-            PeerState::Suspect => &mut self.suspect,
-            PeerState::Unknown => &mut self.unknown,
-            PeerState::Failing => &mut self.failing,
-        }
+        let queues = self.queues.iter();
+        queues.filter_map(move |(state, queue)| {
+            (is_open || *state == PeerState::Healthy).then_some(queue)
+        })
     }
 
     fn queue(&mut self, name: &NodeName) {
         if let Some(peer) = self.peers.get(name) {
-            let (state, due) = (peer.state, peer.due);
-            self.queue_mut(state).insert((due, name.clone()));
+            let (due, queue) = (peer.due, self.queues.entry(peer.state).or_default());
+            queue.insert((due, name.clone()));
         }
     }
 
     fn dequeue(&mut self, name: &NodeName) {
         if let Some(peer) = self.peers.get(name) {
-            let (state, due) = (peer.state, peer.due);
-            self.queue_mut(state).remove(&(due, name.clone()));
+            let (due, queue) = (peer.due, self.queues.entry(peer.state).or_default());
+            queue.remove(&(due, name.clone()));
         }
     }
 }

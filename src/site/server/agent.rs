@@ -14,7 +14,7 @@ use tokio::time::timeout;
 use super::accept::accept_loop;
 use crate::signals::ranking::Placement;
 use crate::signals::weights::neutral_weight;
-use crate::site::metrics::Metrics;
+use crate::site::metrics::{Counter, Metrics};
 use crate::site::routing::Weights;
 
 const MAX_CONNECTIONS: usize = 256;
@@ -35,11 +35,14 @@ async fn answer(mut stream: TcpStream, weights: watch::Receiver<Weights>, metric
         WARNING.call_once(|| {
             tracing::warn!("invalid agent check: expected SITE/PROVIDER and a newline")
         });
-        metrics.agent_check("invalid");
+        metrics.count(Counter::AgentChecks, ["invalid"]);
         return;
     };
     let weight = weights.borrow().get(&placement).copied();
-    metrics.agent_check(weight.map_or("unknown", |_| "success"));
+    metrics.count(
+        Counter::AgentChecks,
+        [weight.map_or("unknown", |_| "success")],
+    );
     let weight = weight.unwrap_or_else(|| neutral_weight(weights.borrow().values().copied()));
     let reply = format!("{weight}%\n");
     let _ = timeout(TIMEOUT, stream.write_all(reply.as_bytes())).await;

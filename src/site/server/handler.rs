@@ -4,7 +4,7 @@
 //! so revoking trust also affects open connections.
 
 use std::io;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use http_body_util::{BodyExt as _, Full};
@@ -12,21 +12,21 @@ use hyper::body::{Body as _, Bytes, Incoming};
 use hyper::header::{AGE, ALLOW, CONNECTION, CONTENT_TYPE, DATE, HOST, HeaderName, HeaderValue};
 use hyper::{Method, Request, Response, StatusCode, Version};
 use rustls::pki_types::{CertificateDer, UnixTime};
-use tokio::sync::watch;
 
 use super::report_writer::ReportQueue;
 use crate::evidence::headers::{self, Header};
 use crate::evidence::{Answer, Event, Protocol, Report, ReportError, Submission, Verdict};
 use crate::signals::query::Query;
 use crate::signals::response;
-use crate::site::cache::{Page, PageOptions, SignalCache};
+use crate::site::cache::{Page, PageOptions};
 use crate::site::clock::now;
-use crate::site::config::LoadedConfig;
-use crate::site::metrics::Metrics;
+use crate::site::metrics::Counter;
 use crate::site::outcomes::Outcomes;
+use crate::site::shared::Shared;
 use crate::site::tls::credentials::Credentials;
 use crate::site::tls::trust::{Caller, CertRejection, TrustStore};
 use crate::site::{INGEST_PATH, SIGNALS_PATH};
+use crate::types::sync::MutexExt as _;
 
 pub type Reply = Response<Full<Bytes>>;
 
@@ -35,7 +35,7 @@ pub type Reply = Response<Full<Bytes>>;
 pub struct Session {
     credentials: Arc<Credentials>,
     leaf: CertificateDer<'static>,
-    caller: Caller,
+    pub caller: Caller,
     /// The trust store against which the certificate was last verified.
     verified_with: Mutex<Arc<TrustStore>>,
 }
@@ -56,18 +56,10 @@ impl Session {
         })
     }
 
-    #[must_use]
-    pub fn caller(&self) -> &Caller {
-        &self.caller
-    }
-
     /// Whether the certificate still identifies the same caller.
     fn is_trusted(&self) -> bool {
         let trust_store = self.credentials.trust_store();
-        let mut verified_with = self
-            .verified_with
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut verified_with = self.verified_with.locked();
         if Arc::ptr_eq(&trust_store, &verified_with) {
             return true;
         }
@@ -82,16 +74,14 @@ impl Session {
 
 /// State shared by the request handlers.
 pub struct Handler {
-    pub loaded: watch::Receiver<Arc<LoadedConfig>>,
+    pub shared: Arc<Shared>,
     /// Maximum size of a response to a peer.
     pub to_peer: usize,
     /// Whether the last unfiltered responses were truncated.
     pub last: Outcomes,
-    pub cache: Arc<SignalCache>,
     pub ingest: ReportQueue,
     /// Timeout for reading and persisting a report.
     pub budget: Duration,
-    pub metrics: Arc<Metrics>,
 }
 
 impl Handler {
@@ -104,7 +94,7 @@ impl Handler {
         if !session.is_trusted() {
             return Err(CertRejection::Unpinned);
         }
-        let caller = session.caller();
+        let caller = &session.caller;
         let reply = match (request.method(), request.uri().path()) {
             _ if !has_valid_host(&request) => text(
                 StatusCode::BAD_REQUEST,
@@ -116,14 +106,16 @@ impl Handler {
             }
             (&Method::POST, INGEST_PATH) => {
                 let reply = self.ingest(caller, request).await;
-                self.metrics.report(reply.status().as_u16());
+                self.shared
+                    .metrics
+                    .count(Counter::Reports, [&reply.status().as_u16().to_string()]);
                 reply
             }
             (_, SIGNALS_PATH) => not_allowed("GET, HEAD"),
             (_, INGEST_PATH) => not_allowed("POST"),
             _ => text(StatusCode::NOT_FOUND, "not found\n"),
         };
-        self.metrics.request(reply.status().as_u16());
+        self.shared.metrics.request(reply.status().as_u16());
         Ok(reply)
     }
 
@@ -132,17 +124,18 @@ impl Handler {
             Ok(query) => query,
             Err(error) => return text(StatusCode::BAD_REQUEST, &format!("{error}\n")),
         };
-        let loaded = Arc::clone(&self.loaded.borrow());
+        let loaded = self.shared.config();
         let options = PageOptions {
             accepted: &loaded.accepted,
             to_peer: self.to_peer,
         };
         let restrictions = &loaded.providers.file.restrictions;
-        let page = self
-            .cache
-            .permitted_page(caller, restrictions, query.as_ref(), options, now());
+        let page =
+            self.shared
+                .cache
+                .permitted_page(caller, restrictions, query.as_ref(), options, now());
         if page.left_out > 0 {
-            self.metrics.left_out(page.left_out);
+            self.shared.metrics.add(Counter::LeftOut, [], page.left_out);
         }
         if query.is_none() {
             self.log_truncation(caller, &page);
@@ -182,7 +175,7 @@ impl Handler {
     async fn ingest(&self, caller: &Caller, request: Request<Incoming>) -> Reply {
         let until = Instant::now() + self.budget;
         if *caller != Caller::Local {
-            self.metrics.feedback(Event::Unauthorized);
+            self.shared.metrics.feedback(Event::Unauthorized);
             return text(
                 StatusCode::FORBIDDEN,
                 "only the site's own gateways may send reports\n",
@@ -191,15 +184,16 @@ impl Handler {
         let (head, mut body) = request.into_parts();
         let read = tokio::time::timeout_at(until.into(), is_empty(&mut body)).await;
         match read {
-            Err(_) => return unavailable("timed out reading the request\n", true),
-            Ok(Err(error)) => return error.reply(),
-            Ok(Ok(false)) => {
-                let mut reply = text(
-                    StatusCode::PAYLOAD_TOO_LARGE,
-                    &format!("{}\n", ReportError::Body),
+            Err(_) => {
+                return closing(
+                    StatusCode::SERVICE_UNAVAILABLE,
+                    "timed out reading the request\n",
                 );
-                close(&mut reply);
-                return reply;
+            }
+            Ok(Err(error)) => return body_error(&error),
+            Ok(Ok(false)) => {
+                let why = format!("{}\n", ReportError::Body);
+                return closing(StatusCode::PAYLOAD_TOO_LARGE, &why);
             }
             Ok(Ok(true)) => {}
         }
@@ -234,55 +228,31 @@ impl Handler {
     }
 }
 
-/// Why a body cannot be read.
+/// The response to an unreadable body, by the `io::ErrorKind` from hyper's chunk decoder.
 ///
 /// Sending both `Content-Length` and `Transfer-Encoding` is not an error here. To prevent request smuggling, hyper
 /// drops the former and closes the connection after responding (RFC 9112, section 6.1).
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum BodyError {
-    /// Invalid chunked encoding. A retry would fail too.
-    Malformed,
-    /// Chunk sizes, extensions or trailers exceed hyper's limits.
-    TooLarge,
-    /// The connection was closed or failed.
-    Incomplete,
-}
-
-impl BodyError {
-    /// Classifies an error by the `io::ErrorKind` from hyper's chunk decoder.
-    fn of(error: &hyper::Error) -> Self {
-        let cause = std::error::Error::source(error).and_then(|cause| cause.downcast_ref());
-        match cause.map(io::Error::kind) {
-            Some(io::ErrorKind::InvalidInput) => Self::Malformed,
-            Some(io::ErrorKind::InvalidData) => Self::TooLarge,
-            _ => Self::Incomplete,
-        }
-    }
-
-    fn reply(self) -> Reply {
-        let mut reply = match self {
-            Self::TooLarge => text(
-                StatusCode::PAYLOAD_TOO_LARGE,
-                "chunk sizes, extensions or trailers are too large\n",
-            ),
-            Self::Incomplete => return unavailable("incomplete request body\n", true),
-            Self::Malformed => text(
-                StatusCode::BAD_REQUEST,
-                "invalid chunked encoding in the request body\n",
-            ),
-        };
-        close(&mut reply);
-        reply
+fn body_error(error: &hyper::Error) -> Reply {
+    let cause = std::error::Error::source(error).and_then(|cause| cause.downcast_ref());
+    match cause.map(io::Error::kind) {
+        Some(io::ErrorKind::InvalidInput) => closing(
+            StatusCode::BAD_REQUEST,
+            "invalid chunked encoding in the request body\n",
+        ),
+        Some(io::ErrorKind::InvalidData) => closing(
+            StatusCode::PAYLOAD_TOO_LARGE,
+            "chunk sizes, extensions or trailers are too large\n",
+        ),
+        _ => closing(StatusCode::SERVICE_UNAVAILABLE, "incomplete request body\n"),
     }
 }
 
-async fn is_empty(body: &mut Incoming) -> Result<bool, BodyError> {
+async fn is_empty(body: &mut Incoming) -> Result<bool, hyper::Error> {
     if body.size_hint().lower() > 0 {
         return Ok(false);
     }
     while let Some(frame) = body.frame().await {
-        let frame = frame.map_err(|error| BodyError::of(&error))?;
-        if frame.data_ref().is_some_and(|data| !data.is_empty()) {
+        if frame?.data_ref().is_some_and(|data| !data.is_empty()) {
             return Ok(false);
         }
     }
@@ -315,9 +285,9 @@ fn ingest_reply(answer: Answer, protocol: Protocol, report: &Report) -> Reply {
             "reporter limit reached, and no stored reporter is both stale and clean\n",
         ),
         Answer::Unknown => {
-            return unavailable(
+            return text(
+                StatusCode::SERVICE_UNAVAILABLE,
                 "report may not have been persisted: retry the same report\n",
-                false,
             );
         }
     };
@@ -335,18 +305,13 @@ fn ingest_reply(answer: Answer, protocol: Protocol, report: &Report) -> Reply {
     reply
 }
 
-fn unavailable(why: &'static str, closes: bool) -> Reply {
-    let mut reply = text(StatusCode::SERVICE_UNAVAILABLE, why);
-    if closes {
-        close(&mut reply);
-    }
-    reply
-}
-
-fn close(reply: &mut Reply) {
+/// A text response that closes the connection.
+pub fn closing(status: StatusCode, body: &str) -> Reply {
+    let mut reply = text(status, body);
     reply
         .headers_mut()
         .insert(CONNECTION, HeaderValue::from_static("close"));
+    reply
 }
 
 fn not_allowed(method: &'static str) -> Reply {

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use hyper::body::Incoming;
 use hyper::service::service_fn;
-use hyper::{Request, Response, StatusCode};
+use hyper::{Request, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustls::pki_types::CertificateDer;
@@ -21,11 +21,11 @@ use tokio::time::{Instant, timeout, timeout_at};
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 
-use super::handler::{Handler, Reply, Session, text};
+use super::handler::{Handler, Session, closing};
 use super::write_timeout::WriteTimeout;
 use crate::signals::site::Settings;
 use crate::site::admission::{Admission, LimitExceeded, STALL_AGE, Slot};
-use crate::site::metrics::Metrics;
+use crate::site::metrics::{Counter, Metrics};
 use crate::site::tls::credentials::Credentials;
 
 /// Length of the kernel's accept queue.
@@ -176,7 +176,7 @@ impl Listener {
                 let forced = self.admission.force_acquire(from, now());
                 return forced.or_else(|_| self.admission.acquire(from, true, now()));
             }
-            let _ = timeout(STALL_CHECK_INTERVAL, self.admission.freed().notified()).await;
+            let _ = timeout(STALL_CHECK_INTERVAL, self.admission.freed.notified()).await;
         }
     }
 }
@@ -221,7 +221,7 @@ impl Connection {
         let handshake = tokio::select! {
             handshake = timeout_at(until, acceptor.accept(stream)) => handshake,
             Ok(()) = &mut evicted => {
-                metrics.handshake_failed("evicted");
+                metrics.count(Counter::Handshakes, ["evicted"]);
                 return;
             }
             // Pending handshakes must not delay a restart.
@@ -231,11 +231,11 @@ impl Connection {
             Ok(Ok(stream)) => stream,
             Ok(Err(error)) => {
                 tracing::debug!(%error, "TLS handshake failed");
-                metrics.handshake_failed("failed");
+                metrics.count(Counter::Handshakes, ["failed"]);
                 return;
             }
             Err(_) => {
-                metrics.handshake_failed("timeout");
+                metrics.count(Counter::Handshakes, ["timeout"]);
                 return;
             }
         };
@@ -245,7 +245,7 @@ impl Connection {
         let Ok(session) = Session::begin(&self.listener.credentials, leaf) else {
             return;
         };
-        match self.slot.identify(session.caller()) {
+        match self.slot.identify(&session.caller) {
             Ok(()) => self.serve(stream, session, started).await,
             Err(refused) => {
                 metrics.connection(refused);
@@ -301,13 +301,8 @@ fn http(head: Duration) -> hyper::server::conn::http1::Builder {
 async fn over_share(stream: TlsStream<TcpStream>, metrics: &Metrics) {
     let service = service_fn(|_: Request<Incoming>| async {
         metrics.request(503);
-        let mut reply: Response<_> = text(
-            StatusCode::SERVICE_UNAVAILABLE,
-            "too many connections from this site\n",
-        );
-        let close = hyper::header::HeaderValue::from_static("close");
-        reply.headers_mut().insert(hyper::header::CONNECTION, close);
-        Ok::<Reply, std::convert::Infallible>(reply)
+        let why = "too many connections from this site\n";
+        Ok::<_, std::convert::Infallible>(closing(StatusCode::SERVICE_UNAVAILABLE, why))
     });
     let mut builder = hyper::server::conn::http1::Builder::new();
     builder.keep_alive(false).max_buf_size(MAX_HEADER_BYTES);

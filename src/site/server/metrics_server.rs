@@ -13,9 +13,8 @@ use tokio::time::timeout;
 use super::accept::accept_loop;
 use super::handler::text;
 use crate::site::admission::Admission;
-use crate::site::membership::Membership;
-use crate::site::metrics::{Gauges, Metrics};
-use crate::site::readiness::Readiness;
+use crate::site::shared::Shared;
+use crate::types::sync::MutexExt as _;
 
 const MAX_CONNECTIONS: usize = 64;
 
@@ -23,10 +22,8 @@ const MAX_CONNECTIONS: usize = 64;
 const CONNECTION_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub struct MetricsServer {
-    pub metrics: Arc<Metrics>,
-    pub(in crate::site) readiness: Readiness,
+    pub shared: Arc<Shared>,
     pub admission: Admission,
-    pub members: Arc<dyn Membership>,
 }
 
 impl MetricsServer {
@@ -39,7 +36,7 @@ impl MetricsServer {
                 let service = service_fn(|request: Request<hyper::body::Incoming>| {
                     let reply = match request.uri().path() {
                         "/metrics" => text(StatusCode::OK, &metrics_server.text()),
-                        "/ready" => match metrics_server.readiness.problem() {
+                        "/ready" => match &*metrics_server.shared.unready.locked() {
                             None => text(StatusCode::OK, "ready\n"),
                             Some(why) => text(StatusCode::SERVICE_UNAVAILABLE, &format!("{why}\n")),
                         },
@@ -63,9 +60,7 @@ impl MetricsServer {
     }
 
     fn text(&self) -> String {
-        self.metrics.text(Gauges {
-            held: self.admission.held(),
-            peers: self.members.alive().len(),
-        })
+        let peers = self.shared.members.alive().len();
+        self.shared.metrics.text(self.admission.held(), peers)
     }
 }

@@ -9,7 +9,7 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use crate::site::client::connect::SWIM;
-use crate::site::metrics::Metrics;
+use crate::site::metrics::{Counter, Metrics};
 
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -62,7 +62,7 @@ impl AddressBook {
                     name.addresses = addresses;
                 }
                 Err(error) => {
-                    metrics.swim_failed("resolve");
+                    metrics.count(Counter::SwimFailures, ["resolve"]);
                     if !had_failed {
                         tracing::warn!(host, %error, "failed to resolve a SWIM address");
                     }

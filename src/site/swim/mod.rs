@@ -12,16 +12,15 @@ mod socket;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::{Notify, watch};
+use tokio::sync::watch;
 use tokio::time::timeout;
 
 use self::health::SwimHealth;
 use self::session::Session;
 use self::socket::Socket;
-use super::cache::SignalCache;
 use super::config::LoadedConfig;
-use super::membership::PeerDirectory;
-use super::metrics::Metrics;
+use super::metrics::Counter;
+use super::shared::Shared;
 
 const BIND_RETRY_INTERVAL: Duration = Duration::from_secs(2);
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -54,12 +53,8 @@ impl SwimHandle {
 }
 
 pub struct SwimTask {
+    pub shared: Arc<Shared>,
     pub loaded: watch::Receiver<Arc<LoadedConfig>>,
-    pub cache: Arc<SignalCache>,
-    pub members: Arc<PeerDirectory>,
-    /// Notified when gossiped load changes.
-    pub changed: Arc<Notify>,
-    pub metrics: Arc<Metrics>,
     pub handle: Arc<SwimHandle>,
 }
 
@@ -81,8 +76,8 @@ impl SwimTask {
             if ended {
                 return;
             }
-            self.members.set_advertised(std::iter::empty());
-            self.metrics.set_swim_members(0);
+            self.shared.members.set_advertised(std::iter::empty());
+            self.shared.metrics.set_swim_members(0);
             self.handle.health.send_replace(SwimHealth::default());
         }
     }
@@ -96,7 +91,7 @@ impl SwimTask {
         let error = bound.as_ref().and_then(|bound| bound.as_ref().err());
         let previous = self.handle.bind_error.send_replace(error.cloned());
         if let Some(error) = error {
-            self.metrics.swim_failed("bind");
+            self.shared.metrics.count(Counter::SwimFailures, ["bind"]);
             if previous.as_ref() != Some(error) {
                 tracing::warn!(%error, "SWIM is not running");
             }

@@ -17,6 +17,7 @@ use crate::signals::observation::observe;
 use crate::signals::{Moment, Row};
 use crate::site::clock::now;
 use crate::site::config::LoadedConfig;
+use crate::site::metrics::Counter;
 use crate::types::{NodeName, Seed, SignalMode, is_special};
 
 /// Names are resolved again every six probe intervals.
@@ -106,11 +107,11 @@ impl<'a> Session<'a> {
                 }
                 received = self.socket.receive(&mut buffer) => match received {
                     Ok((length, from)) => {
-                        self.task.metrics.swim_bytes("received", length);
+                        self.task.shared.metrics.add(Counter::SwimBytes, ["received"], length as u64);
                         self.node.receive(from, buffer.get(..length).unwrap_or_default(), now().steady);
                         source = Some(from);
                     }
-                    Err(_) => self.task.metrics.swim_failed("receive"),
+                    Err(_) => self.task.shared.metrics.count(Counter::SwimFailures, ["receive"]),
                 },
             }
             self.flush(source);
@@ -182,7 +183,7 @@ impl<'a> Session<'a> {
     }
 
     fn round(&mut self) {
-        if self.addresses.collect(&self.task.metrics) {
+        if self.addresses.collect(&self.task.shared.metrics) {
             self.update_addresses();
         }
         let now = now();
@@ -199,15 +200,15 @@ impl<'a> Session<'a> {
         if shares_load {
             for site in changed {
                 let observations = self.node.observations(&site, now);
-                self.task.cache.gossiped.set(site, observations, now);
+                self.task.shared.cache.gossiped.set(site, observations, now);
             }
-            self.task.changed.notify_one();
+            self.task.shared.changed.notify_one();
         }
     }
 
     /// Scores and publishes the site's providers if there was a scrape since the last round.
     fn publish(&mut self, now: Moment) {
-        let rows = self.task.cache.own_rows(now);
+        let rows = self.task.shared.cache.own_rows(now);
         if rows
             .iter()
             .map(Arc::as_ptr)
@@ -232,9 +233,10 @@ impl<'a> Session<'a> {
         for peer in self.members.difference(&members) {
             tracing::info!(%peer, "SWIM member left or failed");
         }
-        self.task.metrics.set_swim_members(members.len());
+        self.task.shared.metrics.set_swim_members(members.len());
         self.members = members;
         self.task
+            .shared
             .members
             .set_advertised(self.node.members().filter_map(|(name, address)| {
                 let address = address.filter(|address| self.is_allowed(*address))?;
@@ -252,19 +254,19 @@ impl<'a> Session<'a> {
 
     /// Sends the node's datagrams and counts its drops. `source` is the sender of the datagram just handled.
     fn flush(&mut self, source: Option<SocketAddr>) {
-        let metrics = &self.task.metrics;
+        let metrics = &self.task.shared.metrics;
         for (to, datagram) in self.node.take_datagrams() {
             if !self.is_allowed(to) {
-                metrics.swim_dropped("special_address", 1);
+                metrics.add(Counter::SwimDropped, ["special_address"], 1);
                 if self.should_warn("special_address") {
                     tracing::warn!(%to, "SWIM does not send to this address unless `special_addresses` is set");
                 }
                 continue;
             }
             match self.socket.send(&datagram, to) {
-                Ok(length) => metrics.swim_bytes("sent", length),
+                Ok(length) => metrics.add(Counter::SwimBytes, ["sent"], length as u64),
                 Err(error) => {
-                    metrics.swim_failed("send");
+                    metrics.count(Counter::SwimFailures, ["send"]);
                     if self.should_warn("send") {
                         tracing::warn!(%to, %error, "failed to send a SWIM datagram");
                     }
@@ -272,7 +274,7 @@ impl<'a> Session<'a> {
             }
         }
         for (reason, times) in self.node.take_dropped().iter() {
-            metrics.swim_dropped(reason.as_str(), times);
+            metrics.add(Counter::SwimDropped, [reason.as_str()], times);
             let follows_restart =
                 matches!(reason, DropReason::StaleEpoch | DropReason::RateLimited);
             if !follows_restart && self.should_warn(reason.as_str()) {

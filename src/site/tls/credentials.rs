@@ -3,23 +3,22 @@
 //! Untrusted certificates fail the handshake. Session resumption is disabled because it would skip verification. Each
 //! connection uses the current identity and trust store.
 
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, Mutex};
 
+use rustls::client::Resumption;
 use rustls::client::danger::{ServerCertVerified, ServerCertVerifier};
-use rustls::client::{ResolvesClientCert, Resumption};
-use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms};
+use rustls::crypto::WebPkiSupportedAlgorithms;
+use rustls::crypto::ring::default_provider;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::server::{ClientHello, NoServerSessionStorage, ResolvesServerCert};
-use rustls::sign::CertifiedKey;
-use rustls::{
-    CertificateError, ClientConfig, DistinguishedName, Error, OtherError, ServerConfig,
-    SignatureScheme,
-};
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use rustls::{CertificateError, ClientConfig, DistinguishedName, Error, OtherError, ServerConfig};
 
 use super::identity::Identity;
 use super::trust::{CertRejection, TrustStore};
-use crate::types::NodeName;
+use crate::types::sync::MutexExt as _;
+use crate::types::{Digest, NodeName};
 
 /// Implements a verifier's handshake signature methods using its `algorithms` field.
 macro_rules! signature_methods {
@@ -45,56 +44,46 @@ macro_rules! signature_methods {
         }
     };
 }
-pub(crate) use signature_methods;
 
 /// The site's identity and trust store, which are replaced on reload.
 #[derive(Debug)]
 pub struct Credentials {
-    identity: RwLock<Arc<Identity>>,
-    trust_store: RwLock<Arc<TrustStore>>,
-    provider: Arc<CryptoProvider>,
+    identity: Mutex<Arc<Identity>>,
+    trust_store: Mutex<Arc<TrustStore>>,
 }
 
 impl Credentials {
     #[must_use]
     pub fn new(identity: Arc<Identity>, trust_store: TrustStore) -> Self {
         Self {
-            identity: RwLock::new(identity),
-            trust_store: RwLock::new(Arc::new(trust_store)),
-            provider: Arc::new(rustls::crypto::ring::default_provider()),
+            identity: Mutex::new(identity),
+            trust_store: Mutex::new(Arc::new(trust_store)),
         }
     }
 
     #[must_use]
     pub fn identity(&self) -> Arc<Identity> {
-        let identity = self.identity.read().unwrap_or_else(PoisonError::into_inner);
-        Arc::clone(&identity)
+        Arc::clone(&self.identity.locked())
     }
 
     #[must_use]
     pub fn trust_store(&self) -> Arc<TrustStore> {
-        let trust_store = self
-            .trust_store
-            .read()
-            .unwrap_or_else(PoisonError::into_inner);
-        Arc::clone(&trust_store)
+        Arc::clone(&self.trust_store.locked())
     }
 
     pub fn replace(&self, identity: Arc<Identity>, trust_store: TrustStore) {
-        *self
-            .identity
-            .write()
-            .unwrap_or_else(PoisonError::into_inner) = identity;
-        *self
-            .trust_store
-            .write()
-            .unwrap_or_else(PoisonError::into_inner) = Arc::new(trust_store);
+        *self.identity.locked() = identity;
+        *self.trust_store.locked() = Arc::new(trust_store);
     }
 
     /// The TLS configuration for the listener.
     pub fn server(self: &Arc<Self>) -> Result<ServerConfig, Error> {
-        let verifier = CertVerifier::new(self, None);
-        let mut config = ServerConfig::builder_with_provider(Arc::clone(&self.provider))
+        let provider = Arc::new(default_provider());
+        let verifier = CertVerifier {
+            accepts: Accepts::Callers(Arc::clone(self)),
+            algorithms: provider.signature_verification_algorithms,
+        };
+        let mut config = ServerConfig::builder_with_provider(provider)
             .with_protocol_versions(&[&rustls::version::TLS13, &rustls::version::TLS12])?
             .with_client_cert_verifier(Arc::new(verifier))
             .with_cert_resolver(Arc::new(CertResolver(Arc::clone(self))));
@@ -106,16 +95,33 @@ impl Credentials {
 
     /// A client configuration that accepts only the site `expected`.
     pub fn client(self: &Arc<Self>, expected: &NodeName) -> Result<ClientConfig, Error> {
-        let verifier = CertVerifier::new(self, Some(expected.clone()));
-        let mut config = ClientConfig::builder_with_provider(Arc::clone(&self.provider))
-            .with_protocol_versions(&[&rustls::version::TLS13, &rustls::version::TLS12])?
-            .dangerous()
-            .with_custom_certificate_verifier(Arc::new(verifier))
-            .with_client_cert_resolver(Arc::new(CertResolver(Arc::clone(self))));
-        config.resumption = Resumption::disabled();
-        config.alpn_protocols = vec![b"http/1.1".to_vec()];
-        Ok(config)
+        client(
+            &self.identity(),
+            Accepts::Site(Arc::clone(self), expected.clone()),
+        )
     }
+}
+
+/// A client configuration for a site's own listener, which must present the same certificate.
+pub fn local_client(identity: &Identity) -> Result<ClientConfig, Error> {
+    client(identity, Accepts::Leaf(identity.leaf.digest))
+}
+
+fn client(identity: &Identity, accepts: Accepts) -> Result<ClientConfig, Error> {
+    let provider = Arc::new(default_provider());
+    let verifier = CertVerifier {
+        accepts,
+        algorithms: provider.signature_verification_algorithms,
+    };
+    let resolver = SingleCertAndKey::from(Arc::clone(&identity.certified));
+    let mut config = ClientConfig::builder_with_provider(provider)
+        .with_protocol_versions(&[&rustls::version::TLS13, &rustls::version::TLS12])?
+        .dangerous()
+        .with_custom_certificate_verifier(Arc::new(verifier))
+        .with_client_cert_resolver(Arc::new(resolver));
+    config.resumption = Resumption::disabled();
+    config.alpn_protocols = vec![b"http/1.1".to_vec()];
+    Ok(config)
 }
 
 /// Presents the site's current certificate.
@@ -128,36 +134,32 @@ impl ResolvesServerCert for CertResolver {
     }
 }
 
-impl ResolvesClientCert for CertResolver {
-    fn resolve(&self, _: &[&[u8]], _: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
-        Some(Arc::clone(&self.0.identity().certified))
-    }
-    fn has_certs(&self) -> bool {
-        true
-    }
-}
-
-/// Verifies certificates against the current [`TrustStore`].
 #[derive(Debug)]
 struct CertVerifier {
-    credentials: Arc<Credentials>,
-    expected: Option<NodeName>,
+    accepts: Accepts,
     algorithms: WebPkiSupportedAlgorithms,
 }
 
-impl CertVerifier {
-    fn new(credentials: &Arc<Credentials>, expected: Option<NodeName>) -> Self {
-        Self {
-            credentials: Arc::clone(credentials),
-            expected,
-            algorithms: credentials.provider.signature_verification_algorithms,
-        }
-    }
+/// The certificates that the other side may present. The first two follow the current [`TrustStore`].
+#[derive(Debug)]
+enum Accepts {
+    Callers(Arc<Credentials>),
+    Site(Arc<Credentials>, NodeName),
+    /// Ignores expiry, so that a late renewal does not cut gateways off from their site.
+    Leaf(Digest),
 }
 
-/// Wraps a rejection for rustls. The reason is available for the log; the other side gets only a TLS alert.
-fn reject(rejection: CertRejection) -> Error {
-    CertificateError::Other(OtherError(Arc::new(rejection))).into()
+impl CertVerifier {
+    /// The reason for a rejection is available for the log; the other side gets only a TLS alert.
+    fn verify(&self, leaf: &[u8], now: UnixTime) -> Result<(), Error> {
+        let verdict = match &self.accepts {
+            Accepts::Callers(own) => own.trust_store().caller(leaf, now).map(drop),
+            Accepts::Site(own, site) => own.trust_store().verify_server(leaf, now, site),
+            Accepts::Leaf(digest) if Digest::of(leaf) == *digest => Ok(()),
+            Accepts::Leaf(_) => Err(CertRejection::Unpinned),
+        };
+        verdict.map_err(|why| CertificateError::Other(OtherError(Arc::new(why))).into())
+    }
 }
 
 impl ClientCertVerifier for CertVerifier {
@@ -170,11 +172,8 @@ impl ClientCertVerifier for CertVerifier {
         _: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        self.credentials
-            .trust_store()
-            .caller(leaf, now)
-            .map(|_| ClientCertVerified::assertion())
-            .map_err(reject)
+        self.verify(leaf, now)?;
+        Ok(ClientCertVerified::assertion())
     }
     signature_methods!();
 }
@@ -188,14 +187,8 @@ impl ServerCertVerifier for CertVerifier {
         _: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        let Some(expected) = &self.expected else {
-            return Err(CertificateError::ApplicationVerificationFailure.into());
-        };
-        self.credentials
-            .trust_store()
-            .verify_server(leaf, now, expected)
-            .map(|()| ServerCertVerified::assertion())
-            .map_err(reject)
+        self.verify(leaf, now)?;
+        Ok(ServerCertVerified::assertion())
     }
     signature_methods!();
 }

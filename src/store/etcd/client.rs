@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::error::Error;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, LazyLock, Mutex, OnceLock, PoisonError, mpsc};
+use std::sync::{Arc, LazyLock, Mutex, OnceLock};
 use std::time::Duration;
 use std::{fmt, io};
 
@@ -21,9 +21,12 @@ use super::layout::Layout;
 use super::metrics;
 use super::proto::{Authenticate, Call};
 use super::settings::Settings;
+use crate::store::error::root_cause;
 use crate::store::journal::clean;
 use crate::store::{BackendError, StoreError};
 use crate::types::EtcdUrl;
+use crate::types::runtime;
+use crate::types::sync::MutexExt as _;
 
 pub(super) const MAX_RESPONSE_BYTES: usize = 16 * 1024 * 1024;
 /// The time that a member gets before the next is tried. It doubles with each pass over the members.
@@ -34,13 +37,7 @@ const PING_INTERVAL: Duration = Duration::from_secs(10);
 const METRICS_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Separate from any runtime of the caller, so that leases are renewed while the caller blocks.
-static RUNTIME: LazyLock<io::Result<Runtime>> = LazyLock::new(|| {
-    tokio::runtime::Builder::new_multi_thread()
-        .worker_threads(1)
-        .thread_name("etcd")
-        .enable_all()
-        .build()
-});
+static RUNTIME: LazyLock<io::Result<Runtime>> = LazyLock::new(|| runtime::background("etcd"));
 
 /// The result of a request to one member.
 pub(super) enum MemberReply {
@@ -208,13 +205,8 @@ impl Client {
         if let Some(outage) = self.outage.get() {
             return Err(outage.clone().at(&self.path));
         }
-        let (sender, receiver) = mpsc::channel();
-        self.runtime.spawn(async move {
-            let _ = sender.send(future.await);
-        });
-        let result = receiver
-            .recv()
-            .unwrap_or_else(|_| Err(BackendError::Other("the etcd client stopped".to_owned())));
+        let result = runtime::wait(self.runtime, future)
+            .unwrap_or_else(|| Err(BackendError::Other("the etcd client stopped".to_owned())));
         if let Err(error @ (BackendError::Unreachable(_) | BackendError::NoQuorum(_))) = &result {
             let _ = self.outage.set(error.clone());
         }
@@ -310,17 +302,13 @@ impl Client {
         .await;
         let result = result.unwrap_or_else(|_| Err(Status::deadline_exceeded("timed out")));
         if result.as_ref().is_err_and(is_expired_token) {
-            *member.token.lock().unwrap_or_else(PoisonError::into_inner) = None;
+            *member.token.locked() = None;
         }
         result
     }
 
     async fn token(&self, member: &Member) -> Result<Option<AsciiMetadataValue>, Status> {
-        let cached = member
-            .token
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone();
+        let cached = member.token.locked().clone();
         let (None, Some((name, password))) = (&cached, &self.settings.login) else {
             return Ok(cached);
         };
@@ -334,11 +322,7 @@ impl Client {
             }
             response => response?.token.parse().ok(),
         };
-        member
-            .token
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone_from(&token);
+        member.token.locked().clone_from(&token);
         Ok(token)
     }
 }
@@ -414,13 +398,6 @@ fn describe(status: &Status) -> String {
         Some(source) => root_cause(source),
         None => clean(status.message().trim_start_matches("etcdserver: ")),
     }
-}
-
-fn root_cause(mut error: &dyn Error) -> String {
-    while let Some(source) = error.source() {
-        error = source;
-    }
-    clean(&error.to_string())
 }
 
 #[cfg(test)]

@@ -1,11 +1,12 @@
 //! The mesh lock on etcd: a key attached to a lease that a background task renews.
 
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant, SystemTime};
 
 use super::client::Client;
 use super::proto::{Compare, KeyValue, LeaseGrant, LeaseKeepAlive, LeaseRevoke, Put, Range, Txn};
 use crate::store::{BackendError, Holder, LockError, StoreError, Unlocked};
+use crate::types::sync::MutexExt as _;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// How long a successful check of the lock stays valid. Far below the shortest lease.
@@ -42,7 +43,7 @@ impl LeaseLock {
             }
             let left = wait.saturating_sub(started.elapsed());
             if left.is_zero() {
-                return Err(held(client));
+                return Err(LockError::held(self::holder(client)));
             }
             std::thread::sleep(POLL_INTERVAL.min(left));
         }
@@ -56,16 +57,7 @@ impl LeaseLock {
         let Some(current) = read(client)? else {
             return Ok((Unlocked::WasFree, None));
         };
-        let holder = parse(&current);
-        let unlocked = match (holder.as_ref().and_then(Holder::lives), holder) {
-            (Some(true), Some(holder)) => {
-                return Err(LockError::HolderLives {
-                    holder: Box::new(holder),
-                });
-            }
-            (Some(false), Some(holder)) => Unlocked::HolderWasDead(holder),
-            (_, holder) => Unlocked::TakenAway(holder),
-        };
+        let unlocked = Unlocked::from_lease(parse(&current))?;
         match Self::take_if(
             client,
             by,
@@ -73,7 +65,7 @@ impl LeaseLock {
         )? {
             Some(lock) => Ok((unlocked, Some(lock))),
             None if read(client)?.is_none() => Ok((Unlocked::WasFree, None)),
-            None => Err(held(client)),
+            None => Err(LockError::held(holder(client))),
         }
     }
 
@@ -118,7 +110,7 @@ impl LeaseLock {
 
     /// Fails unless a quorum confirms that the lock is still held.
     pub(in crate::store) fn check(&self) -> Result<(), StoreError> {
-        let mut checked = self.checked.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut checked = self.checked.locked();
         if let Some(failure) = self.failure.get() {
             return Err(failure.clone().at(&self.client.path));
         }
@@ -136,12 +128,7 @@ impl LeaseLock {
 
     /// Makes every later check fail. After a failed commit, a second one would publish the rows that the first staged.
     pub(super) fn poison(&self, error: StoreError) -> StoreError {
-        self.failure.get_or_init(|| {
-            error
-                .backend()
-                .cloned()
-                .unwrap_or_else(|| BackendError::Other(error.to_string()))
-        });
+        self.failure.get_or_init(|| error.to_backend());
         error
     }
 
@@ -191,10 +178,4 @@ fn parse(lock: &KeyValue) -> Option<Holder> {
 /// The holder of the lock, or `None` if the lock is free or cannot be read.
 pub(in crate::store) fn holder(client: &Arc<Client>) -> Option<Holder> {
     parse(&read(client).ok()??)
-}
-
-fn held(client: &Arc<Client>) -> LockError {
-    LockError::Held {
-        holder: holder(client).map(Box::new),
-    }
 }

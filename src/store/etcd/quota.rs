@@ -97,7 +97,7 @@ pub(super) fn maintain(client: &Arc<Client>) -> Option<String> {
             "{}, and its old revisions were not discarded ({}); a full etcd refuses all writes, rollbacks too: \
              {AUTO_COMPACTION}, or run `grid store compact` with etcd's root role",
             usage.describe(),
-            cause(&error)
+            error.to_backend()
         ));
     }
     usage.is_nearly_full().then(|| {
@@ -115,7 +115,7 @@ pub(super) fn discard_old_key(client: &Arc<Client>) -> Option<String> {
     Some(format!(
         "a removed recipient can still decrypt etcd's old revisions, which were not discarded ({}): run \
          `grid store compact` with etcd's root role",
-        cause(&error)
+        error.to_backend()
     ))
 }
 
@@ -129,12 +129,6 @@ fn keeps_long_history(client: &Arc<Client>) -> Result<bool, StoreError> {
         Err(error) if error.backend() == Some(&BackendError::Compacted) => Ok(false),
         other => other.map(|_| true),
     }
-}
-
-fn cause(error: &StoreError) -> String {
-    error
-        .backend()
-        .map_or_else(|| error.to_string(), ToString::to_string)
 }
 
 #[cfg(test)]

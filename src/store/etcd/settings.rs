@@ -8,6 +8,7 @@ use std::time::Duration;
 use tonic::transport::{Certificate, ClientTlsConfig, Identity};
 use zeroize::Zeroizing;
 
+use crate::store::variables;
 use crate::types::{EtcdUrl, Secret};
 
 const MAX_PEM_BYTES: u64 = 1024 * 1024;
@@ -61,20 +62,7 @@ fn variable(name: &str) -> Option<String> {
 }
 
 fn seconds(name: &str, default: u32) -> Result<u32, String> {
-    let Some(text) = variable(name) else {
-        return Ok(default);
-    };
-    let text = text.trim();
-    let value = text.strip_suffix('s').unwrap_or(text).parse().ok();
-    value
-        .filter(|value| SECONDS.contains(value))
-        .ok_or_else(|| {
-            format!(
-                "${name} must be a number of seconds from {} to {}",
-                SECONDS.start(),
-                SECONDS.end()
-            )
-        })
+    variable(name).map_or(Ok(default), |text| variables::seconds(name, &text, SECONDS))
 }
 
 fn tls() -> Result<ClientTlsConfig, String> {

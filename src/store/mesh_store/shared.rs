@@ -86,16 +86,7 @@ impl MeshStore {
                 holder,
                 seconds: wait.as_secs(),
             },
-            LockError::Io {
-                doing,
-                path,
-                source,
-            } => StoreError::Io {
-                doing,
-                path,
-                source,
-            },
-            other => BackendError::Other(other.to_string()).at(location.path()),
+            other => other.io_or(|why| BackendError::Other(why).at(location.path())),
         })?;
         Self::under(lock, identity, declared).created_if_missing(now)
     }

@@ -172,11 +172,7 @@ impl MeshStore {
     /// Whether an import would lose nothing.
     pub(crate) fn is_replaceable_by(&mut self, export: &Export) -> Result<bool, StoreError> {
         let source = Vault::open(export, &export.path, &self.identity, None)?;
-        match self.check_replaceable_by(&source) {
-            Ok(()) => Ok(true),
-            Err(StoreError::Exists { .. }) => Ok(false),
-            Err(error) => Err(error),
-        }
+        self.loses_nothing_to(&source)
     }
 
     /// A damaged journal hides only the removals of earlier versions of grid.
@@ -212,7 +208,10 @@ impl MeshStore {
         let session = self.begin_writing()?;
         let source = self.vault(&*session)?;
         let summary = verify(&source)?;
-        destination.check_replaceable_by(&source)?;
+        if !destination.loses_nothing_to(&source)? {
+            let path = destination.path().to_owned();
+            return Err(StoreError::Exists { path });
+        }
         destination.replace_with(&source)?;
         if destination.check()? != summary {
             return Err(damaged(
@@ -228,15 +227,12 @@ impl MeshStore {
         Ok(summary)
     }
 
-    fn check_replaceable_by(&mut self, source: &Vault<'_>) -> Result<(), StoreError> {
+    /// Whether this store is missing, or is an earlier copy of `source`.
+    fn loses_nothing_to(&mut self, source: &Vault<'_>) -> Result<bool, StoreError> {
         match self.read(|current| is_contained_in(current, source)) {
-            Ok(true) | Err(StoreError::Missing { .. }) => Ok(()),
-            Ok(false) | Err(StoreError::Damaged { .. } | StoreError::SealedForOthers { .. }) => {
-                Err(StoreError::Exists {
-                    path: self.backend.path().to_owned(),
-                })
-            }
-            Err(error) => Err(error),
+            Err(StoreError::Missing { .. }) => Ok(true),
+            Err(StoreError::Damaged { .. } | StoreError::SealedForOthers { .. }) => Ok(false),
+            result => result,
         }
     }
 

@@ -2,11 +2,11 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{FORMAT, StoredRecipient, Versioned};
+use super::{FORMAT, StoredRecipient};
 
 #[derive(Serialize, Deserialize)]
 pub(in crate::store) struct AccessRecord {
-    format: u32,
+    pub(super) format: u32,
     /// Every key that was ever removed. Some may be recipients again.
     pub removed: Vec<StoredRecipient>,
     /// Oldest first.
@@ -31,11 +31,5 @@ impl Default for AccessRecord {
             removed: Vec::new(),
             added: Vec::new(),
         }
-    }
-}
-
-impl Versioned for AccessRecord {
-    fn format(&self) -> u32 {
-        self.format
     }
 }

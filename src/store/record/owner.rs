@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::{FORMAT, Versioned};
+use super::FORMAT;
 use crate::types::{EnvironmentName, MeshName};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -37,7 +37,7 @@ impl fmt::Display for StoreOwner {
 
 #[derive(Serialize, Deserialize)]
 pub(in crate::store) struct OwnerRecord {
-    format: u32,
+    pub(super) format: u32,
     #[serde(flatten)]
     pub owner: StoreOwner,
 }
@@ -48,11 +48,5 @@ impl OwnerRecord {
             format: FORMAT,
             owner: owner.clone(),
         }
-    }
-}
-
-impl Versioned for OwnerRecord {
-    fn format(&self) -> u32 {
-        self.format
     }
 }

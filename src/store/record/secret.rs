@@ -3,12 +3,12 @@
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
-use super::{FORMAT, Versioned};
+use super::FORMAT;
 use crate::types::Secret;
 
 #[derive(Serialize, Deserialize)]
 pub(in crate::store) struct SecretRecord {
-    format: u32,
+    pub(super) format: u32,
     value: Zeroizing<String>,
 }
 
@@ -22,11 +22,5 @@ impl SecretRecord {
 
     pub fn into_secret(mut self) -> Secret {
         Secret::new(std::mem::take(&mut *self.value))
-    }
-}
-
-impl Versioned for SecretRecord {
-    fn format(&self) -> u32 {
-        self.format
     }
 }

@@ -4,7 +4,7 @@ use std::io;
 use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
-use std::sync::{Arc, LazyLock, mpsc};
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -18,6 +18,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::error::Failure;
 use super::settings::Settings;
 use super::transport::ServerTimes;
+use crate::types::runtime;
 
 /// Each attempt gets this fraction of the timeout, so that a request that hangs is repeated.
 const MIN_ATTEMPTS: u32 = 3;
@@ -33,13 +34,7 @@ const MAX_LISTED: usize = 1_000_000;
 const WRONG_ETAG: &str = "\"00000000000000000000000000000000\"";
 
 /// Separate from any runtime of the caller, which may block on these operations.
-static RUNTIME: LazyLock<io::Result<Runtime>> = LazyLock::new(|| {
-    tokio::runtime::Builder::new_multi_thread()
-        .worker_threads(1)
-        .thread_name("s3")
-        .enable_all()
-        .build()
-});
+static RUNTIME: LazyLock<io::Result<Runtime>> = LazyLock::new(|| runtime::background("s3"));
 
 pub(super) struct Bucket {
     /// The URL, in the form that errors take.
@@ -370,11 +365,6 @@ fn wait<T: Send + 'static>(
     let runtime = RUNTIME
         .as_ref()
         .map_err(|error| Failure::Other(format!("failed to start a thread: {error}")))?;
-    let (sender, receiver) = mpsc::channel();
-    runtime.spawn(async move {
-        let _ = sender.send(future.await);
-    });
-    receiver
-        .recv()
-        .unwrap_or_else(|_| Err(Failure::Other("the S3 client stopped".to_owned())))
+    runtime::wait(runtime, future)
+        .unwrap_or_else(|| Err(Failure::Other("the S3 client stopped".to_owned())))
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -15,6 +15,7 @@ use super::root::{ROOT, Root, RootVersion};
 use super::settings::{Settings, Variables};
 use crate::store::{BackendError, StoreError};
 use crate::types::S3Url;
+use crate::types::sync::MutexExt as _;
 
 pub(in crate::store) struct Client {
     pub(super) bucket: Arc<Bucket>,
@@ -66,7 +67,7 @@ impl Client {
     }
 
     pub(super) fn cache(&self) -> MutexGuard<'_, Cache> {
-        self.cache.lock().unwrap_or_else(PoisonError::into_inner)
+        self.cache.locked()
     }
 
     /// The root that this process read or wrote a moment ago, or else the current one.

@@ -13,8 +13,9 @@ use object_store::client::{HttpRequest, HttpRequestBody};
 use serde::Deserialize;
 use tokio::sync::Mutex;
 
-use super::error::{Failure, root_cause};
+use super::error::Failure;
 use super::transport::Transport;
+use crate::store::error::root_cause;
 
 const MAX_TOKEN_BYTES: u64 = 64 * 1024;
 const EXPIRY_MARGIN: SignedDuration = SignedDuration::from_mins(5);

@@ -3,6 +3,7 @@
 use std::error::Error;
 use std::path::Path;
 
+use crate::store::error::root_cause;
 use crate::store::journal::clean;
 use crate::store::{BackendError, StoreError};
 
@@ -106,10 +107,6 @@ pub(super) fn causes<'a>(
     error: &'a (dyn Error + 'static),
 ) -> impl Iterator<Item = &'a (dyn Error + 'static)> {
     std::iter::successors(Some(error), |&error| error.source())
-}
-
-pub(super) fn root_cause(error: &(dyn Error + 'static)) -> String {
-    clean(&causes(error).last().unwrap_or(error).to_string())
 }
 
 impl Failure {

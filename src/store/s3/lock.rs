@@ -2,7 +2,7 @@
 //!
 //! Every write of the root is conditional on the writer's previous one, so a process that lost the lock cannot commit.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak, mpsc};
+use std::sync::{Arc, Mutex, Weak, mpsc};
 use std::time::{Duration, Instant, SystemTime};
 
 use super::bucket::Swap;
@@ -11,6 +11,7 @@ use super::error::S3Error;
 use super::root::{LockRecord, ROOT, Root, RootVersion};
 use super::{garbage, probe};
 use crate::store::{BackendError, Holder, LockError, StoreError, Unlocked};
+use crate::types::sync::MutexExt as _;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const RENEWALS_PER_LEASE: u32 = 4;
@@ -80,15 +81,7 @@ impl RootLock {
         ) else {
             return Ok((Unlocked::WasFree, None));
         };
-        let unlocked = match holder.lives() {
-            Some(true) => {
-                return Err(LockError::HolderLives {
-                    holder: Box::new(holder),
-                });
-            }
-            Some(false) => Unlocked::HolderWasDead(holder),
-            None => Unlocked::TakenAway(Some(holder)),
-        };
+        let unlocked = Unlocked::from_lease(Some(holder))?;
         for _ in 0..MAX_CONFLICTS {
             match Self::take_from(client, by, current)? {
                 Ok(lock) => return Ok((unlocked, Some(lock))),
@@ -100,9 +93,7 @@ impl RootLock {
         }
         match current.holder() {
             None => Ok((Unlocked::WasFree, None)),
-            holder => Err(LockError::Held {
-                holder: holder.cloned().map(Box::new),
-            }),
+            holder => Err(LockError::held(holder.cloned())),
         }
     }
 
@@ -169,7 +160,7 @@ impl RootLock {
 
 impl Drop for RootLock {
     fn drop(&mut self) {
-        let has_failed = self.0.state().failure.is_some();
+        let has_failed = self.0.state.locked().failure.is_some();
         match has_failed {
             true => self.0.release_within(LAST_TRY),
             false => self.0.collect_and_release(),
@@ -183,7 +174,7 @@ fn keep_renewing(lease: &Weak<Lease>, interval: Duration) {
         let Some(lease) = lease.upgrade() else {
             return;
         };
-        let mut state = lease.state();
+        let mut state = lease.state.locked();
         if state.failure.is_some() {
             return;
         }
@@ -214,10 +205,6 @@ fn swap(
 }
 
 impl Lease {
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn duration(&self) -> Duration {
         Duration::from_secs(self.record.lease_seconds.into())
     }
@@ -232,7 +219,7 @@ impl Lease {
 
     /// The root as this holder last wrote it.
     pub fn version(&self) -> RootVersion {
-        self.state().version.clone()
+        self.state.locked().version.clone()
     }
 
     /// Fails unless the server confirmed the lock a moment ago.
@@ -265,7 +252,7 @@ impl Lease {
         self.guarded(|state| self.write(state, Root::clone))?;
         let deleted = self.client.bucket.delete(&garbage);
         deleted.map_err(|failure| self.client.error(failure))?;
-        self.state().version.root.retired.clear();
+        self.state.locked().version.root.retired.clear();
         Ok(())
     }
 
@@ -292,7 +279,7 @@ impl Lease {
 
     /// Returns whether the lock was still held. Forgets the packs that were retired by `collected`.
     fn release(&self, collected: Option<i64>) -> bool {
-        let mut state = self.state();
+        let mut state = self.state.locked();
         let previous = state.failure.replace(BackendError::LockLost);
         let unlocked = |current: &Root| {
             let mut root = current.clone();
@@ -310,14 +297,13 @@ impl Lease {
         &self,
         operation: impl FnOnce(&mut State) -> Result<(), StoreError>,
     ) -> Result<(), StoreError> {
-        let mut state = self.state();
+        let mut state = self.state.locked();
         if let Some(failure) = &state.failure {
             return Err(failure.clone().at(self.client.path()));
         }
         let result = operation(&mut state);
         if let Err(error) = &result {
-            let other = || BackendError::Other(error.to_string());
-            state.failure = Some(error.backend().cloned().unwrap_or_else(other));
+            state.failure = Some(error.to_backend());
         }
         result
     }

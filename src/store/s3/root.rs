@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::layer::{self, Layer, PackId};
 use crate::store::error::damaged;
 use crate::store::{Holder, StoreError};
-use crate::types::Digest;
+use crate::types::{Digest, FormatHeader};
 
 pub(super) const ROOT: &str = "@root";
 const FORMAT: u32 = 1;
@@ -51,11 +51,6 @@ pub(super) struct LayerPack {
     pub sha256: Digest,
 }
 
-#[derive(Deserialize)]
-struct Format {
-    format: u32,
-}
-
 #[derive(Serialize)]
 struct Header<'a> {
     format: u32,
@@ -93,7 +88,7 @@ impl Root {
             .split(|byte| *byte == b'\n')
             .next()
             .unwrap_or_default();
-        if let Ok(Format { format }) = serde_json::from_slice(line)
+        if let Ok(FormatHeader { format }) = serde_json::from_slice(line)
             && format != FORMAT
         {
             return Err(StoreError::Format {

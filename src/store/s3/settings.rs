@@ -11,8 +11,9 @@ use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey as Key};
 use object_store::signer::Url;
 
 use super::container::{Authorization, ContainerCredentials};
-use super::error::root_cause;
 use super::transport::Transport;
+use crate::store::error::root_cause;
+use crate::store::variables;
 
 /// Looks up an environment variable.
 pub(in crate::store) type Variables<'a> = &'a dyn Fn(&str) -> Option<String>;
@@ -156,14 +157,8 @@ impl Environment<'_> {
     }
 
     fn seconds(&self, name: &str, default: u32, range: RangeInclusive<u32>) -> Result<u32, String> {
-        let Some(text) = self.get(name) else {
-            return Ok(default);
-        };
-        let value = text.strip_suffix('s').unwrap_or(&text).parse().ok();
-        value.filter(|value| range.contains(value)).ok_or_else(|| {
-            let (min, max) = (range.start(), range.end());
-            format!("${name} must be a number of seconds from {min} to {max}")
-        })
+        self.get(name)
+            .map_or(Ok(default), |text| variables::seconds(name, &text, range))
     }
 
     /// Selects one source, in the order of the AWS SDKs. `object_store` uses the metadata service if it is given no other.

@@ -22,7 +22,8 @@ use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::{ClientConfig, RootCertStore};
 
-use super::error::{Failure, causes, root_cause};
+use super::error::{Failure, causes};
+use crate::store::error::root_cause;
 
 pub(super) const MAX_RESPONSE_BYTES: usize = 1024 * 1024 * 1024;
 /// Shorter than the time after which S3 closes an idle connection.

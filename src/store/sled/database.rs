@@ -131,11 +131,7 @@ impl Database {
             File::open(self.directory.join("db"))?.sync_all()?;
             Ok(())
         });
-        let failed = |source| StoreError::Io {
-            doing: "failed to write the store in",
-            path: self.store.clone(),
-            source,
-        };
+        let failed = StoreError::io("failed to write the store in", &self.store);
         match written {
             Ok(Ok(())) => Ok(()),
             Ok(Err(::sled::Error::Io(source))) => Err(failed(source)),
@@ -194,11 +190,7 @@ fn classify_error(store: &Path, e: ::sled::Error) -> StoreError {
                 PermissionDenied | QuotaExceeded | ReadOnlyFilesystem | StorageFull | OutOfMemory
             ) =>
         {
-            StoreError::Io {
-                doing: "failed to open the store in",
-                path: store.to_owned(),
-                source,
-            }
+            StoreError::io("failed to open the store in", store)(source)
         }
         other => damaged(store, describe_damage(&other)),
     }

@@ -122,10 +122,12 @@ impl StoreDir {
     }
 
     /// Makes the store's own files private and leaves other files unchanged.
-    pub(super) fn set_modes(&self) -> io::Result<()> {
-        set_modes_of(&self.0, &|name| {
+    pub(super) fn set_modes(&self) -> Result<(), StoreError> {
+        let is_ours = |name: &OsStr| {
             name == DATABASE || is_among(&DIRECTORIES, name) || is_among(&FILES, name)
-        })
+        };
+        set_modes_of(&self.0, &is_ours)
+            .map_err(StoreError::io("failed to set permissions in", &self.0))
     }
 
     /// Creates the directory and its `.gitignore` if they are missing.

@@ -1,10 +1,11 @@
 //! Keeps the database open between operations that follow each other closely, because opening costs more than most of
 //! them. An open database blocks other processes, so a thread closes it as soon as it is idle.
 
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use super::transaction::Transaction;
+use crate::types::sync::MutexExt as _;
 
 const IDLE_TIMEOUT: Duration = Duration::from_millis(100);
 
@@ -38,20 +39,20 @@ impl IdleSlot {
     }
 
     pub fn take(&self) -> Option<Transaction> {
-        match std::mem::take(&mut *self.0.lock()) {
+        match std::mem::take(&mut *self.0.slot.locked()) {
             Slot::Idle(transaction, _) => Some(*transaction),
             Slot::Empty | Slot::Closed => None,
         }
     }
 
     pub fn put(&self, transaction: Transaction) {
-        *self.0.lock() = Slot::Idle(Box::new(transaction), Instant::now() + IDLE_TIMEOUT);
+        *self.0.slot.locked() = Slot::Idle(Box::new(transaction), Instant::now() + IDLE_TIMEOUT);
         self.0.changed.notify_one();
     }
 
     /// Closes the database without delay, since the thread cannot do so once the process is suspended.
     pub fn expire(&self) {
-        if let Slot::Idle(_, deadline) = &mut *self.0.lock() {
+        if let Slot::Idle(_, deadline) = &mut *self.0.slot.locked() {
             *deadline = Instant::now();
         }
         self.0.changed.notify_one();
@@ -60,7 +61,7 @@ impl IdleSlot {
 
 impl Drop for IdleSlot {
     fn drop(&mut self) {
-        *self.0.lock() = Slot::Closed;
+        *self.0.slot.locked() = Slot::Closed;
         self.0.changed.notify_one();
     }
 }
@@ -72,12 +73,8 @@ impl std::fmt::Debug for IdleSlot {
 }
 
 impl Shared {
-    fn lock(&self) -> MutexGuard<'_, Slot> {
-        self.slot.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn close_when_idle(&self) {
-        let mut slot = self.lock();
+        let mut slot = self.slot.locked();
         loop {
             let left = match &*slot {
                 Slot::Closed => return,

@@ -7,8 +7,8 @@
 //! [`MeshLock::is_held`] before each commit, and the fence protects the machines.
 
 use std::fs::{self, File, OpenOptions, TryLockError};
-use std::io::{self, Read as _, Seek as _, Write as _};
-use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
+use std::io::{self, Seek as _, Write as _};
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -16,10 +16,11 @@ use super::directory::StoreDir;
 use crate::store::StoreError;
 use crate::store::files::FILE_MODE;
 use crate::store::holder::{Holder, describe_holder};
+use crate::types::file::{is_at, locks_unsupported, read_up_to};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-const MAX_RECORD_BYTES: u64 = 16 * 1024;
+const MAX_RECORD_BYTES: usize = 16 * 1024;
 
 /// A failure to acquire or break a lock.
 #[derive(Debug, thiserror::Error)]
@@ -64,6 +65,25 @@ pub enum LockError {
     },
 }
 
+impl LockError {
+    pub(in crate::store) fn held(holder: Option<Holder>) -> Self {
+        let holder = holder.map(Box::new);
+        Self::Held { holder }
+    }
+
+    /// Keeps an I/O error, and passes the message of any other to `convert`.
+    pub(in crate::store) fn io_or(self, convert: impl FnOnce(String) -> StoreError) -> StoreError {
+        match self {
+            Self::Io {
+                doing,
+                path,
+                source,
+            } => StoreError::io(doing, path)(source),
+            other => convert(other.to_string()),
+        }
+    }
+}
+
 /// A locked file with the holder's record in it.
 #[derive(Debug)]
 pub(super) struct FileLock {
@@ -83,11 +103,8 @@ impl FileLock {
     pub fn try_take(path: &Path, holder: &Holder) -> Result<LockAttempt, LockError> {
         let mut attempt = Self::try_lock(path)?;
         if let LockAttempt::Acquired(lock, _) = &mut attempt {
-            lock.write(holder).map_err(|source| LockError::Io {
-                doing: "failed to write",
-                path: path.to_owned(),
-                source,
-            })?;
+            lock.write(holder)
+                .map_err(StoreError::io("failed to write", path))?;
         }
         Ok(attempt)
     }
@@ -102,14 +119,7 @@ impl FileLock {
     }
 
     fn try_lock(path: &Path) -> Result<LockAttempt, LockError> {
-        let io = |doing| {
-            let path = path.to_owned();
-            move |source| LockError::Io {
-                doing,
-                path,
-                source,
-            }
-        };
+        let io = |doing| StoreError::io(doing, path);
         loop {
             let mut file = OpenOptions::new()
                 .read(true)
@@ -127,7 +137,7 @@ impl FileLock {
                         path: path.to_owned(),
                     });
                 }
-                Err(TryLockError::Error(e)) => return Err(io("failed to lock")(e)),
+                Err(TryLockError::Error(e)) => return Err(io("failed to lock")(e).into()),
             }
             let mut lock = Self {
                 file,
@@ -188,25 +198,10 @@ impl Drop for FileLock {
     }
 }
 
-/// NFS without its lock service reports `ENOLCK` rather than an unsupported operation.
-fn locks_unsupported(e: &io::Error) -> bool {
-    let none = rustix::io::Errno::NOLCK.raw_os_error();
-    e.kind() == io::ErrorKind::Unsupported || e.raw_os_error() == Some(none)
-}
-
-/// Whether `path` still refers to the open `file`.
-fn is_at(file: &File, path: &Path) -> bool {
-    match (file.metadata(), fs::metadata(path)) {
-        (Ok(locked), Ok(current)) => (locked.dev(), locked.ino()) == (current.dev(), current.ino()),
-        _ => false,
-    }
-}
-
 /// Returns `None` if the record is missing or invalid.
 fn read(file: &mut File) -> Option<Holder> {
-    let mut bytes = Vec::new();
     file.rewind().ok()?;
-    file.take(MAX_RECORD_BYTES).read_to_end(&mut bytes).ok()?;
+    let bytes = read_up_to(file, MAX_RECORD_BYTES).ok()?;
     let holder: Holder = serde_json::from_slice(&bytes).ok()?;
     Some(holder.cleaned())
 }
@@ -236,9 +231,7 @@ impl MeshLock {
                 holder,
                 took_over_from_dead: left,
             }),
-            LockAttempt::Held(holder) => Err(LockError::Held {
-                holder: holder.map(Box::new),
-            }),
+            LockAttempt::Held(holder) => Err(LockError::held(holder)),
         }
     }
 
@@ -256,11 +249,7 @@ impl MeshLock {
         let path = self.lock.path.clone();
         // Keeping the file open prevents reuse of its inode number.
         let file = self.lock.file.try_clone();
-        let file = file.map_err(|source| LockError::Io {
-            doing: "failed to watch",
-            path: path.clone(),
-            source,
-        })?;
+        let file = file.map_err(StoreError::io("failed to watch", &path))?;
         Ok(move || is_at(&file, &path))
     }
 
@@ -352,6 +341,19 @@ pub enum Unlocked {
     TakenAway(Option<Holder>),
 }
 
+impl Unlocked {
+    /// The result of breaking a lease. Fails if its holder is running on this host.
+    pub(in crate::store) fn from_lease(holder: Option<Holder>) -> Result<Self, LockError> {
+        match (holder.as_ref().and_then(Holder::lives), holder) {
+            (Some(true), Some(holder)) => Err(LockError::HolderLives {
+                holder: Box::new(holder),
+            }),
+            (Some(false), Some(holder)) => Ok(Self::HolderWasDead(holder)),
+            (_, holder) => Ok(Self::TakenAway(holder)),
+        }
+    }
+}
+
 /// Clears a dead holder's record, or breaks the lock of a holder on another host. In both cases `by` gets the lock, so
 /// that no other command runs before the unlock is journaled.
 ///
@@ -392,25 +394,18 @@ pub fn unlock(dir: &StoreDir, by: &Holder) -> Result<(Unlocked, Option<MeshLock>
 /// Replaces the lock file with one that `by` has already locked, so that a waiting push never finds it free.
 fn replace(dir: &StoreDir, holder: Option<&Holder>, by: &Holder) -> Result<FileLock, LockError> {
     let (path, next) = (dir.lock(), dir.next_lock());
-    let held = |holder: Option<Holder>| LockError::Held {
-        holder: holder.map(Box::new),
-    };
     let mut lock = match FileLock::take(&next, by, GRACE_PERIOD, POLL_INTERVAL)? {
         LockAttempt::Acquired(lock, _) => lock,
-        LockAttempt::Held(other) => return Err(held(other)),
+        LockAttempt::Held(other) => return Err(LockError::held(other)),
     };
     // Another process may have broken or acquired the lock since the last check.
     let now = FileLock::holder(&path);
     if now.as_ref() != holder {
         // A leftover file is harmless.
         let _ = fs::remove_file(&next);
-        return Err(held(now));
+        return Err(LockError::held(now));
     }
-    fs::rename(&next, &path).map_err(|source| LockError::Io {
-        doing: "failed to replace",
-        path: path.clone(),
-        source,
-    })?;
+    fs::rename(&next, &path).map_err(StoreError::io("failed to replace", &path))?;
     lock.path = path;
     Ok(lock)
 }

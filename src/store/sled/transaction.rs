@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use super::database::{Access, Database};
 use super::directory::{self, StoreDir};
-use super::lock::{FileLock, LockAttempt, LockError};
+use super::lock::{FileLock, LockAttempt};
 use crate::store::backend::{Counters, Rewrite, Rows, WriteBatch};
 use crate::store::error::damaged;
 use crate::store::{Holder, StoreError};
@@ -95,10 +95,11 @@ fn take(
     holder: &Holder,
     until: Instant,
 ) -> Result<FileLock, StoreError> {
+    let failed = |why| StoreError::io("failed to lock", dir.transaction())(io::Error::other(why));
     let mut poll = MIN_BACKOFF;
     loop {
         let left = until.saturating_duration_since(Instant::now());
-        match FileLock::try_take_transient(path, holder).map_err(|e| from_lock_error(e, dir))? {
+        match FileLock::try_take_transient(path, holder).map_err(|error| error.io_or(failed))? {
             LockAttempt::Acquired(lock, _) => return Ok(lock),
             LockAttempt::Held(_) if left.is_zero() => return Err(busy(dir)),
             LockAttempt::Held(_) => std::thread::sleep(poll.min(left)),
@@ -112,25 +113,6 @@ fn busy(dir: &StoreDir) -> StoreError {
         path: dir.path().to_owned(),
         holder: FileLock::holder(&dir.transaction()).map(Box::new),
         seconds: LOCK_TIMEOUT.as_secs(),
-    }
-}
-
-fn from_lock_error(e: LockError, dir: &StoreDir) -> StoreError {
-    match e {
-        LockError::Io {
-            doing,
-            path,
-            source,
-        } => StoreError::Io {
-            doing,
-            path,
-            source,
-        },
-        other => StoreError::Io {
-            doing: "failed to lock",
-            path: dir.transaction(),
-            source: io::Error::other(other.to_string()),
-        },
     }
 }
 
@@ -164,8 +146,7 @@ impl Transaction {
         let cleaned = clean_up_replacement(dir).and_then(|()| remove_partial_snapshots(dir));
         cleaned.map_err(StoreError::io("failed to clean up", dir.path()))?;
         let database = Database::open(&dir.database(), dir.path(), access)?;
-        dir.set_modes()
-            .map_err(StoreError::io("failed to set permissions in", dir.path()))?;
+        dir.set_modes()?;
         Ok(Self {
             dir: dir.clone(),
             database,
@@ -240,10 +221,7 @@ impl Transaction {
             (bytes, next) = self.database.measure(&start, MAX_RESIDENT_BYTES)?;
             live = live.saturating_add(u64::try_from(bytes).unwrap_or(u64::MAX));
         }
-        (self.dir.set_modes()).map_err(StoreError::io(
-            "failed to set permissions in",
-            self.dir.path(),
-        ))?;
+        self.dir.set_modes()?;
         Ok((self, live))
     }
 

@@ -2,10 +2,11 @@
 
 use std::num::NonZero;
 use std::sync::mpsc::{Receiver, sync_channel};
-use std::sync::{LazyLock, Mutex, PoisonError};
+use std::sync::{LazyLock, Mutex};
 
 use crate::store::StoreError;
 use crate::store::backend::Rows;
+use crate::types::sync::MutexExt as _;
 
 /// A scan smaller than one batch starts no thread.
 const BATCH_BYTES: usize = 128 * 1024;
@@ -62,10 +63,7 @@ fn read_batches<T>(
 ) -> Result<Vec<T>, StoreError> {
     let (mut found, mut result) = (Vec::new(), Ok(()));
     loop {
-        let next = receiver
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .recv();
+        let next = receiver.locked().recv();
         let Ok(batch) = next else {
             return result.map(|()| found);
         };

@@ -43,7 +43,7 @@ pub(super) const FILTERS: Table = &[
     ("to_uuid", &["namespace"], to_uuid),
 ];
 
-fn with_defaults<const N: usize>(
+pub(super) fn with_defaults<const N: usize>(
     arguments: &Kwargs,
     defaults: [(&str, Value); N],
 ) -> Result<Kwargs, Error> {

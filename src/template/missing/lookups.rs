@@ -3,11 +3,12 @@
 use std::collections::VecDeque;
 use std::fmt;
 use std::ops::Range;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use minijinja::value::{Enumerator, Object, ObjectRepr, Value, ValueKind};
 
 use super::{has_word, words_in};
+use crate::types::sync::MutexExt as _;
 
 /// How many of the latest failed lookups are kept.
 const MAX_RECORDED: usize = 64;
@@ -36,7 +37,7 @@ pub(super) struct LookupLog {
 
 impl LookupLog {
     pub fn failures(&self) -> MutexGuard<'_, VecDeque<FailedLookup>> {
-        self.failures.lock().unwrap_or_else(PoisonError::into_inner)
+        self.failures.locked()
     }
 
     /// The failed lookup that caused `error`, and its byte range in `source`.

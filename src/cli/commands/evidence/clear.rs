@@ -8,7 +8,7 @@ use clap::{ArgGroup, Args};
 use jiff::Timestamp;
 
 use super::network::Connection;
-use super::remote::{ClearError, RemoteSite, Selection};
+use super::remote::{RemoteSite, Selection};
 use super::{missing, unreadable};
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandError, Exit};
@@ -68,11 +68,13 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
             )?,
             network: connection.network.name,
         };
-        if context.ui.json {
-            context.ui.json(&view, false)?;
-            return Ok(Exit::Done);
-        }
-        return print(context, Some(&view.network), &view.cleared, selection);
+        return print(
+            context,
+            &view,
+            Some(&view.network),
+            &view.cleared,
+            selection,
+        );
     }
     let view = match (&arguments.site, &arguments.file) {
         (Some(site), None) => on_machine(context, site, selection)?,
@@ -83,24 +85,21 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         },
         _ => return Err(CommandError::usage("pass either a SITE or --file")),
     };
-    if context.ui.json {
-        context.ui.json(&view, false)?;
-        return Ok(Exit::Done);
-    }
-    print(
-        context,
-        view.site.as_ref().map(|site| site.as_str()),
-        &view.cleared,
-        selection,
-    )
+    let site = view.site.as_ref().map(|site| site.as_str());
+    print(context, &view, site, &view.cleared, selection)
 }
 
 fn print(
     context: &mut Context,
+    view: &impl serde::Serialize,
     site: Option<&str>,
     cleared: &[Epoch],
     selection: Selection,
 ) -> crate::cli::Result {
+    if context.ui.json {
+        context.ui.json(view, false)?;
+        return Ok(Exit::Done);
+    }
     let of = match site {
         Some(site) => format!(" of {site}"),
         None => String::new(),
@@ -224,14 +223,7 @@ fn on_machine(
             Some(Touch::Cleared),
             Some(format!("epoch {}", list(&view.cleared))),
         ),
-        Err(error) => {
-            let (how, error) = match error {
-                ClearError::NotReached(error) => (Touch::NotReached, error),
-                ClearError::Refused(error) => (Touch::Refused, error),
-                ClearError::Unknown(error) => (Touch::Uncertain, error),
-            };
-            (error.exit, Some(how), Some(error.cause.to_string()))
-        }
+        Err((how, error)) => (error.exit, Some(*how), Some(error.cause.to_string())),
     };
     let mut ended = context.entry(&writing, exit);
     ended.machines = how
@@ -245,11 +237,7 @@ fn on_machine(
         .into_iter()
         .collect::<BTreeMap<_, _>>();
     let journaled = writing.store.commit(&[Change::Journal(ended)]);
-    let cleared = cleared.map_err(|error| match error {
-        ClearError::NotReached(error) | ClearError::Refused(error) | ClearError::Unknown(error) => {
-            error
-        }
-    })?;
+    let cleared = cleared.map_err(|(_, error)| error)?;
     journaled?;
     Ok(cleared)
 }

@@ -15,6 +15,7 @@ use crate::evidence::storage::NetworkStatusStore;
 use crate::kube::client::{Cluster, request};
 use crate::kube::network::KIND;
 use crate::types::ObjectName;
+use crate::types::runtime;
 
 pub(super) struct Network {
     pub name: String,
@@ -119,13 +120,9 @@ pub(super) struct Connection {
 impl Connection {
     pub(super) fn open(context: &str, group: Option<&ObjectName>) -> Result<Self, CommandError> {
         // The store blocks this thread, so its requests need a worker.
-        let runtime = tokio::runtime::Builder::new_multi_thread()
-            .worker_threads(1)
-            .enable_all()
-            .build()
-            .map_err(|error| {
-                CommandError::failed(format!("failed to start the async runtime: {error}"))
-            })?;
+        let runtime = runtime::background("kubernetes").map_err(|error| {
+            CommandError::failed(format!("failed to start the async runtime: {error}"))
+        })?;
         let cluster = runtime.block_on(Cluster::connect(Some(context), group))?;
         let params = ListParams::default().limit(2);
         let list = runtime.block_on(request(

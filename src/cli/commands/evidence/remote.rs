@@ -18,8 +18,9 @@ use crate::delivery::{
     CommandOutput, CourierSettings, Couriers, FailedStep, Failure, Gate, RemoteCommand, Target,
 };
 use crate::evidence::{Epoch, MAX_DOCUMENT_BYTES};
-use crate::mesh::{Loaded, Node, Signals};
+use crate::mesh::{Loaded, Signals};
 use crate::site::evidence_in;
+use crate::store::Touch;
 use crate::types::NodeName;
 
 /// Timeout for connecting, and again for the remote command.
@@ -53,7 +54,6 @@ pub(super) struct RemoteSite {
     target: Target,
     couriers: Couriers,
     file: PathBuf,
-    program: String,
     signals: Signals,
 }
 
@@ -103,7 +103,6 @@ impl RemoteSite {
             },
             couriers: context.couriers(settings, loaded),
             file: evidence_in(state),
-            program: signals.program().to_owned(),
             signals: signals.clone(),
         })
     }
@@ -116,11 +115,7 @@ impl RemoteSite {
     }
 
     pub(super) fn name(&self) -> &NodeName {
-        &self.node().name
-    }
-
-    fn node(&self) -> &Node {
-        &self.target.node
+        &self.target.node.name
     }
 
     fn run(&self, args: Vec<String>, max_bytes: usize) -> Result<CommandOutput, Failure> {
@@ -190,7 +185,7 @@ impl RemoteSite {
     /// Runs `grid evidence clear` on the machine.
     pub(super) fn clear(&self, selection: Selection) -> Result<ClearedView, ClearError> {
         let mut args = vec![
-            self.program.clone(),
+            self.signals.program().to_owned(),
             "--json".to_owned(),
             "evidence".to_owned(),
             "clear".to_owned(),
@@ -202,50 +197,38 @@ impl RemoteSite {
             Selection::Stale => args.push("--stale".to_owned()),
         }
         let result = self.run(args, MAX_CLEAR_OUTPUT_BYTES).map_err(|failure| {
-            let is_known = failure.step != FailedStep::Receipt;
-            let error = self.connection_error(failure);
-            if is_known {
-                ClearError::NotReached(error)
-            } else {
-                ClearError::Unknown(error.hint(format!(
-                    "the outcome is unknown: check with `grid evidence {}`, or rerun this command, which is safe",
-                    self.name()
-                )))
-            }
-        })?;
-        match result.code {
-            0 => {}
-            127 => {
-                let text = format!("{} not found", self.program);
-                return Err(ClearError::Refused(self.failed(text).hint(
-                    "clearing needs grid on the machine: in `[signals]`, set `binary` to install it as \
-                     /usr/local/bin/grid, or give its path in `check`",
-                )));
-            }
-            // A usage error, such as an unknown epoch.
-            2 => {
-                let mut error = self.exit_error(2, &result.said, "clear");
-                error.exit = Exit::Usage;
-                return Err(ClearError::Refused(error));
-            }
-            _ if is_missing(&self.file, &result.said) => {
-                return Err(ClearError::Refused(self.missing()));
-            }
-            code => {
-                return Err(ClearError::Refused(self.exit_error(
-                    code,
-                    &result.said,
-                    "clear",
-                )));
-            }
+            if failure.step != FailedStep::Receipt { return (Touch::NotReached, self.connection_error(failure)); }
+let hint = format!("the outcome is unknown: check with `grid evidence {}`, or rerun this command, which is safe", self.name());
+(Touch::Uncertain, self.connection_error(failure).hint(hint)) })?;
+        if result.code != 0 {
+            return Err((Touch::Refused, self.refusal(&result)));
         }
         let view: Result<ClearedView, _> = serde_json::from_slice(&result.output);
         let mut view = view.map_err(|_| {
-            ClearError::Unknown(self.failed("unexpected output from the remote grid".to_owned()))
+            let error = self.failed("unexpected output from the remote grid".to_owned());
+            (Touch::Uncertain, error)
         })?;
         view.site = Some(self.name().clone());
         view.file.clone_from(&self.file);
         Ok(view)
+    }
+
+    fn refusal(&self, result: &CommandOutput) -> CommandError {
+        const INSTALL: &str = "clearing needs grid on the machine: in `[signals]`, set `binary` to install it as \
+                               /usr/local/bin/grid, or give its path in `check`";
+        let error = self.exit_error(result.code, &result.said, "clear");
+        match result.code {
+            127 => self
+                .failed(format!("{} not found", self.signals.program()))
+                .hint(INSTALL),
+            // A usage error, such as an unknown epoch.
+            2 => CommandError {
+                exit: Exit::Usage,
+                ..error
+            },
+            _ if is_missing(&self.file, &result.said) => self.missing(),
+            _ => error,
+        }
     }
 
     fn failed(&self, why: String) -> CommandError {
@@ -297,12 +280,5 @@ impl RemoteSite {
     }
 }
 
-/// A failure to clear evidence remotely.
-pub(super) enum ClearError {
-    /// The connection failed; nothing changed.
-    NotReached(CommandError),
-    /// The remote command failed; nothing changed.
-    Refused(CommandError),
-    /// The evidence may or may not have been cleared.
-    Unknown(CommandError),
-}
+/// A failure to clear evidence remotely, and how the journal records it.
+pub(super) type ClearError = (Touch, CommandError);

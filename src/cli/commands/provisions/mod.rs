@@ -64,12 +64,8 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
             }
         })
         .map_err(|error| usage_error(&mesh, error))?;
-        let id = |p: &ProvisionView| ProvisionId {
-            provider: p.provider.clone(),
-            consumer: p.consumer.clone(),
-        };
         view.provisions
-            .retain(|provision| selected.contains(&id(provision)));
+            .retain(|provision| selected.contains(&account(provision)));
     }
     if context.ui.json {
         context.ui.json(&view, false)?;
@@ -83,10 +79,9 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     let mut kept: BTreeMap<NodeName, BTreeSet<ProvisionId>> = BTreeMap::new();
     for provision in &view.provisions {
         for node in provision.generations.iter().flat_map(|g| &g.kept_for) {
-            kept.entry(node.clone()).or_default().insert(ProvisionId {
-                provider: provision.provider.clone(),
-                consumer: provision.consumer.clone(),
-            });
+            kept.entry(node.clone())
+                .or_default()
+                .insert(account(provision));
         }
     }
     if !context.ui.quiet {
@@ -184,6 +179,13 @@ fn view(mesh: &Mesh, state: &State, show_secrets: bool, today: Date) -> Provisio
         })
         .collect();
     ProvisionsView { provisions }
+}
+
+fn account(view: &ProvisionView) -> ProvisionId {
+    ProvisionId {
+        provider: view.provider.clone(),
+        consumer: view.consumer.clone(),
+    }
 }
 
 #[cfg(test)]

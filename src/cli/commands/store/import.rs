@@ -14,33 +14,28 @@ use crate::ops::store::import::{Comparison, Import, ImportedAccess};
 use crate::ops::store::ownership;
 use crate::store::{Export, StoreError, StoreLocation};
 
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Options {
-    pub force: bool,
-    pub adopt: bool,
-}
-
 pub(super) fn run(
     context: &mut Context,
     (folder, location): (&Utf8Path, &StoreLocation),
     file: &Path,
-    options: Options,
+    force: bool,
+    adopt: bool,
 ) -> crate::cli::Result {
     let identity = context.identity()?;
     let (export, summary) = Export::open(file, &identity, context.started)?;
     let owner = ownership::selected(folder, context.environment());
-    let import = Import::new((file, export), &identity, folder, owner, options.adopt)?;
+    let import = Import::new((file, export), &identity, folder, owner, adopt)?;
     if import.is_unlabelled() && !mesh::environments(folder).is_empty() {
         context.ui.note(&Line::note(
             "the export is from an earlier version of grid and does not record its environment",
         ));
     }
     let mut store = open(context, location, "store import")?;
-    if !options.force {
+    if !force {
         location.check_not_moved()?;
     }
-    let comparison = import.compare(&mut store, options.force)?;
-    confirm(context, location, &comparison, options.force)?;
+    let comparison = import.compare(&mut store, force)?;
+    confirm(context, location, &comparison, force)?;
     let has_secrets = import.has_secrets() || !comparison.lost_secrets.is_empty();
     let access = import.apply(&mut store, &comparison)?;
     context
