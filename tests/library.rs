@@ -136,8 +136,8 @@ fn plain_sources_apply_the_declared_settings_unless_they_depend_on_the_environme
     assert!(!bench.path("a/current").exists());
 
     let bench = self::bench();
-bench.edit("rollout =", "persist = ['media/']\nrollout =");
-bench.file("env/staging.toml", "[mesh]\nname = 'staging'");
+    bench.edit("rollout =", "persist = ['media/']\nrollout =");
+    bench.file("env/staging.toml", "[mesh]\nname = 'staging'");
     assert_eq!(
         push_through(&bench, &mut couriers(&bench)).verdict(),
         Verdict::Done

@@ -536,9 +536,12 @@ impl History {
         );
 
         let mut world = self.machines.world();
-        let unexpected = report.failed.values().find(|problem| !matches!(problem, super::Problem::RolledBack { .. }));
-assert_eq!(unexpected, None);
-let balancers = world.balancers();
+        let unexpected = report
+            .failed
+            .values()
+            .find(|problem| !matches!(problem, super::Problem::RolledBack { .. }));
+        assert_eq!(unexpected, None);
+        let balancers = world.balancers();
         let open = world.drained.iter().find(|(balancer, service, node)| {
             balancers.contains(balancer)
                 && world.listed(balancer, service).contains(node)
