@@ -19,10 +19,11 @@ const HINT_SOURCES: [&str; 3] = [
     "src/delivery/protocol/hints",
 ];
 /// The commands that `servers` runs.
-const NEED_A_SERVER: [&str; 5] = [
+const NEED_A_SERVER: [&str; 6] = [
     "hold",
     "signals crd",
     "store compact",
+    "store export",
     "store import",
     "trust",
 ];
