@@ -57,16 +57,19 @@ impl Bed {
 
     /// Runs `program` where `system` is what `/etc/ssh/ssh_config` says, and `/etc/passwd` names `$HOME`.
     fn run(&self, system: &str, program: &str, typed: &[&str]) -> Seen {
-        let (config, passwd) = (self.home().join("system"), self.home().join("passwd"));
-        fs::write(&config, system).unwrap();
+        let etc = self.home().join("etc");
+        fs::create_dir_all(etc.join("ssh")).unwrap();
+        fs::write(etc.join("ssh/ssh_config"), system).unwrap();
         let users = fs::read_to_string("/etc/passwd").unwrap();
         let root = format!("root:x:0:0:root:{}:/bin/sh\n", self.home().display());
-        fs::write(&passwd, root + &users).unwrap();
-        let mounts = "mount --bind \"$1\" /etc/ssh/ssh_config && mount --bind \"$2\" /etc/passwd && shift 2 && exec \"$@\"";
+        fs::write(etc.join("passwd"), root + &users).unwrap();
+        // A bind mount on /etc/passwd would vanish when another test's `useradd` replaces that file.
+        let mounts =
+            "mount -t overlay -o \"lowerdir=$1:/etc\" overlay /etc && shift && exec \"$@\"";
         let mut apart = self.bench.around("unshare");
         apart
             .args(["--mount", "sh", "-c", mounts, "sh"])
-            .args([config, passwd])
+            .arg(etc)
             .arg(program)
             .args(typed);
         self.bench.seen(apart.output().unwrap(), typed)
