@@ -34,9 +34,11 @@ impl Bench {
     pub fn new(mesh_toml: &str) -> Self {
         let bench = Self::bare();
         bench.file("mesh.toml", mesh_toml);
-        let home = tempfile::tempdir().unwrap();
-        let made = bench.grid(&["init", home.path().to_str().unwrap(), "--name", "any"]);
-        assert_eq!(made.code(), 0, "{}", made.all());
+        // `grid init` would write the same file, but takes a tenth of a second in a debug build.
+        let identity = bench.dir.path().join("config/grid/identity.txt");
+        grid::store::Identity::generate()
+            .write_new(&identity, jiff::Timestamp::now())
+            .unwrap();
         bench
     }
 
