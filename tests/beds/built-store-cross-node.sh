@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # bed: a consumer on one machine, RabbitMQ behind another machine's sshd: one push of the consumer's machine is enough
 # needs: root sshd python3 rabbitmq amqp-client
-# default: rabbitmq-4
+# all: rabbitmq-4
 . "$(dirname "$0")/bed.sh"
 begin
 machines atlas borealis

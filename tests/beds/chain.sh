@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # bed: a chain of three providers; with --max-rounds 1 the push exits 5 and names what is left, then heals
 # needs: root sshd python3 rabbitmq amqp-client
+# tier: all
 . "$(dirname "$0")/bed.sh"
 begin
 machines atlas borealis castor deneb

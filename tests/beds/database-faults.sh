@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # bed: database accounts with replicas, poolers, backups and servers that were changed by hand (without a variant: PostgreSQL)
 # needs: root sshd postgresql pgbouncer
-# default: redis mariadb
-# all: postgresql+managed mariadb+managed postgresql-18 postgresql-18+managed valkey-9 mysql-9 mysql-9+managed
+# tier: all
+# all: redis mariadb postgresql+managed mariadb+managed postgresql-18 postgresql-18+managed valkey-9 mysql-9 mysql-9+managed
 # needs@redis: root sshd redis-server
 # needs@mariadb: root sshd openssl mariadbd
 # needs@postgresql+managed: root sshd openssl postgresql

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # bed: the lifecycle of database accounts, seen by a client that has only the binding (without a variant: PostgreSQL)
 # needs: root sshd postgresql
-# default: redis mariadb postgresql+managed
-# all: redis+managed mariadb+managed postgresql-18 postgresql-18+managed valkey-9 valkey-9+managed mysql-9 mysql-9+managed
+# default: mariadb redis+managed
+# all: redis postgresql+managed mariadb+managed postgresql-18 postgresql-18+managed valkey-9 valkey-9+managed mysql-9 mysql-9+managed
 # needs@redis: root sshd redis-server
 # needs@mariadb: root sshd mariadbd
 # needs@postgresql-18: root sshd postgresql conda:postgresql-18

@@ -1,7 +1,6 @@
 #!/usr/bin/env bash
 # bed: gateway reports reach GridNetwork.status through conflicts, API failures and mixed versions
 # needs: conda:kubernetes conda:helm python3 openssl curl
-# slow
 . "$(dirname "$0")/bed.sh"
 # shellcheck source=tests/beds/kube.sh
 . "$(dirname "$0")/kube.sh"

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # bed: an account issued before the push; an unrelated machine is pushed, and the provider is flushed by name
 # needs: root sshd python3 rabbitmq amqp-client
+# tier: all
 . "$(dirname "$0")/bed.sh"
 begin
 machines atlas borealis castor

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # bed: kill -9 of the controller at every step of a push, and at random moments: one push converges, no secret is lost
 # needs: root sshd python3 amqp-client
+# tier: all
 # slow
 #
 # A development build stops where GRID_STOP_AFTER says: after so many events of a push it writes the last

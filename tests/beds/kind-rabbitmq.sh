@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # bed: a real RabbitMQ matches the grant list through both load paths, and other connections stay open
 # needs: root sshd python3 rabbitmq amqp-client
+# tier: all
 # slow
 # all: rabbitmq-4
 #

@@ -1,7 +1,6 @@
 #!/usr/bin/env bash
 # bed: the chart's Services suit cloud controllers, its pods never overlap, and its daemon honours the resources' fields
 # needs: conda:kubernetes conda:helm python3 openssl
-# slow
 . "$(dirname "$0")/bed.sh"
 # shellcheck source=tests/beds/kube.sh
 . "$(dirname "$0")/kube.sh"

@@ -1,7 +1,6 @@
 #!/usr/bin/env bash
 # bed: under the chart's service account, the daemon exchanges load with a machine and follows each restart rule
 # needs: root conda:kubernetes conda:helm python3 openssl curl
-# slow
 . "$(dirname "$0")/bed.sh"
 # shellcheck source=tests/beds/kube.sh
 . "$(dirname "$0")/kube.sh"

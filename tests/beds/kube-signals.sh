@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # bed: a real API server accepts the CRDs and resources for each group, version and field layout
 # needs: conda:kubernetes python3 openssl
+# tier: all
 # slow
 . "$(dirname "$0")/bed.sh"
 # shellcheck source=tests/beds/kube.sh

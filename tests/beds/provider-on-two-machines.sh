@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # bed: a provider on two machines, one of them down: a new consumer waits, a bound one goes on
 # needs: root sshd python3 rabbitmq amqp-client
+# tier: all
 . "$(dirname "$0")/bed.sh"
 begin
 machines atlas borealis castor

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # bed: a site reads the queue depth from each of RabbitMQ's metrics endpoints without a mapping
 # needs: rabbitmq amqp-client curl
-# default: rabbitmq-4
+# all: rabbitmq-4
 . "$(dirname "$0")/bed.sh"
 client_install
 prometheus=$((PORT_BASE + 30)) own=$((PORT_BASE + 31))

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # bed: rotated twice while the consumer's machine is down: it keeps its account, and gets the newest when it is back
 # needs: root sshd python3 rabbitmq amqp-client
+# tier: all
 . "$(dirname "$0")/bed.sh"
 begin
 machines atlas borealis

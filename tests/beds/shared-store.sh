@@ -3,7 +3,6 @@
 # needs: root sshd git etcd etcdctl redis-server
 # all: s3
 # needs@s3: root sshd git curl conda:minio redis-server
-# slow
 . "$(dirname "$0")/bed.sh"
 pushes=20
 [ "${GRID_TEST_TIER:-}" != all ] || pushes=100

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # bed: a change of mode or trust makes the daemons exit 75 where required, and the packaged unit restarts them
 # needs: root sshd python3 ip systemctl cgroup2 curl openssl
+# tier: all
 . "$(dirname "$0")/bed.sh"
 # shellcheck source=tests/beds/apart.sh
 . "$(dirname "$0")/apart.sh"

@@ -1,7 +1,6 @@
 #!/usr/bin/env bash
 # bed: five sites gossip their load through a partition, key rotations and changes of mode
 # needs: root sshd python3 ip systemctl cgroup2 curl
-# slow
 . "$(dirname "$0")/bed.sh"
 # shellcheck source=tests/beds/apart.sh
 . "$(dirname "$0")/apart.sh"

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # bed: identities of sites and their authority are renewed under pin and under spiffe, while all poll: no poll fails after its retries
 # needs: root sshd python3 ip systemctl cgroup2 curl openssl
+# tier: all
 # slow
 . "$(dirname "$0")/bed.sh"
 # shellcheck source=tests/beds/apart.sh

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # bed: machines and stores that 7864271 left during a drain open whole, and a push restarts at most the services with `run`
 # needs: root ip nsenter cgroup2 curl bare conda:minio
+# slow
 #
 # tests/fixtures/upgrade/generate-machines.sh describes the fixture.
 # shellcheck source=tests/beds/bed.sh

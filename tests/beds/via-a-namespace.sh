@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # bed: `via` reaches a broker in another network namespace; without it the load fails
 # needs: root sshd python3 ip rabbitmq amqp-client
+# tier: all
 . "$(dirname "$0")/bed.sh"
 # shellcheck source=tests/beds/apart.sh
 . "$(dirname "$0")/apart.sh"

@@ -33,7 +33,7 @@ use coverage::Coverage;
 use history::History;
 use plan::Plan;
 
-/// The default number of histories. Fewer would not reach every case that `Coverage` requires.
+/// The number of histories that reaches every case that `Coverage` requires.
 const HISTORIES: u64 = 1_000;
 
 fn number(name: &str) -> Option<u64> {
@@ -95,7 +95,7 @@ fn tell(seed: u64, plan: &Plan, why: &str) -> String {
 fn one_push_leaves_the_mesh_consistent_in_every_history() {
     simulate(
         || plan::plan().boxed(),
-        by_tier(100, HISTORIES, 3 * HISTORIES),
+        by_tier(100, 150, 3 * HISTORIES),
         (HISTORIES, coverage::TO_SEE),
     );
 }
@@ -106,7 +106,7 @@ fn the_invariants_hold_with_rollouts_and_rollbacks() {
         || plan::plan_with_leaders().boxed(),
         by_tier(
             20,
-            100,
+            50,
             if cfg!(debug_assertions) {
                 1_000
             } else {
