@@ -20,10 +20,10 @@ const HINT_SOURCES: [&str; 3] = [
 ];
 /// The commands that `servers` runs.
 const NEED_A_SERVER: [&str; 6] = [
-    "store export",
     "hold",
     "signals crd",
     "store compact",
+    "store export",
     "store import",
     "trust",
 ];
