@@ -8,6 +8,7 @@
 
 pub mod cli;
 pub mod compose;
+mod data;
 pub mod delivery;
 pub mod evidence;
 #[doc(hidden)]

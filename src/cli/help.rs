@@ -3,7 +3,7 @@
 use clap::Command;
 
 /// The headings and their commands, in order.
-const GROUPS: [(&str, &[&str]); 7] = [
+const GROUPS: [(&str, &[&str]); 8] = [
     ("Getting started", &["try", "init", "trust", "check"]),
     (
         "Deploying",
@@ -29,6 +29,7 @@ const GROUPS: [(&str, &[&str]); 7] = [
         "Accounts and secrets",
         &["provisions", "issue", "revoke", "rotate"],
     ),
+    ("Data", &["backup", "restore", "move"]),
     ("Store", &["store", "unlock"]),
     ("Sites", &["site", "signals", "evidence"]),
 ];

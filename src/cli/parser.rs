@@ -42,6 +42,12 @@ pub(super) enum AnyCommand {
     Logs(commands::logs::Arguments),
     /// Restart a service, in its waves
     Restart(commands::restart::Arguments),
+    /// Write a service's databases or persistent files to an encrypted archive
+    Backup(commands::backup::Arguments),
+    /// Replace a service's data with a backup
+    Restore(commands::restore::Arguments),
+    /// Move a service to another machine, with its data
+    Move(commands::move_data::Arguments),
 }
 
 impl AnyCommand {
@@ -51,6 +57,9 @@ impl AnyCommand {
             Self::SetAside(arguments) => commands::set_aside::run(context, &arguments),
             Self::Logs(arguments) => commands::logs::run(context, arguments),
             Self::Restart(arguments) => commands::restart::run(context, &arguments),
+            Self::Backup(arguments) => commands::backup::run(context, &arguments),
+            Self::Restore(arguments) => commands::restore::run(context, &arguments),
+            Self::Move(arguments) => commands::move_data::run(context, &arguments),
         }
     }
 }

@@ -26,12 +26,23 @@ impl StopAfter {
         if wanted.and_then(|n| n.parse().ok()) != Some(self.count.get()) {
             return;
         }
-        if let Ok(file) = std::env::var("GRID_STOP_FILE")
-            && std::fs::write(format!("{file}.new"), name).is_ok()
-            && std::fs::rename(format!("{file}.new"), file).is_ok()
-        {
-            std::thread::sleep(KILL_TIMEOUT);
-        }
+        pause(name);
+    }
+}
+
+/// Pauses at a note that starts with `GRID_STOP_AT`, such as a phase of a transfer.
+pub(super) fn on_note(note: &str) {
+    if std::env::var("GRID_STOP_AT").is_ok_and(|start| note.starts_with(&start)) {
+        pause(note);
+    }
+}
+
+fn pause(name: &str) {
+    if let Ok(file) = std::env::var("GRID_STOP_FILE")
+        && std::fs::write(format!("{file}.new"), name).is_ok()
+        && std::fs::rename(format!("{file}.new"), file).is_ok()
+    {
+        std::thread::sleep(KILL_TIMEOUT);
     }
 }
 

@@ -279,10 +279,18 @@ impl Composer {
             }
             _ => Release::composed(manifest)?,
         };
-        let release = release
+        let mut release = release
             .with_declared_modes(world.mesh)
             .with_migrations(self.migrations(world, node, outline));
         if let Some(masks) = masks {
+            let (machine, mut secrets) = (world.machine(node), world.mesh.secrets.values());
+            if secrets.any(|source| matches!(source, crate::mesh::SecretSource::Generated(_))) {
+                let held = machine.services().map(|(name, _)| name);
+                release.foreign = held
+                    .filter(|name| machine.holds_reported(name).is_some())
+                    .cloned()
+                    .collect();
+            }
             release.set_masks(masks::with_privacy_marker(masks));
         }
         Ok(release)

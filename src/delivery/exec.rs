@@ -1,6 +1,7 @@
 //! Runs an operator's command on several machines and streams its output line by line.
 
 mod input;
+mod relay;
 mod terminal;
 
 use std::cell::RefCell;
@@ -10,6 +11,7 @@ use std::time::{Duration, Instant};
 
 use self::input::InputLink;
 pub(crate) use self::input::{Input, InputEvent, WindowSize};
+use self::relay::{Unbuffered, relay};
 pub(crate) use self::terminal::Terminal;
 use super::courier::Target;
 use super::dispatch::Couriers;
@@ -93,6 +95,7 @@ impl Couriers {
                     request: &request,
                     input,
                     terminal: None,
+                    raw: None,
                 };
                 emit(ExecEvent::Finished(job.run(&worker, &emit)));
             });
@@ -102,6 +105,32 @@ impl Couriers {
             on_event(node, event);
         }
         Ok(())
+    }
+
+    /// Copies the command's standard output to `output`. Returns the exit code and the last 16 KiB of standard error.
+    pub(crate) fn exec_raw(
+        &self,
+        target: &Target,
+        request: &ExecRequest,
+        input: Box<dyn Input>,
+        output: &mut dyn io::Write,
+    ) -> Result<(u8, Vec<String>), Failure> {
+        let job = Job {
+            target,
+            request,
+            input: Some(input),
+            terminal: None,
+            raw: Some(output),
+        };
+        let lines = RefCell::new(Vec::new());
+        let code = job.run(&self.worker(), &|event| {
+            if let ExecEvent::Output { line, .. } = event {
+                let mut lines = lines.borrow_mut();
+                let has_room = lines.len() < MAX_PENDING_LINES;
+                lines.extend(has_room.then_some(line));
+            }
+        })?;
+        Ok((code, lines.into_inner()))
     }
 
     /// Runs the command on a terminal of the machine, and returns its exit code.
@@ -117,6 +146,7 @@ impl Couriers {
             request,
             input: Some(input),
             terminal: Some(terminal),
+            raw: None,
         };
         // Lines arrive only if the terminal could not be created.
         let lines = RefCell::new(Vec::new());
@@ -144,6 +174,8 @@ struct Job<'a, 't> {
     request: &'a ExecRequest,
     input: Option<Box<dyn Input>>,
     terminal: Option<Terminal<'t>>,
+    /// Takes standard output as it is. The events then have the end of standard error.
+    raw: Option<&'t mut dyn io::Write>,
 }
 
 impl Job<'_, '_> {
@@ -161,6 +193,7 @@ impl Job<'_, '_> {
         let request = self.request;
         let (function, words) = match (&self.terminal, &self.input) {
             (Some(terminal), _) => ("run_on_terminal", terminal.wrap(mark, &request.command)),
+            _ if self.raw.is_some() => ("run_raw", request.command.to_shell()),
             (None, Some(_)) => ("run_with_input", request.command.to_shell()),
             (None, None) => ("run", request.command.to_shell()),
         };
@@ -222,12 +255,14 @@ impl Job<'_, '_> {
                     if terminal.is_none() {
                         link.start("");
                     }
+                    if let Some(output) = &mut self.raw {
+                        relay(link, output, &mut lines.pending, &mark, deadline).map_err(failed)?;
+                    }
                 }
                 (Some(("terminal", device)), Some(terminal)) => {
                     link.start(device);
-                    terminal
-                        .relay(link, &mut lines.pending, &mark, deadline)
-                        .map_err(lost)?;
+                    let output = &mut Unbuffered(terminal.output);
+                    relay(link, output, &mut lines.pending, &mark, deadline).map_err(failed)?;
                 }
                 (Some(("end", code)), _) => match code.parse() {
                     // The exit codes of `timeout`, which a command can also return by itself.

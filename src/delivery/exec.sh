@@ -66,16 +66,26 @@ forward() {
 	while kill -0 "$command"; do sleep 1; done
 }
 # The command stays in the foreground, since a background job ignores Ctrl-C.
+start_on_request() (
+	printf '%s process ' "$mark"
+	sh -c 'echo $PPID'
+	read -r _ && start "$@"
+)
+require_dd() { dd count=0 iflag=fullblock </dev/null 2>/dev/null || refuse "input requires dd with iflag=fullblock"; }
 run_with_input() {
-	dd count=0 iflag=fullblock </dev/null 2>/dev/null || refuse "input requires dd with iflag=fullblock"
+	require_dd
 	forward 2>/dev/null | {
-		(
-			printf '%s process ' "$mark"
-			sh -c 'echo $PPID'
-			read -r _ && start "$@"
-		) 2>&1
+		start_on_request "$@" 2>&1
 		printf '%s end %d\n' "$mark" "$?"
 	}
+}
+# The end of standard error follows the output.
+run_raw() {
+	require_dd
+	forward 2>/dev/null | {
+		errors=$({ start_on_request "$@" 2>&1 >&3 3>&-; printf '%s end %d' "$mark" "$?"; } | tail -c 16384 | tail -n 200)
+		printf '%s errors\n%s\n' "$mark" "$errors"
+	} 3>&1
 }
 run_on_terminal() {
 	command -v script >/dev/null || refuse "a terminal requires the program script, from util-linux"

@@ -135,6 +135,26 @@ impl Secrets {
         line
     }
 
+    /// The offset and length of the secrets in `text` that are long enough to search for. At most 256.
+    pub(crate) fn positions(&self, text: &[u8]) -> Vec<(usize, usize)> {
+        let is_minted =
+            |window| std::str::from_utf8(window).is_ok_and(|window| self.minted.contains(window));
+        let minted = text
+            .windows(MINTED_LEN)
+            .enumerate()
+            .filter(|(_, window)| is_minted(window));
+        let others = self.others.iter().map(|other| other.0.expose());
+        let others =
+            others.filter(|other| other.len() >= MIN_PREFIX_LEN && !other.starts_with("-----"));
+        let others = others
+            .filter_map(|other| Some((memchr::memmem::find(text, other.as_bytes())?, other.len())));
+        minted
+            .map(|(at, _)| (at, MINTED_LEN))
+            .chain(others)
+            .take(256)
+            .collect()
+    }
+
     /// The offset of a truncated secret at the end of `line`.
     fn truncated_secret(&self, line: &str) -> Option<usize> {
         let starts = |text: &str| {

@@ -50,6 +50,8 @@ const RECEIVER: &[&str] = &[
     include_str!("receive/permissions.sh"),
     include_str!("receive/install.sh"),
     include_str!("receive/entries.sh"),
+    include_str!("receive/claims.sh"),
+    include_str!("receive/secrets.sh"),
     include_str!("receive/services.sh"),
     include_str!("receive/partial_load.sh"),
     include_str!("receive/overlap.sh"),

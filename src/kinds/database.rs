@@ -5,12 +5,14 @@
 
 mod admin;
 pub(super) mod clients;
+mod data;
 mod hash_cache;
 pub(super) mod replica;
 pub(super) mod url;
 mod wants;
 
 pub(super) use admin::{AdminLogin, AdminUser};
+pub(crate) use data::data_argument;
 pub(super) use hash_cache::HashCache;
 pub use wants::SqlWants;
 

@@ -112,6 +112,16 @@ struct Options {
 pub struct RedisWants(#[schemars(with = "Options")] Arc<Options>);
 
 impl RedisWants {
+    /// The start of the keys that the consumer reaches whatever its mesh is called.
+    pub(crate) fn fixed_prefix(&self) -> Option<&str> {
+        match (&self.0.prefix, self.0.client_keys()) {
+            (Some(prefix), _) => Some(prefix.as_str()),
+            (None, Keys::Pattern(pattern)) => Some(pattern.trim_end_matches('*')),
+            (None, Keys::OutsideMesh) => Some(""),
+            (None, Keys::None) => None,
+        }
+    }
+
     /// Describes the keys and channels that `client` opens beyond the consumer's prefix.
     pub(crate) fn shared(&self, mesh: &MeshName) -> Option<String> {
         let profile = self.0.client?.profile();

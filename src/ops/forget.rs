@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use crate::mesh::Loaded;
+use crate::state::deployment::DeploymentUpdate;
 use crate::state::sent::Machine;
 use crate::store::{Change, State, Touch, Touched};
 use crate::types::{NodeName, ServiceName};
@@ -52,4 +54,15 @@ pub(crate) fn forgettable(state: &State) -> BTreeMap<&NodeName, &Machine> {
     let all = state.fleet.iter();
     all.filter(|(_, machine)| machine.is_known() || machine.token.is_some())
         .collect()
+}
+
+/// Records where the data is before the machines that show it are forgotten.
+pub(crate) fn keep_data_record(loaded: &Loaded, state: &State) -> Option<Change> {
+    let data = crate::data::tracking::with_known_copies(&loaded.mesh, &loaded.extensions(), state);
+    (data != state.deployments.data).then(|| {
+        Change::Deployments(DeploymentUpdate {
+            data: Some(data),
+            ..DeploymentUpdate::default()
+        })
+    })
 }

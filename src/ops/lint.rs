@@ -6,6 +6,7 @@ mod agent_weight;
 mod bare_name;
 mod clients;
 mod daemons;
+mod document_root;
 mod drain;
 mod environment;
 mod follows;
@@ -14,6 +15,7 @@ mod not_executable;
 mod persist;
 mod private_source;
 mod scripts;
+mod shared_keys;
 mod shell_expansion;
 mod signals;
 mod unrendered;
@@ -75,6 +77,12 @@ pub(crate) fn run(
     notes.extend(persist::unshared_data(loaded));
     notes.extend(persist::shared_by_overlap(loaded));
     notes.extend(clients::run(mesh));
+    let unseen = Vec::from_iter(
+        shared_keys::run(directory, loaded, true)
+            .into_iter()
+            .filter(|note| !notes.contains(note)),
+    );
+    notes.extend(unseen);
     notes.extend(unused_tags(loaded));
     let misspelt = misspelt(loaded);
     notes.extend(unassigned(mesh, &misspelt));
@@ -96,6 +104,8 @@ pub(crate) fn hazards(
         .into_iter()
         .flatten()
         .chain(daemons::unmanaged(directory, loaded))
+        .chain(document_root::run(directory, loaded))
+        .chain(shared_keys::run(directory, loaded, false))
         .collect()
 }
 

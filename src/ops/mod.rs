@@ -2,6 +2,7 @@
 
 pub(crate) mod accounts;
 pub(crate) mod background;
+pub(crate) mod data;
 pub(crate) mod diff;
 pub(crate) mod exec;
 pub(crate) mod forget;

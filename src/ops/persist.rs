@@ -1,15 +1,36 @@
-//! Finds the persistent data that a service leaves on a machine when it moves.
+//! Finds the data that a service leaves on a machine when it moves.
 
-use crate::mesh::Loaded;
+use std::collections::BTreeSet;
+
+use crate::mesh::{Loaded, Mesh};
 use crate::ops::text::short_list;
 use crate::state::sent::Fleet;
 use crate::types::{NodeName, ServiceName};
 
-/// One warning for each service with `persist` that the next push takes from a machine, or sends to a machine's new
+/// One warning for each provider or service with `persist` that the next push takes from a machine, or sends to a machine's new
 /// address or root.
 pub(crate) fn data_left_behind(loaded: &Loaded, fleet: &Fleet) -> Vec<String> {
     let services = loaded.mesh.services.keys();
     let warnings = services.filter_map(|name| data_left_by(loaded, fleet, name));
+    warnings
+        .chain(databases_left(&loaded.mesh, fleet))
+        .collect()
+}
+
+/// The consumers whose declaration names another provider or database than the one that they write to.
+fn databases_left(mesh: &Mesh, fleet: &Fleet) -> BTreeSet<String> {
+    let held = fleet.values().flat_map(|machine| machine.services());
+    let bindings = held.flat_map(|(name, held)| {
+        held.bindings
+            .iter()
+            .map(move |(provider, bound)| (name, provider, bound))
+    });
+    let warnings = bindings.filter_map(|(name, provider, bound)| {
+        let old = bound.wants.sql().filter(|wants| wants.writes())?.database_of(name);
+        let mut declared = mesh.services.get(name)?.consumes.iter().filter_map(|(provider, it)| Some((provider, it.wants.sql()?.database_of(name))));
+        let new = declared.clone().next()?;
+        declared.all(|other| other != (provider, old)).then(|| format!("{name} switches to database {} of {}; its data stays behind in {old} of {provider}", new.1, new.0))
+    });
     warnings.collect()
 }
 
@@ -17,7 +38,19 @@ pub(crate) fn data_left_behind(loaded: &Loaded, fleet: &Fleet) -> Vec<String> {
 pub(crate) fn data_left_by(loaded: &Loaded, fleet: &Fleet, name: &ServiceName) -> Option<String> {
     let (mesh, extensions) = (&loaded.mesh, loaded.extensions());
     let paths = &extensions.service(name).persist;
-    let service = mesh.services.get(name).filter(|_| !paths.is_empty())?;
+    let service = mesh.services.get(name)?;
+    let provider = service.provides.as_ref().map(|provides| &provides.provider);
+    let subject = match provider.map(|provider| provider.name()) {
+        Some("postgresql" | "mysql") => format!("the databases of {name} stay"),
+        _ if !paths.is_empty() => format!(
+            "the persistent data of {name} ({}) stays",
+            short_list(paths)
+        ),
+        Some("redis") => format!("the keys of {name} stay"),
+        Some("rabbitmq") => format!("the queues and messages of {name} stay"),
+        Some(_) => format!("any data of {name} stays"),
+        None => return None,
+    };
     let has_data = |node: &NodeName| {
         fleet.get(node).is_some_and(|machine| {
             machine.services().any(|(held, _)| held == name)
@@ -26,7 +59,17 @@ pub(crate) fn data_left_by(loaded: &Loaded, fleet: &Fleet, name: &ServiceName) -
     };
     let arriving = Vec::from_iter(service.nodes.iter().filter(|node| !has_data(node)));
     let left = fleet.iter().filter_map(|(node, machine)| {
-        machine.services().find(|(held, _)| *held == name)?;
+        let held = machine.holds(name)?;
+        // Another machine takes over a server that the provider only administers, or that several of its machines share.
+        let is_remote = provider.is_some_and(|provider| provider.kind().admin_secret().is_some())
+            || (arriving.is_empty() && !service.nodes.is_empty());
+        if paths.is_empty()
+            && is_remote
+            && held.endpoint.is_some()
+            && held.endpoint == service.declared_endpoint()
+        {
+            return None;
+        }
         let declared = mesh.nodes.get(node);
         // No push reaches an undeclared machine, so its record outlasts the move. It may also just have been renamed.
         if declared.is_none() && (arriving.is_empty() || machine.declared_there(mesh).is_some()) {
@@ -43,11 +86,11 @@ pub(crate) fn data_left_by(loaded: &Loaded, fleet: &Fleet, name: &ServiceName) -
     }
     let arrival = match arriving.is_empty() {
         true => String::new(),
+        false if super::data::has_data(loaded, service) => format!(
+            "; `grid move {name}` carries the data to {}",
+            short_list(arriving)
+        ),
         false => format!("; grid does not copy it to {}", short_list(arriving)),
     };
-    Some(format!(
-        "the persistent data of {name} ({}) stays behind on {}{arrival}",
-        short_list(paths),
-        short_list(left)
-    ))
+    Some(format!("{subject} behind on {}{arrival}", short_list(left)))
 }

@@ -41,6 +41,7 @@ pub fn fence_owner(state: &State, next: u64, node: &NodeName, held: Option<&Toke
         None => (held.era, held.push) >= (state.era, next),
     };
     match other {
+        Some(_) if state.deployments.data.clones.contains(node) => FenceOwner::EarlierPush,
         Some((name, _)) => FenceOwner::OtherMachine(name.clone()),
         None if is_later => FenceOwner::LaterPush,
         None => FenceOwner::EarlierPush,

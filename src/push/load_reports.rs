@@ -14,6 +14,8 @@ use crate::types::{NodeName, ServiceName};
 
 /// Limits the notes and failures that are kept for one machine.
 const MAX_REPORTS: usize = 100;
+/// A load script gives this advice without knowing whose database it is. The inspection that follows does know.
+const EXISTING_ADVICE: &str = "; set `existing = true` to use it";
 
 /// The output of a provider's last load.
 #[derive(Debug, Default)]
@@ -83,7 +85,7 @@ impl LoadReports {
                 }
             }
             (LoadReport::Failed(accounts, text), Some(load)) => {
-                load.push_line(text);
+                load.push_line(text.trim_end_matches(EXISTING_ADVICE));
                 match accounts {
                     FailedAccounts::Named(user) if load.failed_users.len() < MAX_REPORTS => {
                         load.failed_users.insert(user.to_owned());
@@ -108,7 +110,7 @@ impl LoadReports {
                 failure.output.extend(lines.iter().filter_map(|line| {
                     match LoadReport::parse(line) {
                         LoadReport::Failed(_, text) | LoadReport::Text(text) => {
-                            Some(text.to_owned())
+                            Some(text.trim_end_matches(EXISTING_ADVICE).to_owned())
                         }
                         LoadReport::Note(_) => None,
                     }
@@ -142,6 +144,25 @@ impl Run<'_> {
     ) {
         let reports = self.progress.load_reports.entry(node.clone()).or_default();
         let mut partial = std::mem::take(&mut reports.loads);
+        let data = &mut self.progress.data;
+        for name in request.bundle.manifest.services.keys() {
+            let is_loaded = partial.contains_key(name) || self.progress.is_verifying;
+            data.loaded.extend(is_loaded.then(|| name.clone()));
+            let mut copies = self
+                .state
+                .deployments
+                .data
+                .services
+                .get(name)
+                .into_iter()
+                .flat_map(|data| &data.copies);
+            if is_loaded
+                || copies.any(|copy| copy.destination.is_some())
+                || matches!(outcome, Outcome::Fenced { .. })
+            {
+                data.inspected.remove(&(node.clone(), name.clone()));
+            }
+        }
         partial.retain(|_, load| load.is_partial());
         reports.annotate(&mut outcome, &partial);
         if matches!(outcome, Outcome::Applied(_)) {

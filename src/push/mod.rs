@@ -3,9 +3,11 @@
 //! A machine is behind relative to its last acknowledged release, not to the start of this push. Composition alone
 //! decides the desired state, and the order of sends follows from it.
 
+mod aliases;
 mod behind;
 mod blocker;
 mod cached_state;
+mod data;
 mod diff;
 mod dry_run;
 mod event;
@@ -15,9 +17,11 @@ mod held_credentials;
 mod identities;
 mod load_reports;
 pub(crate) mod maintenance;
+mod migrations;
 mod mint;
 mod open_accounts;
 mod outcome;
+mod persist;
 pub(crate) mod plan;
 mod planner;
 mod progress;
@@ -67,6 +71,8 @@ use crate::mesh::Mesh;
 use crate::provision::certificate::CertificateError;
 use crate::store::{Store, StoreError};
 use crate::types::{NodeName, RandomSource};
+pub(crate) use data::DataOptions;
+pub(crate) use persist::undelivered;
 pub(crate) use planner::Batch;
 use run::Run;
 
@@ -189,6 +195,7 @@ pub(crate) struct Hooks<'a> {
     pub on_batch: Option<&'a dyn Fn(&Batch)>,
     /// Default: those that the couriers reach.
     pub machines: Option<Arc<dyn Machines>>,
+    pub data: DataOptions,
 }
 
 pub(crate) fn push_with_hooks(
@@ -200,11 +207,18 @@ pub(crate) fn push_with_hooks(
 ) -> Result<Report, PushError> {
     let (mut run, couriers) = Run::begin(mesh, options, deploy, ports, hooks)?;
     run.mint_secrets()?;
+    run.start_data(couriers.couriers())?;
+    let before = options.take_over.then(|| run.state.fleet.clone());
     run.settle(couriers)?;
+    if let Some(before) = before {
+        run.refuse_aliases(&before, couriers.couriers())?;
+    }
     run.end_open_drains(false)?;
     run.mint_identities()?;
     run.start_rollouts()?;
+    run.start_migrations()?;
     let left = run.execute(couriers)?;
+    run.identify_clones(couriers.couriers())?;
     run.fail_partial_loads();
     run.fail_unhealthy();
     run.end_open_drains(true)?;

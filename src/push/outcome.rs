@@ -23,6 +23,9 @@ impl Run<'_> {
         if matches!(outcome, Outcome::Applied(_) | Outcome::RolledBack { .. }) {
             let bundle = &request.bundle;
             self.reload_elsewhere(node, &bundle.manifest, &bundle.goes_on);
+            for name in bundle.manifest.migrations().keys() {
+                self.edit_deployment(name, |deployment| deployment.migrates_on = None);
+            }
         }
         if let Some(base) = &request.base
             && base

@@ -32,6 +32,7 @@ pub(super) struct Progress {
     pub unhealthy: Findings,
     pub has_final_test: bool,
     pub minted: usize,
+    pub data: super::data::DataProgress,
     pub load_reports: BTreeMap<NodeName, LoadReports>,
     pub services: BTreeMap<ServiceName, ServiceProgress>,
     /// The services that rule 7 holds.

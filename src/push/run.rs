@@ -168,6 +168,13 @@ impl<'a> Run<'a> {
                     self.end_open_drains(false)?;
                     self.progress.observed.has_retried_returns = true;
                 }
+                Step::InspectData(name, place) => {
+                    self.inspect_data(&name, &place, couriers.couriers())?
+                }
+                Step::MoveData(name, route) => {
+                    self.move_data(&name, &route, couriers.couriers())?
+                }
+                Step::Send(batch) if !self.review(&batch)? => {}
                 Step::Send(batch) => {
                     self.progress.observed = Observations::default();
                     self.run_batch(batch, couriers)?;
@@ -186,6 +193,11 @@ impl<'a> Run<'a> {
         if self.state.is_scheduled {
             return Ok(());
         }
+        self.set_data(crate::data::tracking::track(
+            self.mesh,
+            &self.extensions,
+            &self.state,
+        ));
         if !self.state.deployments.services.is_empty() {
             self.record_progress()?;
             self.release_held_services();
@@ -318,6 +330,7 @@ impl<'a> Run<'a> {
         let survey = self.state.survey(self.mesh, &self.composer);
         self.record_versions(&survey)?;
         let mut report = report(&self.world(), &survey, self.options);
+        self.report_data(&mut report);
         report.rollouts = self.rollout_statuses();
         report.push = self.state.push;
         report.rounds = self.progress.round_number();

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use super::data::DataRecords;
 use super::drains::OpenDrains;
 use super::version::{Chunks, Version};
 use crate::types::{Digest, NodeName, ServiceName};
@@ -20,6 +21,7 @@ pub struct Deployments {
     /// The list of every service's retained versions. Composition does not need it, so it is loaded on demand.
     pub(crate) catalog: Chunks,
     pub(crate) drains: OpenDrains,
+    pub(crate) data: DataRecords,
 }
 
 /// A change to [`Deployments`].
@@ -29,6 +31,7 @@ pub struct DeploymentUpdate {
     pub(crate) services: BTreeMap<ServiceName, Option<Deployment>>,
     pub(crate) catalog: Option<Chunks>,
     pub(crate) drains: Option<OpenDrains>,
+    pub(crate) data: Option<DataRecords>,
 }
 
 impl Deployments {
@@ -45,6 +48,9 @@ impl Deployments {
         }
         if let Some(catalog) = &update.catalog {
             self.catalog.clone_from(catalog);
+        }
+        if let Some(data) = &update.data {
+            self.data.clone_from(data);
         }
         if let Some(drains) = &update.drains {
             self.drains.clone_from(drains);
@@ -90,6 +96,9 @@ pub(crate) struct Deployment {
     /// Whether the halt comes from a health test, so that the machines with the target return to the stable version.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_reverted: bool,
+    /// The machine that must run the migration again. The others keep the service as it is until then.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub migrates_on: Option<NodeName>,
     pub rollback: Option<Rollback>,
     /// The versions named above, and those that a machine may have.
     pub versions: BTreeMap<Digest, Arc<Version>>,
@@ -115,6 +124,7 @@ impl Deployment {
             restart_halt: None,
             soaked: BTreeSet::new(),
             is_reverted: false,
+            migrates_on: None,
             rollback: None,
             versions,
         }

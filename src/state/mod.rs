@@ -2,6 +2,7 @@
 
 pub mod bundle;
 pub(crate) mod chunk_list;
+pub(crate) mod data;
 pub mod deployment;
 pub(crate) mod drains;
 mod file_list;

@@ -21,12 +21,16 @@ pub(crate) const CACHES_FILE: &str = "caches";
 pub(crate) fn render(paths: &[PersistentPath], owner: Option<&Owner>) -> String {
     let mut text = format!("owner\t{}\n", owner.map_or("-", Owner::as_str));
     for PersistentPath { path, is_directory } in paths {
-        let kind = if *is_directory { "directory" } else { "file" };
-        // Entries are flat, so that persisting a parent or a child later cannot collide with the data.
-        let entry = path.as_str().replace('%', "%25").replace('/', "%2F");
-        let _ = writeln!(text, "{kind}\t{entry}\t{path}");
+        let _ = writeln!(text, "{}", line(path.as_str(), *is_directory));
     }
     text
+}
+
+pub(crate) fn line(path: &str, is_directory: bool) -> String {
+    let kind = if is_directory { "directory" } else { "file" };
+    // Entries are flat, so that persisting a parent or a child later cannot collide with the data.
+    let entry = path.replace('%', "%25").replace('/', "%2F");
+    format!("{kind}\t{entry}\t{path}")
 }
 
 /// The paths in the content of [`FILE`].

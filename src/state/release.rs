@@ -20,6 +20,10 @@ pub struct Release {
     templates: BTreeSet<String>,
     /// Applies to one send, so it is neither in the manifest nor stored.
     migrations: BTreeMap<ServiceName, u64>,
+    /// For one send: the services with a `test` of their own.
+    pub(crate) tested: Vec<ServiceName>,
+    /// For one send: the services whose files on the machine may have secrets that another store generated.
+    pub(crate) foreign: Vec<ServiceName>,
     masks: OnceLock<Masks>,
 }
 
@@ -40,6 +44,8 @@ impl Release {
             declared_modes: BTreeSet::new(),
             templates: BTreeSet::new(),
             migrations: BTreeMap::new(),
+            tested: Vec::new(),
+            foreign: Vec::new(),
             masks: OnceLock::new(),
         }
     }
@@ -54,7 +60,7 @@ impl Release {
         self.masks.get_or_init(|| masks);
     }
 
-    /// Notes which installed files have a `mode` in `mesh`, and which other files are templates.
+    /// Notes which installed files have a `mode` in `mesh`, which other files are templates, and which services have a `test`.
     pub(crate) fn with_declared_modes(mut self, mesh: &Mesh) -> Self {
         let names = self.manifest.services.keys();
         self.declared_modes = names
@@ -67,6 +73,8 @@ impl Release {
             .collect();
         let services = (self.manifest.services.keys()).filter_map(|name| mesh.services.get(name));
         for service in services {
+            self.tested
+                .extend(service.test.as_ref().map(|_| service.name.clone()));
             for file in &service.files {
                 if let (FilePath::Release(path), FileContent::Template(_)) =
                     (&file.path, &file.content)

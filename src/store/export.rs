@@ -44,6 +44,10 @@ pub(super) fn write(vault: &Vault<'_>, path: &Path) -> Result<(), StoreError> {
     finish().map_err(failed)
 }
 
+pub(super) fn exists(path: &Path) -> bool {
+    path.metadata().is_ok_and(|file| file.len() > 0) && replaceable(path).is_ok()
+}
+
 /// The file to replace, with links resolved.
 fn replaceable(path: &Path) -> io::Result<PathBuf> {
     let metadata = match fs::metadata(path) {

@@ -297,7 +297,7 @@ impl Identity {
         })
     }
 
-    pub(super) fn keys(&self) -> impl Iterator<Item = &dyn age::Identity> {
+    pub(crate) fn keys(&self) -> impl Iterator<Item = &dyn age::Identity> {
         std::iter::once(&self.first)
             .chain(&self.more)
             .map(|key| key as &dyn age::Identity)

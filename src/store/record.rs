@@ -27,7 +27,7 @@ use crate::provision::{Credential, Provision, ProvisionId, State};
 use crate::state::manifest::Manifest;
 use crate::types::{Digest, Era, Generation, NodeName, Salt, Secret, StoreId};
 
-pub(super) use deployment::{CatalogRecord, DeploymentRecord, DrainsRecord};
+pub(super) use deployment::{CatalogRecord, DataRecord, DeploymentRecord, DrainsRecord};
 pub(super) use identities::{AuthoritiesRecord, IdentityRecord};
 pub(super) use machine::MachineRecord;
 
@@ -57,6 +57,8 @@ pub(super) mod name {
     pub const CATALOG: &str = "catalog";
     /// The machines that may be out of their load balancers. Optional.
     pub const DRAINS: &str = "drains";
+    /// The places of the services' data, and unfinished transfers. Optional.
+    pub const DATA: &str = "data";
     /// The contents that the last garbage collection kept. Optional, and not JSON.
     pub const CONTENT_INDEX: &str = "index";
     pub const DEPLOYMENTS: &str = "deployment/";
@@ -113,6 +115,7 @@ versioned!(
     CheckoutRecord,
     CatalogRecord,
     DeploymentRecord,
+    DataRecord,
     DrainsRecord,
     HeadRecord,
     ProvisionRecord,

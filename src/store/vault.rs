@@ -220,6 +220,9 @@ impl<'a> Vault<'a> {
             state.deployments.catalog =
                 record::decode::<record::CatalogRecord>(name::CATALOG, &plain)?.chunks;
         }
+        if let Some(plain) = self.get(name::DATA)? {
+            state.deployments.data = record::decode::<record::DataRecord>(name::DATA, &plain)?.data;
+        }
         if let Some(plain) = self.get(name::DRAINS)? {
             state.deployments.drains =
                 record::decode::<record::DrainsRecord>(name::DRAINS, &plain)?.drains;

@@ -18,7 +18,7 @@ fn assert_no_warning(bench: &Bench, arguments: &[&str]) {
 #[test]
 fn moving_a_service_warns_until_it_has_moved() {
     let bench = deployed("persist = ['media/', 'db.sqlite3']");
-    let warning = "the persistent data of app (db.sqlite3, media/) stays behind on m; grid does not copy it to n\n";
+    let warning = "the persistent data of app (db.sqlite3, media/) stays behind on m; `grid move app` carries the data to n\n";
     for arguments in [
         &["assign", "app", "n"][..],
         &["plan"],
@@ -52,10 +52,20 @@ fn changing_a_root_or_replacing_a_machine_warns() {
     bench
         .grid(&["plan"])
         .prints("stays behind on m (at ")
-        .prints("/mesh/m); grid does not copy it to m");
+        .prints("/mesh/m); `grid move app` carries the data to m");
     bench.edit("[nodes.m]", "[nodes.fresh]");
     bench.edit("node = \"m\"", "node = \"fresh\"");
     bench
         .grid(&["plan"])
-        .prints("/mesh/m); grid does not copy it to fresh");
+        .prints("/mesh/m); `grid move app` carries the data to fresh");
+}
+
+#[test]
+fn a_provider_that_grid_cannot_copy_names_what_stays_behind() {
+    let bench = one_service(&format!(
+        "provides = {{ kind = 'custom', port = 1, template = 'list', load = ['true'], check = ['true'] }}\n{SECOND_MACHINE}"
+    ));
+    bench.file("list", "");
+    assert_no_warning(&bench, &["push", "--all"]);
+    bench.grid(&["assign", "app", "n"]).exits(0).prints("any data of app stays behind on m; grid does not copy it to n");
 }

@@ -121,6 +121,12 @@ fn compare(
             .map(|(service, wait)| phrases::wait(mesh, service, wait))
             .collect();
         notes.extend(output::rollouts::diff_notes(&rollouts, &node));
+        let extensions = reading.loaded.extensions();
+        notes.extend(
+            sent.iter().flat_map(|sent| {
+                crate::push::undelivered(sent, &next.bundle.manifest, &extensions)
+            }),
+        );
         if before.is_uncertain(&node) {
             notes.push("the machine may not have the release that was last sent".to_owned());
         }

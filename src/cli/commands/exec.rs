@@ -11,6 +11,7 @@ use crate::cli::context::Context;
 use crate::cli::duration::parse_limit;
 use crate::cli::exit::{CommandError, Exit};
 use crate::cli::output::phrases::{count, first_of};
+use crate::cli::ui::clean;
 use crate::cli::ui::{Line, TextStyle, Ui};
 use crate::cli::view::exec::ExecView;
 use crate::delivery::exec::{ExecEvent, ExecRequest, Input, Terminal};
@@ -29,7 +30,8 @@ const TERMINAL_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
         grid exec --service app -- ls app             on the service's machines, in its directory\n  \
         grid exec atlas -- sh -c 'dmesg | tail -3'    pipes and variables need a shell\n  \
         grid exec -i atlas -- psql shop < dump.sql    with input\n  \
-        grid exec -t atlas --service app -- bash      on a terminal\n\n\
+        grid exec --raw atlas -- tar -cz /srv > s.tgz with unchanged output\n  \
+    grid exec -t atlas --service app -- bash      on a terminal\n\n\
         The command runs as the machine's login, or as root with `become`, also on machines that are on hold. With \
         --service it runs as the service's `user`, if there is one. Its standard error is merged into its output. Ctrl-C stops it. The exit status is 4 if \
         it fails on any machine.")]
@@ -46,7 +48,7 @@ pub struct Arguments {
     /// Maximum number of machines at a time
     #[arg(long, value_name = "N", default_value_t = 16, value_parser = clap::value_parser!(u16).range(1..=1024))]
     parallel: u16,
-    /// Stop the command after this time (90s, 10m). Default: 10m, or 24h with --tty
+    /// Stop the command after this time (90s, 10m). Default: 10m, or 24h with --tty or --raw
     #[arg(long, value_name = "TIME", value_parser = parse_limit)]
     timeout: Option<Duration>,
     /// Pass standard input to the command. Several machines each get a copy, of up to 64 MiB
@@ -58,6 +60,9 @@ pub struct Arguments {
     /// Do not redact secrets from the output
     #[arg(long)]
     show_secrets: bool,
+    /// Pass the output of one machine through byte for byte. Implies --show-secrets
+    #[arg(long, conflicts_with = "tty")]
+    raw: bool,
     #[arg(skip)]
     is_generated: bool,
     /// The program and its arguments
@@ -80,6 +85,7 @@ impl Arguments {
             timeout: is_endless.then_some(TERMINAL_TIMEOUT),
             interactive: false,
             tty: false,
+            raw: false,
             is_generated: true,
             show_secrets: false,
             command,
@@ -112,14 +118,18 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
             .map(|node| node.name.clone())
             .collect(),
     };
-    if arguments.tty {
-        check_terminal(context, &nodes)?;
-    } else if !arguments.interactive && !arguments.is_generated && stdin::is_piped() {
+    let unchanged = [("--tty", arguments.tty), ("--raw", arguments.raw)]
+        .into_iter()
+        .find_map(|(option, is_set)| is_set.then_some(option));
+    if let Some(option) = unchanged {
+        check_single_machine(context, option, &nodes)?;
+    }
+    if !arguments.tty && !arguments.interactive && !arguments.is_generated && stdin::is_piped() {
         context.ui.note(&Line::note(
             "standard input is ignored; pass -i to send it to the command",
         ));
     }
-    let default_timeout = if arguments.tty {
+    let default_timeout = if unchanged.is_some() {
         TERMINAL_TIMEOUT
     } else {
         TIMEOUT
@@ -130,9 +140,10 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
         timeout: arguments.timeout.unwrap_or(default_timeout),
     };
     let (secrets, unreadable) = match arguments.show_secrets {
-        _ if arguments.tty => {
+        _ if unchanged.is_some() => {
             // A terminal is needed most while a push is stuck, and that push holds the lock.
-            if let Err(error) = record(context, "exec --tty") {
+            if let Err(error) = record(context, &format!("exec {}", unchanged.unwrap_or_default()))
+            {
                 context.ui.note(&Line::note(format!(
                     "the session is not recorded in the history: {}",
                     error.cause
@@ -164,8 +175,19 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
         .map(|node| node.as_str().len())
         .max()
         .unwrap_or(0);
+    let print_error = context.ui.stderr_printer();
     let (mut failed, mut printed) = (nodes.clone(), Ok(()));
+    let mut is_altered = !arguments.is_generated
+        && unchanged.is_none()
+        && nodes.len() == 1
+        && stdin::is_output_saved();
     let mut on_event = |node: NodeName, event| {
+        if let ExecEvent::Output { line, truncated } = &event {
+            is_altered = is_altered
+                || *truncated
+                || line.contains('\u{fffd}')
+                || clean(&secrets.redact(line.clone())) != *line;
+        }
         if matches!(event, ExecEvent::Finished(Ok(0))) {
             failed.remove(&node);
         }
@@ -185,6 +207,22 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
             let result = couriers.exec_on_terminal(target, &request, keyboard, terminal);
             on_event(target.node.name.clone(), ExecEvent::Finished(result));
         }
+        [target] if arguments.raw => {
+            let input: Box<dyn Input> = match arguments.interactive {
+                true => Box::new(stdin::Stream::default()),
+                false => Box::new(stdin::Recording::default()),
+            };
+            let mut output = binary_output().map_err(CommandError::failed)?;
+            let result = couriers.exec_raw(target, &request, input, &mut output);
+            result
+                .iter()
+                .flat_map(|(_, errors)| errors)
+                .for_each(|line| print_error(&Line::of(line)));
+            on_event(
+                target.node.name.clone(),
+                ExecEvent::Finished(result.map(|(code, _)| code)),
+            );
+        }
         targets => couriers
             .exec_with_input(
                 jobs(targets, arguments.interactive)?,
@@ -196,6 +234,13 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
             })?,
     }
     printed?;
+    if is_altered
+        && !arguments.is_generated
+        && !context.ui.json
+        && !context.ui.result_is_on_a_terminal()
+    {
+        context.ui.note(&Line::note("the output is not as the command wrote it: lines were prefixed, cut or altered; --raw passes it through unchanged"));
+    }
     if failed.is_empty() {
         return Ok(Exit::Done);
     }
@@ -210,14 +255,27 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
     Ok(Exit::Incomplete)
 }
 
-fn check_terminal(context: &Context, nodes: &BTreeSet<NodeName>) -> Result<(), CommandError> {
+/// Standard output without the line buffer.
+pub(super) fn binary_output() -> std::io::Result<std::fs::File> {
+    std::os::fd::AsFd::as_fd(&std::io::stdout())
+        .try_clone_to_owned()
+        .map(Into::into)
+}
+
+fn check_single_machine(
+    context: &Context,
+    option: &str,
+    nodes: &BTreeSet<NodeName>,
+) -> Result<(), CommandError> {
     if context.ui.json {
-        return Err(CommandError::usage("--tty cannot be used with --json"));
+        return Err(CommandError::usage(format!(
+            "{option} cannot be used with --json"
+        )));
     }
     if nodes.len() != 1 {
         let names = first_of(nodes.iter().take(10), nodes.len());
         return Err(CommandError::usage(format!(
-            "--tty needs one machine, but {} are selected: {names}",
+            "{option} needs one machine, but {} are selected: {names}",
             nodes.len()
         )));
     }

@@ -83,7 +83,8 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     let touched = known
         .iter()
         .map(|(node, _)| (node.clone(), scope.touched()));
-    context.commit(&mut writing, changes.collect(), touched)?;
+    let record = crate::ops::forget::keep_data_record(&writing.loaded, &writing.state);
+    context.commit(&mut writing, changes.chain(record).collect(), touched)?;
     let state = writing.store.load()?;
     let changed = known.into_iter().map(|(node, machine)| match &scope {
         Scope::Machine => Changed::Forgotten {

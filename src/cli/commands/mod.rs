@@ -2,10 +2,12 @@
 
 mod accounts;
 mod assign;
+pub(super) mod backup;
 mod change;
 mod check;
 mod completions;
 mod compose;
+mod data;
 mod diff;
 mod evidence;
 mod exec;
@@ -19,11 +21,13 @@ mod kept;
 mod library;
 pub(super) mod logs;
 mod man;
+pub(super) mod move_data;
 mod plan;
 mod provisions;
 mod push;
 mod renamed;
 pub(super) mod restart;
+pub(super) mod restore;
 mod rollback;
 mod secrets;
 pub(super) mod set_aside;
@@ -120,6 +124,16 @@ const fn without_json(command: &Command) -> Option<&'static str> {
         Command::Man(_) => "man",
         _ => return None,
     })
+}
+
+fn require_text_output(context: &mut Context, name: &str) -> std::result::Result<(), CommandError> {
+    context.warn_of_mesh_override();
+    match context.ui.json {
+        true => Err(CommandError::usage(format!(
+            "`grid {name}` does not support --json"
+        ))),
+        false => Ok(()),
+    }
 }
 
 pub(super) fn run(context: &mut Context, command: Command) -> Result {

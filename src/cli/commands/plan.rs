@@ -90,7 +90,9 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
             }
         },
     };
+    let print_note = context.ui.stderr_printer();
     let hooks = Hooks {
+        note: Some(&|note| print_note(&Line::note(note))),
         on_batch: Some(&|batch| record(&mut rounds.borrow_mut(), batch)),
         ..Hooks::default()
     };

@@ -7,6 +7,7 @@ use std::time::Duration;
 use camino::Utf8Path;
 use clap::Args;
 
+use super::data;
 use super::renamed::refuse_renamed;
 use crate::cli::context::{Context, Reading, Writing, recipients, superseded_hint};
 use crate::cli::duration::{parse_limit, parse_wait};
@@ -16,19 +17,23 @@ use crate::cli::output::{phrases, summary};
 use crate::cli::ui::Line;
 use crate::cli::view::PushEvent;
 use crate::compose::sources::Sources;
+use crate::data::tracking::problems;
 use crate::delivery::{CourierSettings, Dispatch, Gate};
+use crate::mesh::Loaded;
 use crate::mesh::Mesh;
 use crate::ops::background::drop_later;
 use crate::ops::lint::hazards;
 use crate::ops::persist::data_left_behind;
 use crate::ops::push::{DryRunStore, JournalingStore, PushLog, TakeOverPreview, forgotten};
 use crate::ops::store::{MAX_JOURNAL_ENTRIES, record_checkout, superseded_by};
+use crate::push::DataOptions;
 use crate::push::{
     DeployOptions, DryRunDispatch, Event, Hooks, Named, Ports, PushOptions, Report, Superseded,
     push_with_hooks,
 };
 use crate::store::{Holder, MeshStore, Store, SystemRandom};
 use crate::types::NodeName;
+use crate::types::ServiceName;
 
 pub(super) const DEFAULT_PARALLEL: u16 = 16;
 
@@ -86,9 +91,53 @@ pub struct Arguments {
     /// Wait up to TIME for another push to finish (10m if TIME is omitted)
     #[arg(long, value_name = "TIME", num_args = 0..=1, require_equals = true, default_missing_value = "10m", value_parser = parse_wait)]
     pub wait: Option<Duration>,
+    /// Let SERVICE use an empty or outdated copy of its data, and run the migrations on it
+    #[arg(long, value_name = "SERVICE")]
+    pub(super) accept_data: Vec<String>,
+    /// Run the `migrate` command of SERVICE although this version has run it before
+    #[arg(long, value_name = "SERVICE")]
+    pub(super) migrate: Vec<String>,
+    #[arg(skip)]
+    pub(super) moves: Option<ServiceName>,
 }
 
 impl Arguments {
+    fn data_options(
+        &self,
+        context: &Context,
+        (directory, loaded): (&Utf8Path, &Loaded),
+    ) -> Result<DataOptions, CommandError> {
+        let mut options = DataOptions {
+            moves: self.moves.clone(),
+            ..DataOptions::default()
+        };
+        for name in &self.accept_data {
+            options.accepted.insert(
+                data::choose(context, (directory, loaded), name, &[])?
+                    .0
+                    .name
+                    .clone(),
+            );
+        }
+        for name in &self.migrate {
+            let name = &context
+                .choose_service(directory, &loaded.mesh, name, &[])?
+                .0
+                .name;
+            if loaded
+                .policies
+                .get(name)
+                .is_none_or(|policy| policy.migrate.is_none())
+            {
+                return Err(CommandError::usage(format!(
+                    "{name} has no `migrate` command"
+                )));
+            }
+            options.migrated.insert(name.clone());
+        }
+        Ok(options)
+    }
+
     pub(super) fn deploy_options(&self) -> DeployOptions {
         DeployOptions {
             resume: self.resume,
@@ -133,6 +182,12 @@ pub(super) fn run_after(
             summary::Mode::Push,
         )?;
     }
+    if exit != Exit::Done {
+        let state = writing.store.load()?;
+        data::hints(&problems(&state.world(&writing.loaded.mesh)))
+            .iter()
+            .for_each(|hint| context.ui.hint(hint));
+    }
     drop(writing.store);
     drop_later((writing.loaded, writing.state.fleet));
     Ok(exit)
@@ -148,6 +203,7 @@ pub(super) fn push_locked(
     // Report an unknown name before waiting for the lock.
     let (directory, loaded) = context.load()?;
     named(context, &directory, &loaded.mesh, arguments)?;
+    let data = arguments.data_options(context, (&directory, &loaded))?;
     let wait = arguments.wait.unwrap_or(Duration::ZERO);
     context.set_take_over(arguments.take_over);
     let mut writing = context.writing_to(directory, loaded, Holder::PUSH, wait)?;
@@ -184,7 +240,11 @@ pub(super) fn push_locked(
     for warning in hazards(&writing.folder, &writing.loaded, &sources) {
         context.ui.note(&Line::note(warning));
     }
-    for warning in data_left_behind(&writing.loaded, &writing.state.fleet) {
+    let left_behind = data_left_behind(&writing.loaded, &writing.state.fleet);
+    for warning in left_behind
+        .into_iter()
+        .filter(|_| arguments.moves.is_none())
+    {
         context.ui.note(&Line::note(warning));
     }
     prepare(&writing.loaded.mesh, &mut writing.store, &sources)?;
@@ -204,6 +264,7 @@ pub(super) fn push_locked(
             gate,
             send_time: &send_time,
             log: &mut log,
+            data,
         },
         listener,
     );
@@ -301,6 +362,7 @@ fn dry_run(
     let mesh = &reading.loaded.mesh;
     let access = context.pending_access();
     recipients::note_pending(context, &access);
+    let data = arguments.data_options(context, (&reading.folder, &reading.loaded))?;
     prepare(mesh, &mut store, &sources)?;
     let mut inspectors = arguments
         .take_over
@@ -327,6 +389,7 @@ fn dry_run(
             gate: Gate::default(),
             send_time: &|_| None,
             log: &mut PushLog::default(),
+            data,
         },
         None,
     )?;
@@ -420,6 +483,7 @@ struct PushIo<'a> {
     gate: Gate,
     send_time: &'a dyn Fn(&NodeName) -> Option<Duration>,
     log: &'a mut PushLog,
+    data: DataOptions,
 }
 
 fn execute(
@@ -459,7 +523,12 @@ fn execute(
             hear: &mut on_event,
         };
         let hooks = Hooks {
-            note: Some(&|note| print_note(&Line::note(note))),
+            note: Some(&|note| {
+                print_note(&Line::note(&note));
+                #[cfg(debug_assertions)]
+                crate::cli::stop_after::on_note(&note);
+            }),
+            data: io.data,
             ..Hooks::default()
         };
         push_with_hooks(mesh, options, deploy, ports, hooks)

@@ -34,7 +34,7 @@ enum Action {
     #[command(after_help = "Example:\n  grid store export backup.grid\n\n\
         The file is a consistent snapshot, even during a push. Only the store's recipients can decrypt it.")]
     Export {
-        /// The file to write. An earlier export is replaced
+        /// The file to write. An earlier export of this store is replaced
         file: PathBuf,
     },
     /// Restore the store from an export
@@ -85,8 +85,15 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     let location = context.location(&folder)?;
     match &arguments.action {
         Action::Export { file } => {
-            let summary =
-                open_own(context, &folder, "store export")?.export(require_path(file)?)?;
+            let mut store = open_own(context, &folder, "store export")?;
+            if !store.supersedes_export(require_path(file)?)? {
+                let statement = format!(
+                    "{} is the export of another or a newer store, or is unreadable",
+                    file.display()
+                );
+                super::data::confirm(context, &statement, "Replace it?")?;
+            }
+            let summary = store.export(file)?;
             print(
                 context,
                 &format!("exported to {}", file.display()),

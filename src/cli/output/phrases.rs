@@ -100,6 +100,9 @@ pub(crate) fn reasons(reasons: &[Reason]) -> String {
 /// `billing waits for broker on atlas`.
 pub(crate) fn wait(mesh: &Mesh, service: &ServiceName, wait: &Wait) -> String {
     match wait {
+        Wait::Grant(providers) if providers.contains(service) => {
+            format!("{service} waits for its data")
+        }
         Wait::Grant(providers) => {
             let providers = providers.iter().map(|provider| located(mesh, provider));
             format!("{service} waits for {}", list(providers))
@@ -118,6 +121,7 @@ pub(crate) fn wait_blocked(
     let text = wait(mesh, service, why);
     // `wait` already mentions unassigned providers.
     let mut by = by.clone();
+    by.remove(service);
     for (provider, blockers) in &mut by {
         blockers.remove(&Blocker::Unassigned);
         // A service that waits for a serving machine needs no account.

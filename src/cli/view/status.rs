@@ -41,6 +41,9 @@ pub(crate) struct StatusOutput {
     /// By machine and service: the load balancers that may have it drained. Counted by `--exit-code`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub drained: BTreeMap<NodeName, BTreeMap<ServiceName, BTreeSet<NodeName>>>,
+    /// Unfinished restores and moves, and data that services wait for. Counted by `--exit-code`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub data: Vec<crate::data::tracking::DataProblem>,
 }
 
 /// The status of a mesh according to its store.

@@ -3,6 +3,7 @@
 
 pub mod bindings;
 pub mod closed_accounts;
+pub(crate) mod data;
 pub mod grants;
 pub mod identities;
 pub mod kind_change;

@@ -116,6 +116,15 @@ pub(crate) fn select<'a>(
             .get(name)
             .is_some_and(|wave| wave.nodes.contains(node))
     });
+    if !is_in_wave
+        && world
+            .deployments
+            .services
+            .get(name)
+            .is_some_and(|stored| stored.migrates_on.is_some())
+    {
+        return None;
+    }
     let gets_target = match &goal.held {
         None => goal.policy.is_none() || (is_in_wave && !goal.is_halted),
         Some(held) => is_exempt(world, goal, held, service, node),

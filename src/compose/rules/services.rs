@@ -11,7 +11,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::bindings;
-use super::grants;
+use super::data;
 pub use super::outline::{Kept, Outline, Placed, Wait, has_revoked_account, revoked_accounts};
 use super::rollouts::{Goals, select};
 use super::serving::listed_by;
@@ -51,7 +51,9 @@ fn stays(world: &World<'_>, name: &ServiceName, node: &NodeName) -> bool {
                 .any(|new| !world.machine(new).surely_holds(name))
     });
     let assigned = |machine: &NodeName, service: &ServiceName| is_assigned(world, service, machine);
-    starts_first || world.uses.is_kept(name, node, assigned)
+    starts_first
+        || world.uses.is_kept(name, node, assigned)
+        || data::awaits_files(world, name, node)
 }
 
 /// Whether a service must stay on `node` regardless of the declaration: it is in use there, or starts elsewhere first.
@@ -73,7 +75,10 @@ fn stops_providing(world: &World<'_>, service: &Service, node: &NodeName) -> boo
 /// The last acknowledged version on `node`, with a current grant list.
 fn kept(world: &World<'_>, name: &ServiceName, node: &NodeName) -> Option<Placed> {
     let held = world.machine(node).holds_composed(name)?;
-    let grants = held.grants.as_ref().map(|_| grants::list(world, name));
+    let grants = held
+        .grants
+        .as_ref()
+        .map(|_| data::grants_on(world, name, node));
     Some(Placed::Kept { grants })
 }
 
@@ -87,7 +92,7 @@ fn adopted(world: &World<'_>, service: &Service, node: &NodeName) -> Option<Plac
         grants: held
             .grants
             .is_some()
-            .then(|| grants::list(world, &service.name)),
+            .then(|| data::grants_on(world, &service.name, node)),
     })
 }
 
@@ -98,6 +103,9 @@ fn start(
     node: &NodeName,
     here: &BTreeMap<ServiceName, Placed>,
 ) -> Result<Placed, Wait> {
+    if data::awaits_files(world, &service.name, node) {
+        return Err(Wait::Grant(BTreeSet::from([service.name.clone()])));
+    }
     let old = removals_to_await(world, service, node);
     if !old.is_empty() {
         return Err(Wait::Removal(old));
@@ -114,6 +122,12 @@ fn start(
             }
         }
     }
+    let providers = service.consumes.keys();
+    missing.extend(
+        providers
+            .filter(|provider| data::awaits_database(world, provider, service))
+            .cloned(),
+    );
     let awaited_files = world
         .schedule
         .into_iter()
@@ -125,7 +139,7 @@ fn start(
         return Err(Wait::Grant(missing));
     }
     let has_list = service.provides.is_some() || stops_providing(world, service, node);
-    let grants = has_list.then(|| grants::list(world, &service.name));
+    let grants = has_list.then(|| data::grants_on(world, &service.name, node));
     Ok(Placed::Declared { bindings, grants })
 }
 

@@ -28,7 +28,9 @@ pub(crate) fn open_wave(
         .get(name)
         .filter(|goal| !goal.is_halted && goal.held.is_none())?;
     let policy = goal.policy.as_ref()?;
-    let migrates = policy.migrate.is_some() && !world.deployments.services.get(name)?.is_migrated;
+    let stored = world.deployments.services.get(name)?;
+    let migrates =
+        policy.migrate.is_some() && (!stored.is_migrated || stored.migrates_on.is_some());
     let size = match migrates {
         true => 1,
         false => policy.left_in_wave(
@@ -43,6 +45,7 @@ pub(crate) fn open_wave(
     let mut pending: Vec<&NodeName> = reachable(world, service, today)
         .filter(lacks_target)
         .collect();
+    pending.retain(|node| stored.migrates_on.as_ref().is_none_or(|only| only == *node));
     // An unsettled machine may already have the target, so it takes up a place in the wave.
     pending.sort_by_key(|node| (!may_have_target(world, service, node), !is_named(node)));
     let is_ready = |node: &&NodeName| {

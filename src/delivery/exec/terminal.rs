@@ -1,12 +1,8 @@
 //! Runs a command on a terminal of the machine. `script` provides the terminal, so every courier and sudo work alike.
 
-use std::io::{self, Write};
-use std::time::Instant;
-
-use memchr::memmem;
+use std::io::Write;
 
 use super::input::WindowSize;
-use crate::delivery::link::Link;
 use crate::types::Command;
 use crate::types::shell::quote;
 
@@ -31,36 +27,5 @@ impl Terminal<'_> {
             quote(&self.kind),
             quote(&inner)
         )
-    }
-
-    /// Copies output until `mark`, which stays in `pending` with the bytes after it.
-    pub(super) fn relay(
-        &mut self,
-        link: &mut dyn Link,
-        pending: &mut Vec<u8>,
-        mark: &str,
-        deadline: Instant,
-    ) -> io::Result<()> {
-        let (mark, mut buffer) = (mark.as_bytes(), [0; 8192]);
-        loop {
-            let found = memmem::find(pending, mark);
-            let partial = || {
-                (pending.len().saturating_sub(mark.len())..pending.len()).find(|at| {
-                    pending
-                        .get(*at..)
-                        .is_some_and(|tail| mark.starts_with(tail))
-                })
-            };
-            let end = found.or_else(partial).unwrap_or(pending.len());
-            self.output.write_all(pending.drain(..end).as_slice())?;
-            self.output.flush()?;
-            if found.is_some() {
-                return Ok(());
-            }
-            match link.read(&mut buffer, deadline)? {
-                0 => return Ok(()),
-                count => pending.extend(buffer.iter().take(count)),
-            }
-        }
     }
 }

@@ -66,6 +66,8 @@ pub(super) struct Changes<'a> {
     /// The services that keep their directory, with the files that change or disappear in it.
     pub kept: BTreeMap<&'a ServiceName, BTreeSet<&'a ReleasePath>>,
     persistent: BTreeMap<&'a ServiceName, Vec<&'a str>>,
+    /// The services whose `persist` changes, so that any file may be data.
+    had_other_paths: BTreeSet<&'a ServiceName>,
 }
 
 impl<'a> Changes<'a> {
@@ -77,10 +79,15 @@ impl<'a> Changes<'a> {
             base_files: files.map(|file| (&file.path, file)).collect(),
             kept: BTreeMap::new(),
             persistent: BTreeMap::new(),
+            had_other_paths: BTreeSet::new(),
         };
         for (name, service) in &bundle.manifest.services {
             let paths = changes.command(name, persist::FILE).map(persist::paths);
             changes.persistent.insert(name, paths.unwrap_or_default());
+            let old = base.and_then(|base| base.services.get(name)?.command(name, persist::FILE));
+            if old.is_some() && old != service.command(name, persist::FILE) {
+                changes.had_other_paths.insert(name);
+            }
             if let Some(changed) = changes.changed_in_place(name, service) {
                 changes.kept.insert(name, changed);
             }
@@ -123,6 +130,10 @@ impl<'a> Changes<'a> {
             .filter(|name| Effect::of(name) == Effect::Rebuild)
             .all(is_same)
         {
+            return None;
+        }
+        // A push restarts a service that loses a persistent path, whose link must go.
+        if old.again != new.again && self.had_other_paths.contains(name) {
             return None;
         }
         let paths: BTreeSet<&ReleasePath> = new.files.iter().map(|file| &file.path).collect();
@@ -168,6 +179,7 @@ impl<'a> Changes<'a> {
             Some(_) if self.kept.contains_key(service) => Origin::Keep,
             // The machine's copy is the application's data.
             Some(path) if self.is_initial_value(service, path) => self.origin_in_full(file),
+            Some(_) if self.had_other_paths.contains(service) => self.origin_in_full(file),
             _ => Origin::Link,
         }
     }
@@ -246,6 +258,31 @@ impl<'a> Changes<'a> {
             stale.extend(files.map(|file| file.path.as_str()));
         }
         stale
+    }
+
+    /// The positions of `secrets` in the directories of the services with a `build`.
+    pub fn build_secrets(&self, secrets: &crate::delivery::Secrets) -> Vec<String> {
+        let mut lines = Vec::new();
+        let services = self.bundle.manifest.services.iter();
+        for (name, service) in
+            services.filter(|(name, service)| service.command(name, "build").is_some())
+        {
+            for file in service
+                .files
+                .iter()
+                .filter(|file| self.sensitivity(name, service, file) == Sensitivity::Secret)
+            {
+                if let (Some(path), Some(Content::Bytes(bytes))) =
+                    (relative(name, file), self.bundle.contents.get(&file.sha256))
+                {
+                    let found = secrets.positions(bytes).into_iter();
+                    lines.extend(
+                        found.map(|(offset, length)| format!("{name}\t{offset}\t{length}\t{path}")),
+                    );
+                }
+            }
+        }
+        lines
     }
 
     /// The providers that close an account while another change, which could fail, is on its way.

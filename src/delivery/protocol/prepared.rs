@@ -172,6 +172,9 @@ impl<'a> PreparedSend<'a> {
                 early,
                 declared_modes: texts(manifest.declared_modes()),
                 migrations: texts(migrations.map(|(name, limit)| format!("{name}:{limit}"))),
+                tested: texts(&manifest.tested),
+                foreign: texts(&manifest.foreign),
+                secrets: changes.build_secrets(&request.secrets),
                 has_owners: manifest.files().any(|file| file.owner.is_some()),
                 reserve: MIN_RESERVE_BYTES
                     + changes.replaced_install_bytes().min(MAX_RESERVE_BYTES),

@@ -60,6 +60,12 @@ pub(super) struct SendFields {
     pub declared_modes: Vec<String>,
     /// `SERVICE:TIMEOUT` for each migration that runs on this machine.
     pub migrations: Vec<String>,
+    /// The services whose `test` runs a command of the user.
+    pub tested: Vec<String>,
+    /// The services whose private files are set aside before they are replaced.
+    pub foreign: Vec<String>,
+    /// `SERVICE OFFSET LENGTH PATH` for each secret that a build can read.
+    pub secrets: Vec<String>,
     pub has_owners: bool,
     /// The bytes to hold back for a rollback.
     pub reserve: u64,
@@ -111,6 +117,9 @@ impl Request {
             ("early", send.early.to_owned()),
             ("declared_modes", send.declared_modes.join("\n")),
             ("migrations", send.migrations.join("\n")),
+            ("tested", send.tested.join(" ")),
+            ("foreign", send.foreign.join(" ")),
+            ("secrets", send.secrets.join("\n")),
             ("has_owners", u8::from(send.has_owners).to_string()),
             ("reserve", send.reserve.to_string()),
             ("pause", seconds(send.pause)),

@@ -6,6 +6,7 @@ applies_all=""
 # The last steps before any service is disturbed.
 commit() {
 	prepare_swaps 2>&6 || read_error || fail unpack - "failed to save the files that are replaced: $error" root-io || return
+	keep_foreign_secrets 2>&6 || read_error || fail unpack - "failed to set aside the secrets of another store: $error" root-io || return
 	each_new_service own_new_data || return 1
 	each_new_service mark_used
 	reserve_space
@@ -28,6 +29,7 @@ activate() {
 		each_new_service update_service &&
 		remove_old_services &&
 		inherit_backups &&
+		settle_claims &&
 		mark_applied
 }
 
@@ -97,6 +99,7 @@ remove_old_services() {
 		report "removed $svc"
 		[ ! -d "$root/data/$svc" ] || note "the persistent data of $svc stays in $root/data/$svc"
 		[ ! -d "$root/cache/$svc" ] || discard "$root/cache/$svc"
+		[ ! -f "$root/paused/$svc" ] || discard "$root/paused/$svc"
 		[ ! -f "$root/setup/$svc" ] || discard "$root/setup/$svc"
 		revive_namesakes "$svc" "${1-}" || return 1
 	done

@@ -69,11 +69,13 @@ read_user() {
 	read_line "$1/commands/$svc/user"
 	user=$first_line
 }
+# Whether a `test` or `migrate` of the user runs for $svc before the activation.
+runs_early_command() { has "$request_tested" "$svc" || case $nl$request_migrations in *"$nl$svc:"*) ;; *) return 1 ;; esac }
 # Finishes the staged directory of $svc while no user can reach it.
 finish_staged_directory() {
 	local staged="$staging/services/$svc"
-	# A build may rewrite a file that is a hard link into the running version.
-	if [ -f "$staging/commands/$svc/build" ] && [ -d "$releases/$old/services/$svc" ]; then
+	# A command may rewrite a file that is a hard link into the running version.
+	if { [ -f "$staging/commands/$svc/build" ] || runs_early_command; } && [ -d "$releases/$old/services/$svc" ]; then
 		announce unpack - 300
 		cp -a "$staged" "$scratch/copy" && rm -rf "$staged" && mv -T "$scratch/copy" "$staged" || return 1
 	fi

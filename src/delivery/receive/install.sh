@@ -198,6 +198,10 @@ uninstall_files() {
 	for line in $1; do
 		parse_install "$line"
 		has_service "$3" "$file_service" && ! installs_path "$2" "$file_path" || continue
+		if [ -z "$rolling_back" ] && { find_claim || find_claim ceded; }; then
+			return_to_claimant || return 1
+			continue
+		fi
 		case $file_mode in
 		c???) directories=$line$nl$directories && continue ;;
 		# A file that has appeared since is not grid's.

@@ -33,8 +33,10 @@ find_pinned() {
 holds_data() {
 	[ "$1" ] && exists "$1/$path" || return 1
 	[ ! -L "$1/$path" ] || [ "$(readlink "$1/$path")" != "$stored" ] || return 1
-	! find_parent_entry "$1"
+	! is_bridge "$1" && ! find_parent_entry "$1"
 }
+# Whether $path in directory $1 leads to the same path of another version.
+is_bridge() { [ -L "$1/$path" ] && case $(readlink "$1/$path") in "$releases"/*"/services/$svc/$path") ;; *) return 1 ;; esac }
 # Sets $parent_entry to $path below the entry of a parent directory that was persistent before, in directory $1.
 find_parent_entry() {
 	local parent="$path" entry="${stored##*/}"
@@ -194,12 +196,13 @@ give_to_user() {
 read_data_owner() { owner=$data_owner; }
 # Gives the data of $svc to its owner in release $1.
 own_data() {
-	local owner=-
+	# A restore leaves this file if the owner did not exist yet.
+	local owner=- unowned="$root/data/.unowned.$svc"
 	each_persistent "$releases/$1" read_data_owner
-	[ "$owner" != - ] && [ "$(stat -c %U "$root/data/$svc")" != "${owner%:*}" ] || return 0
+	[ "$owner" != - ] && { [ -f "$unowned" ] || [ "$(stat -c %U "$root/data/$svc")" != "${owner%:*}" ]; } || return 0
 	{
-		[ ! -f "$releases/$1/commands/$svc/user" ] || each_persistent "$releases/$1" give_to_user
-		chown -- "$owner" "$root/data/$svc"
+		[ ! -f "$releases/$1/commands/$svc/user" ] && [ ! -f "$unowned" ] || each_persistent "$releases/$1" give_to_user
+		chown -- "$owner" "$root/data/$svc" && rm -f "$unowned"
 	} 2>&6 || read_error || fail_persist
 }
 own_new_data() { own_data "$new"; }
@@ -214,8 +217,17 @@ prepare_data() {
 	mkdir -p "$root/data/$svc" && each_persistent "$staging" prepare_path
 }
 
+# The old process may rename its last save over its link as it stops, just before the new one reads the file. So during
+# `apply`, the new version's link leads through the old one's.
+bridge_path() {
+	[ "$kind" = file ] && [ "$leaving" ] && [ -L "$leaving/$path" ] && [ -L "$arriving/$path" ] || return 0
+	is_bridged=1
+	symlink_into "$arriving" "$path" "$leaving/$path"
+}
 hand_over_path() {
+	local side
 	[ "$kind" = file ] || { link_outdated "$arriving"; return; }
+	for side in $leaving $arriving; do ! is_bridge "$side" || symlink_into "$side" "$path" "$stored" || return 1; done
 	! is_more_recent "$leaving" "$arriving" || { adopt "$leaving" && link_outdated "$arriving"; return; }
 	if holds_data "$arriving"; then adopt "$arriving"; else link_if_missing "$arriving"; fi
 }
@@ -226,7 +238,8 @@ hand_over_data() {
 	[ -f "$releases/$new/commands/$svc/persist" ] && locate_directory "$releases/$2" || return 0
 	arriving=$directory
 	! locate_directory "$releases/$1" || [ "$directory" = "$arriving" ] || leaving=$directory
-	each_persistent "$releases/$new" hand_over_path 2>&6 || read_error || fail_persist
+	each_persistent "$releases/$new" hand_over_path 2>&6 || read_error || fail_persist || return
+	[ -z "${3-}" ] || each_persistent "$releases/$new" bridge_path 2>&6 || read_error || fail_persist
 }
 # Restores the links in the selected directory, which was reused or built.
 link_path() { link_outdated "$directory"; }

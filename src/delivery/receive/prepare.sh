@@ -52,7 +52,7 @@ stage() {
 	drop_exempt_drift "$staging" "$staging"
 	select_changed_files
 	add_swaps || return 1
-	each_new_service close_accounts_early && each_new_service set_up_service || return 1
+	each_new_service close_accounts_early && check_claims && each_new_service set_up_service || return 1
 	[ "$request_has_owners" = 0 ] || set_owners || return 1
 	announce verify - 0
 	add_attribute_drift "$staging"
@@ -105,11 +105,9 @@ set_up_service() {
 	hash=$(sha256sum <"$script")
 	read_line "$root/setup/$svc"
 	[ "$first_line" != "$hash" ] || { [ "$changes" ] && ! meets_requirements "$staging"; } || return 0
-	# Root must not run in files that the service's user could have written, so they are all received again.
-	if [ -f "$staging/commands/$svc/user" ]; then
-		[ "$transfer" = all ] || return 1
-		! has "$kept_services" "$svc" || workdir=$staging/swap/services/$svc
-	fi
+	# The files are all received again: the running version shares them, and its user could have written them.
+	[ "$transfer" = all ] || return 1
+	! has "$kept_services" "$svc" || { workdir=$staging/swap/services/$svc && mkdir -p "$workdir"; }
 	run_slow_step setup "$script" "$workdir" || return 1
 	{ make_private "$root/setup" && write_durably "$root/setup/$svc" "$hash"; } 2>&6 || read_error || write_failed "the record of setup"
 }
@@ -143,10 +141,12 @@ build_service() {
 	{ mkdir -p "$GRID_CACHE" && { [ -z "$user" ] || chown_to_user "$GRID_CACHE"; }; } 2>&6 || read_error ||
 		fail build "$svc" "failed to create the cache directory: $error" root-io || return
 	export GRID_CACHE
+	collect_secrets
 	run_slow_step build "$script" "$directory" || status=1
 	unset GRID_CACHE
 	[ $status = 0 ] || return 1
 	each_persistent "$releases/$new" link_path 2>&6 || read_error || fail_persist || return
+	report_copied_secrets
 	announce verify - 0
 	stop_skipping || fail verify - "the plan is damaged" || return
 	find_content_drift "$releases/$new" "$releases/$new"

@@ -67,11 +67,12 @@ replace_drifted_files() {
 repair_installed_files() {
 	local path
 	[ ! -f "$releases/$current/.permissions" ] || record_permissions || return 1
-	install_files "$current" "$new_installs" "$new_installs" || return 1
+	check_claims && install_files "$current" "$new_installs" "$new_installs" && settle_claims || return 1
 	for path in $install_drift; do report_repair "installed file $path had drifted"; done
 }
 repair_service() {
 	local steps=verify
+	! is_paused || return 0
 	if [ "$applies_all" ]; then
 		steps="apply check load"
 	elif has "$drifted_services" "$svc"; then

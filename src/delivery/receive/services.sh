@@ -3,10 +3,13 @@
 # The services whose load or apply has started, and the providers whose new grant list is loaded.
 load_attempts="" apply_attempts="" loaded_providers=""
 
+# A transfer has stopped $svc, whose data may be outdated here.
+is_paused() { [ -f "$root/paused/$svc" ]; }
 # Runs those of the steps $2 that $svc has. Activation, rollback and repair differ only in the steps that they select.
 # The list is loaded last, since a new provider must start first, and a restart may lose its accounts.
 run_steps() {
 	local step status=0
+	! is_paused || return 0
 	for step in apply check verify load; do
 		has "$2" $step || continue
 		"${step}_service" "$1" && continue
@@ -21,10 +24,10 @@ run_steps() {
 }
 
 apply_service() {
-	local other="$old" status=0 is_unused=""
+	local other="$old" status=0 is_unused="" is_bridged=""
 	[ "$1" = "$new" ] || other=$new
 	[ "$rolling_back" ] || apply_attempts="$apply_attempts $svc"
-	hand_over_data "$other" "$1" && stop_processes "$other" "$1" || return 1
+	hand_over_data "$other" "$1" bridged && stop_processes "$other" "$1" || return 1
 	# The files of a first apply belong to the deployment, unless the running version has already written through "current".
 	if [ "$1" = "$new" ] && has "$fresh_services" "$svc" && locate_directory "$releases/$1"; then has_new_files || is_unused=1; fi
 	if has_step a; then
@@ -38,6 +41,7 @@ apply_service() {
 	else
 		release_units "$other" "$1" || status=1
 	fi
+	[ -z "$is_bridged" ] || hand_over_data "$other" "$1" || status=1
 	[ -z "$is_unused" ] || { locate_directory "$releases/$1" && record_deployed_state; }
 	return $status
 }

@@ -102,13 +102,13 @@ end_swaps() {
 }
 
 # Sets $workdir to a directory with the new files of $svc. If the running service must still see the old ones, that is
-# a copy made of hard links, at the same depth.
+# a copy at the same depth. It is made of hard links, unless a command of the user could write to them.
 select_incoming_workdir() {
-	local path relative view="$releases/$new/view/$svc" persistent
+	local path relative view="$releases/$new/view/$svc" persistent copy_options=-al
 	select_workdir "$new"
-	has_swaps || return 0
+	if runs_early_command && has "$kept_services $reused_services" "$svc"; then copy_options=-a; else has_swaps || return 0; fi
 	[ -d "$view" ] || {
-		announce verify - 60
+		announce verify - 300
 		persistent=$(each_persistent "$releases/$new" print_persistent)
 		mirror_directory "$workdir" "$scratch/view" "" || return 1
 		for path in $swaps; do
@@ -145,5 +145,5 @@ mirror_directory() {
 		fi
 	done
 	# The running service may delete a file meanwhile, or own one that this login cannot link.
-	[ $# = 0 ] || cp -al -- "$@" "$target/" || cp -an -- "$@" "$target/" || :
+	[ $# = 0 ] || cp $copy_options -- "$@" "$target/" || cp -an -- "$@" "$target/" || :
 }

@@ -11,6 +11,7 @@ use super::url::{Query, Scheme, UrlForm};
 use crate::kinds::name::{NameError, all, text};
 use crate::kinds::variables::{self, Variables};
 use crate::kinds::{Account, Binding, Connection, Entry, KindError};
+use crate::types::ServiceName;
 
 text!(
     /// A database name that needs no escaping in a URI or a quoted identifier.
@@ -86,8 +87,20 @@ pub struct SqlWants(#[schemars(with = "Options")] Arc<Options>);
 
 impl SqlWants {
     pub(crate) fn database<'a>(&'a self, account: &Account<'a>) -> &'a str {
+        self.database_of(account.consumer)
+    }
+
+    pub(crate) fn database_of<'a>(&'a self, consumer: &'a ServiceName) -> &'a str {
         let declared = self.0.database.as_ref();
-        declared.map_or(account.consumer.as_str(), DatabaseName::as_str)
+        declared.map_or(consumer.as_str(), DatabaseName::as_str)
+    }
+
+    pub(crate) fn writes(&self) -> bool {
+        self.0.access == Access::Write
+    }
+
+    pub(crate) fn is_existing(&self) -> bool {
+        self.0.existing
     }
 
     /// The grant list fields `DATABASE read|write|backup existing|own`.

@@ -12,14 +12,7 @@ use crate::types::{NodeName, ServiceName};
 
 impl Planner<'_> {
     pub fn health_test(&self, subjects: &Subjects) -> HealthTest {
-        let progress = self.progress;
-        let is_reachable = |node: &NodeName| {
-            !self.is_on_hold(node)
-                && progress
-                    .failed
-                    .get(node)
-                    .is_none_or(|problem| !problem.is_lost())
-        };
+        let is_reachable = |node: &NodeName| self.is_reachable(node);
         health_test(&self.world(), self.extensions, subjects, is_reachable)
     }
 

@@ -3,6 +3,7 @@
 //! A round's machines are fixed when it opens. They go in batches, each planned from the state that the last one left.
 
 mod batches;
+mod data;
 mod health;
 mod schedule;
 mod steps;
@@ -44,6 +45,9 @@ pub(super) struct Planner<'a> {
 
 impl Planner<'_> {
     pub fn next_step(&self) -> Step {
+        if let Some(step) = self.data_step() {
+            return step;
+        }
         let Some(round) = &self.progress.round else {
             if self.gate.is_shut() {
                 return (self.verification()).unwrap_or(Step::Finish(BTreeSet::new()));

@@ -25,6 +25,9 @@ pub(in crate::push) enum Step {
     ListServers(BTreeMap<ServiceName, (Drain, Vec<Target>)>),
     /// Tries again to return the machines that a balancer failed to take back.
     RetryReturns,
+    /// Looks for the live copy of a service's data at this place.
+    InspectData(ServiceName, crate::state::data::Place),
+    MoveData(ServiceName, crate::data::moving::Route),
     Send(Batch),
     Watch(Watch),
     FinalTest(Subjects, HealthTest),

@@ -169,6 +169,21 @@ impl MeshStore {
         })
     }
 
+    /// Whether the export at `path`, if there is one, has nothing that this store lacks.
+    pub(crate) fn supersedes_export(&mut self, path: &Path) -> Result<bool, StoreError> {
+        if !export::exists(path) {
+            return Ok(true);
+        }
+        let identity = self.identity.clone();
+        let Ok(export) = Export::read(path, &identity) else {
+            return Ok(false);
+        };
+        let Ok(copy) = Vault::open(&export, path, &identity, None) else {
+            return Ok(false);
+        };
+        self.read(|vault| is_contained_in(&copy, vault))
+    }
+
     /// Whether an import would lose nothing.
     pub(crate) fn is_replaceable_by(&mut self, export: &Export) -> Result<bool, StoreError> {
         let source = Vault::open(export, &export.path, &self.identity, None)?;

@@ -23,3 +23,9 @@ pub(in crate::store) struct DrainsRecord {
     pub format: u32,
     pub drains: OpenDrains,
 }
+
+#[derive(Serialize, Deserialize)]
+pub(in crate::store) struct DataRecord {
+    pub format: u32,
+    pub data: crate::state::data::DataRecords,
+}

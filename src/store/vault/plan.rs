@@ -219,6 +219,12 @@ impl<'v, 'r> Plan<'v, 'r> {
                 }
             }
         }
+        if let Some(data) = update.data.clone() {
+            self.put(
+                name::DATA.to_owned(),
+                &record::encode(&record::DataRecord { format, data }),
+            );
+        }
         match update.drains.clone() {
             Some(drains) if drains.is_empty() => {
                 self.changed.insert(name::DRAINS.to_owned(), None);

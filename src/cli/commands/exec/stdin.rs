@@ -36,6 +36,14 @@ pub(super) fn is_piped() -> bool {
     }
 }
 
+/// Whether standard output is a file of its own, rather than a log that it shares with standard error.
+pub(super) fn is_output_saved() -> bool {
+    fstat(io::stdout()).is_ok_and(|output| {
+        let is_log = fstat(io::stderr()).is_ok_and(|errors| errors.st_ino == output.st_ino);
+        FileType::from_raw_mode(output.st_mode) == FileType::RegularFile && !is_log
+    })
+}
+
 /// Standard input as it arrives.
 #[derive(Default)]
 pub(super) struct Stream {
@@ -67,7 +75,7 @@ impl Input for Stream {
 }
 
 /// All of standard input. Each clone delivers it from the start.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub(super) struct Recording {
     bytes: Arc<Vec<u8>>,
     next_chunk: usize,

@@ -133,7 +133,12 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     if arguments.probe {
         probe::probe(context, &reading, &mut rows);
     }
+    let data = match state.deployments.data.services.is_empty() {
+        true => Vec::new(),
+        false => crate::data::tracking::problems(&state.world(mesh)),
+    };
     let needs_attention = rows.values().any(Row::needs_attention)
+        || !data.is_empty()
         || rollouts
             .values()
             .any(|rollout| rollout.halted.is_some() || !rollout.unsoaked.is_empty());
@@ -181,6 +186,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
             unhealthy,
             certificates,
             drained,
+            data,
         };
         context.ui.json(&output, false)?;
     } else {
@@ -191,6 +197,13 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
             rollouts,
         };
         table::print(context, &reading, &rows, &overall)?;
+        data.iter()
+            .for_each(|problem| context.ui.note(&Line::note(&problem.message)));
+        if overall.running.is_none() {
+            super::data::hints(&data)
+                .iter()
+                .for_each(|hint| context.ui.hint(hint));
+        }
     }
     drop_later((reading.loaded, reading.state.fleet));
     Ok(if arguments.exit_code && needs_attention {

@@ -1,0 +1,57 @@
+//! `grid move`: a push that carries the data of a service along.
+
+use std::time::Duration;
+
+use clap::Args;
+
+use super::data::{choose, confirm_stopped};
+use super::push;
+use crate::cli::context::Context;
+use crate::cli::duration::parse_wait;
+use crate::mesh::set_nodes_in;
+
+/// Arguments of `grid move`.
+#[derive(Debug, Args)]
+#[command(after_help = "Examples:\n  \
+    grid move db db2    assign db to db2, and move it there with its databases\n  \
+    grid move app       after a change of its machines or of their `address`\n\n\
+    Shuts the writers out, copies and verifies the data, and switches the consumers. The old copy stays. After an \
+    interruption, run the command again.\n\n\
+    A move is a push, so it also flushes all machines that are behind. Output and exit codes are those of `grid push`.")]
+pub(in crate::cli) struct Arguments {
+    /// An SQL provider, or a service with `persist`
+    #[arg(value_name = "SERVICE")]
+    service: String,
+    /// Assign the service to this machine first
+    #[arg(value_name = "NODE")]
+    node: Option<String>,
+    /// Wait up to TIME for another push to finish (10m if TIME is omitted)
+    #[arg(long, value_name = "TIME", num_args = 0..=1, require_equals = true, default_missing_value = "10m", value_parser = parse_wait)]
+    wait: Option<Duration>,
+}
+
+pub(in crate::cli) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
+    context.warn_of_mesh_override();
+    let (directory, loaded) = context.load()?;
+    let (service, _) = choose(context, (&directory, &loaded), &arguments.service, &[])?;
+    confirm_stopped(context, &loaded, service)?;
+    if let Some(node) = &arguments.node {
+        context.choose(&directory, &loaded.mesh, std::slice::from_ref(node))?;
+        let _lock = context.writing("move", arguments.wait.unwrap_or_default())?;
+        let Ok(selector) = node.parse();
+        set_nodes_in(
+            &directory,
+            context.environment(),
+            &service.name,
+            &[selector],
+        )?;
+    }
+    let push_arguments = push::Arguments {
+        behind: true,
+        parallel: push::DEFAULT_PARALLEL,
+        wait: arguments.wait,
+        moves: Some(service.name.clone()),
+        ..push::Arguments::default()
+    };
+    push::run(context, &push_arguments)
+}

@@ -1,0 +1,187 @@
+//! Rule 9, data: a service waits while the place that it would use lacks the live copy of its data.
+
+use std::collections::BTreeSet;
+
+use super::grants;
+use crate::compose::World;
+use crate::kinds::Endpoint;
+use crate::mesh::{Mesh, Service};
+use crate::state::data::{Finding, LiveCopy, Place, ServiceData};
+use crate::state::manifest::{Grant, Grants};
+use crate::types::{NodeName, ServiceName};
+
+pub(crate) fn is_sql(service: &Service) -> bool {
+    (service.provides.as_ref()).is_some_and(|provides| provides.provider.is_sql())
+}
+
+pub(crate) fn database_of(grant: &Grant) -> Option<&str> {
+    Some(grant.wants.sql()?.database_of(&grant.consumer))
+}
+
+/// The declared place of the data of `service` on `node`.
+pub(crate) fn place_on(mesh: &Mesh, service: &Service, node: &NodeName) -> Option<Place> {
+    let node = mesh.nodes.get(node).filter(|node| node.is_observed())?;
+    let server = service
+        .provides
+        .as_ref()
+        .filter(|_| is_sql(service))
+        .map(|provides| {
+            let host = provides.host.as_deref().unwrap_or(node.host()).to_owned();
+            Endpoint {
+                host,
+                port: provides.port,
+            }
+        });
+    Some(Place {
+        node: node.name.clone(),
+        address: node.host().to_owned(),
+        root: node.root.clone(),
+        server,
+    })
+}
+
+/// The place at which the declaration wants `copy`. The machines that lose `persist` paths pair with those that gain
+/// the service, in order of name.
+pub(crate) fn destination(
+    mesh: &Mesh,
+    service: &Service,
+    data: &ServiceData,
+    copy: &LiveCopy,
+) -> Option<Place> {
+    let node = match &copy.database {
+        _ if copy.database.is_some() != is_sql(service) => return None,
+        _ if service.nodes.contains(&copy.place.node) => &copy.place.node,
+        Some(_) => service.nodes.first()?,
+        None => {
+            let files = data.copies.iter().filter(|copy| copy.database.is_none());
+            let holders = BTreeSet::from_iter(files.map(|copy| &copy.place.node));
+            let mut leaving = holders
+                .iter()
+                .filter(|node| !service.nodes.contains(**node));
+            let position = leaving.position(|node| **node == copy.place.node)?;
+            service
+                .nodes
+                .iter()
+                .filter(|node| !holders.contains(node))
+                .nth(position)?
+        }
+    };
+    place_on(mesh, service, node)
+}
+
+/// The copies of `name` that `select` accepts and that their destination lacks, with that place.
+pub(crate) fn missing<'a>(
+    world: &World<'a>,
+    name: &ServiceName,
+    select: impl Fn(&LiveCopy) -> bool,
+) -> Vec<(&'a LiveCopy, Place)> {
+    let Some((service, data)) = world
+        .mesh
+        .services
+        .get(name)
+        .zip(world.deployments.data.services.get(name))
+    else {
+        return Vec::new();
+    };
+    let is_filling = |place: &Place| {
+        let mut parts = data.transfer.iter().flat_map(|transfer| &transfer.parts);
+        parts.any(|part| part.is_target && part.place == *place)
+    };
+    let copies = data.copies.iter().filter(|copy| select(copy));
+    copies
+        .filter_map(|copy| Some((copy, destination(world.mesh, service, data, copy)?)))
+        .filter(|(copy, place)| copy.finding_at(place) != Finding::Usable || is_filling(place))
+        .collect()
+}
+
+/// Whether `consumer` waits for its database on `provider`. `wait = false` does not apply.
+pub(super) fn awaits_database(
+    world: &World<'_>,
+    provider: &ServiceName,
+    consumer: &Service,
+) -> bool {
+    let wants = consumer
+        .consumes
+        .get(provider)
+        .and_then(|consumption| consumption.wants.sql());
+    wants.is_some_and(|wants| {
+        let database = Some(wants.database_of(&consumer.name));
+        !missing(world, provider, |copy| copy.database.as_deref() == database).is_empty()
+    })
+}
+
+/// Whether persistent paths of `name` have yet to reach or to leave `node`.
+pub(super) fn awaits_files(world: &World<'_>, name: &ServiceName, node: &NodeName) -> bool {
+    let nodes = world.mesh.services.get(name).map(|service| &service.nodes);
+    let may_concern = |copy: &LiveCopy| {
+        let from = &copy.place.node;
+        copy.database.is_none()
+            && (from == node || nodes.is_some_and(|nodes| !nodes.contains(from)))
+    };
+    let missing = missing(world, name, may_concern);
+    missing
+        .iter()
+        .any(|(copy, place)| copy.place.node == *node || place.node == *node)
+}
+
+/// Whether `node` has acknowledged the service of `copy` at its declared location, with an account for its database.
+pub(crate) fn is_served_on(
+    world: &World<'_>,
+    name: &ServiceName,
+    copy: &LiveCopy,
+    node: &NodeName,
+) -> bool {
+    let machine = world.machine(node);
+    let mut grants = machine
+        .sent
+        .iter()
+        .flat_map(|sent| sent.grants(name))
+        .flatten();
+    machine.holds(name).is_some()
+        && !world.is_elsewhere(node)
+        && (copy.database.is_none()
+            || grants.any(|grant| database_of(grant) == copy.database.as_deref()))
+}
+
+/// The grant list of `provider` on `node`. A running consumer needs no push to reach a reinstalled server or the copy
+/// that a move left, so such a server gets no account for the database.
+pub(super) fn grants_on(world: &World<'_>, provider: &ServiceName, node: &NodeName) -> Grants {
+    let mut list = grants::list(world, provider);
+    let Some((service, data)) = world
+        .mesh
+        .services
+        .get(provider)
+        .zip(world.deployments.data.services.get(provider))
+    else {
+        return list;
+    };
+    let (here, is_assigned) = (
+        place_on(world.mesh, service, node),
+        service.nodes.contains(node),
+    );
+    let is_alone = is_assigned
+        && service.nodes.len() == 1
+        && world.uses.holders(provider).all(|other| other == node);
+    let is_local =
+        (service.provides.as_ref()).is_some_and(|provides| provides.provider.is_on_its_machine());
+    let is_withheld = |copy: &&LiveCopy| {
+        let Some(here) = &here else { return false };
+        let is_shut = data.former.iter().any(|former| {
+            let is_here = former.place.is_same_disk(here)
+                || (!is_assigned && former.place.node == *node && copy.place.node != *node);
+            former.database == copy.database && former.shut_by.is_some() && is_here
+        });
+        match copy.finding_at(here) {
+            Finding::Usable => false,
+            // Another server may be the live one, on which closing accounts would lock the consumers out.
+            Finding::Unknown => {
+                is_shut || (is_alone && is_local && !is_served_on(world, provider, copy, node))
+            }
+            Finding::Empty | Finding::Outdated => is_shut || is_alone,
+        }
+    };
+    let withheld = data.copies.iter().filter(is_withheld);
+    let withheld = BTreeSet::from_iter(withheld.filter_map(|copy| copy.database.as_deref()));
+    list.retain(|grant| database_of(grant).is_none_or(|database| !withheld.contains(database)));
+    list
+}

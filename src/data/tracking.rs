@@ -1,0 +1,359 @@
+//! Keeps the record of live copies in step with the machines, and judges what an inspection found. No I/O.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::Sighting;
+use crate::compose::World;
+use crate::compose::rules::data::{
+    database_of, destination, is_served_on, is_sql, missing, place_on,
+};
+use crate::compose::rules::grants;
+use crate::kinds::{Account, Owner};
+use crate::mesh::{Extensions, Mesh, Service};
+use crate::state::data::{DataRecords, Finding, Item, LiveCopy, Place, ServiceData};
+use crate::state::manifest::Grant;
+use crate::state::persist;
+use crate::store::State;
+use crate::types::{NodeName, ServiceName};
+
+/// The stored records, with a copy for all data that a machine has acknowledged since.
+pub(crate) fn with_known_copies(
+    mesh: &Mesh,
+    extensions: &Extensions,
+    state: &State,
+) -> DataRecords {
+    let mut records = state.deployments.data.clone();
+    records.clones.retain(|node| {
+        state
+            .fleet
+            .get(node)
+            .is_some_and(|machine| machine.attempt.is_some())
+    });
+    for (name, service) in &mesh.services {
+        if !is_sql(service) && extensions.service(name).persist.is_empty() {
+            records
+                .services
+                .extract_if(name..=name, |_, data| data.transfer.is_none())
+                .for_each(drop);
+            continue;
+        }
+        let data = records.services.entry(name.clone()).or_default();
+        let mut holders = Vec::from_iter(
+            state
+                .fleet
+                .iter()
+                .filter(|(_, machine)| machine.holds(name).is_some()),
+        );
+        // During a move, the old machine has the data.
+        holders.sort_by_key(|(node, _)| service.nodes.contains(*node));
+        let mut known = BTreeSet::from_iter(data.copies.iter().map(|copy| {
+            (
+                copy.database.clone(),
+                copy.database.is_none().then(|| copy.place.node.clone()),
+            )
+        }));
+        known.extend(
+            data.copies.iter().filter_map(|copy| {
+                Some((None, Some(destination(mesh, service, data, copy)?.node)))
+            }),
+        );
+        for (node, machine) in holders {
+            let (Some(sent), Some(held)) = (&machine.sent, machine.holds(name)) else {
+                continue;
+            };
+            let Some(place) = held_place(mesh, service, node, state) else {
+                continue;
+            };
+            if is_sql(service) {
+                let databases = sent
+                    .grants(name)
+                    .into_iter()
+                    .flatten()
+                    .filter_map(database_of);
+                let new =
+                    databases.filter(|database| known.insert((Some((*database).to_owned()), None)));
+                data.copies
+                    .extend(new.map(|database| LiveCopy::new(Some(database), place.clone())));
+            } else if known.insert((None, Some(node.clone())))
+                && (service.nodes.contains(node) || data.former_at(None, &place).is_none())
+                && held.command(name, persist::FILE).is_some()
+            {
+                data.copies.push(LiveCopy::new(None, place));
+            }
+        }
+    }
+    records
+        .services
+        .retain(|_, data| *data != ServiceData::default());
+    records
+}
+
+/// The place at which `node` acknowledged `service`.
+fn held_place(mesh: &Mesh, service: &Service, node: &NodeName, state: &State) -> Option<Place> {
+    let machine = state.fleet.get(node)?;
+    let (at, held, declared) = (
+        &machine.sent.as_ref()?.at,
+        machine.holds(&service.name)?,
+        mesh.nodes.get(node),
+    );
+    let server = service
+        .provides
+        .as_ref()
+        .filter(|_| is_sql(service))
+        .map(|provides| {
+            let declared = provides
+                .declared_endpoint()
+                .filter(|_| service.nodes.len() > 1);
+            let own = crate::kinds::Endpoint {
+                host: at.address.clone(),
+                port: provides.port,
+            };
+            declared.or(held.endpoint.clone()).unwrap_or(own)
+        });
+    let root = at
+        .root
+        .as_ref()
+        .or(declared.map(|node| &node.root))?
+        .clone();
+    declared
+        .is_none_or(|node| node.is_observed())
+        .then(|| Place {
+            node: node.clone(),
+            address: at.address.clone(),
+            root,
+            server,
+        })
+}
+
+/// Like [`with_known_copies`], and flags each destination that is not known to have its copy.
+pub(crate) fn track(mesh: &Mesh, extensions: &Extensions, state: &State) -> DataRecords {
+    let mut records = with_known_copies(mesh, extensions, state);
+    if records.services.is_empty() {
+        return records;
+    }
+    let world = state.world(mesh);
+    for (name, data) in &mut records.services {
+        let Some(service) = mesh.services.get(name) else {
+            continue;
+        };
+        let before = data.clone();
+        data.copies.retain_mut(|copy| {
+            let Some(place) = destination(mesh, service, &before, copy) else {
+                copy.destination = None;
+                // The service has left one of several machines.
+                return copy.database.is_some()
+                    || service.nodes.is_empty()
+                    || world.machine(&copy.place.node).holds(name).is_some();
+            };
+            if copy
+                .destination
+                .as_ref()
+                .is_none_or(|(flagged, _)| *flagged != place)
+            {
+                let is_served = is_served_on(&world, name, copy, &place.node);
+                // The machine's token has shown that only its address changed.
+                if is_served
+                    && copy.database.is_none()
+                    && copy.place.node == place.node
+                    && before.former_at(None, &place).is_none()
+                {
+                    copy.place = place.clone();
+                }
+                copy.destination =
+                    (!is_served || copy.place != place).then_some((place, Finding::Unknown));
+            }
+            true
+        });
+    }
+    records
+}
+
+/// Compares `seen`, at `place`, with `copy`.
+pub(crate) fn judge(
+    data: &ServiceData,
+    copy: &LiveCopy,
+    place: &Place,
+    seen: &Sighting,
+) -> Finding {
+    let is_same = copy.place.is_same_disk(place);
+    let is_undisturbed = is_same && copy.number == 0 && copy.destination.is_none();
+    let is_live = match seen.number.or(is_undisturbed.then_some(0)) {
+        Some(number) if number < copy.number => return Finding::Outdated,
+        Some(number) => number > 0 || is_same,
+        None => false,
+    };
+    match seen.has_content {
+        false if !is_live || copy.has_content => Finding::Empty,
+        true if !is_live && data.former_at(copy.database.as_deref(), place).is_some() => {
+            Finding::Outdated
+        }
+        _ => Finding::Usable,
+    }
+}
+
+/// The grants for each database of `provider`: those of its writers, or all if it has none.
+pub(crate) fn databases(world: &World<'_>, provider: &ServiceName) -> BTreeMap<String, Vec<Grant>> {
+    let mut all = BTreeMap::<_, Vec<_>>::new();
+    for grant in grants::list(world, provider) {
+        if let Some(database) = database_of(&grant) {
+            all.entry(database.to_owned()).or_default().push(grant);
+        }
+    }
+    for grants in all.values_mut().filter(|grants| grants.iter().any(writes)) {
+        grants.retain(writes);
+    }
+    all
+}
+
+pub(crate) fn writes(grant: &Grant) -> bool {
+    grant.wants.sql().is_some_and(|wants| wants.writes())
+}
+
+/// The databases that the grants of `service` name, or else its persistent paths.
+pub(crate) fn items(world: &World<'_>, extensions: &Extensions, service: &Service) -> Vec<Item> {
+    let name = &service.name;
+    let Some(provides) = service.provides.as_ref().filter(|_| is_sql(service)) else {
+        return Vec::from_iter(
+            extensions
+                .service(name)
+                .persist
+                .iter()
+                .map(|path| Item::Path(path.to_string())),
+        );
+    };
+    let item = |(database, grants): (String, Vec<Grant>)| {
+        // The oldest generation is the one in use.
+        let grant = grants.first()?;
+        let credential = world
+            .provisions
+            .get(name, &grant.consumer)?
+            .get(grant.generation)?;
+        let account = provides.provider.kind().username(&Account {
+            owner: Owner {
+                mesh: &world.mesh.name,
+                provider: name,
+            },
+            consumer: &grant.consumer,
+            generation: grant.generation,
+            secret: &credential.secret,
+            salt: credential.salt,
+            wants: &grant.wants,
+        });
+        Some(Item::Database {
+            name: database,
+            account,
+        })
+    };
+    databases(world, name)
+        .into_iter()
+        .filter_map(item)
+        .collect()
+}
+
+/// The place of `service` on each of its machines. An SQL provider has one, that of its data if it is still assigned.
+pub(crate) fn places(world: &World<'_>, service: &Service) -> Vec<Place> {
+    let mut places = Vec::from_iter(
+        service
+            .nodes
+            .iter()
+            .filter_map(|node| place_on(world.mesh, service, node)),
+    );
+    if is_sql(service) {
+        let copies = world
+            .deployments
+            .data
+            .services
+            .get(&service.name)
+            .map_or(&[][..], |data| &data.copies);
+        places.sort_by_key(|place| copies.iter().all(|copy| copy.place.node != place.node));
+        places.truncate(1);
+    }
+    places
+}
+
+/// A transfer that is unfinished, or data that a service waits for.
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, schemars::JsonSchema)]
+pub(crate) struct DataProblem {
+    /// The provider, or the service with `persist`.
+    pub service: ServiceName,
+    /// The problem.
+    pub state: DataState,
+    /// A description, with the places.
+    pub message: String,
+}
+
+/// The kind of a problem with data.
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, schemars::JsonSchema,
+)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum DataState {
+    /// A restore, move or backup keeps writers out.
+    ShutOut,
+    /// The live copy is at another place.
+    Elsewhere,
+    /// The place of the live copy no longer has it.
+    Lost,
+}
+
+pub(crate) fn problems(world: &World<'_>) -> Vec<DataProblem> {
+    let mut problems = Vec::new();
+    for (name, data) in &world.deployments.data.services {
+        let mut add = |state, message| {
+            problems.push(DataProblem {
+                service: name.clone(),
+                state,
+                message,
+            })
+        };
+        if let Some(transfer) = &data.transfer {
+            let places = Vec::from_iter(transfer.parts.iter().map(|part| part.place.to_string()))
+                .join(" and ");
+            let phase = if transfer.committed.is_some() {
+                "has yet to switch to the new copy"
+            } else {
+                "has no whole copy yet"
+            };
+            add(
+                DataState::ShutOut,
+                format!(
+                    "writers of {name} are shut out on {places}: its {} {phase}",
+                    transfer.command
+                ),
+            );
+            continue;
+        }
+        let missing = missing(world, name, |_| true);
+        let wanted = if missing.is_empty() {
+            BTreeMap::new()
+        } else {
+            databases(world, name)
+        };
+        for (copy, place) in missing {
+            let subject = match &copy.database {
+                Some(database) if !wanted.contains_key(database) => continue,
+                Some(database) => format!("database {database} of {name}"),
+                None => format!("the persistent data of {name}"),
+            };
+            let found = match copy.finding_at(&place) {
+                Finding::Empty => "is empty",
+                Finding::Outdated => "is an outdated copy",
+                Finding::Unknown | Finding::Usable => "is not confirmed",
+            };
+            match copy.place == place {
+                true => add(
+                    DataState::Lost,
+                    format!("{subject} {found} on {place}, which had the live copy"),
+                ),
+                false => add(
+                    DataState::Elsewhere,
+                    format!(
+                        "{subject} {found} on {place}; the live copy is on {}",
+                        copy.place
+                    ),
+                ),
+            }
+        }
+    }
+    problems
+}

@@ -1,0 +1,191 @@
+//! The phases of a transfer: shut the writers out, copy, then finish or undo. Each is stored before it starts.
+
+use std::io::Write;
+
+use super::Result;
+use super::control::{Call, DataControl};
+use crate::state::data::{DataRecords, Item, Part, Place, ServiceData, Transfer};
+use crate::state::deployment::DeploymentUpdate;
+use crate::store::{Change, Store};
+
+/// The records, with the locked store that has them.
+pub(crate) struct Ledger<'a> {
+    pub store: &'a mut dyn Store,
+    pub records: DataRecords,
+    /// The places where the service or its accounts failed to come back after a transfer.
+    pub unfinished: Vec<Place>,
+}
+
+impl<'a> Ledger<'a> {
+    pub fn new(store: &'a mut dyn Store, records: DataRecords) -> Self {
+        Self {
+            store,
+            records,
+            unfinished: Vec::new(),
+        }
+    }
+}
+
+impl DataControl<'_> {
+    pub(super) fn data<'l>(&self, ledger: &'l Ledger<'_>) -> Option<&'l ServiceData> {
+        ledger.records.services.get(&self.service.name)
+    }
+
+    pub(super) fn record(
+        &self,
+        ledger: &mut Ledger<'_>,
+        change: impl FnOnce(&mut ServiceData),
+    ) -> Result<()> {
+        let mut records = ledger.records.clone();
+        change(
+            records
+                .services
+                .entry(self.service.name.clone())
+                .or_default(),
+        );
+        let update = DeploymentUpdate {
+            data: Some(records.clone()),
+            ..DeploymentUpdate::default()
+        };
+        ledger
+            .store
+            .commit(&[Change::Deployments(update)])
+            .map_err(|error| error.to_string())?;
+        ledger.store.idle();
+        ledger.records = records;
+        Ok(())
+    }
+
+    /// Shuts the writers out of `parts` and runs `work` with the tag. Unless that commits, everything is undone.
+    pub(super) fn transfer(
+        &self,
+        ledger: &mut Ledger<'_>,
+        command: &str,
+        parts: &[Part],
+        work: impl FnOnce(&mut Ledger<'_>, &str) -> Result<()>,
+    ) -> Result<()> {
+        self.settle(ledger)?;
+        let tag = format!(
+            "{}-{:04x}",
+            jiff::Timestamp::now().strftime("%Y%m%d-%H%M%S"),
+            rand::random::<u16>()
+        );
+        let transfer = Transfer {
+            command: command.to_owned(),
+            tag: tag.clone(),
+            committed: None,
+            parts: parts.to_vec(),
+        };
+        self.record(ledger, |data| data.transfer = Some(transfer))?;
+        let shut = |part: &Part| {
+            (self.note)(format!(
+                "shutting the writers of {} out on {}",
+                self.service.name, part.place.node
+            ));
+            self.ask(Call {
+                tag: &tag,
+                ..Call::new("shut", &part.place, &part.items)
+            })
+            .map(drop)
+        };
+        let worked = parts
+            .iter()
+            .try_for_each(shut)
+            .and_then(|()| work(ledger, &tag));
+        match (worked, self.settle(ledger)) {
+            (Err(error), Ok(())) => Err(format!("{error}; the data is as it was")),
+            (Err(error), Err(cause)) => Err(format!("{error}; then {cause}")),
+            (Ok(()), settled) => settled,
+        }
+    }
+
+    /// Loads what `produce` writes as the new copy of `item`. `description` comes from the same source.
+    pub(super) fn load(
+        &self,
+        call: Call<'_>,
+        description: &str,
+        produce: impl FnOnce(&mut dyn Write) -> Result<()>,
+    ) -> Result<()> {
+        if description.is_empty()
+            || !description
+                .bytes()
+                .all(|byte| byte.is_ascii_alphanumeric() || b"_ ".contains(&byte))
+        {
+            return self.conclude(call, Err("the source's description is invalid".to_owned()));
+        }
+        let names = Vec::from_iter(call.items.iter().map(Item::name)).join(", ");
+        (self.note)(format!(
+            "copying {names} of {} to {}",
+            self.service.name, call.place.node
+        ));
+        self.feed(call, |input| {
+            if call.place.server.is_some() {
+                writeln!(input, "{description}").map_err(|error| error.to_string())?;
+            }
+            produce(input)
+        })
+    }
+
+    /// Decides for the new copies. `relocate` records them under their new number.
+    pub(super) fn commit(
+        &self,
+        ledger: &mut Ledger<'_>,
+        highest_seen: u64,
+        relocate: impl FnOnce(&mut ServiceData, u64),
+    ) -> Result<()> {
+        self.record(ledger, |data| {
+            let numbers = data.copies.iter().map(|copy| copy.number);
+            let number = numbers.fold(highest_seen, u64::max).saturating_add(1);
+            if let Some(transfer) = &mut data.transfer {
+                transfer.committed = Some(number);
+            }
+            // Only servers store a number.
+            relocate(
+                data,
+                if crate::compose::rules::data::is_sql(self.service) {
+                    number
+                } else {
+                    0
+                },
+            );
+        })
+    }
+
+    /// Finishes or undoes the stored transfer, if there is one. A place that fails stays stored.
+    pub fn settle(&self, ledger: &mut Ledger<'_>) -> Result<()> {
+        let Some(mut transfer) = self.data(ledger).and_then(|data| data.transfer.clone()) else {
+            return Ok(());
+        };
+        let (name, mut result) = (&self.service.name, Ok(()));
+        // The place that gets the writers comes first.
+        transfer
+            .parts
+            .sort_by_key(|part| part.is_target != transfer.committed.is_some());
+        for part in &transfer.parts {
+            let (action, doing) = match transfer.committed {
+                None => ("undo", "reopening"),
+                Some(_) if part.is_target => ("finish", "switching to the new copy of"),
+                Some(_) => ("retire", "retiring the old copy of"),
+            };
+            (self.note)(format!("{doing} {name} on {}", part.place.node));
+            let call = Call {
+                tag: &transfer.tag,
+                number: transfer.committed.unwrap_or(0),
+                ..Call::new(action, &part.place, &part.items)
+            };
+            match self.ask(call) {
+                Ok(answer) => ledger
+                    .unfinished
+                    .extend(answer.contains("unfinished").then(|| part.place.clone())),
+                // The machine is gone for good.
+                Err(_) if !self.mesh.nodes.contains_key(&part.place.node) => {}
+                Err(error) => {
+                    result = result.and(Err(error));
+                    continue;
+                }
+            }
+            self.record(ledger, |data| data.end_parts(|other| other == part))?;
+        }
+        result
+    }
+}

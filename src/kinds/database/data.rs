@@ -1,0 +1,79 @@
+//! The scripts that inspect, dump and load the databases of an SQL provider.
+
+use super::{DatabaseKind as _, bounded_name};
+use crate::kinds::{Connection, Owner, Provider, Script, SqlWants, Wants};
+use crate::types::shell::ShellScript;
+
+/// Leaves room for a suffix with a transfer's tag in PostgreSQL's 63 bytes.
+const MAX_STEM_BYTES: usize = 38;
+
+impl Wants {
+    pub(crate) fn sql(&self) -> Option<&SqlWants> {
+        match self {
+            Self::Postgresql(wants) | Self::Mysql(wants) => Some(wants),
+            _ => None,
+        }
+    }
+}
+
+impl Provider {
+    pub(crate) fn is_sql(&self) -> bool {
+        matches!(self.without_tls(), Self::Postgresql(_) | Self::Mysql(_))
+    }
+
+    /// Whether the provider's machine reaches its server on the default socket.
+    pub(crate) fn is_on_its_machine(&self) -> bool {
+        match self.without_tls() {
+            Self::Postgresql(kind) => kind.admin().is_none() && kind.client().is_none(),
+            Self::Mysql(kind) => kind.admin().is_none() && kind.client().is_none(),
+            _ => false,
+        }
+    }
+
+    /// The script of `data.sh`. It connects with the start of the load script, whose text is fixed by release digests.
+    pub(crate) fn data_script(
+        &self,
+        owner: Owner<'_>,
+        to: Connection,
+        variables: &[(&str, &str)],
+    ) -> Option<Script> {
+        let (start, end, actions) = match self.without_tls() {
+            Self::Postgresql(_) => (
+                "export PGCONNECT_TIMEOUT",
+                "# A later -d",
+                include_str!("../postgresql/data.sh"),
+            ),
+            Self::Mysql(_) => (
+                "default_socket=\n",
+                "set -- \"$@\" --batch",
+                include_str!("../mysql/data.sh"),
+            ),
+            _ => return None,
+        };
+        let [Script(load), _] = self.kind().scripts(owner, to);
+        let (prelude, rest) = load.split_once("# Missing or truncated input")?;
+        let mut script = ShellScript::default();
+        script
+            .text(prelude)
+            .text(rest.get(rest.find(start)?..rest.find(end)?)?);
+        for (name, value) in variables {
+            script.set(name, value);
+        }
+        Some(Script(
+            script
+                .include(include_str!("data.sh"))
+                .include(actions)
+                .finish(),
+        ))
+    }
+}
+
+/// A database as the script takes it. `account` becomes the definer of its objects on MySQL.
+pub(crate) fn data_argument(owner: Owner<'_>, database: &str, account: &str) -> String {
+    let stem = bounded_name(database, "", MAX_STEM_BYTES);
+    let writer = bounded_name(&format!("{}.{database}", owner.mark()), "write", 63);
+    format!(
+        "{database},{},{writer},{account}",
+        stem.strip_suffix('.').unwrap_or(&stem)
+    )
+}

@@ -1,0 +1,27 @@
+# shellcheck shell=sh disable=SC2154,SC2034
+# The start of a data script. "$@" is the connected client. The kind defines a function on_ACTION for each action.
+#
+# Input: the action, "live", "old" or "new" for the copy that it reads, and the databases as DATABASE,STEM,ROLE,ACCOUNT.
+read -r action copy databases
+
+note() { printf 'grid-note: %s\n' "$1" >&2; }
+quote() { for word; do printf "'%s' " "$(printf %s "$word" | sed "s/'/'\\\\''/g")"; done; }
+# Prints the client's command with another program: the pairs CLIENT=PROGRAM in $1 are tried on each word.
+sibling() {
+	pairs=$1 found=
+	shift
+	for argument; do
+		for pair in $pairs; do [ "${argument##*/}" != "${pair%=*}" ] || argument=${argument%"${pair%=*}"}${pair#*=} found=1; done
+		quote "$argument"
+	done
+	[ "$found" ] || fail "\`client\` does not name the program ${pair%=*}, so ${pair#*=} cannot be run in its place"
+}
+run_action() {
+	for entry in $databases; do
+		IFS=, read -r db stem writer account <<-END
+			$entry
+		END
+		"on_$action" || exit
+	done
+}
+client=$(quote "$@")

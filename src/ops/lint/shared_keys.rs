@@ -1,0 +1,36 @@
+//! Warns about Redis consumers that can reach the keys of another mesh.
+
+use camino::Utf8Path;
+
+use crate::kinds::Wants;
+use crate::mesh::{self, Loaded};
+
+/// Without `is_thorough`, only if the base declaration uses the same server.
+pub(super) fn run(directory: &Utf8Path, loaded: &Loaded, is_thorough: bool) -> Vec<String> {
+    let base = std::cell::LazyCell::new(|| {
+        loaded
+            .environment()
+            .and_then(|_| mesh::load_to_check(directory).ok())
+    });
+    let uses = loaded.mesh.services.values().flat_map(|service| {
+        service
+            .consumes
+            .iter()
+            .map(move |(provider, it)| (&service.name, provider, &it.wants))
+    });
+    let notes = uses.filter_map(|(consumer, provider, wants)| {
+        let Wants::Redis(wants) = wants else { return None };
+        let prefix = wants.fixed_prefix()?;
+        let sharer = base.as_ref().map(|base| &base.mesh).filter(|base| {
+            let overlaps = |wants: &Wants| matches!(wants, Wants::Redis(other) if other.fixed_prefix().is_some_and(|other| other.starts_with(prefix) || prefix.starts_with(other)));
+            let mut others = base.services.values().filter_map(|service| service.consumes.get(provider));
+            base.endpoint(provider) == loaded.mesh.endpoint(provider) && (prefix.is_empty() || others.any(|other| overlaps(&other.wants)))
+        });
+        match sharer {
+            Some(base) => Some(format!("{consumer} can reach the keys of {} on {provider}, which both use: give it a `prefix` of its own", base.name)),
+            None => (is_thorough && wants.shared(&loaded.mesh.name).is_none() && prefix.is_empty())
+                .then(|| format!("`prefix = \"\"` gives {consumer} every key on {provider}, including those of other meshes")),
+        }
+    });
+    notes.collect()
+}

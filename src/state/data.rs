@@ -1,0 +1,186 @@
+//! Where each service's data is, and the transfers in progress. These types are stored, so they may only gain optional fields.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use crate::kinds::Endpoint;
+use crate::types::{AbsolutePath, NodeName, ServiceName};
+
+/// The oldest are dropped first.
+const MAX_FORMER_COPIES: usize = 1024;
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct DataRecords {
+    pub services: BTreeMap<ServiceName, ServiceData>,
+    /// The fenced machines whose disk is a clone of another machine's.
+    pub clones: BTreeSet<NodeName>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ServiceData {
+    /// One for each database of an SQL provider, or for each machine of a service with `persist`.
+    pub copies: Vec<LiveCopy>,
+    pub former: Vec<FormerCopy>,
+    pub transfer: Option<Transfer>,
+}
+
+/// A database server, or a machine's root.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Place {
+    pub node: NodeName,
+    pub address: String,
+    pub root: AbsolutePath,
+    pub server: Option<Endpoint>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct LiveCopy {
+    /// `None` for persistent paths.
+    pub database: Option<String>,
+    pub place: Place,
+    /// Rises with each move, and is also written on the server, so that an outdated copy shows. 0 if it is not written.
+    pub number: u64,
+    /// Whether the copy was ever seen with content.
+    pub has_content: bool,
+    /// The place that the service is about to use, unless that is known to have this copy.
+    pub destination: Option<(Place, Finding)>,
+}
+
+/// The data at a place, compared with the live copy.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Finding {
+    Unknown,
+    Empty,
+    Outdated,
+    /// The live copy, or one that the operator made.
+    Usable,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct FormerCopy {
+    pub database: Option<String>,
+    pub place: Place,
+    /// The tag of the move that shut its writers out.
+    pub shut_by: Option<String>,
+}
+
+/// A restore, a move or a backup that keeps writers out. It is stored before it changes a machine.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Transfer {
+    /// The name of the command.
+    pub command: String,
+    /// Names the copies that it keeps.
+    pub tag: String,
+    /// The number of the new copies, once they are whole. The transfer is then finished rather than undone.
+    pub committed: Option<u64>,
+    /// The places that have yet to be finished or undone.
+    pub parts: Vec<Part>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Part {
+    pub place: Place,
+    pub is_target: bool,
+    pub items: Vec<Item>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Item {
+    /// With the account of its writer.
+    Database { name: String, account: String },
+    /// As declared: a directory has a trailing slash.
+    Path(String),
+}
+
+impl Item {
+    pub fn database(&self) -> Option<&str> {
+        match self {
+            Self::Database { name, .. } => Some(name),
+            Self::Path(_) => None,
+        }
+    }
+
+    pub fn name(&self) -> &str {
+        let (Self::Database { name, .. } | Self::Path(name)) = self;
+        name
+    }
+}
+
+impl Place {
+    /// Ignores the machine's name.
+    pub fn is_same_disk(&self, other: &Self) -> bool {
+        (&self.address, &self.root, &self.server) == (&other.address, &other.root, &other.server)
+    }
+}
+
+impl fmt::Display for Place {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.server {
+            Some(server) => write!(f, "{} ({})", self.node, server.authority()),
+            None => write!(f, "{} ({}:{})", self.node, self.address, self.root),
+        }
+    }
+}
+
+impl LiveCopy {
+    pub fn new(database: Option<&str>, place: Place) -> Self {
+        Self {
+            database: database.map(str::to_owned),
+            place,
+            number: 0,
+            has_content: false,
+            destination: None,
+        }
+    }
+
+    pub fn finding_at(&self, place: &Place) -> Finding {
+        match &self.destination {
+            Some((destination, finding)) if destination == place => *finding,
+            _ if self.place == *place => Finding::Usable,
+            _ => Finding::Unknown,
+        }
+    }
+}
+
+impl ServiceData {
+    pub fn former_at(&self, database: Option<&str>, place: &Place) -> Option<&FormerCopy> {
+        self.former.iter().find(|former| {
+            former.database.as_deref() == database && former.place.is_same_disk(place)
+        })
+    }
+
+    /// Drops parts of the transfer, and the transfer with its last part.
+    pub fn end_parts(&mut self, has_ended: impl Fn(&Part) -> bool) {
+        self.transfer.take_if(|transfer| {
+            transfer.parts.retain(|part| !has_ended(part));
+            transfer.parts.is_empty()
+        });
+    }
+
+    /// Makes the data at `place` the live copy, instead of the copy at `index`.
+    pub fn relocate(&mut self, index: usize, place: &Place, number: u64, shut_by: Option<&str>) {
+        let Some(copy) = self.copies.get_mut(index) else {
+            return;
+        };
+        let (old, database) = (
+            std::mem::replace(&mut copy.place, place.clone()),
+            copy.database.clone(),
+        );
+        (copy.number, copy.destination) = (number, None);
+        self.former
+            .retain(|former| former.database != database || !former.place.is_same_disk(place));
+        if !old.is_same_disk(place) {
+            self.former.push(FormerCopy {
+                database,
+                place: old,
+                shut_by: shut_by.map(str::to_owned),
+            });
+            self.former
+                .drain(..self.former.len().saturating_sub(MAX_FORMER_COPIES));
+        }
+    }
+}

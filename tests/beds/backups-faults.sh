@@ -1,0 +1,56 @@
+#!/usr/bin/env bash
+# bed: a restore survives a full disk, and data that the operator copied needs no flag (without a variant: PostgreSQL)
+# needs: root sshd postgresql
+# tier: all
+# all: mariadb
+# needs@mariadb: root sshd mariadbd
+. "$(dirname "$0")/bed.sh"
+# shellcheck source=tests/beds/database/two-servers.sh
+. "$BEDS/database/two-servers.sh"
+mkdir "$B/db2"
+mount -t tmpfs -o size=400m,mode=755 tmpfs "$B/db2"
+start_server db1
+start_server db2
+grid 0 push --all
+create_schema
+grid 0 assign db db2
+grid 4 push --behind
+if [ "$KIND" = postgresql ]; then
+  pg_dump --no-owner --no-acl "$(<"$(binding web shop db)/uri")" | grep -v 'COMMENT ON EXT' | { echo 'SET ROLE "grid.bed.db.shop.write";' && cat; } |
+    postgresql_admin "$B/db2" -d shop >/dev/null
+  admin db2 'ALTER DATABASE shop SET search_path = "Odd, name", public'
+else
+  "$B/db1/bin/mariadb-dump" --routines --events shop | mysql_admin "$B/db2" shop
+fi
+grid 0 push --behind
+expect "$(address db2)" cat "$(binding web shop db)/host"
+has_total shop 2
+seen "a copy that the operator made passed"
+
+rows="generate_series(1, 60000) seq"
+[ "$KIND" = postgresql ] || rows=seq_1_to_60000
+as shop "CREATE TABLE ballast AS SELECT seq, repeat(md5(concat(seq)), 30) AS text FROM $rows"
+grid 0 backup db "$B/large.age"
+as shop 'DROP TABLE ballast'
+order shop 1
+# The write-ahead log keeps its size from here on, so that only tables find the disk full.
+[ "$KIND" = mysql ] || admin db2 CHECKPOINT
+fallocate -l $(($(df -B1 --output=avail "$B/db2" | tail -1) - 30 * 1024 * 1024)) "$B/db2/filler"
+grid 1 restore db "$B/large.age" --yes
+matches 'No space left|is full|Disk full'
+says 'the data is as it was'
+has_total shop 4
+rm "$B/db2/filler"
+seen "a restore that filled the disk was undone"
+
+kill_at copying restore db "$B/large.age" --yes
+cut_off db2
+grid 4 push --all
+grid 6 status --exit-code
+says 'writers of db are shut out on db2'
+is_refused shop || fail "a writer logged in during the restore"
+start_sshd db2
+grid 0 restore db "$B/large.age" --yes
+has_total shop 2
+expect 60000 as shop 'SELECT count(*) FROM ballast'
+seen "the phase outlasted an unreachable machine, and the next restore succeeded"
