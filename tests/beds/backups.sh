@@ -47,6 +47,7 @@ stage() { # OPTIONS OF SHOP, DATABASE OF REPORTS
 }
 stage '' shop
 grid 4 --env staging push --all
+# shellcheck disable=SC2016
 says 'belongs to grid.bed.db: give shop its own with `database = "staging_shop"`'
 silent 'existing = true'
 stage 'existing = true' shop

@@ -93,6 +93,7 @@ seen "rows, uploads and the generated secret came back on new machines with exch
 replace atlas
 grid 4 push --all
 says 'database shop of db is empty on atlas'
+# shellcheck disable=SC2016
 [[ $(at web sh -c 'psql "$(cat /var/lib/grid/bed/current/services/shop/bindings/db/uri)" -c "SELECT 1"' 2>&1) = *FATAL* ]] ||
   fail "the running application reached an empty database"
 grid 0 push --behind --accept-data db

@@ -37,6 +37,7 @@ at one runuser -u postgres -- psql --quiet <"$B/one.sql" >/dev/null 2>&1
 at one systemctl restart postgresql haproxy grid.shop.app.nightly.timer
 within 30 is v3 get one
 
+# shellcheck disable=SC2119
 minio_start
 (cd "$B/s3" && find . -type f -printf '%P\n') | while read -r key; do s3 "grid/$key" --upload-file "$B/s3/$key"; done
 GRID_STORE=s3://grid/shop assert_store_opens

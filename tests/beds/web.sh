@@ -86,7 +86,7 @@ while (my $client = $listener->accept) {
   next if fork;
   my $head = do { local $/ = "\r\n\r\n"; <$client> };
   read $client, my $body, $1 if $head =~ /content-length: (\d+)/i;
-  if ($head =~ /upgrade: websocket/i) { print $client "HTTP/1.1 101 -\r\nconnection: upgrade\r\nupgrade: websocket\r\n\r\nupgraded"; exit }
+  if ($head =~ /upgrade: websocket/i) { print $client "HTTP/1.1 101 -\r\nconnection: upgrade\r\nupgrade: websocket\r\nsec-websocket-accept: s3pPLMBiTxaQ9kYGzzhZRbK+xOo=\r\n\r\nupgraded"; exit }
   my $works = $state eq "works" && ($head !~ /^GET .health/ || $head =~ /host: \S*shop.example/i && `psql -Atc "SELECT 1" "\$DATABASE_URL"` == 1);
   select undef, undef, undef, 0.05;
   my $text = $head =~ /^GET .headers/ ? $head : "$version\n";
@@ -220,7 +220,7 @@ if is_variant settings; then
     printf '[secrets]\nchain = { command = ["cat", "%s"] }\nkey = { command = ["cat", "%s"] }\n' "$B/own.pem" "$B/key.pem" >>"$MESH/mesh.toml"
     grid 0 diff
     silent "PRIVATE KEY"
-    if [ $name = other.example ]; then grid 4 push box && says "does not cover shop.example" && process=$(worker) && continue; fi
+    if [ "$name" = other.example ]; then grid 4 push box && says "does not cover shop.example" && process=$(worker) && continue; fi
     grid 0 push box
     expect v1 fetch shop.example / --cacert "$B/own.pem"
   done
@@ -229,6 +229,7 @@ if is_variant settings; then
 
   at box systemctl stop grid-balancer
   grid 6 status --probe --exit-code
+  # shellcheck disable=SC2016
   at box systemd-run --quiet --unit other perl -MIO::Socket -e 'my $s = IO::Socket::INET->new(LocalPort => 80, Listen => 1, ReuseAddr => 1); sleep'
   grid 4 push box
   says "port 80 is in use by perl"

@@ -23,31 +23,56 @@ fn write(bench: &Bench, root: &str, text: &str) {
 #[track_caller]
 fn assert_data(bench: &Bench, root: &str, text: &str) {
     for path in ["media/a'b", "var/my db"] {
-        assert_eq!(bench.read(&format!("{root}/current/services/app/{path}")), text, "{path}");
+        assert_eq!(
+            bench.read(&format!("{root}/current/services/app/{path}")),
+            text,
+            "{path}"
+        );
     }
 }
 
 fn set_aside(bench: &Bench, root: &str) -> Vec<String> {
     let directory = bench.path(&format!("{root}/set-aside/app"));
-    let files = bench.everything().into_iter().filter(|(path, _)| path.starts_with(&directory));
-    files.map(|(_, bytes)| String::from_utf8(bytes).unwrap()).collect()
+    let files = bench
+        .everything()
+        .into_iter()
+        .filter(|(path, _)| path.starts_with(&directory));
+    files
+        .map(|(_, bytes)| String::from_utf8(bytes).unwrap())
+        .collect()
 }
 
 #[test]
 fn restore_asks_and_keeps_what_it_replaces() {
     let bench = with_data("");
-    bench.grid(&["backup", "app", "app.age"]).exits(0).prints("--stop");
+    bench
+        .grid(&["backup", "app", "app.age"])
+        .exits(0)
+        .prints("--stop");
     write(&bench, "m", "second");
     // The application renames a new file over its link.
     bench.file("new", "second");
-    std::fs::rename(bench.path("new"), bench.path("m/current/services/app/var/my db")).unwrap();
-    bench.grid(&["restore", "app", "app.age"]).exits(2).prints("this replaces media/ on m, var/my db on m");
+    std::fs::rename(
+        bench.path("new"),
+        bench.path("m/current/services/app/var/my db"),
+    )
+    .unwrap();
+    bench
+        .grid(&["restore", "app", "app.age"])
+        .exits(2)
+        .prints("this replaces media/ on m, var/my db on m");
     assert_data(&bench, "m", "second");
-    bench.grid(&["restore", "app", "app.age", "--yes"]).exits(0).prints("kept in");
+    bench
+        .grid(&["restore", "app", "app.age", "--yes"])
+        .exits(0)
+        .prints("kept in");
     assert_data(&bench, "m", "first");
     assert_eq!(set_aside(&bench, "m"), ["second"; 3]);
     bench.grid(&["status", "--probe", "--exit-code"]).exits(0);
-    bench.grid(&["backup", "app", "app.age"]).exits(2).prints("may be the only copy");
+    bench
+        .grid(&["backup", "app", "app.age"])
+        .exits(2)
+        .prints("may be the only copy");
 }
 
 #[test]
@@ -59,9 +84,18 @@ fn damaged_archives_change_nothing() {
     let mut flipped = archive.clone();
     flipped[2 << 20] ^= 1;
     let longer = [&archive[..], b"x"].concat();
-    for damaged in [&archive[..0], &archive[..100], &archive[..archive.len() - 1], &flipped, &longer] {
+    for damaged in [
+        &archive[..0],
+        &archive[..100],
+        &archive[..archive.len() - 1],
+        &flipped,
+        &longer,
+    ] {
         std::fs::write(bench.path("bad.age"), damaged).unwrap();
-        bench.grid(&["restore", "app", "bad.age", "--yes"]).exits(1).prints("truncated, corrupt or no backup");
+        bench
+            .grid(&["restore", "app", "bad.age", "--yes"])
+            .exits(1)
+            .prints("truncated, corrupt or no backup");
         assert_data(&bench, "m", "second");
     }
     assert!(set_aside(&bench, "m").is_empty());
@@ -73,14 +107,20 @@ fn each_machine_gets_its_own_files_back() {
     bench.grid(&["assign", "app", "m", "n"]).exits(0);
     bench.grid(&["push", "--behind"]).exits(0);
     write(&bench, "n", "other");
-    bench.grid(&["backup", "app", "app.age", "--stop", "--yes"]).exits(0);
+    bench
+        .grid(&["backup", "app", "app.age", "--stop", "--yes"])
+        .exits(0);
     for root in ["m", "n"] {
         write(&bench, root, "later");
     }
     bench.grid(&["restore", "app", "app.age", "--yes"]).exits(0);
     assert_data(&bench, "m", "first");
     assert_data(&bench, "n", "other");
-    bench.grid(&["restore", "app", "app.age", "--yes", "--node", "m", "--from", "n"]).exits(0);
+    bench
+        .grid(&[
+            "restore", "app", "app.age", "--yes", "--node", "m", "--from", "n",
+        ])
+        .exits(0);
     assert_data(&bench, "m", "other");
 }
 
@@ -91,9 +131,15 @@ fn another_environment_restores_only_its_own_machines() {
     write(&bench, "m", "second");
     let restore = ["--env", "staging", "restore", "app", "app.age", "--yes"];
     bench.file("env/staging.toml", "[mesh]\nname = 'staging'\n");
-    bench.grid(&restore).exits(1).prints("has a release from another store");
+    bench
+        .grid(&restore)
+        .exits(1)
+        .prints("has a release from another store");
     assert_data(&bench, "m", "second");
-    bench.file("env/staging.toml", "mesh.name = 'staging'\nnodes.m.root = 's'\nnodes.n = false\n");
+    bench.file(
+        "env/staging.toml",
+        "mesh.name = 'staging'\nnodes.m.root = 's'\nnodes.n = false\n",
+    );
     bench.grid(&["--env", "staging", "push", "--all"]).exits(0);
     bench.grid(&restore).exits(0);
     assert_data(&bench, "s", "first");
@@ -103,15 +149,25 @@ fn another_environment_restores_only_its_own_machines() {
 fn a_service_waits_for_its_data_until_it_is_moved() {
     let bench = with_data("");
     bench.grid(&["assign", "app", "n"]).exits(0);
-    bench.grid(&["push", "--behind"]).exits(4).prints("app waits for its data").prints("is empty on n");
+    bench
+        .grid(&["push", "--behind"])
+        .exits(4)
+        .prints("app waits for its data")
+        .prints("is empty on n");
     assert_data(&bench, "m", "first");
-    bench.grid(&["move", "app"]).exits(2).prints("must be stopped first");
+    bench
+        .grid(&["move", "app"])
+        .exits(2)
+        .prints("must be stopped first");
     bench.grid(&["move", "app", "--yes"]).exits(0);
     assert_data(&bench, "n", "first");
     assert_eq!(bench.read("m/data/app/media/a'b"), "first");
     write(&bench, "n", "second");
     bench.grid(&["assign", "app", "m"]).exits(0);
-    bench.grid(&["push", "--behind"]).exits(4).prints("is an outdated copy on m");
+    bench
+        .grid(&["push", "--behind"])
+        .exits(4)
+        .prints("is an outdated copy on m");
     bench.grid(&["move", "app", "--yes"]).exits(0);
     assert_data(&bench, "m", "second");
     bench.grid(&["status", "--probe", "--exit-code"]).exits(0);
@@ -138,12 +194,21 @@ fn a_reinstall_a_new_root_and_forget_wait_for_the_flag() {
         },
     ];
     for lose in cases {
-        let bench = with_data("[services.other]\nnode = 'm'\nfiles = [{ path = 'a', content = '1' }]");
+        let bench =
+            with_data("[services.other]\nnode = 'm'\nfiles = [{ path = 'a', content = '1' }]");
         lose(&bench);
-        bench.grid(&["push", "--all"]).exits(4).prints("app waits for its data");
-        let status = bench.grid(&["status", "--json", "--exit-code"]).exits(6).stdout();
+        bench
+            .grid(&["push", "--all"])
+            .exits(4)
+            .prints("app waits for its data");
+        let status = bench
+            .grid(&["status", "--json", "--exit-code"])
+            .exits(6)
+            .stdout();
         assert!(status.contains("\"data\""), "{status}");
-        bench.grid(&["push", "--behind", "--accept-data", "app"]).exits(0);
+        bench
+            .grid(&["push", "--behind", "--accept-data", "app"])
+            .exits(0);
         bench.grid(&["push", "--all"]).exits(0);
     }
 }
@@ -152,31 +217,63 @@ fn a_reinstall_a_new_root_and_forget_wait_for_the_flag() {
 fn no_repair_restarts_a_service_that_a_killed_move_stopped() {
     let bench = with_data("");
     let mut command = bench.command(&["move", "app", "n", "--yes"]);
-    command.env("GRID_STOP_AT", "verifying").env("GRID_STOP_FILE", bench.path("stopped"));
-    let mut controller = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
+    command
+        .env("GRID_STOP_AT", "verifying")
+        .env("GRID_STOP_FILE", bench.path("stopped"));
+    let mut controller = command
+        .stdout(Stdio::null())
+        .stderr(Stdio::null())
+        .spawn()
+        .unwrap();
     while !bench.path("stopped").exists() {
         assert!(controller.try_wait().unwrap().is_none());
         std::thread::sleep(std::time::Duration::from_millis(20));
     }
     controller.kill().unwrap();
     controller.wait().unwrap();
-    bench.grid(&["status"]).prints("writers of app are shut out on n");
-    bench.grid(&["backup", "app", "app.age"]).exits(1).prints("its move is unfinished");
+    bench
+        .grid(&["status"])
+        .prints("writers of app are shut out on n");
+    bench
+        .grid(&["backup", "app", "app.age"])
+        .exits(1)
+        .prints("its move is unfinished");
     assert!(bench.path("m/paused/app").exists());
-    bench.grid(&["push", "--all"]).exits(4).prints("reopening app on m");
+    bench
+        .grid(&["push", "--all"])
+        .exits(4)
+        .prints("reopening app on m");
     assert!(!bench.path("m/paused/app").exists() && !bench.path("n/data/.incoming.app").exists());
 }
 
 #[test]
 fn a_skipped_migration_is_named_and_the_flag_runs_it() {
-    let bench = one_service("migrate = ['touch', 'SCHEMA']\ncheck = ['test', '-f', 'SCHEMA']\nlimits.check = '1s'");
+    let bench = one_service(
+        "migrate = ['touch', 'SCHEMA']\ncheck = ['test', '-f', 'SCHEMA']\nlimits.check = '1s'",
+    );
     let schema = bench.path("m/schema").display().to_string();
-    bench.file("mesh.toml", &bench.read("mesh.toml").replace("SCHEMA", &schema));
+    bench.file(
+        "mesh.toml",
+        &bench.read("mesh.toml").replace("SCHEMA", &schema),
+    );
     bench.grid(&["push", "--all"]).exits(0);
     std::fs::remove_dir_all(bench.path("m")).unwrap();
-    bench.grid(&["push", "--all"]).exits(4).prints("without its migration").prints("`--migrate app`");
+    bench
+        .grid(&["push", "--all"])
+        .exits(4)
+        .prints("without its migration")
+        .prints("`--migrate app`");
     for _ in 0..2 {
-        bench.grid(&["push", "--behind", "--migrate", "app"]).exits(0).prints("ran the migration");
+        bench
+            .grid(&["push", "--behind", "--migrate", "app"])
+            .exits(0)
+            .prints("ran the migration");
     }
-    assert!(!bench.grid(&["push", "--all"]).exits(0).all().contains("migration"));
+    assert!(
+        !bench
+            .grid(&["push", "--all"])
+            .exits(0)
+            .all()
+            .contains("migration")
+    );
 }

@@ -233,7 +233,9 @@ fn documented_commands_parse() {
     for (page, text) in pages() {
         for command in commands(&text) {
             // Replace placeholders with valid arguments.
-            let words = command.iter().filter(|word| *word != "[OPTIONS]");
+            let words = command
+                .iter()
+                .filter(|word| !["[OPTIONS]", "help"].contains(&word.as_str()));
             let words = words.map(|word| {
                 word.trim_end_matches(['…', ',', '.', ':'])
                     .replace("NODE", "atlas")
@@ -283,6 +285,7 @@ fn documented_declarations_pass_check() {
         for (_, declaration) in code_blocks(&text).filter(|(info, _)| *info == "toml") {
             let bench = Bench::bare();
             bench.file("mesh.toml", declaration);
+            bench.file("server.js", "");
             for (info, body) in code_blocks(&text) {
                 if let Some((_, name)) = info.split_once(" file=") {
                     bench.file(name, body);

@@ -67,5 +67,8 @@ fn a_provider_that_grid_cannot_copy_names_what_stays_behind() {
     ));
     bench.file("list", "");
     assert_no_warning(&bench, &["push", "--all"]);
-    bench.grid(&["assign", "app", "n"]).exits(0).prints("any data of app stays behind on m; grid does not copy it to n");
+    bench
+        .grid(&["assign", "app", "n"])
+        .exits(0)
+        .prints("any data of app stays behind on m; grid does not copy it to n");
 }

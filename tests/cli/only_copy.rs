@@ -5,24 +5,47 @@ use crate::support::{Bench, one_service};
 #[test]
 fn raw_output_is_unchanged_and_altered_output_is_reported() {
     let bench = one_service("");
-    let bytes = Vec::from_iter((0..300_000_u32).map(|n| (n * 7 % 251) as u8).chain([b'x'; 70_000]));
+    let bytes = Vec::from_iter(
+        (0..300_000_u32)
+            .map(|n| (n * 7 % 251) as u8)
+            .chain([b'x'; 70_000]),
+    );
     std::fs::write(bench.path("dump"), &bytes).unwrap();
-    let script = format!("cat {}; echo warning >&2; exit $0", bench.path("dump").display());
-    let raw = bench.grid(&["exec", "--raw", "m", "--", "sh", "-c", &script, "0"]).exits(0);
+    let script = format!(
+        "cat {}; echo warning >&2; exit $0",
+        bench.path("dump").display()
+    );
+    let raw = bench
+        .grid(&["exec", "--raw", "m", "--", "sh", "-c", &script, "0"])
+        .exits(0);
     assert!(raw.raw() == bytes);
     assert!(raw.stderr().contains("warning\n"));
-    bench.grid(&["exec", "--raw", "m", "--", "sh", "-c", &script, "3"]).exits(4);
-    for script in ["head -c 70000 /dev/zero | tr '\\0' x", "tar -cz mesh.toml", "printf 'a\\tb\\n'"] {
+    bench
+        .grid(&["exec", "--raw", "m", "--", "sh", "-c", &script, "3"])
+        .exits(4);
+    for script in [
+        "head -c 70000 /dev/zero | tr '\\0' x",
+        "tar -cz mesh.toml",
+        "printf 'a\\tb\\n'",
+    ] {
         let script = format!("cd {} && {script}", bench.path("").display());
-        bench.grid(&["exec", "m", "--", "sh", "-c", &script]).exits(0).prints("--raw passes");
+        bench
+            .grid(&["exec", "m", "--", "sh", "-c", &script])
+            .exits(0)
+            .prints("--raw passes");
     }
-    assert_eq!(bench.grid(&["exec", "m", "--", "echo", "plain"]).all(), "m | plain\n");
+    assert_eq!(
+        bench.grid(&["exec", "m", "--", "echo", "plain"]).all(),
+        "m | plain\n"
+    );
 }
 
 /// `apply` lets the old process save by rename in its own directory, and then starts the new one.
 #[test]
 fn a_file_that_is_saved_by_rename_on_stop_reaches_the_next_version() {
-    let bench = one_service("persist = ['dump.rdb']\nfiles = [{ path = 'v', content = '0' }]\napply = ['sh', 'SCRIPT']");
+    let bench = one_service(
+        "persist = ['dump.rdb']\nfiles = [{ path = 'v', content = '0' }]\napply = ['sh', 'SCRIPT']",
+    );
     let (script, last) = (bench.path("apply.sh"), bench.path("last"));
     bench.edit("SCRIPT", script.to_str().unwrap());
     bench.file(
@@ -42,7 +65,9 @@ fn a_file_that_is_saved_by_rename_on_stop_reaches_the_next_version() {
 }
 
 fn with_seeded_media() -> Bench {
-    let bench = one_service("persist = ['media/']\napply = ['true']\nfiles = [{ path = '.', source = 'app/' }]");
+    let bench = one_service(
+        "persist = ['media/']\napply = ['true']\nfiles = [{ path = '.', source = 'app/' }]",
+    );
     for name in ["index", "media/logo", "media/old"] {
         bench.file(&format!("app/{name}"), "1");
     }
@@ -57,7 +82,10 @@ fn a_change_below_persist_is_reported_as_not_arriving() {
     bench.file("app/media/logo", "2");
     std::fs::remove_file(bench.path("app/media/old")).unwrap();
     for command in [&["diff"][..], &["plan"], &["push", "--behind"]] {
-        bench.grid(command).exits(0).prints("the change to media/logo, media/old of app will not arrive");
+        bench
+            .grid(command)
+            .exits(0)
+            .prints("the change to media/logo, media/old of app will not arrive");
     }
     assert_eq!(bench.read("m/current/services/app/media/logo"), "1");
 }
@@ -66,7 +94,11 @@ fn a_change_below_persist_is_reported_as_not_arriving() {
 fn a_path_that_leaves_persist_is_planned_and_leaves_no_drift() {
     let bench = with_seeded_media();
     bench.edit("persist = ['media/']", "");
-    bench.grid(&["plan"]).exits(0).prints("media of app leaves `persist`").prints("restart app");
+    bench
+        .grid(&["plan"])
+        .exits(0)
+        .prints("media of app leaves `persist`")
+        .prints("restart app");
     bench.grid(&["push", "--behind"]).exits(0);
     bench.grid(&["status", "--probe", "--exit-code"]).exits(0);
     assert!(!bench.path("m/current/services/app/media").is_symlink());
@@ -84,11 +116,16 @@ fn an_export_replaces_only_an_earlier_one_of_its_store() {
     }
     let before = std::fs::read(bench.path("backup")).unwrap();
     bench.grid(&["--env", "staging", "push", "--all"]).exits(0);
-    bench.grid(&["--env", "staging", "store", "export", "backup"]).exits(2).prints("export of another or a newer store");
+    bench
+        .grid(&["--env", "staging", "store", "export", "backup"])
+        .exits(2)
+        .prints("export of another or a newer store");
     assert!(std::fs::read(bench.path("backup")).unwrap() == before);
     bench.grid(&["push", "--all"]).exits(0);
     bench.grid(&["store", "export", "newer"]).exits(0);
-    bench.grid(&["store", "import", "backup", "--force"]).exits(0);
+    bench
+        .grid(&["store", "import", "backup", "--force"])
+        .exits(0);
     bench.grid(&["store", "export", "newer"]).exits(2);
     bench.grid(&["store", "export", "newer", "--yes"]).exits(0);
 }
@@ -100,11 +137,21 @@ fn check_warns_of_a_document_root_with_credentials() {
          { path = '/etc/nginx/sites-enabled/app', template = 'site.j2' }]",
     );
     bench.file("site/index.php", "");
-    for root in ["{{ service.directory }}", "/var/lib/grid/shop/current/services/app/"] {
+    for root in [
+        "{{ service.directory }}",
+        "/var/lib/grid/shop/current/services/app/",
+    ] {
         bench.file("site.j2", &format!("server {{ root {root}; }}\n"));
-        bench.grid(&["check"]).exits(0).prints("anyone can download /app.env and /bindings/").prints("`path = \"public\"`");
+        bench
+            .grid(&["check"])
+            .exits(0)
+            .prints("anyone can download /app.env and /bindings/")
+            .prints("`path = \"public\"`");
     }
-    bench.file("site.j2", "server { root {{ service.directory }}/public; }\n");
+    bench.file(
+        "site.j2",
+        "server { root {{ service.directory }}/public; }\n",
+    );
     assert!(!bench.grid(&["check"]).exits(0).all().contains("download"));
 }
 
@@ -112,19 +159,34 @@ const KEY: &str = "env = { KEY = '{{ secrets.key }}' }\n[secrets.key]\ngenerate 
 
 #[test]
 fn a_secret_in_the_output_of_a_build_is_named() {
-    let bench = one_service(&format!("build = ['sh', '-c', 'mkdir out; echo \"k=$KEY\" >out/config.js; echo >out/clean']\n{KEY}"));
-    let output = bench.grid(&["push", "--all"]).exits(0).prints("copied a secret into out/config.js").all();
+    let bench = one_service(&format!(
+        "build = ['sh', '-c', 'mkdir out; echo \"k=$KEY\" >out/config.js; echo >out/clean']\n{KEY}"
+    ));
+    let output = bench
+        .grid(&["push", "--all"])
+        .exits(0)
+        .prints("copied a secret into out/config.js")
+        .all();
     assert_eq!(output.matches("copied a secret").count(), 1, "{output}");
 }
 
 #[test]
 fn a_take_over_keeps_the_secrets_of_the_lost_store_and_a_rotation_does_not() {
     let bench = one_service(KEY);
-    let holders = |text: &str| bench.everything().iter().filter(|(_, bytes)| bytes == text.as_bytes()).count();
+    let holders = |text: &str| {
+        bench
+            .everything()
+            .iter()
+            .filter(|(_, bytes)| bytes == text.as_bytes())
+            .count()
+    };
     bench.grid(&["push", "--all"]).exits(0);
     let lost = bench.read("m/current/services/app/app.env");
     std::fs::remove_dir_all(bench.path(".grid")).unwrap();
-    bench.grid(&["push", "--all", "--take-over"]).exits(0).prints("cannot reproduce");
+    bench
+        .grid(&["push", "--all", "--take-over"])
+        .exits(0)
+        .prints("cannot reproduce");
     let own = bench.read("m/current/services/app/app.env");
     bench.grid(&["rotate", "--secret", "key"]).exits(0);
     bench.grid(&["push", "--all", "--take-over"]).exits(0);
@@ -139,13 +201,19 @@ fn commands_before_the_activation_cannot_change_the_running_files() {
                 "files = [{{ path = 'shared', content = 'old' }}, {{ path = 'v', content = '1' }}]\npersist = ['data/']\n{key} = ['true']"
             ));
             bench.grid(&["push", "--all"]).exits(0);
-            bench.edit("['true']", "['sh', '-c', 'echo new >>shared; touch stray data/kept; false']");
+            bench.edit(
+                "['true']",
+                "['sh', '-c', 'echo new >>shared; touch stray data/kept; false']",
+            );
             if changes_files {
                 bench.edit("'1'", "'2'");
             }
             bench.grid(&["push", "--behind"]).exits(4);
             assert_eq!(bench.read("m/current/services/app/shared"), "old", "{key}");
-            assert!(!bench.path("m/current/services/app/stray").exists(), "{key}");
+            assert!(
+                !bench.path("m/current/services/app/stray").exists(),
+                "{key}"
+            );
             assert_eq!(bench.path("m/data/app/data/kept").exists(), key != "setup");
         }
     }

@@ -28,10 +28,19 @@ fn remove(bench: &Bench, environment: &[&str]) {
 fn the_file_of_another_mesh_is_replaced_only_by_a_take_over() {
     let bench = sharing_a_path("staging");
     let file = || bench.read("etc/haproxy/haproxy.cfg");
-    bench.grid(&STAGING).exits(4).prints("haproxy.cfg belongs to the mesh shop in");
+    bench
+        .grid(&STAGING)
+        .exits(4)
+        .prints("haproxy.cfg belongs to the mesh shop in");
     assert_eq!(file(), "production");
-    bench.grid(&[&STAGING[..], &["--take-over"]].concat()).exits(0).prints("took over");
-    bench.grid(&["push", "--all"]).exits(4).prints("belongs to the mesh staging in");
+    bench
+        .grid(&[&STAGING[..], &["--take-over"]].concat())
+        .exits(0)
+        .prints("took over");
+    bench
+        .grid(&["push", "--all"])
+        .exits(4)
+        .prints("belongs to the mesh staging in");
     assert_eq!(file(), "staging");
     remove(&bench, &STAGING[..2]);
     assert_eq!(file(), "production");
@@ -42,10 +51,16 @@ fn the_file_of_another_mesh_is_replaced_only_by_a_take_over() {
 #[test]
 fn an_identical_file_stays_until_the_last_mesh_leaves() {
     let bench = sharing_a_path("production");
-    bench.file("env/staging.toml", &(bench.read("env/staging.toml") + "node = 'm'\n"));
+    bench.file(
+        "env/staging.toml",
+        &(bench.read("env/staging.toml") + "node = 'm'\n"),
+    );
     bench.grid(&STAGING).exits(0);
     bench.edit("'production'", "'changed'");
-    bench.grid(&["push", "--all"]).exits(4).prints("belongs to the mesh staging");
+    bench
+        .grid(&["push", "--all"])
+        .exits(4)
+        .prints("belongs to the mesh staging");
     remove(&bench, &[]);
     assert_eq!(bench.read("etc/haproxy/haproxy.cfg"), "production");
     remove(&bench, &STAGING[..2]);
@@ -56,21 +71,36 @@ fn an_identical_file_stays_until_the_last_mesh_leaves() {
 fn meshes_that_already_share_a_path_get_a_warning() {
     let bench = sharing_a_path("staging");
     // An earlier version of grid recorded no claim.
-    bench.grid(&[&STAGING[..], &["--take-over"]].concat()).exits(0);
+    bench
+        .grid(&[&STAGING[..], &["--take-over"]].concat())
+        .exits(0);
     std::fs::remove_file(bench.path("m/ceded")).unwrap();
     bench.edit("'production'", "'newer'");
-    bench.grid(&["push", "--all"]).exits(0).prints("also delivers");
+    bench
+        .grid(&["push", "--all"])
+        .exits(0)
+        .prints("also delivers");
     remove(&bench, &STAGING[..2]);
     assert_eq!(bench.read("etc/haproxy/haproxy.cfg"), "newer");
 }
 
 #[test]
 fn staging_is_warned_of_production_s_redis_keys() {
-    let bench = one_service("consumes.cache.prefix = ''\n[services.cache]\nnode = 'm'\nprovides = { kind = 'redis', host = '127.0.0.1' }");
-    bench.grid(&["check"]).exits(0).prints("gives app every key on cache");
-    bench.file("env/staging.toml", "mesh.name = 'staging'\nnodes.m.root = 's'\n");
+    let bench = one_service(
+        "consumes.cache.prefix = ''\n[services.cache]\nnode = 'm'\nprovides = { kind = 'redis', host = '127.0.0.1' }",
+    );
+    bench
+        .grid(&["check"])
+        .exits(0)
+        .prints("gives app every key on cache");
+    bench.file(
+        "env/staging.toml",
+        "mesh.name = 'staging'\nnodes.m.root = 's'\n",
+    );
     for command in ["check", "plan"] {
-        bench.grid(&["--env", "staging", command]).prints("app can reach the keys of shop on cache");
+        bench
+            .grid(&["--env", "staging", command])
+            .prints("app can reach the keys of shop on cache");
     }
 }
 
@@ -85,9 +115,15 @@ fn a_take_over_refuses_a_second_name_of_one_root() {
         if is_deployed {
             bench.grid(&["push", "--all"]).exits(0);
         }
-        bench.file("mesh.toml", &(bench.read("mesh.toml") + &B.replace("ROOT", "alias")));
+        bench.file(
+            "mesh.toml",
+            &(bench.read("mesh.toml") + &B.replace("ROOT", "alias")),
+        );
         for _ in 0..2 {
-            bench.grid(&["push", "--all", "--take-over"]).exits(8).prints("`root` of its own");
+            bench
+                .grid(&["push", "--all", "--take-over"])
+                .exits(8)
+                .prints("`root` of its own");
         }
         bench.grid(&["push", "--all"]).exits(8);
         let has = |name| bench.path(&format!("m/current/services/{name}")).exists();
@@ -100,9 +136,19 @@ fn a_clone_can_be_taken_over() {
     let bench = one_service("files = [{ path = 'a', content = 'a' }]");
     bench.grid(&["push", "--all"]).exits(0);
     bench.copy("m", "clone");
-    bench.file("mesh.toml", &(bench.read("mesh.toml") + &B.replace("ROOT", "clone")));
-    bench.grid(&["push", "--all"]).exits(8).prints("b is a clone of the disk of m").prints("`grid push b --take-over`");
+    bench.file(
+        "mesh.toml",
+        &(bench.read("mesh.toml") + &B.replace("ROOT", "clone")),
+    );
+    bench
+        .grid(&["push", "--all"])
+        .exits(8)
+        .prints("b is a clone of the disk of m")
+        .prints("`grid push b --take-over`");
     bench.grid(&["status"]).prints("`grid push b --take-over`");
     bench.grid(&["push", "b", "--take-over"]).exits(0);
-    assert!(bench.path("m/current/services/app").exists() && bench.path("clone/current/services/other").exists());
+    assert!(
+        bench.path("m/current/services/app").exists()
+            && bench.path("clone/current/services/other").exists()
+    );
 }

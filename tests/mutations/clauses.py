@@ -72,7 +72,7 @@ CLAUSES = [
     ("4: from the machines that it leaves only", SERVICES, "!service.nodes.contains(*other)", ALWAYS),
     ("4: start-first leaves once the new one has it", SERVICES, "!world.machine(new).surely_holds(name)", ALWAYS),
     ("4: and has it for certain", SENT, "attempt.is_none_or(|attempt| attempt.manifest.services.contains_key(service))", ALWAYS),
-    ("4: start-first stays until the new one has it", SERVICES, "starts_first || ", "!MUT && starts_first || "),
+    ("4: start-first stays until the new one has it", SERVICES, "    starts_first\n", "    !MUT && starts_first\n"),
     ("2, 4: a service that is said to be gone is not held", SENT, "(!self.forgotten.contains(service))", ALWAYS),
     ("4: nor counted as attempted", SENT, "former.possible_by(counts)))\n            .filter(|(name, _)| ", "OLD(MUT && self.attempt.as_ref().is_some_and(|a| a.manifest.services.contains_key(*name))) || "),
     ("4: start-first ends where rule 5 takes it away", SERVICES, "&& !has_revoked_account(world, service)", "&& (MUT || !has_revoked_account(world, service))"),

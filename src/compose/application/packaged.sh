@@ -1,4 +1,4 @@
-# shellcheck shell=sh disable=SC2034,SC2046,SC2086,SC2154
+# shellcheck shell=sh disable=SC2015,SC2034,SC2046,SC2086,SC2154
 # Controls the units in $units, which packages have installed and other services may use too.
 workers() {
 	main=$(property "$1" MainPID)

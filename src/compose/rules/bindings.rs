@@ -103,10 +103,11 @@ fn is_acknowledged(
 ) -> bool {
     // A temporary instance starts before its release loads any list.
     let held = world.machine(node).holds(&grant.consumer);
-    let overlaps = held.is_some_and(|held| held.command(&grant.consumer, OVERLAP.name).is_some());
+    let overlaps =
+        || held.is_some_and(|held| held.command(&grant.consumer, OVERLAP.name).is_some());
     let mut acknowledging = 0_usize;
     for machine in &provider.nodes {
-        let admits = if machine == node && !overlaps {
+        let admits = if machine == node && !overlaps() {
             let list = here.get(&provider.name).and_then(Placed::grants);
             Some(list.map_or(AcknowledgedGrants::Nothing, AcknowledgedGrants::List))
         } else {

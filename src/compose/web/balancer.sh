@@ -1,4 +1,4 @@
-# shellcheck shell=sh disable=SC2034,SC2154
+# shellcheck shell=sh disable=SC2015,SC2034,SC2154
 # The balancer of a machine, which all meshes share: ACTION [KEY [ARGUMENT]]
 #
 # KEY names a route and its backend. `test`, `add` and `check` read the route's files from the directory of this script.
@@ -56,7 +56,7 @@ validate() {
 	wanted=$domains ports=${bind##*:}
 	[ -z "$domains" ] || ports=80
 	[ "$tls" = none ] || ports="80 443"
-	for port in $ports; do require_port "$port" "/$unit[.]service" ", and the balancer needs it"; done
+	for port in $ports; do require_port "$port" "/${unit}[.]service" ", and the balancer needs it"; done
 	each_route "$candidate/routes" refuse_shared_domain
 	write_configuration "$candidate/routes" "$candidate"
 	output=$(haproxy -c -f "$candidate/haproxy.cfg" 2>&1) || fail "$(printf '%s\n' "$output" | grep ALERT)" "the balancer's configuration is invalid"

@@ -1,4 +1,4 @@
-# shellcheck shell=sh disable=SC2154
+# shellcheck shell=sh disable=SC2015,SC2034,SC2154
 # The certificate of the route in directory $route. HAProxy reads certificate.pem, which is self-signed until the first order.
 encode() { base64 -w 0 | tr '+/' '-_' | tr -d =; }
 # The thumbprint of RFC 7638, for the usual exponent.

@@ -1,4 +1,4 @@
-# shellcheck shell=sh disable=SC2154,SC2016
+# shellcheck shell=sh disable=SC2016,SC2034,SC2154
 # Writes HAProxy's configuration from a directory of routes. A route's directory has:
 #
 #   route      shell assignments: $domains with $tls (acme, declared or none) and $proxies, or else $bind for a local hop

@@ -1,4 +1,4 @@
-# shellcheck shell=sh
+# shellcheck shell=sh disable=SC2015
 # Tests the health of services in the current release, and changes nothing: ORDER SERVICE:TIMEOUT...
 # Unless ORDER is empty, a missing certificate is ordered.
 release=$GRID_RELEASE

@@ -1,4 +1,4 @@
-# shellcheck shell=sh disable=SC2034,SC2154
+# shellcheck shell=sh disable=SC2015,SC2034,SC2154
 # Replaces the functions of haproxy.sh that differ for the balancer of `web` (compose/web/balancer.sh).
 tool=/var/lib/grid-balancer/balancer holding=/run/grid-balancer/holding.$declared
 all_marks=/var/lib/grid-balancer/drained

@@ -225,15 +225,12 @@ fn conflicting_arguments_show_the_valid_usage() {
 #[test]
 fn only_similar_commands_are_suggested() {
     let bench = Bench::bare();
-    let words = ["remove", "help", "pusch", "prov"];
+    let words = ["remove", "pusch", "prov"];
     let seen = words.map(|word| bench.grid(&[word]).exits(2));
     let usage = "! \n! Usage: grid [OPTIONS] <COMMAND>\n";
     insta::assert_snapshot!(told(&seen).replace(usage, "").replace("[exit 2]\n", ""), @"
     $ grid remove
     ! error: unrecognized subcommand 'remove'
-    ! next: see `grid --help`
-    $ grid help
-    ! error: unrecognized subcommand 'help'
     ! next: see `grid --help`
     $ grid pusch
     ! error: unrecognized subcommand 'pusch'
