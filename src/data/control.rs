@@ -221,7 +221,7 @@ impl DataControl<'_> {
             script.with_prelude(),
         ])
         .map_err(|error| error.to_string())?;
-        let is_quick = matches!(call.action, "inspect" | "mark" | "create");
+        let is_quick = matches!(call.action, "inspect" | "mark" | "create" | "reach");
         let request = ExecRequest {
             command,
             service: None,

@@ -24,6 +24,7 @@ inspect | mark | create) ;;
 	[ ! -f "$root/token" ] || case $(cat "$root/token") in "$store"-*) ;; *) fail "$root has a release from another store" ;; esac
 	;;
 esac
+[ "$action" != reach ] || exit 0
 # The script of a killed controller may still be running.
 case $action in
 shut | load | undo | finish | retire)

@@ -65,6 +65,10 @@ impl DataControl<'_> {
         work: impl FnOnce(&mut Ledger<'_>, &str) -> Result<()>,
     ) -> Result<()> {
         self.settle(ledger)?;
+        // A phase that is stored for a machine which refuses it could never be undone.
+        for part in parts {
+            self.ask(Call::new("reach", &part.place, &part.items))?;
+        }
         let tag = format!(
             "{}-{:04x}",
             jiff::Timestamp::now().strftime("%Y%m%d-%H%M%S"),

@@ -233,15 +233,21 @@ fn documented_commands_parse() {
     for (page, text) in pages() {
         for command in commands(&text) {
             // Replace placeholders with valid arguments.
-            let words = command
-                .iter()
-                .filter(|word| !["[OPTIONS]", "help"].contains(&word.as_str()));
+            let words = command.iter().filter(|word| *word != "[OPTIONS]");
             let words = words.map(|word| {
                 word.trim_end_matches(['…', ',', '.', ':'])
                     .replace("NODE", "atlas")
                     .replace("PROVIDER/CONSUMER", "broker/billing")
                     .replace("P/C", "broker/billing")
                     .replace("<AGE>", "30d")
+            });
+            // `grid help` is rewritten before parsing.
+            let words = words.map(|word| {
+                if word == "help" {
+                    "--help".to_owned()
+                } else {
+                    word
+                }
             });
             let arguments: Vec<String> = std::iter::once("grid".to_owned()).chain(words).collect();
             seen += 1;

@@ -36,7 +36,7 @@ fn raw_output_is_unchanged_and_altered_output_is_reported() {
     }
     assert_eq!(
         bench.grid(&["exec", "m", "--", "echo", "plain"]).all(),
-        "m | plain\n"
+        "$ grid exec m -- echo plain\nm | plain\n"
     );
 }
 
