@@ -31,3 +31,9 @@ pub trait ActivationHook: std::fmt::Debug + Send + Sync {
         self.before_activation(request)
     }
 }
+
+/// The hook of a push.
+pub(crate) trait SendHook: ActivationHook {
+    /// Runs on the send's thread once the machine's services have passed their checks, while the machine cleans up.
+    fn after_activation(&self, request: &SendRequest);
+}

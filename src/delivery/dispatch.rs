@@ -67,6 +67,11 @@ impl Couriers {
         self
     }
 
+    pub(super) fn with_send_hook(mut self, hook: Arc<dyn super::SendHook>) -> Self {
+        self.0.send_hook = Some(Arc::clone(&hook));
+        self.with_activation_hook(hook)
+    }
+
     /// Looks up the duration of a machine's latest send, without its wait in the queue, also while sends are running.
     pub(crate) fn send_times(&self) -> impl Fn(&NodeName) -> Option<Duration> + use<> {
         let times = self.0.times.clone();

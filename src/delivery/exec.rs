@@ -19,9 +19,8 @@ use super::link::{Link, upload};
 use super::protocol::message::sanitize;
 use super::receipt::{FailedStep, Failure, failure};
 use super::remote::disconnected;
-use super::script::{Launch, READY};
+use super::script::{Launch, READY, resumable_script};
 use super::worker::Worker;
-use crate::types::shell::ShellScript;
 use crate::types::{Command, NodeName, ServiceName};
 
 /// Longer lines are truncated. Splitting them could hide a secret from redaction.
@@ -73,13 +72,14 @@ impl Couriers {
         let jobs = jobs
             .into_iter()
             .map(|(target, input)| (target, request.clone(), input));
-        self.exec_each(jobs.collect(), on_event)
+        self.exec_each(jobs.collect(), false, on_event)
     }
 
     /// Runs each target's own command.
     pub(crate) fn exec_each(
         &self,
         jobs: Vec<ExecJob>,
+        is_internal: bool,
         on_event: &mut dyn FnMut(NodeName, ExecEvent),
     ) -> io::Result<()> {
         let pool = tokio::runtime::Builder::new_current_thread()
@@ -95,6 +95,7 @@ impl Couriers {
                     request: &request,
                     input,
                     terminal: None,
+                    is_internal,
                     raw: None,
                 };
                 emit(ExecEvent::Finished(job.run(&worker, &emit)));
@@ -121,6 +122,7 @@ impl Couriers {
             input: Some(input),
             terminal: None,
             raw: Some(output),
+            is_internal: false,
         };
         let lines = RefCell::new(Vec::new());
         let code = job.run(&self.worker(), &|event| {
@@ -146,6 +148,7 @@ impl Couriers {
             request,
             input: Some(input),
             terminal: Some(terminal),
+            is_internal: false,
             raw: None,
         };
         // Lines arrive only if the terminal could not be created.
@@ -174,6 +177,8 @@ struct Job<'a, 't> {
     request: &'a ExecRequest,
     input: Option<Box<dyn Input>>,
     terminal: Option<Terminal<'t>>,
+    /// Only grid's own scripts share sessions. Another command may leave a process that writes to the session.
+    is_internal: bool,
     /// Takes standard output as it is. The events then have the end of standard error.
     raw: Option<&'t mut dyn io::Write>,
 }
@@ -184,7 +189,8 @@ impl Job<'_, '_> {
             become_root: self.target.node.become_root,
             arguments: Vec::new(),
         };
-        worker.with_link(self.target, &launch, None, &mut |_| {}, |link, _| {
+        let reuse = self.is_internal.then_some(Result::is_ok as _);
+        worker.with_link(self.target, &launch, reuse, |link, _| {
             self.stream(link, emit)
         })?
     }
@@ -197,7 +203,7 @@ impl Job<'_, '_> {
             (None, Some(_)) => ("run_with_input", request.command.to_shell()),
             (None, None) => ("run", request.command.to_shell()),
         };
-        let mut script = ShellScript::default();
+        let mut script = resumable_script();
         script
             .set("mark", mark)
             .set("limit", &request.timeout.as_secs().max(1).to_string())
@@ -207,7 +213,14 @@ impl Job<'_, '_> {
                 request.service.as_ref().map_or("", ServiceName::as_str),
             )
             .include(include_str!("exec.sh"));
-        script.line(format!("{function} {words}")).finish()
+        script
+            .line(format!("{function} {words}"))
+            .line(if self.is_internal {
+                "await_next_script"
+            } else {
+                ""
+            })
+            .finish()
     }
 
     fn stream(&mut self, link: &mut dyn Link, emit: &dyn Fn(ExecEvent)) -> Result<u8, Failure> {

@@ -48,6 +48,7 @@ run() {
 	wait "$command"
 	code=$?
 	kill "$watcher"
+	wait "$watcher" 2>/dev/null
 	printf '%s end %d\n' "$mark" "$code"
 }
 # Decodes the frames of exec/input.rs, which follow the command's process ID. A first line lets the command start.
@@ -58,6 +59,7 @@ forward() {
 		# A failure means that the command has closed its input.
 		data) dd bs="$a" count=1 iflag=fullblock || cat >/dev/null ;;
 		end) exec >/dev/null ;;
+		done) exit ;;
 		resize) stty -F "$a" rows "$b" cols "$c" ;;
 		esac
 	done

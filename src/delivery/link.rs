@@ -60,7 +60,7 @@ pub(super) trait Courier {
         target: &Target,
         launch: &Launch,
         deadline: Instant,
-    ) -> Result<Box<dyn Link>, DeliveryError>;
+    ) -> Result<Box<dyn Link + Send>, DeliveryError>;
 }
 
 /// Sends `script` to a loader that has requested it.

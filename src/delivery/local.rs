@@ -90,7 +90,7 @@ impl Courier for Local {
         _: &Target,
         launch: &Launch,
         _: Instant,
-    ) -> Result<Box<dyn Link>, DeliveryError> {
+    ) -> Result<Box<dyn Link + Send>, DeliveryError> {
         let words = launch.words(&self.shell);
         let program = words.first().cloned().unwrap_or_default();
         let mut command =

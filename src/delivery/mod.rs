@@ -16,6 +16,7 @@ mod link;
 mod local;
 mod manifests;
 mod openssh;
+mod pool;
 mod protocol;
 mod receipt;
 mod redact;
@@ -29,6 +30,7 @@ pub(crate) mod traffic;
 mod worker;
 
 pub use activation::ActivationHook;
+pub(crate) use activation::SendHook;
 pub use courier::{
     DeliveryEvent, Dispatch, Progress, QueryMode, QueryRequest, SendRequest, Target,
 };

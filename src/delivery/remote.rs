@@ -71,10 +71,9 @@ impl Couriers {
             become_root: target.node.become_root,
             arguments,
         };
-        self.worker()
-            .with_link(target, &launch, None, &mut |_| {}, |link, _| {
-                read_output(link, &mark, command)
-            })?
+        self.worker().with_link(target, &launch, None, |link, _| {
+            read_output(link, &mark, command)
+        })?
     }
 }
 

@@ -55,6 +55,7 @@ const RECEIVER: &[&str] = &[
     include_str!("receive/services.sh"),
     include_str!("receive/partial_load.sh"),
     include_str!("receive/overlap.sh"),
+    include_str!("receive/build.sh"),
     include_str!("receive/prepare.sh"),
     include_str!("receive/activate.sh"),
     include_str!("receive/rollback.sh"),
@@ -65,10 +66,19 @@ const RECEIVER: &[&str] = &[
     include_str!("receive/main.sh"),
 ];
 
+/// The start of a script that ends with `await_next_script`.
+pub(super) fn resumable_script() -> ShellScript {
+    let mut script = ShellScript::default();
+    script
+        .set("loader", LOADER)
+        .include(include_str!("resume.sh"));
+    script
+}
+
 /// The receiver, without comments and indentation.
 fn receive_script() -> &'static str {
     static STRIPPED: LazyLock<String> =
-        LazyLock::new(|| ShellScript::default().include(&RECEIVER.concat()).finish());
+        LazyLock::new(|| resumable_script().include(&RECEIVER.concat()).finish());
     &STRIPPED
 }
 

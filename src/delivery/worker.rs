@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 use rand::RngExt as _;
 
 use super::activation::ActivationHook;
+use super::activation::SendHook;
 use super::compression::FrameCache;
 use super::courier::{Progress, QueryMode, QueryRequest, SendRequest, Target};
 use super::inspect::{Inspection, ProbeDetails};
@@ -18,6 +19,7 @@ use super::link::{Courier, Link};
 use super::local::Local;
 use super::manifests;
 use super::openssh::OpenSsh;
+use super::pool::{Pool, Session};
 use super::protocol::prepared::{self, Exchange, Payload, PreparedSend};
 use super::protocol::{query, send};
 use super::receipt::{Answer, FailedStep, Failure, Outcome, failure};
@@ -65,6 +67,8 @@ pub(super) struct Worker {
     fallback: Arc<Fallback>,
     pub extensions: Arc<Extensions>,
     pub activation: Option<Arc<dyn ActivationHook>>,
+    pub send_hook: Option<Arc<dyn SendHook>>,
+    pool: Arc<Pool>,
     handshakes: Arc<HandshakeLimiter>,
     pub times: SendTimes,
     pub sudo_passwords: Option<Arc<SudoPasswords>>,
@@ -84,6 +88,8 @@ impl Worker {
             local: Arc::new(Local {
                 shell: settings.local_shell.clone(),
             }),
+            pool: Arc::new(Pool::new(settings.parallel)),
+            send_hook: None,
             settings: Arc::new(settings),
             fallback: Arc::default(),
             extensions: Arc::default(),
@@ -106,8 +112,7 @@ impl Worker {
 
     /// Waits until the machine's jump host, if it has one, can take another handshake.
     fn queue(&self, target: &Target) -> Option<Permit<'_>> {
-        let uses_ssh = matches!(target.node.courier, CourierKind::Ssh | CourierKind::Openssh);
-        if !uses_ssh || self.settings.gate.is_shut() {
+        if !uses_ssh(target) || self.settings.gate.is_shut() {
             return None;
         }
         let hop = self.ssh.first_hop(target, &self.openssh)?;
@@ -141,20 +146,21 @@ impl Worker {
 
     /// Starts the script and runs `exchange` on its link, with retries. The `openssh` courier detects a failed
     /// connection only afterwards, so `exchange` may run several times; the last result is returned.
+    ///
+    /// With `reuse`, the script may run in an earlier session, and leaves its own to the pool if its result passes that test.
     pub(super) fn with_link<T>(
         &self,
         target: &Target,
         launch: &Launch,
-        end: Option<Instant>,
-        on_progress: &mut dyn FnMut(Progress),
+        reuse: Option<fn(&T) -> bool>,
         exchange: impl FnMut(&mut dyn Link, &mut dyn FnMut(Progress)) -> T,
     ) -> Result<T, Failure> {
         self.connect(
-            target,
-            launch,
+            (target, launch),
+            reuse,
             self.queue(target),
-            end,
-            on_progress,
+            None,
+            &mut |_| {},
             exchange,
         )
     }
@@ -162,8 +168,8 @@ impl Worker {
     /// [`Self::with_link`] after the wait in the queue.
     fn connect<T>(
         &self,
-        target: &Target,
-        launch: &Launch,
+        (target, launch): (&Target, &Launch),
+        reuse: Option<fn(&T) -> bool>,
         mut permit: Option<Permit<'_>>,
         end: Option<Instant>,
         on_progress: &mut dyn FnMut(Progress),
@@ -179,6 +185,29 @@ impl Worker {
             become_root: launch.become_root.filter(|_| passwords.is_none()),
             ..launch.clone()
         };
+        let reuse = reuse.filter(|_| uses_ssh(target) && launch.arguments.is_empty());
+        let (lease, resumed) = reuse.map(|_| self.pool.lease(&target.node)).unzip();
+        let keep = |link: DeadlineLink<'_>, result: &T| {
+            if let Some(lease) = lease
+                .as_ref()
+                .filter(|_| reuse.is_some_and(|test| test(result)))
+            {
+                lease.keep(link.link);
+            }
+        };
+        if let Some((session, output)) = resumed.flatten() {
+            drop(permit);
+            let mut link = DeadlineLink {
+                earlier_stderr: session.stderr().to_vec(),
+                link: session,
+                end,
+                permit: None,
+                pending: output,
+            };
+            let result = exchange(&mut link, on_progress);
+            keep(link, &result);
+            return Ok(result);
+        }
         let mut attempt = 1;
         loop {
             let now = Instant::now();
@@ -191,6 +220,8 @@ impl Worker {
                         link,
                         end,
                         permit: permit.take(),
+                        pending: Vec::new(),
+                        earlier_stderr: Vec::new(),
                     };
                     let result = match passwords {
                         None => Ok(exchange(&mut link, on_progress)),
@@ -200,7 +231,7 @@ impl Worker {
                     permit = link.permit.take();
                     match link.connect_failure() {
                         Some(why) => (result, why),
-                        None => return result,
+                        None => return result.inspect(|result| keep(link, result)),
                     }
                 }
                 Err(error) if error.is_transient() => {
@@ -317,11 +348,16 @@ impl Worker {
         };
         let (target, launch, timeout) = (&request.target, prepared.launch(), self.settings.timeout);
         self.connect(
-            target,
-            launch,
+            (target, launch),
+            Some(|outcome| matches!(outcome, Outcome::Applied(_))),
             permit,
             end,
-            on_progress,
+            &mut |progress| match (&progress, &self.send_hook) {
+                (Progress::Step { step, .. }, hook) if step == "activated" => {
+                    hook.iter().for_each(|hook| hook.after_activation(request))
+                }
+                _ => on_progress(progress),
+            },
             |link, on_progress| {
                 let outcome =
                     send::send(link, request, &prepared, timeout, &on_prepared, on_progress);
@@ -366,8 +402,8 @@ impl Worker {
         let (target, timeout) = (&question.target, self.settings.timeout);
         let end = self.end();
         let answer = self.connect(
-            target,
-            &launch,
+            (target, &launch),
+            Some(|answer| !matches!(answer, Answer::Unknown(_))),
             permit,
             end,
             on_progress,
@@ -401,8 +437,11 @@ impl Worker {
 struct DeadlineLink<'a> {
     /// Held until the machine's first output, which proves that the handshake is over.
     permit: Option<Permit<'a>>,
-    link: Box<dyn Link>,
+    link: Session,
     end: Option<Instant>,
+    /// The output that the pool has read from a resumed session.
+    pending: Vec<u8>,
+    earlier_stderr: Vec<u8>,
 }
 
 impl DeadlineLink<'_> {
@@ -413,6 +452,11 @@ impl DeadlineLink<'_> {
 
 impl Link for DeadlineLink<'_> {
     fn read(&mut self, buffer: &mut [u8], deadline: Instant) -> io::Result<usize> {
+        if !self.pending.is_empty() {
+            let count = io::Read::read(&mut self.pending.as_slice(), buffer)?;
+            self.pending.drain(..count);
+            return Ok(count);
+        }
         let deadline = self.within(deadline);
         let count = self.link.read(buffer, deadline)?;
         if count > 0 {
@@ -422,7 +466,9 @@ impl Link for DeadlineLink<'_> {
     }
 
     fn stderr(&self) -> &[u8] {
-        self.link.stderr()
+        let all = self.link.stderr();
+        all.strip_prefix(self.earlier_stderr.as_slice())
+            .unwrap_or(all)
     }
 
     fn write(&mut self, bytes: &[u8], deadline: Instant) -> io::Result<()> {
@@ -446,6 +492,10 @@ impl Link for DeadlineLink<'_> {
     fn connect_failure(&mut self) -> Option<String> {
         self.link.connect_failure()
     }
+}
+
+fn uses_ssh(target: &Target) -> bool {
+    matches!(target.node.courier, CourierKind::Ssh | CourierKind::Openssh)
 }
 
 /// An unpredictable suffix for temporary files on the machine.

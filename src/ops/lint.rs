@@ -129,9 +129,9 @@ fn lint_service(directory: &Utf8Path, loaded: &Loaded, service: &Service) -> [Ve
         templated_commands(&all),
         shell_syntax(&all),
         // A build creates files that the declaration does not list.
-        match settings.application.build {
-            Some(_) => Vec::new(),
-            None => missing_file::run(service),
+        match settings.application.build.is_some() || settings.application.dependencies.is_some() {
+            true => Vec::new(),
+            false => missing_file::run(service),
         },
         match &settings.application.user {
             Some(user) => user_files::run(service, user),

@@ -47,7 +47,7 @@ impl Run<'_> {
                 ))
             });
             // A machine that does not answer fails in its send.
-            let _ = couriers.exec_each(jobs.collect(), &mut |node, event| {
+            let _ = couriers.exec_each(jobs.collect(), false, &mut |node, event| {
                 if let ExecEvent::Output { line, .. } = event
                     && let Some(other) = nodes.get(line.as_str())
                 {

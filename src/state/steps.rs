@@ -51,6 +51,10 @@ pub(crate) const SETUP: DeployStep = DeployStep {
     skipped_if: Some("the machine has run it before"),
     ..step("setup", Phase::Prepare, "setup", Effect::Check)
 };
+pub(crate) const DEPENDENCIES: DeployStep = DeployStep {
+    skipped_if: Some("the machine has them"),
+    ..step("dependencies", Phase::Prepare, "build", Effect::Rebuild)
+};
 pub(crate) const BUILD: DeployStep = DeployStep {
     skipped_if: Some("the machine still has this build"),
     ..step("build", Phase::Prepare, "build", Effect::Rebuild)
@@ -71,6 +75,7 @@ pub(crate) const STOP: DeployStep = step("stop", Phase::Activate, "remove", Effe
 pub(crate) const STEPS: &[DeployStep] = &[
     REQUIRE,
     SETUP,
+    DEPENDENCIES,
     BUILD,
     step("test", Phase::Prepare, "test", Effect::Check),
     step(Version::MIGRATE, Phase::Prepare, "migrate", Effect::Check),
@@ -87,6 +92,8 @@ pub(crate) const STEPS: &[DeployStep] = &[
 
 /// The file that names the service's user.
 pub(crate) const USER_FILE: &str = "user";
+/// The key and the output of `dependencies`, and their variables. A rotation may change both, and must not build again.
+pub(crate) const DEPENDENCY_FILES: [&str; 2] = ["dependencies.key", "dependencies.env"];
 /// The file that lists `units`.
 pub(crate) const UNITS_FILE: &str = "units";
 /// The script that manages the machine's balancer.
@@ -111,7 +118,12 @@ impl Effect {
     pub fn of(name: &str) -> Self {
         match name {
             USER_FILE => Self::Rebuild,
-            _ if name == BALANCER_FILE || name.starts_with(WEB_MARKER) => Self::None,
+            _ if name == BALANCER_FILE
+                || DEPENDENCY_FILES.contains(&name)
+                || name.starts_with(WEB_MARKER) =>
+            {
+                Self::None
+            }
             "empty" | Version::MARKER | persist::FILE | persist::CACHES_FILE => Self::Check,
             _ if name
                 .strip_suffix(TIMEOUT_SUFFIX)

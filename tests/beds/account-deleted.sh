@@ -11,8 +11,8 @@ grid 0 push --all
 account=$(cat "$(binding borealis billing broker)/username")
 "$B/broker/rabbitmqctl" -q delete_user "$account" >/dev/null
 ! amqp login "$(binding borealis billing broker)" >"$OUT" 2>&1 || fail "the deleted account logs in"
-# A probe looks into no provider, and says nothing else than that the files are right.
-grid 0 status --probe --exit-code
+grid 6 status --probe --exit-code
+says "broker is unhealthy"
 grid 4 push borealis
 says "\`grid push atlas\` verifies and repairs them"
 seen "$account was deleted by hand: exit 4, and atlas is named"

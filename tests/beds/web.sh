@@ -213,14 +213,14 @@ if is_variant settings; then
   get box /headers -H 'Host: staging.shop.example' -H 'X-Forwarded-Proto: https' >"$OUT"
   says "x-forwarded-proto: https"
   process=$(worker)
-  for name in shop.example other.example shop.example; do
-    openssl req -x509 -newkey rsa:2048 -nodes -subj "/CN=$name" -addext "subjectAltName=DNS:$name" -keyout "$B/key.pem" -out "$B/own.pem" 2>/dev/null
+  for subject in shop.example other.example shop.example; do
+    openssl req -x509 -newkey rsa:2048 -nodes -subj "/CN=$subject" -addext "subjectAltName=DNS:$subject" -keyout "$B/key.pem" -out "$B/own.pem" 2>/dev/null
     touch "$B/stop"
     declare_site 'certificate = "chain", key = "key", overlap = true'
     printf '[secrets]\nchain = { command = ["cat", "%s"] }\nkey = { command = ["cat", "%s"] }\n' "$B/own.pem" "$B/key.pem" >>"$MESH/mesh.toml"
     grid 0 diff
     silent "PRIVATE KEY"
-    if [ "$name" = other.example ]; then grid 4 push box && says "does not cover shop.example" && process=$(worker) && continue; fi
+    if [ "$subject" = other.example ]; then grid 4 push box && says "does not cover shop.example" && process=$(worker) && continue; fi
     grid 0 push box
     expect v1 fetch shop.example / --cacert "$B/own.pem"
   done

@@ -4,6 +4,9 @@ use super::{ShellScript, exec, sequence};
 use crate::mesh::extensions::application::{Application, Steps};
 use crate::types::{Command, Digest, ServiceName, shell};
 
+/// Starts the script again with `$output` mounted read-only, where the machine allows that.
+const MOUNT_READ_ONLY: &str = r#"[ "${1-}" ] || ! unshare -m true 2>/dev/null || exec unshare -m sh -c 'mount --bind -o ro "$1" "$1"; exec sh "$0" mounted' "$0" "$(readlink "$output")""#;
+
 pub(in crate::compose) struct Context<'a> {
     pub service: &'a ServiceName,
     pub application: &'a Application,
@@ -75,7 +78,15 @@ impl Context<'_> {
             "cd -P . || exit\nGRID_RELEASE=$PWD\n{}",
             sequence(&build.commands)
         );
-        let mut script = self.script(&body);
+        let mut script = ShellScript::default();
+        // File modes do not stop root.
+        if let (Some(dependencies), None) = (&self.application.dependencies, &self.application.user)
+        {
+            script
+                .set("output", &format!("./{}", dependencies.output))
+                .line(MOUNT_READ_ONLY);
+        }
+        self.enter(&body, &mut script);
         script.line(format!("# inputs {}", inputs.short()));
         script.with_prelude()
     }

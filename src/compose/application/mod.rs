@@ -4,6 +4,7 @@
 //! files are not part of it.
 
 mod context;
+pub(super) mod dependencies;
 mod http;
 mod listener;
 mod packaged;
@@ -14,7 +15,7 @@ pub(super) use self::context::Context;
 pub(super) use self::http::HttpRequest;
 pub(super) use self::listener::OpenServer;
 pub(super) use self::packaged::PackagedUnits;
-pub(super) use self::setup::{requirements_script, script as setup_script};
+pub(super) use self::setup::{named_files, requirements_script, script as setup_script};
 pub(super) use self::units::Units;
 use super::web::WebService;
 use crate::mesh::Service;

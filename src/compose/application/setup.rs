@@ -38,19 +38,34 @@ pub(in crate::compose) fn script(
     if !setup.commands.is_empty() {
         script.line(sequence(&setup.commands));
     }
-    // An edit to a delivered file that a command names is a change to the command.
-    for word in setup.commands.iter().flat_map(|command| command.words()) {
-        let relative = word
-            .trim_start_matches("{release}/")
-            .trim_start_matches("./");
-        let path = format!("services/{}/{relative}", service.name);
-        let named = files.iter().find(|file| file.path.as_str() == path);
-        // The digest of a private file would help to guess its secrets.
-        if let Some(file) = named.filter(|file| file.mode & 0o004 != 0) {
-            script.line(format!("# file {}", file.sha256.short()));
-        }
+    for digest in named_files(service, setup, files) {
+        script.line(format!("# file {}", digest.short()));
     }
     (!script.is_empty()).then(|| script.with_prelude())
+}
+
+/// The digests of the delivered files that the commands name: an edit to one is a change to its command.
+pub(in crate::compose) fn named_files(
+    service: &Service,
+    setup: &Setup,
+    files: &[FileEntry],
+) -> Vec<crate::types::Digest> {
+    let named = setup
+        .commands
+        .iter()
+        .flat_map(|command| command.words())
+        .filter_map(|word| {
+            let relative = word
+                .trim_start_matches("{release}/")
+                .trim_start_matches("./");
+            let path = format!("services/{}/{relative}", service.name);
+            files.iter().find(|file| file.path.as_str() == path)
+        });
+    // The digest of a private file would help to guess its secrets.
+    named
+        .filter(|file| file.mode & 0o004 != 0)
+        .map(|file| file.sha256)
+        .collect()
 }
 
 /// The script that tests whether the packages, the user and the provider's server still exist.

@@ -222,6 +222,13 @@ impl Units<'_> {
         // The wait fits the timeout of `apply`.
         text += "TimeoutStopSec=30\n";
         text += HARDENING;
+        if self.context.application.dependencies.is_some() {
+            let _ = writeln!(
+                text,
+                "ReadOnlyPaths={}",
+                quote(&format!("-{root}/dependencies"))
+            );
+        }
         if !["/tmp/", "/var/tmp/"]
             .iter()
             .any(|hidden| directory.starts_with(hidden))

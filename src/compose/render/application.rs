@@ -10,6 +10,7 @@ use crate::compose::application::{
     Commands, Context, HttpRequest, OpenServer, Units, setup_script,
 };
 use crate::compose::application::{PackagedUnits, requirements_script};
+use crate::compose::application::{dependencies, named_files};
 use crate::compose::files::{Files, locate};
 use crate::compose::serving::Serving;
 use crate::compose::sources::SourceError;
@@ -17,6 +18,8 @@ use crate::compose::templates::Rendered;
 use crate::compose::web::{WebService, route_files};
 use crate::compose::{ComposeError, World, environment};
 use crate::kinds::{Binding, TemplateError};
+use crate::mesh::extensions::ServiceExtensions;
+use crate::mesh::extensions::application::Dependencies;
 use crate::mesh::extensions::application::unit_prefix;
 use crate::mesh::extensions::application::{
     Application, HttpCheck, InlineKey, SocketAddress, is_template,
@@ -27,6 +30,7 @@ use crate::provision::secrets;
 use crate::state::manifest::default_mode;
 use crate::state::steps::OVERLAP;
 use crate::state::steps::{BUILD, RELEASE, REQUIRE, SETUP, STOP, UNITS_FILE, USER_FILE};
+use crate::state::steps::{DEPENDENCIES, DEPENDENCY_FILES};
 use crate::types::{AbsolutePath, Digest, ServiceName};
 
 /// Renders the values of one service on one machine.
@@ -123,6 +127,9 @@ impl Composer {
             Some(build) => Some(context.build(build, renderer.build_inputs(application)?)),
             None => None,
         };
+        if let Some(dependencies) = &application.dependencies {
+            renderer.dependencies(dependencies, settings, files)?;
+        }
         let build_timeout = application
             .build
             .as_ref()
@@ -265,6 +272,82 @@ impl Renderer<'_> {
         let json =
             serde_json::to_vec(&(&application.env, &templates, variables)).unwrap_or_default();
         Ok(Digest::of(&json))
+    }
+
+    /// Adds the script, the key and the variables of `dependencies`.
+    fn dependencies(
+        &self,
+        declared: &Dependencies,
+        settings: &ServiceExtensions,
+        files: &mut Files<'_>,
+    ) -> Result<(), ComposeError> {
+        let (service, setup, user) = (
+            self.service,
+            &settings.setup,
+            settings.application.user.as_deref(),
+        );
+        let (mut variables, mut public, mut has_secret) =
+            (Zeroizing::new(String::new()), BTreeMap::new(), false);
+        for (name, template) in &declared.env {
+            let value = self.render(InlineKey::DependencyVariable(name), template)?;
+            environment::append(&mut variables, name, &value.text);
+            has_secret |= value.holds_secret;
+            public.insert(
+                name,
+                if value.holds_secret {
+                    template.clone()
+                } else {
+                    value.text.to_string()
+                },
+            );
+        }
+        let system = (
+            &setup.packages,
+            &setup.commands,
+            named_files(service, setup, &files.entries),
+            user,
+        );
+        let definition = (
+            &declared.output,
+            &declared.build.commands,
+            &declared.revision,
+            public,
+            system,
+        );
+        let definition = Digest::of(&serde_json::to_vec(&definition).unwrap_or_default());
+        let (key, is_private) = dependencies::key(service, declared, &files.entries, definition)
+            .map_err(|cause| {
+                self.error(TemplateError::new(
+                    format!("services.{}.dependencies", service.name),
+                    None,
+                    cause,
+                ))
+            })?;
+        let trigger = Digest::of(
+            format!(
+                "{definition}{}",
+                self.build_inputs(&Application::default())?
+            )
+            .as_bytes(),
+        );
+        files.command(
+            DEPENDENCIES.name,
+            &dependencies::script(service, user, declared, trigger),
+        )?;
+        if let Some(seconds) = declared.build.timeout_seconds {
+            files.command(&DEPENDENCIES.timeout_file(), &format!("{seconds}\n"))?;
+        }
+        let key = format!("{}\t{}\n", key.short(), declared.output);
+        for (name, (text, is_private)) in DEPENDENCY_FILES
+            .into_iter()
+            .zip([(&key, is_private), (&*variables, has_secret)])
+        {
+            files.command(name, text)?;
+            if is_private {
+                files.mask_last(|| None);
+            }
+        }
+        Ok(())
     }
 
     /// Adds the unit files. They belong to the login, never to the service's user.

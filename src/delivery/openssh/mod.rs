@@ -138,7 +138,7 @@ impl Courier for OpenSsh {
         target: &Target,
         launch: &Launch,
         deadline: Instant,
-    ) -> Result<Box<dyn Link>, DeliveryError> {
+    ) -> Result<Box<dyn Link + Send>, DeliveryError> {
         let line = command_line(launch)?;
         Ok(Box::new(self.spawn(&target.node, &[], &line, deadline)?))
     }

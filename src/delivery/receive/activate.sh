@@ -100,6 +100,7 @@ remove_old_services() {
 		[ ! -d "$root/data/$svc" ] || note "the persistent data of $svc stays in $root/data/$svc"
 		[ ! -d "$root/cache/$svc" ] || discard "$root/cache/$svc"
 		[ ! -f "$root/paused/$svc" ] || discard "$root/paused/$svc"
+		[ ! -f "$root/cache/.$svc" ] || discard "$root/cache/.$svc"
 		[ ! -f "$root/setup/$svc" ] || discard "$root/setup/$svc"
 		revive_namesakes "$svc" "${1-}" || return 1
 	done

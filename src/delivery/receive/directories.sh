@@ -5,6 +5,7 @@
 #   time, files the time and the names that tell later writes from the deployed state (set_aside.sh)
 #   sums        its checksums, while they are in no release
 #   built       not empty once `build` succeeded
+#   dependencies  the name of the directory in dependencies/ to which it links
 #   rewritten   the delivered files that `build` changed
 
 # The services that keep their directory in this send, and those that get a new one.
@@ -71,6 +72,7 @@ read_user() {
 }
 # Whether a `test` or `migrate` of the user runs for $svc before the activation.
 runs_early_command() { has "$request_tested" "$svc" || case $nl$request_migrations in *"$nl$svc:"*) ;; *) return 1 ;; esac }
+touch_batch() { [ "$batch_service" != "$svc" ] || [ "$batch_mode" = a1ff ] || touch -c -- "$@"; }
 # Finishes the staged directory of $svc while no user can reach it.
 finish_staged_directory() {
 	local staged="$staging/services/$svc"
@@ -78,6 +80,9 @@ finish_staged_directory() {
 	if { [ -f "$staging/commands/$svc/build" ] || runs_early_command; } && [ -d "$releases/$old/services/$svc" ]; then
 		announce unpack - 300
 		cp -a "$staged" "$scratch/copy" && rm -rf "$staged" && mv -T "$scratch/copy" "$staged" || return 1
+		# The files have their times from the running version, but the cache may have newer objects from another.
+		read_line "$root/cache/.$svc"
+		is_live "$first_line" || (cd "$staging" && each_batch touch_batch) || return 1
 	fi
 	stage_directories create || return 1
 	read_user "$staging"

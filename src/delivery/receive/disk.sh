@@ -1,7 +1,7 @@
 # Durable writes, deferred deletion, and room for a rollback.
 
 # The directories outside the root with unsynced changes, and the paths to delete at the end.
-unsynced="" trash="" late_trash="" late_count=0 gnu_timeout="" token_stored=""
+unsynced="" trash="" late_trash="" late_count=0 has_built_trash="" gnu_timeout="" token_stored=""
 
 # Removes the temporary file of a failed write, and fails.
 remove_temporary() {
@@ -65,21 +65,23 @@ store_token() {
 }
 
 discard() { trash=$trash$1$nl; }
+# Without root, a directory that a build made read-only must be opened first. Files may be shared, and keep their modes.
+remove_trees() { rm -rf -- "$@" || { find "$@" -type d ! -perm -700 -exec chmod u+rwx {} \; ; rm -rf -- "$@"; }; }
 # Deletes $trash and the arguments.
 empty_trash() {
 	[ -z "$trash" ] || announce tidy - 60
-	[ -z "$trash$*" ] || rm -rf -- $trash "$@"
+	[ -z "$trash$*" ] || remove_trees $trash "$@"
 	trash=""
 }
 # Deleting a large tree takes a third of a send, so its directories move to $late_trash, which is deleted after the result
 # is reported. The next contact deletes any rest.
 postpone_large_trash() {
 	local path
-	[ "$trash" ] && [ "$new" = "$current" ] && [ ${#batches} -gt 131072 ] && make_private "$releases/.old-$request_id" || return 0
+	[ "$trash" ] && [ "$new" = "$current" ] && { [ ${#batches} -gt 131072 ] || [ "$has_built_trash" ]; } && make_private "$releases/.old-$request_id" || return 0
 	late_trash=$releases/.old-$request_id
 	for path in $trash; do
 		late_count=$((late_count + 1))
-		case $path in "$releases"/*) ! is_directory "$path" || mv -T -- "$path" "$late_trash/$late_count" ;; esac
+		case $path in "$releases"/* | "$dependencies"/*) ! is_directory "$path" || mv -T -- "$path" "$late_trash/$late_count" ;; esac
 	done
 }
 

@@ -10,6 +10,7 @@ send() {
 	else
 		prepare && await_controller && each_new_service switch_overlap && commit || abandon
 		activate || roll_back_and_finish
+		announce activated - 0
 	fi
 	clean_up
 	# A resend replaced another store's release, so the unchanged services still need verifying.
@@ -106,7 +107,8 @@ finish() {
 	}
 	release_lock
 	say "end $status"
-	[ -z "$late_trash" ] || rm -rf -- "$late_trash"
+	if [ "$late_trash" ]; then remove_trees "$late_trash" >/dev/null & fi
+	case $status in applied | answered) await_next_script ;; esac
 	exit 0
 }
 refuse() {

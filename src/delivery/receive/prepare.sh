@@ -1,6 +1,6 @@
 # Prepares a release while the current one keeps serving. Apart from closing accounts, a failure changes no service.
 
-closed_early="" is_slow=""
+closed_early="" is_slow="" has_built=""
 
 prepare() {
 	select_previous_release
@@ -8,6 +8,7 @@ prepare() {
 		each_new_service prepare_directory &&
 		place &&
 		each_new_service own_unused_data &&
+		each_new_service link_dependencies &&
 		each_new_service build_service &&
 		each_new_service test_service &&
 		record_permissions &&
@@ -131,31 +132,6 @@ link_reused_directory() {
 	each_persistent "$releases/$new" link_path 2>&6 || read_error || fail_persist
 }
 
-# Runs `build` once per directory.
-build_service() {
-	local script="$releases/$new/commands/$svc/build" path status=0
-	[ -f "$script" ] && locate_directory "$releases/$new" && [ ! -s "$record.built" ] || return 0
-	read_user "$releases/$new"
-	GRID_CACHE=$root/cache/$svc
-	[ -z "$user" ] || [ ! -d "$GRID_CACHE" ] || [ "$(stat -c %U "$GRID_CACHE")" = "$user" ] || rm -rf "$GRID_CACHE"
-	{ mkdir -p "$GRID_CACHE" && { [ -z "$user" ] || chown_to_user "$GRID_CACHE"; }; } 2>&6 || read_error ||
-		fail build "$svc" "failed to create the cache directory: $error" root-io || return
-	export GRID_CACHE
-	collect_secrets
-	run_slow_step build "$script" "$directory" || status=1
-	unset GRID_CACHE
-	[ $status = 0 ] || return 1
-	each_persistent "$releases/$new" link_path 2>&6 || read_error || fail_persist || return
-	report_copied_secrets
-	announce verify - 0
-	stop_skipping || fail verify - "the plan is damaged" || return
-	find_content_drift "$releases/$new" "$releases/$new"
-	add_attribute_drift "$releases/$new"
-	{
-		for path in $drift; do case $path in "services/$svc/"*) say "${path#services/"$svc"/}" ;; esac done >"$record.rewritten" &&
-			say built >"$record.built"
-	} 2>&6 || read_error || write_failed "the record of the build"
-}
 # Runs script $1 with timeout $2 on the incoming files.
 run_incoming() {
 	select_incoming_workdir 2>&6 || read_error || fail unpack "$svc" "$error" root-io || return
@@ -202,6 +178,8 @@ await_controller() {
 	[ -z "$is_slow" ] || [ "$request_pause" != 0 ] || [ "$new" = "$current" ] || request_pause=60
 	[ "$request_pause" != 0 ] || return 0
 	discard_early_archive
+	# Otherwise the files of a build would be written out while the machine is drained.
+	[ -z "$has_built" ] || sync_disks || :
 	say "prepared$(print_disturbed)"
 	[ "$(timeout "$request_pause" head -n 1)" = activate ] || fail switch - "the controller did not confirm the activation" || return
 	request_pause=0

@@ -12,7 +12,7 @@ delete_unpinned() {
 		if has_line "$pinned" "$1$entry"; then
 			continue
 		elif ! is_above "$pinned" "$1$entry"; then
-			! exists "./$entry" || rm -rf -- "./$entry"
+			! exists "./$entry" || remove_trees "./$entry"
 		elif is_directory "./$entry"; then
 			(enter . "$entry/-" && delete_unpinned "$1$entry/")
 		fi
@@ -42,12 +42,13 @@ delete_directory() {
 		select_sums
 		[ "$first_line" = new ] || set_aside_written "$sums" || return 1
 		# An interrupted deletion must not leave a directory that looks reusable.
-		for suffix in built state; do [ ! -s "$record.$suffix" ] || true >"$record.$suffix"; done
+		[ ! -s "$record.built" ] || has_built_trash=1
+		for suffix in built state dependencies; do [ ! -s "$record.$suffix" ] || true >"$record.$suffix"; done
 		find_pinned
 		[ -z "$pinned" ] || { (cd "$directory" && delete_unpinned ""); true >"$record.time"; return 0; }
 	fi
 	discard "$directory"
-	for suffix in state time next files sums built rewritten; do [ ! -f "$record.$suffix" ] || discard "$record.$suffix"; done
+	for suffix in state time next files sums built rewritten dependencies; do [ ! -f "$record.$suffix" ] || discard "$record.$suffix"; done
 }
 # Removes the secrets that left the machine from the selected directory. A provider's daemon may still read its grant
 # list there, which changes without an apply.
@@ -147,6 +148,7 @@ prune_releases() {
 	for release in $all; do [ "$release" = "$releases/$current" ] || prune_directories "$release"; done
 	#@ retired
 	for release in $all; do [ "$release" = "$releases/$current" ] || strip_release "$release"; done
+	prune_dependencies
 	list_directory "$root/lists"
 	for release in $entries; do [ "$release" = "$root/lists/$current" ] || discard "$release"; done
 	[ ! -f "$root/in-use" ] || discard "$root/in-use"

@@ -83,29 +83,39 @@ print_listing() (
 		[ ! -f "$releases/$release/commands/$svc/caches" ] || caches=$caches$nl$(cat "$releases/$release/commands/$svc/caches")
 	done
 	find_pinned
-	cd "$directory" && print_files ""
+	cd "$directory" || exit
+	# Only a directory without a build has hard links into the live one.
+	{ [ "$live" = /dev/null ] || [ -s "$record.built" ]; } && [ -z "$pinned" ] && read_deployed_time && find_files || print_files ""
 )
-# Runs find on the selected directory. The arguments follow a test for entries that are not clearly older than its record,
-# or have a name that a line cannot hold. For a large release that is ten times faster than a listing. Needs GNU find.
-find_touched() {
-	local time
-	[ "$request_indexed" ] && time=$(LC_ALL=C find "$record.time" -printf %T@) || return 1
+# Sets $time for "-newermt", which then matches the entries that are not clearly older than the record. Fails without GNU find, and
+# for a small directory, which the shell lists faster than a process starts.
+read_deployed_time() {
+	[ "$request_indexed" ] || [ -s "$record.built" ] && time=$(LC_ALL=C find "$record.time" -printf %T@) || return 1
 	# The time has ten decimals, and -newermt needs the nanosecond before it.
 	case $time in [1-9]*.??????????) time=${time%?} && time=$((${time%.*}${time#*.} - 1)) ;; *) return 1 ;; esac
-	(cd "$directory" && LC_ALL=C find . \( -newermt "@${time%?????????}.${time#"${time%?????????}"}" -o -name "*$nl*" \) "$@")
+	time=@${time%?????????}.${time#"${time%?????????}"}
+}
+# Does the work of print_files ten times faster.
+find_files() {
+	local pattern test
+	set -- -false
+	for pattern in $caches; do
+		case $pattern in /*) test=-path pattern=.$pattern ;; *) test=-name ;; esac
+		case $pattern in */) set -- "$@" -o -type d $test "${pattern%/}" ;; *) set -- "$@" -o $test "$pattern" ;; esac
+	done
+	LC_ALL=C find . -type l -o -name "*$nl*" -printf "+%h$nl*$nl" -prune -o \
+		-type d \( ! -path . \( "$@" \) -prune -o -newermt "$time" -printf "*$nl" \) -o \
+		-type f \( ! -newermt "$time" -printf "=%P$nl" -o \( "$@" \) -o -newer "$since" -printf "+%P$nl*$nl" -o -printf "=%P$nl*$nl" \)
 }
 is_untouched() {
-	local found
-	[ "$request_indexed" ] && found=$(find_touched -print -quit) && [ -z "$found" ]
+	local time found
+	read_deployed_time && found=$(cd "$directory" && LC_ALL=C find . \( -newermt "$time" -o -name "*$nl*" \) -print -quit) && [ -z "$found" ]
 }
 # Records the files of the selected directory as deployed. Without room for the names, only the time is known.
 record_files() {
-	local pinned=""
-	[ -z "$request_indexed" ] || find_pinned
-	umask 077
-	{ [ -z "$pinned" ] && find_touched -exec false {} + -o -type f -printf "=%P\n" >"$record.files"; } ||
-		print_listing /dev/null >"$record.files" || rm -f "$record.files"
-	umask 022
+		umask 077
+	print_listing /dev/null >"$record.files" || rm -f "$record.files"
+umask 022
 }
 record_deployed_state() { true >"$record.time" && record_files; }
 has_new_files() { ! is_untouched && case $nl$(print_listing /dev/null) in *"$nl+"*) ;; *) return 1 ;; esac }

@@ -285,7 +285,7 @@ impl Courier for Ssh {
         target: &Target,
         launch: &Launch,
         deadline: Instant,
-    ) -> Result<Box<dyn Link>, DeliveryError> {
+    ) -> Result<Box<dyn Link + Send>, DeliveryError> {
         let line = command_line(launch)?;
         let (connection, deadline) = self.connect(target, deadline)?;
         let refused = |stop: SessionError| DeliveryError::Channel {

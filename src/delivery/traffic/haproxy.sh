@@ -242,6 +242,8 @@ return_servers() {
 		if server_is "$server" 'drained()' || has_mark "$server" maintenance; then
 			order "set server $backend/$server state ready"
 			returned="$returned $server"
+		elif has_mark "$server" returned && server_is "$server" '!forced()'; then
+			returned="$returned $server"
 		fi
 		! has_mark "$server" '\(un\)*checked' || query "set server $backend/$server health up"
 		! has_mark "$server" checked || query "enable health $backend/$server"
@@ -254,6 +256,8 @@ return_servers() {
 	for server in $returned; do
 		! server_is "$server" 'forced()' || fail "$backend/$server is still drained"
 		until server_is "$server" 'healthy()'; do
+			# Without a timeout, a second call does the waiting.
+			[ "$limit" != 0 ] || { mkdir -p "$marks" && echo returned >"$marks/$server"; }
 			pause || { echo "note $backend/$server is still down after $limit s" && break; }
 			read_servers
 		done

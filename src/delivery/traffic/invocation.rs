@@ -85,7 +85,7 @@ impl Invocation {
             .values()
             .map(|(target, invocation)| invocation.job(target))
             .collect();
-        match jobs.and_then(|jobs| couriers.exec_each(jobs, &mut on_event)) {
+        match jobs.and_then(|jobs| couriers.exec_each(jobs, true, &mut on_event)) {
             Ok(()) => results,
             Err(error) => {
                 ScriptError::on_all(targets, &format!("failed to start the script: {error}"))

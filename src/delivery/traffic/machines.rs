@@ -7,6 +7,7 @@ use super::balancer::{BalancerAction, Member, haproxy};
 use super::health::{BackendTest, HealthTest};
 use super::invocation::Invocation;
 use super::{Results, ScriptError};
+use crate::delivery::SendHook;
 use crate::delivery::{
     ActivationHook, Answer, Couriers, DeliveryEvent, Dispatch, FailedStep, Outcome, QueryMode,
     QueryRequest, Secrets, SendRequest, Target, failure,
@@ -50,7 +51,7 @@ pub(crate) trait Machines: std::fmt::Debug + Send + Sync {
         &self,
         dispatch: &mut dyn Dispatch,
         requests: Vec<SendRequest>,
-        hook: Option<Arc<dyn ActivationHook>>,
+        hook: Option<Arc<dyn SendHook>>,
         on_event: OnEvent<'_>,
     );
 
@@ -113,15 +114,13 @@ impl Machines for Couriers {
         &self,
         dispatch: &mut dyn Dispatch,
         requests: Vec<SendRequest>,
-        hook: Option<Arc<dyn ActivationHook>>,
+        hook: Option<Arc<dyn SendHook>>,
         on_event: OnEvent<'_>,
     ) {
         match hook {
-            Some(hook) => Dispatch::send(
-                &mut self.clone().with_activation_hook(hook),
-                requests,
-                on_event,
-            ),
+            Some(hook) => {
+                Dispatch::send(&mut self.clone().with_send_hook(hook), requests, on_event)
+            }
             None => dispatch.send(requests, on_event),
         }
     }
@@ -158,7 +157,7 @@ impl Machines for PlainDispatch {
         &self,
         dispatch: &mut dyn Dispatch,
         mut requests: Vec<SendRequest>,
-        hook: Option<Arc<dyn ActivationHook>>,
+        hook: Option<Arc<dyn SendHook>>,
         on_event: OnEvent<'_>,
     ) {
         let hook = hook.filter(|_| !self.is_dry_run);

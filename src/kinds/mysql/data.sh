@@ -124,7 +124,7 @@ on_undo() { set_events %SIDE_DISABLED ENABLE && reopen ""; }
 on_finish() { on_mark && on_undo; }
 # This mesh's accounts stay locked until a grant list opens them, and so do others that have only this database.
 on_retire() {
-	sql "DELETE s FROM _grid.marks s, _grid.marks a WHERE s.type = 'shut' AND LEFT(s.name, 32) = $(key) AND a.type = 'account' AND a.mark = '$mark'
+	sql "USE _grid; DELETE s FROM _grid.marks s, _grid.marks a WHERE s.type = 'shut' AND LEFT(s.name, 32) = $(key) AND a.type = 'account' AND a.mark = '$mark'
 AND s.mark = CONCAT('''', a.name, '''@''%''')" && shared="AND mark IN (SELECT CAST($name AS BINARY) FROM mysql.db WHERE '$db' NOT LIKE Db)" &&
 		left=$(sql "SELECT mark FROM $(shut_rows) $shared") && reopen "$shared" || return
 	note "the old copy of $db is kept, with its accounts locked${left:+, except $(echo "$left" | tr '\n' ' ')which other databases need}"

@@ -38,8 +38,8 @@ fn search(value: &Value, path: &[&str], found: &mut BTreeSet<String>) {
             [
                 "services",
                 _,
-                "test" | "apply" | "check" | "remove" | "setup" | "build" | "run" | "env"
-                | "provides",
+                "test" | "apply" | "check" | "remove" | "setup" | "build" | "dependencies" | "run"
+                | "env" | "provides",
             ]
             | ["services", _, "files", "content" | "link"],
         ) => return,

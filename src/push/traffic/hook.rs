@@ -5,8 +5,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use super::assets::AssetExchanges;
+use crate::delivery::SendHook;
 use crate::delivery::traffic::{Member, TrafficControl};
 use crate::delivery::{ActivationHook, Outcome, SendRequest};
+use crate::mesh::extensions::drain::DrainMethod;
 use crate::push::planner::{DrainTask, Tasks};
 use crate::types::{NodeName, ServiceName};
 
@@ -192,5 +194,40 @@ impl ActivationHook for BatchHook {
         log.is_vetoed = result.is_err();
         self.log(&request.target.node.name, |stored| *stored = log);
         result
+    }
+}
+
+impl SendHook for BatchHook {
+    /// A failure is left to the end of the batch, which tries again. So is the wait for the balancer's own health check.
+    fn after_activation(&self, request: &SendRequest) {
+        let node = &request.target.node.name;
+        let drains = self
+            .tasks
+            .get(node)
+            .into_iter()
+            .flat_map(|tasks| &tasks.drains);
+        for (service, task) in drains.filter(|(_, task)| !task.is_leaving) {
+            let mut disabled =
+                self.log(node, |log| log.disabled.remove(service).unwrap_or_default());
+            let mut balancers = task.balancers.clone();
+            balancers.retain(|balancer| disabled.contains(&balancer.node.name));
+            let mut drain = task.drain.clone();
+            if matches!(drain.method, DrainMethod::Haproxy { .. }) {
+                drain.timeout_seconds = 0;
+            }
+            let _turn = self.balancers.lock();
+            let answers = self.control.enable(
+                Member {
+                    service,
+                    machine: &request.target,
+                    drain: &drain,
+                },
+                &balancers,
+            );
+            disabled.retain(
+                |balancer| !matches!(answers.get(balancer), Some(Ok(notes)) if notes.is_empty()),
+            );
+            self.log(node, |log| log.disabled.insert(service.clone(), disabled));
+        }
     }
 }

@@ -1,6 +1,6 @@
 //! Runs the tasks that keep requests from failing: `drain` and `assets`.
 //!
-//! A drain is stored before its batch, starts in the [`hook`], and ends after the batch.
+//! A drain is stored before its batch, starts and usually ends in the [`hook`], and is closed after the batch.
 
 mod assets;
 mod drains;

@@ -18,7 +18,7 @@ use crate::delivery::traffic::assets::{AssetAction, AssetDirectories};
 use crate::delivery::traffic::balancer::BalancerAction;
 use crate::delivery::traffic::{Machines, Operation, Results, ScriptError};
 use crate::delivery::{
-    ActivationHook, Applied, DeliveryEvent, Dispatch, FailedStep, Failure, Gate, Outcome, Secrets,
+    Applied, DeliveryEvent, Dispatch, FailedStep, Failure, Gate, Outcome, Secrets, SendHook,
     SendRequest, Target, failure,
 };
 use crate::mesh::Loaded;
@@ -234,7 +234,7 @@ impl Machines for SimulatedMachines {
         &self,
         _: &mut dyn Dispatch,
         requests: Vec<SendRequest>,
-        hook: Option<Arc<dyn ActivationHook>>,
+        hook: Option<Arc<dyn SendHook>>,
         on_event: &mut dyn FnMut(&NodeName, DeliveryEvent),
     ) {
         let mut batch = Vec::new();

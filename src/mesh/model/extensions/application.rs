@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
 
-use crate::types::{Command, MeshName, ScrapeUrl, ServiceName};
+use crate::types::{Command, MeshName, ReleasePath, ScrapeUrl, ServiceName};
 
 /// Processes are named like services.
 pub(crate) type ProcessName = ServiceName;
@@ -28,6 +28,19 @@ pub(crate) struct Application {
     pub units: Vec<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub web: Option<super::web::WebProcess>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub dependencies: Option<Dependencies>,
+}
+
+/// Files that are built once for all versions with the same inputs.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Dependencies {
+    pub inputs: Vec<ReleasePath>,
+    pub output: ReleasePath,
+    pub build: Steps,
+    /// The values are inline templates.
+    pub env: BTreeMap<String, String>,
+    pub revision: Option<String>,
 }
 
 /// Commands that run in order until one fails.
@@ -131,6 +144,7 @@ pub(crate) fn unit_prefix(mesh: &MeshName, service: &ServiceName) -> String {
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum InlineKey<'a> {
     Variable(&'a str),
+    DependencyVariable(&'a str),
     Socket(&'a ProcessName),
     Url,
     Header(&'a str),
@@ -140,6 +154,7 @@ impl InlineKey<'_> {
     pub fn template_name(self, service: &ServiceName) -> String {
         match self {
             Self::Variable(name) => format!("services.{service}.env.{name}"),
+            Self::DependencyVariable(name) => format!("services.{service}.dependencies.env.{name}"),
             Self::Socket(process) => format!("services.{service}.run.{process}.socket"),
             Self::Url => format!("services.{service}.check.http"),
             Self::Header(name) => format!("services.{service}.check.headers.{name}"),
@@ -150,7 +165,11 @@ impl InlineKey<'_> {
 impl Application {
     /// Whether commands get a user or an environment that they did not have before these keys existed.
     pub fn has_context(&self) -> bool {
-        self.user.is_some() || !self.env.is_empty() || self.build.is_some() || !self.run.is_empty()
+        self.user.is_some()
+            || !self.env.is_empty()
+            || self.build.is_some()
+            || self.dependencies.is_some()
+            || !self.run.is_empty()
     }
 
     /// The name and text of each value that is a template.
@@ -168,6 +187,11 @@ impl Application {
             let headers = headers.map(|(name, text)| (InlineKey::Header(name), text));
             headers.chain([(InlineKey::Url, &check.url)])
         });
+        let own = self
+            .dependencies
+            .iter()
+            .flat_map(|dependencies| &dependencies.env);
+        let env = env.chain(own.map(|(name, text)| (InlineKey::DependencyVariable(name), text)));
         let all = env.chain(sockets).chain(check);
         all.filter(|(_, text)| is_template(text))
             .map(|(key, text)| (key.template_name(service), text.as_str()))

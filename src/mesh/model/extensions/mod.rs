@@ -85,8 +85,16 @@ impl ServiceExtensions {
             .build
             .iter()
             .flat_map(|build| &build.commands);
-        let run = self.application.run.values();
+        let (dependencies, run) = (
+            self.application.dependencies.iter(),
+            self.application.run.values(),
+        );
         (setup.map(|command| ("setup", command)))
+            .chain(
+                dependencies
+                    .flat_map(|it| &it.build.commands)
+                    .map(|command| ("dependencies", command)),
+            )
             .chain(build.map(|command| ("build", command)))
             .chain(run.map(|process| ("run", &process.command)))
     }

@@ -42,19 +42,13 @@ const CALENDAR_WORDS: [&str; 18] = [
 pub(super) fn read(raw: &raw::Service, problems: &mut Vec<Problem>) -> Application {
     let timeout = raw.limits.as_ref().and_then(|limits| limits.build.as_ref());
     let build = commands("build", raw.build.as_ref(), problems);
-    for (name, value) in &raw.env {
-        if let Err(cause) = strings::variable(name) {
-            let mut problem = Problem::bare(value.span, format!("`env`: {cause}"));
-            problem.hidden = true;
-            problems.push(problem);
-        }
-    }
     let run = raw.run.iter();
     Application {
         user: raw.user.as_ref().map(|user| user.0.as_str().to_owned()),
-        env: (raw.env.iter())
-            .map(|(name, value)| (name.clone(), value.value.0.clone()))
-            .collect(),
+        env: variables(&raw.env, problems),
+        dependencies: (raw.dependencies.as_ref()).and_then(|it| {
+            super::dependencies::read(it, timeout.map(|limit| limit.0.as_secs()), problems)
+        }),
         docker_env: raw.docker_env,
         web: None,
         units: super::limited("units", &raw.units, problems)
@@ -73,6 +67,22 @@ pub(super) fn read(raw: &raw::Service, problems: &mut Vec<Problem>) -> Applicati
             _ => None,
         },
     }
+}
+
+pub(super) fn variables(
+    raw: &BTreeMap<String, At<raw::application::Scalar>>,
+    problems: &mut Vec<Problem>,
+) -> BTreeMap<String, String> {
+    for (name, value) in raw {
+        if let Err(cause) = strings::variable(name) {
+            let mut problem = Problem::bare(value.span, format!("`env`: {cause}"));
+            problem.hidden = true;
+            problems.push(problem);
+        }
+    }
+    raw.iter()
+        .map(|(name, value)| (name.clone(), value.value.0.clone()))
+        .collect()
 }
 
 /// A list of commands becomes one command that stops at the first failure.
@@ -129,6 +139,7 @@ pub(super) fn validate(draft: &Draft<'_>, problems: &mut Vec<Problem>) {
             "set `user`, which is also the default `owner`",
         ));
     }
+    super::dependencies::validate(draft, problems);
     if application.run.len() > MAX_PROCESSES {
         let message = format!("`run` may have at most {MAX_PROCESSES} processes");
         problems.push(Problem::bare(span_of(draft, "run"), message));

@@ -4,6 +4,7 @@ pub(super) mod application;
 mod assets;
 mod become_password;
 mod caches;
+mod dependencies;
 mod drain;
 mod follows;
 mod persist;

@@ -184,6 +184,24 @@ impl<'de> Deserialize<'de> for Apply {
     }
 }
 
+/// Libraries that are installed in a directory of their own, and linked into each version.
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Dependencies {
+    /// The delivered files and directories that the commands see, like "requirements.txt".
+    pub inputs: Vec<At<String>>,
+    /// The path that the commands create, like "venv" or "node_modules".
+    pub output: At<String>,
+    /// A command, or a list of commands.
+    pub build: Commands,
+    /// The commands' variables. They do not get the service's `env`.
+    #[serde(default)]
+    #[schemars(with = "Option<BTreeMap<String, Scalar>>")]
+    pub env: BTreeMap<String, At<Scalar>>,
+    /// Change this value to install the dependencies again.
+    pub revision: Option<Scalar>,
+}
+
 /// A process that systemd runs.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]

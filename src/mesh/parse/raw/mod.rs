@@ -350,6 +350,8 @@ pub(crate) struct Service {
     /// Also writes the variables to `NAME.docker.env`, without quotes, for `docker run --env-file`.
     #[serde(default)]
     pub docker_env: bool,
+    /// Libraries that are installed once for all versions with the same inputs.
+    pub dependencies: Option<At<application::Dependencies>>,
     /// A command, or a list of commands, that runs on each machine in a new version's directory, before `test` and
     /// `migrate`.
     pub build: Option<Commands>,
@@ -501,7 +503,7 @@ pub(crate) struct File {
 pub(crate) struct Limits {
     /// The timeout for `packages` and `setup` together. Default: "30m".
     pub setup: Option<Limit>,
-    /// The timeout for `build`. Default: "30m".
+    /// The timeout for `build`, and that for `dependencies`. Default: "30m".
     pub build: Option<Limit>,
     /// The timeout for `test`. Default: "30s".
     pub test: Option<Limit>,

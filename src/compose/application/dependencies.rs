@@ -1,0 +1,105 @@
+//! The script and the key of `dependencies`.
+
+use super::{Context, ShellScript, sequence};
+use crate::mesh::extensions::application::{Application, Dependencies};
+use crate::mesh::{FileContent, FilePath, Service};
+use crate::state::manifest::FileEntry;
+use crate::types::{Digest, shell};
+
+fn is_within(path: &str, outer: &str) -> bool {
+    path.strip_prefix(outer)
+        .is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+}
+
+/// Reads its variables from the file beside it. A change to `trigger` gives the service a new directory, whose key is then looked up.
+pub(in crate::compose) fn script(
+    service: &Service,
+    user: Option<&str>,
+    dependencies: &Dependencies,
+    trigger: Digest,
+) -> String {
+    let word = |path: &str| shell::quote(&format!("./{path}"));
+    let inputs = || {
+        dependencies
+            .inputs
+            .iter()
+            .map(crate::types::ReleasePath::as_str)
+    };
+    let mut body = ShellScript::default();
+    body.include(include_str!("dependencies.sh"))
+        .line(format!(
+            "copy_inputs {}",
+            Vec::from_iter(inputs().map(word)).join(" ")
+        ))
+        .line("variables=$(cat) && exec </dev/null || exit")
+        .line(format!(
+            "(set -a; eval \"$variables\"; set +a\n{}) || exit",
+            sequence(&dependencies.build.commands)
+        ));
+    // A template may hold a secret, which must not outlast its rotation.
+    for file in &service.files {
+        if let (FilePath::Release(path), FileContent::Template(_)) = (&file.path, &file.content)
+            && inputs().any(|input| is_within(path.as_str(), input))
+        {
+            body.line(format!("rm -f {}", word(path.as_str())));
+        }
+    }
+    body.line(format!("seal {}", word(dependencies.output.as_str())));
+    let application = Application {
+        user: user.map(str::to_owned),
+        ..Application::default()
+    };
+    let mut script = ShellScript::default();
+    script.line("exec <\"$0.env\"");
+    Context {
+        service: &service.name,
+        application: &application,
+        is_consumer: false,
+    }
+    .enter(&body.finish(), &mut script);
+    script
+        .line(format!("# inputs {}", trigger.short()))
+        .with_prelude()
+}
+
+/// The digest of `settings` and of the inputs among `files`, and whether one of those is private.
+pub(in crate::compose) fn key(
+    service: &Service,
+    dependencies: &Dependencies,
+    files: &[FileEntry],
+    settings: Digest,
+) -> Result<(Digest, bool), String> {
+    let prefix = format!("services/{}/", service.name);
+    let files = Vec::from_iter(
+        files
+            .iter()
+            .filter_map(|file| Some((file.path.as_str().strip_prefix(&prefix)?, file))),
+    );
+    let output = dependencies.output.as_str();
+    if let Some((path, _)) = files
+        .iter()
+        .find(|(path, _)| is_within(path, output) || is_within(output, path))
+    {
+        return Err(format!(
+            "the service also delivers {path}; add {output} to `exclude`"
+        ));
+    }
+    let mut inputs = std::collections::BTreeMap::new();
+    for input in &dependencies.inputs {
+        let mut matching = files
+            .iter()
+            .filter(|(path, _)| is_within(path, input.as_str()))
+            .peekable();
+        matching
+            .peek()
+            .ok_or_else(|| format!("the input {input} is not among the service's files"))?;
+        inputs.extend(matching.map(|(path, file)| (*path, (file.sha256, file.mode))));
+    }
+    let is_private = inputs.values().any(|(_, mode)| mode & 0o004 == 0);
+    // Checkouts differ in the other bits.
+    inputs.values_mut().for_each(|(_, mode)| *mode &= 0o170_100);
+    Ok((
+        Digest::of(&serde_json::to_vec(&(settings, inputs)).unwrap_or_default()),
+        is_private,
+    ))
+}

@@ -1,0 +1,90 @@
+# Builds a service's dependencies and its directory.
+#
+# dependencies/SYSTEM-KEY-ID/ has one build. The link dependencies/SYSTEM-KEY is made once that build is complete and on disk.
+
+dependencies=$root/dependencies
+
+print_system() (
+	[ ! -r /etc/os-release ] || . /etc/os-release
+	say "${ID-linux}${VERSION_ID-${VERSION_CODENAME-}}" | tr -cd "a-z0-9."
+)
+# Sets $built to the name of a complete build of key $1.
+build_dependencies() {
+	local GRID_DEPENDENCIES
+	[ -d "$dependencies/$1" ] && built=$(readlink "$dependencies/$1") && return
+	built=$1-${request_id%????????}
+	GRID_DEPENDENCIES=$dependencies/$built
+	read_user "$releases/$new"
+	{ mkdir -p "$GRID_DEPENDENCIES" && { [ -z "$user" ] || chown_to_user "$GRID_DEPENDENCIES"; }; } 2>&6 || read_error ||
+		fail dependencies "$svc" "failed to create the directory: $error" root-io || return
+	export GRID_DEPENDENCIES
+	run_slow_step dependencies "$releases/$new/commands/$svc/dependencies" "$directory" || { discard "$GRID_DEPENDENCIES" && return 1; }
+	sync_disks || fail sync - "$sync_error" "$sync_codes" || return
+	ln -sfn "$built" "$dependencies/$1" 2>&6 || read_error || write_failed "the record of the dependencies"
+}
+# A directory keeps its dependencies unless they are gone, or were built for another release of the system.
+link_dependencies() {
+	local key output system built
+	[ -f "$releases/$new/commands/$svc/dependencies.key" ] && locate_directory "$releases/$new" || return 0
+	IFS=$tab read -r key output <"$releases/$new/commands/$svc/dependencies.key"
+	system=$(print_system)
+	read_line "$record.dependencies"
+	built=$first_line
+	[ "${built%%-*}" = "$system" ] && exists "$dependencies/$built/$output" || {
+		exists "$dependencies/$system-$key/$output" || rm -f "$dependencies/$system-$key"
+		build_dependencies "$system-$key" || return 1
+		true >"$record.built"
+	}
+	[ ! "$directory/$output" -ef "$dependencies/$built/$output" ] || [ ! -s "$record.dependencies" ] || return 0
+	if is_live "$directory"; then
+		report_repair "$svc: its dependencies were missing, or built for another system"
+		drifted_services="$drifted_services $svc"
+	fi
+	{ symlink_into "$directory" "$output" "$dependencies/$built/$output" && say "$built" >"$record.dependencies"; } 2>&6 || read_error ||
+		fail dependencies "$svc" "failed to link $output: $error" root-io
+}
+# Discards the builds that no remaining directory uses.
+prune_dependencies() {
+	local release path used=""
+	[ -d "$dependencies" ] || return 0
+	list_directory "$releases"
+	for release in $entries; do
+		list_directory "$release/services"
+		for path in $entries; do
+			read_line "$release/.service.${path##*/}.dependencies"
+			! is_directory "$path" || used="$used $first_line ${first_line%-*}"
+		done
+	done
+	list_directory "$dependencies"
+	for path in $entries; do
+		has "$used" "${path##*/}" || if [ -L "$path" ]; then rm -f "$path"; else discard "$path" && has_built_trash=1; fi
+	done
+}
+
+# Runs `build` once per directory.
+build_service() {
+	local script="$releases/$new/commands/$svc/build" path status=0
+	[ -f "$script" ] && locate_directory "$releases/$new" && [ ! -s "$record.built" ] || return 0
+	read_user "$releases/$new"
+	GRID_CACHE=$root/cache/$svc
+	[ -z "$user" ] || [ ! -d "$GRID_CACHE" ] || [ "$(stat -c %U "$GRID_CACHE")" = "$user" ] || remove_trees "$GRID_CACHE"
+	{ mkdir -p "$GRID_CACHE" && say "$directory" >"$root/cache/.$svc" && { [ -z "$user" ] || chown_to_user "$GRID_CACHE"; }; } 2>&6 || read_error ||
+		fail build "$svc" "failed to create the cache directory: $error" root-io || return
+	export GRID_CACHE
+	has_built=1
+	collect_secrets
+	run_slow_step build "$script" "$directory" || status=1
+	unset GRID_CACHE
+	[ -w "$directory" ] || chmod u+rwx "$directory"
+	[ $status = 0 ] || return 1
+	each_persistent "$releases/$new" link_path 2>&6 || read_error || fail_persist || return
+	report_copied_secrets
+	announce verify - 0
+	stop_skipping || fail verify - "the plan is damaged" || return
+	find_content_drift "$releases/$new" "$releases/$new"
+	add_attribute_drift "$releases/$new"
+	{
+		for path in $drift; do case $path in "services/$svc/"*) say "${path#services/"$svc"/}" ;; esac done >"$record.rewritten" &&
+			say built >"$record.built"
+	} 2>&6 || read_error || write_failed "the record of the build"
+}

@@ -1,0 +1,69 @@
+//! Parses `dependencies`.
+
+use super::application::{commands, variables};
+use super::{limited, span_of};
+use crate::mesh::diagnostics::span::{At, Problem};
+use crate::mesh::extensions::application::{Dependencies, Steps};
+use crate::mesh::parse::raw::application::Dependencies as Raw;
+use crate::mesh::parse::service::Draft;
+use crate::types::ReleasePath;
+
+pub(super) fn read(
+    raw: &At<Raw>,
+    timeout_seconds: Option<u64>,
+    problems: &mut Vec<Problem>,
+) -> Option<Dependencies> {
+    let At { value: raw, span } = raw;
+    if raw.build.value.is_empty() {
+        problems.push(Problem::bare(*span, "`dependencies.build` has no command"));
+    }
+    let inputs = limited("dependencies.inputs", &raw.inputs, problems).iter();
+    Some(Dependencies {
+        inputs: inputs.filter_map(|input| path(input, problems)).collect(),
+        build: Steps {
+            commands: commands("dependencies.build", Some(&raw.build), problems),
+            timeout_seconds,
+        },
+        env: variables(&raw.env, problems),
+        revision: raw.revision.clone().map(|revision| revision.0),
+        output: path(&raw.output, problems)?,
+    })
+}
+
+fn path(text: &At<String>, problems: &mut Vec<Problem>) -> Option<ReleasePath> {
+    let hint = "name a file or a directory inside the service's directory, without a pattern";
+    let path = ReleasePath::new(text.value.trim_start_matches("./").trim_end_matches('/'));
+    path.map_err(|error| {
+        problems.push(Problem::new(
+            text.span,
+            format!("`dependencies`: {error}"),
+            hint,
+        ))
+    })
+    .ok()
+}
+
+pub(super) fn validate(draft: &Draft<'_>, problems: &mut Vec<Problem>) {
+    let settings = &draft.extensions;
+    let Some(Dependencies { output, inputs, .. }) = &settings.application.dependencies else {
+        return;
+    };
+    let others = settings
+        .persist
+        .iter()
+        .map(|entry| &entry.path)
+        .chain(&settings.assets)
+        .chain(inputs);
+    let (own, span) = (
+        camino::Utf8Path::new(output.as_str()),
+        span_of(draft, "dependencies"),
+    );
+    for other in others
+        .map(|other| camino::Utf8Path::new(other.as_str()))
+        .filter(|other| other.starts_with(own) || own.starts_with(other))
+    {
+        let message =
+            format!("the output {own} of `dependencies` is read-only, and cannot overlap {other}");
+        problems.push(Problem::bare(span, message));
+    }
+}
