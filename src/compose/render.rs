@@ -255,7 +255,16 @@ impl Composer {
         for (name, times) in &world.machine(node).again {
             if let Some(service) = services.get_mut(name) {
                 let held = world.machine(node).holds(name);
-                let held = held.filter(|_| world.is_deferred(name, node));
+                // A restart before a repeated migration would meet a database without its tables.
+                let awaits_migration = world
+                    .deployments
+                    .services
+                    .get(name)
+                    .is_some_and(|stored| stored.migrates_on.is_some())
+                    && world
+                        .schedule
+                        .is_some_and(|schedule| !schedule.has_wave(name, node));
+                let held = held.filter(|_| awaits_migration || world.is_deferred(name, node));
                 service.again = held.map_or(*times, |held| held.again);
             }
         }
@@ -354,7 +363,17 @@ impl Composer {
             let runs = &provides.runs;
             let connection = connection::of_provider(world, node, service, provides);
             let [load, check] = kind.scripts(owner, connection);
-            files.command(Step::Load.name(), &runs.of(load).0)?;
+            let mut load = runs.of(load).0;
+            if self
+                .sources
+                .extensions()
+                .service(&service.name)
+                .setup
+                .sets_admin_password()
+            {
+                load = super::application::with_password_change(&load, service, provides.port);
+            }
+            files.command(Step::Load.name(), &load)?;
             files.command(Step::Verify.name(), &runs.of(check).0)?;
         }
         serving::add_markers(files)?;
@@ -612,7 +631,7 @@ impl Composer {
             service: name.clone(),
             source,
         })?;
-        admin_password::prepend(list, provider, self.sources.as_ref()).map_err(|source| {
+        admin_password::prepend(list, provider, world, self.sources.as_ref()).map_err(|source| {
             ComposeError::Source {
                 service: name.clone(),
                 source,

@@ -108,6 +108,10 @@ impl Failure {
         self.exact_step() == Some(HEALTH)
     }
 
+    pub(crate) fn is_of_setup(&self) -> bool {
+        self.exact_step() == Some(crate::state::steps::SETUP.name)
+    }
+
     pub(crate) fn is_partial_load(&self) -> bool {
         split(&self.cause).1.contains(&PARTIAL)
     }

@@ -74,6 +74,13 @@ pub struct Redis {
     replicas: bool,
 }
 
+impl Redis {
+    pub(crate) fn set_default_admin(&mut self, secret: crate::types::SecretName) {
+        self.admin =
+            serde_json::from_value(serde_json::json!({ "user": "default", "secret": secret })).ok();
+    }
+}
+
 /// A consumer's options for a Redis or Valkey provider.
 #[derive(
     Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,

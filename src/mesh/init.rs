@@ -43,6 +43,8 @@ consumes = ["db"]
 packages = ["nodejs"]
 user = "app"
 files = [{{ path = ".", source = ".", gitignore = true }}]
+# For libraries, add "npm" to `packages` and:
+# dependencies = {{ inputs = ["package.json", "package-lock.json"], output = "node_modules", build = ["npm", "ci"] }}
 run.web = ["node", "server.js"]     # listens on $PORT
 check = {{ http = "/" }}
 # HTTPS from Let's Encrypt, once the domain points to the machine. With `overlap`, the old version serves until the new one works.

@@ -232,7 +232,7 @@ fn load_all(
         return Err(sources.diagnostics(vec![error]).into());
     }
     let before = problems.len();
-    let secrets = read_secrets(&items.secrets, &absolute, &mut problems);
+    let mut secrets = read_secrets(&items.secrets, &absolute, &mut problems);
     for problem in problems.iter_mut().skip(before) {
         problem.hidden = true;
     }
@@ -260,6 +260,7 @@ fn load_all(
         consumption::read_all(&mut drafts, &mut problems);
         extensions::validate(&drafts, &mut problems);
         validate::admin_secrets(&drafts, &items.secrets, &mut problems);
+        extensions::setup::generate_admin_passwords(&mut drafts, &mut secrets, &mut problems);
         provider_options::check_secrets(&drafts, &items.secrets, &mut problems);
         sites::pins(&machines, &sources, &mut problems);
         if let Some(signals) = &signals {

@@ -10,6 +10,7 @@ mod document_root;
 mod drain;
 mod environment;
 mod follows;
+mod logins;
 mod missing_file;
 mod not_executable;
 mod persist;
@@ -105,6 +106,8 @@ pub(crate) fn hazards(
         .flatten()
         .chain(daemons::unmanaged(directory, loaded))
         .chain(document_root::run(directory, loaded))
+        .chain(logins::without_username(directory, loaded))
+        .chain(logins::closed_servers(directory, loaded))
         .chain(shared_keys::run(directory, loaded, false))
         .collect()
 }

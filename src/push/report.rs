@@ -271,7 +271,7 @@ pub(super) fn report(world: &World<'_>, survey: &Survey, options: &PushOptions) 
                 report.renamed.insert(node.clone(), now.clone());
             }
         }
-        let left = machine.left_behind(world.mesh.nodes.get(node));
+        let left = machine.abandoned(world.mesh, node);
         if !left.is_empty() {
             let running = machine.left_running(world.mesh.nodes.get(node));
             report.left_running.insert(node.clone(), running);

@@ -269,6 +269,15 @@ impl Machine {
         former.map(|former| former.at.told(declared)).collect()
     }
 
+    /// Like [`Self::left_behind`], without the locations of other machines, whose files must not be deleted.
+    pub(crate) fn abandoned(&self, mesh: &crate::mesh::Mesh, node: &NodeName) -> Vec<String> {
+        let declared = mesh.nodes.get(node);
+        let former = self
+            .places_left(declared)
+            .filter(|former| !mesh.nodes.values().any(|other| former.at.is_at(other)));
+        former.map(|former| former.at.told(declared)).collect()
+    }
+
     fn places_left(&self, declared: Option<&Node>) -> impl Iterator<Item = &FormerLocation> {
         let former = self.former.iter().filter(|_| self.sent.is_some());
         // A location that is declared again is not abandoned: the next push queries it.

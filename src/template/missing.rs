@@ -80,18 +80,27 @@ impl UndefinedName {
     pub fn meant(&self) -> Option<String> {
         let names = || self.there.iter().map(String::as_str);
         let requested = self.name.as_str();
-        nearest(requested, names()).or_else(|| {
-            let similar = |name: &&str| {
-                let (short, long) = match requested.len() < name.len() {
-                    true => (requested, *name),
-                    false => (*name, requested),
+        let qualified = names().find(|name| {
+            self.of.is_none()
+                && name
+                    .split_once('.')
+                    .is_some_and(|(_, key)| key == requested)
+        });
+        qualified
+            .map(str::to_owned)
+            .or_else(|| nearest(requested, names()))
+            .or_else(|| {
+                let similar = |name: &&str| {
+                    let (short, long) = match requested.len() < name.len() {
+                        true => (requested, *name),
+                        false => (*name, requested),
+                    };
+                    short.len() >= MIN_AFFIX && (long.starts_with(short) || long.ends_with(short))
                 };
-                short.len() >= MIN_AFFIX && (long.starts_with(short) || long.ends_with(short))
-            };
-            let mut similar = names().filter(similar);
-            let first = similar.next()?;
-            similar.next().is_none().then(|| first.to_owned())
-        })
+                let mut similar = names().filter(similar);
+                let first = similar.next()?;
+                similar.next().is_none().then(|| first.to_owned())
+            })
     }
 }
 
@@ -205,6 +214,17 @@ pub fn missing(
             let mut there = keys_of(&lookup.value, names);
             if lookup.path.is_empty() {
                 there.extend(loop_variables(&source, at.start));
+                let has_key = |parent: &&str| {
+                    context
+                        .get_attr(parent)
+                        .is_ok_and(|value| keys_of(&value, names).contains(&lookup.key))
+                };
+                there.extend(
+                    ["vars", "node", "secrets", "service"]
+                        .into_iter()
+                        .find(has_key)
+                        .map(|parent| member(parent, &lookup.key)),
+                );
             }
             let of = (!lookup.path.is_empty()).then(|| redacted_path(&lookup.path, &source));
             Some(UndefinedName {

@@ -23,7 +23,7 @@ replace() { # MACHINE...: by bare ones, at the same addresses unless others are 
     bare down "$name"
     ssh-keygen -R "$(address "$name")" -f "$HOME/.ssh/known_hosts" >/dev/null 2>&1
   done
-  mapfile -t MACHINES < <(printf '%s\n' "${MACHINES[@]}" | grep -vxF "$(printf '%s\n' "$@")")
+  mapfile -t MACHINES < <(printf '%s\n' "${MACHINES[@]}" | grep -vxF "$(printf '%s\n' "$@")" || :)
   machines "$@"
 }
 declare_mesh() {
@@ -86,6 +86,7 @@ rm -rf "$MESH/.grid"
 replace web atlas
 declare_mesh
 follow 'grid store import'
+silent 'next: delete'
 expect "3 orders 3" page order
 grid 0 status --probe --exit-code
 seen "rows, uploads and the generated secret came back on new machines with exchanged addresses"

@@ -12,7 +12,7 @@
 
 # --- the model: the assigned machines, the versions that completed, and the exit code of a push
 
-assigned=(web1 web2) spare=(web3) completed=() version=0 soak="" outcome=0
+assigned=(web1 web2) spare=(web3) completed=() version=0 soak="" outcome=0 database=edge
 
 declare_mesh() {
   local name nodes=""
@@ -22,7 +22,7 @@ declare_mesh() {
     for name in "${MACHINES[@]}"; do echo "$name = { address = \"$(address "$name")\" }"; done
     cat <<END
 [services.db]
-node = "edge"
+node = "$database"
 packages = ["postgresql"]
 provides = { kind = "postgresql" }
 [services.app]
@@ -32,6 +32,7 @@ packages = ["postgresql-client", "hello"]
 user = "app"
 files = [{ path = ".", source = "app/" }]
 env = { MACHINE = "{{ node.name }}" }
+dependencies = { inputs = ["library"], output = "vendor", build = ["install", "-D", "library", "vendor/library"] }
 build = ["sleep", "0.5"]
 run.web = ["perl", "server.pl"]
 check = { http = "http://127.0.0.1:8000/health" }
@@ -136,11 +137,42 @@ op_interrupt() {
   grid 0 push --behind --wait
   completed+=("v$version") outcome=0
 }
+op_upgrade_library() {
+  echo "$version" >"$MESH/app/library"
+  op_deploy
+}
+op_maintain() {
+  [ $outcome = 0 ] || op_deploy
+  pick "${assigned[@]}"
+  grid 0 hold --drain "$picked"
+  [[ $(answers) != *"$picked"* ]] || fail "$picked answers during its hold"
+  grid 0 unhold "$picked"
+  grid 0 push --behind
+}
+sql() { grid 0 exec "${assigned[0]}" --service app -- sh -c "psql -Atqc '$1' \$DATABASE_URL"; }
+# Adds a row, runs the command, and requires every row.
+keeps_rows() {
+  sql 'CREATE TABLE IF NOT EXISTS visits (); INSERT INTO visits DEFAULT VALUES'
+  rows=$((${rows:-0} + 1))
+  "$@"
+  sql 'SELECT count(*) FROM visits'
+  matches "\| $rows\$"
+}
+restore() {
+  grid 0 backup db "$B/$number.age"
+  sql 'DELETE FROM visits'
+  grid 0 restore db "$B/$number.age" --yes
+}
+op_restore() { keeps_rows restore; }
+op_move_database() {
+  if [ $database = edge ]; then database=web3; else database=edge; fi
+  keeps_rows grid $outcome move db $database
+}
 op_break() {
   [ $outcome = 0 ] || op_deploy
   pick "${assigned[@]}"
   pick "$picked systemctl stop grid.bed.app.web" "$picked systemctl disable grid.bed.app.web" "$picked dpkg --remove hello" \
-    "$picked echo >>/var/lib/grid/bed/current/services/app/server.pl" "edge systemctl stop haproxy" "edge systemctl stop postgresql" \
+    "$picked echo >>/var/lib/grid/bed/current/services/app/server.pl" "edge systemctl stop haproxy" "$database systemctl stop postgresql" \
     "$picked for i in 1 2; do systemctl kill -s KILL grid.bed.app.web; sleep 3; done"
   at "${picked%% *}" sh -c "${picked#* }" >/dev/null 2>&1
   lossless=""
@@ -152,9 +184,11 @@ op_break() {
 machines edge web1 web2 web3
 grid 0 init "$B/fresh"
 mkdir "$MESH/app"
+echo first >"$MESH/app/library"
 cat >"$MESH/app/server.pl" <<'END'
 use IO::Socket;
 my ($version, $behaviour) = split " ", `cat version`;
+`cat library` eq `cat vendor/library` or die "stale dependencies";
 alarm 7 if $behaviour eq "crashing";
 $SIG{CHLD} = "IGNORE";
 my $listener = IO::Socket::INET->new(LocalPort => 8000, Listen => 64, ReuseAddr => 1) or die $!;

@@ -76,8 +76,8 @@ consumes = ["db"]
 files = [{ path = ".", source = ".", gitignore = true }]
 persist = ["media/"]
 env = { DJANGO_SETTINGS_MODULE = "shop.settings.production", SECRET_KEY = "{{ secrets.key }}" }
-build = [["python3", "-m", "venv", "venv"], ["venv/bin/pip", "install", "-r", "requirements.txt"],
-         ["venv/bin/python", "manage.py", "collectstatic", "--noinput"]]
+dependencies = { inputs = ["requirements.txt"], output = "venv", build = [["python3", "-m", "venv", "venv"], ["venv/bin/pip", "install", "-r", "requirements.txt"]] }
+build = ["venv/bin/python", "manage.py", "collectstatic", "--noinput"]
 migrate = ["venv/bin/python", "manage.py", "migrate"]
 run.web = { command = ["venv/bin/gunicorn", "shop.wsgi"], socket = "127.0.0.1:8000" }
 run.cleanup = { command = ["venv/bin/python", "manage.py", "clearsessions"], schedule = "daily" }
@@ -91,7 +91,7 @@ user = "shop"
 consumes = { db = { database = "app" } }
 files = [{ path = ".", source = ".", gitignore = true }]
 env = { DJANGO_SETTINGS_MODULE = "shop.settings.production", SECRET_KEY = "{{ secrets.key }}" }
-build = [["python3", "-m", "venv", "venv"], ["venv/bin/pip", "install", "-r", "requirements.txt"]]
+dependencies = { inputs = ["requirements.txt"], output = "venv", build = [["python3", "-m", "venv", "venv"], ["venv/bin/pip", "install", "-r", "requirements.txt"]] }
 run.tasks = ["venv/bin/python", "manage.py", "db_worker"]
 
 [services.proxy]
@@ -160,12 +160,12 @@ grid 0 push --behind
 seen "a broken build left the old version running"
 
 account=$(at web cat "$built/bindings/db/username")
-at web touch "$built/venv/not-rebuilt"
+at web touch "$built/static/not-rebuilt"
 grid 0 rotate db/app db/worker
 grid 0 rotate --secret key
 grid 0 push --behind
 expect "$built" directory
-at web test -e "$built/venv/not-rebuilt"
+at web test -e "$built/static/not-rebuilt"
 expect 0 sql "SELECT count(*) FROM pg_roles WHERE rolname = '$account'"
 home_has "1.2 million" || fail "the site is down after the rotation"
 seen "rotated the accounts and the secret key without a build"

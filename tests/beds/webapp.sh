@@ -45,7 +45,6 @@ release() {
 }
 is_activating() { at "$1" grep -q "^VERSION = .$2" /var/lib/grid/webapp/current/services/app/server.py; }
 
-export REDIS_PASSWORD=redis-admin-of-the-bed
 machines edge data web1 web2 web3 staging
 grid 0 init "$B/fresh"
 # The addresses differ from the example, and so do the domains, for which no authority is at hand.
@@ -114,7 +113,14 @@ sed -i 's/(visitor) VALUES (%s)/(visitor, at) VALUES (%s, now())/' "$MESH/app/se
 grid 6 diff --exit-code
 says '-VERSION = "v1"'
 says '+VERSION = "v2"'
+logins() { at "$1" journalctl --unit ssh --grep 'Accepted publickey' --quiet | wc -l; }
+declare -A earlier
+for name in "${MACHINES[@]}"; do earlier[$name]=$(logins "$name"); done
 grid 0 push --behind
+for name in "${MACHINES[@]}"; do
+  count=$(($(logins "$name") - ${earlier[$name]}))
+  [ "${earlier[$name]}" != 0 ] && [ $count -le 2 ] || fail "$count logins to $name"
+done
 expect "v2 v2 v2" versions
 expect 1 sql 'SELECT count(*) FROM migrations'
 survived "upgraded, with one run of the migration"

@@ -380,3 +380,39 @@ fn the_plan_shows_setup_and_build() {
         .prints("build app (skipped if the machine still has this build)");
     assert!(!plan.all().contains("setup"));
 }
+
+#[test]
+fn a_proxy_and_its_application_are_unassigned_together() {
+    let bench = deployed();
+    bench.grid(&["unassign", "app"]).exits(0);
+    bench.grid(&["unassign", "proxy"]).exits(0);
+    push(&bench).exits(0);
+    assert_eq!(log(&bench).matches("remove").count(), 2);
+    bench.grid(&["status", "--exit-code"]).exits(0);
+}
+
+#[test]
+fn a_machine_returns_before_the_rest_of_its_batch() {
+    let bench = declared();
+    bench.edit(
+        "[services.db]",
+        "web3 = { root = 'machines/web3' }\n[services.db]",
+    );
+    bench.edit("\"web2\"]\nconsumes", "\"web2\", \"web3\"]\nconsumes");
+    bench.edit("waves = [1]", "waves = [2]");
+    bench.edit("\"3s\"", "\"100s\"");
+    push(&bench).exits(0);
+    log(&bench);
+    bench.file("build", "v2");
+    bench.file("down-web2", "");
+    let mut command = bench.command(&["push", "--behind"]);
+    let mut child = command.stdout(Stdio::null()).spawn().unwrap();
+    wait_until(|| {
+        ["enable web1", "apply web2"]
+            .iter()
+            .all(|line| bench.read("log").contains(line))
+    });
+    assert!(!bench.read("log").contains("enable web2"));
+    delete(&bench, "down-web2");
+    assert!(child.wait().unwrap().success());
+}

@@ -1,11 +1,27 @@
 //! The user and the environment in which an application's commands and processes run.
 
-use super::{ShellScript, exec, sequence};
+use super::{ShellScript, sequence_with};
 use crate::mesh::extensions::application::{Application, Steps};
 use crate::types::{Command, Digest, ServiceName, shell};
 
 /// Starts the script again with `$output` mounted read-only, where the machine allows that.
 const MOUNT_READ_ONLY: &str = r#"[ "${1-}" ] || ! unshare -m true 2>/dev/null || exec unshare -m sh -c 'mount --bind -o ro "$1" "$1"; exec sh "$0" mounted' "$0" "$(readlink "$output")""#;
+
+/// Variables that bash or dash refuses to set, or changes by itself.
+const SHELL_VARIABLES: [&str; 12] = [
+    "UID",
+    "EUID",
+    "PPID",
+    "GROUPS",
+    "RANDOM",
+    "SECONDS",
+    "LINENO",
+    "OPTIND",
+    "BASHPID",
+    "BASHOPTS",
+    "SHELLOPTS",
+    "FUNCNAME",
+];
 
 pub(in crate::compose) struct Context<'a> {
     pub service: &'a ServiceName,
@@ -30,7 +46,10 @@ impl Context<'_> {
         if self.is_consumer {
             commands.push("export SERVICE_BINDING_ROOT=\"$GRID_RELEASE/bindings\"".to_owned());
         }
-        if !self.application.env.is_empty() {
+        let reserved = Vec::from_iter(self.shell_variables()).join("|");
+        if !reserved.is_empty() {
+            commands.push(format!("set -a; eval \"$(sed -E 's/^({reserved})=/GRID_&/' {file} || echo exit 1)\"; set +a"));
+        } else if !self.application.env.is_empty() {
             commands.push(format!("set -a; . {file}; set +a"));
         } else if self.is_consumer {
             // A binding need not have variables.
@@ -42,6 +61,27 @@ impl Context<'_> {
             .iter()
             .flat_map(|command| [command, "; "])
             .collect()
+    }
+
+    /// These are read under other names, and set through the arguments of `env`, which must not have a secret.
+    fn shell_variables(&self) -> impl Iterator<Item = &'static str> {
+        let is_public = |text: &String| !text.contains("secrets") && !text.contains("bindings");
+        SHELL_VARIABLES
+            .into_iter()
+            .filter(move |name| self.application.env.get(*name).is_some_and(is_public))
+    }
+
+    /// The line that replaces the shell with `words`, after [`Self::exports`].
+    pub(super) fn exec(&self, words: &str) -> String {
+        match String::from_iter(
+            self.shell_variables()
+                .map(|name| format!("\"{name}=$GRID_{name}\" ")),
+        )
+        .as_str()
+        {
+            "" => format!("exec {words}"),
+            assignments => format!("exec env {assignments}{words}"),
+        }
     }
 
     /// Ends `script` by running `body` in the context, with the script's arguments.
@@ -63,12 +103,12 @@ impl Context<'_> {
     }
 
     pub fn command(&self, command: &Command) -> String {
-        self.script(&exec(command)).with_prelude()
+        self.script(&self.exec(&command.to_shell())).with_prelude()
     }
 
     /// The script through which `grid exec --service` runs its arguments.
     pub fn launcher(&self) -> String {
-        self.script("exec \"$@\"").with_prelude()
+        self.script(&self.exec("\"$@\"")).with_prelude()
     }
 
     /// A build can bake `env` and templates into its output, so the script changes with `inputs`.
@@ -76,7 +116,7 @@ impl Context<'_> {
         // Paths that a build records must be those of the final directory.
         let body = format!(
             "cd -P . || exit\nGRID_RELEASE=$PWD\n{}",
-            sequence(&build.commands)
+            sequence_with(&build.commands, |command| self.exec(&command.to_shell()))
         );
         let mut script = ShellScript::default();
         // File modes do not stop root.

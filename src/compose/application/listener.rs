@@ -78,3 +78,15 @@ impl<'a> OpenServer<'a> {
         script.line(format!("({function}) || exit"));
     }
 }
+
+/// Makes the `load` script of a Redis server change the admin password first, if its secret has changed.
+pub(in crate::compose) fn with_password_change(load: &str, service: &Service, port: u16) -> String {
+    let mut script = ShellScript::default();
+    script
+        .set("service", service.name.as_str())
+        .set("port", &port.to_string())
+        .include(include_str!("redis_password.sh"));
+    script
+        .line(format!("printf %s \"${{list%.}}\" | (\n{load}\n)"))
+        .with_prelude()
+}

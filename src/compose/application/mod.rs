@@ -13,7 +13,7 @@ mod units;
 
 pub(super) use self::context::Context;
 pub(super) use self::http::HttpRequest;
-pub(super) use self::listener::OpenServer;
+pub(super) use self::listener::{OpenServer, with_password_change};
 pub(super) use self::packaged::PackagedUnits;
 pub(super) use self::setup::{named_files, requirements_script, script as setup_script};
 pub(super) use self::units::Units;
@@ -26,6 +26,10 @@ use crate::types::{Command, shell};
 
 /// Runs `commands` in order, announcing each, and exits at the first failure.
 fn sequence(commands: &[Command]) -> String {
+    sequence_with(commands, exec)
+}
+
+fn sequence_with(commands: &[Command], exec: impl Fn(&Command) -> String) -> String {
     let lines = commands.iter().map(|command| {
         let title = shell::quote(&command.words().join(" "));
         format!(
@@ -191,7 +195,8 @@ impl Commands<'_> {
     fn end_in_context(&self, mut script: ShellScript, command: Option<&Command>) -> Option<String> {
         match command {
             Some(command) if self.context.is_active() => {
-                self.context.enter(&exec(command), &mut script);
+                self.context
+                    .enter(&self.context.exec(&command.to_shell()), &mut script);
                 Some(script.with_prelude())
             }
             _ => end(script, command.map(exec)),

@@ -3,6 +3,7 @@
 install_packages() {
 	for manager in apt-get dnf apk ""; do installed "$manager" && break; done
 	[ "$manager" ] || fail "\`packages\` needs apt-get, dnf or apk, and this machine has none of them"
+	[ "$manager" != apt-get ] || resume_dpkg
 	missing=""
 	for package; do has_package "$package" || missing="$missing $package"; done
 	[ "$missing" ] || return 0
@@ -16,13 +17,28 @@ install_packages() {
 }
 has_package() {
 	case $manager in
-	apt-get) dpkg-query --show --showformat "\${db:Status-Status}\n" "$1" | grep -qx installed ;;
+	apt-get) dpkg-query --show --showformat "\${db:Status-Status}\n" "$1" | grep -qx installed || is_provided "$1" ;;
 	dnf) rpm --query --whatprovides "$1" ;;
 	apk) apk info --installed "$1" ;;
 	esac >/dev/null 2>&1
 }
+# Whether $1 is a virtual package, which an installed one provides.
+is_provided() {
+	dpkg-query --show --showformat "\${db:Status-Status},\${Provides}\n" | sed -n 's/ ([^)]*)//g; s/^installed,//p' | tr -s ', ' '\n' |
+		grep -qxF "$1" && ! apt-cache show "$1" | grep -q '^Package:'
+}
+never_ask() { export DEBIAN_FRONTEND=noninteractive APT_LISTCHANGES_FRONTEND=none NEEDRESTART_SUSPEND=1 UCF_FORCE_CONFFOLD=1 LC_ALL=C; }
+# apt refuses to run after dpkg was killed. Any other failure, such as a held lock, is left to apt.
+resume_dpkg() (
+	[ "$(id -u)" = 0 ] && [ "$(ls -A /var/lib/dpkg/updates)" ] || exit 0
+	never_ask
+	echo "resuming an interrupted run of dpkg"
+	dpkg --force-confdef --force-confold --configure -a
+)
 apt_install() (
-	export DEBIAN_FRONTEND=noninteractive APT_LISTCHANGES_FRONTEND=none NEEDRESTART_SUSPEND=1 UCF_FORCE_CONFFOLD=1 LC_ALL=C
+	never_ask
+	# Packages that were unpacked without their dependencies block every other installation.
+	[ -z "$(dpkg --audit)" ] || set -- --fix-broken "$@"
 	# apt does not wait for the lock on its lists. After another error, such as one dead mirror, they may still suffice.
 	waiting=""
 	until output=$(apt-get -qq update 2>&1); do

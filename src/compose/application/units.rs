@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use super::{Context, ShellScript, exec};
+use super::{Context, ShellScript};
 use crate::mesh::extensions::application::{
     Process, ProcessName, SocketAddress, UnitSection, unit_prefix,
 };
@@ -21,6 +21,8 @@ RestrictSUIDSGID=yes
 LockPersonality=yes
 ";
 
+/// With `User`, the other directives imply `NoNewPrivileges` up to systemd 254.
+const HARDENING_WITH_NEW_PRIVILEGES: &str = "ProtectSystem=full\nProtectControlGroups=yes\n";
 /// Each process gets SIGTERM only when its parent has ended, so that a parent can let its workers finish.
 const STOP_PARENTS_FIRST: &str = r#"exec 2>/dev/null; set -- $MAINPID; while :; do \
 [ $# = 0 ] || kill "$@" || exit; for p; do while kill -0 $p; do sleep 0.05; done; done; set --; \
@@ -186,7 +188,7 @@ impl Units<'_> {
             pin,
             &self.context.exports(),
             &port.unwrap_or_default(),
-            &exec(&process.command),
+            &self.context.exec(&process.command.to_shell()),
         ]
         .concat();
         // The directory is gone when a removed service stops.
@@ -221,7 +223,11 @@ impl Units<'_> {
         }
         // The wait fits the timeout of `apply`.
         text += "TimeoutStopSec=30\n";
-        text += HARDENING;
+        text += if allows_new_privileges(process) {
+            HARDENING_WITH_NEW_PRIVILEGES
+        } else {
+            HARDENING
+        };
         if self.context.application.dependencies.is_some() {
             let _ = writeln!(
                 text,
@@ -318,6 +324,18 @@ impl Units<'_> {
             .include(include_str!("systemd.sh"))
             .line("stop_others");
     }
+}
+
+fn allows_new_privileges(process: &Process) -> bool {
+    let declared = directives(process, UnitSection::Service).to_lowercase();
+    let value = declared
+        .lines()
+        .rev()
+        .find_map(|line| line.strip_prefix("nonewprivileges="));
+    matches!(
+        value.map(str::trim),
+        Some("no" | "n" | "false" | "f" | "off" | "0")
+    )
 }
 
 fn directives(process: &Process, section: UnitSection) -> String {

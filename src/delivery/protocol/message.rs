@@ -51,6 +51,8 @@ pub(super) enum ErrorCode {
     Denied,
     /// Not even the superuser can write.
     ReadOnly,
+    /// No program below the root can be run.
+    NoExec,
     /// A file is where a directory is needed, or the reverse.
     Obstructed,
     /// A running process holds the lock.
@@ -76,6 +78,7 @@ impl ErrorCode {
             "disk-full" => Self::DiskFull,
             "denied" => Self::Denied,
             "read-only" => Self::ReadOnly,
+            "noexec" => Self::NoExec,
             "obstructed" => Self::Obstructed,
             "locked" => Self::Locked,
             "bad-current" => Self::BadCurrent,

@@ -37,7 +37,8 @@ switch_to() {
 	announce switch - 0
 	if [ "$current_target" != "releases/$1" ]; then
 		redirect_swaps
-		{ ln -sfn "releases/$1" "$scratch/current" && mv -T -- "$scratch/current" "$root/current"; } 2>&6 || read_error ||
+		# In $scratch the link would dangle (see `rename`).
+		{ ln -sfn "releases/$1" "$root/current.new" && mv -T -- "$root/current.new" "$root/current" || remove_temporary "$root/current.new"; } 2>&6 || read_error ||
 			fail switch - "$error" || return
 	fi
 	current=$1 current_target=releases/$1

@@ -48,7 +48,7 @@ back_up_directory() {
 create_entry() {
 	case $entry_kind in
 	absent) rm -f -- "$file_path" ;;
-	link) mkdir -p "${file_path%/*}/" && cp -P -- "$1" "$temporary" && mv -T -- "$temporary" "$file_path" ;;
+	link) mkdir -p "${file_path%/*}/" && cp -P -- "$1" "$temporary" && rename "$temporary" "$file_path" ;;
 	directory) mkdir -p -- "$file_path" && set_directory_attributes "$file_path" "$entry_mode" "$entry_owner" ;;
 	esac
 }

@@ -177,7 +177,7 @@ inherit_backups() {
 		done
 	done <"$releases/$new/.former"
 }
-restore_backup() { mkdir -p "${1%/*}/" && cp -pP -- "$root/saved$1" "$temporary" && mv -T -- "$temporary" "$1"; }
+restore_backup() { mkdir -p "${1%/*}/" && cp -pP -- "$root/saved$1" "$temporary" && rename "$temporary" "$1"; }
 # Removes an installed file, or restores its backup.
 uninstall_file() {
 	heartbeat install

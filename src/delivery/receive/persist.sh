@@ -90,7 +90,7 @@ set_aside_stored() {
 # Points $stored at the data in directory $1.
 adopt() {
 	is_adopted_in "$1" && return
-	set_aside_stored && ln -sfT "../..${1#"$root"}/$path" "$scratch/link" && mv -fT "$scratch/link" "$stored"
+	set_aside_stored && ln -sfT "../..${1#"$root"}/$path" "$scratch/link" && rename "$scratch/link" "$stored"
 	#@ adopted
 }
 # Links $path in directory $1, unless it exists. A parent that is itself persistent needs no link.

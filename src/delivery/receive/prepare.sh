@@ -99,12 +99,19 @@ meets_requirements() {
 	[ "$run_code" != exit-3 ] || return 1
 	[ "$run_code" != exit-2 ] || report_repair "$svc: its server was stopped or disabled"
 }
+# Whether script $1 is the one that succeeded, and differs from $script only in grid's own functions, as after an upgrade of grid.
+has_same_setup() {
+	local earlier later
+	[ "$first_line" != "$hash" ] && [ -f "$1" ] && [ "$first_line" = "$(sha256sum <"$1")" ] && earlier=$(cat "$1") && later=$(cat "$script") &&
+		[ "${earlier#*"${nl}install_packages "}" = "${later#*"${nl}install_packages "}" ]
+}
 # Runs `setup` unless the same script has succeeded on this machine, and its results exist.
 set_up_service() {
 	local script="$staging/commands/$svc/setup" hash workdir="$staging/services/$svc"
 	[ -f "$script" ] || return 0
 	hash=$(sha256sum <"$script")
 	read_line "$root/setup/$svc"
+	! has_same_setup "$releases/$old/commands/$svc/setup" || { write_durably "$root/setup/$svc" "$hash" && first_line=$hash; }
 	[ "$first_line" != "$hash" ] || { [ "$changes" ] && ! meets_requirements "$staging"; } || return 0
 	# The files are all received again: the running version shares them, and its user could have written them.
 	[ "$transfer" = all ] || return 1

@@ -58,7 +58,7 @@ replace_drifted_files() {
 			;;
 		*)
 			{ ! is_directory "$release/$path" || rm -rf "${release:?}/$path"; } && relative=$release/$path && mkdir -p "${relative%/*}" &&
-				mv -fT -- "$staging/$path" "$release/$path"
+				rename "$staging/$path" "$release/$path"
 			;;
 		esac 2>&6 || read_error || fail verify - "failed to restore $path: $error" root-io || return
 		report_repair "$path had drifted"

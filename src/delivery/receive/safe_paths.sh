@@ -19,9 +19,14 @@ enter() {
 		entered=$entered$part/
 	done
 }
+# uutils' mv refuses to put a dangling link in place of a link to a directory.
+rename() {
+	[ ! -L "$1" ] || [ -e "$1" ] || [ ! -L "$2" ] || [ ! -d "$2" ] || { mv -fT -- "$1" "$2" 2>/dev/null && return; rm -f -- "$2"; }
+	mv -fT -- "$1" "$2"
+}
 # Renames file $3 to the relative path $2 below directory $1.
 move_into() (
-	enter "$1" "$2" replace && { ! is_directory "./$name" || displace "$name" "$2"; } && mv -fT -- "$3" "./$name"
+	enter "$1" "$2" replace && { ! is_directory "./$name" || displace "$name" "$2"; } && rename "$3" "./$name"
 )
 # Like move_into, but keeps file $3.
 link_into() {

@@ -41,6 +41,9 @@ is_delivered() {
 	printf '%s\n' "$delivered" | grep -Fx -e "$1" -e "${1##*/}" >/dev/null
 }
 
+# Whether directory $1 may have files that this user cannot see.
+is_hidden() { if [ -e "${1:-/}" ]; then ! { [ -r "${1:-/}" ] && [ -x "${1:-/}" ]; }; else is_hidden "${1%/*}"; fi; }
+
 # Prints a line for each reason not to rewrite configuration file $1, which is included at depth $2. A reason that is
 # only a doubt starts with "?".
 hazards() {
@@ -59,7 +62,7 @@ hazards() {
 				case $pattern in /*) ;; *) pattern=/proc/$pid/cwd/$pattern ;; esac
 				IFS=
 				for file in $pattern; do
-					case $file in *[*?[]*) [ -e "$file" ] || ! [ -r "${file%/*}" ] || continue ;; esac
+					case $file in *[*?[]*) [ -e "$file" ] || is_hidden "${file%/*}" || continue ;; esac
 					hazards "$file" $(($2 + 1))
 				done
 			done

@@ -46,7 +46,7 @@ pub(super) fn unknown_hint(directory: &Utf8Path, name: &EnvironmentName) -> Stri
 }
 
 /// Merges the table at [`OVERLAY_FILE`] into the others. It keeps only the entries that they lack.
-pub(super) fn overlay(files: &mut [Spanned<DeTable<'_>>]) {
+pub(super) fn overlay(files: &mut [Spanned<DeTable<'_>>], problems: &mut Vec<Problem>) {
     let Some(file) = files.get_mut(OVERLAY_FILE) else {
         return;
     };
@@ -63,7 +63,14 @@ pub(super) fn overlay(files: &mut [Spanned<DeTable<'_>>]) {
                         _ => None,
                     }
                 });
-                entries.extend(merge_where_declared(tables, entry, &[section]));
+                match merge_where_declared(tables, entry, &[section]) {
+                    Some((name, value))
+                        if section != "vars" && value.get_ref().as_bool() == Some(false) =>
+                    {
+                        problems.push(nothing_to_remove(files, section, &name))
+                    }
+                    added => entries.extend(added),
+                }
             }
             added.insert(key, value);
         } else {
@@ -74,6 +81,34 @@ pub(super) fn overlay(files: &mut [Spanned<DeTable<'_>>]) {
     if let Some(file) = files.get_mut(OVERLAY_FILE) {
         *file.get_mut() = added;
     }
+}
+
+/// This is an error, because the entry that was meant would stay in the environment.
+fn nothing_to_remove(
+    files: &[Spanned<DeTable<'_>>],
+    section: &str,
+    name: &Spanned<DeString<'_>>,
+) -> Problem {
+    let tables = files
+        .iter()
+        .filter_map(|file| file.get_ref().get(section)?.get_ref().as_table());
+    let similar = nearest(
+        name.get_ref(),
+        tables
+            .flat_map(DeTable::keys)
+            .map(|key| key.get_ref().as_ref()),
+    );
+    Problem::new(
+        Span::new(OVERLAY_FILE, name.span()),
+        format!(
+            "`false` removes an entry, but the base declaration has no `{section}.{}`",
+            name.get_ref()
+        ),
+        similar.map_or_else(
+            || "delete this line".to_owned(),
+            |similar| format!("did you mean {similar}?"),
+        ),
+    )
 }
 
 /// Reports managed servers that the merged `files` inherit under the base's mesh name. No fence protects such a server,

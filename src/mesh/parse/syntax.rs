@@ -82,7 +82,7 @@ pub(crate) fn parse<'a>(sources: &'a Sources, problems: &mut Vec<Problem>) -> Pa
         tables.push(table);
     }
     if sources.has_environment {
-        super::environment::overlay(&mut tables);
+        super::environment::overlay(&mut tables, problems);
         super::environment::check_inherited_servers(&tables, problems);
     }
     Parsed { tables, complete }

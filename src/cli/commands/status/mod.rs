@@ -258,9 +258,10 @@ fn previous_location(reading: &Reading, node: &NodeName) -> Option<String> {
 
 /// Former locations that still have a release.
 fn left_behind(reading: &Reading, node: &NodeName) -> Vec<String> {
-    let declared = reading.loaded.mesh.nodes.get(node);
     let machine = reading.state.fleet.get(node);
-    machine.map_or_else(Vec::new, |machine| machine.left_behind(declared))
+    machine.map_or_else(Vec::new, |machine| {
+        machine.abandoned(&reading.loaded.mesh, node)
+    })
 }
 
 fn view(reading: &Reading, today: Date, rows: BTreeMap<NodeName, Row>) -> StatusView {

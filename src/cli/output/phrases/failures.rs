@@ -92,6 +92,9 @@ pub(crate) fn aftermath(problem: &Problem, first: bool) -> Option<String> {
     Some(match problem {
         Problem::Unsettled(_) | Problem::Uncomposable(_) => return None,
         Problem::NotReached(_) => "nothing was sent".to_owned(),
+        Problem::Refused(why) if why.is_of_setup() => {
+            "the release is unchanged; the next push runs the unfinished setup again".to_owned()
+        }
         Problem::Refused(_) | Problem::Fenced { .. } => "the machine is unchanged".to_owned(),
         Problem::Unwell(why) if why.is_partial_load() => {
             "the release is active; the next push loads the grant list again".to_owned()

@@ -62,6 +62,12 @@ fn command_hint(
     {
         return Some(hint);
     }
+    let is_denied = |line: &String| {
+        line.contains("Permission denied") || line.contains("failed to map segment")
+    };
+    if codes.contains(&ErrorCode::NoExec) && (status == Some(126) || output.iter().any(is_denied)) {
+        return Some("the machine's `root` is on a file system that is mounted with `noexec`: remount it with `exec`, or set another `root`".to_owned());
+    }
     if let Some(hint) = not_run::remedy(service, status, output) {
         return Some(hint);
     }
@@ -105,6 +111,8 @@ fn output_hint(line: &str) -> Option<&'static str> {
             "the command runs `sudo` (as `provides.as` does for a non-root login): give the login `NOPASSWD` in sudoers for that user, \
              or run as root with `become = \"sudo\"`",
         )
+    } else if sudo_needs_terminal(line) {
+        Some(REQUIRETTY)
     } else if line.contains(".service not found") || line.contains(".service could not be found") {
         Some(
             "systemd unit not found: install it, or add it to the service's `files` under /etc/systemd/system and run `systemctl \
@@ -164,12 +172,22 @@ pub(super) fn login_hint(output: &[String]) -> Option<&'static str> {
             Some(
                 "set `become_password = \"prompt\"` for the machine, or give the login `NOPASSWD` in sudoers",
             )
+        } else if sudo_needs_terminal(line) {
+            Some(REQUIRETTY)
+        } else if ["head: Permission denied", "dd: Permission denied"].iter().any(|end| line.ends_with(end)) {
+            Some("the shell cannot start programs, which sudo's `noexec` causes: add `Defaults:LOGIN !noexec` to sudoers, and no `NOEXEC` tag")
         } else if line.starts_with("This account is") && line.contains("not available") {
             Some("the login's shell is `nologin`: give it a POSIX shell, or set another `user` for the machine")
         } else {
             None
         }
     })
+}
+
+const REQUIRETTY: &str = "sudo has `requiretty`: add `Defaults:LOGIN !requiretty` to sudoers";
+
+fn sudo_needs_terminal(line: &str) -> bool {
+    line.starts_with("sudo") && line.contains("must have a tty")
 }
 
 /// Matches the messages of sudo and of sudo-rs.

@@ -12,6 +12,16 @@ pub(crate) struct Setup {
     pub listener: Option<Listener>,
     /// The possible unit names of the provider's server, if `packages` installs it and the service leaves it to that unit.
     pub server_units: &'static [&'static str],
+    /// Whether only a delivered configuration file, and not `listen`, keeps grid from opening the server.
+    pub is_left_closed: bool,
+}
+
+impl Setup {
+    pub fn sets_admin_password(&self) -> bool {
+        self.listener
+            .as_ref()
+            .is_some_and(|listener| listener.server == Server::Redis)
+    }
 }
 
 /// A database server that grid opens to its consumers.

@@ -8,7 +8,7 @@ mod dependencies;
 mod drain;
 mod follows;
 mod persist;
-pub(super) mod setup;
+pub(crate) mod setup;
 pub(crate) mod web;
 
 use super::items::Items;

@@ -5,6 +5,8 @@ use std::net::IpAddr;
 
 use super::application::commands;
 use super::span_of;
+use crate::kinds::Provider;
+use crate::mesh::SecretSource;
 use crate::mesh::diagnostics::span::{At, Problem};
 use crate::mesh::extensions::setup;
 use crate::mesh::model::FilePath;
@@ -12,6 +14,9 @@ use crate::mesh::model::extensions::setup::{Listener, Server, Setup, is_loopback
 use crate::mesh::parse::raw::{self, application::OrTable};
 use crate::mesh::parse::read_error::quoted;
 use crate::mesh::parse::service::Draft;
+use crate::mesh::parse::service::Drafts;
+use crate::types::SecretName;
+use std::collections::BTreeMap;
 
 /// The listener follows once `provides` and `files` are read.
 pub(super) fn read(raw: &raw::Service, problems: &mut Vec<Problem>) -> Setup {
@@ -33,6 +38,7 @@ pub(super) fn read(raw: &raw::Service, problems: &mut Vec<Problem>) -> Setup {
         timeout_seconds: timeout.map(|limit| limit.0.as_secs()),
         listener: None,
         server_units: &[],
+        is_left_closed: false,
     }
 }
 
@@ -74,14 +80,6 @@ pub(crate) fn listener(
     if provides.host.as_deref().is_some_and(is_loopback) {
         return None;
     }
-    if server == Server::Redis && provides.provider.kind().admin_secret().is_none() {
-        problems.push(Problem::new(
-            span_of(draft, "provides"),
-            "the server's default user needs a password before the server listens on the network",
-            "add `admin = { user = \"default\", secret = \"NAME\" }`; for consumers on the same machine, add `host = \
-             \"127.0.0.1\"` instead",
-        ));
-    }
     if server != Server::Postgresql && !networks.is_empty() {
         let message = "`listen.from` is supported only for postgresql";
         problems.push(Problem::bare(span_of(draft, "listen"), message));
@@ -93,6 +91,51 @@ pub(crate) fn listener(
         server,
         networks: networks.collect(),
     })
+}
+
+pub(crate) fn is_left_closed(draft: &Draft<'_>) -> bool {
+    local_server(draft).is_some() && has_packaged_server(draft) && !listens_by_default(draft)
+}
+
+/// Gives each Redis server that grid opens a generated admin password, unless it has one. grid sets no other server's.
+pub(crate) fn generate_admin_passwords(
+    drafts: &mut Drafts<'_>,
+    secrets: &mut BTreeMap<SecretName, SecretSource>,
+    problems: &mut Vec<Problem>,
+) {
+    for draft in drafts.values_mut() {
+        let (span, is_owned) = (
+            span_of(draft, "provides"),
+            draft.extensions.setup.sets_admin_password(),
+        );
+        let Some(provider) = draft
+            .service
+            .provides
+            .as_mut()
+            .map(|provides| &mut provides.provider)
+        else {
+            continue;
+        };
+        match provider.kind().admin_secret().map(|name| secrets.get(name)) {
+            Some(Some(SecretSource::Generated(_))) if !is_owned => problems.push(Problem::new(
+                span,
+                "`admin.secret` is generated, but grid does not set this server's password",
+                "read the server's password with `env`, `file` or `command`",
+            )),
+            None if is_owned => match (provider, SecretName::new(&format!("grid-admin-{}", draft.service.name))) {
+                (Provider::Redis(redis), Ok(name)) => {
+                    redis.set_default_admin(name.clone());
+                    secrets.entry(name).or_insert(SecretSource::Generated(32));
+                }
+                _ => problems.push(Problem::new(
+                    span,
+                    "the server's default user needs a password before the server listens on the network",
+                    "add `admin = { user = \"default\", secret = \"NAME\" }`",
+                )),
+            },
+            _ => {}
+        }
+    }
 }
 
 /// The kind of the provider, if its server runs directly on the machine.

@@ -1,0 +1,60 @@
+//! Finds the consumers that could never log in.
+
+use camino::Utf8Path;
+
+use super::drain::configuration;
+use crate::mesh::Loaded;
+use crate::mesh::extensions::setup::is_loopback;
+
+/// Every account has a generated name, so a client that gets only the password logs in as another user.
+pub(super) fn without_username(directory: &Utf8Path, loaded: &Loaded) -> Vec<String> {
+    let (extensions, mut notes) = (loaded.extensions(), Vec::new());
+    for service in loaded.mesh.services.values() {
+        for (provider, consumption) in &service.consumes {
+            let options = serde_json::to_value(&consumption.wants).unwrap_or_default();
+            let entries = options
+                .get("env")
+                .and_then(serde_json::Value::as_object)
+                .filter(|_| options.get("kind").is_some_and(|kind| kind != "custom"));
+            let has = |entry: &str| {
+                entries.is_some_and(|entries| entries.values().any(|value| value == entry))
+            };
+            let mut own = extensions.service(&service.name).application.env.values();
+            if has("password")
+                && !has("username")
+                && !has("uri")
+                && !own.any(|text| text.contains(".username"))
+                && !configuration(directory, service).contains(".username")
+            {
+                notes.push(format!(
+                    "{} gets its password for {provider} without its user name, so it cannot log in: map a variable to \"username\" in `consumes.{provider}.env`",
+                    service.name
+                ));
+            }
+        }
+    }
+    notes
+}
+
+/// A packaged server listens only on the loopback interface, and grid leaves one alone whose configuration is delivered.
+pub(super) fn closed_servers(directory: &Utf8Path, loaded: &Loaded) -> Vec<String> {
+    let (mesh, extensions) = (&loaded.mesh, loaded.extensions());
+    let closed = mesh
+        .services
+        .values()
+        .filter(|service| extensions.service(&service.name).setup.is_left_closed);
+    let notes = closed.filter_map(|service| {
+        let setting = match service.provides.as_ref()?.provider.name() {
+            "mysql" => "bind-address",
+            "postgresql" => "listen-addresses",
+            _ => return None,
+        };
+        let text = configuration(directory, service).replace('_', "-");
+        let is_set = text.lines().any(|line| line.trim_start().starts_with(setting));
+        let is_used = mesh.services.values().any(|other| other.consumes.contains_key(&service.name));
+        (is_used && !is_set && !is_loopback(&mesh.endpoint(&service.name)?.host)).then(|| {
+            format!("grid does not open the server of {} to its consumers, because the service delivers its configuration: add `listen = true`", service.name)
+        })
+    });
+    notes.collect()
+}
