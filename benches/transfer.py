@@ -5,7 +5,6 @@ Needs root, openssh-server, rsync and pip. GRID=PROGRAM selects the program to m
 """
 
 import argparse
-import asyncio
 import contextlib
 import os
 import random
@@ -14,16 +13,15 @@ import socket
 import subprocess
 import sys
 import tempfile
-import threading
 import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
+from link import Link
+
 REPOSITORY = Path(__file__).resolve().parent.parent
 PACKAGES = ["wagtail", "psycopg", "gunicorn", "celery", "boto3"]
-BYTES_PER_SECOND = 50e6 / 8
-ROUND_TRIP = 0.05
 # A child's peak memory starts at its parent's, so a small process starts the measured one.
 LAUNCHER = """
 import resource, subprocess, sys, time
@@ -31,59 +29,6 @@ started = time.monotonic()
 subprocess.run(sys.argv[1:], stdout=sys.stderr, check=True)
 print(time.monotonic() - started, resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss)
 """
-
-
-class Link:
-    """A TCP proxy with latency, and one rate limit for all uploads. It counts the bytes of both directions."""
-
-    def __init__(self, upstream: int) -> None:
-        self.upstream = upstream
-        self.bytes = 0
-        self.busy_until = 0.0
-        self.listener = socket.create_server(("127.0.0.1", 0))
-        self.port: int = self.listener.getsockname()[1]
-        threading.Thread(target=lambda: asyncio.run(self.serve()), daemon=True).start()
-
-    async def serve(self) -> None:
-        server = await asyncio.start_server(self.connect, sock=self.listener)
-        await server.serve_forever()
-
-    async def connect(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        await asyncio.sleep(ROUND_TRIP)  # the TCP handshake
-        far_reader, far_writer = await asyncio.open_connection("127.0.0.1", self.upstream)
-        await asyncio.gather(
-            self.forward(reader, writer, far_writer, is_upload=True),
-            self.forward(far_reader, far_writer, writer, is_upload=False),
-        )
-
-    async def forward(
-        self, source: asyncio.StreamReader, back: asyncio.StreamWriter, target: asyncio.StreamWriter, is_upload: bool
-    ) -> None:
-        in_flight: asyncio.Queue[tuple[float, bytes]] = asyncio.Queue()
-
-        async def deliver() -> None:
-            while True:
-                due, data = await in_flight.get()
-                await asyncio.sleep(due - time.monotonic())
-                if not data or target.is_closing():
-                    target.close()
-                    return
-                target.write(data)
-
-        delivery = asyncio.create_task(deliver())
-        target.get_extra_info("socket").setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        with contextlib.suppress(OSError):
-            while data := await source.read(65536):
-                back.get_extra_info("socket").setsockopt(socket.IPPROTO_TCP, socket.TCP_QUICKACK, 1)
-                self.bytes += len(data)
-                sent = time.monotonic()
-                if is_upload:
-                    sent = self.busy_until = max(sent, self.busy_until) + len(data) / BYTES_PER_SECOND
-                in_flight.put_nowait((sent + ROUND_TRIP / 2, data))
-                # The link's queue holds one round trip.
-                await asyncio.sleep(sent - time.monotonic() - ROUND_TRIP)
-        in_flight.put_nowait((time.monotonic() + ROUND_TRIP / 2, b""))
-        await delivery
 
 
 @dataclass

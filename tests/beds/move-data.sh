@@ -38,7 +38,7 @@ persist = ["dump.rdb", "media/"]
 files = [{ path = "version", content = "1" }]
 run.server = ["redis-server", "--port", "7000", "--protected-mode", "no", "--save", "3600 1"]' client=redis-tools
   session="for host in $(address one) $(address two); do ! redis-cli -h \$host -p 7000 ping >/dev/null 2>&1 || break; done
-while read -r line; do redis-cli -e -h \$host -p 7000 \$line || exit; done"
+set -f; while read -r line; do redis-cli -e -h \$host -p 7000 \$line || exit; done"
   write='INCRBY & &' list='KEYS *'
   add_legacy() { at one su keys -s /bin/sh -c 'echo picture >/var/lib/grid/bed/current/services/db/media/a'; }
   ;;

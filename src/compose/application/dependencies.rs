@@ -68,38 +68,26 @@ pub(in crate::compose) fn key(
     dependencies: &Dependencies,
     files: &[FileEntry],
     settings: Digest,
-) -> Result<(Digest, bool), String> {
+) -> (Digest, bool) {
     let prefix = format!("services/{}/", service.name);
-    let files = Vec::from_iter(
-        files
-            .iter()
-            .filter_map(|file| Some((file.path.as_str().strip_prefix(&prefix)?, file))),
-    );
-    let output = dependencies.output.as_str();
-    if let Some((path, _)) = files
+    let files = files
         .iter()
-        .find(|(path, _)| is_within(path, output) || is_within(output, path))
-    {
-        return Err(format!(
-            "the service also delivers {path}; add {output} to `exclude`"
-        ));
-    }
-    let mut inputs = std::collections::BTreeMap::new();
-    for input in &dependencies.inputs {
-        let mut matching = files
+        .filter_map(|file| Some((file.path.as_str().strip_prefix(&prefix)?, file)));
+    let is_input = |path: &str| {
+        dependencies
+            .inputs
             .iter()
-            .filter(|(path, _)| is_within(path, input.as_str()))
-            .peekable();
-        matching
-            .peek()
-            .ok_or_else(|| format!("the input {input} is not among the service's files"))?;
-        inputs.extend(matching.map(|(path, file)| (*path, (file.sha256, file.mode))));
-    }
+            .any(|input| is_within(path, input.as_str()))
+    };
+    let inputs = files
+        .filter(|(path, _)| is_input(path))
+        .map(|(path, file)| (path, (file.sha256, file.mode)));
+    let mut inputs = std::collections::BTreeMap::from_iter(inputs);
     let is_private = inputs.values().any(|(_, mode)| mode & 0o004 == 0);
     // Checkouts differ in the other bits.
     inputs.values_mut().for_each(|(_, mode)| *mode &= 0o170_100);
-    Ok((
+    (
         Digest::of(&serde_json::to_vec(&(settings, inputs)).unwrap_or_default()),
         is_private,
-    ))
+    )
 }

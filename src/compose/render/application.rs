@@ -315,14 +315,7 @@ impl Renderer<'_> {
             system,
         );
         let definition = Digest::of(&serde_json::to_vec(&definition).unwrap_or_default());
-        let (key, is_private) = dependencies::key(service, declared, &files.entries, definition)
-            .map_err(|cause| {
-                self.error(TemplateError::new(
-                    format!("services.{}.dependencies", service.name),
-                    None,
-                    cause,
-                ))
-            })?;
+        let (key, is_private) = dependencies::key(service, declared, &files.entries, definition);
         let trigger = Digest::of(
             format!(
                 "{definition}{}",

@@ -72,7 +72,6 @@ read_user() {
 }
 # Whether a `test` or `migrate` of the user runs for $svc before the activation.
 runs_early_command() { has "$request_tested" "$svc" || case $nl$request_migrations in *"$nl$svc:"*) ;; *) return 1 ;; esac }
-touch_batch() { [ "$batch_service" != "$svc" ] || [ "$batch_mode" = a1ff ] || touch -c -- "$@"; }
 # Finishes the staged directory of $svc while no user can reach it.
 finish_staged_directory() {
 	local staged="$staging/services/$svc"
@@ -82,7 +81,8 @@ finish_staged_directory() {
 		cp -a "$staged" "$scratch/copy" && rm -rf "$staged" && mv -T "$scratch/copy" "$staged" || return 1
 		# The files have their times from the running version, but the cache may have newer objects from another.
 		read_line "$root/cache/.$svc"
-		is_live "$first_line" || (cd "$staging" && each_batch touch_batch) || return 1
+		is_live "$first_line" || [ ! -d "$root/cache/$svc" ] ||
+			{ true >"$scratch/now" && find "$staged" -type f -exec touch -r "$scratch/now" {} +; } || return 1
 	fi
 	stage_directories create || return 1
 	read_user "$staging"

@@ -2,6 +2,7 @@
 
 use super::application::{commands, variables};
 use super::{limited, span_of};
+use crate::mesh::FilePath;
 use crate::mesh::diagnostics::span::{At, Problem};
 use crate::mesh::extensions::application::{Dependencies, Steps};
 use crate::mesh::parse::raw::application::Dependencies as Raw;
@@ -65,5 +66,32 @@ pub(super) fn validate(draft: &Draft<'_>, problems: &mut Vec<Problem>) {
         let message =
             format!("the output {own} of `dependencies` is read-only, and cannot overlap {other}");
         problems.push(Problem::bare(span, message));
+    }
+    let delivered = || {
+        draft
+            .service
+            .files
+            .iter()
+            .filter_map(|file| match &file.path {
+                FilePath::Release(path) => Some(camino::Utf8Path::new(path.as_str())),
+                FilePath::Absolute(_) => None,
+            })
+    };
+    if let Some(path) = delivered().find(|path| path.starts_with(own) || own.starts_with(path)) {
+        let message =
+            format!("the service delivers {path}, in place of the output of `dependencies`");
+        problems.push(Problem::new(span, message, format!("add {own} to `exclude`")).recoverable());
+    }
+    for input in inputs
+        .iter()
+        .filter(|input| !delivered().any(|path| path.starts_with(input.as_str())))
+    {
+        problems.push(
+            Problem::bare(
+                span,
+                format!("the input {input} is not among the service's files"),
+            )
+            .recoverable(),
+        );
     }
 }

@@ -1,0 +1,220 @@
+#!/usr/bin/env python3
+"""Times a one-line change to a Django project on bare machines behind HAProxy, with grid, a shell script and Ansible.
+
+Needs root and `tests/setup all`. GRID=PROGRAM selects the program to measure, and GRID_BASELINE=PROGRAM adds an earlier
+build, which gets `build` in place of `dependencies`.
+"""
+
+import argparse
+import json
+import os
+import shutil
+import socket
+import statistics
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+import urllib.request
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import NamedTuple
+
+from link import Link
+
+REPOSITORY = Path(__file__).resolve().parent.parent
+PEERS = REPOSITORY / "benches/deploy"
+BARE = REPOSITORY / "target/tools/bare"
+PORTS = {"grid": 8001, "script": 8002, "ansible": 8003, "baseline": 8004}
+REQUIREMENTS = ["django==5.2.*", "gunicorn"]
+INSTALL = [["python3", "-m", "venv", "venv"], ["venv/bin/pip", "install", "-qr", "requirements.txt"]]
+COLLECT = ["venv/bin/python", "manage.py", "collectstatic", "--noinput"]
+BALLAST = ["sh", "-c", "mkdir ballast && cd ballast && seq 12000 | xargs touch"]
+
+
+class Result(NamedTuple):
+    seconds: float
+    logins: int
+    most_logins: int
+    drained: float
+
+
+class Bed:
+    """The machines, a slow link to each, and the project."""
+
+    def __init__(self, directory: Path) -> None:
+        self.directory = directory
+        self.addresses: dict[str, str] = {}
+        self.links: dict[str, Link] = {}
+        self.version = 0
+        self.programs = {"grid": Path(os.environ.get("GRID", REPOSITORY / "target/release/grid")).resolve()}
+        if "GRID_BASELINE" in os.environ:
+            self.programs["baseline"] = Path(os.environ["GRID_BASELINE"]).resolve()
+        self.environment = {
+            "PATH": f"{directory}/bin:{os.environ['PATH']}", "HOME": str(directory), "USER": "root", "LC_ALL": "C.UTF-8",
+            "BM_DIR": str(BARE), "BM_DISKS": str(directory / "disks"), "BM_PREFIX": "bench", "BM_NET": "10.159.0",
+            "ANSIBLE_PIPELINING": "1", "ANSIBLE_FORKS": "16", "ANSIBLE_PYTHON_INTERPRETER": "/usr/bin/python3",
+            "ANSIBLE_SSH_CONTROL_PATH": f"{directory}/control-%%n",
+        }  # fmt: skip
+
+    def run(self, *command: str | Path, cwd: str = ".") -> str:
+        result = subprocess.run(
+            command, cwd=self.directory / cwd, env=self.environment, input="", capture_output=True, text=True, check=False
+        )
+        if result.returncode:
+            sys.exit(f"{command} exited with {result.returncode}:\n{result.stdout}{result.stderr}")
+        return result.stdout
+
+    def bare(self, *arguments: str) -> str:
+        return self.run(REPOSITORY / "tests/beds/bare-machines.sh", *arguments).strip()
+
+    def write(self, path: str, text: str) -> None:
+        (self.directory / path).parent.mkdir(parents=True, exist_ok=True)
+        (self.directory / path).write_text(text)
+
+    def create_project(self) -> None:
+        subprocess.run([REPOSITORY / "tests/beds/bare-machines.sh", "wheels", *REQUIREMENTS], env={**os.environ, "BM_DIR": str(BARE)}, check=True)
+        subprocess.run([sys.executable, "-m", "venv", self.directory / "tools"], check=True)
+        subprocess.run([self.directory / "tools/bin/pip", "install", "-q", "ansible-core==2.19.*", REQUIREMENTS[0]], check=True)
+        self.run("tools/bin/django-admin", "startproject", "shop")
+        self.write("shop/requirements.txt", "\n".join(REQUIREMENTS))
+        with (self.directory / "shop/shop/settings.py").open("a") as settings:
+            settings.write('ALLOWED_HOSTS = ["*"]\nSTATIC_ROOT = BASE_DIR / "static"\n')
+
+    def change(self) -> None:
+        self.version += 1
+        view = f'lambda request: HttpResponse("v{self.version}")'
+        self.write("shop/shop/urls.py", f'from django.http import HttpResponse\nfrom django.urls import path\nurlpatterns = [path("", {view})]\n')
+
+    def boot(self, count: int) -> None:
+        config, keys = "", ""
+        for name in ["edge", *(f"web{number}" for number in range(count))]:
+            address = self.addresses[name] = self.bare("up", name)
+            link = self.links[name] = Link(22, address)
+            config += f"Host {name} {address}\nHostName 127.0.0.1\nPort {link.port}\n"
+            keys += f"[127.0.0.1]:{link.port} {self.bare('at', name, 'cat', '/etc/ssh/ssh_host_ed25519_key.pub')}\n"
+        self.write(".ssh/known_hosts", keys)
+        self.write(".ssh/config", f"{config}Host *\nUser root\nIdentityFile {BARE}/key\nUserKnownHostsFile {self.directory}/.ssh/known_hosts\n")
+        options = f"-o ControlMaster=auto -o ControlPersist=600 -o ControlPath={self.directory}/control-%n -o KexAlgorithms=curve25519-sha256"
+        self.write("bin/ssh", f'#!/bin/sh\nexec {shutil.which("ssh")} -F {self.directory}/.ssh/config {options} "$@"\n')
+        (self.directory / "bin/ssh").chmod(0o755)
+        with ThreadPoolExecutor(2) as pool:
+            list(pool.map(self.provision, self.addresses))
+        config = "global\n stats socket /run/haproxy/admin.sock level admin\n stats socket ipv4@*:9999\n server-state-file /run/haproxy/state\n"
+        config += "defaults\n mode http\n load-server-state-from-file global\n timeout connect 2s\n timeout client 30s\n timeout server 30s\n"
+        for tool, port in PORTS.items():
+            config += f"backend {tool}\n" + "".join(f" server {name} {self.addresses[name]}:{port} check\n" for name in self.hosts(count))
+        self.bare("at", "edge", "sh", "-c", 'echo "$0" >/etc/haproxy/haproxy.cfg; systemctl restart haproxy', config + "frontend http\n bind :80")
+
+    def provision(self, name: str) -> None:
+        packages = "haproxy socat python3" if name == "edge" else "python3-venv rsync"
+        self.bare("at", name, "sh", "-c", f"apt-get -qq update && DEBIAN_FRONTEND=noninteractive apt-get -qq install --no-install-recommends {packages}")
+        for tool in ["script", "ansible"]:
+            unit = f"[Service]\nWorkingDirectory=/srv/{tool}/current\nExecStart=/srv/{tool}/current/venv/bin/gunicorn -b :{PORTS[tool]} shop.wsgi"
+            self.bare("at", name, "sh", "-c", f'mkdir -p /srv/{tool}/releases; echo "$0" >/etc/systemd/system/{tool}.service', unit)
+
+    def hosts(self, count: int) -> list[str]:
+        return list(self.addresses)[1 : count + 1]
+
+    def command(self, tool: str, count: int, build: list[list[str]]) -> list[str | Path]:
+        hosts, port = self.hosts(count), PORTS[tool]
+        if tool == "script":
+            return ["bash", PEERS / "script.sh", str(port), tool, *hosts]
+        if tool == "ansible":
+            variables = f"stamp={self.version} listen={port} source={self.directory}/shop"
+            return ["tools/bin/ansible-playbook", "-i", ",".join(hosts) + ",", "-e", variables, PEERS / "playbook.yml"]
+        if not (self.directory / tool).exists():
+            self.run(self.programs[tool], "init", tool)
+        shutil.copytree(self.directory / "shop", self.directory / tool / "shop", dirs_exist_ok=True)
+        keys = f"build = {json.dumps(build)}\ndependencies = {{ inputs = ['requirements.txt'], output = 'venv', build = {json.dumps(INSTALL)} }}"
+        nodes = "".join(f"{name}.address = '{self.addresses[name]}'\n" for name in ["edge", *hosts])
+        self.write(f"{tool}/mesh.toml", f"""
+            mesh.name = '{tool}'
+            [nodes]
+            {nodes}
+            [services.proxy]
+            node = 'edge'
+            apply = ['true']
+            [services.app]
+            nodes = {hosts}
+            files = [{{ path = '.', source = 'shop/' }}]
+            {keys if tool == "grid" else f"build = {json.dumps(INSTALL + build)}"}
+            assets = ['static/']
+            run.web = {{ command = ['venv/bin/gunicorn', 'shop.wsgi'], socket = {port} }}
+            check.http = 'http://127.0.0.1:{port}/'
+            drain = {{ via = 'proxy', haproxy = '{tool}' }}
+            rollout.waves = [1, '50%']
+        """)  # fmt: skip
+        return [self.programs[tool], "--mesh", tool, "push", "--behind"]
+
+    def count_drained(self, tool: str) -> int:
+        with socket.create_connection((self.addresses["edge"], 9999), timeout=10) as connection:
+            connection.sendall(f"show stat {tool} 4 -1\n".encode())
+            return sum(",DRAIN" in line or ",MAINT" in line for line in connection.makefile())
+
+    def deploy(self, tool: str, count: int, build: list[list[str]]) -> Result:
+        self.change()
+        command, drained, has_ended = self.command(tool, count, build), 0.0, threading.Event()
+
+        def observe() -> None:
+            nonlocal drained
+            last = time.monotonic()
+            while not has_ended.wait(0.05):
+                servers, now = self.count_drained(tool), time.monotonic()
+                drained, last = drained + servers * (now - last), now
+
+        for link in self.links.values():
+            link.connections = 0
+        threading.Thread(target=observe, daemon=True).start()
+        started = time.monotonic()
+        self.run(*command)
+        seconds = time.monotonic() - started
+        has_ended.set()
+        for control in self.directory.glob("control-*"):
+            self.run("ssh", "-O", "exit", control.name.removeprefix("control-"))
+        for name in self.hosts(count):
+            page = urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"http://{self.addresses[name]}:{PORTS[tool]}/", timeout=30)
+            if page.read().decode() != f"v{self.version}":
+                sys.exit(f"{tool} did not deploy to {name}")
+        logins = [link.connections for link in self.links.values()]
+        return Result(seconds, sum(logins), max(logins), drained / count)
+
+
+def compare(bed: Bed, sizes: list[int], repetitions: int) -> None:
+    tools = ["script", "ansible", *bed.programs]
+    print("machines  tool      seconds  logins  most to one  drained  grid's ratio")
+    for count in sizes:
+        for tool in tools:
+            bed.deploy(tool, count, [COLLECT])
+        runs = [{tool: bed.deploy(tool, count, [COLLECT]) for tool in tools} for _ in range(repetitions)]
+        medians = {tool: sorted(run[tool] for run in runs)[repetitions // 2] for tool in tools}
+        for tool, (seconds, logins, most, drained) in medians.items():
+            print(f"{count:8}  {tool:8}  {seconds:7.1f}  {logins:6}  {most:11}  {drained:7.1f}  {medians['grid'].seconds / seconds:12.2f}", flush=True)
+    for link in bed.links.values():
+        link.round_trip = 0.35
+    print(f"round trips in sequence: {(bed.deploy('grid', count, [COLLECT]).seconds - medians['grid'].seconds) / 0.3:.0f}")
+    for link in bed.links.values():
+        link.round_trip = 0.05
+    drained = statistics.mean(bed.deploy("grid", count, [COLLECT, BALLAST]).drained for _ in range(2))
+    print(f"drained with 12,000 more built files: {drained:.1f} s")
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--machines", type=int, nargs="+", default=[1, 3, 10])
+    parser.add_argument("--repetitions", type=int, default=3)
+    arguments = parser.parse_args()
+    with tempfile.TemporaryDirectory() as directory:
+        bed = Bed(Path(directory))
+        try:
+            bed.create_project()
+            bed.boot(max(arguments.machines))
+            compare(bed, sorted(arguments.machines), arguments.repetitions)
+        finally:
+            for name in bed.addresses:
+                bed.bare("down", name)
+
+
+if __name__ == "__main__":
+    main()
