@@ -144,7 +144,7 @@ op_upgrade_library() {
 op_maintain() {
   [ $outcome = 0 ] || op_deploy
   pick "${assigned[@]}"
-  grid 0 hold --drain "$picked"
+  grid 0 hold --drain "$picked" maintenance
   [[ $(answers) != *"$picked"* ]] || fail "$picked answers during its hold"
   grid 0 unhold "$picked"
   grid 0 push --behind

@@ -1,7 +1,8 @@
-# shellcheck shell=sh disable=SC2154,SC2016
+# shellcheck shell=sh disable=SC2015,SC2016,SC2154
 # Copies MySQL and MariaDB databases. A database cannot be renamed, so a transfer locks its accounts and loads it in place.
 #
 # In _grid.marks, a row of type "copy" has the number of a copy, and one of type "shut" an account that a transfer locked.
+# In a copy that a move has left, those accounts have the type "retired", and a row of type "left" has the move's tag.
 sql() { printf '%s\n' "SET autocommit = 1, lock_wait_timeout = 300;" "$1" | eval "$client" --batch --raw --skip-column-names --connect-timeout=10 "${2-}"; }
 # Runs the statements that the query $1 returns.
 generate() { statements=$(sql "$1") && { [ -z "$statements" ] || sql "$statements"; }; }
@@ -120,13 +121,24 @@ on_load() (
 )
 
 reopen() { generate "$marks SELECT CONCAT('ALTER USER IF EXISTS ', mark, ' ACCOUNT UNLOCK;') FROM $(shut_rows) $1" && sql "DELETE FROM $(shut_rows) $1"; }
-on_undo() { set_events %SIDE_DISABLED ENABLE && reopen ""; }
-on_finish() { on_mark && on_undo; }
+# Undoing a later transfer must not open a retired copy. $1 is the condition on its tag.
+revive() {
+	sql "$marks DELETE FROM _grid.marks WHERE type = 'left' AND name = $(key) AND $1;" &&
+		is_retired=$(sql "SELECT COUNT(*) FROM _grid.marks WHERE type = 'left' AND name = $(key)") || return
+	[ "$is_retired" != 0 ] || {
+		sql "UPDATE IGNORE _grid.marks SET type = 'shut' WHERE type = 'retired' AND LEFT(name, 32) = $(key);
+DELETE FROM _grid.marks WHERE type = 'retired' AND LEFT(name, 32) = $(key);" && set_events %SIDE_DISABLED ENABLE
+	} && reopen ""
+}
+on_undo() { revive "mark = '$tag'"; }
+on_finish() { on_mark && revive TRUE; }
 # This mesh's accounts stay locked until a grant list opens them, and so do others that have only this database.
 on_retire() {
 	sql "USE _grid; DELETE s FROM _grid.marks s, _grid.marks a WHERE s.type = 'shut' AND LEFT(s.name, 32) = $(key) AND a.type = 'account' AND a.mark = '$mark'
 AND s.mark = CONCAT('''', a.name, '''@''%''')" && shared="AND mark IN (SELECT CAST($name AS BINARY) FROM mysql.db WHERE '$db' NOT LIKE Db)" &&
-		left=$(sql "SELECT mark FROM $(shut_rows) $shared") && reopen "$shared" || return
+		left=$(sql "SELECT mark FROM $(shut_rows) $shared") && reopen "$shared" &&
+		sql "REPLACE INTO _grid.marks (type, name, mark) VALUES ('left', $(key), '$tag');
+UPDATE IGNORE _grid.marks SET type = 'retired' WHERE type = 'shut' AND LEFT(name, 32) = $(key); DELETE FROM $(shut_rows);" || return
 	note "the old copy of $db is kept, with its accounts locked${left:+, except $(echo "$left" | tr '\n' ' ')which other databases need}"
 }
 run_action
