@@ -283,6 +283,32 @@ fn check_available(
     if let Some(provider) = missing_provider(version, service) {
         return Err(RollbackError::MissingProvider(provider.clone()));
     }
+    // The balancers follow the declaration, and would not find the version's process.
+    let has_web = version
+        .definition
+        .application
+        .as_ref()
+        .is_some_and(|application| application.web.is_some());
+    if has_web
+        != sources
+            .extensions()
+            .service(&service.name)
+            .application
+            .web
+            .is_some()
+    {
+        return Err(RollbackError::Source(SourceError {
+            what: "`web`".to_owned(),
+            why: format!(
+                "that version was deployed {} this key",
+                if has_web { "with" } else { "without" }
+            ),
+            remedy: Some(format!(
+                "{} `web` first, or revert the code and push",
+                if has_web { "add" } else { "remove" }
+            )),
+        }));
+    }
     for (path, digest, size) in version.sources() {
         let is_stored = size <= MAX_STORED_BYTES || version.large_files.contains_key(&digest);
         if !is_stored && !sources.file(path).is_ok_and(|file| file.digest == digest) {

@@ -104,3 +104,19 @@ fn help_works_and_deploy_points_to_push() {
     bench.grid(&["help", "push"]).exits(0).prints("--behind");
     bench.grid(&["deploy"]).exits(2).prints("grid push");
 }
+
+#[test]
+fn a_rollback_to_a_version_without_web_is_refused() {
+    let bench = crate::support::one_service("files = [{ path = 'version', content = 'v1' }]");
+    bench.grid(&["push", "m"]).exits(0);
+    bench.edit("v1", "v2");
+    bench.grid(&["push", "m"]).exits(0);
+    bench.edit(
+        "files =",
+        "web = { domains = ['shop.example'], https = false, port = 8000 }\nfiles =",
+    );
+    let seen = bench
+        .grid(&["rollback", "app"])
+        .prints("deployed without this key");
+    assert_ne!(seen.code(), 0);
+}

@@ -158,6 +158,8 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
         "add your {} to {}, then validate it with `grid check`",
         if converted.is_some() {
             "services"
+        } else if arguments.host.is_some() {
+            "application's packages and commands"
         } else {
             "machines"
         },

@@ -24,6 +24,7 @@ use crate::mesh::extensions::application::unit_prefix;
 use crate::mesh::extensions::application::{
     Application, HttpCheck, InlineKey, SocketAddress, is_template,
 };
+use crate::mesh::extensions::web::OVERLAP_PACKAGES;
 use crate::mesh::extensions::web::{ACME_ACCOUNT, Route, Tls};
 use crate::mesh::{FileContent, FilePath, Node, Service};
 use crate::provision::secrets;
@@ -301,8 +302,15 @@ impl Renderer<'_> {
                 },
             );
         }
+        // `overlap` adds these, and must not upgrade libraries.
+        let packages = Vec::from_iter(
+            setup
+                .packages
+                .iter()
+                .filter(|package| !OVERLAP_PACKAGES.contains(&package.as_str())),
+        );
         let system = (
-            &setup.packages,
+            packages,
             &setup.commands,
             named_files(service, setup, &files.entries),
             user,

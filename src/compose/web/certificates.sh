@@ -69,6 +69,7 @@ report_certificate() {
 	[ -z "${GRID_ORDER-}" ] || order_if is_missing || exit
 	[ "$tls" != acme ] || is_issued || fail "no valid certificate for $domains has been issued$(cat "$route/order-error" 2>/dev/null)"
 	require_valid_certificate
-	[ ! -f "$route/order-error" ] || [ "${GRID_ORDER-}" ] || fail "failed to renew the certificate for $domains$(cat "$route/order-error")"
+	# The failed order may have been for a domain that has left since.
+	[ ! -f "$route/order-error" ] || [ "${GRID_ORDER-}" ] || ! is_due || fail "failed to renew the certificate for $domains$(cat "$route/order-error")"
 	echo "certificate expires $(date -u -d "@$(seconds_of -enddate)" '+%Y-%m-%d %H:%M') UTC"
 }

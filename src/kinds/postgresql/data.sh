@@ -111,6 +111,9 @@ SET client_min_messages = error; ANALYZE;"
 }
 
 on_undo() {
+	# DROP DATABASE makes a checkpoint before it frees any space, and on a full disk that stops the server.
+	! has_database "$stem.new-$tag" || sql_in "$stem.new-$tag" "SELECT format('DROP TABLE IF EXISTS %s CASCADE', o.oid::regclass)
+FROM $relations AND relkind = 'r' ORDER BY pg_total_relation_size(o.oid) DESC LIMIT 10 \\gexec" >/dev/null 2>&1
 	sql "DROP DATABASE IF EXISTS :\"new\" WITH (FORCE); DROP ROLE IF EXISTS :\"loader\";
 SELECT format('ALTER DATABASE %I ALLOW_CONNECTIONS true', datname) FROM pg_database WHERE datname = :'db' AND NOT datallowconn \\gexec" || return
 	has_database "$stem.old-$tag" || return 0

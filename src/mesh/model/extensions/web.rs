@@ -7,6 +7,8 @@ use crate::types::{MeshName, SecretName, ServiceName};
 
 /// The generated secret with the key of the mesh's ACME account.
 pub(crate) const ACME_ACCOUNT: &str = "grid-acme-account";
+/// The packages of the hop that `overlap` puts on the service's machines.
+pub(crate) const OVERLAP_PACKAGES: [&str; 2] = ["haproxy", "socat"];
 
 /// Part of a version and therefore stored, so this type may only gain optional fields.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -7,6 +7,7 @@ use super::setup::network;
 use crate::mesh::diagnostics::span::{At, Problem, Span};
 use crate::mesh::extensions::application::ProcessName;
 use crate::mesh::extensions::drain::{Drain, DrainMethod};
+use crate::mesh::extensions::web::OVERLAP_PACKAGES;
 use crate::mesh::extensions::web::{Overlap, Route, Tls, WebProcess, route_key};
 use crate::mesh::parse::raw::web::Web;
 use crate::mesh::parse::read_error::quoted;
@@ -248,7 +249,7 @@ fn configure(
         settings
             .setup
             .packages
-            .extend(["haproxy", "socat"].map(str::to_owned));
+            .extend(OVERLAP_PACKAGES.map(str::to_owned));
         settings.setup.packages.sort();
         settings.setup.packages.dedup();
     }
