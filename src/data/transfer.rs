@@ -69,10 +69,11 @@ impl DataControl<'_> {
         for part in parts {
             self.ask(Call::new("reach", &part.place, &part.items))?;
         }
+        // Also the name of a set-aside directory, which may have only digits and hyphens.
         let tag = format!(
-            "{}-{:04x}",
+            "{}-{:04}",
             jiff::Timestamp::now().strftime("%Y%m%d-%H%M%S"),
-            rand::random::<u16>()
+            rand::random::<u16>() % 10_000
         );
         let transfer = Transfer {
             command: command.to_owned(),

@@ -17,7 +17,7 @@ pub(crate) fn data_left_behind(loaded: &Loaded, fleet: &Fleet) -> Vec<String> {
         .collect()
 }
 
-/// The consumers whose declaration names another provider or database than the one that they write to.
+/// The consumers that are no longer declared, or name another provider or database than the one that they write to.
 fn databases_left(mesh: &Mesh, fleet: &Fleet) -> BTreeSet<String> {
     let held = fleet.values().flat_map(|machine| machine.services());
     let bindings = held.flat_map(|(name, held)| {
@@ -27,7 +27,13 @@ fn databases_left(mesh: &Mesh, fleet: &Fleet) -> BTreeSet<String> {
     });
     let warnings = bindings.filter_map(|(name, provider, bound)| {
         let old = bound.wants.sql().filter(|wants| wants.writes())?.database_of(name);
-        let mut declared = mesh.services.get(name)?.consumes.iter().filter_map(|(provider, it)| Some((provider, it.wants.sql()?.database_of(name))));
+        let Some(service) = mesh.services.get(name) else {
+            let mut others = mesh.services.values().filter_map(|other| Some(other.consumes.get(provider)?.wants.sql()?.database_of(&other.name)));
+            return others.all(|other| other != old).then(|| {
+                format!("database {old} of {provider} stays behind, and backups will omit it; if {name} was renamed, keep its data with `database = \"{old}\"` in `consumes.{provider}`")
+            });
+        };
+        let mut declared = service.consumes.iter().filter_map(|(provider, it)| Some((provider, it.wants.sql()?.database_of(name))));
         let new = declared.clone().next()?;
         declared.all(|other| other != (provider, old)).then(|| format!("{name} switches to database {} of {}; its data stays behind in {old} of {provider}", new.1, new.0))
     });

@@ -433,6 +433,7 @@ impl Run<'_> {
                 ("none", false) => format!("no mesh created database {database} on {name}: set `existing = true` to use it, or {own}"),
                 (_, true) if !tracking::writes(grant) => format!("{consumer} reads database {database} on {name}, which belongs to {owner}"),
                 (_, true) => format!("{consumer} can change and delete the rows of database {database} on {name}, which belongs to {owner}: {own}"),
+                (_, false) if owner.starts_with(&format!("grid.{}.", self.mesh.name)) => format!("database {database} on {name} belongs to {owner}: if that provider was renamed, set `existing = true`; otherwise {own}"),
                 (_, false) => format!("database {database} on {name} belongs to {owner}: {own}"),
             });
         }

@@ -37,6 +37,11 @@ says 'replaced copy of shop is kept'
 has_total shop 2
 seen "a damaged archive changed nothing, and the next push finished a killed restore after a rotation"
 
+sed 's/services.shop/services.store/; /services.reports/,$d' -i.before "$MESH/mesh.toml"
+grid 0 plan
+says 'if shop was renamed, keep its data with'
+mv "$MESH/mesh.toml.before" "$MESH/mesh.toml"
+
 mkdir "$MESH/env"
 stage() { # OPTIONS OF SHOP, DATABASE OF REPORTS
   {

@@ -68,6 +68,7 @@ fn restore_asks_and_keeps_what_it_replaces() {
         .prints("kept in");
     assert_data(&bench, "m", "first");
     assert_eq!(set_aside(&bench, "m"), ["second"; 3]);
+    bench.grid(&["set-aside"]).exits(0).prints("my db");
     bench.grid(&["status", "--probe", "--exit-code"]).exits(0);
     bench
         .grid(&["backup", "app", "app.age"])

@@ -240,10 +240,21 @@ pub(super) fn push_locked(
     for warning in hazards(&writing.folder, &writing.loaded, &sources) {
         context.ui.note(&Line::note(warning));
     }
+    let is_moving = writing
+        .state
+        .deployments
+        .data
+        .services
+        .values()
+        .any(|data| {
+            data.transfer
+                .as_ref()
+                .is_some_and(|transfer| transfer.committed.is_some())
+        });
     let left_behind = data_left_behind(&writing.loaded, &writing.state.fleet);
     for warning in left_behind
         .into_iter()
-        .filter(|_| arguments.moves.is_none())
+        .filter(|_| arguments.moves.is_none() && !is_moving)
     {
         context.ui.note(&Line::note(warning));
     }
