@@ -66,7 +66,12 @@ push_in_background() {
   "$GRID" --mesh "$MESH" push --behind --wait >"$B/background" 2>&1 </dev/null &
   controller=$!
 }
-is_main_drained() { at box sh -c 'echo "show stat" | socat - /run/grid-balancer/admin.sock' | grep -q '^shop.app.*,DRAIN,'; }
+# With overlap, each machine drains its main instance itself.
+is_main_drained() {
+  local machine stat=""
+  for machine in box "${servers[0]}"; do stat+=$(at "$machine" sh -c 'echo "show stat" | socat - /run/grid-balancer/admin.sock' 2>/dev/null)$'\n'; done
+  grep -q '^shop.app.*,DRAIN,' <<<"$stat"
+}
 
 mapfile -t names < <(printf '%s\n' "${balancers[@]}" "${servers[@]}" | sort -u)
 machines ca "${names[@]}"
