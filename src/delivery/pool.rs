@@ -1,7 +1,7 @@
 //! Keeps SSH sessions open between scripts.
 //!
-//! A script that ends well waits in its shell, and on request starts a new loader (`resume.sh`). A loader does nothing until it
-//! gets its script, so a session that does not answer can be replaced without any risk of repeating a command.
+//! A script that ends well is asked to start a new loader (`resume.sh`), which is then ready for the next one. A loader does
+//! nothing until it gets its script, so a session that does not answer can be replaced without any risk of repeating a command.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
@@ -11,14 +11,17 @@ use memchr::memmem;
 use rustix::process::{Resource, getrlimit};
 
 use super::link::Link;
-use super::script::READY;
+use super::script::{LOADER, READY};
 use crate::mesh::Node;
-use crate::types::NodeName;
+use crate::types::{NodeName, shell};
 
 /// With this many sessions to a machine, a script waits briefly for one of them: most take less time than a login.
 const USUAL_SESSIONS: usize = 2;
 const BUSY_TIMEOUT: Duration = Duration::from_secs(3);
+const RESUME: &[u8] = b"done\nresume\n";
 const RESUME_TIMEOUT: Duration = Duration::from_secs(5);
+/// A session that was idle for longer must answer again, at the cost of a round trip.
+const TRUSTED_IDLE_TIME: Duration = Duration::from_secs(5);
 const MAX_RESUME_BYTES: usize = 64 * 1024;
 const MAX_IDLE_SESSIONS: usize = 128;
 /// The file descriptors of a session with a proxy, and of everything else.
@@ -29,8 +32,8 @@ pub(super) type Session = Box<dyn Link + Send>;
 
 #[derive(Default)]
 struct Sessions {
-    /// The oldest first.
-    idle: VecDeque<(Arc<Node>, Session)>,
+    /// The oldest first, with the time at which each was asked for its next loader.
+    idle: VecDeque<(Arc<Node>, Session, Option<Instant>)>,
     busy: BTreeMap<NodeName, usize>,
 }
 
@@ -80,7 +83,7 @@ impl Pool {
             sessions
                 .idle
                 .iter()
-                .rposition(|(other, _)| is_same_login(other, node))
+                .rposition(|(other, ..)| is_same_login(other, node))
         };
         let must_wait = |sessions: &mut Sessions| {
             self.capacity > 0
@@ -96,7 +99,7 @@ impl Pool {
         drop(sessions);
         (
             Lease { pool: self, node },
-            idle.and_then(|(_, session)| resume(session)),
+            idle.and_then(|(_, session, since)| resume(session, since)),
         )
     }
 }
@@ -107,9 +110,26 @@ fn is_same_login(one: &Node, other: &Node) -> bool {
         && (one.become_root, one.courier) == (other.become_root, other.courier)
 }
 
-fn resume(mut session: Session) -> Option<(Session, Vec<u8>)> {
+fn resume(mut session: Session, asked: Option<Instant>) -> Option<(Session, Vec<u8>)> {
     let deadline = Instant::now() + RESUME_TIMEOUT;
-    session.write(b"done\nresume\n", deadline).ok()?;
+    if asked.is_none() {
+        session.write(RESUME, deadline).ok()?;
+    }
+    let mut output = await_loader(&mut session, deadline)?;
+    if asked.is_some_and(|asked| asked.elapsed() > TRUSTED_IDLE_TIME) {
+        let script = format!("exec sh -c {} grid", shell::quote(LOADER));
+        session
+            .write(format!("{}\n{script}", script.len()).as_bytes(), deadline)
+            .ok()?;
+        output = await_loader(&mut session, deadline)?;
+    }
+    // The machine may have closed the session since.
+    let more = session.read(&mut [0], Instant::now() + Duration::from_millis(1));
+    more.is_err_and(|error| error.kind() == std::io::ErrorKind::TimedOut)
+        .then_some((session, output))
+}
+
+fn await_loader(session: &mut Session, deadline: Instant) -> Option<Vec<u8>> {
     let (ready, mut output, mut buffer) = (format!("\n{READY}\n"), Vec::new(), [0; 1024]);
     while memmem::find(&output, ready.as_bytes()).is_none() {
         let count = session
@@ -118,14 +138,23 @@ fn resume(mut session: Session) -> Option<(Session, Vec<u8>)> {
             .filter(|count| *count > 0 && output.len() < MAX_RESUME_BYTES)?;
         output.extend(buffer.iter().take(count));
     }
-    Some((session, output))
+    Some(output)
 }
 
 impl Lease<'_> {
-    /// Takes a session whose script has ended well.
-    pub fn keep(&self, session: Session) {
+    /// Takes a session whose script has ended well. Most run only one, so only a reused session starts its loader ahead.
+    pub fn keep(&self, mut session: Session, is_reused: bool) {
+        if is_reused
+            && session
+                .write(RESUME, Instant::now() + RESUME_TIMEOUT)
+                .is_err()
+        {
+            return;
+        }
         let mut sessions = self.pool.lock();
-        sessions.idle.push_back((Arc::clone(self.node), session));
+        sessions
+            .idle
+            .push_back((Arc::clone(self.node), session, is_reused.then(Instant::now)));
         let oldest = (sessions.idle.len() > self.pool.capacity).then(|| sessions.idle.pop_front());
         // Closing may block.
         drop(sessions);

@@ -187,12 +187,12 @@ impl Worker {
         };
         let reuse = reuse.filter(|_| uses_ssh(target) && launch.arguments.is_empty());
         let (lease, resumed) = reuse.map(|_| self.pool.lease(&target.node)).unzip();
-        let keep = |link: DeadlineLink<'_>, result: &T| {
+        let keep = |link: DeadlineLink<'_>, result: &T, is_reused: bool| {
             if let Some(lease) = lease
                 .as_ref()
                 .filter(|_| reuse.is_some_and(|test| test(result)))
             {
-                lease.keep(link.link);
+                lease.keep(link.link, is_reused);
             }
         };
         if let Some((session, output)) = resumed.flatten() {
@@ -205,7 +205,7 @@ impl Worker {
                 pending: output,
             };
             let result = exchange(&mut link, on_progress);
-            keep(link, &result);
+            keep(link, &result, true);
             return Ok(result);
         }
         let mut attempt = 1;
@@ -231,7 +231,7 @@ impl Worker {
                     permit = link.permit.take();
                     match link.connect_failure() {
                         Some(why) => (result, why),
-                        None => return result.inspect(|result| keep(link, result)),
+                        None => return result.inspect(|result| keep(link, result, false)),
                     }
                 }
                 Err(error) if error.is_transient() => {

@@ -111,7 +111,7 @@ fn health_check(check: &HttpCheck) -> Option<String> {
         .unwrap_or_else(|| url.authority());
     let mut send = format!(
         "http-check send meth GET uri {} ver HTTP/1.1 hdr host {}",
-        quote(&url.path()),
+        quote(url.path()),
         quote(&host)
     );
     for (name, value) in check.headers.iter().filter(|(name, _)| *name != "host") {
