@@ -119,7 +119,7 @@ for name in "${MACHINES[@]}"; do earlier[$name]=$(logins "$name"); done
 grid 0 push --behind
 for name in "${MACHINES[@]}"; do
   count=$(($(logins "$name") - ${earlier[$name]}))
-  [ "${earlier[$name]}" != 0 ] && [ $count -le 2 ] || fail "$count logins to $name"
+  if [ "${earlier[$name]}" = 0 ] || [ $count -gt 2 ]; then fail "$count logins to $name"; fi
 done
 expect "v2 v2 v2" versions
 expect 1 sql 'SELECT count(*) FROM migrations'

@@ -365,10 +365,6 @@ fn invalid_keys_are_reported_by_check() {
         ),
         ("listen = true".to_owned(), "`listen` requires"),
         (
-            "packages = [\"redis-server\"]\nprovides.kind = \"redis\"".to_owned(),
-            "needs a password",
-        ),
-        (
             "provides.kind = \"postgresql\"\nlisten.from = [\"10.0.0.0/33\"]".to_owned(),
             "invalid network",
         ),

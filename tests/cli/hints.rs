@@ -146,6 +146,7 @@ fn moving_a_provider_names_its_outside_accounts() {
     $ grid assign accounts cygnus
     assigned accounts to cygnus; unassigned from atlas
     behind now: cygnus
+    ! note: any data of accounts stays behind on atlas; grid does not copy it to cygnus
     ! next: deploy the change with `grid push --behind`
     ! next: accounts/report is used outside the mesh: `grid provisions accounts/report --show-secrets` shows its new address
     ");

@@ -42,6 +42,7 @@ fn provider_move_with_same_host_closes_no_account() {
     round 2  atlas     flushed  accounts removed                      sent [TIME] s, removed accounts
              accounts is still provided at the same host: its accounts stay open
     done: 3 machines sent, 0 failed, 0 already current
+    ! note: any data of accounts stays behind on atlas; grid does not copy it to cygnus
     ");
     bench.grid(&["status", "--exit-code"]).exits(0);
     bench.grid(&["push", "--all"]).exits(0);
@@ -278,6 +279,7 @@ fn removing_cluster_member_locks_out_no_consumer() {
     round 1  atlas     flushed  accounts removed                      sent [TIME] s, removed accounts
     round 2  cygnus    flushed  accounts left another machine, so its grant list needs reloading  sent [TIME] s, loaded accounts
     done: 3 machines sent, 0 failed, 0 already current
+    ! note: any data of accounts stays behind on atlas
     ");
     assert_eq!(admitted(&bench), 1);
     bench.grid(&["push", "--all"]).exits(0);

@@ -80,7 +80,7 @@ CLAUSES = [
     ("5: a revoked service is composed away", SERVICES, "    if has_revoked_account(world, service) {\n        outline", "    if !MUT && has_revoked_account(world, service) {\n        outline"),
     ("5: one in use stays", SERVICES, "if world.uses.is_machine_in_use(name, node)", "if !MUT && world.uses.is_machine_in_use(name, node)"),
     ("5: by its newest generation", GENERATION, "self.newest.state == State::Revoked", without("self.generations().any(|c| c.state == State::Revoked)")),
-    ("2, 3, 5: the list of what waits or stays is current", SERVICES, "held.grants.as_ref().map(|_| grants::list(world, name))", without("held.grants.clone()")),
+    ("2, 3, 5: the list of what waits or stays is current", SERVICES, "|_| data::grants_on(world, name, node));\n    Some(Placed::Kept", "|old| if MUT { old.clone() } else { data::grants_on(world, name, node) });\n    Some(Placed::Kept"),
 
     ("apply: providers first", MANIFEST, "order.push(left.remove(next).0);", "let next = if MUT { 0 } else { next };\n            OLD"),
     ("apply: in a circle, who does not wait first", MANIFEST, "position(|(_, service)| !awaits(service, false))", "position(|(_, service)| !MUT && !awaits(service, false))"),

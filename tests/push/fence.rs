@@ -239,6 +239,7 @@ fn two_names_for_one_machine_are_distinguished_from_left_behind_files() {
     exit 8: a machine does not have the release that this store last sent
     next: the `root` of borealis contains a release of atlas: give borealis a `root` of its own
 
+    note: any data of accounts stays behind on atlas (at atlas:[DIR]/mesh/machines/atlas/grid); grid does not copy it to atlas
     exit 8: a machine does not have the release that this store last sent
     next: the `root` of borealis contains a release of atlas: give borealis a `root` of its own
     next: delete atlas:[DIR]/mesh/machines/atlas/grid, then run `grid forget atlas --left-behind` to clear this warning

@@ -415,7 +415,7 @@ fn an_older_export_brings_back_no_removed_key() {
 /// The encrypted row of an account in a new export.
 fn exported_account_row(bench: &Bench) -> Vec<u8> {
     use std::io::Read as _;
-    bench.grid(&["store", "export", "rows"]).exits(0);
+    bench.grid(&["store", "export", "rows", "--yes"]).exits(0);
     let identity = std::fs::read_to_string(bench.path("../config/grid/identity.txt")).unwrap();
     let identity = identity.lines().find(|line| line.starts_with("AGE-"));
     let identity: age::x25519::Identity = identity.unwrap().parse().unwrap();

@@ -186,10 +186,12 @@ mod tests {
     fn every_argument_that_takes_a_name_is_completed() {
         let mut all = Vec::new();
         taken(&crate::cli::tree(), "grid", &mut all);
-        insta::assert_snapshot!(all.join("\n"), @r"
+        insta::assert_snapshot!(all.join("\n"), @"
         grid environment: Environment
         grid diff nodes: Machines
         grid push nodes: Machines
+        grid push accept_data: Service
+        grid push migrate: Service
         grid plan nodes: Machines
         grid rollback service: Service
         grid rollback to: Push
@@ -224,6 +226,12 @@ mod tests {
         grid logs nodes: Machines
         grid restart service: Service
         grid restart nodes: Machines
+        grid backup service: Service
+        grid backup node: Machines
+        grid restore service: Service
+        grid restore node: Machines
+        grid move service: Service
+        grid move node: Machines
         ");
     }
 

@@ -1,4 +1,4 @@
-# shellcheck shell=sh disable=SC2154
+# shellcheck shell=sh disable=SC2034,SC2154
 # Builds `dependencies` in $GRID_DEPENDENCIES, as the service's user. Starts in the service's directory.
 
 # uv would leave the read-only files without bytecode, and as hard links into its cache.

@@ -5,6 +5,7 @@
 dependencies=$root/dependencies
 
 print_system() (
+	# shellcheck source=/dev/null
 	[ ! -r /etc/os-release ] || . /etc/os-release
 	say "${ID-linux}${VERSION_ID-${VERSION_CODENAME-}}" | tr -cd "a-z0-9."
 )
