@@ -53,7 +53,7 @@ class Bed:
             self.programs["baseline"] = Path(os.environ["GRID_BASELINE"]).resolve()
         self.environment = {
             "PATH": f"{directory}/bin:{os.environ['PATH']}", "HOME": str(directory), "USER": "root", "LC_ALL": "C.UTF-8",
-            "BM_DIR": str(BARE), "BM_DISKS": str(directory / "disks"), "BM_PREFIX": "bench", "BM_NET": "10.159.0",
+            "BM_DIR": str(BARE), "BM_DISKS": str(directory / "disks"), "BM_PREFIX": "bench", "BM_NET": "10.158.0",
             "ANSIBLE_PIPELINING": "1", "ANSIBLE_FORKS": "16", "ANSIBLE_PYTHON_INTERPRETER": "/usr/bin/python3",
             "ANSIBLE_SSH_CONTROL_PATH": f"{directory}/control-%%n",
         }  # fmt: skip
