@@ -7,8 +7,7 @@ use crate::state::manifest::FileEntry;
 use crate::types::{Digest, shell};
 
 fn is_within(path: &str, outer: &str) -> bool {
-    path.strip_prefix(outer)
-        .is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+    camino::Utf8Path::new(path).starts_with(outer)
 }
 
 /// Reads its variables from the file beside it. A change to `trigger` gives the service a new directory, whose key is then looked up.
