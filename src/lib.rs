@@ -13,6 +13,7 @@ pub mod delivery;
 pub mod evidence;
 #[doc(hidden)]
 pub mod gossip;
+mod image;
 pub mod kinds;
 pub mod kube;
 pub mod mesh;

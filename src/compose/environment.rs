@@ -91,30 +91,40 @@ pub(super) fn append(text: &mut String, name: &str, value: &str) {
     text.extend([name, "=", &quote(value), "\n"]);
 }
 
-/// Rewrites a rendered file for `docker --env-file`, which takes each value literally up to the end of its line. Fails
-/// with the name of a variable that this format cannot hold.
-pub(super) fn for_docker(mut text: &str) -> Result<Zeroizing<String>, &str> {
-    let mut plain = Zeroizing::new(String::with_capacity(text.len()));
+/// A rendered file, for `docker --env-file`, which takes each value literally up to the end of its line.
+#[derive(Default)]
+pub(super) struct DockerFile {
+    pub plain: Zeroizing<String>,
+    /// The variables that this format cannot hold, and their lines in the original form.
+    pub other_names: Vec<String>,
+    pub others: Zeroizing<String>,
+}
+
+pub(super) fn for_docker(mut text: &str) -> DockerFile {
+    let mut file = DockerFile::default();
     while let Some((name, rest)) = text.split_once('=') {
-        let start = plain.len();
-        plain.extend([name, "="]);
-        let (mut chars, mut is_quoted) = (rest.chars(), false);
+        let (mut value, mut chars, mut is_quoted) = (
+            Zeroizing::new(String::with_capacity(rest.len())),
+            rest.chars(),
+            false,
+        );
         while let Some(c) = chars.next() {
             match c {
                 '"' => is_quoted = !is_quoted,
-                '\\' => plain.extend(chars.next()),
+                '\\' => value.extend(chars.next()),
                 '\n' if !is_quoted => break,
-                '\n' | '\r' => return Err(name),
-                _ => plain.push(c),
+                _ => value.push(c),
             }
         }
-        plain.push('\n');
-        if plain.len() - start > MAX_DOCKER_LINE_BYTES {
-            return Err(name);
+        if value.contains(['\n', '\r']) || name.len() + value.len() + 2 > MAX_DOCKER_LINE_BYTES {
+            append(&mut file.others, name, &value);
+            file.other_names.push(name.to_owned());
+        } else {
+            file.plain.extend([name, "=", &value, "\n"]);
         }
         text = chars.as_str();
     }
-    Ok(plain)
+    file
 }
 
 /// Prefixes `name` with its provider. The result never starts with a digit: a shell would run such a line as a command

@@ -8,6 +8,7 @@ mod clients;
 mod daemons;
 mod document_root;
 mod drain;
+mod engines;
 mod environment;
 mod follows;
 mod logins;
@@ -120,19 +121,30 @@ fn small_text(path: &Utf8Path) -> Option<String> {
 }
 
 /// The notes on a service's commands and files, grouped by lint.
-fn lint_service(directory: &Utf8Path, loaded: &Loaded, service: &Service) -> [Vec<String>; 9] {
+fn lint_service(directory: &Utf8Path, loaded: &Loaded, service: &Service) -> [Vec<String>; 10] {
     let [line_endings, placeholders] = scripts::run(directory, service);
     let extensions = loaded.extensions();
     let settings = extensions.service(&service.name);
     let mut all = commands(service);
     let more = settings.commands();
     all.extend(more.map(|(key, command)| (key, service.name.to_string(), command)));
+    let migration = loaded.policies.get(&service.name).and_then(|policy| {
+        Some((
+            "migrate",
+            service.name.to_string(),
+            policy.migrate.as_ref()?,
+        ))
+    });
     [
         not_rendered(directory, loaded, service),
         templated_commands(&all),
         shell_syntax(&all),
+        engines::run(&[all.as_slice(), migration.as_slice()].concat()),
         // A build creates files that the declaration does not list.
-        match settings.application.build.is_some() || settings.application.dependencies.is_some() {
+        match settings.application.build.is_some()
+            || settings.application.dependencies.is_some()
+            || settings.application.image.is_some()
+        {
             true => Vec::new(),
             false => missing_file::run(service),
         },

@@ -7,6 +7,7 @@ use crate::compose::parts::{FilesByPath, Parts};
 use crate::compose::rules::serving::MARKER_PREFIX;
 use crate::compose::site::{AUTHORITIES, CERTIFICATE, KEY, PEERS};
 use crate::mesh::SITE_SERVICE;
+use crate::state::images;
 use crate::state::manifest::{Grants, Manifest, ServiceManifest, Step};
 use crate::state::version::Version;
 use crate::types::{MeshName, NodeName, ReleasePath, ServiceName};
@@ -404,7 +405,9 @@ fn compare(
             .partition(|step| step == Version::MARKER);
     let is_listing = |step: &String| step.starts_with(MARKER_PREFIX);
     let has_other_servers = steps.iter().any(is_listing);
-    steps.retain(|step| !is_listing(step));
+    let is_image = |step: &String| step.starts_with(images::MARKER);
+    let has_other_image = steps.iter().any(is_image);
+    steps.retain(|step| !is_listing(step) && !is_image(step));
     if !steps.is_empty() {
         found.push(Difference::Commands {
             service: name.clone(),
@@ -415,6 +418,7 @@ fn compare(
     let is_reported = found.iter().any(|difference| difference.is_of(name));
     let of: Vec<String> = [
         ("time limits", old.limits != new.limits),
+        ("image", has_other_image),
         ("version", !marker.is_empty() && !is_reported),
         ("serving machines", has_other_servers),
         ("wait", old.unwaited != new.unwaited && !is_reported),

@@ -15,6 +15,7 @@ mod fence;
 pub(crate) mod health;
 mod held_credentials;
 mod identities;
+mod images;
 mod load_reports;
 pub(crate) mod maintenance;
 mod migrations;
@@ -72,6 +73,7 @@ use crate::provision::certificate::CertificateError;
 use crate::store::{Store, StoreError};
 use crate::types::{NodeName, RandomSource};
 pub(crate) use data::DataOptions;
+pub(crate) use images::pending_images;
 pub(crate) use persist::undelivered;
 pub(crate) use planner::Batch;
 use run::Run;
@@ -196,6 +198,8 @@ pub(crate) struct Hooks<'a> {
     /// Default: those that the couriers reach.
     pub machines: Option<Arc<dyn Machines>>,
     pub data: DataOptions,
+    /// Whether the names of images keep their stored IDs, as they must for a rollback or a restart.
+    pub keeps_image_names: bool,
 }
 
 pub(crate) fn push_with_hooks(
@@ -207,6 +211,7 @@ pub(crate) fn push_with_hooks(
 ) -> Result<Report, PushError> {
     let (mut run, couriers) = Run::begin(mesh, options, deploy, ports, hooks)?;
     run.mint_secrets()?;
+    run.prepare_images(couriers.couriers().is_none())?;
     run.start_data(couriers.couriers())?;
     let before = options.take_over.then(|| run.state.fleet.clone());
     run.settle(couriers)?;

@@ -208,10 +208,11 @@ impl RollbackBatch<'_> {
         if !has_policy {
             next.unmarked = Some(id);
         }
-        let declared = self
-            .composer
-            .versions
-            .get(self.mesh, service, Some(&next))?;
+        let declared = self.composer.versions.get(
+            (self.mesh, &self.state.deployments.images),
+            service,
+            Some(&next),
+        )?;
         if !next.versions.contains_key(&declared.id) {
             let known: Vec<&Version> = next.versions.values().map(Arc::as_ref).collect();
             let kept = store_files(

@@ -236,7 +236,11 @@ impl Run<'_> {
                 continue;
             };
             let stored = world.deployments.services.get(name);
-            if let Ok(version) = self.composer.versions.get(self.mesh, service, stored) {
+            if let Ok(version) = self.composer.versions.get(
+                (self.mesh, &self.state.deployments.images),
+                service,
+                stored,
+            ) {
                 let new = || {
                     RolloutStatus::new(
                         version.id,

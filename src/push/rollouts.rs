@@ -100,10 +100,11 @@ impl Run<'_> {
                     })
             }
         };
-        let declared = self
-            .composer
-            .versions
-            .get(self.mesh, service, previous.as_ref());
+        let declared = self.composer.versions.get(
+            (self.mesh, &self.state.deployments.images),
+            service,
+            previous.as_ref(),
+        );
         let declared = declared.as_ref().unwrap_or(&goal.declared);
         let known: Vec<&Version> = previous
             .iter()

@@ -51,6 +51,7 @@ pub(super) struct Run<'a> {
     pub(super) deployment_update: DeploymentUpdate,
     pub(super) machines: Arc<dyn Machines>,
     pub(super) assets: AssetExchanges,
+    pub(super) images: super::images::Images,
     pub(super) hooks: Hooks<'a>,
 }
 
@@ -111,6 +112,7 @@ impl<'a> Run<'a> {
             deployment_update: DeploymentUpdate::default(),
             machines,
             assets: AssetExchanges::default(),
+            images: Default::default(),
             hooks,
         };
         Ok((run, couriers))

@@ -56,6 +56,7 @@ impl Run<'_> {
                 }
             }
         }
+        self.send_images(&mut batch.sends, couriers.couriers())?;
         if batch.sends.is_empty() {
             return Ok(());
         }

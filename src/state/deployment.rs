@@ -22,6 +22,7 @@ pub struct Deployments {
     pub(crate) catalog: Chunks,
     pub(crate) drains: OpenDrains,
     pub(crate) data: DataRecords,
+    pub(crate) images: super::images::ImageRecords,
 }
 
 /// A change to [`Deployments`].
@@ -32,6 +33,7 @@ pub struct DeploymentUpdate {
     pub(crate) catalog: Option<Chunks>,
     pub(crate) drains: Option<OpenDrains>,
     pub(crate) data: Option<DataRecords>,
+    pub(crate) images: Option<super::images::ImageRecords>,
 }
 
 impl Deployments {
@@ -48,6 +50,9 @@ impl Deployments {
         }
         if let Some(catalog) = &update.catalog {
             self.catalog.clone_from(catalog);
+        }
+        if let Some(images) = &update.images {
+            self.images.clone_from(images);
         }
         if let Some(data) = &update.data {
             self.data.clone_from(data);

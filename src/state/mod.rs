@@ -7,6 +7,7 @@ pub mod deployment;
 pub(crate) mod drains;
 mod file_list;
 pub mod health;
+pub(crate) mod images;
 pub mod location;
 pub mod manifest;
 pub(crate) mod masks;

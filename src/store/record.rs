@@ -27,7 +27,9 @@ use crate::provision::{Credential, Provision, ProvisionId, State};
 use crate::state::manifest::Manifest;
 use crate::types::{Digest, Era, FormatHeader, Generation, NodeName, Salt, Secret, StoreId};
 
-pub(super) use deployment::{CatalogRecord, DataRecord, DeploymentRecord, DrainsRecord};
+pub(super) use deployment::{
+    CatalogRecord, DataRecord, DeploymentRecord, DrainsRecord, ImagesRecord,
+};
 pub(super) use identities::{AuthoritiesRecord, IdentityRecord};
 pub(super) use machine::MachineRecord;
 
@@ -59,6 +61,7 @@ pub(super) mod name {
     pub const DRAINS: &str = "drains";
     /// The places of the services' data, and unfinished transfers. Optional.
     pub const DATA: &str = "data";
+    pub const IMAGES: &str = "images";
     /// The contents that the last garbage collection kept. Optional, and not JSON.
     pub const CONTENT_INDEX: &str = "index";
     pub const DEPLOYMENTS: &str = "deployment/";
@@ -119,6 +122,7 @@ versioned!(
     CatalogRecord,
     DeploymentRecord,
     DataRecord,
+    ImagesRecord,
     DrainsRecord,
     HeadRecord,
     ProvisionRecord,

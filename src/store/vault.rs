@@ -217,6 +217,9 @@ impl<'a> Vault<'a> {
         if let Some(record::CatalogRecord { chunks, .. }) = self.record(name::CATALOG)? {
             state.deployments.catalog = chunks;
         }
+        if let Some(record::ImagesRecord { images, .. }) = self.record(name::IMAGES)? {
+            state.deployments.images = images;
+        }
         if let Some(record::DataRecord { data, .. }) = self.record(name::DATA)? {
             state.deployments.data = data;
         }

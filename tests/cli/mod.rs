@@ -19,6 +19,7 @@ mod failure_reports;
 mod generated_secrets;
 mod graph;
 mod hints;
+mod images;
 mod inventory;
 mod json_output;
 mod login_warnings;

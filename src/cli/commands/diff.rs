@@ -14,6 +14,7 @@ use crate::cli::view::AccessView;
 use crate::cli::view::diff::{DiffView, MachineDiff};
 use crate::compose::Composer;
 use crate::ops::{diff, status};
+use crate::state::images;
 use crate::types::NodeName;
 
 /// Arguments of `grid diff`.
@@ -127,6 +128,15 @@ fn compare(
                 crate::push::undelivered(sent, &next.bundle.manifest, &extensions)
             }),
         );
+        let services = next
+            .bundle
+            .manifest
+            .services
+            .iter()
+            .filter(|(name, _)| extensions.service(name).application.image.is_some());
+        let unbuilt = services
+            .filter(|(name, service)| images::marked(name, service) == Some(images::UNBUILT));
+        notes.extend(unbuilt.map(|(name, _)| format!("{name} needs a build")));
         if before.is_uncertain(&node) {
             notes.push("the machine may not have the release that was last sent".to_owned());
         }

@@ -27,6 +27,7 @@ use crate::ops::persist::data_left_behind;
 use crate::ops::push::{DryRunStore, JournalingStore, PushLog, TakeOverPreview, forgotten};
 use crate::ops::store::{MAX_JOURNAL_ENTRIES, record_checkout, superseded_by};
 use crate::push::DataOptions;
+use crate::push::pending_images;
 use crate::push::{
     DeployOptions, DryRunDispatch, Event, Hooks, Named, Ports, PushOptions, Report, Superseded,
     push_with_hooks,
@@ -99,6 +100,9 @@ pub struct Arguments {
     pub(super) migrate: Vec<String>,
     #[arg(skip)]
     pub(super) moves: Option<ServiceName>,
+    /// False in the pushes of other commands.
+    #[arg(skip = true)]
+    pub(super) resolves_images: bool,
 }
 
 impl Arguments {
@@ -276,6 +280,7 @@ pub(super) fn push_locked(
             send_time: &send_time,
             log: &mut log,
             data,
+            keeps_image_names: !arguments.resolves_images,
         },
         listener,
     );
@@ -335,7 +340,15 @@ pub(super) fn prepare_dry_run(
             store,
         )?)?;
     }
-    for warning in data_left_behind(&reading.loaded, &reading.state.fleet) {
+    for warning in [
+        data_left_behind(&reading.loaded, &reading.state.fleet),
+        pending_images(
+            &reading.state.world(&reading.loaded.mesh),
+            &reading.loaded.extensions(),
+        ),
+    ]
+    .concat()
+    {
         context.ui.note(&Line::note(warning));
     }
     let sources = context.sources_of(&reading.folder, &reading.loaded, &reading.sealed_for);
@@ -401,6 +414,7 @@ fn dry_run(
             send_time: &|_| None,
             log: &mut PushLog::default(),
             data,
+            keeps_image_names: true,
         },
         None,
     )?;
@@ -495,6 +509,7 @@ struct PushIo<'a> {
     send_time: &'a dyn Fn(&NodeName) -> Option<Duration>,
     log: &'a mut PushLog,
     data: DataOptions,
+    keeps_image_names: bool,
 }
 
 fn execute(
@@ -540,6 +555,7 @@ fn execute(
                 crate::cli::stop_after::on_note(&note);
             }),
             data: io.data,
+            keeps_image_names: io.keeps_image_names,
             ..Hooks::default()
         };
         push_with_hooks(mesh, options, deploy, ports, hooks)

@@ -38,6 +38,9 @@ impl Context<'_> {
     /// Shell commands, each ending in `; `, that export the environment. They run as the user, who owns the file and
     /// could otherwise make root read another one.
     pub(super) fn exports(&self) -> String {
+        if self.application.image.is_some() {
+            return String::new();
+        }
         let file = format!("\"$GRID_RELEASE/{}.env\"", self.service);
         let mut commands = Vec::new();
         if let Some(user) = &self.application.user {
@@ -73,6 +76,12 @@ impl Context<'_> {
 
     /// The line that replaces the shell with `words`, after [`Self::exports`].
     pub(super) fn exec(&self, words: &str) -> String {
+        if self.application.image.is_some() {
+            return format!(
+                "exec sh \"$GRID_RELEASE/{}\" \"${{GRID_CONTAINER:--}}\" {words}",
+                super::container::LAUNCHER
+            );
+        }
         match String::from_iter(
             self.shell_variables()
                 .map(|name| format!("\"{name}=$GRID_{name}\" ")),

@@ -3,6 +3,7 @@
 //! The generated text enters release digests, so a change to it restarts users' services. The comments of the `.sh`
 //! files are not part of it.
 
+pub(super) mod container;
 mod context;
 pub(super) mod dependencies;
 mod http;
@@ -49,6 +50,7 @@ pub(super) struct Commands<'a> {
     pub service: &'a Service,
     pub context: &'a Context<'a>,
     pub units: Option<&'a Units<'a>>,
+    pub container: Option<&'a container::Container<'a>>,
     pub packaged: Option<&'a PackagedUnits<'a>>,
     pub web: Option<&'a WebService<'a>>,
     pub request: Option<&'a HttpRequest<'a>>,
@@ -144,6 +146,9 @@ impl Commands<'_> {
         let mut script = ShellScript::default();
         if let Some(units) = self.units {
             units.stop(&mut script);
+        }
+        if let Some(container) = self.container {
+            container.remove(&mut script);
         }
         if let Some(web) = self.web {
             web.remove(&mut script);

@@ -40,6 +40,7 @@ pub(in crate::compose) struct Units<'a> {
     pub node: &'a Node,
     pub service: &'a Service,
     pub context: &'a Context<'a>,
+    pub container: Option<&'a super::container::Container<'a>>,
     /// The units of the providers on the same machine.
     pub after: Vec<String>,
     pub sockets: BTreeMap<&'a ProcessName, SocketAddress>,
@@ -152,6 +153,9 @@ impl Units<'_> {
         let mut text =
             "Wants=network-online.target\nAfter=network-online.target\nStartLimitIntervalSec=0\n"
                 .to_owned();
+        if self.container.is_some() {
+            text += "After=docker.service\n";
+        }
         for unit in &self.after {
             let _ = writeln!(text, "After={unit}");
         }
@@ -180,9 +184,16 @@ impl Units<'_> {
             ""
         };
         let pin = if is_daemon { "" } else { PIN_DIRECTORY };
-        let port = overlap_port
-            .or(self.web_port(name))
-            .map(|port| format!("export PORT={port}; "));
+        let port = overlap_port.or(self.web_port(name)).map(|port| {
+            format!(
+                "export {}PORT={port}; ",
+                if self.container.is_some() {
+                    "GRID_"
+                } else {
+                    ""
+                }
+            )
+        });
         let command = [
             home,
             pin,
@@ -204,6 +215,27 @@ impl Units<'_> {
             quote(&command).replace('$', "$$")
         );
         let _ = writeln!(text, "SyslogIdentifier={}.{name}", self.service.name);
+        text += &match self.container {
+            Some(container) => {
+                container.directives(is_daemon)
+                    + "Environment=GRID_CONTAINER=%N\nTimeoutStopSec=30\n"
+            }
+            None => self.confinement(process, &directory),
+        };
+        text += &directives(process, UnitSection::Service);
+        if is_daemon && overlap_port.is_none() {
+            text += "\n[Install]\nWantedBy=multi-user.target\n";
+        }
+        text
+    }
+
+    /// The directives that stop and confine a process that runs directly on the machine.
+    fn confinement(&self, process: &Process, directory: &str) -> String {
+        let (root, is_daemon, mut text) = (
+            self.node.root.as_str(),
+            process.schedule.is_none(),
+            String::new(),
+        );
         let declared = process
             .directives
             .get(&UnitSection::Service)
@@ -240,10 +272,6 @@ impl Units<'_> {
             .any(|hidden| directory.starts_with(hidden))
         {
             text += "PrivateTmp=yes\n";
-        }
-        text += &directives(process, UnitSection::Service);
-        if is_daemon && overlap_port.is_none() {
-            text += "\n[Install]\nWantedBy=multi-user.target\n";
         }
         text
     }
@@ -344,7 +372,7 @@ fn directives(process: &Process, section: UnitSection) -> String {
 }
 
 /// Quotes one word of a unit file, as in systemd.syntax(7), and escapes specifiers.
-fn quote(word: &str) -> String {
+pub(super) fn quote(word: &str) -> String {
     let mut quoted = String::from('"');
     for byte in word.bytes() {
         match byte {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use zeroize::Zeroizing;
 
 use super::Composer;
+use crate::compose::application::container::{Container, LAUNCHER, LONG_VARIABLES};
 use crate::compose::application::{
     Commands, Context, HttpRequest, OpenServer, Units, setup_script,
 };
@@ -28,6 +29,7 @@ use crate::mesh::extensions::web::OVERLAP_PACKAGES;
 use crate::mesh::extensions::web::{ACME_ACCOUNT, Route, Tls};
 use crate::mesh::{FileContent, FilePath, Node, Service};
 use crate::provision::secrets;
+use crate::state::images;
 use crate::state::manifest::default_mode;
 use crate::state::steps::OVERLAP;
 use crate::state::steps::{BUILD, RELEASE, REQUIRE, SETUP, STOP, UNITS_FILE, USER_FILE};
@@ -82,8 +84,29 @@ impl Composer {
             is_consumer: !service.consumes.is_empty(),
         };
         let user = application.user.as_deref();
-        renderer.environment_file(application, files)?;
-        let units = renderer.units(&context, files)?;
+        let long_variables = renderer.environment_file(application, files)?;
+        let container = application.image.as_ref().map(|_| Container {
+            node,
+            service: &service.name,
+            repository: images::repository(&world.mesh.name, &service.name),
+        });
+        if let Some((image, container)) = application.image.as_ref().zip(container.as_ref()) {
+            let id = world
+                .deployments
+                .images
+                .id(&service.name, image)
+                .map_or_else(|| images::UNBUILT.to_owned(), |id| id.to_string());
+            files.command(&format!("{}{id}", images::MARKER), "")?;
+            let launcher = container.launcher(&id, &settings.persist, &long_variables);
+            files.add(
+                format!("services/{}/{LAUNCHER}", service.name),
+                0o644,
+                None,
+                launcher.as_bytes(),
+                None,
+            )?;
+        }
+        let units = renderer.units(&context, container.as_ref(), files)?;
         let request = application
             .http_check
             .as_ref()
@@ -117,6 +140,7 @@ impl Composer {
         }
         let commands = Commands {
             web: web.as_ref(),
+            container: container.as_ref(),
             packaged: packaged.as_ref(),
             service,
             context: &context,
@@ -168,12 +192,12 @@ impl Composer {
 }
 
 impl Renderer<'_> {
-    /// Adds `NAME.env`.
+    /// Adds `NAME.env`. Returns the variables that `NAME.docker.env` cannot hold.
     fn environment_file(
         &self,
         application: &Application,
         files: &mut Files<'_>,
-    ) -> Result<(), ComposeError> {
+    ) -> Result<Vec<String>, ComposeError> {
         let (service, mesh) = (self.service, self.world.mesh);
         let bound =
             environment::write(self.bindings).map_err(|source| ComposeError::Environment {
@@ -192,19 +216,30 @@ impl Renderer<'_> {
             }
             environment::append(&mut text, name, &value.text);
         }
-        if application.docker_env {
-            let plain = environment::for_docker(&text).map_err(|name| {
+        let mut docker = environment::DockerFile::default();
+        if application.docker_env || application.image.is_some() {
+            docker = environment::for_docker(&text);
+            if application.image.is_some() && !docker.others.is_empty() {
+                files.add(
+                    format!("services/{}/{LONG_VARIABLES}", service.name),
+                    0o600,
+                    None,
+                    docker.others.as_bytes(),
+                    None,
+                )?;
+                files.mask_last(|| None);
+            } else if let Some(name) = docker.other_names.first() {
                 let cause =
                     "`docker_env` cannot hold a value with a line break, or of 64 KiB or more";
-                self.invalid(InlineKey::Variable(name), cause)
-            })?;
+                return Err(self.invalid(InlineKey::Variable(name), cause));
+            }
             let path = format!("services/{0}/{0}.docker.env", service.name);
             let owner = service.owner.as_ref();
             files.add(
                 path,
                 default_mode(true, owner),
                 owner,
-                plain.as_bytes(),
+                docker.plain.as_bytes(),
                 None,
             )?;
         }
@@ -244,7 +279,7 @@ impl Renderer<'_> {
                 Some(masked.to_string())
             });
         }
-        Ok(())
+        Ok(docker.other_names)
     }
 
     /// A digest of `env`, the templates in the service's directory and the variables that they mention. Their rendered
@@ -355,6 +390,7 @@ impl Renderer<'_> {
     fn units<'a>(
         &'a self,
         context: &'a Context<'a>,
+        container: Option<&'a Container<'a>>,
         files: &mut Files<'_>,
     ) -> Result<Option<Units<'a>>, ComposeError> {
         let processes = &context.application.run;
@@ -375,6 +411,7 @@ impl Renderer<'_> {
             node: self.node,
             service: self.service,
             context,
+            container,
             sockets,
             after: self.local_provider_units(),
         };

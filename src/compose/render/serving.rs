@@ -41,7 +41,7 @@ impl Composer {
                 return false;
             };
             let reads_lists = || {
-                let version = self.versions.get(mesh, service, None);
+                let version = self.versions.captured(mesh, service);
                 version.is_ok_and(|version| {
                     (version.templates.values()).any(|text| text.contains(".serving"))
                 })

@@ -37,7 +37,9 @@ impl Composer {
                 &self.sources.extensions(),
                 &|service| {
                     let stored = world.deployments.services.get(&service.name);
-                    self.versions.get(world.mesh, service, stored).ok()
+                    self.versions
+                        .get((world.mesh, &world.deployments.images), service, stored)
+                        .ok()
                 },
             )
         })
@@ -102,7 +104,7 @@ impl Composer {
 
     /// The release paths of the templated files of `service`, if any of its templates mentions `mesh`.
     pub(crate) fn rendered_from_mesh(&self, mesh: &Mesh, service: &Service) -> BTreeSet<String> {
-        let version = self.versions.get(mesh, service, None);
+        let version = self.versions.captured(mesh, service);
         let reads_mesh = version
             .is_ok_and(|version| version.templates.values().any(|text| text.contains("mesh")));
         let files = service.files.iter();

@@ -10,9 +10,12 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 pub(super) use self::restore::Restored;
 use super::sources::{SourceError, Sources};
+use crate::mesh::extensions::image::ImageSource;
 use crate::mesh::{Mesh, Service};
 use crate::state::deployment::Deployment;
+use crate::state::images::ImageRecords;
 use crate::state::version::Version;
+use crate::types::Digest;
 use crate::types::ServiceName;
 
 /// The versions in the checkout. Each is captured on first use.
@@ -30,19 +33,42 @@ impl DeclaredVersions {
         }
     }
 
+    /// The declared version of `service`, before the name of its image is resolved.
+    pub fn captured(&self, mesh: &Mesh, service: &Service) -> Result<Arc<Version>, SourceError> {
+        let mut cache = self.captured.lock().unwrap_or_else(PoisonError::into_inner);
+        let capture = || capture::capture(mesh, service, &self.sources).map(Arc::new);
+        cache
+            .entry(service.name.clone())
+            .or_insert_with(capture)
+            .clone()
+    }
+
     /// The declared version of `service`, or its equivalent among the `stored` versions.
     pub fn get(
         &self,
-        mesh: &Mesh,
+        (mesh, images): (&Mesh, &ImageRecords),
         service: &Service,
         stored: Option<&Deployment>,
     ) -> Result<Arc<Version>, SourceError> {
-        let mut cache = self.captured.lock().unwrap_or_else(PoisonError::into_inner);
-        let capture = || capture::capture(mesh, service, &self.sources).map(Arc::new);
-        let captured = cache
-            .entry(service.name.clone())
-            .or_insert_with(capture)
-            .clone()?;
+        let mut captured = self.captured(mesh, service)?;
+        if let Some(ImageSource::Name(_)) = self
+            .sources
+            .extensions()
+            .service(&service.name)
+            .image_source
+        {
+            let version = Arc::make_mut(&mut captured);
+            if let Some(image) = version
+                .definition
+                .application
+                .as_mut()
+                .and_then(|application| application.image.as_mut())
+            {
+                image.id = images.id(&service.name, image);
+                version.id =
+                    Digest::of(&serde_json::to_vec(&(version.id, image.id)).unwrap_or_default());
+            }
+        }
         let mut known = stored.into_iter().flat_map(|stored| {
             let last = stored.versions.get(&stored.declared());
             last.into_iter().chain(stored.versions.values())

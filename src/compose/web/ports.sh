@@ -9,6 +9,8 @@ require_port() {
 		# A listener's children hold its socket too, and may end at any moment.
 		for pid in $(find /proc/[0-9]*/fd -lname "socket:\[$inode\]" 2>/dev/null | cut -d/ -f3); do
 			group=$(cat "/proc/$pid/cgroup" 2>/dev/null) && program=$(cat "/proc/$pid/comm" 2>/dev/null) || continue
+			# A container is outside its unit's group, but mounts a directory with the unit's name.
+			group="$group $(grep -o '/grid-containers/[^ ]*' "/proc/$pid/mountinfo" 2>/dev/null)"
 			if printf '%s\n' "$group" | grep -q "$2"; then continue 2; fi
 			holder="$program (process $pid)"
 		done

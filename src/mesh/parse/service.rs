@@ -134,6 +134,7 @@ fn draft<'a>(
     if let Some(raw) = read::<raw::Service>(table, problems) {
         draft.policy = policy(&raw, problems);
         draft.extensions = extensions::service(&raw, problems);
+        extensions::image::read(&raw, &mut draft.extensions, (directory, private), problems);
         draft.service.apply = extensions::application::apply(&raw);
         if let (Some(_), Some(nodes)) = (&raw.node, &raw.nodes) {
             problems.push(Problem::new(

@@ -3,6 +3,7 @@
 //! Only the properties that git tracks are read: paths, executable bits and link targets. Every checkout therefore
 //! composes the same release.
 
+mod dockerignore;
 mod exclude;
 mod links;
 mod private;
@@ -16,6 +17,7 @@ use rayon::iter::Either;
 use rayon::prelude::*;
 use walkdir::{DirEntry, WalkDir};
 
+pub(super) use self::dockerignore::DockerIgnore;
 pub(super) use self::exclude::Exclusions;
 use self::exclude::Matcher;
 pub(crate) use self::private::PrivateFiles;

@@ -27,7 +27,10 @@ impl Run<'_> {
             .filter_map(|service| {
                 Some((
                     service,
-                    self.composer.versions.get(mesh, service, None).ok()?,
+                    self.composer
+                        .versions
+                        .get((mesh, &self.state.deployments.images), service, None)
+                        .ok()?,
                 ))
             })
             .collect();

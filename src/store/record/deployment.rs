@@ -29,3 +29,9 @@ pub(in crate::store) struct DataRecord {
     pub format: u32,
     pub data: crate::state::data::DataRecords,
 }
+
+#[derive(Serialize, Deserialize)]
+pub(in crate::store) struct ImagesRecord {
+    pub format: u32,
+    pub images: crate::state::images::ImageRecords,
+}

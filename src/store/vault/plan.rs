@@ -219,6 +219,12 @@ impl<'v, 'r> Plan<'v, 'r> {
                 }
             }
         }
+        if let Some(images) = update.images.clone() {
+            self.put(
+                name::IMAGES.to_owned(),
+                &record::encode(&record::ImagesRecord { format, images }),
+            );
+        }
         if let Some(data) = update.data.clone() {
             self.put(
                 name::DATA.to_owned(),

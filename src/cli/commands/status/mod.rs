@@ -199,6 +199,9 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         table::print(context, &reading, &rows, &overall)?;
         data.iter()
             .for_each(|problem| context.ui.note(&Line::note(&problem.message)));
+        for note in crate::push::pending_images(&state.world(mesh), &reading.loaded.extensions()) {
+            context.ui.note(&Line::note(note));
+        }
         if overall.running.is_none() {
             super::data::hints(&data)
                 .iter()

@@ -30,6 +30,8 @@ pub(crate) struct Application {
     pub web: Option<super::web::WebProcess>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub dependencies: Option<Dependencies>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub image: Option<super::image::Image>,
 }
 
 /// Files that are built once for all versions with the same inputs.
@@ -169,6 +171,7 @@ impl Application {
             || !self.env.is_empty()
             || self.build.is_some()
             || self.dependencies.is_some()
+            || self.image.is_some()
             || !self.run.is_empty()
     }
 

@@ -4,6 +4,7 @@
 pub(crate) mod application;
 pub(crate) mod caches;
 pub(crate) mod drain;
+pub(crate) mod image;
 pub(crate) mod persist;
 pub(crate) mod setup;
 pub(crate) mod web;
@@ -15,7 +16,7 @@ use std::time::Duration;
 use self::application::Application;
 use self::caches::CachePattern;
 use self::drain::Drain;
-use self::persist::PersistentPath;
+pub(crate) use self::persist::PersistentPath;
 use self::setup::Setup;
 use crate::types::{NodeName, ReleasePath, SecretName, ServiceName};
 
@@ -74,6 +75,7 @@ pub(crate) struct ServiceExtensions {
     pub assets: Vec<ReleasePath>,
     /// Set for the service that `web` generates for the balancers.
     pub route: Option<web::Route>,
+    pub image_source: Option<image::ImageSource>,
 }
 
 impl ServiceExtensions {

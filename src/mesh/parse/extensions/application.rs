@@ -51,6 +51,7 @@ pub(super) fn read(raw: &raw::Service, problems: &mut Vec<Problem>) -> Applicati
         }),
         docker_env: raw.docker_env,
         web: None,
+        image: None,
         units: super::limited("units", &raw.units, problems)
             .iter()
             .filter_map(|name| unit(name, problems))
@@ -140,6 +141,7 @@ pub(super) fn validate(draft: &Draft<'_>, problems: &mut Vec<Problem>) {
         ));
     }
     super::dependencies::validate(draft, problems);
+    super::image::validate(draft, problems);
     if application.run.len() > MAX_PROCESSES {
         let message = format!("`run` may have at most {MAX_PROCESSES} processes");
         problems.push(Problem::bare(span_of(draft, "run"), message));

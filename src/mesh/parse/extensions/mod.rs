@@ -7,6 +7,7 @@ mod caches;
 mod dependencies;
 mod drain;
 mod follows;
+pub(super) mod image;
 mod persist;
 pub(crate) mod setup;
 pub(crate) mod web;
@@ -23,7 +24,11 @@ const MAX_ENTRIES: usize = 64;
 pub(crate) fn service(raw: &raw::Service, problems: &mut Vec<Problem>) -> ServiceExtensions {
     let application = application::read(raw, problems);
     let setup = setup::read(raw, problems);
-    let persist = persist::read(limited("persist", &raw.persist, problems), problems);
+    let paths = limited("persist", &raw.persist, problems);
+    let persist = match raw.image {
+        Some(_) => persist::read(&image::volumes(paths, problems), problems),
+        None => persist::read(paths, problems),
+    };
     let mut caches = caches::read(limited("caches", &raw.caches, problems), problems);
     let assets = assets::read(limited("assets", &raw.assets, problems), &persist, problems);
     caches.extend(assets::caches(&assets));
@@ -36,6 +41,7 @@ pub(crate) fn service(raw: &raw::Service, problems: &mut Vec<Problem>) -> Servic
         drain: (raw.drain.as_ref()).and_then(|table| drain::read(table, problems)),
         follows: raw.follows.clone(),
         route: None,
+        image_source: None,
     }
 }
 

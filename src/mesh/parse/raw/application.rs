@@ -184,6 +184,23 @@ impl<'de> Deserialize<'de> for Apply {
     }
 }
 
+/// An image that grid builds, or reads from files.
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Image {
+    /// The directory of the build context, like ".".
+    pub build: Option<At<String>>,
+    /// The file with the instructions, relative to `build`. Default: Containerfile or Dockerfile.
+    pub file: Option<String>,
+    /// The machines' platform, like "linux/amd64". Default: that of this computer.
+    pub platform: Option<String>,
+    /// Also leave out of the context the files that git ignores.
+    #[serde(default)]
+    pub gitignore: bool,
+    /// An OCI directory, or an uncompressed archive from `docker save` or `podman save`.
+    pub path: Option<String>,
+}
+
 /// Libraries that are installed in a directory of their own, and linked into each version.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]

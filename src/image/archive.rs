@@ -1,0 +1,213 @@
+//! Reads an image from an OCI directory or an archive, and writes the archive that a machine loads.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::{self, Read, Seek as _, SeekFrom, Write};
+use std::path::{Path, PathBuf};
+
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+use crate::types::Digest;
+
+const MAX_JSON_BYTES: u64 = 4 << 20;
+const MAX_MEMBERS: usize = 10_000;
+const MAX_INDEX_DEPTH: usize = 4;
+
+enum Member {
+    Range(u64, u64),
+    /// Docker stores a repeated layer as a link.
+    Link(String),
+}
+
+pub(crate) struct ImageFiles {
+    path: PathBuf,
+    /// `None` for a directory.
+    members: Option<BTreeMap<String, Member>>,
+    config: Vec<u8>,
+    layers: Vec<String>,
+    /// The digests of the uncompressed layers.
+    pub(super) layer_ids: Vec<String>,
+    pub(super) platform: String,
+    /// Deletes a temporary archive.
+    pub(super) temporary: Option<tempfile::TempDir>,
+}
+
+fn invalid(cause: &str) -> io::Error {
+    io::Error::other(cause.to_owned())
+}
+
+fn texts(list: Option<&Value>, text: impl Fn(&Value) -> Option<String>) -> io::Result<Vec<String>> {
+    list.and_then(Value::as_array)
+        .and_then(|items| items.iter().map(text).collect())
+        .ok_or_else(|| invalid("the list of layers is invalid"))
+}
+
+fn blob(descriptor: &Value) -> Option<String> {
+    let digest: Digest = descriptor
+        .get("digest")?
+        .as_str()?
+        .strip_prefix("sha256:")?
+        .parse()
+        .ok()?;
+    Some(format!("blobs/sha256/{digest}"))
+}
+
+impl ImageFiles {
+    pub fn open(path: &Path) -> io::Result<Self> {
+        let members = path.is_file().then(|| members(path)).transpose()?;
+        let mut files = Self {
+            path: path.to_owned(),
+            members,
+            config: Vec::new(),
+            layers: Vec::new(),
+            layer_ids: Vec::new(),
+            platform: String::new(),
+            temporary: None,
+        };
+        let text = |value: &Value| value.as_str().map(str::to_owned);
+        let config;
+        if files
+            .members
+            .as_ref()
+            .is_some_and(|members| members.contains_key("manifest.json"))
+        {
+            let [manifest]: [Value; 1] = files
+                .json::<Vec<Value>>("manifest.json")?
+                .try_into()
+                .map_err(|_| invalid("the archive must have exactly one image"))?;
+            (config, files.layers) = (
+                manifest.get("Config").and_then(text),
+                texts(manifest.get("Layers"), text)?,
+            );
+        } else {
+            let manifest = files.oci_manifest()?;
+            (config, files.layers) = (
+                manifest.get("config").and_then(blob),
+                texts(manifest.get("layers"), blob)?,
+            );
+        }
+        files.config =
+            files.bytes(&config.ok_or_else(|| invalid("the manifest names no configuration"))?)?;
+        let config: Value = serde_json::from_slice(&files.config)?;
+        files.layer_ids = texts(config.pointer("/rootfs/diff_ids"), text)?;
+        files.platform = ["os", "architecture"]
+            .map(|key| config.get(key).and_then(Value::as_str).unwrap_or("unknown"))
+            .join("/");
+        match files.layer_ids.len() == files.layers.len() {
+            true => Ok(files),
+            false => Err(invalid(
+                "the manifest and the configuration list different layers",
+            )),
+        }
+    }
+
+    fn oci_manifest(&self) -> io::Result<Value> {
+        let mut document: Value = self.json("index.json")?;
+        for _ in 0..MAX_INDEX_DEPTH {
+            let Some(entries) = document.get("manifests").and_then(Value::as_array) else {
+                break;
+            };
+            // Attestations have this platform.
+            let images = entries.iter().filter(|entry| {
+                entry
+                    .pointer("/platform/os")
+                    .is_none_or(|os| os != "unknown")
+            });
+            let images = std::collections::BTreeSet::from_iter(images.filter_map(blob));
+            document = self.json(images.first().filter(|_| images.len() == 1).ok_or_else(
+                || invalid("the index must have exactly one image, for one platform"),
+            )?)?;
+        }
+        Ok(document)
+    }
+
+    pub fn id(&self) -> Digest {
+        Digest::of(&self.config)
+    }
+
+    fn member(&self, name: &str) -> io::Result<io::Take<File>> {
+        let Some(members) = &self.members else {
+            let file = File::open(self.path.join(name))
+                .map_err(|error| invalid(&format!("{name}: {error}")))?;
+            let size = file.metadata()?.len();
+            return Ok(file.take(size));
+        };
+        let found = match members.get(name) {
+            Some(Member::Link(target)) => members.get(target),
+            other => other,
+        };
+        let Some(&Member::Range(offset, size)) = found else {
+            return Err(invalid(&format!("the archive lacks {name}")));
+        };
+        let mut file = File::open(&self.path)?;
+        if offset.saturating_add(size) > file.metadata()?.len() {
+            return Err(invalid("the archive is truncated"));
+        }
+        file.seek(SeekFrom::Start(offset))?;
+        Ok(file.take(size))
+    }
+
+    fn bytes(&self, name: &str) -> io::Result<Vec<u8>> {
+        let mut bytes = Vec::new();
+        self.member(name)?
+            .take(MAX_JSON_BYTES)
+            .read_to_end(&mut bytes)?;
+        Ok(bytes)
+    }
+
+    fn json<T: DeserializeOwned>(&self, name: &str) -> io::Result<T> {
+        serde_json::from_slice(&self.bytes(name)?)
+            .map_err(|error| invalid(&format!("{name}: {error}")))
+    }
+
+    /// Writes an archive whose first `known` layers are empty files. An engine does not read the layers that it has.
+    pub(super) fn write(&self, tag: &str, known: usize, output: impl Write) -> io::Result<()> {
+        let mut archive = tar::Builder::new(output);
+        let mut add = |name: &str, size: u64, content: &mut dyn Read| {
+            let mut header = tar::Header::new_gnu();
+            header.set_mode(0o644);
+            header.set_size(size);
+            archive.append_data(&mut header, name, content)
+        };
+        let (config, names) = (
+            format!("{}.json", self.id()),
+            Vec::from_iter((0..self.layers.len()).map(|index| format!("{index}.tar"))),
+        );
+        let manifest =
+            serde_json::json!([{ "Config": config, "RepoTags": [tag], "Layers": names }])
+                .to_string();
+        for (name, mut bytes) in [
+            ("manifest.json", manifest.as_bytes()),
+            (&config, &self.config),
+        ] {
+            add(name, bytes.len() as u64, &mut bytes)?;
+        }
+        for (index, (name, layer)) in names.iter().zip(&self.layers).enumerate() {
+            let mut content = self.member(layer)?;
+            content.set_limit(if index < known { 0 } else { content.limit() });
+            add(name, content.limit(), &mut content)?;
+        }
+        archive.finish()
+    }
+}
+
+fn members(path: &Path) -> io::Result<BTreeMap<String, Member>> {
+    let (mut archive, mut members) = (tar::Archive::new(File::open(path)?), BTreeMap::new());
+    for entry in archive.entries_with_seek()?.take(MAX_MEMBERS) {
+        let entry = entry?;
+        let name = |bytes: &[u8]| {
+            String::from_utf8_lossy(bytes)
+                .trim_start_matches(['.', '/'])
+                .to_owned()
+        };
+        let link = entry
+            .link_name_bytes()
+            .map(|target| Member::Link(name(&target)));
+        members.insert(
+            name(&entry.path_bytes()),
+            link.unwrap_or(Member::Range(entry.raw_file_position(), entry.size())),
+        );
+    }
+    Ok(members)
+}

@@ -1,0 +1,64 @@
+//! The IDs of the images that pushes have built or resolved. This type is stored, so it may only gain optional fields.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::manifest::ServiceManifest;
+use crate::mesh::extensions::image::Image;
+use crate::types::{Digest, MeshName, ServiceName};
+
+/// Far more than the versions that are kept.
+const MAX_RECORDS: usize = 200;
+/// The start of the name of the file in `commands/NAME/` that ends in the image's ID, or in [`UNBUILT`].
+pub(crate) const MARKER: &str = "image.";
+pub(crate) const UNBUILT: &str = "unbuilt";
+
+/// By service, the newest last.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ImageRecords(BTreeMap<ServiceName, Vec<ImageRecord>>);
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ImageRecord {
+    pub key: Digest,
+    /// The digest of the image's configuration.
+    pub id: Digest,
+}
+
+impl ImageRecords {
+    pub fn of(&self, service: &ServiceName) -> &[ImageRecord] {
+        self.0.get(service).map_or(&[], Vec::as_slice)
+    }
+
+    pub fn id(&self, service: &ServiceName, image: &Image) -> Option<Digest> {
+        image.id.or_else(|| {
+            Some(
+                self.of(service)
+                    .iter()
+                    .rfind(|record| record.key == image.key)?
+                    .id,
+            )
+        })
+    }
+
+    pub fn add(&mut self, service: &ServiceName, record: ImageRecord) {
+        let records = self.0.entry(service.clone()).or_default();
+        records.retain(|other| *other != record);
+        records.push(record);
+        records.drain(..records.len().saturating_sub(MAX_RECORDS));
+    }
+}
+
+/// The repository whose tags are the IDs of a service's images. Engines disagree on which digest is an image's own ID.
+pub(crate) fn repository(mesh: &MeshName, service: &ServiceName) -> String {
+    format!("localhost/grid/{mesh}/{service}")
+}
+
+/// The end of the marker's name, if the service has an image.
+pub(crate) fn marked<'a>(name: &ServiceName, service: &'a ServiceManifest) -> Option<&'a str> {
+    let prefix = format!("commands/{name}/{MARKER}");
+    service
+        .files
+        .iter()
+        .find_map(|file| file.path.as_str().strip_prefix(&prefix))
+}
