@@ -5,17 +5,18 @@ records=$root/images/$service
 require_root "run containers"
 [ ! -f "$root/token" ] || [ "$takes_over" ] || case $(cat "$root/token") in "$store"-*) ;; *) echo fenced && exit ;; esac
 
-# The choice is stored, since only that engine can stop the containers.
+# The choice is stored, with its options, since only that engine can stop the containers.
 choose_engine() {
 	if installed dockerd; then
-		engine=docker
+		engine=docker options=""
 	else
 		installed podman || install_packages podman zstd >&2
-		engine=podman
+		# By default its events would fill the service's journal.
+		engine=podman options="--events-backend file"
 	fi
-	mkdir -p "$root" && echo $engine >"$root/engine.new" && sync "$root/engine.new" && mv "$root/engine.new" "$root/engine" || exit
+	mkdir -p "$root" && echo "$engine $options" >"$root/engine.new" && sync "$root/engine.new" && mv "$root/engine.new" "$root/engine" || exit
 }
-{ read -r engine <"$root/engine" && installed "$engine"; } 2>/dev/null || [ "$action" = save ] || choose_engine
+{ read -r engine options <"$root/engine" && installed "$engine"; } 2>/dev/null || [ "$action" = save ] || choose_engine
 
 has_image() { "$engine" image inspect "$tag" >/dev/null 2>&1; }
 # Keeps the running image and the two that were wanted last. The engine keeps one that a job still uses.

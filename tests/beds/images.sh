@@ -58,7 +58,7 @@ web = { domains = ["$(address box)"], https = false, overlap = true }
 END
 touch "$MESH/accounts.j2"
 containers() { at box "$engine" ps --all --format '{{.Names}}' | xargs; }
-inside() { grid 0 exec --raw box --service app -- sh -c "$1" && grep -v '^note' "$OUT" | xargs; }
+inside() { grid 0 exec --raw box --service app -- sh -c "$1" && sed '/^note/d' "$OUT" | xargs; }
 load() {
   until [ -e "$B/stop" ]; do
     get box >/dev/null 2>>"$B/failures" || :

@@ -1,4 +1,4 @@
-# shellcheck shell=sh disable=SC2015,SC2154
+# shellcheck shell=sh disable=SC2015,SC2086,SC2154
 # Runs a command in the image $repository:$id: NAME [ARGUMENT...]. A unit stops its container by NAME. With the name "-",
 # this script does.
 read -r engine <"$root/engine" && read -r user <"$root/images/$service/$id" || fail "this machine lacks the image of $service"
@@ -7,7 +7,7 @@ shift
 [ "$*" != "{image}" ] || set --
 set -- "$repository:$id" "$@"
 remove() {
-	{ "$engine" kill "$1"; "$engine" rm --force "$1"; } >/dev/null 2>&1
+	{ $engine kill "$1"; $engine rm --force "$1"; } >/dev/null 2>&1
 	rm -rf "${copies:?}/$1"
 }
 if [ "$name" = - ]; then
@@ -36,7 +36,7 @@ set -- --volume "$copy:$current:ro" --env "GRID_RELEASE=$current" "$@"
 # That file cannot hold a line break, so such values pass through the engine's own environment.
 for variable in $long_variables; do set -- --env "$variable" "$@"; done
 [ -z "$long_variables" ] || { set -a && eval "$(cat "$GRID_RELEASE/.container.env")" && set +a; } || exit
-set -- "$engine" run --rm --name "$name" --pull never --network host --log-driver none "$@"
+set -- $engine run --rm --name "$name" --pull never --network host --log-driver none "$@"
 case $name in grid-command.*) ;; *) exec "$@" ;; esac
 
 trap 'remove "$name"; exit 143' HUP INT TERM

@@ -8,6 +8,7 @@ stop_others() {
 	for link in /etc/systemd/system/*.wants/"$prefix"*; do
 		has "$daemons $sockets $timers" "${link##*/}" || rm -f "$link"
 	done
+	has_others || return 0
 	# The timers go first, or one could start its job after the listing.
 	stop_matching "$prefix*.timer"
 	stop_matching "$prefix*"
@@ -15,6 +16,13 @@ stop_others() {
 	for unit in $(systemctl list-units --plain --full --no-legend --state failed "$prefix*" | cut -d' ' -f1); do
 		has "$jobs" "$unit" || systemctl reset-failed "$unit"
 	done
+}
+# Whether a unit has failed, or runs although the lists lack it.
+has_others() {
+	systemctl list-units --plain --full --no-legend --state active,activating,deactivating,reloading,failed "$prefix*" | {
+		while read -r unit _ active_state _; do [ "$active_state" != failed ] && has "$daemons $sockets $timers" "$unit" || exit 0; done
+		exit 1
+	}
 }
 stop_matching() {
 	others=""
@@ -31,14 +39,26 @@ stop_matching() {
 	[ -z "$others" ] || output=$(systemctl stop $others 2>&1) || fail "$output" "failed to stop$others"
 }
 
+# A reload is slow, so it needs a change since the last one. systemd's own test misses a file that an older one replaced.
+load_units() {
+	[ "$(list_unit_files)" != "$(cat "/run/${prefix}loaded" 2>/dev/null)" ] || return 0
+	[ -z "$daemons$timers" ] || systemctl enable --quiet --no-reload $daemons $sockets $timers || exit
+	unit_files=$(list_unit_files)
+	systemctl daemon-reload || exit
+	printf '%s\n' "$unit_files" >"/run/${prefix}loaded"
+}
+list_unit_files() { echo "$daemons $sockets $timers" && { find /etc/systemd/system -printf '%i %C@\n' 2>/dev/null || date +%s%N; }; }
+
 restart_all() {
 	since=@$(date +%s) watch=2
-	# A restart alone would pass for the repair of a process that crashes some time after each start.
-	for unit in $daemons; do ! is_crashing "$unit" || [ "$lifetime" -lt $watch ] || watch=$((lifetime + 1)); done
+	for unit in $daemons; do
+		read_unit "$unit"
+		# A restart alone would pass for the repair of a process that crashes some time after each start.
+		! is_crashing "$unit" || [ "$lifetime" -lt $watch ] || watch=$((lifetime + 1))
+	done
 	[ $watch -le 2 ] || [ $watch -le $((${GRID_TIMEOUT:-60} / 2)) ] || watch=$((${GRID_TIMEOUT:-60} / 2))
 	stop_others
-	[ -z "$daemons$timers" ] || systemctl enable --quiet --no-reload $daemons $sockets $timers || exit
-	systemctl daemon-reload || exit
+	load_units
 	# Stopping a socket drops the waiting connections, so only a changed one stops. Each copies its file to /run on start.
 	for unit in $sockets; do
 		[ "$(cat "/run/$unit" 2>/dev/null)" = "$(cat "/etc/systemd/system/$unit")" ] || systemctl stop "$unit" "${unit%.*}.service"
@@ -54,8 +74,9 @@ restart_daemons() {
 	earlier=$(property "$daemons" InvocationID | tr '\n' ' ')
 	output=$(systemctl restart $daemons 2>&1)
 	for unit in $daemons; do
-		is_active "$unit" || unit_failed "$unit" "exited right after starting"
-		! has "$earlier" "$(property "$unit" InvocationID)" || fail "$output" "systemd refused to restart $unit"
+		read_unit "$unit"
+		[ "$active_state" = active ] || unit_failed "$unit" "exited right after starting"
+		! has "$earlier" "$invocation" || fail "$output" "systemd refused to restart $unit"
 		[ -z "$(journalctl --quiet --since "$since" "UNIT=$unit" UNIT_RESULT=timeout 2>/dev/null)" ] ||
 			echo "grid-note: $unit was killed, because it had not stopped after $(property "$unit" TimeoutStopUSec)"
 	done
@@ -71,9 +92,9 @@ watch_start() {
 	while [ "$daemons" ] && sleep 1; do
 		used=0 seconds=$((seconds + 1))
 		for unit in $daemons; do
-			{ is_active "$unit" && [ "$(property "$unit" NRestarts)" = 0 ]; } || unit_failed "$unit" "exited right after starting"
+			read_unit "$unit"
+			[ "$active_state $restarts" = "active 0" ] || unit_failed "$unit" "exited right after starting"
 			has "$unchecked" "$unit" || continue
-			nanoseconds=$(property "$unit" CPUUsageNSec)
 			case $nanoseconds in "" | *[!0-9]*) ;; *) used=$((used + nanoseconds / 1000000)) ;; esac
 		done
 		[ $seconds -lt $watch ] || { [ $seconds -lt 10 ] && [ $((used - before)) -gt 20 ]; } || break

@@ -2,6 +2,21 @@
 # Reads the state of systemd units. $prefix names the service, and $since is the start of the journal that a failure shows.
 has() { case " $1 " in *" $2 "*) ;; *) return 1 ;; esac }
 property() { TZ=UTC systemctl show --value --property "$2" $1; }
+# Sets a variable for each of these properties of unit $1. One call takes as long as that for a single property.
+read_unit() {
+	active_state="" restarts="" invocation="" file_state="" nanoseconds=""
+	while read -r line; do
+		case $line in
+		ActiveState=*) active_state=${line#*=} ;;
+		NRestarts=*) restarts=${line#*=} ;;
+		InvocationID=*) invocation=${line#*=} ;;
+		UnitFileState=*) file_state=${line#*=} ;;
+		CPUUsageNSec=*) nanoseconds=${line#*=} ;;
+		esac
+	done <<END
+$(systemctl show --property ActiveState,NRestarts,InvocationID,UnitFileState,CPUUsageNSec "$1")
+END
+}
 is_active() { [ "$(property "$1" ActiveState)" = active ]; }
 # With --since, systemd 252 takes --lines from the start.
 show_journal() {
@@ -15,9 +30,10 @@ unit_failed() {
 
 # Failures before this moment belong to the previous version.
 mark_applied() { echo $(($(date +%s) + 1)) >"/run/${prefix}applied"; }
-# Succeeds if systemd restarted unit $1 after two failures within ten minutes, and sets $lifetime to the seconds between them.
+# Succeeds if systemd restarted unit $1, which was read last, after two failures within ten minutes. Sets $lifetime to the
+# seconds between them.
 is_crashing() {
-	case $(property "$1" NRestarts) in "" | 0 | 1) return 1 ;; esac
+	case $restarts in "" | 0 | 1) return 1 ;; esac
 	start=$(($(date +%s) - 600)) applied=$(cat "/run/${prefix}applied" 2>/dev/null)
 	[ "${applied:-0}" -lt $start ] || start=$applied
 	# The message is "Failed with result".
@@ -29,9 +45,10 @@ is_crashing() {
 check_units() {
 	since=-10min
 	for unit; do
-		is_active "$unit" || unit_failed "$unit" "is not running"
-		case $(property "$unit" UnitFileState) in disabled | masked*) fail "$unit is disabled, so it would not start at boot" ;; esac
-		case $(property "$unit" NRestarts) in "" | 0) continue ;; esac
+		read_unit "$unit"
+		[ "$active_state" = active ] || unit_failed "$unit" "is not running"
+		case $file_state in disabled | masked*) fail "$unit is disabled, so it would not start at boot" ;; esac
+		case $restarts in "" | 0) continue ;; esac
 		! is_crashing "$unit" || unit_failed "$unit" "failed twice in ten minutes"
 		read -r now _ </proc/uptime
 		[ $((${now%.*} - $(property "$unit" ActiveEnterTimestampMonotonic) / 1000000)) -ge 10 ] ||

@@ -134,7 +134,7 @@ impl Composer {
         });
         for (name, text) in web
             .iter()
-            .flat_map(|web| web.files(application.http_check.as_ref()))
+            .flat_map(|web| web.files(application.http_check.as_ref(), settings.has_local_balancer))
         {
             files.command(&name, &text)?;
         }

@@ -88,7 +88,7 @@ impl WebService<'_> {
     }
 
     /// The markers for the balancers, and the files of the local hop.
-    pub fn files(&self, check: Option<&HttpCheck>) -> CommandFiles {
+    pub fn files(&self, check: Option<&HttpCheck>, is_local: bool) -> CommandFiles {
         let port = self
             .web
             .overlap
@@ -100,7 +100,6 @@ impl WebService<'_> {
         if let Some(Overlap {
             port: next,
             hop_port,
-            is_local,
         }) = self.web.overlap
         {
             let host = if is_local { "127.0.0.1:" } else { "" };

@@ -66,6 +66,8 @@ pub(crate) struct ServiceExtensions {
     pub setup: Setup,
     /// Sorted. No path is inside another.
     pub persist: Vec<PersistentPath>,
+    /// Whether the only balancer of `web` is on the service's only machine. Placement is no part of a version.
+    pub has_local_balancer: bool,
     pub caches: Vec<CachePattern>,
     /// A declared service. Following these never leads to a cycle.
     pub follows: Option<ServiceName>,

@@ -25,8 +25,6 @@ pub(crate) struct Overlap {
     pub port: u16,
     /// The port on which the balancers reach whichever instance serves.
     pub hop_port: u16,
-    /// Whether the only balancer is on the service's only machine.
-    pub is_local: bool,
 }
 
 /// The settings of the generated service that runs on the balancers.

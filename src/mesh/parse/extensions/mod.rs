@@ -33,6 +33,7 @@ pub(crate) fn service(raw: &raw::Service, problems: &mut Vec<Problem>) -> Servic
     let assets = assets::read(limited("assets", &raw.assets, problems), &persist, problems);
     caches.extend(assets::caches(&assets));
     ServiceExtensions {
+        has_local_balancer: false,
         application,
         setup,
         persist,

@@ -238,7 +238,6 @@ fn configure(
     let overlap = web.overlap.then_some(Overlap {
         port: derived + 1,
         hop_port: derived + 2,
-        is_local: false,
     });
     application.web = Some(WebProcess {
         process,
@@ -265,15 +264,9 @@ pub(crate) fn find_local_hops(drafts: &mut Drafts<'_>) {
         ))
     });
     for (name, balancers) in Vec::from_iter(routes) {
-        if let Some(draft) = drafts.get_mut(&name)
-            && let Some(overlap) = draft
-                .extensions
-                .application
-                .web
-                .as_mut()
-                .and_then(|web| web.overlap.as_mut())
-        {
-            overlap.is_local = balancers.len() == 1 && balancers == draft.service.nodes;
+        if let Some(draft) = drafts.get_mut(&name) {
+            draft.extensions.has_local_balancer =
+                balancers.len() == 1 && balancers == draft.service.nodes;
         }
     }
 }
