@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::invocation::Invocation;
-use super::{Operation, Results, TrafficControl, fields};
+use super::{Operation, Results, TrafficControl, fields, notes};
 use crate::delivery::Target;
 use crate::types::{Digest, ReleasePath, ServiceName};
 
@@ -37,11 +37,15 @@ pub(crate) struct AssetDirectories<'a> {
 #[derive(Debug, Clone)]
 pub(crate) struct AssetArchive(pub Arc<String>);
 
+pub(crate) struct PreparedAssets {
+    pub set: Option<String>,
+    pub copy_error: Option<String>,
+}
+
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum AssetAction<'a> {
     Identify,
-    Compare,
-    Inherit,
+    Prepare,
     Pack,
     Add(&'a AssetArchive),
 }
@@ -50,8 +54,7 @@ impl AssetDirectories<'_> {
     pub(super) fn invocation(self, action: AssetAction<'_>) -> Invocation {
         let word = match action {
             AssetAction::Identify => "identify",
-            AssetAction::Compare => "compare",
-            AssetAction::Inherit => "inherit",
+            AssetAction::Prepare => "prepare",
             AssetAction::Pack => "pack",
             AssetAction::Add(_) => "add",
         };
@@ -88,30 +91,24 @@ impl TrafficControl {
         )
     }
 
-    /// Whether the prepared release has the directory of the running one, and so needs no assets.
-    pub fn keeps_assets(
+    /// Identifies the assets of a prepared release, and copies the running version's own into it. `None` if both have the
+    /// same directory.
+    pub fn prepare_assets(
         &self,
         directories: AssetDirectories<'_>,
         machine: &Target,
-    ) -> Result<bool, String> {
+    ) -> Result<Option<PreparedAssets>, String> {
         let output = self.run_on(
             machine,
-            Operation::Assets(AssetAction::Compare, directories),
+            Operation::Assets(AssetAction::Prepare, directories),
         )?;
-        Ok(fields(&output, "same").next().is_some())
-    }
-
-    /// Copies the running version's own assets into a prepared release.
-    pub fn inherit_assets(
-        &self,
-        directories: AssetDirectories<'_>,
-        machine: &Target,
-    ) -> Result<(), String> {
-        (self.run_on(
-            machine,
-            Operation::Assets(AssetAction::Inherit, directories),
-        ))
-        .map(drop)
+        Ok(fields(&output, "same")
+            .next()
+            .is_none()
+            .then(|| PreparedAssets {
+                set: set_id(&output),
+                copy_error: notes(&output).pop(),
+            }))
     }
 
     pub fn fetch_assets(

@@ -41,13 +41,19 @@ merge() {
 	done
 }
 
+identify() { write_list "$@" && { [ ! -s $list ] || echo "set $(sha256sum <$list | cut -c-64)"; }; }
+inherit() {
+	[ -s "$GRID_LIVE/$list" ] && [ "$(cat "$GRID_LIVE/$list")" != "$(cat $list)" ] || return 0
+	mkdir "$scratch" && (cd "$GRID_LIVE" && archive -) | tar -xof - -C "$scratch" && merge "$@"
+}
+
 case $action in
-compare) [ "$(cd -P "$GRID_LIVE" 2>/dev/null && pwd)" != "$(pwd -P)" ] || echo same ;;
-identify) write_list "$@" && { [ ! -s $list ] || echo "set $(sha256sum <$list | cut -c-64)"; } ;;
+identify) identify "$@" ;;
+prepare)
+	[ "$(cd -P "$GRID_LIVE" 2>/dev/null && pwd)" != "$(pwd -P)" ] || { echo same && exit; }
+	identify "$@" || exit
+	output=$(inherit "$@" 2>&1) || echo "note ${output##*"$nl"}"
+	;;
 pack) archive "$scratch" && base64 "$scratch" | sed 's/^/data /' ;;
 add) write_list "$@" && mkdir "$scratch" && base64 -d | tar -xof - -C "$scratch" && merge "$@" ;;
-inherit)
-	[ -s "$GRID_LIVE/$list" ] || exit 0
-	write_list "$@" && mkdir "$scratch" && (cd "$GRID_LIVE" && archive -) | tar -xof - -C "$scratch" && merge "$@"
-	;;
 esac

@@ -32,6 +32,8 @@ pub(crate) struct Disabled {
     pub is_last: bool,
     /// The balancer has no server for the machine.
     pub is_unlisted: bool,
+    /// The machine has no open request, so no wait is needed.
+    pub is_idle: bool,
     pub notes: Vec<String>,
 }
 
@@ -150,6 +152,7 @@ impl TrafficControl {
             Disabled {
                 is_last: fields(output, "last").next().is_some(),
                 is_unlisted: fields(output, "unlisted").next().is_some(),
+                is_idle: fields(output, "idle").next().is_some(),
                 notes: notes(output),
             }
         })

@@ -96,10 +96,11 @@ find_backends() {
 		BEGIN { print declared }
 		NF > 17 && $1 != "#" && index(targets, " " $5 ":" $19 " ") && !index(" " declared " ", " " $2 " ") && !seen[$2]++ { print $2 }')
 }
-# Sets $row to the statistics of server $1. A frontend may have the backend's name, so all proxies are listed.
-read_row() {
-	query "show stat -1 4 -1"
-	row=$(printf '%s\n' "$answer" | awk -F, -v backend="$backend" -v name="$1" '$1 == backend && $2 == name')
+# A frontend may have the backend's name, so all proxies are listed.
+read_statistics() { query "show stat -1 4 -1" && statistics=$answer; }
+# Sets $row to the statistics of server $1.
+find_row() {
+	row=$(printf '%s\n' "$statistics" | awk -F, -v backend="$backend" -v name="$1" '$1 == backend && $2 == name')
 	[ "$row" ] || fail "HAProxy has no statistics for $backend/$1"
 }
 read_pid() {
@@ -179,7 +180,7 @@ drain_server() {
 # another has no health of its own.
 stop_sticky_requests() {
 	[ "$(setting '$1 ~ /^(cookie|stick|use-server|persist)$/')" ] && server_is "$1" 'healthy()' || return 0
-	read_row "$1"
+	read_statistics && find_row "$1"
 	if [ "$(printf '%s\n' "$row" | cut -d, -f32)" ]; then
 		echo maintenance >>"$marks/$1" && order "set server $backend/$1 state maint"
 	else
@@ -216,7 +217,7 @@ await_requests() {
 		for server in $own; do
 			# A reload may have lost the drain.
 			[ ! -f "$marks/$server" ] || ! server_is "$server" '!forced()' || drain_server "$server"
-			read_row "$server"
+			read_statistics && find_row "$server"
 			open=$((open + $(printf '%s\n' "$row" | awk -F, '{ print $3 + $5 }')))
 		done
 		read_pid
@@ -265,7 +266,7 @@ return_servers() {
 }
 # Prints "up", "exempt", "unchecked" or a cause. HAProxy itself counts a server as up before its first health check.
 server_health() {
-	read_row "$1"
+	find_row "$1"
 	printf '%s\n' "$row" | awk -F, '{ check = $37; sub(/^\* */, "", check) }
 		$18 ~ /^(MAINT|DRAIN|NOLB)/ && $18 !~ /resolution/ { print "exempt"; next }
 		$18 == "no check" { print "unchecked"; next }
@@ -288,9 +289,11 @@ find_cause() {
 	done
 }
 report_health() {
+	backend=$1
+	read_servers && read_statistics
 	for member in $members; do
 		node=${member%%=*} address=${member#*=}
-		while select_backend "$1" && find_cause && [ "$cause" ] && pause; do :; done
+		while find_own && find_cause && [ "$cause" ] && pause; do read_servers && read_statistics; done
 		if [ "$cause" ]; then echo "down $node $cause"; elif [ "$own" ]; then echo "listed $node"; fi
 	done
 	[ "$(select_servers '!forced() && $7 % 8 < 4')" ] || [ -z "$servers" ] || echo "idle every server of $1 is drained or in maintenance"
@@ -315,15 +318,23 @@ main() {
 		;;
 	esac
 	find_backends
+	is_busy=""
 	for name in $backends; do
 		select_backend "$name"
 		case $action in
-		disable | withdraw) drain_servers ;;
+		disable | withdraw)
+			drain_servers
+			# Without a timeout, the wait is one test. Most servers are idle by now, which saves the controller a call.
+			output=$(end=0 && await_requests 2>&1) && [ -z "$output" ] || is_busy=1
+			;;
 		wait) await_requests ;;
 		enable) return_servers ;;
 		before-reload) save_state all ;;
 		after-reload) correct_ports && save_state ;;
 		esac
 	done
-	[ "$action" != after-reload ] || rm -f "$reloading"
+	case $action in
+	disable | withdraw) [ "$is_busy" ] || echo idle ;;
+	after-reload) rm -f "$reloading" ;;
+	esac
 }

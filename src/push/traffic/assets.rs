@@ -74,13 +74,13 @@ impl AssetExchanges {
 impl Transfer<'_> {
     fn run(&mut self) -> Result<(), String> {
         let (control, machine) = (self.control, self.machine);
-        if control.keeps_assets(self.prepared, machine)? {
+        let Some(prepared) = control.prepare_assets(self.prepared, machine)? else {
             return Ok(());
+        };
+        if let Some(cause) = prepared.copy_error {
+            self.note_failure(&machine.node.name, &cause);
         }
-        let machines = std::slice::from_ref(machine);
-        let identified = control.identify_assets(self.prepared, machines).pop_first();
-        let own = identified.map(|(_, set)| set).transpose();
-        let own = own.map_err(|error| error.cause)?.flatten();
+        let (machines, own) = (std::slice::from_ref(machine), prepared.set);
         if own.is_none() {
             let service = self.prepared.service;
             let note = format!("the `assets` directories of {service} have no files");
@@ -108,7 +108,7 @@ impl Transfer<'_> {
         for archive in missing.values() {
             self.successes(control.add_assets(self.prepared, machines, archive));
         }
-        control.inherit_assets(self.prepared, machine)
+        Ok(())
     }
 
     /// Asks the machines for their running sets, and fetches those that a machine cannot inherit.

@@ -140,6 +140,7 @@ impl BatchHook {
                     "{service} was not drained: {subject} has no server with this machine's name or address"
                 )),
                 Ok(answer) => {
+                    watching.retain(|other| !answer.is_idle || other.node.name != balancer);
                     let notes = answer.notes.iter();
                     log.notes.extend(notes.map(|note| format!("{subject}: {note}")));
                     disabled.insert(balancer);

@@ -144,9 +144,11 @@ impl World {
         match action {
             AssetAction::Identify => return format!("set {own}"),
             AssetAction::Pack => return format!("data {own}"),
-            AssetAction::Compare if running == Some(own) => return "same".into(),
-            AssetAction::Compare => {}
-            AssetAction::Inherit => others.extend(running),
+            AssetAction::Prepare if running.as_ref() == Some(&own) => return "same".into(),
+            AssetAction::Prepare => {
+                others.extend(running);
+                return format!("set {own}");
+            }
             AssetAction::Add(archive) => _ = others.insert(archive.0.trim().to_owned()),
         }
         String::new()
