@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::courier::SendRequest;
+use super::courier::Target;
 use crate::types::ServiceName;
 
 /// Acts on a machine that has unpacked, verified, built and tested a release, and has not yet disturbed a service.
@@ -36,4 +37,7 @@ pub trait ActivationHook: std::fmt::Debug + Send + Sync {
 pub(crate) trait SendHook: ActivationHook {
     /// Runs on the send's thread once the machine's services have passed their checks, while the machine cleans up.
     fn after_activation(&self, request: &SendRequest);
+
+    /// The machines on which the hook is likely to run scripts, the most urgent first.
+    fn expected_targets(&self) -> Vec<Target>;
 }

@@ -185,7 +185,7 @@ impl Worker {
             become_root: launch.become_root.filter(|_| passwords.is_none()),
             ..launch.clone()
         };
-        let reuse = reuse.filter(|_| uses_ssh(target) && launch.arguments.is_empty());
+        let reuse = reuse.filter(|_| uses_ssh(target));
         let (lease, resumed) = reuse.map(|_| self.pool.lease(&target.node)).unzip();
         let keep = |link: DeadlineLink<'_>, result: &T, is_reused: bool| {
             if let Some(lease) = lease
@@ -494,7 +494,7 @@ impl Link for DeadlineLink<'_> {
     }
 }
 
-fn uses_ssh(target: &Target) -> bool {
+pub(super) fn uses_ssh(target: &Target) -> bool {
     matches!(target.node.courier, CourierKind::Ssh | CourierKind::Openssh)
 }
 

@@ -74,7 +74,7 @@ pub(super) struct SendFields {
 }
 
 impl Request {
-    /// The command that starts the receiver. Its arguments only identify the process.
+    /// The command that starts the receiver. Its arguments only identify the process, so a reused session does without them.
     pub fn launch(&self, node: &Node) -> Launch {
         Launch {
             become_root: node.become_root,

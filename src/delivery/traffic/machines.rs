@@ -7,7 +7,9 @@ use super::balancer::{BalancerAction, Member, haproxy};
 use super::health::{BackendTest, HealthTest};
 use super::invocation::Invocation;
 use super::{Results, ScriptError};
+use crate::delivery::Progress;
 use crate::delivery::SendHook;
+use crate::delivery::worker::uses_ssh;
 use crate::delivery::{
     ActivationHook, Answer, Couriers, DeliveryEvent, Dispatch, FailedStep, Outcome, QueryMode,
     QueryRequest, Secrets, SendRequest, Target, failure,
@@ -17,6 +19,7 @@ use crate::mesh::extensions::drain::Drain;
 use crate::types::NodeName;
 use std::time::Duration;
 
+const LOGIN_TIMEOUT: Duration = Duration::from_secs(10);
 const UNSUPPORTED: &str = "`drain`, `assets` and `soak` need `Dispatch::couriers`, which this dispatcher does not implement";
 
 #[derive(Debug, Clone, Copy)]
@@ -117,12 +120,29 @@ impl Machines for Couriers {
         hook: Option<Arc<dyn SendHook>>,
         on_event: OnEvent<'_>,
     ) {
-        match hook {
-            Some(hook) => {
-                Dispatch::send(&mut self.clone().with_send_hook(hook), requests, on_event)
-            }
-            None => dispatch.send(requests, on_event),
-        }
+        let Some(hook) = hook else {
+            return dispatch.send(requests, on_event);
+        };
+        let mut targets = hook.expected_targets();
+        targets.retain(uses_ssh);
+        targets.truncate(self.worker().parallel());
+        let mut log_in = Some(move || {
+            let nothing = |_: &Target| Some(Invocation::new(":", &[], LOGIN_TIMEOUT));
+            Invocation::run_all(self, &targets, &Secrets::default(), nothing)
+        });
+        // Logs in while the machines prepare. By the first step, the sends have taken their own sessions.
+        std::thread::scope(|scope| {
+            Dispatch::send(
+                &mut self.clone().with_send_hook(hook),
+                requests,
+                &mut |node, event| {
+                    if let DeliveryEvent::Progress(Progress::Step { .. }) = event {
+                        drop(log_in.take().map(|log_in| scope.spawn(log_in)));
+                    }
+                    on_event(node, event);
+                },
+            );
+        });
     }
 
     fn run(

@@ -144,6 +144,8 @@ pub(crate) struct Tasks {
     pub assets: BTreeMap<ServiceName, AssetTask>,
     /// The drains for which the machine is a balancer that may reload.
     pub reloads: Vec<Drain>,
+    /// The services that differ from those on the machine. Only a repair disturbs the others.
+    pub changed: BTreeSet<ServiceName>,
 }
 
 #[derive(Debug, Clone)]

@@ -78,6 +78,9 @@ impl Planner<'_> {
         let base = send.base.as_deref();
         for (name, settings) in &self.extensions.services {
             let is_staying = bundle.manifest.services.contains_key(name);
+            if base.and_then(|base| base.services.get(name)) != bundle.manifest.services.get(name) {
+                tasks.changed.insert(name.clone());
+            }
             if is_staying && !settings.assets.is_empty() {
                 let holders = self.holders(name);
                 let mut assigned = self

@@ -39,6 +39,13 @@ struct Transfer<'a> {
 }
 
 impl AssetExchanges {
+    /// Whether the machines of `service` were asked for their assets.
+    pub(super) fn is_surveyed(&self, service: &ServiceName) -> bool {
+        self.0
+            .lock()
+            .is_ok_and(|inventories| inventories.contains_key(service))
+    }
+
     /// Exchanges assets between the release that `request` has prepared and all running versions.
     pub(super) fn share(
         &self,

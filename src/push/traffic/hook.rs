@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::assets::AssetExchanges;
 use crate::delivery::SendHook;
+use crate::delivery::Target;
 use crate::delivery::traffic::{Member, TrafficControl};
 use crate::delivery::{ActivationHook, Outcome, SendRequest};
 use crate::mesh::extensions::drain::DrainMethod;
@@ -199,6 +200,41 @@ impl ActivationHook for BatchHook {
 }
 
 impl SendHook for BatchHook {
+    fn expected_targets(&self) -> Vec<Target> {
+        let (mut first, mut others) = (BTreeMap::new(), BTreeMap::new());
+        for (node, tasks) in &self.tasks {
+            let drains = tasks
+                .drains
+                .iter()
+                .filter(|(name, task)| !task.is_last && tasks.changed.contains(*name));
+            first.extend(
+                drains
+                    .flat_map(|(_, task)| &task.balancers)
+                    .map(|target| (&target.node.name, target)),
+            );
+            for (name, task) in tasks
+                .assets
+                .iter()
+                .filter(|(name, _)| tasks.changed.contains(*name))
+            {
+                let is_surveyed = self.assets.is_surveyed(name);
+                for holder in &task.holders {
+                    if holder.node.name == *node {
+                        first.insert(node, holder);
+                    } else if !is_surveyed {
+                        others.insert(&holder.node.name, holder);
+                    }
+                }
+            }
+        }
+        others.retain(|node, _| !first.contains_key(node));
+        first
+            .into_values()
+            .chain(others.into_values())
+            .cloned()
+            .collect()
+    }
+
     /// A failure is left to the end of the batch, which tries again. So is the wait for the balancer's own health check.
     fn after_activation(&self, request: &SendRequest) {
         let node = &request.target.node.name;

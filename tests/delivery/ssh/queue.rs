@@ -110,3 +110,45 @@ fn reported_times_exclude_the_wait_in_the_queue() {
         );
     }
 }
+
+/// Three waves, each followed by a test of the earlier ones. The second ends the idle session to the first machine.
+fn sessions_are_reused_and_replaced(courier: &str) {
+    let sshd = Sshd::start();
+    let bench = fleet(&sshd, 3, courier, "");
+    let dir = sshd.dir.path().display();
+    let script = format!(
+        "cd {dir}; machine=${{GRID_RELEASE#{dir}/}}; machine=${{machine%%/*}}; echo $1 $machine >>calls\n\
+         session=$$; until grep -q ^sshd /proc/$session/comm; do session=$(sed -n 's/^PPid:\\s*//p' /proc/$session/status); done\n\
+         echo $session >$machine.session; [ $1.$machine != apply.m1 ] || kill -9 $(cat m0.session)\n"
+    );
+    fs::write(sshd.dir.path().join("step"), script).unwrap();
+    let mesh = fs::read_to_string(bench.path("mesh.toml")).unwrap();
+    let steps = format!(
+        "apply = ['sh', '{dir}/step', 'apply']\ncheck = ['sh', '{dir}/step', 'check']\nrollout.waves = [1]"
+    );
+    bench.file(
+        "mesh.toml",
+        &mesh.replace("apply = [\"sleep\", \"0.5\"]", &steps),
+    );
+    bench.grid(&["push", "--all"]).exits(0);
+    let calls = fs::read_to_string(sshd.dir.path().join("calls")).unwrap();
+    let count = |call: &str| calls.lines().filter(|line| *line == call).count();
+    assert_eq!(
+        ["apply m0", "check m0", "check m1"].map(count),
+        [1, 3, 2],
+        "{calls}"
+    );
+    assert_eq!(sshd.logins(), 4);
+}
+
+#[test]
+fn the_built_in_client_reuses_a_session_and_replaces_one_that_died() {
+    require!("root", "sshd");
+    sessions_are_reused_and_replaced("ssh");
+}
+
+#[test]
+fn the_system_ssh_reuses_a_session_and_replaces_one_that_died() {
+    require!("root", "sshd");
+    sessions_are_reused_and_replaced("openssh");
+}
