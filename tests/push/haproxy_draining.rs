@@ -271,6 +271,27 @@ fn a_wave_leaves_a_server_that_haproxy_reports_as_active() {
 }
 
 #[test]
+fn every_machine_of_a_large_wave_is_drained_and_returned() {
+    require!("haproxy", "perl");
+    let more = (4..=7).map(|n| format!("web{n} = {{ root = 'machines/web{n}' }}\n"));
+    let nodes = format!("[nodes]\n{}", String::from_iter(more));
+    let site = Site::new(str::to_owned);
+    site.bench.edit("[nodes]\n", &nodes);
+    site.bench.edit(
+        "\"web3\"]",
+        "\"web3\", \"web4\", \"web5\", \"web6\", \"web7\"]",
+    );
+    site.bench.edit("waves = [1]", "waves = [6]");
+    site.reloads(|| drop(push(&site.bench).exits(0)));
+    site.bench.file("build", "v2");
+    log(&site.bench);
+    push(&site.bench).exits(0);
+    let log = log(&site.bench);
+    assert_eq!(log.matches(" DRAIN").count(), 7, "{log}");
+    assert_eq!(site.flags(), ["0"; 7].join(" "));
+}
+
+#[test]
 fn the_drain_of_a_killed_controller_outlasts_a_reload_and_turns_away_sticky_requests() {
     require!("haproxy", "perl");
     let site = Site::new(|config| {
