@@ -111,7 +111,7 @@ if [[ $BED_VARIANT = *+faults ]]; then
   sed -i '/test = /d' "$MESH/mesh.toml"
   touch "$B/stop"
   grid 0 backup app "$B/app.age"
-  inside 'echo later >/app/media/migrations'
+  inside 'echo later >/app/media/migrations' >/dev/null
   grid 0 restore app "$B/app.age" --yes
   expect "v1 v4 v5 v6 v7" inside 'echo v7 >>/app/media/migrations; cat /app/media/migrations'
   grid 0 unassign app
