@@ -4,6 +4,7 @@
 #   GRID=PROGRAM benches/image.sh
 #
 # Needs root and `tests/setup`.
+# shellcheck disable=SC2016
 . "$(dirname "$0")/../tests/beds/bed.sh"
 # shellcheck source=tests/beds/bare.sh
 . "$BEDS/bare.sh"

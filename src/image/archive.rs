@@ -12,6 +12,7 @@ use crate::types::Digest;
 
 const MAX_JSON_BYTES: u64 = 4 << 20;
 const MAX_MEMBERS: usize = 10_000;
+const MAX_VOLUMES: usize = 64;
 const MAX_INDEX_DEPTH: usize = 4;
 
 enum Member {
@@ -29,6 +30,8 @@ pub(crate) struct ImageFiles {
     /// The digests of the uncompressed layers.
     pub(super) layer_ids: Vec<String>,
     pub(super) platform: String,
+    /// The directories of its `VOLUME` instructions.
+    pub volumes: Vec<String>,
     /// Deletes a temporary archive.
     pub(super) temporary: Option<tempfile::TempDir>,
 }
@@ -63,6 +66,7 @@ impl ImageFiles {
             layers: Vec::new(),
             layer_ids: Vec::new(),
             platform: String::new(),
+            volumes: Vec::new(),
             temporary: None,
         };
         let text = |value: &Value| value.as_str().map(str::to_owned);
@@ -94,6 +98,14 @@ impl ImageFiles {
         files.platform = ["os", "architecture"]
             .map(|key| config.get(key).and_then(Value::as_str).unwrap_or("unknown"))
             .join("/");
+        let volumes = config.pointer("/config/Volumes").and_then(Value::as_object);
+        files.volumes = Vec::from_iter(
+            volumes
+                .into_iter()
+                .flatten()
+                .take(MAX_VOLUMES)
+                .map(|(path, _)| path.clone()),
+        );
         match files.layer_ids.len() == files.layers.len() {
             true => Ok(files),
             false => Err(invalid(

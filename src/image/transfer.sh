@@ -57,7 +57,7 @@ inspect)
 	;;
 load)
 	# The engine verifies each layer.
-	$decompress | "$engine" load >&2 && has_image || fail "$engine did not load the image"
+	$decompress | "$engine" load --quiet >/dev/null && has_image || fail "$engine did not load the image"
 	record_user
 	;;
 save) "$engine" save "$tag" | gzip -1 ;;

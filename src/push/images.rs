@@ -7,7 +7,7 @@ use super::planner::Send;
 use super::report::Problem;
 use super::run::Run;
 use crate::compose::World;
-use crate::delivery::{Couriers, FailedStep, Target, failure};
+use crate::delivery::{Couriers, FailedStep, Target, failure, sanitize};
 use crate::image::{Engine, ImageFiles, Transfer};
 use crate::mesh::extensions::image::ImageSource;
 use crate::mesh::{Extensions, Service};
@@ -89,6 +89,7 @@ impl Run<'_> {
                         ImageRecord {
                             key: image.key,
                             id: files.id(),
+                            volumes: files.volumes.clone(),
                         },
                     );
                     self.deployment_update.images = Some(images.clone());
@@ -185,14 +186,54 @@ impl Run<'_> {
                 .filter_map(|(name, service)| Some((name, marked(name, service)?)))
             {
                 match id.parse::<Digest>() {
-                    Ok(id) => wanted.push((&send.target, name, id)),
+                    Ok(id) => {
+                        let record = self
+                            .state
+                            .deployments
+                            .images
+                            .of(name)
+                            .iter()
+                            .find(|record| record.id == id);
+                        let held = send
+                            .base
+                            .as_ref()
+                            .and_then(|base| marked(name, base.services.get(name)?));
+                        let settings = self.extensions.service(name);
+                        // The declaration may no longer fit the image that a machine keeps.
+                        let is_kept =
+                            held == Some(&id.to_string())
+                                && settings.application.image.as_ref().and_then(|image| {
+                                    self.state.deployments.images.id(name, image)
+                                }) != Some(id);
+                        match record
+                            .filter(|_| !is_kept)
+                            .map_or(Ok(()), |record| record.require_declared_volumes(settings))
+                        {
+                            Ok(()) => wanted.push((&send.target, name, id)),
+                            Err(cause) => {
+                                _ = failed.insert(
+                                    send.node().clone(),
+                                    (
+                                        FailedStep::Source,
+                                        format!(
+                                            "the image of {name} is refused: {}",
+                                            sanitize(&cause)
+                                        ),
+                                    ),
+                                )
+                            }
+                        }
+                    }
                     Err(_) => {
                         let cause = self
                             .images
                             .errors
                             .get(name)
                             .map_or("it was never built", String::as_str);
-                        failed.insert(send.node().clone(), format!("{name} has no image: {cause}"));
+                        failed.insert(
+                            send.node().clone(),
+                            (FailedStep::Source, format!("{name} has no image: {cause}")),
+                        );
                     }
                 }
             }
@@ -279,15 +320,18 @@ impl Run<'_> {
                     Err(cause) => {
                         _ = failed.insert(
                             node.clone(),
-                            format!("failed to load the image of {name}: {cause}"),
+                            (
+                                FailedStep::Unpack,
+                                format!("failed to load the image of {name}: {cause}"),
+                            ),
                         )
                     }
                 }
             }
         }
         sends.retain(|send| !failed.contains_key(send.node()));
-        for (node, cause) in failed {
-            self.fail(&node, Problem::Refused(failure(FailedStep::Unpack, cause)));
+        for (node, (step, cause)) in failed {
+            self.fail(&node, Problem::Refused(failure(step, cause)));
         }
         Ok(())
     }

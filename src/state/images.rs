@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::manifest::ServiceManifest;
+use crate::mesh::extensions::ServiceExtensions;
 use crate::mesh::extensions::image::Image;
 use crate::types::{Digest, MeshName, ServiceName};
 
@@ -18,11 +19,27 @@ pub(crate) const UNBUILT: &str = "unbuilt";
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ImageRecords(BTreeMap<ServiceName, Vec<ImageRecord>>);
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ImageRecord {
     pub key: Digest,
     /// The digest of the image's configuration.
     pub id: Digest,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub volumes: Vec<String>,
+}
+
+impl ImageRecord {
+    /// Fails for a volume that is not declared. The engine would mount a temporary one there, even inside a `persist` directory.
+    pub fn require_declared_volumes(&self, settings: &ServiceExtensions) -> Result<(), String> {
+        let persistent = settings.persist.iter().map(|entry| entry.path.as_str());
+        let declared = Vec::from_iter(
+            persistent.chain(settings.caches.iter().map(|cache| cache.glob.as_str())),
+        );
+        let mut volumes = self.volumes.iter().map(|path| path.trim_matches('/'));
+        volumes.find(|path| !declared.contains(path)).map_or(Ok(()), |path| {
+            Err(format!("a restart would empty its volume /{path}: add exactly \"/{path}/\" to `persist`, or to `caches` if it holds no data"))
+        })
+    }
 }
 
 impl ImageRecords {

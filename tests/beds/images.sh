@@ -19,7 +19,7 @@ machines box
 allow_containers box
 [ "$engine" = podman ] || install_engine box
 grid 0 init "$B/fresh"
-program_layer "$MESH/base" /bin/sh /bin/cat /usr/bin/perl /usr/bin/id /bin/sleep
+program_layer "$MESH/base" /bin/sh /bin/cat /usr/bin/perl /usr/bin/id /usr/bin/stat /bin/sleep
 mkdir -p "$MESH"/{base/etc,app/app}
 echo 'app:x:4321:4321::/app:/bin/sh' >"$MESH/base/etc/passwd"
 cat >"$MESH/app/app/server.pl" <<'END'
@@ -76,7 +76,7 @@ if [[ $BED_VARIANT = *+faults ]]; then
   sed -i 's/^image = .*/image = { path = "oci" }/' "$MESH/mesh.toml"
   release() {
     echo "$1" >"$MESH/app/app/version"
-    oci_layout "$MESH/oci" '{"User":"app"}' "$MESH/base" "$MESH/app"
+    oci_layout "$MESH/oci" "${CONFIG:-{\"User\":\"app\"\}}" "$MESH/base" "$MESH/app"
   }
   release v1
   grid 0 push --all
@@ -105,6 +105,17 @@ if [[ $BED_VARIANT = *+faults ]]; then
   expect 3 at box sh -c "$engine images --quiet | wc -l"
   seen "a full disk was named, and old images were pruned"
 
+  CONFIG='{"User":"app","Volumes":{"/app/media/nested":{}}}' release v7
+  grid 4 push --all
+  says "a restart would empty its volume /app/media/nested"
+  CONFIG='{"User":"4322"}' release v7
+  grid 4 push --all
+  says "two versions cannot share /app/media"
+  serves v6
+  expect "4321 4321" inside 'stat -c %u /app/media /app/media/migrations'
+  release v6
+  seen "an undeclared volume was refused, and a migration under another user left the data to the running version"
+
   sed -i 's/^run.web = .*/&\ntest = ["sleep", "1000"]\nlimits.test = "5s"/' "$MESH/mesh.toml"
   grid 4 push --all
   serves v6
@@ -113,7 +124,10 @@ if [[ $BED_VARIANT = *+faults ]]; then
   grid 0 backup app "$B/app.age"
   inside 'echo later >/app/media/migrations' >/dev/null
   grid 0 restore app "$B/app.age" --yes
-  expect "v1 v4 v5 v6 v7" inside 'echo v7 >>/app/media/migrations; cat /app/media/migrations'
+  inside 'echo restored >>/app/media/migrations; cat /app/media/migrations' | grep -qx 'v1 v4 v5 v6 v7.* restored'
+  CONFIG='{}' release root
+  grid 0 push --all
+  expect "0 4321" inside 'id -u; stat -c %u /app/media'
   grid 0 unassign app
   grid 0 push --all
   expect "" at box sh -c "$engine ps --all --quiet; $engine images --quiet"

@@ -20,7 +20,7 @@ stop_others() {
 # Whether a unit has failed, or runs although the lists lack it.
 has_others() {
 	systemctl list-units --plain --full --no-legend --state active,activating,deactivating,reloading,failed "$prefix*" | {
-		while read -r unit _ active_state _; do [ "$active_state" != failed ] && has "$daemons $sockets $timers" "$unit" || exit 0; done
+		while read -r listed _ activity _; do [ "$activity" != failed ] && has "$daemons $sockets $timers" "$listed" || exit 0; done
 		exit 1
 	}
 }

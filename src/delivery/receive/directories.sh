@@ -82,7 +82,7 @@ finish_staged_directory() {
 		# The files have their times from the running version, but the cache may have newer objects from another.
 		read_line "$root/cache/.$svc"
 		is_live "$first_line" || [ ! -d "$root/cache/$svc" ] ||
-			{ true >"$scratch/now" && find "$staged" -type f -exec touch -r "$scratch/now" {} +; } || return 1
+			{ true >"$scratch/now" && find "$staged" -type f -exec touch -r "$scratch/now" {} + 2>/dev/null; } || remove_trees "$root/cache/$svc" || return 1
 	fi
 	stage_directories create || return 1
 	read_user "$staging"

@@ -43,6 +43,7 @@ merge() {
 
 identify() { write_list "$@" && { [ ! -s $list ] || echo "set $(sha256sum <$list | cut -c-64)"; }; }
 inherit() {
+	[ ! -d "$GRID_LIVE" ] || (cd "$GRID_LIVE" && write_list "$@") || return
 	[ -s "$GRID_LIVE/$list" ] && [ "$(cat "$GRID_LIVE/$list")" != "$(cat $list)" ] || return 0
 	mkdir "$scratch" && (cd "$GRID_LIVE" && archive -) | tar -xof - -C "$scratch" && merge "$@"
 }

@@ -22,6 +22,8 @@ pub(in crate::push) struct AssetExchanges(Arc<Mutex<BTreeMap<ServiceName, Invent
 struct Inventory {
     /// The set of each machine's running version at the start. `None` until the machines are asked.
     running: Option<BTreeMap<NodeName, Option<SetId>>>,
+    /// The set that each machine has prepared last, and so may run by now.
+    prepared: BTreeMap<NodeName, Option<SetId>>,
     archives: BTreeMap<SetId, AssetArchive>,
     /// The prepared sets that were offered to the running versions.
     published: BTreeSet<SetId>,
@@ -107,7 +109,13 @@ impl Transfer<'_> {
             if let Some(own) = &own {
                 self.publish(own, &running, inventory)?;
             }
-            let inherited = running.get(&machine.node.name).and_then(Option::as_ref);
+            let earlier = inventory
+                .prepared
+                .insert(machine.node.name.clone(), own.clone());
+            let inherited = running
+                .get(&machine.node.name)
+                .and_then(Option::as_ref)
+                .filter(|_| earlier.is_none());
             let mut missing = inventory.archives.clone();
             missing.retain(|set, _| Some(set) != own.as_ref() && Some(set) != inherited);
             missing
@@ -147,8 +155,10 @@ impl Transfer<'_> {
     ) -> Result<(), String> {
         let mut lacking = self.shared.holders.clone();
         lacking.retain(|holder| {
-            let set = running.get(&holder.node.name);
-            set.is_some_and(|set| set.as_ref() != Some(own))
+            let mut sets = [running, &inventory.prepared]
+                .into_iter()
+                .filter_map(|sets| sets.get(&holder.node.name));
+            sets.any(|set| set.as_ref() != Some(own))
         });
         if lacking.is_empty() || inventory.published.contains(own) {
             return Ok(());

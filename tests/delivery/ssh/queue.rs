@@ -135,7 +135,7 @@ fn sessions_are_reused_and_replaced(courier: &str) {
     let count = |call: &str| calls.lines().filter(|line| *line == call).count();
     assert_eq!(
         ["apply m0", "check m0", "check m1"].map(count),
-        [1, 3, 2],
+        [1, 4, 3],
         "{calls}"
     );
     assert_eq!(sshd.logins(), 4);
