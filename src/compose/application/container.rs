@@ -53,7 +53,8 @@ impl Container<'_> {
                     .replace('$', "$$")
             )
         };
-        let remove = "$engine kill $0; $engine rm --force $0; rm -rf /run/grid-containers/$0";
+        // Docker may be removing the container already, as after a power loss.
+        let remove = "for _ in $(seq 100); do $engine container inspect $0 || break; $engine kill $0; $engine rm --force $0 || sleep 0.2; done; rm -rf /run/grid-containers/$0";
         let mut text =
             line("ExecStartPre=-", remove) + &line("ExecStopPost=-", remove) + "KillMode=mixed\n";
         if is_daemon {

@@ -27,9 +27,10 @@ const NEED_A_SERVER: [&str; 6] = [
     "store import",
     "trust",
 ];
-/// Commands that notes mention, or that a hint only asks to repeat.
-const NOT_SUGGESTED: [&str; 6] = [
+/// Commands that notes mention, or that a hint only asks to repeat or to run for its output.
+const NOT_SUGGESTED: [&str; 7] = [
     "evidence report",
+    "restart",
     "revoke",
     "rotate",
     "rotate --all",

@@ -70,6 +70,17 @@ const CYGNUS: &str = "[nodes.cygnus]\nroot = \"machines/cygnus/grid\"\n";
 
 #[rustfmt::skip]
 pub(super) const CASES: &[Case] = &[
+    Case {
+        name: "data on another machine",
+        arrange: || {
+            let bench = one_service("persist = ['media/']\napply = ['true']\n[nodes.n]\ncourier = 'local'\nroot = 'n'");
+            let bench = after(bench, &["push --all"]);
+            bench.file("m/current/services/app/media/upload", "mine");
+            after(bench, &["backup app file", "assign app n"])
+        },
+        reported_by: &["push --all"],
+        repair: nothing,
+    },
     Case { name: "first rollout fails its test", arrange: || failing("test", WAVES, false), reported_by: &["push --all", "status", "push --behind", "status"], repair: mend },
     Case { name: "first rollout fails its check", arrange: || failing("check", WAVES, false), reported_by: PUSH_AND_STATUS, repair: mend },
     Case { name: "later rollout fails its check", arrange: || failing("check", WAVES, true), reported_by: &["push --all", "status", "push --behind"], repair: mend },

@@ -232,7 +232,13 @@ fn build_runs_once_per_directory_and_may_rewrite_delivered_files(shell: Shell) {
     assert_eq!(real_path(&bed.root, "app"), first);
     assert_eq!(bed.read("services/app/app.env").unwrap(), "a");
     let builds = fs::read_to_string(bed.root.join("cache/app/builds")).unwrap();
-    assert_eq!(builds, "1\n2\n3\n");
+    // Without `find`, the cache of a rejected build is deleted.
+    let kept = if matches!(shell, Shell::Busybox) {
+        "3\n"
+    } else {
+        "1\n2\n3\n"
+    };
+    assert_eq!(builds, kept);
     assert!(!bed.root.join("set-aside").exists());
 }
 
