@@ -187,8 +187,12 @@ def compare(bed: Bed, sizes: list[int], repetitions: int) -> None:
     for count in sizes:
         for tool in tools:
             bed.deploy(tool, count, [COLLECT])
-        runs = [{tool: bed.deploy(tool, count, [COLLECT]) for tool in tools} for _ in range(repetitions)]
-        medians = {tool: sorted(run[tool] for run in runs)[repetitions // 2] for tool in tools}
+        runs: dict[str, list[Result]] = {tool: [] for tool in tools}
+        for tool in tools * repetitions:
+            # The baseline takes longer than all others together.
+            if tool != "baseline" or not runs[tool]:
+                runs[tool].append(bed.deploy(tool, count, [COLLECT]))
+        medians = {tool: sorted(results)[len(results) // 2] for tool, results in runs.items()}
         for tool, (seconds, logins, most, drained) in medians.items():
             print(f"{count:8}  {tool:8}  {seconds:7.1f}  {logins:6}  {most:11}  {drained:7.1f}  {medians['grid'].seconds / seconds:12.2f}", flush=True)
     for link in bed.links.values():
