@@ -99,6 +99,8 @@ for version in 3 4 5; do
   release $version
   grid 0 push one
 done
+# A run is overdue a second after the next one was due.
+sleep 3
 probe 6
 says "app.job overdue"
 sed -i 's/^run.job = .*/run.renamed = { command = ["true"], schedule = "daily" }/' "$MESH/mesh.toml"
