@@ -122,7 +122,7 @@ class Bed:
         if tool == "script":
             return ["bash", PEERS / "script.sh", str(port), tool, *hosts]
         if tool == "ansible":
-            variables = f"stamp={self.version} listen={port} source={self.directory}/shop"
+            variables = f"stamp={self.version} listen={port} half={(count + 1) // 2} source={self.directory}/shop"
             return ["tools/bin/ansible-playbook", "-i", ",".join(hosts) + ",", "-e", variables, PEERS / "playbook.yml"]
         if not (self.directory / tool).exists():
             self.run(self.programs[tool], "init", tool)

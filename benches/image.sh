@@ -33,7 +33,7 @@ printf '[mesh]\nname = "bench"\n[nodes.box]\naddress = "127.0.0.1"\nport = %s\nu
 export TMPDIR=$B/disks/builder/upper/shared GRID_ENGINE=$B/engine
 printf '#!/bin/bash\nexec "%s" at builder podman "${@/#%s//shared}"\n' "$BEDS/bare-machines.sh" "${TMPDIR//\//\\/}" | install /dev/stdin "$GRID_ENGINE"
 release() {
-  at builder sh -ec 'mkdir -p /app; cd /app; cp -r /usr/share/perl5 .; date +%N >perl5/version
+  at builder sh -ec 'mkdir -p /app; cd /app; cp -r /usr/share/perl5 .; cp /usr/bin/bash perl5; date +%N >perl5/version
     printf "FROM localhost/base\nCOPY perl5 /app\n" >Containerfile; podman build --quiet --tag localhost/app . >/dev/null'
 }
 milliseconds() { echo $(((${EPOCHREALTIME/./} - started) / 1000)); }

@@ -1,6 +1,6 @@
 # The Ansible peer of benches/deploy.py. It uses the scripts of the other peer, which take fewer tasks than modules would.
 - hosts: all
-  serial: [1, "50%"]
+  serial: [1, "{{ half }}"] # "50%" would round down, and grid rounds up
   gather_facts: false
   vars:
     release: /srv/ansible/releases/{{ stamp }}

@@ -25,5 +25,5 @@ while [ $# -gt 0 ]; do
     shift
   done
   for job in "${wave[@]}"; do wait "$job"; done
-  size=$((count / 2))
+  size=$(((count + 1) / 2))
 done
