@@ -13,8 +13,8 @@ use crate::kinds::{Connection, LoadReport, Owner, Provider, data_argument};
 use crate::mesh::{Mesh, Node, Service};
 use crate::state::data::{Finding, Item, LiveCopy, Place};
 use crate::state::persist;
+use crate::types::StoreId;
 use crate::types::shell::ShellScript;
-use crate::types::{Command, StoreId};
 
 const INSPECTION_TIMEOUT: Duration = Duration::from_secs(300);
 /// For an action whose time grows with the data.
@@ -215,22 +215,12 @@ impl DataControl<'_> {
                 .include(include_str!("../delivery/receive/safe_paths.sh"))
                 .include(include_str!("files.sh"));
         }
-        let command = Command::new(vec![
-            "sh".to_owned(),
-            "-c".to_owned(),
-            script.with_prelude(),
-        ])
-        .map_err(|error| error.to_string())?;
-        let is_quick = matches!(call.action, "inspect" | "mark" | "create" | "reach");
-        let request = ExecRequest {
-            command,
-            service: None,
-            timeout: if is_quick {
-                INSPECTION_TIMEOUT
-            } else {
-                TRANSFER_TIMEOUT
-            },
+        let timeout = match call.action {
+            "inspect" | "mark" | "create" | "reach" => INSPECTION_TIMEOUT,
+            _ => TRANSFER_TIMEOUT,
         };
+        let request = ExecRequest::script(&script.with_prelude(), &[], timeout)
+            .map_err(|error| error.to_string())?;
         Ok(Job {
             couriers: self.couriers,
             target: Target {

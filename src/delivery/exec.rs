@@ -40,6 +40,20 @@ pub(crate) struct ExecRequest {
     pub timeout: Duration,
 }
 
+impl ExecRequest {
+    /// Runs `script` with `sh`, outside any service. `arguments` start with `$0`.
+    pub fn script(script: &str, arguments: &[&str], timeout: Duration) -> io::Result<Self> {
+        let words = ["sh", "-c", script]
+            .into_iter()
+            .chain(arguments.iter().copied());
+        Ok(Self {
+            command: Command::new(words.map(str::to_owned).collect()).map_err(io::Error::other)?,
+            service: None,
+            timeout,
+        })
+    }
+}
+
 pub(crate) type ExecJob = (Target, ExecRequest, Option<Box<dyn Input>>);
 
 #[derive(Debug)]

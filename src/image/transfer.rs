@@ -9,7 +9,7 @@ use crate::delivery::exec::{ExecRequest, Input, InputEvent};
 use crate::delivery::{Couriers, Gate, Target, sanitize};
 use crate::state::images::repository;
 use crate::types::shell::ShellScript;
-use crate::types::{Command, Digest, ServiceName, StoreId};
+use crate::types::{Digest, ServiceName, StoreId};
 
 const TIMEOUT: Duration = Duration::from_secs(60 * 60);
 const FRAME_BYTES: u64 = 512 * 1024;
@@ -80,17 +80,8 @@ impl Transfer<'_> {
         script
             .include(include_str!("../compose/application/packages.sh"))
             .include(include_str!("transfer.sh"));
-        let command = Command::new(vec![
-            "sh".to_owned(),
-            "-c".to_owned(),
-            script.with_prelude(),
-        ])
-        .map_err(|error| error.to_string())?;
-        let request = ExecRequest {
-            command,
-            service: None,
-            timeout: TIMEOUT,
-        };
+        let request = ExecRequest::script(&script.with_prelude(), &[], TIMEOUT)
+            .map_err(|error| error.to_string())?;
         let result = self.couriers.exec_raw(
             target,
             &request,

@@ -11,7 +11,7 @@ use crate::delivery::{Couriers, Target};
 use crate::mesh::extensions::application::ProcessName;
 use crate::state::Release;
 use crate::types::shell::ShellScript;
-use crate::types::{Command, MeshName, NodeName, ServiceName};
+use crate::types::{MeshName, NodeName, ServiceName};
 
 const UNIT_DIRECTORY: &str = "/etc/systemd/system";
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -147,12 +147,7 @@ pub(crate) fn probe(
         .include(include_str!("processes.sh"))
         .finish();
     let mut output: BTreeMap<NodeName, Vec<String>> = BTreeMap::new();
-    if let Ok(command) = Command::new(vec!["sh".to_owned(), "-c".to_owned(), script]) {
-        let request = ExecRequest {
-            command,
-            service: None,
-            timeout: TIMEOUT,
-        };
+    if let Ok(request) = ExecRequest::script(&script, &[], TIMEOUT) {
         let targets = machines.iter().map(|(target, _)| Target::clone(target));
         // After any failure the states are unknown.
         drop(

@@ -10,7 +10,7 @@ use crate::delivery::Couriers;
 use crate::delivery::exec::{ExecEvent, ExecRequest};
 use crate::state::sent::Fleet;
 use crate::store::StoreError;
-use crate::types::{Command, NodeName};
+use crate::types::NodeName;
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// Of two names that share the file, the later writer sees the earlier one.
@@ -30,21 +30,8 @@ impl Run<'_> {
         );
         for script in [WRITE, REMOVE] {
             let jobs = nodes.iter().filter_map(|node| {
-                let command = Command::new(
-                    ["sh", "-c", script, "grid", &file, node.as_str()]
-                        .map(str::to_owned)
-                        .to_vec(),
-                )
-                .ok()?;
-                Some((
-                    self.planner().target(node)?,
-                    ExecRequest {
-                        command,
-                        service: None,
-                        timeout: TIMEOUT,
-                    },
-                    None,
-                ))
+                let request = ExecRequest::script(script, &["grid", &file, node.as_str()], TIMEOUT);
+                Some((self.planner().target(node)?, request.ok()?, None))
             });
             // A machine that does not answer fails in its send.
             let _ = couriers.exec_each(jobs.collect(), false, &mut |node, event| {

@@ -165,6 +165,47 @@ impl Run<'_> {
         Ok(Some(files))
     }
 
+    /// The image that `marker` names in the release of `send`, unless it is missing or has an undeclared volume.
+    fn usable_image(
+        &self,
+        send: &Send,
+        name: &ServiceName,
+        marker: &str,
+    ) -> Result<Digest, String> {
+        let id = marker.parse::<Digest>().map_err(|_| {
+            let cause = self
+                .images
+                .errors
+                .get(name)
+                .map_or("it was never built", String::as_str);
+            format!("{name} has no image: {cause}")
+        })?;
+        let (images, settings) = (
+            &self.state.deployments.images,
+            self.extensions.service(name),
+        );
+        let held = send
+            .base
+            .as_ref()
+            .and_then(|base| marked(name, base.services.get(name)?));
+        let declared = settings
+            .application
+            .image
+            .as_ref()
+            .and_then(|image| images.id(name, image));
+        // The declaration may no longer fit the image that a machine keeps.
+        let is_kept = held == Some(marker) && declared != Some(id);
+        match images
+            .of(name)
+            .iter()
+            .find(|record| record.id == id && !is_kept)
+        {
+            Some(record) => (record.require_declared_volumes(settings).map(|()| id))
+                .map_err(|cause| format!("the image of {name} is refused: {}", sanitize(&cause))),
+            None => Ok(id),
+        }
+    }
+
     /// Fails, and takes out of `sends`, each machine that cannot get an image of its release.
     pub(super) fn send_images(
         &mut self,
@@ -185,55 +226,10 @@ impl Run<'_> {
                 .filter(|(name, _)| has_image(name))
                 .filter_map(|(name, service)| Some((name, marked(name, service)?)))
             {
-                match id.parse::<Digest>() {
-                    Ok(id) => {
-                        let record = self
-                            .state
-                            .deployments
-                            .images
-                            .of(name)
-                            .iter()
-                            .find(|record| record.id == id);
-                        let held = send
-                            .base
-                            .as_ref()
-                            .and_then(|base| marked(name, base.services.get(name)?));
-                        let settings = self.extensions.service(name);
-                        // The declaration may no longer fit the image that a machine keeps.
-                        let is_kept =
-                            held == Some(&id.to_string())
-                                && settings.application.image.as_ref().and_then(|image| {
-                                    self.state.deployments.images.id(name, image)
-                                }) != Some(id);
-                        match record
-                            .filter(|_| !is_kept)
-                            .map_or(Ok(()), |record| record.require_declared_volumes(settings))
-                        {
-                            Ok(()) => wanted.push((&send.target, name, id)),
-                            Err(cause) => {
-                                _ = failed.insert(
-                                    send.node().clone(),
-                                    (
-                                        FailedStep::Source,
-                                        format!(
-                                            "the image of {name} is refused: {}",
-                                            sanitize(&cause)
-                                        ),
-                                    ),
-                                )
-                            }
-                        }
-                    }
-                    Err(_) => {
-                        let cause = self
-                            .images
-                            .errors
-                            .get(name)
-                            .map_or("it was never built", String::as_str);
-                        failed.insert(
-                            send.node().clone(),
-                            (FailedStep::Source, format!("{name} has no image: {cause}")),
-                        );
+                match self.usable_image(send, name, id) {
+                    Ok(id) => wanted.push((&send.target, name, id)),
+                    Err(cause) => {
+                        _ = failed.insert(send.node().clone(), (FailedStep::Source, cause))
                     }
                 }
             }

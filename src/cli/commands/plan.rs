@@ -1,12 +1,11 @@
 //! `grid plan`: shows the rounds, files, grants and restarts of a push.
 
-use std::collections::BTreeSet;
-
 use clap::Args;
 
 use super::push;
 use crate::cli::context::{Context, recipients};
 use crate::cli::exit::Exit;
+use crate::cli::hints::push::StoredCauses;
 use crate::cli::output::{phrases, summary};
 use crate::cli::ui::{Line, TextStyle};
 use crate::cli::view::plan::PlanView;
@@ -124,7 +123,7 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
             &mut context.ui,
             loaded,
             &report,
-            &BTreeSet::new(),
+            &StoredCauses::default(),
             summary::Mode::DryRun,
         )?;
     }

@@ -12,6 +12,7 @@ use super::renamed::refuse_renamed;
 use crate::cli::context::{Context, Reading, Writing, recipients, superseded_hint};
 use crate::cli::duration::{parse_limit, parse_wait};
 use crate::cli::exit::{CommandError, Exit};
+use crate::cli::hints::push::StoredCauses;
 use crate::cli::output::narrator::{Heading, Narrator};
 use crate::cli::output::{phrases, summary};
 use crate::cli::ui::Line;
@@ -176,21 +177,22 @@ pub(super) fn run_after(
     let exit = Exit::of_push(&report);
     // JSON callers may check only the exit code, so failures also go to stderr.
     if !context.ui.json || exit != Exit::Done {
-        let forgotten = forgotten(&mut writing.store, MAX_JOURNAL_ENTRIES, &report)?;
+        let mut stored = StoredCauses {
+            forgotten: forgotten(&mut writing.store, MAX_JOURNAL_ENTRIES, &report)?,
+            ..StoredCauses::default()
+        };
+        if exit != Exit::Done {
+            let state = writing.store.load()?;
+            stored.data_hints = data::hints(&problems(&state.world(&writing.loaded.mesh)));
+        }
         let loaded = (writing.folder.as_path(), &writing.loaded);
         summary::print(
             &mut context.ui,
             loaded,
             &report,
-            &forgotten,
+            &stored,
             summary::Mode::Push,
         )?;
-    }
-    if exit != Exit::Done {
-        let state = writing.store.load()?;
-        data::hints(&problems(&state.world(&writing.loaded.mesh)))
-            .iter()
-            .for_each(|hint| context.ui.hint(hint));
     }
     drop(writing.store);
     drop_later((writing.loaded, writing.state.fleet));
@@ -426,9 +428,14 @@ fn dry_run(
             true => summary::Mode::InspectingDryRun,
             false => summary::Mode::DryRun,
         };
-        let forgotten = BTreeSet::new();
         let loaded = (reading.folder.as_path(), &reading.loaded);
-        summary::print(&mut context.ui, loaded, &report, &forgotten, mode)?;
+        summary::print(
+            &mut context.ui,
+            loaded,
+            &report,
+            &StoredCauses::default(),
+            mode,
+        )?;
     }
     Ok(Exit::of_push(&report))
 }

@@ -10,14 +10,22 @@ use crate::mesh::{Mesh, Service};
 use crate::push::{Blocker, FenceOwner, Problem, Report, Verdict};
 use crate::types::{NodeName, ServiceName};
 
+/// The causes of an incomplete push that only the store knows.
+#[derive(Default)]
+pub(crate) struct StoredCauses {
+    /// The machines for which the journal records a `grid forget`.
+    pub forgotten: BTreeSet<NodeName>,
+    pub data_hints: BTreeSet<String>,
+}
+
 /// All hints for a push. Machines that are behind are retried with `grid push --behind`, never by name.
 pub(crate) fn after_push(
     mesh: &Mesh,
     report: &Report,
     held_by_default: &BTreeSet<NodeName>,
-    forgotten: &BTreeSet<NodeName>,
+    stored: &StoredCauses,
 ) -> Vec<String> {
-    let mut hints = failure_hints(mesh, report, forgotten);
+    let mut hints = failure_hints(mesh, report, &stored.forgotten);
     hints.extend(hold_hints(report, held_by_default));
     hints.extend(service_hints(report));
     hints.extend(rollouts::hints(&report.rollouts, |rollout| {
@@ -32,6 +40,7 @@ pub(crate) fn after_push(
         Some(describe_fix(mesh, report, failed.collect())).filter(|fix| !fix.is_empty())
     }));
     hints.extend(undeclared_hints(mesh, report));
+    hints.extend(stored.data_hints.iter().cloned());
     match report.verdict() {
         Verdict::Done => {}
         // Other machines may have failed as well.

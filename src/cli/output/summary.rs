@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use camino::Utf8Path;
 
+use crate::cli::hints::push::StoredCauses;
 use crate::cli::hints::{
     self,
     push::{after_push, describe_fix, failed_nodes, service_hints},
@@ -31,12 +32,12 @@ pub(crate) enum Mode {
 
 /// Prints the summary. With `--json` it goes to stderr, because stdout carries the events.
 ///
-/// `directory` contains mesh.toml. `forgotten` lists the machines for which the journal records a `grid forget`.
+/// `directory` contains mesh.toml.
 pub(crate) fn print(
     ui: &mut Ui,
     (directory, loaded): (&Utf8Path, &Loaded),
     report: &Report,
-    forgotten: &BTreeSet<NodeName>,
+    stored: &StoredCauses,
     mode: Mode,
 ) -> Result<(), CommandError> {
     let dry_run = mode != Mode::Push;
@@ -95,7 +96,7 @@ pub(crate) fn print(
         };
         ui.note(&Line::of(format!("exit {}: {meaning}", exit.code())));
     }
-    for hint in after_push(mesh, report, held_by_default, forgotten) {
+    for hint in after_push(mesh, report, held_by_default, stored) {
         ui.hint(&hint);
     }
     Ok(())

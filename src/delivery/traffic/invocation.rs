@@ -9,8 +9,8 @@ use super::{Results, ScriptError};
 use crate::delivery::exec::{ExecEvent, ExecJob, ExecRequest, Input, InputEvent};
 use crate::delivery::protocol::message::sanitize;
 use crate::delivery::{Couriers, FailedStep, Failure, Secrets, Target};
+use crate::types::NodeName;
 use crate::types::shell::ShellScript;
-use crate::types::{Command, NodeName};
 
 /// The output limit of a script that returns no data.
 const MAX_OUTPUT_BYTES: usize = 1024 * 1024;
@@ -19,7 +19,8 @@ const MAX_CAUSE_LINES: usize = 3;
 
 /// A script with its arguments and limits.
 pub(super) struct Invocation {
-    words: Vec<String>,
+    script: String,
+    arguments: Vec<String>,
     timeout: Duration,
     pub input: Option<Arc<String>>,
     pub max_output_bytes: usize,
@@ -27,11 +28,9 @@ pub(super) struct Invocation {
 
 impl Invocation {
     pub fn new(source: &str, arguments: &[&str], timeout: Duration) -> Self {
-        let script = ShellScript::default().include(source).with_prelude();
-        let start = ["sh", "-c", &script, "grid"];
-        let words = start.iter().chain(arguments);
         Self {
-            words: words.map(|word| (*word).to_owned()).collect(),
+            script: ShellScript::default().include(source).with_prelude(),
+            arguments: arguments.iter().map(|word| (*word).to_owned()).collect(),
             timeout,
             input: None,
             max_output_bytes: MAX_OUTPUT_BYTES,
@@ -39,12 +38,10 @@ impl Invocation {
     }
 
     fn job(&self, target: &Target) -> io::Result<ExecJob> {
-        let command = Command::new(self.words.clone()).map_err(io::Error::other)?;
-        let request = ExecRequest {
-            command,
-            service: None,
-            timeout: self.timeout,
-        };
+        let arguments = ["grid"]
+            .into_iter()
+            .chain(self.arguments.iter().map(String::as_str));
+        let request = ExecRequest::script(&self.script, &Vec::from_iter(arguments), self.timeout)?;
         let input = self.input.clone().map(|text| TextInput {
             text,
             offset: Some(0),

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::traffic::Quorum;
 use super::{Batch, Deferral, Planner, Send, Step};
 use crate::types::{NodeName, ServiceName};
 
@@ -28,7 +29,7 @@ impl Planner<'_> {
             }
             for (name, task) in &send.tasks.drains {
                 if !serving.contains_key(name) {
-                    serving.insert(name.clone(), self.serving(name));
+                    serving.insert(name.clone(), self.serving(name, Quorum::Every));
                 } else if !observed.servers.contains_key(name) {
                     unlisted.insert(name.clone(), (task.drain.clone(), task.balancers.clone()));
                 }
@@ -47,9 +48,14 @@ impl Planner<'_> {
         batch.deferred.append(&mut deferred);
         for Send { target, tasks, .. } in &mut batch.sends {
             for (name, task) in &mut tasks.drains {
-                let mut serving = serving.get(name).into_iter().flatten();
-                let is_last = !task.is_leaving && serving.all(|other| *other == target.node.name);
-                task.is_last = is_last && !task.drain.is_managed();
+                let is_alone = |nodes: &BTreeSet<NodeName>| {
+                    nodes.iter().all(|other| *other == target.node.name)
+                };
+                // If only some balancers have another server, the others refuse the drain by themselves.
+                task.is_last = !task.is_leaving
+                    && !task.drain.is_managed()
+                    && serving.get(name).is_none_or(is_alone)
+                    && is_alone(&self.serving(name, Quorum::Any));
             }
         }
         Step::Send(batch)
@@ -80,8 +86,9 @@ impl Planner<'_> {
     /// Whether only machines that are about to leave the balancers can serve while `send` drains its machine.
     fn relies_on_leaving(&self, send: &Send, serving: &Serving) -> bool {
         send.tasks.drains.keys().any(|name| {
-            let is_leaving =
-                |node: &NodeName| !self.is_assigned(name, node) && self.is_still_listed(name, node);
+            let is_leaving = |node: &NodeName| {
+                !self.is_assigned(name, node) && self.is_still_listed(name, node, Quorum::Every)
+            };
             let serving = serving.get(name).into_iter().flatten();
             let mut others = serving.filter(|other| *other != send.node()).peekable();
             !is_leaving(send.node()) && others.peek().is_some() && others.all(is_leaving)

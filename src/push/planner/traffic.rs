@@ -9,9 +9,26 @@ use crate::push::report::Problem;
 use crate::state::steps::OVERLAP;
 use crate::types::{Digest, NodeName, ServiceName};
 
+/// The balancers that must agree. Their lists differ while they reload one after the other.
+#[derive(Clone, Copy)]
+pub(super) enum Quorum {
+    Every,
+    Any,
+}
+
+impl Quorum {
+    /// `None` without an answer.
+    fn decide(self, answers: impl Iterator<Item = bool>) -> Option<bool> {
+        answers.reduce(|one, other| match self {
+            Self::Every => one && other,
+            Self::Any => one || other,
+        })
+    }
+}
+
 impl Planner<'_> {
     /// The machines that take requests for `service`, as far as the store, this push and the balancers know.
-    pub(super) fn serving(&self, service: &ServiceName) -> BTreeSet<NodeName> {
+    pub(super) fn serving(&self, service: &ServiceName, quorum: Quorum) -> BTreeSet<NodeName> {
         let world = self.world();
         let can_serve = |node: &&NodeName| {
             let drains = self.state.deployments.drains.get(*node);
@@ -23,19 +40,15 @@ impl Planner<'_> {
                 .get(*node)
                 .is_some_and(Problem::is_lost);
             let host = self.mesh.nodes.get(*node).map_or("", |node| node.host());
-            let mut answers = self
-                .progress
-                .observed
-                .servers
-                .get(service)
-                .into_iter()
-                .flatten();
+            let answers = self.progress.observed.servers.get(service);
+            let answers = (answers.into_iter().flatten())
+                .map(|servers| servers.contains(node.as_str()) || servers.contains(host));
             has_acknowledged(&world, service, node)
-                && (self.is_assigned(service, node) || self.is_still_listed(service, node))
+                && (self.is_assigned(service, node) || self.is_still_listed(service, node, quorum))
                 && !world.machine(node).unwell.services.contains_key(service)
                 && !is_lost
                 && balancers.all(|balancer| self.is_on_hold(balancer))
-                && answers.all(|servers| servers.contains(node.as_str()) || servers.contains(host))
+                && quorum.decide(answers).unwrap_or(true)
         };
         world
             .uses
@@ -50,17 +63,24 @@ impl Planner<'_> {
         declared.is_some_and(|service| service.nodes.contains(node))
     }
 
-    /// Whether every balancer has `node` in the `serving` list of `service`.
-    pub(super) fn is_still_listed(&self, service: &ServiceName, node: &NodeName) -> bool {
+    /// Whether the balancers have `node` in the `serving` list of `service`.
+    pub(super) fn is_still_listed(
+        &self,
+        service: &ServiceName,
+        node: &NodeName,
+        quorum: Quorum,
+    ) -> bool {
         let Some(drain) = &self.extensions.service(service).drain else {
             return false;
         };
         let digest = Digest::of(marker(service, node).as_bytes());
-        let machines = self.state.fleet.values();
-        let mut balancers = machines
-            .filter_map(|machine| machine.holds(&drain.via))
-            .peekable();
-        balancers.peek().is_some() && balancers.all(|held| held.files.digests().contains(&digest))
+        let answers = self.state.fleet.iter().filter_map(|(balancer, machine)| {
+            let is_listed = machine.holds(&drain.via)?.files.digests().contains(&digest);
+            // No drain reaches a balancer on hold, so its list can only rule a machine out.
+            (!is_listed || !self.is_on_hold(balancer) || matches!(quorum, Quorum::Every))
+                .then_some(is_listed)
+        });
+        quorum.decide(answers).unwrap_or(false)
     }
 
     /// The declared machines that have acknowledged `service` and are not on hold.
