@@ -30,6 +30,10 @@ impl Planner<'_> {
     /// The machines that take requests for `service`, as far as the store, this push and the balancers know.
     pub(super) fn serving(&self, service: &ServiceName, quorum: Quorum) -> BTreeSet<NodeName> {
         let world = self.world();
+        let omitted = match quorum {
+            Quorum::Every => self.omitted_from_lists(service),
+            Quorum::Any => BTreeSet::new(),
+        };
         let can_serve = |node: &&NodeName| {
             let drains = self.state.deployments.drains.get(*node);
             let open = drains.and_then(|drains| drains.get(service));
@@ -47,6 +51,7 @@ impl Planner<'_> {
                 && (self.is_assigned(service, node) || self.is_still_listed(service, node, quorum))
                 && !world.machine(node).unwell.services.contains_key(service)
                 && !is_lost
+                && !omitted.contains(*node)
                 && balancers.all(|balancer| self.is_on_hold(balancer))
                 && quorum.decide(answers).unwrap_or(true)
         };
@@ -81,6 +86,29 @@ impl Planner<'_> {
                 .then_some(is_listed)
         });
         quorum.decide(answers).unwrap_or(false)
+    }
+
+    /// The machines with `service` that a balancer has yet to add to its `serving` list.
+    fn omitted_from_lists(&self, service: &ServiceName) -> BTreeSet<NodeName> {
+        let (world, mut omitted) = (self.world(), BTreeSet::new());
+        let Some(drain) = &self.extensions.service(service).drain else {
+            return omitted;
+        };
+        let balancers = self
+            .state
+            .fleet
+            .iter()
+            .filter(|(node, _)| !self.is_on_hold(node));
+        for held in balancers.filter_map(|(_, machine)| machine.holds(&drain.via)) {
+            let digests = BTreeSet::from_iter(held.files.digests());
+            let (listed, others): (Vec<_>, Vec<_>) = (world.uses.holders(service))
+                .partition(|node| digests.contains(&Digest::of(marker(service, node).as_bytes())));
+            // A balancer that lists no machine does not use `serving`.
+            if !listed.is_empty() {
+                omitted.extend(others.into_iter().cloned());
+            }
+        }
+        omitted
     }
 
     /// The declared machines that have acknowledged `service` and are not on hold.

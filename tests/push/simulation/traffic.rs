@@ -30,6 +30,8 @@ use crate::types::{Era, NodeName, ServiceName, StoreId};
 
 const APPS: [&str; 2] = ["app", "api"];
 const MACHINES: usize = 5;
+/// Assets for a new machine, balancers with different lists, and a machine that no balancer lists yet.
+const RARE_HISTORIES: [u64; 3] = [113, 176, 981];
 
 type Names = BTreeSet<String>;
 
@@ -51,6 +53,14 @@ struct World {
     in_maintenance: Names,
     batches: Vec<Vec<Executed>>,
     seen: BTreeSet<&'static str>,
+}
+
+/// Prints the course of a history that is replayed.
+#[allow(clippy::print_stderr)]
+fn trace(line: std::fmt::Arguments<'_>) {
+    if std::env::var_os("GRID_SIM_SEED").is_some() {
+        eprintln!("{line}");
+    }
 }
 
 fn file_of(release: &Release, service: &str, path: &str) -> Option<String> {
@@ -268,6 +278,14 @@ impl Machines for SimulatedMachines {
             batch.push((node, disturbed, drained, started));
         }
         let mut world = self.world();
+        let balancers = world.balancers();
+        let lists = balancers
+            .iter()
+            .map(|on| (on, APPS.map(|service| world.listed(on, service))));
+        trace(format_args!(
+            "  send {batch:?}, listed: {:?}",
+            Vec::from_iter(lists)
+        ));
         for (node, disturbed, ..) in &batch {
             APPS.iter()
                 .filter(|service| disturbed.contains(**service))
@@ -529,6 +547,10 @@ impl History {
             .map(|index| format!("m{index}"))
             .collect();
         world.batches.clear();
+        trace(format_args!(
+            "push {named:?} of {:?}; failing: {:?}, in maintenance: {:?}",
+            self.declaration, world.failing, world.in_maintenance
+        ));
         let has_faults = !world.failing.is_empty() || !world.in_maintenance.is_empty();
         drop(world);
         let machines = Some(Arc::clone(&self.machines) as _);
@@ -673,18 +695,20 @@ fn a_push_executes_its_plan_and_keeps_a_machine_serving() {
         100
     };
     let seeds = match number("GRID_SIM_SEED") {
-        Some(seed) => seed..seed + 1,
-        None => 0..number("GRID_SIM_HISTORIES").unwrap_or(default),
+        Some(seed) => BTreeSet::from([seed]),
+        None => (0..number("GRID_SIM_HISTORIES").unwrap_or(default))
+            .chain(RARE_HISTORIES)
+            .collect(),
     };
     let mut seen = BTreeSet::new();
-    for seed in seeds.clone() {
+    for &seed in &seeds {
         let result = std::panic::catch_unwind(|| simulate(seed));
         seen.extend(result.unwrap_or_else(|_| {
             panic!("history {seed} breaks an invariant: GRID_SIM_SEED={seed} replays it")
         }));
     }
     assert!(
-        seeds.count() < 100 || seen.len() == 5,
+        seeds.len() < 100 || seen.len() == 5,
         "only {seen:?} occurred"
     );
 }
