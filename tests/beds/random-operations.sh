@@ -9,10 +9,12 @@
 . "$(dirname "$0")/bed.sh"
 # shellcheck source=tests/beds/bare.sh
 . "$BEDS/bare.sh"
+# shellcheck source=tests/beds/containers.sh
+. "$BEDS/containers.sh"
 
 # --- the model: the assigned machines, the versions that completed, and the exit code of a push
 
-assigned=(web1 web2) spare=(web3) completed=() version=0 soak="" outcome=0 database=edge
+assigned=(web1 web2) spare=(web3) completed=() version=0 soak="" outcome=0 database=edge image=""
 
 declare_mesh() {
   local name nodes=""
@@ -45,6 +47,13 @@ packages = ["haproxy"]
 files = [{ path = "/etc/haproxy/haproxy.cfg", template = "haproxy.cfg.j2" }]
 units = ["haproxy"]
 END
+    [ -z "$image" ] || cat <<END
+[services.banner]
+node = "edge"
+image = { path = "oci" }
+run.web = { command = ["/usr/bin/perl", "/server.pl"], systemd.Service.TimeoutStopSec = 2 }
+check = { http = "http://127.0.0.1:8001/" }
+END
   } >"$MESH/mesh.toml"
 }
 release() { # BEHAVIOUR
@@ -76,6 +85,7 @@ observe() {
   [ "$found" = "$(wanted)" ] || fail "the balancer answers with '$found', not '$(wanted)'"
   [ -z "$1" ] || [ ! -s "$B/failures" ] || fail "requests failed: $(sort "$B/failures" | uniq -c)"
   : >"$B/failures"
+  [ -z "$image" ] || expect "$image" get edge :8001/
 }
 all_answer() { [ "$(answers)" = "$(wanted)" ]; }
 
@@ -140,6 +150,18 @@ op_interrupt() {
 op_upgrade_library() {
   echo "$version" >"$MESH/app/library"
   op_deploy
+}
+op_deploy_image() {
+  [ "$image" ] || { allow_containers edge && program_layer "$B/base" /usr/bin/perl; }
+  image=i$number
+  mkdir -p "$B/layer"
+  cat >"$B/layer/server.pl" <<END
+socket(S, 2, 1, 0) && setsockopt(S, 1, 2, 1) && bind(S, pack("S n x12", 2, 8001)) && listen(S, 64) or die;
+while (accept(C, S)) { while (<C>) { last if /^\r\$/ } syswrite C, "HTTP/1.0 200 -\r\n\r\n$image"; close C }
+END
+  oci_layout "$MESH/oci" '{}' "$B/base" "$B/layer"
+  declare_mesh
+  grid $outcome push --behind
 }
 op_maintain() {
   [ $outcome = 0 ] || op_deploy
