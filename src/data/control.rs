@@ -111,7 +111,7 @@ impl Job<'_> {
         });
         let result = self
             .couriers
-            .exec_raw(&self.target, &self.request, input, output);
+            .exec_raw(&self.target, &self.request, false, input, output);
         result.map_err(|failure| failure.message().replace(" (--timeout)", ""))
     }
 

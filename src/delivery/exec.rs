@@ -127,6 +127,7 @@ impl Couriers {
         &self,
         target: &Target,
         request: &ExecRequest,
+        is_internal: bool,
         input: Box<dyn Input>,
         output: &mut dyn io::Write,
     ) -> Result<(u8, Vec<String>), Failure> {
@@ -136,7 +137,7 @@ impl Couriers {
             input: Some(input),
             terminal: None,
             raw: Some(output),
-            is_internal: false,
+            is_internal,
         };
         let lines = RefCell::new(Vec::new());
         let code = job.run(&self.worker(), &|event| {
@@ -203,7 +204,12 @@ impl Job<'_, '_> {
             become_root: self.target.node.become_root,
             arguments: Vec::new(),
         };
-        let reuse = self.is_internal.then_some(Result::is_ok as _);
+        let is_reusable: fn(&Result<u8, Failure>) -> bool = match self.raw {
+            // A failed command may have left its input in mid-frame.
+            Some(_) => |result| matches!(result, Ok(0)),
+            None => Result::is_ok,
+        };
+        let reuse = self.is_internal.then_some(is_reusable);
         worker.with_link(self.target, &launch, reuse, |link, _| {
             self.stream(link, emit)
         })?

@@ -85,6 +85,7 @@ impl Transfer<'_> {
         let result = self.couriers.exec_raw(
             target,
             &request,
+            true,
             Box::new(FileInput(input, self.gate.clone())),
             output,
         );

@@ -13,6 +13,7 @@ bare() { "$BEDS/bare-machines.sh" "$@"; }
 at() { bare at "$@"; }
 address() { cat "$B/$1.address"; }
 get() { curl --noproxy '*' -fsS --max-time 30 "${@:3}" "http://$(address "$1")${2:-/}"; }
+logins() { at "$1" journalctl --unit ssh --grep 'Accepted publickey' --quiet | wc -l; }
 machines() {
   local name
   install -m 600 "$BM_DIR/key" "$HOME/.ssh/id_ed25519"

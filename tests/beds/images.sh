@@ -157,7 +157,9 @@ expect "4321 one two ignored" inside 'id -u; echo "$LINES"; test -s $SERVICE_BIN
 at box systemctl start grid.bed.app.job
 expect 4321 inside 'cat /app/media/job'
 release v2
+earlier=$(logins box)
 grid 0 push --behind
+expect $((earlier + 1)) logins box
 says "was killed"
 [ "$(sent)" -lt $((first / 50)) ] || fail "$(sent) KiB were sent for a small layer, after $first"
 serves v2

@@ -113,7 +113,6 @@ sed -i 's/(visitor) VALUES (%s)/(visitor, at) VALUES (%s, now())/' "$MESH/app/se
 grid 6 diff --exit-code
 says '-VERSION = "v1"'
 says '+VERSION = "v2"'
-logins() { at "$1" journalctl --unit ssh --grep 'Accepted publickey' --quiet | wc -l; }
 declare -A earlier
 for name in "${MACHINES[@]}"; do earlier[$name]=$(logins "$name"); done
 grid 0 push --behind
