@@ -36,8 +36,10 @@ order shop 1
 # The write-ahead log keeps its size from here on, so that only tables find the disk full.
 [ "$KIND" = mysql ] || admin db2 CHECKPOINT
 fallocate -l $(($(df -B1 --output=avail "$B/db2" | tail -1) - 30 * 1024 * 1024)) "$B/db2/filler"
+# Autovacuum deletes this cache at any time, and PostgreSQL then refuses every login until there is room for a new one.
+while [ -e "$B/db2/filler" ]; do rm -f "$B/db2/data/global/pg_internal.init" && sleep 0.05; done &
 grid 1 restore db "$B/large.age" --yes
-matches 'No space left|is full|Disk full'
+matches 'Check free disk space|No space left|is full|Disk full'
 says 'the data is as it was'
 has_total shop 4
 rm "$B/db2/filler"

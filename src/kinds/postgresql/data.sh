@@ -3,13 +3,14 @@
 #
 # The number of a copy is the fifth word in the comment of its write role.
 tool() { command=$(eval "sibling psql=$1 $client") && shift && eval "$command" '-w "$@"'; }
-# Runs $2 in database $1. The owner of a database can set defaults for the settings.
-sql_in() {
-	printf '%s\n' "SET search_path = pg_catalog, pg_temp; SET ROLE NONE; SET client_min_messages = warning; SET statement_timeout = 0;
-SET default_transaction_read_only = off; SET lock_timeout = '60s';" "$2" |
+# Runs its input in database $1. The owner of a database can set defaults for the settings.
+session() {
+	{ echo "SET search_path = pg_catalog, pg_temp; SET ROLE NONE; SET client_min_messages = warning; SET statement_timeout = 0;
+SET default_transaction_read_only = off; SET lock_timeout = '60s';" && cat; } |
 		eval "$client" '-XqtAw -F " " -d "$1" -v ON_ERROR_STOP=1 -v SHOW_CONTEXT=never -v mark="$mark" -v db="$db" -v writer="$writer"' \
 			'-v old="$stem.old-$tag" -v new="$stem.new-$tag" -v loader="$stem.own-$tag"'
 }
+sql_in() { printf '%s\n' "$2" | session "$1"; }
 sql() { sql_in "${PGDATABASE:-postgres}" "$1"; }
 selected() { if [ "$copy" = live ]; then echo "$db"; else echo "$stem.$copy-$tag"; fi; }
 has_database() { answer=$(sql "SELECT count(*) FROM pg_database WHERE datname = '$1'") && [ "$answer" ] || exit 1; [ "$answer" = 1 ]; }
@@ -18,6 +19,8 @@ own="n.nspname !~ '^(pg_|information_schema\$)' AND NOT EXISTS (SELECT FROM pg_d
 relations="pg_class o JOIN pg_namespace n ON n.oid = relnamespace WHERE $own"
 routines="pg_proc o JOIN pg_namespace n ON n.oid = pronamespace WHERE $own"
 has_content="SELECT (EXISTS (SELECT FROM $relations) OR EXISTS (SELECT FROM $routines) OR EXISTS (SELECT FROM pg_largeobject_metadata))::int"
+drop_largest="SELECT format('DROP TABLE IF EXISTS %s CASCADE', o.oid::regclass)
+FROM $relations AND relkind = 'r' ORDER BY pg_total_relation_size(o.oid) DESC LIMIT 10 \\gexec"
 roles="(SELECT *, coalesce(shobj_description(oid, 'pg_authid'), '') AS comment FROM pg_roles) roles"
 create_writer="SELECT format('CREATE ROLE %1\$I; COMMENT ON ROLE %1\$I IS %2\$L', :'writer', concat_ws(' ', :'mark', 'write', :'db'))
 WHERE :'writer' NOT IN (SELECT rolname FROM pg_roles) \\gexec
@@ -93,6 +96,16 @@ REVOKE ALL ON DATABASE :\"new\" FROM PUBLIC;
 SELECT format('CREATE ROLE %I SUPERUSER', :'loader') WHERE NOT :'same' AND current_setting('is_superuser')::bool \\gexec") || return
 	[ -z "$created" ] || note "$db names roles that this server lacked, and that now exist without a login: $(echo "$created" | tr '\n' ' ')"
 	role=$(sql "SELECT coalesce((SELECT rolname FROM pg_roles WHERE rolname = :'loader'), :'writer')") || return
+	# A server with a full disk can refuse every login, so the session that frees the space of a failed load starts before the load.
+	outcome=$({
+		{
+			printf '%s\n' "SELECT set_config(name, '0', false) FROM pg_settings WHERE name = 'idle_session_timeout';"
+			if fill_copy >&2; then echo loaded >&3; else printf '%s\n' "$drop_largest"; fi
+		} | session "$stem.new-$tag" >/dev/null 2>&1
+	} 3>&1)
+	[ "$outcome" = loaded ]
+}
+fill_copy() {
 	set -- --exit-on-error -d "$stem.new-$tag"
 	[ "$is_same" ] || set -- "$@" --no-owner --no-acl --no-subscriptions --no-tablespaces --role="$role"
 	tool pg_restore "$@" && sql_in "$stem.new-$tag" "$with_details
@@ -112,8 +125,7 @@ SET client_min_messages = error; ANALYZE;"
 
 on_undo() {
 	# DROP DATABASE makes a checkpoint before it frees any space, and on a full disk that stops the server.
-	! has_database "$stem.new-$tag" || sql_in "$stem.new-$tag" "SELECT format('DROP TABLE IF EXISTS %s CASCADE', o.oid::regclass)
-FROM $relations AND relkind = 'r' ORDER BY pg_total_relation_size(o.oid) DESC LIMIT 10 \\gexec" >/dev/null 2>&1
+	! has_database "$stem.new-$tag" || sql_in "$stem.new-$tag" "$drop_largest" >/dev/null 2>&1
 	sql "DROP DATABASE IF EXISTS :\"new\" WITH (FORCE); DROP ROLE IF EXISTS :\"loader\";
 SELECT format('ALTER DATABASE %I ALLOW_CONNECTIONS true', datname) FROM pg_database WHERE datname = :'db' AND NOT datallowconn \\gexec" || return
 	has_database "$stem.old-$tag" || return 0
