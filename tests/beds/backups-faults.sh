@@ -8,7 +8,7 @@
 # shellcheck source=tests/beds/database/two-servers.sh
 . "$BEDS/database/two-servers.sh"
 mkdir "$B/db2"
-mount -t tmpfs -o size=400m,mode=755 tmpfs "$B/db2"
+mount -t tmpfs -o size=700m,mode=755 tmpfs "$B/db2"
 start_server db1
 start_server db2
 grid 0 push --all
@@ -27,6 +27,31 @@ expect "$(address db2)" cat "$(binding web shop db)/host"
 has_total shop 2
 seen "a copy that the operator made passed"
 
+leave_free() { # MEBIBYTES
+  rm -f "$B/db2/filler"
+  fallocate -l $(($(df -B1 --output=avail "$B/db2" | tail -1) - $1 * 1024 * 1024)) "$B/db2/filler"
+}
+if [ "$KIND" = postgresql ]; then
+  # The view has one row here, and outgrows the disk in a copy, which has another name.
+  as shop "CREATE MATERIALIZED VIEW growing AS SELECT repeat(md5(a::text), 30)
+    FROM generate_series(1, CASE current_database() WHEN 'shop' THEN 1 ELSE 1000 END) a, generate_series(1, a * 2) b"
+  grid 0 backup db "$B/growing.age"
+  as shop 'DROP MATERIALIZED VIEW growing'
+  leave_free 300
+  grid 1 restore db "$B/growing.age" --yes
+  says 'the load was stopped: less than 256 MiB is left'
+  says 'the data is as it was'
+  has_total shop 2
+  leave_free 100
+  grid 1 restore db "$B/growing.age" --yes
+  matches '\): less than 256 MiB is left.*the data is as it was'
+  has_total shop 2
+  rm "$B/db2/filler"
+  seen "a restore stopped before it filled the disk of the write-ahead log"
+  # From here on grid cannot see the disk, as with a remote server.
+  ln -s /bin/false "$B/db2/bin/df"
+fi
+
 rows="generate_series(1, 60000) seq"
 [ "$KIND" = postgresql ] || rows=seq_1_to_60000
 as shop "CREATE TABLE ballast AS SELECT seq, repeat(md5(concat(seq)), 30) AS text FROM $rows"
@@ -35,7 +60,7 @@ as shop 'DROP TABLE ballast'
 order shop 1
 # The write-ahead log keeps its size from here on, so that only tables find the disk full.
 [ "$KIND" = mysql ] || admin db2 CHECKPOINT
-fallocate -l $(($(df -B1 --output=avail "$B/db2" | tail -1) - 30 * 1024 * 1024)) "$B/db2/filler"
+leave_free 30
 # Autovacuum deletes this cache at any time, and PostgreSQL then refuses every login until there is room for a new one.
 while [ -e "$B/db2/filler" ]; do rm -f "$B/db2/data/global/pg_internal.init" && sleep 0.05; done &
 grid 1 restore db "$B/large.age" --yes
