@@ -170,7 +170,8 @@ versions() {
   local kind
   RESYNC=1 daemon_start
   for kind in inferenceproviders gridsites gridnetworks; do serve "$kind" v1beta1; done
-  within 60 grep -q 'grid.praxis-proxy.io/v1beta1' "$B/daemon.log"
+  has_followed() { daemon_is_ready && grep -q 'grid.praxis-proxy.io/v1beta1' "$B/daemon.log"; }
+  within 60 has_followed
   kube delete gridsites.v1beta1.grid.praxis-proxy.io borealis --cache-dir "$K/new-cache" >/dev/null
   within 60 status_has '"peers":0'
   daemon_stop

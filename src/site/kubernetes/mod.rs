@@ -33,7 +33,7 @@ use crate::kube::client::{Cluster, ClusterError};
 use crate::kube::{network, provider, site};
 use crate::types::{NodeName, ObjectName};
 
-/// How long an overloaded API server is retried at startup.
+/// How long an overloaded API server, or a definition that is moving, is retried at startup.
 const STARTUP_RETRY: Duration = Duration::from_secs(10);
 
 /// The longest wait after a read that failed, wholly or in part.
@@ -83,16 +83,18 @@ pub(crate) fn run(options: &KubernetesOptions) -> Result<ExitReason, KubernetesE
         let mut interrupted =
             signal(SignalKind::interrupt()).map_err(io("failed to handle SIGINT"))?;
         let mut context = options.context.clone();
+        let mut is_restart = false;
         loop {
             let (cluster, snapshot) = tokio::select! {
                 _ = terminated.recv() => return Ok(ExitReason::Stopped),
                 _ = interrupted.recv() => return Ok(ExitReason::Stopped),
-                connected = connect(context.as_deref(), options) => {
+                connected = connect(context.as_deref(), options, is_restart) => {
                     connected.inspect_err(|error| withdraw_if_undefined(error, &local))?
                 }
             };
             // Stay with this cluster, even if another context becomes current.
             context.clone_from(&cluster.context);
+            is_restart = true;
             match serve_network(options, &local, cluster, snapshot).await? {
                 // A network in the running mode was created, deleted or moved, which needs no new process.
                 ExitReason::Restart(Restart::Place(_)) => {
@@ -117,9 +119,19 @@ fn withdraw_if_undefined(error: &KubernetesError, local: &LocalConfig) {
     }
 }
 
+/// An upgrade moves the definitions one by one, so after a restart the next can move between two requests.
+fn is_transient(error: &ClusterError, is_restart: bool) -> bool {
+    match error.status() {
+        Some(429 | 500..) => true,
+        Some(404) => is_restart,
+        _ => is_restart && matches!(error, ClusterError::Undefined { .. }),
+    }
+}
+
 async fn connect(
     context: Option<&str>,
     options: &KubernetesOptions,
+    is_restart: bool,
 ) -> Result<(Cluster, Snapshot), KubernetesError> {
     let started = tokio::time::Instant::now();
     let mut backoff = Backoff::up_to(STARTUP_RETRY);
@@ -131,10 +143,9 @@ async fn connect(
         };
         match attempt.await {
             Err(KubernetesError::Cluster(error))
-                if matches!(error.status(), Some(429 | 500..))
-                    && started.elapsed() < STARTUP_RETRY =>
+                if is_transient(&error, is_restart) && started.elapsed() < STARTUP_RETRY =>
             {
-                tracing::warn!(%error, "the API server is unavailable; retrying");
+                tracing::warn!(%error, "failed to read the cluster; retrying");
                 sleep(backoff.next_delay()).await;
             }
             result => return result,

@@ -236,6 +236,42 @@ fn deleting_the_definitions_withdraws_the_routes_and_stops_the_daemon() {
 }
 
 #[test]
+fn a_definition_that_moves_during_a_restart_does_not_stop_the_daemon() {
+    let mut fixture = Fixture::new();
+    fixture.start_with_routes();
+    let has_retried = |fixture: &mut Fixture, cause: &str| {
+        until(&format!("the daemon retries after {cause}"), || {
+            assert_eq!(fixture.exit_code(), None);
+            let log = fixture.atlas.log();
+            let mut retries = log.lines().filter(|line| line.contains("retrying"));
+            retries.any(|line| line.contains(cause)).then_some(())
+        });
+    };
+    let mut state = fixture.api.state();
+    let sites = state.lists.remove("gridsites").unwrap();
+    state.documents.insert("apis", json!({ "groups": [] }));
+    drop(state);
+    has_retried(&mut fixture, "does not define GridNetwork");
+
+    let api = "grid.praxis.fast/v1beta1";
+    let group = json!({ "name": "grid.praxis.fast", "versions": [{ "groupVersion": api, "version": "v1beta1" }] });
+    fixture.api.state().documents.extend([
+        ("apis", json!({ "groups": [group] })),
+        (
+            "v1beta1",
+            json!({ "groupVersion": api, "resources": [{ "kind": "GridNetwork" }] }),
+        ),
+    ]);
+    has_retried(&mut fixture, "returned 404");
+
+    fixture.api.state().lists.insert("gridsites", sites);
+    until("the daemon connects again", || {
+        assert_eq!(fixture.exit_code(), None);
+        fixture.atlas.log().find(api)
+    });
+}
+
+#[test]
 fn no_token_leaves_the_host_without_tls() {
     let mut fixture = Fixture::new();
     let proxy = TcpListener::bind("127.0.0.1:0").unwrap();
