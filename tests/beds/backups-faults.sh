@@ -64,7 +64,7 @@ leave_free 30
 # Autovacuum deletes this cache at any time, and PostgreSQL then refuses every login until there is room for a new one.
 while [ -e "$B/db2/filler" ]; do rm -f "$B/db2/data/global/pg_internal.init" && sleep 0.05; done &
 grid 1 restore db "$B/large.age" --yes
-matches 'Check free disk space|No space left|is full|Disk full'
+matches 'wrote only [0-9]+ of 8192 bytes|No space left|is full|Disk full'
 says 'the data is as it was'
 has_total shop 4
 rm "$B/db2/filler"

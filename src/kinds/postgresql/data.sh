@@ -81,20 +81,20 @@ SELECT 'sequence', sequencename, last_value FROM pg_sequences WHERE last_value I
 
 # PostgreSQL stops, and cannot start again, when its write-ahead log finds the disk full. Only a local superuser sees that disk.
 on_load() {
-	log=$(sql "SELECT setting || '/pg_wal/' FROM pg_settings WHERE name = 'data_directory' AND inet_server_addr() IS NOT DISTINCT FROM inet_client_addr()") || return
-	[ -d "$log" ] || { load_copy; return; }
-	too_full="less than $reserve_mib MiB is left on the disk of $log, and PostgreSQL stops when that disk is full"
+	wal=$(sql "SELECT setting || '/pg_wal/' FROM pg_settings WHERE name = 'data_directory' AND inet_server_addr() IS NOT DISTINCT FROM inet_client_addr()") || return
+	[ -d "$wal" ] || { create_and_load; return; }
+	too_full="less than $reserve_mib MiB is left on the disk of $wal, and PostgreSQL stops when that disk is full"
 	has_reserve || fail "$too_full"
 	stop_load_at_reserve >/dev/null 2>&1 &
-	output=$(load_copy 2>&1)
+	output=$(create_and_load 2>&1)
 	status=$?
 	{ kill $!; ! wait $!; } 2>/dev/null || fail "$(printf '%s\n' "$output" | grep '^grid-note:')" "the load was stopped: $too_full"
 	printf '%s\n' "$output" >&2
 	return $status
 }
 reserve_mib=256
-has_reserve() { df -Pk "$log" 2>/dev/null | awk -v reserve=$reserve_mib 'NR == 2 && $4 < reserve * 1024 { exit 1 }'; }
-# Succeeds only if it stopped the load.
+has_reserve() { df -Pk "$wal" 2>/dev/null | awk -v reserve=$reserve_mib 'NR == 2 && $4 < reserve * 1024 { exit 1 }'; }
+# Runs beside the load until it is killed. Exit 0 means that it stopped the load.
 stop_load_at_reserve() {
 	while has_reserve || ! has_database "$stem.new-$tag"; do kill -0 $$ && sleep 0.1 || return; done
 	trap '' TERM
@@ -103,7 +103,7 @@ SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = :'new' AN
 }
 
 # With $is_same, objects keep their owners and privileges. Otherwise they name another mesh's roles, so the writer gets them.
-load_copy() {
+create_and_load() {
 	read -r details
 	with_details="SELECT convert_from(decode('$details', 'hex'), 'UTF8') AS details, '$is_same' <> '' AS same \\gset
 CREATE TEMP VIEW named AS SELECT role->>0 AS name, role->>1 AS comment, role->>2 AS use FROM jsonb_array_elements(:'details'::jsonb->'roles') role
@@ -123,12 +123,12 @@ SELECT format('CREATE ROLE %I SUPERUSER', :'loader') WHERE NOT :'same' AND curre
 	outcome=$({
 		{
 			printf '%s\n' "SELECT set_config(name, '0', false) FROM pg_settings WHERE name = 'idle_session_timeout';"
-			if fill_copy >&2; then echo loaded >&3; else printf '%s\n' "$drop_largest"; fi
+			if restore_dump >&2; then echo loaded >&3; else printf '%s\n' "$drop_largest"; fi
 		} | session "$stem.new-$tag" >/dev/null 2>&1
 	} 3>&1)
 	[ "$outcome" = loaded ]
 }
-fill_copy() {
+restore_dump() {
 	set -- --exit-on-error -d "$stem.new-$tag"
 	[ "$is_same" ] || set -- "$@" --no-owner --no-acl --no-subscriptions --no-tablespaces --role="$role"
 	tool pg_restore "$@" && sql_in "$stem.new-$tag" "$with_details

@@ -119,7 +119,7 @@ fn withdraw_if_undefined(error: &KubernetesError, local: &LocalConfig) {
     }
 }
 
-/// An upgrade moves the definitions one by one, so after a restart the next can move between two requests.
+/// An upgrade moves the definitions one by one, so another can move while the daemon reconnects.
 fn is_transient(error: &ClusterError, is_restart: bool) -> bool {
     match error.status() {
         Some(429 | 500..) => true,
