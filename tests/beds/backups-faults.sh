@@ -37,18 +37,26 @@ if [ "$KIND" = postgresql ]; then
     FROM generate_series(1, CASE current_database() WHEN 'shop' THEN 1 ELSE 1000 END) a, generate_series(1, a * 2) b"
   grid 0 backup db "$B/growing.age"
   as shop 'DROP MATERIALIZED VIEW growing'
-  leave_free 300
-  grid 1 restore db "$B/growing.age" --yes
-  says 'the load was stopped: less than 256 MiB is left'
-  says 'the data is as it was'
-  has_total shop 2
-  leave_free 100
-  grid 1 restore db "$B/growing.age" --yes
-  matches '\): less than 256 MiB is left.*the data is as it was'
-  has_total shop 2
-  rm "$B/db2/filler"
-  seen "a restore stopped before it filled the disk of the write-ahead log"
-  # From here on grid cannot see the disk, as with a remote server.
+  mv "$B/route" "$B/route.local"
+  # Hides the data directory, as for a server in a container or on another machine.
+  cat >"$B/route.remote" <<END
+exec unshare --mount sh -c 'mount -t tmpfs tmpfs "$B/db2/data" && exec sh "$B/route.local" "\$@"' - "\$@"
+END
+  for route in remote local; do
+    cp "$B/route.$route" "$B/route"
+    leave_free 300
+    grid 1 restore db "$B/growing.age" --yes
+    says 'the load was stopped: less than 256 MiB is left'
+    says 'the data is as it was'
+    has_total shop 2
+    leave_free 100
+    grid 1 restore db "$B/growing.age" --yes
+    matches '\): less than 256 MiB is left.*the data is as it was'
+    has_total shop 2
+    rm "$B/db2/filler"
+    seen "a restore stopped before it filled the disk of a $route server's write-ahead log"
+  done
+  # From here on grid cannot see the disk, as with a managed server.
   ln -s /bin/false "$B/db2/bin/df"
 fi
 
@@ -77,6 +85,8 @@ grid 6 status --exit-code
 says 'writers of db are shut out on db2'
 is_refused shop || fail "a writer logged in during the restore"
 start_sshd db2
+# With enough room, the disk check on a remote server lets the load finish.
+[ "$KIND" = mysql ] || cp "$B/route.remote" "$B/route"
 grid 0 restore db "$B/large.age" --yes
 has_total shop 2
 expect 60000 as shop 'SELECT count(*) FROM ballast'

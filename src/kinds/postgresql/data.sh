@@ -79,11 +79,11 @@ SELECT 'triggers', count(*) FROM pg_trigger WHERE NOT tgisinternal;
 SELECT 'sequence', sequencename, last_value FROM pg_sequences WHERE last_value IS NOT NULL"
 }
 
-# PostgreSQL stops, and cannot start again, when its write-ahead log finds the disk full. Only a local superuser sees that disk.
+# PostgreSQL stops, and cannot start again, when its write-ahead log finds the disk full. Only a superuser sees that disk.
 on_load() {
 	wal=$(sql "SELECT setting || '/pg_wal/' FROM pg_settings WHERE name = 'data_directory' AND inet_server_addr() IS NOT DISTINCT FROM inet_client_addr()") || return
-	[ -d "$wal" ] || { create_and_load; return; }
-	too_full="less than $reserve_mib MiB is left on the disk of $wal, and PostgreSQL stops when that disk is full"
+	[ -d "$wal" ] || [ "$(check_disk_on_server 0)" = 00000 ] || { create_and_load; return; }
+	too_full="less than $reserve_mib MiB is left on the disk of the write-ahead log, and PostgreSQL stops when that disk is full"
 	has_reserve || fail "$too_full"
 	stop_load_at_reserve >/dev/null 2>&1 &
 	output=$(create_and_load 2>&1)
@@ -93,7 +93,20 @@ on_load() {
 	return $status
 }
 reserve_mib=256
-has_reserve() { df -Pk "$wal" 2>/dev/null | awk -v reserve=$reserve_mib 'NR == 2 && $4 < reserve * 1024 { exit 1 }'; }
+fail_below_reserve='NR == 2 && $4 < reserve * 1024 { exit 1 }'
+has_reserve() {
+	[ -d "$wal" ] || { [ "$(check_disk_on_server $reserve_mib)" != 38000 ]; return; }
+	df -Pk "$wal" 2>/dev/null | awk -v reserve=$reserve_mib "$fail_below_reserve"
+}
+# For a server in a container or on another machine. Prints the SQLSTATE: 00000 if $1 MiB are left, 38000 if the command failed.
+check_disk_on_server() {
+	sql "SHOW is_superuser \\gset
+\\if :is_superuser
+\\set ON_ERROR_STOP off
+COPY (SELECT WHERE false) TO PROGRAM 'df -Pk pg_wal/ | awk -v reserve=$1 ''$fail_below_reserve''';
+\\echo :SQLSTATE
+\\endif" 2>/dev/null
+}
 # Runs beside the load until it is killed. Exit 0 means that it stopped the load.
 stop_load_at_reserve() {
 	while has_reserve || ! has_database "$stem.new-$tag"; do kill -0 $$ && sleep 0.1 || return; done
