@@ -82,6 +82,7 @@ SELECT 'sequence', sequencename, last_value FROM pg_sequences WHERE last_value I
 # PostgreSQL stops, and cannot start again, when its write-ahead log finds the disk full. Only a superuser sees that disk.
 on_load() {
 	wal=$(sql "SELECT setting || '/pg_wal/' FROM pg_settings WHERE name = 'data_directory' AND inet_server_addr() IS NOT DISTINCT FROM inet_client_addr()") || return
+	# A check for 0 MiB passes whenever the server can run the command.
 	[ -d "$wal" ] || [ "$(check_disk_on_server 0)" = 00000 ] || { create_and_load; return; }
 	too_full="less than $reserve_mib MiB is left on the disk of the write-ahead log, and PostgreSQL stops when that disk is full"
 	has_reserve || fail "$too_full"
@@ -95,8 +96,11 @@ on_load() {
 reserve_mib=256
 fail_below_reserve='NR == 2 && $4 < reserve * 1024 { exit 1 }'
 has_reserve() {
-	[ -d "$wal" ] || { [ "$(check_disk_on_server $reserve_mib)" != 38000 ]; return; }
-	df -Pk "$wal" 2>/dev/null | awk -v reserve=$reserve_mib "$fail_below_reserve"
+	if [ -d "$wal" ]; then
+		df -Pk "$wal" 2>/dev/null | awk -v reserve=$reserve_mib "$fail_below_reserve"
+	else
+		[ "$(check_disk_on_server $reserve_mib)" != 38000 ]
+	fi
 }
 # For a server in a container or on another machine. Prints the SQLSTATE: 00000 if $1 MiB are left, 38000 if the command failed.
 check_disk_on_server() {
