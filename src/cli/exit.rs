@@ -37,9 +37,13 @@ pub enum Exit {
 
 impl Exit {
     /// The exit status of a push. A template over its limits is a fault of the declaration, which no retry can fix.
-    pub(crate) fn of_push(report: &Report) -> Self {
+    pub(crate) fn of_push(result: &crate::push::PushResult) -> Self {
+        Self::of_verdict(result.verdict(), &result.report)
+    }
+
+    pub(crate) fn of_verdict(verdict: Verdict, report: &Report) -> Self {
         let over_limit = |problem: &Problem| matches!(problem, Problem::Uncomposable(error) if error.is_template_limit());
-        match report.verdict() {
+        match verdict {
             Verdict::Incomplete if report.failed.values().any(over_limit) => Self::Declaration,
             verdict => verdict.into(),
         }

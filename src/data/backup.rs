@@ -3,8 +3,9 @@
 use std::io::Write;
 
 use super::Result;
+use super::action::{Action, Call};
 use super::archive::{Entry, Header, Writer};
-use super::control::{Call, DataControl};
+use super::control::DataControl;
 use super::tracking::{self, databases, writes};
 use super::transfer::Ledger;
 use crate::compose::World;
@@ -95,7 +96,7 @@ impl DataControl<'_> {
                 (Item::Path(_), Some(_)) => "files".to_owned(),
                 _ => self
                     .ask(Call::new(
-                        "describe",
+                        Action::Describe,
                         &part.place,
                         std::slice::from_ref(item),
                     ))?
@@ -124,8 +125,8 @@ impl DataControl<'_> {
         for part in parts {
             let mut dump = || {
                 part.items.chunks(1).try_for_each(|item| {
-                    let call = Call::new("dump", &part.place, item);
-                    self.conclude(call, self.job(call)?.produce(self.gate, &mut writer))?;
+                    let call = Call::new(Action::Dump, &part.place, item);
+                    self.refuse_defects(call, &self.stream(call, &mut writer)?)?;
                     writer.end_entry().map_err(unwritten)
                 })
             };

@@ -1,14 +1,22 @@
 //! The data of services: where its live copy is, and backups, restores and moves.
+//!
+//! Each database, and each machine's set of persistent paths, has one live copy. The store names it before any writer
+//! can reach it.
 
+pub(crate) mod action;
 pub(crate) mod archive;
 pub(crate) mod backup;
 mod control;
+pub(crate) mod decision;
 pub(crate) mod moving;
+pub(crate) mod problems;
 pub(crate) mod restore;
+mod script;
+mod streams;
 pub(crate) mod tracking;
 mod transfer;
 
-pub(crate) use self::control::{DataControl, Sighting};
+pub(crate) use self::control::{DataControl, Observations};
 pub(crate) use self::transfer::Ledger;
 
 /// The error says what failed, where and why.

@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 
 use super::Result;
+use super::action::{Action, Call};
 use super::archive::{Archive, Entry, Header};
 use super::backup::kind_of;
-use super::control::{Call, DataControl};
+use super::control::DataControl;
 use super::tracking::{self, databases, places, writes};
 use super::transfer::Ledger;
 use crate::compose::World;
@@ -139,7 +140,7 @@ impl DataControl<'_> {
                 let call = Call {
                     tag,
                     is_same,
-                    ..Call::new("load", place, std::slice::from_ref(item))
+                    ..Call::new(Action::Load, place, std::slice::from_ref(item))
                 };
                 self.load(call, &entry.description, |input| {
                     archive

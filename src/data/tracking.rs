@@ -1,12 +1,11 @@
-//! Keeps the record of live copies in step with the machines, and judges what an inspection found. No I/O.
+//! Keeps the record of live copies in step with the machines. No I/O.
+//!
+//! All acknowledged data has a record, and each place that is not known to have its copy is flagged for an inspection.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Sighting;
 use crate::compose::World;
-use crate::compose::rules::data::{
-    database_of, destination, is_served_on, is_sql, missing, place_on,
-};
+use crate::compose::rules::data::{database_of, destination, is_served_on, is_sql, place_on};
 use crate::compose::rules::grants;
 use crate::kinds::{Account, Owner};
 use crate::mesh::{Extensions, Mesh, Service};
@@ -23,6 +22,11 @@ pub(crate) fn with_known_copies(
     state: &State,
 ) -> DataRecords {
     let mut records = state.deployments.data.clone();
+    records.untested_routes.retain(|(node, name)| {
+        mesh.services
+            .get(name)
+            .is_some_and(|route| route.nodes.contains(node))
+    });
     records.clones.retain(|node| {
         state
             .fleet
@@ -38,54 +42,59 @@ pub(crate) fn with_known_copies(
             continue;
         }
         let data = records.services.entry(name.clone()).or_default();
-        let mut holders = Vec::from_iter(
-            state
-                .fleet
-                .iter()
-                .filter(|(_, machine)| machine.holds(name).is_some()),
-        );
-        // During a move, the old machine has the data.
-        holders.sort_by_key(|(node, _)| service.nodes.contains(*node));
-        let mut known = BTreeSet::from_iter(data.copies.iter().map(|copy| {
-            (
-                copy.database.clone(),
-                copy.database.is_none().then(|| copy.place.node.clone()),
-            )
-        }));
-        known.extend(
-            data.copies.iter().filter_map(|copy| {
-                Some((None, Some(destination(mesh, service, data, copy)?.node)))
-            }),
-        );
-        for (node, machine) in holders {
-            let (Some(sent), Some(held)) = (&machine.sent, machine.holds(name)) else {
-                continue;
-            };
-            let Some(place) = held_place(mesh, service, node, state) else {
-                continue;
-            };
-            if is_sql(service) {
-                let databases = sent
-                    .grants(name)
-                    .into_iter()
-                    .flatten()
-                    .filter_map(database_of);
-                let new =
-                    databases.filter(|database| known.insert((Some((*database).to_owned()), None)));
-                data.copies
-                    .extend(new.map(|database| LiveCopy::new(Some(database), place.clone())));
-            } else if known.insert((None, Some(node.clone())))
-                && (service.nodes.contains(node) || data.former_at(None, &place).is_none())
-                && held.command(name, persist::FILE).is_some()
-            {
-                data.copies.push(LiveCopy::new(None, place));
-            }
-        }
+        add_acknowledged_copies(mesh, service, state, data);
     }
     records
         .services
         .retain(|_, data| *data != ServiceData::default());
     records
+}
+
+fn add_acknowledged_copies(mesh: &Mesh, service: &Service, state: &State, data: &mut ServiceData) {
+    let name = &service.name;
+    let mut holders = Vec::from_iter(
+        state
+            .fleet
+            .iter()
+            .filter(|(_, machine)| machine.holds(name).is_some()),
+    );
+    // During a move, the old machine has the data.
+    holders.sort_by_key(|(node, _)| service.nodes.contains(*node));
+    let mut known = BTreeSet::from_iter(data.copies.iter().map(|copy| {
+        (
+            copy.database.clone(),
+            copy.database.is_none().then(|| copy.place.node.clone()),
+        )
+    }));
+    known.extend(
+        data.copies
+            .iter()
+            .filter_map(|copy| Some((None, Some(destination(mesh, service, data, copy)?.node)))),
+    );
+    for (node, machine) in holders {
+        let (Some(sent), Some(held)) = (&machine.sent, machine.holds(name)) else {
+            continue;
+        };
+        let Some(place) = held_place(mesh, service, node, state) else {
+            continue;
+        };
+        if is_sql(service) {
+            let databases = sent
+                .grants(name)
+                .into_iter()
+                .flatten()
+                .filter_map(database_of);
+            let new =
+                databases.filter(|database| known.insert((Some((*database).to_owned()), None)));
+            data.copies
+                .extend(new.map(|database| LiveCopy::new(Some(database), place.clone())));
+        } else if known.insert((None, Some(node.clone())))
+            && (service.nodes.contains(node) || data.former_at(None, &place).is_none())
+            && held.command(name, persist::FILE).is_some()
+        {
+            data.copies.push(LiveCopy::new(None, place));
+        }
+    }
 }
 
 /// The place at which `node` acknowledged `service`.
@@ -137,58 +146,55 @@ pub(crate) fn track(mesh: &Mesh, extensions: &Extensions, state: &State) -> Data
             continue;
         };
         let before = data.clone();
-        data.copies.retain_mut(|copy| {
-            let Some(place) = destination(mesh, service, &before, copy) else {
-                copy.destination = None;
-                // The service has left one of several machines.
-                return copy.database.is_some()
-                    || service.nodes.is_empty()
-                    || world.machine(&copy.place.node).holds(name).is_some();
-            };
-            if copy
-                .destination
-                .as_ref()
-                .is_none_or(|(flagged, _)| *flagged != place)
-            {
-                let is_served = is_served_on(&world, name, copy, &place.node);
-                // The machine's token has shown that only its address changed.
-                if is_served
-                    && copy.database.is_none()
-                    && copy.place.node == place.node
-                    && before.former_at(None, &place).is_none()
-                {
-                    copy.place = place.clone();
+        data.copies
+            .retain_mut(|copy| match destination(mesh, service, &before, copy) {
+                Some(place) => {
+                    flag_destination(&world, name, &before, copy, place);
+                    true
                 }
-                copy.destination =
-                    (!is_served || copy.place != place).then_some((place, Finding::Unknown));
-            }
-            true
-        });
+                None => {
+                    copy.destination = None;
+                    !has_left_machine(&world, service, copy)
+                }
+            });
     }
     records
 }
 
-/// Compares `seen`, at `place`, with `copy`.
-pub(crate) fn judge(
+/// Whether `copy` has the files of a machine that the service has left, while it runs on others.
+fn has_left_machine(world: &World<'_>, service: &Service, copy: &LiveCopy) -> bool {
+    let is_held = world
+        .machine(&copy.place.node)
+        .holds(&service.name)
+        .is_some();
+    copy.database.is_none() && !service.nodes.is_empty() && !is_held
+}
+
+/// Flags `place` for an inspection, unless it is flagged already or serves `copy`.
+fn flag_destination(
+    world: &World<'_>,
+    name: &ServiceName,
     data: &ServiceData,
-    copy: &LiveCopy,
-    place: &Place,
-    seen: &Sighting,
-) -> Finding {
-    let is_same = copy.place.is_same_disk(place);
-    let is_undisturbed = is_same && copy.number == 0 && copy.destination.is_none();
-    let is_live = match seen.number.or(is_undisturbed.then_some(0)) {
-        Some(number) if number < copy.number => return Finding::Outdated,
-        Some(number) => number > 0 || is_same,
-        None => false,
-    };
-    match seen.has_content {
-        false if !is_live || copy.has_content => Finding::Empty,
-        true if !is_live && data.former_at(copy.database.as_deref(), place).is_some() => {
-            Finding::Outdated
-        }
-        _ => Finding::Usable,
+    copy: &mut LiveCopy,
+    place: Place,
+) {
+    if copy
+        .destination
+        .as_ref()
+        .is_some_and(|(flagged, _)| *flagged == place)
+    {
+        return;
     }
+    let is_served = is_served_on(world, name, copy, &place.node);
+    // The machine's token has shown that only its address changed.
+    if is_served
+        && copy.database.is_none()
+        && copy.place.node == place.node
+        && data.former_at(None, &place).is_none()
+    {
+        copy.place = place.clone();
+    }
+    copy.destination = (!is_served || copy.place != place).then_some((place, Finding::Unknown));
 }
 
 /// The grants for each database of `provider`: those of its writers, or all if it has none.
@@ -269,91 +275,4 @@ pub(crate) fn places(world: &World<'_>, service: &Service) -> Vec<Place> {
         places.truncate(1);
     }
     places
-}
-
-/// A transfer that is unfinished, or data that a service waits for.
-#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, schemars::JsonSchema)]
-pub(crate) struct DataProblem {
-    /// The provider, or the service with `persist`.
-    pub service: ServiceName,
-    /// The problem.
-    pub state: DataState,
-    /// A description, with the places.
-    pub message: String,
-}
-
-/// The kind of a problem with data.
-#[derive(
-    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, schemars::JsonSchema,
-)]
-#[serde(rename_all = "kebab-case")]
-pub(crate) enum DataState {
-    /// A restore, move or backup keeps writers out.
-    ShutOut,
-    /// The live copy is at another place.
-    Elsewhere,
-    /// The place of the live copy no longer has it.
-    Lost,
-}
-
-pub(crate) fn problems(world: &World<'_>) -> Vec<DataProblem> {
-    let mut problems = Vec::new();
-    for (name, data) in &world.deployments.data.services {
-        let mut add = |state, message| {
-            problems.push(DataProblem {
-                service: name.clone(),
-                state,
-                message,
-            })
-        };
-        if let Some(transfer) = &data.transfer {
-            let places = Vec::from_iter(transfer.parts.iter().map(|part| part.place.to_string()))
-                .join(" and ");
-            let phase = if transfer.committed.is_some() {
-                "has yet to switch to the new copy"
-            } else {
-                "has no whole copy yet"
-            };
-            add(
-                DataState::ShutOut,
-                format!(
-                    "writers of {name} are shut out on {places}: its {} {phase}",
-                    transfer.command
-                ),
-            );
-            continue;
-        }
-        let missing = missing(world, name, |_| true);
-        let wanted = if missing.is_empty() {
-            BTreeMap::new()
-        } else {
-            databases(world, name)
-        };
-        for (copy, place) in missing {
-            let subject = match &copy.database {
-                Some(database) if !wanted.contains_key(database) => continue,
-                Some(database) => format!("database {database} of {name}"),
-                None => format!("the persistent data of {name}"),
-            };
-            let found = match copy.finding_at(&place) {
-                Finding::Empty => "is empty",
-                Finding::Outdated => "is an outdated copy",
-                Finding::Unknown | Finding::Usable => "is not confirmed",
-            };
-            match copy.place == place {
-                true => add(
-                    DataState::Lost,
-                    format!("{subject} {found} on {place}, which had the live copy"),
-                ),
-                false => add(
-                    DataState::Elsewhere,
-                    format!(
-                        "{subject} {found} on {place}; the live copy is on {}",
-                        copy.place
-                    ),
-                ),
-            }
-        }
-    }
-    problems
 }

@@ -3,7 +3,8 @@
 use std::io::Write;
 
 use super::Result;
-use super::control::{Call, DataControl};
+use super::action::{Action, Call};
+use super::control::DataControl;
 use crate::state::data::{DataRecords, Item, Part, Place, ServiceData, Transfer};
 use crate::state::deployment::DeploymentUpdate;
 use crate::store::{Change, Store};
@@ -67,7 +68,7 @@ impl DataControl<'_> {
         self.settle(ledger)?;
         // A phase that is stored for a machine which refuses it could never be undone.
         for part in parts {
-            self.ask(Call::new("reach", &part.place, &part.items))?;
+            self.ask(Call::new(Action::Reach, &part.place, &part.items))?;
         }
         // Also the name of a set-aside directory, which may have only digits and hyphens.
         let tag = format!(
@@ -89,7 +90,7 @@ impl DataControl<'_> {
             ));
             self.ask(Call {
                 tag: &tag,
-                ..Call::new("shut", &part.place, &part.items)
+                ..Call::new(Action::Shut, &part.place, &part.items)
             })
             .map(drop)
         };
@@ -116,7 +117,7 @@ impl DataControl<'_> {
                 .bytes()
                 .all(|byte| byte.is_ascii_alphanumeric() || b"_ ".contains(&byte))
         {
-            return self.conclude(call, Err("the source's description is invalid".to_owned()));
+            return Err(self.error(call, "the source's description is invalid"));
         }
         let names = Vec::from_iter(call.items.iter().map(Item::name)).join(", ");
         (self.note)(format!(
@@ -129,6 +130,7 @@ impl DataControl<'_> {
             }
             produce(input)
         })
+        .map(drop)
     }
 
     /// Decides for the new copies. `relocate` records them under their new number.
@@ -168,9 +170,9 @@ impl DataControl<'_> {
             .sort_by_key(|part| part.is_target != transfer.committed.is_some());
         for part in &transfer.parts {
             let (action, doing) = match transfer.committed {
-                None => ("undo", "reopening"),
-                Some(_) if part.is_target => ("finish", "switching to the new copy of"),
-                Some(_) => ("retire", "retiring the old copy of"),
+                None => (Action::Undo, "reopening"),
+                Some(_) if part.is_target => (Action::Finish, "switching to the new copy of"),
+                Some(_) => (Action::Retire, "retiring the old copy of"),
             };
             (self.note)(format!("{doing} {name} on {}", part.place.node));
             let call = Call {

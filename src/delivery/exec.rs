@@ -40,22 +40,6 @@ pub(crate) struct ExecRequest {
     pub timeout: Duration,
 }
 
-impl ExecRequest {
-    /// Runs `script` with `sh`, outside any service. `arguments` start with `$0`.
-    pub fn script(script: &str, arguments: &[&str], timeout: Duration) -> io::Result<Self> {
-        let words = ["sh", "-c", script]
-            .into_iter()
-            .chain(arguments.iter().copied());
-        Ok(Self {
-            command: Command::new(words.map(str::to_owned).collect()).map_err(io::Error::other)?,
-            service: None,
-            timeout,
-        })
-    }
-}
-
-pub(crate) type ExecJob = (Target, ExecRequest, Option<Box<dyn Input>>);
-
 #[derive(Debug)]
 pub(crate) enum ExecEvent {
     /// A line of standard output or standard error.
@@ -65,43 +49,19 @@ pub(crate) enum ExecEvent {
 }
 
 impl Couriers {
-    /// Runs the command on each target. `on_event` runs on the caller's thread.
-    pub(crate) fn exec(
-        &self,
-        targets: Vec<Target>,
-        request: &ExecRequest,
-        on_event: &mut dyn FnMut(NodeName, ExecEvent),
-    ) -> io::Result<()> {
-        let jobs = targets.into_iter().map(|target| (target, None));
-        self.exec_with_input(jobs.collect(), request, on_event)
-    }
-
-    /// Like [`Self::exec`], with an input for each target.
+    /// Runs the command on each target, with its input. `on_event` runs on the caller's thread.
     pub(crate) fn exec_with_input(
         &self,
         jobs: Vec<(Target, Option<Box<dyn Input>>)>,
         request: &ExecRequest,
         on_event: &mut dyn FnMut(NodeName, ExecEvent),
     ) -> io::Result<()> {
-        let jobs = jobs
-            .into_iter()
-            .map(|(target, input)| (target, request.clone(), input));
-        self.exec_each(jobs.collect(), false, on_event)
-    }
-
-    /// Runs each target's own command.
-    pub(crate) fn exec_each(
-        &self,
-        jobs: Vec<ExecJob>,
-        is_internal: bool,
-        on_event: &mut dyn FnMut(NodeName, ExecEvent),
-    ) -> io::Result<()> {
         let pool = tokio::runtime::Builder::new_current_thread()
             .max_blocking_threads(self.worker().parallel().max(1))
             .build()?;
         let (sender, events) = mpsc::sync_channel(MAX_PENDING_LINES);
-        for (target, request, input) in jobs {
-            let (worker, sender) = (self.worker(), sender.clone());
+        for (target, input) in jobs {
+            let (worker, sender, request) = (self.worker(), sender.clone(), request.clone());
             pool.spawn_blocking(move || {
                 let emit = |event| drop(sender.send((target.node.name.clone(), event)));
                 let job = Job {
@@ -109,7 +69,7 @@ impl Couriers {
                     request: &request,
                     input,
                     terminal: None,
-                    is_internal,
+                    is_internal: false,
                     raw: None,
                 };
                 emit(ExecEvent::Finished(job.run(&worker, &emit)));
@@ -127,7 +87,6 @@ impl Couriers {
         &self,
         target: &Target,
         request: &ExecRequest,
-        is_internal: bool,
         input: Box<dyn Input>,
         output: &mut dyn io::Write,
     ) -> Result<(u8, Vec<String>), Failure> {
@@ -137,7 +96,7 @@ impl Couriers {
             input: Some(input),
             terminal: None,
             raw: Some(output),
-            is_internal,
+            is_internal: false,
         };
         let lines = RefCell::new(Vec::new());
         let code = job.run(&self.worker(), &|event| {
@@ -187,19 +146,19 @@ impl Couriers {
 }
 
 /// The command on one machine.
-struct Job<'a, 't> {
-    target: &'a Target,
-    request: &'a ExecRequest,
-    input: Option<Box<dyn Input>>,
-    terminal: Option<Terminal<'t>>,
+pub(super) struct Job<'a, 't> {
+    pub target: &'a Target,
+    pub request: &'a ExecRequest,
+    pub input: Option<Box<dyn Input>>,
+    pub terminal: Option<Terminal<'t>>,
     /// Only grid's own scripts share sessions. Another command may leave a process that writes to the session.
-    is_internal: bool,
+    pub is_internal: bool,
     /// Takes standard output as it is. The events then have the end of standard error.
-    raw: Option<&'t mut dyn io::Write>,
+    pub raw: Option<&'t mut dyn io::Write>,
 }
 
 impl Job<'_, '_> {
-    fn run(mut self, worker: &Worker, emit: &dyn Fn(ExecEvent)) -> Result<u8, Failure> {
+    pub fn run(mut self, worker: &Worker, emit: &dyn Fn(ExecEvent)) -> Result<u8, Failure> {
         let launch = Launch {
             become_root: self.target.node.become_root,
             arguments: Vec::new(),

@@ -12,6 +12,7 @@ mod error;
 pub(crate) mod exec;
 mod gate;
 pub(crate) mod inspect;
+pub(crate) mod invocation;
 mod link;
 mod local;
 mod manifests;

@@ -14,6 +14,8 @@ const MAX_JSON_BYTES: u64 = 4 << 20;
 const MAX_MEMBERS: usize = 10_000;
 const MAX_VOLUMES: usize = 64;
 const MAX_INDEX_DEPTH: usize = 4;
+/// The first bytes of gzip, zstd, bzip2 and xz.
+const COMPRESSED_MAGIC: [&[u8]; 4] = [b"\x1f\x8b", b"\x28\xb5\x2f\xfd", b"BZh", b"\xfd7zX"];
 
 enum Member {
     Range(u64, u64),
@@ -132,6 +134,30 @@ impl ImageFiles {
             )?)?;
         }
         Ok(document)
+    }
+
+    /// Fails if a layer is missing, or differs from its digest.
+    pub fn verify(&self) -> io::Result<()> {
+        for (name, layer_id) in self.layers.iter().zip(&self.layer_ids) {
+            let expected = match name.strip_prefix("blobs/sha256/") {
+                Some(digest) => digest,
+                // The ID of a layer is the digest of its uncompressed form.
+                None if self.is_compressed(name)? => continue,
+                None => layer_id.trim_start_matches("sha256:"),
+            };
+            if Digest::of_reader(&mut self.member(name)?)?.0.to_string() != expected {
+                return Err(invalid(&format!("the layer {name} is corrupt")));
+            }
+        }
+        Ok(())
+    }
+
+    fn is_compressed(&self, name: &str) -> io::Result<bool> {
+        let mut start = Vec::new();
+        self.member(name)?.take(4).read_to_end(&mut start)?;
+        Ok(COMPRESSED_MAGIC
+            .iter()
+            .any(|magic| start.starts_with(magic)))
     }
 
     pub fn id(&self) -> Digest {

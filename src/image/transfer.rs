@@ -1,29 +1,74 @@
-//! Gives a machine the layers of an image that it lacks.
+//! Gives a machine the layers of an image that it lacks. A machine of another store gets none.
 
 use std::fs::File;
 use std::io::{self, BufWriter, Read as _, Seek as _, Write};
 use std::time::Duration;
 
-use super::{ImageFiles, Result};
-use crate::delivery::exec::{ExecRequest, Input, InputEvent};
-use crate::delivery::{Couriers, Gate, Target, sanitize};
+use super::{Delivered, Delivery, ImageFiles, Result};
+use crate::delivery::exec::{Input, InputEvent};
+use crate::delivery::invocation::{Invocation, ScriptError};
+use crate::delivery::{Couriers, Gate, Secrets, Target, sanitize};
 use crate::state::images::repository;
 use crate::types::shell::ShellScript;
-use crate::types::{Digest, ServiceName, StoreId};
 
 const TIMEOUT: Duration = Duration::from_secs(60 * 60);
 const FRAME_BYTES: u64 = 512 * 1024;
 const MAX_ANSWER_BYTES: usize = 4 << 20;
-const MAX_CAUSE_LINES: usize = 4;
+
 const ZSTD_LEVEL: i32 = 6;
 
-/// One image of one service.
-pub(crate) struct Transfer<'a> {
+pub(super) struct Transfer<'a> {
     pub couriers: &'a Couriers,
-    pub gate: &'a Gate,
-    pub store: StoreId,
-    pub service: &'a ServiceName,
-    pub id: Digest,
+    pub delivery: &'a Delivery<'a>,
+}
+
+enum Action {
+    /// Also installs an engine if the machine has none.
+    Inspect,
+    Load {
+        archive: File,
+        is_zstd: bool,
+    },
+    Save,
+}
+
+/// A machine's answer to [`Action::Inspect`].
+struct Inventory(String);
+
+impl Inventory {
+    fn fields(&self, key: &str) -> impl Iterator<Item = &str> {
+        self.0
+            .lines()
+            .filter_map(move |line| line.strip_prefix(key))
+    }
+
+    fn has(&self, key: &str) -> bool {
+        self.fields(key).next().is_some()
+    }
+
+    fn require_platform(&self, files: &ImageFiles) -> Result<()> {
+        let machine = self
+            .fields("machine ")
+            .next()
+            .ok_or("the machine's answer is incomplete")?;
+        let platform = format!("linux/{}", architecture(machine));
+        if files.platform == platform {
+            return Ok(());
+        }
+        Err(sanitize(&format!(
+            "the image is for {}, and the machine is {platform}",
+            files.platform
+        )))
+    }
+
+    /// The number of leading layers that an image on the machine shares with `files`.
+    fn known_layers(&self, files: &ImageFiles) -> usize {
+        let common = |layers: &str| {
+            let pairs = layers.split(' ').zip(&files.layer_ids);
+            pairs.take_while(|(theirs, ours)| theirs == ours).count()
+        };
+        self.fields("layers ").map(common).max().unwrap_or(0)
+    }
 }
 
 struct FileInput(Option<File>, Gate);
@@ -60,122 +105,83 @@ fn architecture(machine: &str) -> &str {
 }
 
 impl Transfer<'_> {
+    fn repository(&self) -> String {
+        repository(&self.delivery.target.mesh, self.delivery.service)
+    }
+
+    pub fn tag(&self) -> String {
+        format!("{}:{}", self.repository(), self.delivery.id)
+    }
+
     fn run(
         &self,
         target: &Target,
-        variables: &[(&str, &str)],
-        input: Option<File>,
+        action: Action,
         output: &mut dyn Write,
-    ) -> Result<()> {
-        let mut script = ShellScript::default();
+    ) -> std::result::Result<(), ScriptError> {
+        let (delivery, mut script) = (self.delivery, ShellScript::default());
+        let passes_fence = delivery.takes_over || matches!(action, Action::Save);
+        let (name, input) = match action {
+            Action::Inspect => ("inspect", None),
+            Action::Save => ("save", None),
+            Action::Load { archive, is_zstd } => {
+                script.set("decompress", if is_zstd { "zstd -dc" } else { "gzip -dc" });
+                ("load", Some(archive))
+            }
+        };
         script
-            .set("service", self.service.as_str())
-            .set("repository", &repository(&target.mesh, self.service));
-        script
-            .set("id", &self.id.to_string())
-            .set("store", &self.store.to_string());
-        for (name, value) in variables {
-            script.set(name, value);
-        }
-        script
+            .set("action", name)
+            .set("takes_over", if passes_fence { "1" } else { "" })
+            .set("service", delivery.service.as_str())
+            .set("repository", &self.repository())
+            .set("id", &delivery.id.to_string())
+            .set("store", &delivery.store.to_string())
             .include(include_str!("../compose/application/packages.sh"))
             .include(include_str!("transfer.sh"));
-        let request = ExecRequest::script(&script.with_prelude(), &[], TIMEOUT)
-            .map_err(|error| error.to_string())?;
-        let result = self.couriers.exec_raw(
-            target,
-            &request,
-            true,
-            Box::new(FileInput(input, self.gate.clone())),
-            output,
-        );
-        match result.map_err(|failure| failure.message().replace(" (--timeout)", ""))? {
-            (0, _) => Ok(()),
-            (code, lines) if lines.is_empty() => Err(format!("the script exited with {code}")),
-            (_, lines) => Err(Vec::from_iter(
-                lines
-                    .iter()
-                    .skip(lines.len().saturating_sub(MAX_CAUSE_LINES))
-                    .map(|line| sanitize(line)),
-            )
-            .join("; ")),
+        let mut invocation = Invocation::of(&script, TIMEOUT);
+        invocation.input = Some(Box::new(FileInput(input, delivery.gate.clone())));
+        let exit = invocation.run(self.couriers, target, Some(output))?;
+        exit.into_text(&Secrets::default()).map(drop)
+    }
+
+    /// `files` is called only if the machine lacks the image.
+    pub fn send<'f>(&self, files: impl FnOnce() -> Result<&'f ImageFiles>) -> Delivered {
+        let mut buffer = vec![0; MAX_ANSWER_BYTES];
+        self.run(
+            self.delivery.target,
+            Action::Inspect,
+            &mut buffer.as_mut_slice(),
+        )?;
+        buffer.truncate(memchr::memchr(0, &buffer).unwrap_or(MAX_ANSWER_BYTES));
+        let inventory = Inventory(String::from_utf8_lossy(&buffer).into_owned());
+        // The send reports the fence.
+        if inventory.has("present") || inventory.has("fenced") {
+            return Ok(None);
+        }
+        let files = files()?;
+        inventory.require_platform(files)?;
+        let (known, is_zstd) = (inventory.known_layers(files), inventory.has("zstd"));
+        match self.load(files, known, is_zstd) {
+            // Not every engine accepts an archive without the layers that it has.
+            Err(error) if known > 0 && self.may_retry(&error) => self.load(files, 0, is_zstd),
+            result => result,
         }
     }
 
-    /// Installs an engine if the machine has none. `files` is called only if the machine lacks the image. Returns the bytes sent.
-    pub fn send<'f>(
-        &self,
-        target: &Target,
-        takes_over: bool,
-        files: impl FnOnce() -> Result<&'f ImageFiles>,
-    ) -> Result<Option<u64>> {
-        let takes_over = ("takes_over", if takes_over { "1" } else { "" });
-        let mut buffer = vec![0; MAX_ANSWER_BYTES];
+    fn may_retry(&self, error: &ScriptError) -> bool {
+        !self.delivery.gate.is_shut() && !error.cause.to_lowercase().contains("no space left")
+    }
+
+    /// Sends all but the first `known` layers.
+    fn load(&self, files: &ImageFiles, known: usize, is_zstd: bool) -> Delivered {
+        let (archive, size) = compress(files, &self.tag(), known, is_zstd)
+            .map_err(|error| format!("failed to pack the image: {error}"))?;
         self.run(
-            target,
-            &[("action", "inspect"), takes_over],
-            None,
-            &mut buffer.as_mut_slice(),
+            self.delivery.target,
+            Action::Load { archive, is_zstd },
+            &mut io::sink(),
         )?;
-        let answer = String::from_utf8_lossy(&buffer);
-        let fields = |key: &'static str| {
-            answer
-                .trim_end_matches('\0')
-                .lines()
-                .filter_map(move |line| line.strip_prefix(key))
-        };
-        // The send reports the fence.
-        if fields("present").chain(fields("fenced")).next().is_some() {
-            return Ok(None);
-        }
-        let platform = format!(
-            "linux/{}",
-            architecture(
-                fields("machine ")
-                    .next()
-                    .ok_or("the machine's answer is incomplete")?
-            )
-        );
-        let files = files()?;
-        if files.platform != platform {
-            return Err(format!(
-                "the image is for {}, and the machine is {}",
-                sanitize(&files.platform),
-                sanitize(&platform)
-            ));
-        }
-        let common = |layers: &str| {
-            layers
-                .split(' ')
-                .zip(&files.layer_ids)
-                .take_while(|(theirs, ours)| theirs == ours)
-                .count()
-        };
-        let has_zstd = fields("zstd").next().is_some();
-        let load = |known: usize| {
-            let tag = format!("{}:{}", repository(&target.mesh, self.service), self.id);
-            let (archive, size) = compress(files, &tag, known, has_zstd)
-                .map_err(|error| format!("failed to pack the image: {error}"))?;
-            let decompress = ("decompress", if has_zstd { "zstd -dc" } else { "gzip -dc" });
-            self.run(
-                target,
-                &[("action", "load"), decompress, takes_over],
-                Some(archive),
-                &mut io::sink(),
-            )
-            .map(|()| Some(size))
-        };
-        match fields("layers ").map(common).max().unwrap_or(0) {
-            0 => load(0),
-            // Not every engine accepts an archive without the layers that it has.
-            known => load(known).or_else(|cause| {
-                if self.gate.is_shut() || cause.to_lowercase().contains("no space left") {
-                    Err(cause)
-                } else {
-                    load(0)
-                }
-            }),
-        }
+        Ok(Some(size))
     }
 
     /// Copies the image from a machine that has it.
@@ -184,12 +190,8 @@ impl Transfer<'_> {
             let mut output = flate2::write::GzDecoder::new(
                 File::create(path).map_err(|error| error.to_string())?,
             );
-            self.run(
-                target,
-                &[("action", "save"), ("takes_over", "1")],
-                None,
-                &mut output,
-            )?;
+            self.run(target, Action::Save, &mut output)
+                .map_err(|error| error.cause)?;
             output.try_finish().map_err(|error| error.to_string())
         })
     }

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use crate::compose::rules::data::is_sql;
 use crate::data::DataControl;
+use crate::delivery::Couriers;
 use crate::delivery::traffic::TrafficControl;
 use crate::delivery::traffic::health::Findings;
 use crate::mesh::{Loaded, Service};
@@ -71,6 +72,7 @@ pub(crate) fn open_archive(path: &Path) -> io::Result<File> {
 /// Tests the service and its consumers, and gives them time to reconnect.
 pub(crate) fn test_users(
     control: &DataControl<'_>,
+    couriers: &Couriers,
     state: &State,
     today: jiff::civil::Date,
 ) -> Findings {
@@ -96,7 +98,7 @@ pub(crate) fn test_users(
         is_reachable,
     );
     let machines = TrafficControl {
-        machines: Arc::new(control.couriers.clone()),
+        machines: Arc::new(couriers.clone()),
         secrets: control.secrets.clone(),
     };
     let deadline = Instant::now() + RECOVERY_TIME;

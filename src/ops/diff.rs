@@ -161,7 +161,7 @@ pub(crate) fn state_after_push(
         sender: String::new(),
         today,
     };
-    let mut store = super::push::DryRunStore::<MemoryStore>::new(state.clone(), None);
+    let mut store = super::push::DryRunStore::<Box<MemoryStore>>::new(state.clone(), None);
     let ports = Ports {
         store: &mut store,
         couriers: &mut DryRunDispatch,

@@ -6,8 +6,8 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::delivery::exec::{ExecEvent, ExecRequest};
-use crate::delivery::{Couriers, Target};
+use crate::delivery::invocation::Invocation;
+use crate::delivery::{Couriers, Secrets, Target};
 use crate::mesh::extensions::application::ProcessName;
 use crate::state::Release;
 use crate::types::shell::ShellScript;
@@ -15,8 +15,6 @@ use crate::types::{MeshName, NodeName, ServiceName};
 
 const UNIT_DIRECTORY: &str = "/etc/systemd/system";
 const TIMEOUT: Duration = Duration::from_secs(30);
-/// The output that is kept of one machine: enough for a thousand units.
-const MAX_LINES: usize = 10_000;
 
 /// The options of `grid logs`.
 pub(crate) struct JournalQuery<'a> {
@@ -142,25 +140,18 @@ pub(crate) fn probe(
         .iter()
         .map(|(target, release)| (target, units(&prefix, release)));
     let machines: Vec<_> = machines.filter(|(_, units)| !units.is_empty()).collect();
-    let script = ShellScript::default()
+    let mut script = ShellScript::default();
+    script
         .set("prefix", &prefix)
-        .include(include_str!("processes.sh"))
-        .finish();
-    let mut output: BTreeMap<NodeName, Vec<String>> = BTreeMap::new();
-    if let Ok(request) = ExecRequest::script(&script, &[], TIMEOUT) {
-        let targets = machines.iter().map(|(target, _)| Target::clone(target));
-        // After any failure the states are unknown.
-        drop(
-            couriers.exec(targets.collect(), &request, &mut |node, event| {
-                let lines = output.entry(node).or_default();
-                if let (ExecEvent::Output { line, .. }, true) = (event, lines.len() < MAX_LINES) {
-                    lines.push(line);
-                }
-            }),
-        );
-    }
+        .include(include_str!("processes.sh"));
+    let targets = Vec::from_iter(machines.iter().map(|(target, _)| Target::clone(target)));
+    let mut answers = Invocation::run_all(couriers, &targets, &Secrets::default(), |_| {
+        Some(Invocation::of(&script, TIMEOUT))
+    });
     let statuses = |(target, units): (&Target, Vec<Unit>)| {
-        let lines = output.remove(&target.node.name).unwrap_or_default();
+        // After any failure the states are unknown.
+        let answer = answers.remove(&target.node.name).and_then(Result::ok);
+        let lines = Vec::from_iter(answer.unwrap_or_default().lines().map(str::to_owned));
         let shown = properties(&lines);
         let statuses = units.into_iter().filter_map(|unit| unit.status(&shown));
         (target.node.name.clone(), Vec::from_iter(statuses))

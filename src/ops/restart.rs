@@ -45,7 +45,7 @@ pub(crate) fn changes(
     let change = |node: &NodeName| {
         let mut machine = state.fleet.get(node)?.clone();
         machine.holds(service)?;
-        machine.put_again([service]);
+        machine.force_reapply([service]);
         Some(Change::Machine(node.clone(), machine))
     };
     nodes.iter().filter_map(change).collect()

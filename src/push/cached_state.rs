@@ -18,6 +18,8 @@ pub(super) struct CachedState {
     pub schedule: Schedule,
     /// Whether the schedule was computed from this state.
     pub is_scheduled: bool,
+    /// The number of changes so far.
+    pub edits: u64,
 }
 
 impl CachedState {
@@ -27,6 +29,7 @@ impl CachedState {
             survey: OnceCell::new(),
             schedule: Schedule::default(),
             is_scheduled: false,
+            edits: 0,
         }
     }
 
@@ -34,6 +37,7 @@ impl CachedState {
     pub fn edit(&mut self) -> &mut State {
         self.survey.take();
         self.is_scheduled = false;
+        self.edits += 1;
         &mut self.state
     }
 

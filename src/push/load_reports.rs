@@ -5,11 +5,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::report::Problem;
+use super::report::{Failures, Problem};
 use super::run::Run;
 use crate::delivery::{Failure, MAX_OUTPUT_LINES, Outcome, Progress, SendRequest};
 use crate::kinds::{Account, FailedAccounts, LoadReport, Owner};
+use crate::state::data::ServiceData;
 use crate::state::manifest::{Grant, Grants, Step};
+use crate::store::State;
 use crate::types::{NodeName, ServiceName};
 
 /// Limits the notes and failures that are kept for one machine.
@@ -146,20 +148,15 @@ impl Run<'_> {
         let mut partial = std::mem::take(&mut reports.loads);
         let data = &mut self.progress.data;
         for name in request.bundle.manifest.services.keys() {
-            let is_loaded = partial.contains_key(name) || self.progress.is_verifying;
-            data.loaded.extend(is_loaded.then(|| name.clone()));
-            let mut copies = self
-                .state
-                .deployments
-                .data
-                .services
-                .get(name)
-                .into_iter()
-                .flat_map(|data| &data.copies);
-            if is_loaded
-                || copies.any(|copy| copy.destination.is_some())
-                || matches!(outcome, Outcome::Fenced { .. })
-            {
+            let is_loaded = partial.contains_key(name);
+            if is_loaded || self.progress.is_verifying {
+                data.loaded.insert(name.clone());
+            }
+            let records = self.state.deployments.data.services.get(name);
+            let is_flagged = records.is_some_and(ServiceData::is_flagged);
+            // The send may have started the server.
+            let has_error = data.errors.contains_key(name);
+            if is_loaded || is_flagged || has_error || matches!(outcome, Outcome::Fenced { .. }) {
                 data.inspected.remove(&(node.clone(), name.clone()));
             }
         }
@@ -172,74 +169,18 @@ impl Run<'_> {
         }
         let before: Vec<Grants> = partial
             .keys()
-            .map(|provider| self.acknowledged(node, provider))
+            .map(|provider| acknowledged(&self.state, node, provider))
             .collect();
         record(self, node, request, outcome);
         for ((provider, load), before) in partial.iter().zip(before) {
-            let mut grants = self.acknowledged(node, provider);
+            let mut grants = acknowledged(&self.state, node, provider);
             // An account that was loaded earlier stays usable, so its consumer need not wait.
             grants.retain(|grant| {
-                before.contains(grant) || !self.has_failed(request, provider, grant, load)
+                before.contains(grant) || !has_failed(&self.state, request, provider, grant, load)
             });
-            let sent = self.machine(node).sent.as_mut();
+            let sent = self.state.machine(node).sent.as_mut();
             if let Some(sent) = sent.filter(|sent| sent.grants(provider).is_some()) {
                 sent.lists.insert(provider.clone(), grants);
-            }
-        }
-    }
-
-    fn acknowledged(&self, node: &NodeName, provider: &ServiceName) -> Grants {
-        let grants = self
-            .state
-            .fleet
-            .get(node)
-            .and_then(|machine| machine.admits(provider));
-        grants
-            .into_iter()
-            .flat_map(|grants| grants.iter().cloned())
-            .collect()
-    }
-
-    fn has_failed(
-        &self,
-        request: &SendRequest,
-        provider: &ServiceName,
-        grant: &Grant,
-        load: &Load,
-    ) -> bool {
-        let username = || {
-            let provides = request
-                .bundle
-                .manifest
-                .services
-                .get(provider)?
-                .provides
-                .as_ref()?;
-            let provision = self.state.provisions.get(provider, &grant.consumer)?;
-            let credential = provision.get(grant.generation)?;
-            Some(provides.kind().username(&Account {
-                owner: Owner {
-                    mesh: &self.mesh.name,
-                    provider,
-                },
-                consumer: &grant.consumer,
-                generation: grant.generation,
-                secret: &credential.secret,
-                salt: credential.salt,
-                wants: &grant.wants,
-            }))
-        };
-        load.all_failed || username().is_none_or(|name| load.failed_users.contains(&name))
-    }
-
-    /// Fails the machines whose last send left a list partly loaded.
-    pub(super) fn fail_partial_loads(&mut self) {
-        for (node, reports) in std::mem::take(&mut self.progress.load_reports) {
-            if let Some(failure) = reports
-                .failure
-                .filter(|_| !self.progress.failed.contains_key(&node))
-            {
-                self.fail(&node, Problem::Unwell(failure));
             }
         }
     }
@@ -273,4 +214,57 @@ fn partial_failure(
         hint: provides.and_then(|provides| provides.kind().diagnose(first, &load.output)),
         ..Failure::partial_load(first.clone())
     })
+}
+
+fn acknowledged(state: &State, node: &NodeName, provider: &ServiceName) -> Grants {
+    let grants = state
+        .fleet
+        .get(node)
+        .and_then(|machine| machine.admits(provider));
+    grants
+        .into_iter()
+        .flat_map(|grants| grants.iter().cloned())
+        .collect()
+}
+
+fn has_failed(
+    state: &State,
+    request: &SendRequest,
+    provider: &ServiceName,
+    grant: &Grant,
+    load: &Load,
+) -> bool {
+    let username = || {
+        let provides = request
+            .bundle
+            .manifest
+            .services
+            .get(provider)?
+            .provides
+            .as_ref()?;
+        let provision = state.provisions.get(provider, &grant.consumer)?;
+        let credential = provision.get(grant.generation)?;
+        Some(provides.kind().username(&Account {
+            owner: Owner {
+                mesh: &request.target.mesh,
+                provider,
+            },
+            consumer: &grant.consumer,
+            generation: grant.generation,
+            secret: &credential.secret,
+            salt: credential.salt,
+            wants: &grant.wants,
+        }))
+    };
+    load.all_failed || username().is_none_or(|name| load.failed_users.contains(&name))
+}
+
+/// The machines whose last send left a list partly loaded.
+pub(super) fn partial_loads(progress: &super::progress::Progress) -> Failures {
+    let reports = progress.load_reports.iter();
+    reports
+        .filter_map(|(node, reports)| {
+            Some((node.clone(), Problem::Unwell(reports.failure.clone()?)))
+        })
+        .collect()
 }

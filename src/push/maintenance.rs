@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use super::run::Run;
+use super::inputs::Inputs;
+use super::progress::Progress;
+use super::traffic::Drains;
 use super::{DeployOptions, Hooks, Ports, PushError, PushOptions};
 use crate::delivery::traffic::Member;
 use crate::mesh::Mesh;
@@ -18,26 +20,42 @@ pub(crate) fn set_drained(
     nodes: &BTreeSet<NodeName>,
     is_drained: bool,
 ) -> Result<Vec<String>, PushError> {
-    let (mut run, _) = Run::begin(mesh, options, DeployOptions::default(), ports, hooks)?;
+    let mut state = super::begin(mesh, options, ports.store, ports.hear)?;
+    let inputs = Inputs::new(
+        (mesh, ports.sources),
+        (options, DeployOptions::default()),
+        ports.gate,
+        hooks,
+        ports.couriers,
+        &state,
+    );
+    let mut drains = Drains {
+        inputs: &inputs,
+        state: &mut state,
+        progress: &mut Progress::default(),
+    };
     let mut failures = Vec::new();
     for node in nodes {
         let found = match is_drained {
-            true => run.withdraw(node)?,
-            false => run.end_drains_of(node)?,
+            true => drains.withdraw(node)?,
+            false => drains.end_drains_of(node)?,
         };
         failures.extend(found.into_iter().map(|cause| format!("{node}: {cause}")));
     }
     Ok(failures)
 }
 
-impl Run<'_> {
+impl Drains<'_, '_> {
     fn withdraw(&mut self, node: &NodeName) -> Result<Vec<String>, PushError> {
         let machine = self
-            .planner()
+            .inputs
             .target(node)
             .ok_or_else(|| PushError::UnknownNode(node.clone()))?;
-        let (control, extensions, mut failures) =
-            (self.traffic_control(), self.extensions.clone(), Vec::new());
+        let (control, extensions, mut failures) = (
+            self.inputs.traffic_control(self.state),
+            self.inputs.extensions.clone(),
+            Vec::new(),
+        );
         let held = self.state.fleet.get(node).cloned().unwrap_or_default();
         let drains = Vec::from_iter(
             held.services()
@@ -50,14 +68,14 @@ impl Run<'_> {
         );
         for (service, drain) in drains {
             // The machine may be a balancer itself, and is on hold by now.
-            let mut balancers = self.planner().holders(&drain.via);
+            let mut balancers = self.inputs.holders(&self.state.fleet, &drain.via);
             balancers.extend(held.holds(&drain.via).map(|_| machine.clone()));
             let mut open = OpenDrain {
                 drain: drain.clone(),
                 balancers: balancers.iter().map(|one| one.node.name.clone()).collect(),
             };
-            self.set_drain(node, service, open.clone());
-            self.commit(Vec::new())?;
+            self.state.set_drain(node, service, open.clone());
+            self.state.commit(Vec::new())?;
             let member = Member {
                 service,
                 machine: &machine,
@@ -84,15 +102,15 @@ impl Run<'_> {
                 match answer {
                     Ok(notes) => notes
                         .iter()
-                        .for_each(|note| self.note(format!("{node}: {note} on {watcher}"))),
+                        .for_each(|note| self.inputs.note(format!("{node}: {note} on {watcher}"))),
                     Err(error) => failures.push(format!(
                         "failed to wait for the requests of {service} on {watcher}: {}",
                         error.cause
                     )),
                 }
             }
-            self.set_drain(node, service, open);
-            self.commit(Vec::new())?;
+            self.state.set_drain(node, service, open);
+            self.state.commit(Vec::new())?;
         }
         Ok(failures)
     }

@@ -1,23 +1,67 @@
 //! Mints secrets and accounts. They are committed before anything is sent, so a killed controller loses none.
 
+use std::collections::BTreeSet;
+
 use super::PushError;
 use super::event::Event;
-use super::run::Run;
+use super::inputs::Inputs;
+use super::stored_state::StoredState;
 use crate::mesh::extensions::web::{ACME_ACCOUNT, Tls};
 use crate::provision;
 use crate::provision::ProvisionId;
 use crate::store::Change;
-use crate::types::Secret;
+use crate::types::{RandomSource, Secret};
 
-impl Run<'_> {
+pub(super) struct Minter<'a, 's> {
+    pub inputs: &'a Inputs<'a>,
+    pub state: &'a mut StoredState<'s>,
+    pub random: &'a mut dyn RandomSource,
+    pub emit: &'a mut dyn FnMut(Event),
+    /// The number of accounts and identities minted.
+    pub minted: &'a mut usize,
+}
+
+impl Minter<'_, '_> {
+    /// Drops the generations that no release uses.
+    pub(super) fn prune_accounts(&mut self) -> Result<(), PushError> {
+        let world = std::cell::OnceCell::new();
+        let mut changes = Vec::new();
+        for (id, provision) in self.state.provisions.iter() {
+            if provision.generations().nth(1).is_none() {
+                continue; // the newest generation is never pruned
+            }
+            let in_use: BTreeSet<_> = world
+                .get_or_init(|| self.state.scheduled_world(self.inputs.mesh))
+                .uses
+                .accounts(&id.provider, &id.consumer)
+                .map(|(generation, _)| *generation)
+                .collect();
+            let mut pruned = provision.clone();
+            pruned.prune(|generation| in_use.contains(&generation));
+            if &pruned != provision {
+                changes.push((id, pruned));
+            }
+        }
+        let records: Vec<Change> = changes
+            .iter()
+            .map(|(id, provision)| Change::Provision(id.clone(), provision.clone()))
+            .collect();
+        self.state.commit(records)?;
+        for (id, provision) in changes {
+            self.state.edit().provisions.insert(id, provision);
+        }
+        Ok(())
+    }
+
     /// Mints and stores the generated secrets that have no value yet.
     pub(super) fn mint_secrets(&mut self) -> Result<(), PushError> {
         let mut minted = provision::secrets::mint_missing(
-            self.mesh,
+            self.inputs.mesh,
             &self.state.provisions.secrets,
             self.random,
         );
         let mut routes = self
+            .inputs
             .extensions
             .services
             .values()
@@ -29,7 +73,7 @@ impl Run<'_> {
         }
         if !minted.is_empty() {
             let changes = minted.clone().into_iter();
-            self.commit(
+            self.state.commit(
                 changes
                     .map(|(name, value)| Change::Secret(name, value))
                     .collect(),
@@ -42,8 +86,8 @@ impl Run<'_> {
     pub(super) fn mint_accounts(&mut self, wanted: Vec<ProvisionId>) -> Result<(), PushError> {
         let state = self.state.edit();
         provision::mint(&mut state.provisions, &wanted, state.era, self.random);
-        let midnight = jiff::tz::Offset::UTC.to_timestamp(self.options.today.into());
-        if let Some(now) = self.deploy.now.or(midnight.ok()) {
+        let midnight = jiff::tz::Offset::UTC.to_timestamp(self.inputs.options.today.into());
+        if let Some(now) = self.inputs.deploy.now.or(midnight.ok()) {
             state.provisions.date(&wanted, now);
         }
         let changes: Vec<Change> = wanted
@@ -53,8 +97,8 @@ impl Run<'_> {
                 Some(Change::Provision(id.clone(), minted.clone()))
             })
             .collect();
-        self.commit_in_batches(changes)?;
-        self.progress.minted = self.progress.minted.saturating_add(wanted.len());
+        self.state.commit_in_batches(changes)?;
+        *self.minted = self.minted.saturating_add(wanted.len());
         for id in wanted {
             let minted = self.state.provisions.get(&id.provider, &id.consumer);
             let Some(generation) = minted.map(|minted| minted.newest().generation.number) else {

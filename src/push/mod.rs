@@ -7,6 +7,7 @@ mod aliases;
 mod behind;
 mod blocker;
 mod cached_state;
+mod conclusion;
 mod data;
 mod diff;
 mod dry_run;
@@ -16,6 +17,7 @@ pub(crate) mod health;
 mod held_credentials;
 mod identities;
 mod images;
+mod inputs;
 mod load_reports;
 pub(crate) mod maintenance;
 mod migrations;
@@ -25,26 +27,32 @@ mod outcome;
 mod persist;
 pub(crate) mod plan;
 mod planner;
+pub(crate) mod problems;
 mod progress;
 mod provider_files;
 mod recovery;
+mod remote;
 mod report;
 mod restarts;
 mod rollback;
 mod rollout_status;
 mod rollouts;
 mod run;
+mod scope;
 mod send;
 mod settle;
 #[cfg(test)]
 #[path = "../../tests/push/simulation/traffic.rs"]
 mod simulation;
+mod step_history;
+mod stored_state;
 mod superseded;
 mod traffic;
 mod verify;
 mod versions;
 mod watch;
 
+use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -66,17 +74,20 @@ pub use versions::retained_contents;
 
 pub use crate::compose::rules::rollouts::LeaderState;
 use crate::compose::sources::Sources;
-use crate::delivery::traffic::Machines;
 use crate::delivery::{Dispatch, Gate};
 use crate::mesh::Mesh;
 use crate::provision::certificate::CertificateError;
 use crate::store::{Store, StoreError};
-use crate::types::{NodeName, RandomSource};
+use crate::types::{Digest, NodeName, RandomSource};
+pub(crate) use conclusion::PushResult;
 pub(crate) use data::DataOptions;
 pub(crate) use images::pending_images;
+use inputs::Inputs;
 pub(crate) use persist::undelivered;
-pub(crate) use planner::Batch;
+pub(crate) use remote::Remote;
+pub(crate) use report::report;
 use run::Run;
+use stored_state::StoredState;
 
 /// The targets of a push.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -85,6 +96,17 @@ pub enum Named {
     Nodes(BTreeSet<NodeName>),
     /// Only the machines that are behind.
     Behind,
+}
+
+impl Named {
+    /// Equal for a push and its repetition.
+    fn digest(&self) -> Digest {
+        let names = match self {
+            Self::Nodes(nodes) => nodes.iter().map(NodeName::as_str).collect(),
+            Self::Behind => Vec::new(),
+        };
+        Digest::of(names.join(" ").as_bytes())
+    }
 }
 
 /// The options of a push.
@@ -185,7 +207,7 @@ pub fn push_with(
     deploy: DeployOptions,
     ports: Ports<'_>,
 ) -> Result<Report, PushError> {
-    push_with_hooks(mesh, options, deploy, ports, Hooks::default())
+    push_with_hooks(mesh, options, deploy, ports, Hooks::default()).map(|result| result.report)
 }
 
 /// The parts of a push that only the crate can observe or replace.
@@ -193,10 +215,10 @@ pub fn push_with(
 pub(crate) struct Hooks<'a> {
     /// Receives the findings of a take-over and of drains, and at the end the accounts left open.
     pub note: Option<&'a dyn Fn(String)>,
-    /// Receives each batch before it runs.
-    pub on_batch: Option<&'a dyn Fn(&Batch)>,
-    /// Default: those that the couriers reach.
-    pub machines: Option<Arc<dyn Machines>>,
+    /// Receives each step before it runs.
+    pub plan: Option<&'a RefCell<plan::Plan>>,
+    /// Default: the machines that the couriers reach.
+    pub remote: Option<Remote>,
     pub data: DataOptions,
     /// Whether the names of images keep their stored IDs, as they must for a rollback or a restart.
     pub keeps_image_names: bool,
@@ -208,26 +230,46 @@ pub(crate) fn push_with_hooks(
     deploy: DeployOptions,
     ports: Ports<'_>,
     hooks: Hooks<'_>,
-) -> Result<Report, PushError> {
-    let (mut run, couriers) = Run::begin(mesh, options, deploy, ports, hooks)?;
-    run.mint_secrets()?;
-    run.prepare_images(couriers.couriers().is_none())?;
-    run.start_data(couriers.couriers())?;
-    let before = options.take_over.then(|| run.state.fleet.clone());
-    run.settle(couriers)?;
-    if let Some(before) = before {
-        run.refuse_aliases(&before, couriers.couriers())?;
+) -> Result<PushResult, PushError> {
+    let state = begin(mesh, options, ports.store, ports.hear)?;
+    let inputs = Inputs::new(
+        (mesh, ports.sources),
+        (options, deploy),
+        ports.gate,
+        hooks,
+        ports.couriers,
+        &state,
+    );
+    let run = Run {
+        inputs: &inputs,
+        state,
+        random: ports.chance,
+        emit: ports.hear,
+        progress: Default::default(),
+        redelivered: Default::default(),
+        assets: Default::default(),
+    };
+    run.execute(ports.couriers)
+}
+
+/// Checks the names, loads the state and announces the push.
+fn begin<'s>(
+    mesh: &Mesh,
+    options: &PushOptions,
+    store: &'s mut dyn Store,
+    emit: &mut dyn FnMut(Event),
+) -> Result<StoredState<'s>, PushError> {
+    if let Named::Nodes(named) = &options.named
+        && let Some(unknown) = named.iter().find(|node| !mesh.nodes.contains_key(*node))
+    {
+        return Err(PushError::UnknownNode(unknown.clone()));
     }
-    run.end_open_drains(false)?;
-    run.mint_identities()?;
-    run.start_rollouts()?;
-    run.start_migrations()?;
-    let left = run.execute(couriers)?;
-    run.identify_clones(couriers.couriers())?;
-    run.fail_partial_loads();
-    run.fail_unhealthy();
-    run.end_open_drains(true)?;
-    run.finish(&left)
+    let state = StoredState::load(store)?;
+    emit(Event::Began {
+        mesh: mesh.name.clone(),
+        push: state.push,
+    });
+    Ok(state)
 }
 
 // Paths released in 0.1.0.

@@ -11,10 +11,12 @@ use crate::compose::rules::provider_handover::{closes, may_be_shared};
 use crate::delivery::Applied;
 use crate::delivery::{Outcome, SendRequest, SkippedServices, skipped_services};
 use crate::kinds::Provider;
+use crate::mesh::Mesh;
 use crate::state::bundle::Bundle;
 use crate::state::location::Location;
 use crate::state::manifest::Manifest;
 use crate::state::sent::{Machine, Sent};
+use crate::store::State;
 use crate::types::{NodeName, ServiceName, Token};
 
 impl Run<'_> {
@@ -24,14 +26,15 @@ impl Run<'_> {
             let bundle = &request.bundle;
             self.reload_elsewhere(node, &bundle.manifest, &bundle.goes_on);
             for name in bundle.manifest.migrations().keys() {
-                self.edit_deployment(name, |deployment| deployment.migrates_on = None);
+                self.state
+                    .edit_deployment(name, |deployment| deployment.migrates_on = None);
             }
         }
         if let Some(base) = &request.base
             && base
                 .services
                 .keys()
-                .any(|name| self.composer.has_rollout(name))
+                .any(|name| self.inputs.composer.has_rollout(name))
             && !matches!(
                 outcome,
                 Outcome::KeptBack | Outcome::Fenced { held: None, .. }
@@ -46,10 +49,11 @@ impl Run<'_> {
         if let Outcome::Applied(applied) = &outcome {
             self.record_applied(request, applied);
         }
-        let external_consumer_notes = self.external_consumer_notes(node, &request.bundle);
-        self.unrecorded.insert(node.clone());
+        let external_consumer_notes =
+            external_consumer_notes(self.inputs.mesh, &self.state, node, &request.bundle);
+
         let redelivered = self.redelivered.remove(node).unwrap_or_default();
-        let machine = self.state.edit().fleet.entry(node.clone()).or_default();
+        let machine = self.state.machine(node);
         let problem = match outcome {
             Outcome::Applied(mut applied) => {
                 applied.notes.extend(external_consumer_notes);
@@ -102,7 +106,7 @@ impl Run<'_> {
             }
         };
         if let Some(problem) = problem {
-            self.halt_rollouts(&request.bundle.manifest, &problem);
+            self.rollouts().halt(&request.bundle.manifest, &problem);
             self.fail(node, problem);
         }
     }
@@ -165,34 +169,9 @@ impl Run<'_> {
             });
             let holders: Vec<NodeName> = holders.map(|(other, _)| other.clone()).collect();
             for other in holders {
-                self.machine(&other).reload(&provider);
+                self.state.machine(&other).reload(&provider);
             }
         }
-    }
-
-    /// Notes about external consumers of a provider that moves off `node`. The operator must give them the new host.
-    fn external_consumer_notes(&self, node: &NodeName, bundle: &Bundle) -> Vec<String> {
-        let known = self.state.fleet.get(node);
-        let closed = known.map(|machine| closes(machine, &bundle.manifest, &bundle.goes_on));
-        let moved: BTreeSet<&ServiceName> = closed
-            .into_iter()
-            .flatten()
-            .map(|(name, _)| name)
-            .filter(|name| self.mesh.endpoint(name).is_some())
-            .collect();
-        let accounts = moved.into_iter().flat_map(|provider| {
-            let all = self.state.provisions.of(provider);
-            all.map(move |(consumer, provision)| (provider, consumer, provision))
-        });
-        let outside = accounts.filter(|(_, consumer, provision)| {
-            !provision.is_revoked() && !self.mesh.services.contains_key(*consumer)
-        });
-        let notes = outside.map(|(provider, consumer, _)| {
-            format!(
-                "{consumer} is outside this mesh and may still connect to {provider} here: `grid provisions {provider}/{consumer} --show-secrets` shows the new host"
-            )
-        });
-        notes.collect()
     }
 
     /// After a takeover of `node`, drops other machines' previous locations whose release it `replaced`.
@@ -205,7 +184,8 @@ impl Run<'_> {
             fleet.filter(|(other, machine)| *other != node && has_replaced_release(machine));
         let others: Vec<NodeName> = others.map(|(other, _)| other.clone()).collect();
         for other in others {
-            self.machine(&other)
+            self.state
+                .machine(&other)
                 .former
                 .retain(|former| !former.took(&replaced));
         }
@@ -252,7 +232,7 @@ fn reset(machine: &Machine) -> Machine {
 /// The state of a machine found without a token. Its files may still be present, so every service is forced to reapply.
 pub(super) fn emptied(machine: &Machine, request: &SendRequest) -> Machine {
     let mut emptied = reset(machine);
-    emptied.put_again(request.bundle.manifest.services.keys());
+    emptied.force_reapply(request.bundle.manifest.services.keys());
     emptied
 }
 
@@ -287,4 +267,34 @@ fn untouched_by(request: &SendRequest, machine: &Machine) -> SkippedServices {
     let is_loaded =
         |provider: &ServiceName| stayed.is_some_and(|lists| lists.contains_key(provider));
     skipped_services(base, is_loaded, manifest)
+}
+
+/// Notes about external consumers of a provider that moves off `node`. The operator must give them the new host.
+fn external_consumer_notes(
+    mesh: &Mesh,
+    state: &State,
+    node: &NodeName,
+    bundle: &Bundle,
+) -> Vec<String> {
+    let known = state.fleet.get(node);
+    let closed = known.map(|machine| closes(machine, &bundle.manifest, &bundle.goes_on));
+    let moved: BTreeSet<&ServiceName> = closed
+        .into_iter()
+        .flatten()
+        .map(|(name, _)| name)
+        .filter(|name| mesh.endpoint(name).is_some())
+        .collect();
+    let accounts = moved.into_iter().flat_map(|provider| {
+        let all = state.provisions.of(provider);
+        all.map(move |(consumer, provision)| (provider, consumer, provision))
+    });
+    let outside = accounts.filter(|(_, consumer, provision)| {
+        !provision.is_revoked() && !mesh.services.contains_key(*consumer)
+    });
+    let notes = outside.map(|(provider, consumer, _)| {
+            format!(
+                "{consumer} is outside this mesh and may still connect to {provider} here: `grid provisions {provider}/{consumer} --show-secrets` shows the new host"
+            )
+        });
+    notes.collect()
 }

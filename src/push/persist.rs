@@ -1,7 +1,9 @@
 //! Reports the changes that `persist` keeps from a machine, and restarts a service that loses a persistent path.
 
+use super::inputs::Inputs;
+use super::migrations::note_skipped_migrations;
 use super::planner::{Batch, Send};
-use super::run::Run;
+use super::stored_state::StoredState;
 use crate::mesh::Extensions;
 use crate::state::manifest::Manifest;
 use crate::state::persist;
@@ -36,62 +38,67 @@ pub(crate) fn undelivered(old: &Manifest, new: &Manifest, extensions: &Extension
     notes.collect()
 }
 
-impl Run<'_> {
-    /// Shows the notes on `batch`. Returns false if the state changed, so that the batch must be planned again.
-    pub(super) fn review(&mut self, batch: &Batch) -> Result<bool, StoreError> {
-        for send in batch.sends.iter().filter(|_| !batch.is_verification) {
-            self.restart_without_dropped_paths(send)?;
-            self.note_skipped_migrations(send);
-            let notes = send
-                .base
-                .iter()
-                .flat_map(|base| undelivered(base, &send.bundle.manifest, &self.extensions));
-            Vec::from_iter(notes)
-                .into_iter()
-                .for_each(|note| self.note_once(note));
-        }
-        self.record_all()?;
-        Ok(self.state.is_scheduled)
+/// Shows the notes on `batch`. Returns false if the state changed, so that the batch must be planned again.
+pub(super) fn review(
+    inputs: &Inputs<'_>,
+    state: &mut StoredState<'_>,
+    batch: &Batch,
+) -> Result<bool, StoreError> {
+    for send in batch.sends.iter().filter(|_| !batch.is_verification) {
+        restart_without_dropped_paths(inputs, state, send)?;
+        note_skipped_migrations(inputs, state, send);
+        let notes = send
+            .base
+            .iter()
+            .flat_map(|base| undelivered(base, &send.bundle.manifest, &inputs.extensions));
+        Vec::from_iter(notes)
+            .into_iter()
+            .for_each(|note| inputs.note_once(note));
     }
+    state.record_all()?;
+    Ok(state.is_scheduled)
+}
 
-    /// The running directory has a link at such a path, so the service needs a new one.
-    fn restart_without_dropped_paths(&mut self, send: &Send) -> Result<(), StoreError> {
-        let (node, extensions) = (send.node(), self.extensions.clone());
-        for (name, old) in send.base.iter().flat_map(|base| &base.services) {
-            let Some((file, new)) = old
-                .command(name, persist::FILE)
-                .zip(send.bundle.manifest.services.get(name))
-            else {
-                continue;
-            };
-            if new.command(name, persist::FILE) == Some(file) {
-                continue;
-            }
-            let text = self.store.content(&file.sha256)?.unwrap_or_default();
-            let text = String::from_utf8_lossy(&text);
-            let mut dropped = persist::paths(&text);
-            dropped.retain(|path| {
-                !extensions
-                    .service(name)
-                    .persist
-                    .iter()
-                    .any(|kept| is_within(path, kept.path.as_str()))
-            });
-            if dropped.is_empty() {
-                continue;
-            }
-            let (dropped, root) = (dropped.join(", "), &send.target.node.root);
-            self.note_once(format!("{dropped} of {name} leaves `persist`, so {name} restarts without that data, which stays in {root}/data/{name}"));
-            if self
-                .state
-                .fleet
-                .get(node)
-                .and_then(|machine| machine.again.get(name))
-                .is_none_or(|again| *again == old.again)
-            {
-                self.machine(node).put_again([name]);
-            }
+/// The running directory has a link at such a path, so the service needs a new one.
+fn restart_without_dropped_paths(
+    inputs: &Inputs<'_>,
+    state: &mut StoredState<'_>,
+    send: &Send,
+) -> Result<(), StoreError> {
+    let (node, extensions) = (send.node(), inputs.extensions.clone());
+    for (name, old) in send.base.iter().flat_map(|base| &base.services) {
+        let Some((file, new)) = old
+            .command(name, persist::FILE)
+            .zip(send.bundle.manifest.services.get(name))
+        else {
+            continue;
+        };
+        if new.command(name, persist::FILE) == Some(file) {
+            continue;
         }
-        Ok(())
+        let text = state.store.content(&file.sha256)?.unwrap_or_default();
+        let text = String::from_utf8_lossy(&text);
+        let mut dropped = persist::paths(&text);
+        dropped.retain(|path| {
+            !extensions
+                .service(name)
+                .persist
+                .iter()
+                .any(|kept| is_within(path, kept.path.as_str()))
+        });
+        if dropped.is_empty() {
+            continue;
+        }
+        let (dropped, root) = (dropped.join(", "), &send.target.node.root);
+        inputs.note_once(format!("{dropped} of {name} leaves `persist`, so {name} restarts without that data, which stays in {root}/data/{name}"));
+        if state
+            .fleet
+            .get(node)
+            .and_then(|machine| machine.again.get(name))
+            .is_none_or(|again| *again == old.again)
+        {
+            state.machine(node).force_reapply([name]);
+        }
     }
+    Ok(())
 }

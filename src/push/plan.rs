@@ -1,9 +1,9 @@
-//! Describes the sends of a push, as its planner returns them.
+//! Describes the steps of a push, as its planner returns them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::diff::{Account, accounts};
-use super::planner::{Batch, Send};
+use super::planner::{Batch, Send, Step};
 use super::restarts::restarted_services;
 use crate::delivery::applied_services;
 use crate::delivery::skippable_steps;
@@ -19,6 +19,9 @@ pub(crate) struct PlannedSend {
     pub node: NodeName,
     /// The position in the round, counted from 0. The sends of one batch run in parallel.
     pub batch: usize,
+    /// The services whose image is loaded first, unless the machine has it.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub images: Vec<ServiceName>,
     /// The steps that prepare the services, in order.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub steps: Vec<PlannedStep>,
@@ -95,8 +98,63 @@ pub(crate) struct PlannedRound {
     pub deferred: BTreeMap<NodeName, Deferral>,
 }
 
-/// Adds the sends of `batch` to `rounds`.
-pub(crate) fn record(rounds: &mut Vec<PlannedRound>, batch: &Batch) {
+/// A step with data or an image.
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, schemars::JsonSchema)]
+pub(crate) struct PlannedAction {
+    /// The action.
+    pub action: ActionKind,
+    /// The service that has the data or the image.
+    pub service: ServiceName,
+    /// The machine, if the action concerns one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub node: Option<NodeName>,
+    /// The number of entries in `rounds` that have begun by then.
+    pub after_rounds: usize,
+}
+
+/// The kind of an action.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum ActionKind {
+    PrepareImage,
+    ResumeTransfer,
+    InspectData,
+    MoveData,
+    AwaitDumps,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Plan {
+    pub rounds: Vec<PlannedRound>,
+    pub actions: Vec<PlannedAction>,
+}
+
+impl Plan {
+    pub(super) fn record(&mut self, step: &Step) {
+        let (action, service, place) = match step {
+            Step::Send(batch) => return record_batch(&mut self.rounds, batch),
+            Step::PrepareImage(name) => (ActionKind::PrepareImage, name, None),
+            Step::ResumeTransfer(name) => (ActionKind::ResumeTransfer, name, None),
+            Step::InspectData(name, place) | Step::RecordContent(name, place) => {
+                (ActionKind::InspectData, name, Some(place))
+            }
+            Step::MoveData(name, route) => (ActionKind::MoveData, name, Some(&route.to)),
+            Step::AwaitDumps(wait) => (ActionKind::AwaitDumps, &wait.provider, Some(&wait.place)),
+            _ => return,
+        };
+        let action = PlannedAction {
+            action,
+            service: service.clone(),
+            node: place.map(|place| place.node.clone()),
+            after_rounds: self.rounds.len(),
+        };
+        if !self.actions.contains(&action) {
+            self.actions.push(action);
+        }
+    }
+}
+
+fn record_batch(rounds: &mut Vec<PlannedRound>, batch: &Batch) {
     if batch.is_verification || batch.sends.is_empty() {
         return;
     }
@@ -164,6 +222,7 @@ fn describe(request: &Send, batch: usize) -> PlannedSend {
     PlannedSend {
         node: new.node.clone(),
         batch,
+        images: request.images.keys().cloned().collect(),
         steps: steps.collect(),
         soaks: request.soaks.iter().cloned().collect(),
         files: file_changes(old, new),

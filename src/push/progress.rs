@@ -30,7 +30,7 @@ pub(super) struct Progress {
     /// The services that a machine has applied.
     pub changed: BTreeSet<ServiceName>,
     pub unhealthy: Findings,
-    pub has_final_test: bool,
+    pub images: super::images::ImageProgress,
     pub minted: usize,
     pub data: super::data::DataProgress,
     pub load_reports: BTreeMap<NodeName, LoadReports>,
@@ -71,12 +71,21 @@ pub(super) struct ServiceProgress {
 pub(super) struct Observations {
     /// By service: the names and addresses of the active servers, for each balancer that answered.
     pub servers: BTreeMap<ServiceName, Vec<BTreeSet<String>>>,
-    pub has_retried_returns: bool,
     /// The services whose check has passed.
     pub checked: Subjects,
 }
 
 impl Progress {
+    pub fn open_round(&mut self, round: Round, awaited: BTreeSet<ServiceName>) {
+        (self.round, self.awaited) = (Some(round), awaited);
+        (self.has_released, self.is_verifying) = (false, false);
+    }
+
+    /// Whether `node` could not be reached in this push, or is in an unknown state.
+    pub fn is_lost(&self, node: &NodeName) -> bool {
+        self.failed.get(node).is_some_and(Problem::is_lost)
+    }
+
     pub fn round_number(&self) -> usize {
         self.round.as_ref().map_or(0, |round| round.number)
     }

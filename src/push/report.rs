@@ -2,11 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use jiff::civil::Date;
+
 use super::behind::{NodeSummary, Reason, Survey};
 use super::blocker::{Blocker, blockers};
 use super::fence::FenceOwner;
 use super::held_credentials::{locked_out, still_granted};
-use super::{Named, PushOptions, RolloutStatus};
+use super::{Named, RolloutStatus, problems};
 use crate::compose::rules::grants;
 use crate::compose::rules::identities::{Renewal, statuses};
 use crate::compose::rules::services::{Kept, Wait, revoked_accounts};
@@ -49,6 +51,8 @@ pub enum Problem {
         log: Vec<String>,
     },
 }
+
+pub(super) type Failures = Vec<(NodeName, Problem)>;
 
 impl Problem {
     /// Whether the machine's state is unknown, or it cannot be reached.
@@ -167,46 +171,19 @@ impl Report {
     /// The first that applies of: interrupted, fenced, failed, out of rounds, waiting, done.
     #[must_use]
     pub fn verdict(&self) -> Verdict {
-        if self.interrupted {
-            return Verdict::Interrupted;
-        }
-        let fenced = |problem: &Problem| matches!(problem, Problem::Fenced { .. });
-        if self.failed.values().any(fenced) {
-            return Verdict::Fenced;
-        }
-        let held = |held: &Held| held.named || !held.owes.is_empty();
-        let is_blocked = |rollout: &RolloutStatus| {
-            let is_held = rollout.held.is_some() && !rollout.remaining.is_empty();
-            rollout.halted.is_some() || (is_held && self.out_of_rounds.is_empty())
-        };
-        if !self.failed.is_empty()
-            || !self.rolled_back.is_empty()
-            || self.rollouts.values().any(is_blocked)
-            || self.on_hold.values().any(held)
-        {
-            return Verdict::Incomplete;
-        }
-        if !self.out_of_rounds.is_empty() || !self.behind.is_empty() {
-            return Verdict::OutOfRounds;
-        }
-        let is_unfinished =
-            |rollout: &RolloutStatus| !rollout.remaining.is_empty() || !rollout.unsoaked.is_empty();
-        if !self.waiting.is_empty() || self.rollouts.values().any(is_unfinished) {
-            return Verdict::Incomplete;
-        }
-        Verdict::Done
+        problems::verdict(&problems::reported(self))
     }
 }
 
 /// Builds the report from the final state. The caller adds this push's failures.
-pub(super) fn report(world: &World<'_>, survey: &Survey, options: &PushOptions) -> Report {
+pub(crate) fn report(world: &World<'_>, survey: &Survey, named: &Named, today: Date) -> Report {
     let mut report = Report::default();
-    let mut older = still_granted(world, options.today);
-    let mut closed = locked_out(world, options.today);
+    let mut older = still_granted(world, today);
+    let mut closed = locked_out(world, today);
     for (node, evaluation) in survey {
         let declared = world.mesh.nodes.get(node);
         let machine = world.machine(node);
-        let hold = declared.and_then(|declared| declared.hold_in_force(options.today));
+        let hold = declared.and_then(|declared| declared.hold_in_force(today));
         if let Some(place) = machine.elsewhere(declared) {
             report.undeclared.insert(node.clone(), place);
         }
@@ -224,14 +201,14 @@ pub(super) fn report(world: &World<'_>, survey: &Survey, options: &PushOptions) 
         }
         if hold.is_none() && !evaluation.waits.is_empty() {
             let waits = evaluation.waits.iter().map(|(service, wait)| {
-                let blocked = blocked(world, survey, service, wait, options);
+                let blocked = blocked(world, survey, service, wait, today);
                 let wait = wait.clone();
                 (service.clone(), Waiting { wait, blocked })
             });
             report.waiting.insert(node.clone(), waits.collect());
         }
         if let Some(hold) = hold {
-            let named = matches!(&options.named, Named::Nodes(named) if named.contains(node));
+            let named = matches!(named, Named::Nodes(named) if named.contains(node));
             let held = Held {
                 hold: hold.clone(),
                 named,
@@ -321,7 +298,7 @@ fn blocked(
     survey: &Survey,
     service: &ServiceName,
     wait: &Wait,
-    options: &PushOptions,
+    today: Date,
 ) -> BTreeMap<ServiceName, BTreeSet<Blocker>> {
     match wait {
         Wait::Removal(_) => BTreeMap::new(),
@@ -335,7 +312,7 @@ fn blocked(
                 };
                 (
                     provider.clone(),
-                    blockers(world, provider, service, &waits, options.today),
+                    blockers(world, provider, service, &waits, today),
                 )
             })
             .collect(),

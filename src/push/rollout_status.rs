@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use camino::Utf8PathBuf;
 use jiff::civil::Date;
 
+use super::inputs::Inputs;
 use super::restarts::pending_restarts;
-use super::run::Run;
 use crate::compose::rules::rollouts::{Goal, LeaderState, missing_provider, select, updated};
 use crate::compose::rules::services::has_revoked_account;
 use crate::compose::rules::waves::reachable;
@@ -223,37 +223,35 @@ fn restarts(
         .collect()
 }
 
-impl Run<'_> {
-    /// The statuses at the end of the push, including the rollbacks that it ended.
-    pub(super) fn rollout_statuses(&self) -> BTreeMap<ServiceName, RolloutStatus> {
-        if self.state.deployments.services.is_empty() && self.progress.ended_rollbacks.is_empty() {
-            return BTreeMap::new();
-        }
-        let world = self.world();
-        let mut statuses = rollout_statuses(&self.composer, &world, self.options.today);
-        for (name, to) in &self.progress.ended_rollbacks {
-            let Some(service) = self.mesh.services.get(name) else {
-                continue;
-            };
-            let stored = world.deployments.services.get(name);
-            if let Ok(version) = self.composer.versions.get(
-                (self.mesh, &self.state.deployments.images),
-                service,
-                stored,
-            ) {
-                let new = || {
-                    RolloutStatus::new(
-                        version.id,
-                        self.state.push,
-                        updated(&world, service, version.id),
-                    )
-                };
-                statuses
-                    .entry(name.clone())
-                    .or_insert_with(new)
-                    .ends_rollback_to = Some(*to);
-            }
-        }
-        statuses
+/// The statuses at the end of the push, including the rollbacks that it ended.
+pub(super) fn final_statuses(
+    inputs: &Inputs<'_>,
+    world: &World<'_>,
+    push: u64,
+    ended_rollbacks: &BTreeMap<ServiceName, u64>,
+) -> BTreeMap<ServiceName, RolloutStatus> {
+    if world.deployments.services.is_empty() && ended_rollbacks.is_empty() {
+        return BTreeMap::new();
     }
+
+    let mut statuses = rollout_statuses(&inputs.composer, world, inputs.options.today);
+    for (name, to) in ended_rollbacks {
+        let Some(service) = inputs.mesh.services.get(name) else {
+            continue;
+        };
+        let stored = world.deployments.services.get(name);
+        if let Ok(version) =
+            inputs
+                .composer
+                .versions
+                .get((inputs.mesh, &world.deployments.images), service, stored)
+        {
+            let new = || RolloutStatus::new(version.id, push, updated(world, service, version.id));
+            statuses
+                .entry(name.clone())
+                .or_insert_with(new)
+                .ends_rollback_to = Some(*to);
+        }
+    }
+    statuses
 }

@@ -1,11 +1,13 @@
-//! Keeps the stored deployments up to date during a push.
+//! Keeps the stored deployments up to date during a push. A version is stored before any machine gets it.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use super::inputs::Inputs;
+use super::progress::Progress;
 use super::report::Problem;
 use super::restarts::inputs;
-use super::run::Run;
+use super::stored_state::StoredState;
 use super::versions::{Catalog, store_files};
 use crate::compose::World;
 use crate::compose::rules::rollouts::{Goal, identify, updated};
@@ -19,16 +21,22 @@ use crate::store::{Change, StoreError};
 use crate::types::NodeName;
 use crate::types::{Digest, ServiceName};
 
-impl Run<'_> {
+pub(super) struct Rollouts<'a, 's> {
+    pub inputs: &'a Inputs<'a>,
+    pub state: &'a mut StoredState<'s>,
+    pub progress: &'a mut Progress,
+}
+
+impl Rollouts<'_, '_> {
     /// Starts a rollout for each changed version, ends superseded rollbacks and, on request, lifts halts.
-    pub(super) fn start_rollouts(&mut self) -> Result<(), StoreError> {
-        if self.composer.policies.is_empty() && self.state.deployments.services.is_empty() {
-            return self.update_schedule();
+    pub(super) fn start(&mut self) -> Result<(), StoreError> {
+        if self.inputs.composer.policies.is_empty() && self.state.deployments.services.is_empty() {
+            return Ok(());
         }
         // The previous push may have been killed after its last wave.
         self.record_progress()?;
-        let mesh = self.mesh;
-        let mut catalog = Catalog::load(self.store, &self.state)?;
+        let mesh = self.inputs.mesh;
+        let mut catalog = self.state.catalog()?;
         let mut changes = Vec::new();
         let undeclared = self.state.deployments.services.keys();
         let undeclared: Vec<ServiceName> = undeclared
@@ -36,9 +44,13 @@ impl Run<'_> {
             .cloned()
             .collect();
         for name in &undeclared {
-            self.set_deployment(name, None);
+            self.state.set_deployment(name, None);
         }
-        let goals = self.composer.goals(&self.world()).clone();
+        let goals = self
+            .inputs
+            .composer
+            .goals(&self.state.scheduled_world(self.inputs.mesh))
+            .clone();
         for (name, goal) in &goals {
             let Some(service) = mesh.services.get(name) else {
                 continue;
@@ -61,17 +73,16 @@ impl Run<'_> {
                 }
                 _ => None,
             };
-            if let Some(next) = next.as_mut().filter(|_| self.deploy.resume) {
+            if let Some(next) = next.as_mut().filter(|_| self.inputs.deploy.resume) {
                 next.halt = None;
                 next.restart_halt = None;
                 if std::mem::take(&mut next.is_reverted) {
                     next.soaked.clear();
                 }
             }
-            self.set_deployment(name, next);
+            self.state.set_deployment(name, next);
         }
-        self.commit_catalog(catalog, changes)?;
-        self.update_schedule()
+        self.state.commit_catalog(catalog, changes)
     }
 
     fn new_deployment(
@@ -91,7 +102,7 @@ impl Run<'_> {
                     true => catalog.current(name).filter(|entry| entry.is_everywhere),
                     false => catalog.last_running(name, goal.declared.id),
                 };
-                Catalog::versions(self.store, entry)?
+                Catalog::versions(self.state.store, entry)?
                     .pop_first()
                     .map(|(id, version)| Deployment {
                         stable: Some(id),
@@ -100,8 +111,8 @@ impl Run<'_> {
                     })
             }
         };
-        let declared = self.composer.versions.get(
-            (self.mesh, &self.state.deployments.images),
+        let declared = self.inputs.composer.versions.get(
+            (self.inputs.mesh, &self.state.deployments.images),
             service,
             previous.as_ref(),
         );
@@ -112,8 +123,8 @@ impl Run<'_> {
             .map(Arc::as_ref)
             .collect();
         let target = store_files(
-            self.store,
-            self.sources.as_ref(),
+            self.state.store,
+            self.inputs.sources.as_ref(),
             declared,
             &known,
             has_policy,
@@ -127,8 +138,8 @@ impl Run<'_> {
 
     /// Drops the deployments that existed only to hold a service, and notes which services are no longer held.
     pub(super) fn release_held_services(&mut self) {
-        let world = self.world();
-        let goals = self.composer.goals(&world);
+        let world = self.state.scheduled_world(self.inputs.mesh);
+        let goals = self.inputs.composer.goals(&world);
         let is_unused = |(name, stored): &(&ServiceName, &Deployment)| {
             stored.rollback.is_none()
                 && goals
@@ -142,24 +153,25 @@ impl Run<'_> {
         self.progress.has_released |= !self.progress.held.is_subset(&held);
         self.progress.held = held;
         for name in &unused {
-            self.set_deployment(name, None);
+            self.state.set_deployment(name, None);
         }
     }
 
     /// Stores the progress of each deployment, and adds completed versions to the catalog.
     pub(super) fn record_progress(&mut self) -> Result<(), StoreError> {
-        let world = self.world();
+        let world = self.state.scheduled_world(self.inputs.mesh);
         let (mut changed, mut completed) = (Vec::new(), Vec::new());
         for (name, stored) in &self.state.deployments.services {
-            let Some(service) = self.mesh.services.get(name) else {
+            let Some(service) = self.inputs.mesh.services.get(name) else {
                 continue;
             };
             let soaks = self
+                .inputs
                 .composer
                 .policies
                 .get(name)
                 .is_some_and(|policy| policy.soak.is_some());
-            let next = advanced(&world, service, stored, self.options.today, soaks);
+            let next = advanced(&world, service, stored, self.inputs.options.today, soaks);
             if next.is_complete && !stored.is_complete && next.rollback.is_none() {
                 completed.extend(
                     next.versions
@@ -170,20 +182,20 @@ impl Run<'_> {
             changed.push((&service.name, next));
         }
         for (name, next) in changed {
-            self.set_deployment(name, Some(next));
+            self.state.set_deployment(name, Some(next));
         }
         if completed.is_empty() {
-            return self.commit(Vec::new());
+            return self.state.commit(Vec::new());
         }
-        let mut catalog = Catalog::load(self.store, &self.state)?;
+        let mut catalog = self.state.catalog()?;
         for (name, version, since) in completed {
             catalog.add(name, &version, since, true);
         }
-        self.commit_catalog(catalog, Vec::new())
+        self.state.commit_catalog(catalog, Vec::new())
     }
 
     /// Halts the rollouts whose wave included the failed release `sent`. The failure of another service only ends them for this push.
-    pub(super) fn halt_rollouts(&mut self, sent: &Manifest, problem: &Problem) {
+    pub(super) fn halt(&mut self, sent: &Manifest, problem: &Problem) {
         let (Problem::NotReached(failure)
         | Problem::Refused(failure)
         | Problem::Uncertain(failure)
@@ -210,9 +222,9 @@ impl Run<'_> {
             .collect();
         let mut is_halted = false;
         for (name, migrates) in waves {
-            let halts = (self.composer.has_rollout(&name) || migrates) && is_at_fault(&name);
+            let halts = (self.inputs.composer.has_rollout(&name) || migrates) && is_at_fault(&name);
             is_halted |= halts;
-            self.edit_deployment(&name, |deployment| {
+            self.state.edit_deployment(&name, |deployment| {
                 // A machine activates a release, and so can roll it back, only after its migrations.
                 deployment.is_migrated |= matches!(problem, Problem::RolledBack { .. });
                 if halts {
@@ -229,7 +241,7 @@ impl Run<'_> {
                 .is_some_and(|wave| wave.nodes.contains(node))
             {
                 is_halted = true;
-                self.edit_deployment(name, |deployment| {
+                self.state.edit_deployment(name, |deployment| {
                     deployment.restart_halt.get_or_insert_with(|| RestartHalt {
                         halt: halt.clone(),
                         inputs: inputs(name, service),
@@ -241,41 +253,6 @@ impl Run<'_> {
             // The halt makes the machine current again, and verifying it would replace the failure in the journal.
             self.progress.contacted.insert(node.clone());
         }
-    }
-
-    /// Changes a service's deployment, if it has one. The next commit includes the change.
-    pub(super) fn edit_deployment(
-        &mut self,
-        name: &ServiceName,
-        edit: impl FnOnce(&mut Deployment),
-    ) {
-        if let Some(mut deployment) = self.state.deployments.services.get(name).cloned() {
-            edit(&mut deployment);
-            self.set_deployment(name, Some(deployment));
-        }
-    }
-
-    /// Replaces or removes a service's deployment. The next commit includes the change.
-    fn set_deployment(&mut self, name: &ServiceName, deployment: Option<Deployment>) {
-        if self.state.deployments.services.get(name) == deployment.as_ref() {
-            return;
-        }
-        self.state.edit().deployments.set(name, deployment.clone());
-        self.deployment_update
-            .services
-            .insert(name.clone(), deployment);
-    }
-
-    pub(super) fn commit_catalog(
-        &mut self,
-        catalog: Catalog,
-        mut changes: Vec<Change>,
-    ) -> Result<(), StoreError> {
-        if let Some(chunks) = catalog.save(&mut changes) {
-            self.state.edit().deployments.catalog.clone_from(&chunks);
-            self.deployment_update.catalog = Some(chunks);
-        }
-        self.commit(changes)
     }
 }
 

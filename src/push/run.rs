@@ -1,193 +1,148 @@
 //! The executor: runs the planner's steps, and records their results in the store and in the push's progress.
+//!
+//! The planner always sees the result of the last step, and a step that changed nothing does not run again.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
-use super::Hooks;
-use super::cached_state::CachedState;
+use super::conclusion::{PushResult, conclude};
+use super::data::DataSteps;
 use super::event::Event;
 use super::fence::fence_owner;
-use super::open_accounts::open_accounts;
+use super::inputs::Inputs;
+use super::mint::Minter;
 use super::planner::{Planner, Step};
 use super::progress::{Observations, Progress};
-use super::report::{Problem, Report, report};
-use super::traffic::AssetExchanges;
-use crate::delivery::traffic::{Machines, machines_of};
-use crate::mesh::Extensions;
-
-use super::{DeployOptions, Named, Ports, PushError, PushOptions};
-use crate::compose::sources::Sources;
-use crate::compose::{Composer, World};
-use crate::delivery::{Dispatch, Gate, Secrets};
-use crate::mesh::Mesh;
-use crate::state::deployment::DeploymentUpdate;
-use crate::state::manifest::Manifest;
-use crate::state::sent::Machine;
-use crate::store::{Change, Store, StoreError};
+use super::report::{Failures, Problem};
+use super::rollouts::Rollouts;
+use super::step_history::{Revision, StepHistory};
+use super::stored_state::StoredState;
+use super::traffic::{AssetExchanges, Drains};
+use super::watch::HealthTests;
+use super::{PushError, aliases, images, load_reports, migrations, persist, versions};
+use crate::data::tracking;
+use crate::delivery::Dispatch;
+use crate::store::StoreError;
 use crate::types::{NodeName, RandomSource, ServiceName, Token};
 
-const MAX_BATCH_CHANGES: usize = 4096;
-
 pub(super) struct Run<'a> {
-    pub(super) mesh: &'a Mesh,
-    pub(super) options: &'a PushOptions,
-    pub(super) deploy: DeployOptions,
-    pub(super) extensions: Arc<Extensions>,
-    pub(super) composer: Composer,
-    pub(super) sources: Arc<dyn Sources>,
-    pub(super) store: &'a mut dyn Store,
-    pub(super) random: &'a mut dyn RandomSource,
-    pub(super) gate: Gate,
-    pub(super) emit: &'a mut dyn FnMut(Event),
-    pub(super) state: CachedState,
-    /// Machines with uncommitted state changes.
-    pub(super) unrecorded: BTreeSet<NodeName>,
-    /// Whether the push number is stored. It is written with the first commit.
-    is_numbered: bool,
-    pub(super) progress: Progress,
+    pub inputs: &'a Inputs<'a>,
+    pub state: StoredState<'a>,
+    pub random: &'a mut dyn RandomSource,
+    pub emit: &'a mut dyn FnMut(Event),
+    pub progress: Progress,
     /// Forgotten services that a send in progress delivers again.
-    pub(super) redelivered: BTreeMap<NodeName, BTreeSet<ServiceName>>,
-    /// Uncommitted changes to rollouts.
-    pub(super) deployment_update: DeploymentUpdate,
-    pub(super) machines: Arc<dyn Machines>,
-    pub(super) assets: AssetExchanges,
-    pub(super) images: super::images::Images,
-    pub(super) hooks: Hooks<'a>,
+    pub redelivered: BTreeMap<NodeName, BTreeSet<ServiceName>>,
+    pub assets: AssetExchanges,
 }
 
 impl<'a> Run<'a> {
-    /// Loads the state. The couriers are returned separately because their callbacks borrow the run mutably.
-    pub(super) fn begin<'p: 'a>(
-        mesh: &'a Mesh,
-        options: &'a PushOptions,
-        deploy: DeployOptions,
-        ports: Ports<'p>,
-        mut hooks: Hooks<'a>,
-    ) -> Result<(Self, &'a mut dyn Dispatch), PushError> {
-        let Ports {
-            couriers,
-            sources,
-            store,
-            chance,
-            gate,
-            hear,
-        } = ports;
-        if let Named::Nodes(named) = &options.named
-            && let Some(unknown) = named.iter().find(|node| !mesh.nodes.contains_key(*node))
-        {
-            return Err(PushError::UnknownNode(unknown.clone()));
-        }
-        let mut state = store.load()?;
-        state.push = state.push.saturating_add(1);
-        hear(Event::Began {
-            mesh: mesh.name.clone(),
-            push: state.push,
-        });
-        let extensions = sources.extensions();
-        let machines = hooks.machines.take().unwrap_or_else(|| {
-            let is_needed = !state.deployments.drains.is_empty()
-                || extensions.has_traffic_tasks()
-                || sources
-                    .policies()
-                    .values()
-                    .any(|policy| policy.soak.is_some());
-            machines_of(couriers, mesh, is_needed)
-        });
-        let run = Self {
-            mesh,
-            options,
-            deploy,
-            extensions,
-            composer: Composer::new(mesh, Arc::clone(&sources)),
-            sources,
-            store,
-            random: chance,
-            gate,
-            emit: hear,
-            state: CachedState::of(state),
-            unrecorded: BTreeSet::new(),
-            is_numbered: false,
-            progress: Progress::default(),
-            redelivered: BTreeMap::new(),
-            deployment_update: DeploymentUpdate::default(),
-            machines,
-            assets: AssetExchanges::default(),
-            images: Default::default(),
-            hooks,
-        };
-        Ok((run, couriers))
-    }
-
-    pub(super) fn planner(&self) -> Planner<'_> {
-        Planner {
-            mesh: self.mesh,
-            options: self.options,
-            resumes: self.deploy.resume,
-            composer: &self.composer,
-            extensions: &self.extensions,
-            state: &self.state,
-            progress: &self.progress,
-            gate: &self.gate,
-            tests_health: self.machines.tests_health(),
-        }
-    }
-
-    pub(super) fn world(&self) -> World<'_> {
-        self.state.scheduled_world(self.mesh)
-    }
-
-    pub(super) fn note(&self, text: String) {
-        if let Some(note) = self.hooks.note {
-            note(text);
-        }
-    }
-
-    /// Runs steps until the planner finishes. Returns the machines for which the rounds ran out.
-    pub(super) fn execute(
-        &mut self,
-        couriers: &mut dyn Dispatch,
-    ) -> Result<BTreeSet<NodeName>, PushError> {
+    /// The couriers are no field, because their callbacks borrow the run mutably.
+    pub fn execute(mut self, couriers: &mut dyn Dispatch) -> Result<PushResult, PushError> {
+        self.prepare(couriers)?;
+        let mut history = StepHistory::default();
         loop {
             self.update_schedule()?;
-            match self.planner().next_step() {
-                Step::OpenRound(round, awaited) => {
-                    let progress = &mut self.progress;
-                    (progress.round, progress.awaited) = (Some(round), awaited);
-                    (progress.has_released, progress.is_verifying) = (false, false);
-                }
-                Step::Mint(accounts) => self.mint_accounts(accounts)?,
-                Step::ListServers(services) => {
-                    let control = self.traffic_control();
-                    for (name, (drain, balancers)) in services {
-                        let answers = control.active_servers(&drain, &balancers).into_values();
-                        self.progress
-                            .observed
-                            .servers
-                            .insert(name, answers.flatten().collect());
-                    }
-                }
-                Step::RetryReturns => {
-                    self.end_open_drains(false)?;
-                    self.progress.observed.has_retried_returns = true;
-                }
-                Step::InspectData(name, place) => {
-                    self.inspect_data(&name, &place, couriers.couriers())?
-                }
-                Step::MoveData(name, route) => {
-                    self.move_data(&name, &route, couriers.couriers())?
-                }
-                Step::Send(batch) if !self.review(&batch)? => {}
-                Step::Send(batch) => {
-                    self.progress.observed = Observations::default();
-                    self.run_batch(batch, couriers)?;
-                    // A new authority issues once all have acknowledged it.
-                    self.mint_identities()?;
-                }
-                Step::Watch(watch) => self.watch(&watch)?,
-                Step::FinalTest(subjects, test) => self.final_test(&subjects, &test)?,
-                Step::Finish(left) => return Ok(left),
+            let revision = Revision::new(self.state.edits, &self.progress);
+            let next = self
+                .planner()
+                .steps()
+                .find(|step| history.admit(step, revision));
+            match next {
+                Some(step) => self.run_step(step, couriers)?,
+                None => return self.finish(),
             }
         }
+    }
+
+    /// Establishes the facts that composition needs, and completes the work of an interrupted command.
+    fn prepare(&mut self, couriers: &mut dyn Dispatch) -> Result<(), PushError> {
+        self.minter().mint_secrets()?;
+        // Settling forgets the release of a reinstalled machine, which may be the only trace of its data.
+        let records =
+            tracking::with_known_copies(self.inputs.mesh, &self.inputs.extensions, &self.state);
+        self.state.set_data(records);
+        for step in self.planner().preparations() {
+            self.run_step(step, couriers)?;
+        }
+        let before = self
+            .inputs
+            .options
+            .take_over
+            .then(|| self.state.fleet.clone());
+        self.settle(couriers)?;
+        if let Some(before) = before {
+            self.refuse_aliases(&before)?;
+        }
+        self.drains().end_all()?;
+        self.minter().mint_identities()?;
+        self.rollouts().start()?;
+        self.update_schedule()?;
+        Ok(migrations::start_migrations(self.inputs, &mut self.state)?)
+    }
+
+    fn run_step(&mut self, step: Step, couriers: &mut dyn Dispatch) -> Result<(), PushError> {
+        if let Step::Send(batch) = &step
+            && !persist::review(self.inputs, &mut self.state, batch)?
+        {
+            return Ok(());
+        }
+        if let Some(plan) = self.inputs.hooks.plan {
+            plan.borrow_mut().record(&step);
+        }
+        let mut failures = Failures::new();
+        match step {
+            Step::PrepareImage(name) => images::prepare(
+                self.inputs,
+                &mut self.state,
+                &mut self.progress.images,
+                &name,
+            )?,
+            Step::ResumeTransfer(name) => failures = self.data(&name).resume_transfer()?,
+            Step::OpenRound(round, awaited) => self.progress.open_round(round, awaited),
+            Step::Mint(accounts) => self.minter().mint_accounts(accounts)?,
+            Step::ListServers(services) => self.drains().list_servers(services),
+            Step::RetryReturns => _ = self.drains().end_all()?,
+            Step::InspectData(name, place) | Step::RecordContent(name, place) => {
+                self.data(&name).inspect(&place)?
+            }
+            Step::MoveData(name, route) => failures = self.data(&name).move_copies(&route)?,
+            Step::AwaitDumps(wait) => self.data(&wait.provider).await_dumps(&wait)?,
+            Step::Send(batch) => {
+                self.progress.observed = Observations::default();
+                self.run_batch(batch, couriers)?;
+                // A new authority issues once all have acknowledged it.
+                self.minter().mint_identities()?;
+            }
+            Step::Watch(watch) => self.health().watch(&watch)?,
+            Step::FinalTest(subjects, test) => self.health().final_test(&subjects, &test)?,
+            Step::DetectClone(node, other) => {
+                if aliases::are_distinct(self.inputs, &node, &other) {
+                    self.record_clone(node, &other)?;
+                }
+            }
+        }
+        self.fail_all(failures);
+        Ok(())
+    }
+
+    /// These failures come last, because a machine that has failed gets no further send.
+    fn finish(mut self) -> Result<PushResult, PushError> {
+        let (left, _) = self.planner().next_targets();
+        let mut failures = load_reports::partial_loads(&self.progress);
+        failures.extend(self.health().failures()?);
+        failures.extend(images::outdated_machines(
+            self.inputs,
+            &self.progress.images,
+        ));
+        self.fail_all(failures);
+        let drained = self.drains().finish()?;
+        self.fail_all(drained);
+        self.minter().prune_accounts()?;
+        self.minter().prune_identities()?;
+        versions::record_versions(self.inputs, &mut self.state, &self.progress.sent)?;
+        let result = conclude(self.inputs, &self.state, self.progress, &left);
+        (self.emit)(Event::Ended(Box::new(result.report.clone())));
+        Ok(result)
     }
 
     /// Stores the progress of rollouts and recomputes the schedule, if the state has changed.
@@ -195,51 +150,23 @@ impl<'a> Run<'a> {
         if self.state.is_scheduled {
             return Ok(());
         }
-        self.set_data(crate::data::tracking::track(
-            self.mesh,
-            &self.extensions,
-            &self.state,
-        ));
+        let records = tracking::track(self.inputs.mesh, &self.inputs.extensions, &self.state);
+        self.state.set_data(records);
         if !self.state.deployments.services.is_empty() {
-            self.record_progress()?;
-            self.release_held_services();
+            self.rollouts().record_progress()?;
+            self.rollouts().release_held_services();
         }
         let (schedule, lifted) = self.planner().schedule();
         for name in lifted {
-            self.edit_deployment(&name, |deployment| deployment.restart_halt = None);
+            self.state
+                .edit_deployment(&name, |deployment| deployment.restart_halt = None);
         }
         if schedule != self.state.schedule {
             self.state.edit(); // invalidates the survey
             self.state.schedule = schedule;
         }
         self.state.is_scheduled = true;
-        self.commit(Vec::new())
-    }
-
-    /// The secrets to redact from these releases' command output: bound and granted accounts, site keys, and the
-    /// declared secrets fetched so far.
-    pub(super) fn secrets<'m>(&self, manifests: impl IntoIterator<Item = &'m Manifest>) -> Secrets {
-        let provisions = &self.state.provisions;
-        let mut all = self.sources.told_secrets();
-        all.extend(provisions.secrets.values().cloned());
-        let manifests: Vec<&Manifest> = manifests.into_iter().collect();
-        let sites = manifests.iter().filter(|manifest| manifest.site.is_some());
-        let identities = sites.filter_map(|manifest| self.state.identities.of(&manifest.node));
-        let keys = identities.flat_map(|identity| identity.generations());
-        all.extend(keys.filter_map(|identity| identity.key.pem().ok()));
-        all.extend(self.state.identities.authorities().swim.secrets());
-        for (name, service) in manifests.iter().flat_map(|m| &m.services) {
-            let given = service
-                .bindings
-                .keys()
-                .filter_map(|provider| provisions.get(provider, name));
-            let listed = service.grants.iter().flat_map(|_| provisions.of(name));
-            let listed = listed.map(|(_, provision)| provision);
-            for provision in given.chain(listed) {
-                all.extend(provision.generations().map(|g| g.secret.clone()));
-            }
-        }
-        Secrets::new(all)
+        self.state.commit(Vec::new())
     }
 
     pub(super) fn fenced(&self, node: &NodeName, held: Option<Token>, log: Vec<String>) -> Problem {
@@ -251,150 +178,77 @@ impl<'a> Run<'a> {
         Token::draw(self.state.id, self.state.era, self.state.push, self.random)
     }
 
-    /// Commits `changes`, adding the push number to the first commit. A push without changes stores its number with its
-    /// journal entry instead.
-    pub(super) fn commit(&mut self, mut changes: Vec<Change>) -> Result<(), StoreError> {
-        if self.deployment_update != DeploymentUpdate::default() {
-            changes.push(Change::Deployments(std::mem::take(
-                &mut self.deployment_update,
-            )));
-        }
-        if changes.is_empty() {
-            return Ok(());
-        }
-        if !self.is_numbered {
-            changes.insert(0, Change::Push(self.state.push));
-        }
-        self.store.commit(&changes)?;
-        self.is_numbered = true;
-        Ok(())
-    }
-
-    /// Commits independent changes in order. The database's memory use grows with the size of a commit.
-    pub(super) fn commit_in_batches(
-        &mut self,
-        changes: impl IntoIterator<Item = Change>,
-    ) -> Result<(), StoreError> {
-        let mut changes = changes.into_iter().peekable();
-        while changes.peek().is_some() {
-            self.commit(changes.by_ref().take(MAX_BATCH_CHANGES).collect())?;
-        }
-        Ok(())
-    }
-
-    pub(super) fn has_committed(&self) -> bool {
-        self.is_numbered
-    }
-
-    /// Stores the push number, and with it the store's record that the push began. Call before contacting a machine.
-    pub(super) fn store_push_number(&mut self) -> Result<(), StoreError> {
-        if self.is_numbered {
-            return Ok(());
-        }
-        self.store.commit(&[Change::Push(self.state.push)])?;
-        self.is_numbered = true;
-        Ok(())
-    }
-
-    /// Borrows a machine's state mutably. The next [`Run::record_all`] commits it.
-    pub(super) fn machine(&mut self, node: &NodeName) -> &mut Machine {
-        self.unrecorded.insert(node.clone());
-        self.state.edit().fleet.entry(node.clone()).or_default()
-    }
-
-    /// Commits all changed machine states at once.
-    pub(super) fn record_all(&mut self) -> Result<(), StoreError> {
-        if self.unrecorded.is_empty() {
-            return Ok(());
-        }
-        let fleet = &self.state.fleet;
-        let changes = self.unrecorded.iter().map(|node| {
-            let machine = fleet.get(node).cloned().unwrap_or_default();
-            Change::Machine(node.clone(), machine)
+    /// Records that a machine failed in this push.
+    pub(super) fn fail(&mut self, node: &NodeName, problem: Problem) {
+        (self.emit)(Event::Failed {
+            node: node.clone(),
+            round: self.progress.round_number(),
+            problem: problem.clone(),
         });
-        let changes = changes.collect();
-        self.commit(changes)?;
-        self.unrecorded.clear();
-        Ok(())
+        self.progress.failed.insert(node.clone(), problem);
+        if self
+            .inputs
+            .options
+            .max_failures
+            .is_some_and(|limit| self.progress.failed.len() >= limit)
+        {
+            self.inputs.gate.narrow();
+        }
     }
 
-    /// Prunes unused generations and builds the report.
-    pub(super) fn finish(mut self, left: &BTreeSet<NodeName>) -> Result<Report, PushError> {
-        let world = self.world();
-        for node in self.state.fleet.keys() {
-            for accounts in open_accounts(&world, node) {
-                self.note(accounts.to_string());
+    /// Records the first failure of each machine.
+    pub(super) fn fail_all(&mut self, failures: Failures) {
+        for (node, problem) in failures {
+            if !self.progress.failed.contains_key(&node) {
+                self.fail(&node, problem);
             }
         }
-        drop(world);
-        self.prune()?;
-        self.prune_identities()?;
-        let survey = self.state.survey(self.mesh, &self.composer);
-        self.record_versions(&survey)?;
-        let mut report = report(&self.world(), &survey, self.options);
-        self.report_data(&mut report);
-        report.rollouts = self.rollout_statuses();
-        report.push = self.state.push;
-        report.rounds = self.progress.round_number();
-        report.minted = self.progress.minted;
-        report.out_of_rounds = left.clone();
-        for (node, problem) in self.progress.failed {
-            let is_current = report.behind.remove(&node).is_none()
-                && !report.rolled_back.contains(&node)
-                && !report.on_hold.contains_key(&node);
-            if is_current && !report.waiting.contains_key(&node) {
-                report.current = report.current.saturating_sub(1);
-            }
-            if is_current {
-                report.failed_current.insert(node.clone());
-            }
-            report.failed.insert(node, problem);
-        }
-        let failed = report.failed.keys().cloned().collect();
-        report.contacted = &self.progress.contacted - &failed;
-        // A skipped machine may have been sent to later, once a consumer waited for it.
-        report.kept_back = &(&self.progress.skipped - &self.progress.sent) - &failed;
-        report.mended = &self.progress.repaired - &self.progress.sent;
-        report.sent = self.progress.sent;
-        report.interrupted = self.gate.is_shut();
-        if self.gate.is_shut() || self.gate.is_narrow() {
-            let behind = report.behind.keys().filter(|node| !left.contains(*node));
-            report.kept_back.extend(behind.cloned());
-        }
-        if report.interrupted {
-            report.out_of_rounds.clear();
-        }
-        (self.emit)(Event::Ended(Box::new(report.clone())));
-        Ok(report)
     }
 
-    fn prune(&mut self) -> Result<(), PushError> {
-        let world = std::cell::OnceCell::new();
-        let mut changes = Vec::new();
-        for (id, provision) in self.state.provisions.iter() {
-            if provision.generations().nth(1).is_none() {
-                continue; // the newest generation is never pruned
-            }
-            let in_use: BTreeSet<_> = world
-                .get_or_init(|| self.world())
-                .uses
-                .accounts(&id.provider, &id.consumer)
-                .map(|(generation, _)| *generation)
-                .collect();
-            let mut pruned = provision.clone();
-            pruned.prune(|generation| in_use.contains(&generation));
-            if &pruned != provision {
-                changes.push((id, pruned));
-            }
+    pub(super) fn planner(&self) -> Planner<'_> {
+        Planner::new(self.inputs, &self.state, &self.progress)
+    }
+
+    fn minter(&mut self) -> Minter<'_, 'a> {
+        Minter {
+            inputs: self.inputs,
+            state: &mut self.state,
+            random: self.random,
+            emit: self.emit,
+            minted: &mut self.progress.minted,
         }
-        let records: Vec<Change> = changes
-            .iter()
-            .map(|(id, provision)| Change::Provision(id.clone(), provision.clone()))
-            .collect();
-        self.commit(records)?;
-        for (id, provision) in changes {
-            self.state.edit().provisions.insert(id, provision);
+    }
+
+    fn data<'r>(&'r mut self, name: &'r ServiceName) -> DataSteps<'r, 'a> {
+        DataSteps {
+            inputs: self.inputs,
+            state: &mut self.state,
+            progress: &mut self.progress,
+            name,
         }
-        Ok(())
+    }
+
+    pub(super) fn rollouts(&mut self) -> Rollouts<'_, 'a> {
+        Rollouts {
+            inputs: self.inputs,
+            state: &mut self.state,
+            progress: &mut self.progress,
+        }
+    }
+
+    pub(super) fn drains(&mut self) -> Drains<'_, 'a> {
+        Drains {
+            inputs: self.inputs,
+            state: &mut self.state,
+            progress: &mut self.progress,
+        }
+    }
+
+    pub(super) fn health(&mut self) -> HealthTests<'_, 'a> {
+        HealthTests {
+            inputs: self.inputs,
+            state: &mut self.state,
+            progress: &mut self.progress,
+        }
     }
 }

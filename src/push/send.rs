@@ -9,11 +9,12 @@ use zeroize::Zeroizing;
 
 use super::PushError;
 use super::event::{Event, SendReason};
+use super::images;
 use super::planner::{Batch, Omission, Send};
-use super::report::Problem;
+use super::report::Failures;
 use super::run::Run;
-use super::traffic::BatchHook;
-use super::versions::load_large_files;
+use super::stored_state::StoredState;
+use super::traffic::{BatchHook, batch_hook};
 use crate::compose::render::MAX_STORED_BYTES;
 use crate::delivery::{DeliveryEvent, Dispatch, SendRequest};
 use crate::state::bundle::Content;
@@ -28,22 +29,15 @@ impl Run<'_> {
         mut batch: Batch,
         couriers: &mut dyn Dispatch,
     ) -> Result<(), PushError> {
-        if let Some(on_batch) = self.hooks.on_batch {
-            on_batch(&batch);
-        }
         if let Some(round) = &mut self.progress.round {
             round.pending = batch.rest();
         }
         self.progress.is_verifying = batch.is_verification;
         self.progress.awaited.append(&mut batch.awaited);
+        let mut failures = Failures::new();
         for (node, omission) in batch.omitted {
             match omission {
-                Omission::Uncomposable(error) => {
-                    self.progress
-                        .contacted
-                        .extend(batch.is_verification.then(|| node.clone()));
-                    self.fail(&node, Problem::Uncomposable(error));
-                }
+                Omission::Fails(problem) => failures.push((node, problem)),
                 Omission::Skipped => _ = self.progress.skipped.insert(node),
                 Omission::Waits(waits) => {
                     let (round, summons) = (batch.round, self.send_reason(&node));
@@ -56,12 +50,23 @@ impl Run<'_> {
                 }
             }
         }
-        self.send_images(&mut batch.sends, couriers.couriers())?;
+        failures.extend(images::deliver(
+            self.inputs,
+            &mut self.state,
+            &mut batch.sends,
+        )?);
+        if batch.is_verification {
+            self.progress
+                .contacted
+                .extend(failures.iter().map(|(node, _)| node.clone()));
+        }
+        self.fail_all(failures);
         if batch.sends.is_empty() {
             return Ok(());
         }
-        self.load_kept_contents(&mut batch.sends)?;
-        let hook = self.batch_hook(&mut batch.sends);
+        self.health().expect_tests(&batch.sends);
+        load_kept_contents(&mut self.state, &mut batch.sends)?;
+        let hook = batch_hook(self.inputs, &self.state, &self.assets, &mut batch.sends);
         let (mut requests, mut attempts) = (Vec::new(), Vec::new());
         for send in batch.sends {
             let node = send.node().clone();
@@ -71,14 +76,14 @@ impl Run<'_> {
                 .get(&node)
                 .and_then(|machine| machine.token);
             let request = SendRequest {
-                secrets: self.secrets([&**send.bundle.manifest]),
+                secrets: self.inputs.secrets(&self.state, [&**send.bundle.manifest]),
                 // A verification repeats the machine's token.
                 token: held
                     .filter(|_| batch.is_verification)
                     .unwrap_or_else(|| self.draw_token()),
                 replaces: held.into_iter().collect(),
-                take_over: self.options.takes_over(&node),
-                sender: self.options.sender.clone(),
+                take_over: self.inputs.options.takes_over(&node),
+                sender: self.inputs.options.sender.clone(),
                 awaited: send.is_awaited,
                 target: send.target,
                 bundle: Arc::new(send.bundle),
@@ -105,51 +110,24 @@ impl Run<'_> {
         }
         if !batch.is_verification {
             // Contents come first, so that no stored attempt lacks its files.
-            self.commit_in_batches(stored_contents(&requests).chain(attempts))?;
+            self.state
+                .commit_in_batches(stored_contents(&requests).chain(attempts))?;
         }
         let Some(hook) = hook else {
             return self.deliver(&requests, couriers, None);
         };
         let earlier = self.state.deployments.drains.clone();
-        self.open_drains(&hook)?;
+        self.drains().open_drains(&hook)?;
         let sent = self.deliver(&requests, couriers, Some(&hook));
-        let closed = self.close_drains(&requests, &hook, &earlier);
+        let closed = self.drains().close_drains(&requests, &hook, &earlier);
         sent.and(closed.map_err(PushError::from))
     }
 
     fn send_reason(&self, node: &NodeName) -> SendReason {
-        match self.options.names(node) {
+        match self.inputs.options.names(node) {
             true => SendReason::Named,
             false => SendReason::Flushed,
         }
-    }
-
-    /// Loads the file contents of kept services from the store, in case a machine has lost them.
-    fn load_kept_contents(&mut self, sends: &mut [Send]) -> Result<(), PushError> {
-        let is_kept = |content: &Content| matches!(content, Content::Kept);
-        let kept: BTreeSet<Digest> = sends
-            .iter()
-            .flat_map(|send| &send.bundle.contents)
-            .filter(|(_, content)| is_kept(content))
-            .map(|(digest, _)| *digest)
-            .collect();
-        if kept.is_empty() {
-            return Ok(());
-        }
-        let mut stored = self.store.contents(&kept)?;
-        stored.extend(load_large_files(
-            self.store,
-            &self.state.deployments,
-            &kept,
-        )?);
-        for Send { bundle, .. } in sends {
-            for (digest, content) in &mut bundle.contents {
-                if let (true, Some(bytes)) = (is_kept(content), stored.get(digest)) {
-                    *content = Content::Bytes(Arc::clone(bytes));
-                }
-            }
-        }
-        Ok(())
     }
 
     /// Sends in parallel. Acknowledgements that arrive together share one commit.
@@ -159,7 +137,7 @@ impl Run<'_> {
         couriers: &mut dyn Dispatch,
         hook: Option<&Arc<BatchHook>>,
     ) -> Result<(), PushError> {
-        self.store_push_number()?;
+        self.state.store_push_number()?;
         let by_node: BTreeMap<&NodeName, &SendRequest> = requests
             .iter()
             .map(|request| (&request.target.node.name, request))
@@ -169,11 +147,11 @@ impl Run<'_> {
             false => Self::record,
         };
         let (machines, pause) = (
-            Arc::clone(&self.machines),
+            Arc::clone(&self.inputs.remote.machines),
             hook.map(|hook| Arc::clone(hook) as _),
         );
         let mut store_error: Option<StoreError> = None;
-        self.store.idle();
+        self.state.store.idle();
         machines.send(
             couriers,
             requests.to_vec(),
@@ -200,18 +178,18 @@ impl Run<'_> {
                 }
                 DeliveryEvent::Lull => {
                     if store_error.is_none() {
-                        store_error = self.record_all().err();
-                        self.store.idle();
+                        store_error = self.state.record_all().err();
+                        self.state.store.idle();
                     }
                     // Start no new sends after a store write fails.
                     if store_error.is_some() {
-                        self.gate.shut();
+                        self.inputs.gate.shut();
                     }
                 }
                 DeliveryEvent::Answered(_) => {}
             },
         );
-        store_error.map_or_else(|| Ok(self.record_all()?), |error| Err(error.into()))
+        store_error.map_or_else(|| Ok(self.state.record_all()?), |error| Err(error.into()))
     }
 
     /// Records that the gate closed before the send to `node` started.
@@ -246,4 +224,27 @@ fn stored_contents(requests: &[SendRequest]) -> impl Iterator<Item = Change> + '
 
 fn fits(bytes: &Zeroizing<Vec<u8>>) -> bool {
     u64::try_from(bytes.len()).is_ok_and(|size| size <= MAX_STORED_BYTES)
+}
+
+/// Loads the file contents of kept services from the store, in case a machine has lost them.
+fn load_kept_contents(state: &mut StoredState<'_>, sends: &mut [Send]) -> Result<(), PushError> {
+    let is_kept = |content: &Content| matches!(content, Content::Kept);
+    let kept: BTreeSet<Digest> = sends
+        .iter()
+        .flat_map(|send| &send.bundle.contents)
+        .filter(|(_, content)| is_kept(content))
+        .map(|(digest, _)| *digest)
+        .collect();
+    if kept.is_empty() {
+        return Ok(());
+    }
+    let stored = state.contents(&kept)?;
+    for Send { bundle, .. } in sends {
+        for (digest, content) in &mut bundle.contents {
+            if let (true, Some(bytes)) = (is_kept(content), stored.get(digest)) {
+                *content = Content::Bytes(Arc::clone(bytes));
+            }
+        }
+    }
+    Ok(())
 }

@@ -5,7 +5,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use super::aliases::find_aliases;
 use super::event::Event;
+use super::fence::FenceOwner;
 use super::recovery::{RecordedLists, RecoveryNote, recover};
 use super::report::Problem;
 use super::run::Run;
@@ -18,7 +20,7 @@ use crate::delivery::{
 use crate::mesh::Node;
 use crate::state::health::FailedChecks;
 use crate::state::location::Location;
-use crate::state::sent::{Machine, Sent};
+use crate::state::sent::{Fleet, Machine, Sent};
 use crate::store::{Change, StoreError};
 use crate::types::{Digest, NodeName};
 
@@ -26,21 +28,21 @@ impl Run<'_> {
     /// Queries uncertain machines and takeover targets, except those on hold. A failed query fails the machine.
     pub(super) fn settle(&mut self, couriers: &mut dyn Dispatch) -> Result<(), PushError> {
         let taken_over = self.take_over_targets();
-        let recorded = match self.options.take_over {
+        let recorded = match self.inputs.options.take_over {
             true => RecordedLists::of(&self.state.fleet),
             false => RecordedLists::default(),
         };
         let mut notes = BTreeSet::new();
         let known = self.state.fleet.keys();
         let queried: BTreeSet<NodeName> = known
-            .filter(|node| is_uncertain(self.mesh, &self.state.fleet, node))
+            .filter(|node| is_uncertain(self.inputs.mesh, &self.state.fleet, node))
             .chain(&taken_over)
-            .filter(|node| !self.planner().is_on_hold(node))
+            .filter(|node| !self.inputs.is_on_hold(node))
             .cloned()
             .collect();
         let queries: Vec<QueryRequest> = queried
             .iter()
-            .filter_map(|node| self.planner().target(node))
+            .filter_map(|node| self.inputs.target(node))
             .map(|target| QueryRequest {
                 secrets: self.secrets_of(&target.node.name),
                 target,
@@ -50,7 +52,7 @@ impl Run<'_> {
         if queries.is_empty() {
             return Ok(());
         }
-        self.store_push_number()?;
+        self.state.store_push_number()?;
         for query in &queries {
             (self.emit)(Event::Asking {
                 node: query.target.node.name.clone(),
@@ -60,7 +62,8 @@ impl Run<'_> {
         couriers.ask(queries, &mut |node, event| match event {
             DeliveryEvent::Progress(progress) => {
                 if matches!(&progress, Progress::Step { step, .. } if step == "lock") {
-                    self.note(format!("{node}: waiting for an earlier send to end"));
+                    self.inputs
+                        .note(format!("{node}: waiting for an earlier send to end"));
                 }
                 (self.emit)(Event::Progress {
                     node: node.clone(),
@@ -79,32 +82,73 @@ impl Run<'_> {
                 }
             }
             DeliveryEvent::Lull => {
-                if let Err(error) = self.record_all() {
+                if let Err(error) = self.state.record_all() {
                     store_error.get_or_insert(error);
                 }
             }
             DeliveryEvent::Settled(_) => {}
         });
-        notes.iter().for_each(|found| self.note(found.to_string()));
-        store_error.map_or_else(|| Ok(self.record_all()?), |error| Err(error.into()))
+        notes
+            .iter()
+            .for_each(|found| self.inputs.note(found.to_string()));
+        store_error.map_or_else(|| Ok(self.state.record_all()?), |error| Err(error.into()))
+    }
+
+    /// Fences the second name of each machine. `before` precedes the queries of the take-over.
+    pub(super) fn refuse_aliases(&mut self, before: &Fleet) -> Result<(), StoreError> {
+        for (node, first) in find_aliases(&self.planner(), before) {
+            let machine = self.state.machine(&node);
+            let held = machine.token;
+            *machine = before.get(&node).cloned().unwrap_or_default();
+            let whose = FenceOwner::OtherMachine(first);
+            self.fail(
+                &node,
+                Problem::Fenced {
+                    held,
+                    whose,
+                    log: Vec::new(),
+                },
+            );
+        }
+        self.state.record_all()
+    }
+
+    /// Records that the fenced machine `node` has the token of `other` on a disk of its own.
+    pub(super) fn record_clone(
+        &mut self,
+        node: NodeName,
+        other: &NodeName,
+    ) -> Result<(), StoreError> {
+        self.inputs.note(format!(
+            "{node} is a clone of the disk of {other}, and a machine of its own"
+        ));
+        self.state
+            .edit_data(|records| _ = records.clones.insert(node.clone()));
+        if let Some(Problem::Fenced { held, log, .. }) = self.progress.failed.get(&node).cloned() {
+            let problem = self.fenced(&node, held, log);
+            self.progress.failed.insert(node, problem);
+        }
+        self.state.commit(Vec::new())
     }
 
     /// The secrets to redact for any release that `node` may have.
     fn secrets_of(&self, node: &NodeName) -> Secrets {
         let machine = self.state.fleet.get(node).into_iter();
         let releases = machine.flat_map(Machine::releases);
-        self.secrets(releases.map(|release| &***release))
+        self.inputs
+            .secrets(&self.state, releases.map(|release| &***release))
     }
 
     /// The machines to query before a takeover. Without names, these include all providers, because an outdated store
     /// cannot tell that they are behind.
     fn take_over_targets(&self) -> BTreeSet<NodeName> {
-        if !self.options.take_over {
+        if !self.inputs.options.take_over {
             return BTreeSet::new();
         }
         let mut targets = self.planner().first_targets().0;
-        if self.options.named == Named::Behind {
+        if self.inputs.options.named == Named::Behind {
             let providers = self
+                .inputs
                 .mesh
                 .services
                 .values()
@@ -121,15 +165,22 @@ impl Run<'_> {
         answer: &Answer,
         recorded: &RecordedLists,
     ) -> Result<Vec<RecoveryNote>, StoreError> {
-        let (Answer::Holds(remote), true) = (answer, self.options.takes_over(node)) else {
+        let (Answer::Holds(remote), true) = (answer, self.inputs.options.takes_over(node)) else {
             return Ok(Vec::new());
         };
-        let recovered = recover(self.mesh, &self.state, recorded, node, remote, self.random);
+        let recovered = recover(
+            self.inputs.mesh,
+            &self.state,
+            recorded,
+            node,
+            remote,
+            self.random,
+        );
         let changes = recovered
             .provisions
             .iter()
             .map(|(id, provision)| Change::Provision(id.clone(), provision.clone()));
-        self.commit(changes.collect())?;
+        self.state.commit(changes.collect())?;
         for (id, provision) in recovered.provisions {
             let newest = provision.newest().generation;
             let old = self.state.provisions.get(&id.provider, &id.consumer);
@@ -147,7 +198,7 @@ impl Run<'_> {
     }
 
     fn take_answer(&mut self, node: &NodeName, answer: Answer) {
-        let is_uncertain = is_uncertain(self.mesh, &self.state.fleet, node);
+        let is_uncertain = is_uncertain(self.inputs.mesh, &self.state.fleet, node);
         let mut remote = match answer {
             Answer::Holds(remote) => remote,
             // The query was skipped, or the answer belongs to a probe.
@@ -166,12 +217,12 @@ impl Run<'_> {
             None => true,
             Some(held) => known.is_some_and(|known| known.took(held)),
         };
-        if !has_own_token && !self.options.takes_over(node) {
+        if !has_own_token && !self.inputs.options.takes_over(node) {
             let problem = self.fenced(node, remote.token, remote.log);
             return self.fail(node, problem);
         }
         // Only declared machines are queried.
-        let Some(declared) = self.mesh.nodes.get(node) else {
+        let Some(declared) = self.inputs.mesh.nodes.get(node) else {
             return;
         };
         // Recover a damaged manifest from the store, if this store has it.
@@ -199,29 +250,12 @@ impl Run<'_> {
             self.reload_elsewhere(node, &attempt, &BTreeSet::new());
         }
         let matches_record = !is_uncertain && !is_foreign && remote.token.is_some();
-        settle(self.machine(node), remote, declared, origin);
+        settle(self.state.machine(node), remote, declared, origin);
         if !matches_record {
             (self.emit)(Event::SettledAs {
                 node: node.clone(),
                 elsewhere,
             });
-        }
-    }
-
-    /// Records that a machine failed in this push.
-    pub(super) fn fail(&mut self, node: &NodeName, problem: Problem) {
-        (self.emit)(Event::Failed {
-            node: node.clone(),
-            round: self.progress.round_number(),
-            problem: problem.clone(),
-        });
-        self.progress.failed.insert(node.clone(), problem);
-        if self
-            .options
-            .max_failures
-            .is_some_and(|limit| self.progress.failed.len() >= limit)
-        {
-            self.gate.narrow();
         }
     }
 }
@@ -238,7 +272,7 @@ fn settle(machine: &mut Machine, remote: RemoteState, declared: &Node, origin: O
     if let Some(manifest) = &remote.manifest
         && (was_elsewhere || remote.token.is_none() || remote.damaged.is_some())
     {
-        machine.put_again(manifest.services.keys());
+        machine.force_reapply(manifest.services.keys());
     }
     machine.attempt = None;
     machine.token = remote.token;

@@ -8,7 +8,7 @@ use super::report::Problem;
 use super::run::Run;
 use super::send::attempt_of;
 use crate::delivery::{FailedStep, Outcome, SendRequest};
-use crate::state::health::FailedChecks;
+
 use crate::types::{NodeName, ServiceName};
 
 impl Run<'_> {
@@ -45,17 +45,19 @@ impl Run<'_> {
         }
     }
 
-    /// Clears the machine's failed checks, avoiding a store write if there are none.
+    /// Clears the failures that a verification would have found. It does not test the certificate of a route.
     fn clear_failed_checks(&mut self, node: &NodeName) {
         let known = self.state.fleet.get(node);
         if known.is_some_and(|machine| !machine.unwell.is_no()) {
-            self.machine(node).unwell = FailedChecks::no();
+            let is_route =
+                |name: &ServiceName| self.inputs.extensions.service(name).route.is_some();
+            self.state.machine(node).unwell.leave(true, is_route);
         }
     }
 
     /// Marks the machine as uncertain, so that the next push queries it.
     fn mark_uncertain(&mut self, node: &NodeName, request: &SendRequest) {
-        self.machine(node).attempt = Some(attempt_of(request));
+        self.state.machine(node).attempt = Some(attempt_of(request));
     }
 
     /// Records the outcome of a verification.
@@ -93,7 +95,7 @@ impl Run<'_> {
                     | FailedStep::Unpack => Problem::Refused(failure),
                     _ => {
                         let push = self.state.push;
-                        let failed_checks = &mut self.machine(node).unwell;
+                        let failed_checks = &mut self.state.machine(node).unwell;
                         failed_checks.found(failure.service.clone(), push);
                         Problem::Unwell(failure)
                     }
@@ -101,20 +103,20 @@ impl Run<'_> {
                 self.fail(node, problem);
             }
             Outcome::Fenced { held: None, .. } if self.progress.emptied.insert(node.clone()) => {
-                let machine = self.machine(node);
+                let machine = self.state.machine(node);
                 *machine = emptied(machine, request);
                 (self.emit)(Event::Emptied { node: node.clone() });
             }
             Outcome::Fenced { held, log } => {
                 self.mark_uncertain(node, request);
-                mark_refused(self.machine(node));
+                mark_refused(self.state.machine(node));
                 let problem = self.fenced(node, held, log);
                 self.fail(node, problem);
             }
             Outcome::RolledBack { failure, .. } => {
                 // The machine had a different release, so this one was applied and failed. Do not flush it again.
                 self.mark_uncertain(node, request);
-                self.machine(node).rolled_back = Some(request.bundle.digest);
+                self.state.machine(node).rolled_back = Some(request.bundle.digest);
                 self.fail(node, Problem::Uncertain(failure));
             }
             Outcome::Uncertain(failure) => {

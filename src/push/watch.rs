@@ -1,37 +1,51 @@
-//! Runs the health tests of a push, and records their findings.
+//! Runs the health tests of a push, and records their findings. A failure stays stored until a test or a send clears it.
 
+use std::cell::LazyCell;
 use std::time::{Duration, Instant};
 
 use super::health::Subjects;
-use super::planner::Watch;
-use super::report::Problem;
+use super::inputs::Inputs;
+use super::planner::{Send, Watch};
+use super::progress::Progress;
+use super::report::{Failures, Problem};
 use super::restarts::inputs;
 use super::rollouts::describe;
-use super::run::Run;
-use crate::delivery::FailedStep;
+use super::scope::Scope;
+use super::stored_state::StoredState;
 use crate::delivery::traffic::health::{Fact, Findings, HealthTest};
+use crate::delivery::{FailedStep, Failure, failure};
 use crate::state::deployment::{Halt, RestartHalt};
 use crate::store::StoreError;
-use crate::types::NodeName;
+use crate::types::{NodeName, ServiceName};
 
 /// The pause between the tests of a soak. A process counts as unhealthy for twice as long after a crash.
 const SOAK_INTERVAL: Duration = Duration::from_secs(5);
+/// The number of different targets that are remembered for one machine.
+const MAX_FAILED_PUSHES: usize = 32;
 const INTERRUPT_INTERVAL: Duration = Duration::from_millis(250);
 
-impl Run<'_> {
+pub(super) struct HealthTests<'a, 's> {
+    pub inputs: &'a Inputs<'a>,
+    pub state: &'a mut StoredState<'s>,
+    pub progress: &'a mut Progress,
+}
+
+impl HealthTests<'_, '_> {
     /// Tests the earlier waves of a service, repeatedly during a soak. A failure halts its rollout.
     pub(super) fn watch(&mut self, watch: &Watch) -> Result<(), StoreError> {
-        let (control, soak) = (self.traffic_control(), watch.soak.unwrap_or_default());
+        let (control, soak) = (
+            self.inputs.traffic_control(self.state),
+            watch.soak.unwrap_or_default(),
+        );
         if !soak.is_zero() {
             let nodes = Vec::from_iter(watch.nodes.iter().map(NodeName::as_str)).join(", ");
-            self.note(format!(
+            self.inputs.note(format!(
                 "soaking {} on {nodes} for {} s",
                 watch.service,
                 soak.as_secs()
             ));
         }
-        self.store_push_number()?;
-        self.store.idle();
+        self.state.before_contact()?;
         // Simulated machines need no real time.
         let (started, mut slept) = (Instant::now(), Duration::ZERO);
         let findings = loop {
@@ -44,10 +58,10 @@ impl Run<'_> {
             }
             let next = soak.min(started.elapsed().max(slept) + SOAK_INTERVAL);
             while started.elapsed().max(slept) < next {
-                if self.gate.is_shut() {
+                if self.inputs.gate.is_shut() {
                     return Ok(());
                 }
-                self.machines.sleep(INTERRUPT_INTERVAL);
+                self.inputs.remote.machines.sleep(INTERRUPT_INTERVAL);
                 slept += INTERRUPT_INTERVAL;
             }
         };
@@ -56,7 +70,7 @@ impl Run<'_> {
             false => self.halt_unhealthy(watch, &findings),
         }
         self.record_findings(findings)?;
-        self.commit(Vec::new())
+        self.state.commit(Vec::new())
     }
 
     fn record_pass(&mut self, watch: &Watch) {
@@ -70,7 +84,7 @@ impl Run<'_> {
             .checked
             .extend(watch.nodes.iter().map(|node| (node.clone(), name.clone())));
         if watch.soak.is_some() {
-            self.edit_deployment(name, |deployment| {
+            self.state.edit_deployment(name, |deployment| {
                 deployment.soaked.extend(watch.on_trial.iter().cloned())
             });
         }
@@ -98,13 +112,27 @@ impl Run<'_> {
         let inputs = held.map(|held| inputs(name, held));
         self.progress.service(name).has_failed_restart |= watch.on_trial.is_empty();
         self.progress.service(name).waved.clear();
-        self.edit_deployment(name, |deployment| match watch.on_trial.is_empty() {
-            true => deployment.restart_halt = inputs.map(|inputs| RestartHalt { halt, inputs }),
-            false => {
-                deployment.halt = Some(halt);
-                deployment.is_reverted = failure.step == FailedStep::Check;
+        self.state
+            .edit_deployment(name, |deployment| match watch.on_trial.is_empty() {
+                true => deployment.restart_halt = inputs.map(|inputs| RestartHalt { halt, inputs }),
+                false => {
+                    deployment.halt = Some(halt);
+                    deployment.is_reverted = failure.step == FailedStep::Check;
+                }
+            });
+    }
+
+    /// Stores the routes that `sends` change, so that the next push tests them if this one ends early.
+    pub fn expect_tests(&mut self, sends: &[Send]) {
+        for send in sends {
+            for name in send.bundle.manifest.services.keys() {
+                if self.inputs.extensions.service(name).route.is_some() && send.changes(name) {
+                    let route = (send.node().clone(), name.clone());
+                    self.state
+                        .edit_data(|records| _ = records.untested_routes.insert(route));
+                }
             }
-        });
+        }
     }
 
     pub(super) fn final_test(
@@ -112,49 +140,125 @@ impl Run<'_> {
         subjects: &Subjects,
         test: &HealthTest,
     ) -> Result<(), StoreError> {
-        self.progress.has_final_test = true;
-        self.store_push_number()?;
-        self.store.idle();
-        let findings = self
-            .traffic_control()
-            .test_health_with(test, &mut |node, via, fact| {
+        self.state.before_contact()?;
+        let mut findings = self.inputs.traffic_control(self.state).test_health_with(
+            test,
+            &mut |node, via, fact| {
                 if let Fact::NoTraffic(cause) = fact {
-                    self.note(format!("{via} on {node}: {cause}"));
+                    self.inputs.note(format!("{via} on {node}: {cause}"));
                 }
-            });
-        for (node, name) in subjects
+            },
+        );
+        for subject @ (node, name) in subjects
             .iter()
-            .filter(|subject| !findings.contains_key(subject))
+            .filter(|(node, _)| !self.inputs.is_on_hold(node))
         {
             let is_tested = test.backends.iter().any(|backend| backend.service == *name)
                 || test.machines.contains_key(node);
-            let is_marked = self
+            let failed_in = self
                 .state
                 .fleet
                 .get(node)
-                .is_some_and(|machine| machine.unwell.services.contains_key(name));
-            if is_tested && is_marked && !self.planner().is_on_hold(node) {
-                self.machine(node).unwell.services.remove(name);
+                .and_then(|machine| machine.unwell.services.get(name));
+            match failed_in
+                .copied()
+                .filter(|_| is_tested && !findings.contains_key(subject))
+            {
+                // No send has addressed the cause.
+                Some(push) if self.inputs.remote.machines.is_dry_run() => {
+                    _ = findings.insert(subject.clone(), earlier_failure(Some(name), push))
+                }
+                Some(_) => _ = self.state.machine(node).unwell.services.remove(name),
+                None => {}
             }
         }
+        self.state.edit_data(|records| {
+            records.untested_routes.retain(|route @ (node, _)| {
+                !subjects.contains(route) || !test.machines.contains_key(node)
+            });
+        });
         self.record_findings(findings)
     }
 
     fn record_findings(&mut self, mut findings: Findings) -> Result<(), StoreError> {
         let push = self.state.push;
         for (node, name) in findings.keys() {
-            self.machine(node).unwell.found(Some(name.clone()), push);
+            self.state
+                .machine(node)
+                .unwell
+                .found(Some(name.clone()), push);
         }
         self.progress.unhealthy.append(&mut findings);
-        self.record_all()
+        self.state.record_all()
     }
 
-    /// Fails the unhealthy machines. That comes last, because a machine that has failed gets no further send.
-    pub(super) fn fail_unhealthy(&mut self) {
-        for ((node, _), failure) in std::mem::take(&mut self.progress.unhealthy) {
-            if !self.progress.failed.contains_key(&node) {
-                self.fail(&node, Problem::Unwell(failure.of_health_test()));
-            }
+    /// The machines that this push found unhealthy, and those in its scope whose earlier failure it has not cleared.
+    pub fn failures(&mut self) -> Result<Failures, StoreError> {
+        let found = std::mem::take(&mut self.progress.unhealthy).into_iter();
+        let mut failures = Vec::from_iter(found.map(|((node, _), failure)| (node, failure)));
+        if self.inputs.remote.machines.tests_health() && !self.inputs.gate.is_shut() {
+            failures.extend(self.earlier_failures());
         }
+        self.remember_targets(failures.iter().map(|(node, _)| node))?;
+        let problem = |(node, failure): (NodeName, Failure)| {
+            (node, Problem::Unwell(failure.of_health_test()))
+        };
+        Ok(failures.into_iter().map(problem).collect())
+    }
+
+    fn earlier_failures(&self) -> Vec<(NodeName, Failure)> {
+        let scope = LazyCell::new(|| Scope::new(self.inputs, self.state, self.progress));
+        let first_failure = |node: &NodeName| {
+            let checks = &self.state.fleet.get(node)?.unwell;
+            let services = checks
+                .services
+                .iter()
+                .map(|(name, push)| (Some(name), *push));
+            let mut all = services.chain(checks.machine.map(|push| (None, push)));
+            let (service, push) = all.find(|(service, _)| scope.covers(node, *service))?;
+            Some((node.clone(), earlier_failure(service, push)))
+        };
+        let nodes = self
+            .inputs
+            .mesh
+            .nodes
+            .keys()
+            .filter(|node| !self.inputs.is_on_hold(node));
+        nodes.filter_map(first_failure).collect()
+    }
+
+    /// Puts the `unhealthy` machines in the scope of later pushes with the same targets, until they have recovered.
+    fn remember_targets<'n>(
+        &mut self,
+        unhealthy: impl Iterator<Item = &'n NodeName>,
+    ) -> Result<(), StoreError> {
+        let (mut records, targets) = (
+            self.state.deployments.data.clone(),
+            self.inputs.options.named.digest(),
+        );
+        for node in unhealthy {
+            let pushes = records.failed_pushes.entry(node.clone()).or_default();
+            if pushes.len() >= MAX_FAILED_PUSHES {
+                pushes.pop_first();
+            }
+            pushes.insert(targets);
+        }
+        let is_unhealthy = |node: &NodeName| {
+            self.state
+                .fleet
+                .get(node)
+                .is_some_and(|machine| !machine.unwell.is_no())
+        };
+        records.failed_pushes.retain(|node, _| is_unhealthy(node));
+        self.state.set_data(records);
+        self.state.commit(Vec::new())
+    }
+}
+
+fn earlier_failure(service: Option<&ServiceName>, push: u64) -> Failure {
+    let cause = format!("the failure in push {push} is not known to be repaired");
+    Failure {
+        service: service.cloned(),
+        ..failure(FailedStep::Check, cause)
     }
 }

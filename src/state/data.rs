@@ -6,7 +6,8 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use crate::kinds::Endpoint;
-use crate::types::{AbsolutePath, NodeName, ServiceName};
+use crate::mesh::extensions::setup::is_loopback;
+use crate::types::{AbsolutePath, Digest, NodeName, ServiceName};
 
 /// The oldest are dropped first.
 const MAX_FORMER_COPIES: usize = 1024;
@@ -16,6 +17,12 @@ pub(crate) struct DataRecords {
     pub services: BTreeMap<ServiceName, ServiceData>,
     /// The fenced machines whose disk is a clone of another machine's.
     pub clones: BTreeSet<NodeName>,
+    /// The routes that a balancer may have got since their last test, which also orders their certificates.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub untested_routes: BTreeSet<(NodeName, ServiceName)>,
+    /// For each unhealthy machine: the pushes that it has failed, as digests of their targets.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub failed_pushes: BTreeMap<NodeName, BTreeSet<Digest>>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -111,6 +118,14 @@ impl Item {
 }
 
 impl Place {
+    /// Whether both places name one database server.
+    pub fn is_same_server(&self, other: &Self) -> bool {
+        let Some(server) = self.server.as_ref().filter(|_| self.server == other.server) else {
+            return false;
+        };
+        !is_loopback(&server.host) || self.address == other.address
+    }
+
     /// Ignores the machine's name.
     pub fn is_same_disk(&self, other: &Self) -> bool {
         (&self.address, &self.root, &self.server) == (&other.address, &other.root, &other.server)
@@ -137,6 +152,20 @@ impl LiveCopy {
         }
     }
 
+    /// The copy's name in messages.
+    pub fn describe(&self, service: &ServiceName) -> String {
+        match &self.database {
+            Some(database) => format!("database {database} of {service}"),
+            None => format!("the persistent data of {service}"),
+        }
+    }
+
+    /// Those of a service's `items` that belong to this copy.
+    pub fn select(&self, items: &[Item]) -> Vec<Item> {
+        let is_own = |item: &&Item| item.database() == self.database.as_deref();
+        items.iter().filter(is_own).cloned().collect()
+    }
+
     pub fn finding_at(&self, place: &Place) -> Finding {
         match &self.destination {
             Some((destination, finding)) if destination == place => *finding,
@@ -147,6 +176,11 @@ impl LiveCopy {
 }
 
 impl ServiceData {
+    /// Whether a place is not yet known to serve its copy.
+    pub fn is_flagged(&self) -> bool {
+        self.copies.iter().any(|copy| copy.destination.is_some())
+    }
+
     pub fn former_at(&self, database: Option<&str>, place: &Place) -> Option<&FormerCopy> {
         self.former.iter().find(|former| {
             former.database.as_deref() == database && former.place.is_same_disk(place)

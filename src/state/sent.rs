@@ -201,8 +201,17 @@ impl Machine {
         }
     }
 
-    /// Forces `services` to be reapplied by the next send.
+    // The name released in 0.1.0.
+    #[doc(hidden)]
     pub fn put_again<'a>(&mut self, services: impl IntoIterator<Item = &'a ServiceName>) {
+        self.force_reapply(services);
+    }
+
+    /// Forces `services` to be reapplied by the next send.
+    pub(crate) fn force_reapply<'a>(
+        &mut self,
+        services: impl IntoIterator<Item = &'a ServiceName>,
+    ) {
         for service in services {
             let times = self.again.entry(service.clone()).or_default();
             *times = times.saturating_add(1);
@@ -218,7 +227,7 @@ impl Machine {
     /// Marks `service` as gone. It is delivered again if it is still declared.
     pub fn forget(&mut self, service: &ServiceName) {
         self.forgotten.insert(service.clone());
-        self.put_again([service]);
+        self.force_reapply([service]);
         self.unwell.leave(false, |other| other != service);
     }
 

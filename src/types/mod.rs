@@ -19,6 +19,7 @@ pub(crate) mod lookalike;
 mod metric;
 mod name;
 mod nearest;
+pub(crate) mod parallel;
 mod path;
 mod routing;
 pub(crate) mod runtime;

@@ -95,7 +95,7 @@ pub(in crate::cli) fn run(context: &mut Context, arguments: &Arguments) -> crate
         context,
         declaration,
         (service, &state, gate),
-        |_, control| {
+        |_, control, _| {
             let (world, mut records) = (
                 state.world(&loaded.mesh),
                 tracking::with_known_copies(&loaded.mesh, &loaded.extensions(), &state),

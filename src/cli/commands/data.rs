@@ -8,8 +8,8 @@ use crate::cli::context::Context;
 use crate::cli::exit::CommandError;
 use crate::cli::ui::Line;
 use crate::data::DataControl;
-use crate::data::tracking::{DataProblem, DataState};
-use crate::delivery::{CourierSettings, Gate};
+use crate::data::problems::{DataProblem, DataState};
+use crate::delivery::{CourierSettings, Couriers, Gate};
 use crate::mesh::{Loaded, Recipient, Service};
 use crate::ops::{data, exec};
 use crate::store::State;
@@ -70,7 +70,7 @@ pub(super) fn with_control<T>(
     context: &mut Context,
     (directory, loaded, recipients): (&Utf8Path, &Loaded, &[Recipient]),
     (service, state, gate): (&Service, &State, Gate),
-    work: impl FnOnce(&mut Context, &DataControl<'_>) -> T,
+    work: impl FnOnce(&mut Context, &DataControl<'_>, &Couriers) -> T,
 ) -> T {
     let mut settings = CourierSettings::new(directory.to_owned());
     settings.passphrases = context.ui.passphrase_prompt(&gate);
@@ -78,11 +78,13 @@ pub(super) fn with_control<T>(
         context.sources_of(directory, loaded, recipients),
         context.ui.stderr_printer(),
     );
+    let couriers = context.couriers(settings, loaded);
     let control = DataControl {
         mesh: &loaded.mesh,
         service,
         sources: &*sources,
-        couriers: &context.couriers(settings, loaded),
+        machines: &couriers,
+        is_forced: false,
         secrets: &exec::secrets(&loaded.mesh, state, &*sources).0,
         gate: &gate,
         store: state.id,
@@ -92,7 +94,7 @@ pub(super) fn with_control<T>(
             crate::cli::stop_after::on_note(&note);
         },
     };
-    work(context, &control)
+    work(context, &control, &couriers)
 }
 
 pub(super) fn hints(problems: &[DataProblem]) -> BTreeSet<String> {

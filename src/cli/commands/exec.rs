@@ -213,7 +213,7 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
                 false => Box::new(stdin::Recording::default()),
             };
             let mut output = binary_output().map_err(CommandError::failed)?;
-            let result = couriers.exec_raw(target, &request, false, input, &mut output);
+            let result = couriers.exec_raw(target, &request, input, &mut output);
             result
                 .iter()
                 .flat_map(|(_, errors)| errors)

@@ -38,7 +38,8 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         mesh,
         &reading.state,
         context.today,
-    );
+    )
+    .nodes;
     let graph = GraphView::new(mesh, statuses);
     match context.ui.json {
         true => context.ui.json(&graph, false)?,

@@ -99,6 +99,6 @@ impl Push {
             &|_, _, _| Ok(()),
             Some(&mut on_event),
         );
-        pushed.map(|(_, report)| report)
+        pushed.map(|(_, result)| result.report)
     }
 }

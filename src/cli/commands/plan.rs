@@ -5,17 +5,19 @@ use clap::Args;
 use super::push;
 use crate::cli::context::{Context, recipients};
 use crate::cli::exit::Exit;
-use crate::cli::hints::push::StoredCauses;
 use crate::cli::output::{phrases, summary};
 use crate::cli::ui::{Line, TextStyle};
 use crate::cli::view::plan::PlanView;
 use crate::cli::view::{AccessView, PushSummary};
 use crate::compose::Composer;
 use crate::delivery::Gate;
+use crate::ops::push::preview;
 use crate::ops::status::rollouts;
 use crate::provision::ProvisionId;
-use crate::push::plan::{Deferral, FileChange, PlannedSend, PlannedStep, record};
-use crate::push::{Difference, DryRunDispatch, Event, Hooks, Ports, push_with_hooks};
+use crate::push::plan::{
+    ActionKind, Deferral, FileChange, Plan, PlannedAction, PlannedSend, PlannedStep,
+};
+use crate::push::{Difference, DryRunDispatch, Event, Hooks, Ports};
 use crate::store::SystemRandom;
 use std::cell::RefCell;
 
@@ -29,7 +31,9 @@ const MAX_FILES: usize = 12;
         grid plan web2         the work of `grid push web2`\n  \
         grid plan --resume     also continue halted rollouts\n\n\
         Runs the push against a copy of the store and assumes that every send succeeds. No machine is contacted and \
-        nothing is changed. The exit code is the one that the push would have.")]
+        nothing is changed. Recorded data is assumed to exist.\n\n\
+        Exit codes: 0 the push would complete or only waits for assumed data, 3 invalid declaration, 4 a machine would \
+        fail or wait, 5 round limit reached, 7 a later push superseded this declaration.")]
 pub struct Arguments {
     /// Machines to send to first: names or @TAG
     #[arg(value_name = "NODE", conflicts_with_all = ["behind", "all"])]
@@ -73,7 +77,7 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
     let pending_soaks = earlier
         .map(|(service, rollout)| (service, rollout.unsoaked))
         .collect();
-    let (mut accounts, rounds) = (Vec::new(), RefCell::new(Vec::new()));
+    let (mut accounts, plan) = (Vec::new(), RefCell::default());
     let ports = Ports {
         store: &mut store,
         couriers: &mut DryRunDispatch,
@@ -92,19 +96,22 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
     let print_note = context.ui.stderr_printer();
     let hooks = Hooks {
         note: Some(&|note| print_note(&Line::note(note))),
-        on_batch: Some(&|batch| record(&mut rounds.borrow_mut(), batch)),
+        plan: Some(&plan),
         ..Hooks::default()
     };
-    let report = push_with_hooks(mesh, &options, arguments.deploy_options(), ports, hooks)?;
+    let result = preview(mesh, &options, arguments.deploy_options(), ports, hooks)?;
     let access = context.pending_access();
+    let Plan { rounds, actions } = plan.into_inner();
     let view = PlanView {
         access: AccessView::of(&access),
         mesh: mesh.name.clone(),
         accounts,
         pending_soaks,
-        rounds: rounds.into_inner(),
-        verified: report.contacted.clone(),
-        summary: PushSummary::of(report.clone(), true),
+        rounds,
+        actions,
+        problems: result.problems.clone(),
+        verified: result.report.contacted.clone(),
+        summary: PushSummary::of_result(&result, true),
     };
     if context.ui.json {
         context.ui.json(&view, false)?;
@@ -122,12 +129,12 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
         summary::print(
             &mut context.ui,
             loaded,
-            &report,
-            &StoredCauses::default(),
+            &result,
+            &push::causes(&result),
             summary::Mode::DryRun,
         )?;
     }
-    Ok(Exit::of_push(&report))
+    Ok(Exit::of_push(&result))
 }
 
 fn lines(view: &PlanView, max_files: usize) -> Vec<Line> {
@@ -140,7 +147,14 @@ fn lines(view: &PlanView, max_files: usize) -> Vec<Line> {
     lines.extend(soaks.map(|(service, nodes)| {
         Line::of(format!("soak {service} on {}", phrases::short_list(nodes)))
     }));
-    for round in &view.rounds {
+    let actions_after = |rounds| {
+        view.actions
+            .iter()
+            .filter(move |action| action.after_rounds == rounds)
+            .map(action_line)
+    };
+    for (index, round) in view.rounds.iter().enumerate() {
+        lines.extend(actions_after(index));
         lines.push(Line::new().look(TextStyle::Strong, format!("round {}", round.round)));
         for send in &round.sends {
             let why = round
@@ -159,6 +173,7 @@ fn lines(view: &PlanView, max_files: usize) -> Vec<Line> {
             );
         }
     }
+    lines.extend(actions_after(view.rounds.len()));
     if !view.verified.is_empty() {
         lines.push(Line::of(format!(
             "verify {}",
@@ -166,6 +181,22 @@ fn lines(view: &PlanView, max_files: usize) -> Vec<Line> {
         )));
     }
     lines
+}
+
+fn action_line(action: &PlannedAction) -> Line {
+    let verb = match action.action {
+        ActionKind::PrepareImage => "prepare the image of",
+        ActionKind::ResumeTransfer => "finish or undo the transfer of",
+        ActionKind::InspectData => "inspect the data of",
+        ActionKind::MoveData => "copy the data of",
+        ActionKind::AwaitDumps => "wait for any running dump of",
+    };
+    let place = action.node.as_ref().map(|node| format!(" on {node}"));
+    Line::of(format!(
+        "{verb} {}{}",
+        action.service,
+        place.unwrap_or_default()
+    ))
 }
 
 fn reason(deferral: &Deferral) -> String {
@@ -194,6 +225,11 @@ fn steps(send: &PlannedSend, max_files: usize) -> Vec<String> {
     if send.files.len() > max_files {
         let more = phrases::count(send.files.len() - max_files, "more file");
         steps.push(format!("{more} (--verbose lists all)"));
+    }
+    for name in &send.images {
+        steps.push(format!(
+            "load the image of {name} (skipped if the machine has it)"
+        ));
     }
     for PlannedStep {
         step,

@@ -16,21 +16,23 @@ use crate::cli::hints::push::StoredCauses;
 use crate::cli::output::narrator::{Heading, Narrator};
 use crate::cli::output::{phrases, summary};
 use crate::cli::ui::Line;
-use crate::cli::view::PushEvent;
+use crate::cli::view::{PushEvent, PushOutput, PushSummary};
 use crate::compose::sources::Sources;
-use crate::data::tracking::problems;
 use crate::delivery::{CourierSettings, Dispatch, Gate};
 use crate::mesh::Loaded;
 use crate::mesh::Mesh;
 use crate::ops::background::drop_later;
 use crate::ops::lint::hazards;
 use crate::ops::persist::data_left_behind;
-use crate::ops::push::{DryRunStore, JournalingStore, PushLog, TakeOverPreview, forgotten};
+use crate::ops::push::{
+    DryRunStore, JournalingStore, PushLog, TakeOverPreview, forgotten, preview,
+};
 use crate::ops::store::{MAX_JOURNAL_ENTRIES, record_checkout, superseded_by};
 use crate::push::DataOptions;
 use crate::push::pending_images;
+use crate::push::problems::data_problems;
 use crate::push::{
-    DeployOptions, DryRunDispatch, Event, Hooks, Named, Ports, PushOptions, Report, Superseded,
+    DeployOptions, DryRunDispatch, Event, Hooks, Named, Ports, PushOptions, PushResult, Superseded,
     push_with_hooks,
 };
 use crate::store::{Holder, MeshStore, Store, SystemRandom};
@@ -173,23 +175,19 @@ pub(super) fn run_after(
     if arguments.dry_run {
         return dry_run(context, arguments, prepare);
     }
-    let (mut writing, report) = push_locked(context, arguments, prepare, None)?;
-    let exit = Exit::of_push(&report);
+    let (mut writing, result) = push_locked(context, arguments, prepare, None)?;
+    let exit = Exit::of_push(&result);
     // JSON callers may check only the exit code, so failures also go to stderr.
     if !context.ui.json || exit != Exit::Done {
-        let mut stored = StoredCauses {
-            forgotten: forgotten(&mut writing.store, MAX_JOURNAL_ENTRIES, &report)?,
-            ..StoredCauses::default()
+        let stored = StoredCauses {
+            forgotten: forgotten(&mut writing.store, MAX_JOURNAL_ENTRIES, &result.report)?,
+            ..causes(&result)
         };
-        if exit != Exit::Done {
-            let state = writing.store.load()?;
-            stored.data_hints = data::hints(&problems(&state.world(&writing.loaded.mesh)));
-        }
         let loaded = (writing.folder.as_path(), &writing.loaded);
         summary::print(
             &mut context.ui,
             loaded,
-            &report,
+            &result,
             &stored,
             summary::Mode::Push,
         )?;
@@ -199,13 +197,20 @@ pub(super) fn run_after(
     Ok(exit)
 }
 
+pub(super) fn causes(result: &PushResult) -> StoredCauses {
+    StoredCauses {
+        data_hints: data::hints(&data_problems(&result.problems)),
+        ..StoredCauses::default()
+    }
+}
+
 /// Takes the lock, pushes and journals the result. A `listener` replaces the progress output.
 pub(super) fn push_locked(
     context: &mut Context,
     arguments: &Arguments,
     prepare: Preparation<'_>,
     listener: Option<&mut dyn FnMut(&Event)>,
-) -> Result<(Writing, Report), CommandError> {
+) -> Result<(Writing, PushResult), CommandError> {
     // Report an unknown name before waiting for the lock.
     let (directory, loaded) = context.load()?;
     named(context, &directory, &loaded.mesh, arguments)?;
@@ -290,19 +295,19 @@ pub(super) fn push_locked(
         context.ui.chat(&Line::note(note));
     }
     let exit = match &pushed {
-        Ok(report) => Exit::of_push(report),
+        Ok(result) => Exit::of_push(result),
         Err(error) => error.exit,
     };
     let entry = context.entry(&writing, exit);
     let written = log.commit(&mut writing.store, entry);
-    let report = pushed?;
+    let result = pushed?;
     written?;
     if let Some(note) =
         crate::ops::swim_keys::stored_note(&writing.loaded.mesh, &mut writing.store)?
     {
         context.ui.note(&Line::note(note));
     }
-    Ok((writing, report))
+    Ok((writing, result))
 }
 
 fn refuse_superseded(superseded: Option<Superseded>) -> Result<(), CommandError> {
@@ -318,7 +323,7 @@ fn refuse_superseded(superseded: Option<Superseded>) -> Result<(), CommandError>
 pub(super) struct DryRun {
     pub reading: Reading,
     pub options: PushOptions,
-    pub store: DryRunStore<MeshStore>,
+    pub store: DryRunStore<Box<MeshStore>>,
     pub sources: Arc<dyn Sources>,
 }
 
@@ -365,7 +370,7 @@ pub(super) fn prepare_dry_run(
         arguments,
         reading.git.as_ref(),
     )?;
-    let store = DryRunStore::new(reading.state.clone(), real);
+    let store = DryRunStore::new(reading.state.clone(), real.map(Box::new));
     Ok(DryRun {
         reading,
         options,
@@ -402,7 +407,7 @@ fn dry_run(
         None => &mut simulated,
     };
     let heading = heading(context, reading.git.as_ref(), true);
-    let report = execute(
+    let result = execute(
         context,
         mesh,
         &options,
@@ -429,15 +434,9 @@ fn dry_run(
             false => summary::Mode::DryRun,
         };
         let loaded = (reading.folder.as_path(), &reading.loaded);
-        summary::print(
-            &mut context.ui,
-            loaded,
-            &report,
-            &StoredCauses::default(),
-            mode,
-        )?;
+        summary::print(&mut context.ui, loaded, &result, &causes(&result), mode)?;
     }
-    Ok(Exit::of_push(&report))
+    Ok(Exit::of_push(&result))
 }
 
 fn named(
@@ -527,7 +526,12 @@ fn execute(
     heading: Heading,
     io: PushIo<'_>,
     listener: Option<&mut dyn FnMut(&Event)>,
-) -> Result<Report, CommandError> {
+) -> Result<PushResult, CommandError> {
+    let push = if heading.dry_run {
+        preview
+    } else {
+        push_with_hooks
+    };
     let send_time = io.send_time;
     let extensions = io.sources.extensions();
     let print_note = context.ui.stderr_printer();
@@ -565,37 +569,43 @@ fn execute(
             keeps_image_names: io.keeps_image_names,
             ..Hooks::default()
         };
-        push_with_hooks(mesh, options, deploy, ports, hooks)
+        push(mesh, options, deploy, ports, hooks)
     };
     if let Some(listener) = listener {
         return Ok(run(listener)?);
     }
     if context.ui.json {
         let mut output_error: Option<CommandError> = None;
-        let report = run(&mut |event| {
+        let result = run(&mut |event| {
             let mut milliseconds = 0;
             if let Event::Sent { node, .. } = event {
                 let took = send_time(node).unwrap_or_default();
                 milliseconds = u64::try_from(took.as_millis()).unwrap_or(u64::MAX);
             }
-            if let Some(view) = PushEvent::of(event, milliseconds, heading.dry_run)
+            if !matches!(event, Event::Ended(_))
+                && let Some(view) = PushEvent::of(event, milliseconds, heading.dry_run)
                 && let Err(error) = context.ui.json(&view, true)
             {
                 output_error.get_or_insert(error);
             }
         })?;
-        return output_error.map_or(Ok(report), Err);
+        let last = PushOutput {
+            event: PushEvent::Ended(Box::new(PushSummary::of_result(&result, heading.dry_run))),
+            problems: result.problems.clone(),
+        };
+        context.ui.json(&last, true)?;
+        return output_error.map_or(Ok(result), Err);
     }
     let mut narrator = Narrator::new(&mut context.ui, mesh, &extensions, heading, send_time);
     #[cfg(debug_assertions)]
     let stop_after = crate::cli::stop_after::StopAfter::default();
-    let report = run(&mut |event| {
+    let result = run(&mut |event| {
         narrator.on_event(event);
         #[cfg(debug_assertions)]
         stop_after.on_event(event);
     });
     let finished = narrator.finish();
-    let report = report?;
+    let result = result?;
     finished?;
-    Ok(report)
+    Ok(result)
 }

@@ -11,6 +11,7 @@ use crate::cli::exit::{CommandError, Exit};
 use crate::cli::output::phrases::short_list;
 use crate::cli::ui::Line;
 use crate::data::archive::Archive;
+use crate::data::problems::{DataState, problems};
 use crate::data::{Ledger, tracking};
 use crate::ops::data::{open_archive, test_users};
 use crate::store::{Change, Store as _};
@@ -35,6 +36,9 @@ pub(in crate::cli) struct Arguments {
     /// Take the files of this machine of the archive. Default: the one with the same name, or the only one
     #[arg(long, value_name = "NAME")]
     from: Option<String>,
+    /// Proceed although the restore cannot be rehearsed, or the old data cannot be kept
+    #[arg(long)]
+    force: bool,
 }
 
 pub(in crate::cli) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
@@ -94,7 +98,7 @@ fn restore(
         context,
         (folder, loaded, sealed_for),
         (service, state, gate),
-        |context, control| {
+        |context, control, couriers| {
             let world = state.world(mesh);
             let plan = control
                 .plan_restore(&world, header, &nodes, arguments.from.as_deref())
@@ -130,10 +134,14 @@ fn restore(
             {
                 confirm_stopped(context, loaded, service)?;
             }
-            let was_awaited = tracking::problems(&world).iter().any(|problem| {
-                problem.service == *name && problem.state != tracking::DataState::ShutOut
-            });
+            let was_awaited = problems(&world)
+                .iter()
+                .any(|problem| problem.service == *name && problem.state != DataState::ShutOut);
             let mut ledger = Ledger::new(store, state.deployments.data.clone());
+            let control = crate::data::DataControl {
+                is_forced: arguments.force,
+                ..*control
+            };
             let restored = control.restore(&mut ledger, archive, &plan);
             restored.map_err(|cause| {
                 match ledger
@@ -157,7 +165,7 @@ fn restore(
                     .hint("`grid push --behind` starts the services that waited for the data");
                 return Ok(Exit::Done);
             }
-            let findings = test_users(control, state, context.today);
+            let findings = test_users(&control, couriers, state, context.today);
             for ((node, user), failure) in &findings {
                 context.ui.note(&Line::of(format!(
                     "{user} is unhealthy on {node}: {}",

@@ -14,7 +14,7 @@ use super::ui::{Line, TextStyle, Ui};
 use crate::cli::exit::{CommandError, Exit};
 use crate::mesh::{Loaded, Mesh};
 use crate::ops::lint;
-use crate::push::{Blocker, Problem, Report, Verdict, Waiting};
+use crate::push::{Blocker, Problem, PushResult, Report, Verdict, Waiting};
 use crate::types::{NodeName, ServiceName};
 
 /// Width of the status word before each machine name.
@@ -35,10 +35,11 @@ pub(crate) enum Mode {
 pub(crate) fn print(
     ui: &mut Ui,
     (directory, loaded): (&Utf8Path, &Loaded),
-    report: &Report,
+    result: &PushResult,
     stored: &StoredCauses,
     mode: Mode,
 ) -> Result<(), CommandError> {
+    let report = &result.report;
     let dry_run = mode != Mode::Push;
     let Loaded {
         mesh,
@@ -49,7 +50,7 @@ pub(crate) fn print(
     for note in lint_notes(directory, loaded, report) {
         ui.note(&Line::note(note));
     }
-    let mut lines = vec![headline(mesh, report, dry_run)];
+    let mut lines = vec![headline(mesh, result, dry_run)];
     lines.extend(node_lines(mesh, report));
     lines.extend(super::rollouts::lines(&report.rollouts));
     if ui.json {
@@ -82,14 +83,14 @@ pub(crate) fn print(
         if !failed.is_empty() {
             ui.hint(&describe_fix(mesh, report, failed));
         }
-        for hint in service_hints(report) {
-            ui.hint(&hint);
+        for hint in service_hints(report).iter().chain(&stored.data_hints) {
+            ui.hint(hint);
         }
         return Ok(());
     }
-    let exit = Exit::of_push(report);
+    let exit = Exit::of_push(result);
     if exit != Exit::Done {
-        let meaning = match report.verdict() {
+        let meaning = match result.verdict() {
             Verdict::Fenced => "a machine does not have the release that this store last sent",
             _ => exit.meaning(),
         };
@@ -116,8 +117,9 @@ fn has_output(problem: &Problem) -> bool {
     phrases::failure_of(problem).is_some_and(|failure| !failure.output.is_empty())
 }
 
-fn headline(mesh: &Mesh, report: &Report, dry_run: bool) -> Line {
-    let (look, word) = match report.verdict() {
+fn headline(mesh: &Mesh, result: &PushResult, dry_run: bool) -> Line {
+    let report = &result.report;
+    let (look, word) = match result.verdict() {
         _ if dry_run => (TextStyle::Strong, "dry run"),
         Verdict::Done => (TextStyle::Good, "done"),
         Verdict::Interrupted => (TextStyle::Bad, "interrupted"),

@@ -34,6 +34,7 @@ pub(crate) use history::HistoryOutput;
 pub use history::{HistoryEntry, HistoryView, UnfinishedPush};
 pub use problem::{FailureView, FenceView, ProblemView};
 pub use provisions::{GenerationView, ProvisionView, ProvisionsView};
+pub(crate) use push::PushOutput;
 pub use push::{AppliedView, PushEvent};
 pub use signals::{SignalView, SignalsView, SiteDiffView, SiteEffect, SitesDiffView};
 pub(crate) use status::StatusOutput;
@@ -81,7 +82,7 @@ pub fn schemas() -> Vec<(&'static str, schemars::Schema)> {
         ("history", output_schema::<HistoryOutput>()),
         ("plan", output_schema::<plan::PlanView>()),
         ("provisions", output_schema::<ProvisionsView>()),
-        ("push", output_schema::<PushEvent>()),
+        ("push", output_schema::<PushOutput>()),
         ("set-aside", output_schema::<set_aside::SetAsideView>()),
         ("signals", output_schema::<SignalsView>()),
         ("signals-diff", output_schema::<SitesDiffView>()),

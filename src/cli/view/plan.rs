@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::PushSummary;
 use crate::provision::ProvisionId;
-use crate::push::plan::PlannedRound;
+use crate::push::plan::{PlannedAction, PlannedRound};
 use crate::types::{MeshName, NodeName, ServiceName};
 
 /// The work of a push, assuming that every send succeeds.
@@ -22,8 +22,14 @@ pub(crate) struct PlanView {
     pub pending_soaks: BTreeMap<ServiceName, BTreeSet<NodeName>>,
     /// The rounds that send anything, in order.
     pub rounds: Vec<PlannedRound>,
+    /// The steps with data and images, in order.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub actions: Vec<PlannedAction>,
     /// The named machines that would be verified afterwards.
     pub verified: BTreeSet<NodeName>,
     /// The predicted result.
     pub summary: PushSummary,
+    /// The problems that would remain, which give the exit code.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub problems: Vec<crate::push::problems::OpenProblem>,
 }

@@ -11,6 +11,17 @@ use crate::push::{Event, Reason, SendReason};
 use crate::types::{MeshName, NodeName, ServiceName};
 
 /// One event of a push. A dry run reports planned actions as `would-…` events.
+#[derive(Debug, serde::Serialize, schemars::JsonSchema)]
+#[schemars(rename = "PushEvent")]
+pub(crate) struct PushOutput {
+    #[serde(flatten)]
+    pub event: PushEvent,
+    /// In the last event: the open problems, which give the exit code.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub problems: Vec<crate::push::problems::OpenProblem>,
+}
+
+/// One event of a push. A dry run reports planned actions as `would-…` events.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "kebab-case", tag = "event")]
 pub enum PushEvent {

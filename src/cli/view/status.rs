@@ -43,7 +43,10 @@ pub(crate) struct StatusOutput {
     pub drained: BTreeMap<NodeName, BTreeMap<ServiceName, BTreeSet<NodeName>>>,
     /// Unfinished restores and moves, and data that services wait for. Counted by `--exit-code`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub data: Vec<crate::data::tracking::DataProblem>,
+    pub data: Vec<crate::data::problems::DataProblem>,
+    /// The open problems that the store shows. Counted by `--exit-code`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub problems: Vec<crate::push::problems::OpenProblem>,
 }
 
 /// The status of a mesh according to its store.

@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::problem::ProblemView;
 use super::waiting::WaitingView;
+use crate::cli::exit::Exit;
 use crate::compose::rules::identities::Renewal;
 use crate::compose::rules::services::Kept;
 use crate::provision::ProvisionId;
-use crate::push::{Reason, Report, RolloutStatus, Verdict};
+use crate::push::{PushResult, Reason, Report, RolloutStatus, Verdict};
 use crate::types::{NodeName, ServiceName};
 
 /// A machine on hold.
@@ -91,11 +92,19 @@ pub struct PushSummary {
 }
 
 impl PushSummary {
+    pub(crate) fn of_result(result: &PushResult, dry_run: bool) -> Self {
+        Self {
+            verdict: result.verdict(),
+            exit: Exit::of_push(result).code(),
+            ..Self::of(result.report.clone(), dry_run)
+        }
+    }
+
     /// Summarizes the report of a push or dry run.
     #[must_use]
     pub fn of(report: Report, dry_run: bool) -> Self {
         let verdict = report.verdict();
-        let exit = crate::cli::exit::Exit::of_push(&report).code();
+        let exit = Exit::of_verdict(verdict, &report).code();
         let waiting = report
             .waiting
             .iter()

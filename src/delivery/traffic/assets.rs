@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::invocation::Invocation;
 use super::{Operation, Results, TrafficControl, fields, notes};
 use crate::delivery::Target;
+use crate::delivery::invocation::Invocation;
 use crate::types::{Digest, ReleasePath, ServiceName};
 
 const ASSETS: &str = include_str!("assets.sh");
@@ -66,7 +66,7 @@ impl AssetDirectories<'_> {
         let mut invocation = Invocation::new(IN_SERVICE, &arguments, TIMEOUT);
         match action {
             AssetAction::Pack => invocation.max_output_bytes = MAX_ARCHIVE_BYTES,
-            AssetAction::Add(archive) => invocation.input = Some(Arc::clone(&archive.0)),
+            AssetAction::Add(archive) => invocation.set_input(Arc::clone(&archive.0)),
             _ => {}
         }
         invocation

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::invocation::Invocation;
 use super::{Operation, Results, TrafficControl, fields, notes};
 use crate::delivery::Target;
+use crate::delivery::invocation::Invocation;
 use crate::mesh::extensions::drain::{Drain, DrainMethod};
 use crate::types::{Command, ServiceName};
 

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::balancer::{BalancerAction, haproxy};
-use super::invocation::Invocation;
 use super::{Operation, Results, TrafficControl, fields};
+use crate::delivery::invocation::Invocation;
 use crate::delivery::protocol::message::sanitize;
 use crate::delivery::{FailedStep, Failure, Target, failure};
 use crate::mesh::extensions::drain::Drain;

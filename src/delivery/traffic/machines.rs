@@ -5,10 +5,10 @@ use std::sync::Arc;
 use super::assets::{AssetAction, AssetDirectories};
 use super::balancer::{BalancerAction, Member, haproxy};
 use super::health::{BackendTest, HealthTest};
-use super::invocation::Invocation;
 use super::{Results, ScriptError};
 use crate::delivery::Progress;
 use crate::delivery::SendHook;
+use crate::delivery::invocation::Invocation;
 use crate::delivery::worker::uses_ssh;
 use crate::delivery::{
     ActivationHook, Answer, Couriers, DeliveryEvent, Dispatch, FailedStep, Outcome, QueryMode,
@@ -20,6 +20,11 @@ use crate::types::NodeName;
 use std::time::Duration;
 
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(10);
+const NAMES_TIMEOUT: Duration = Duration::from_secs(30);
+const APPEND_NAME: &str = r#"root=${GRID_RELEASE%/current}
+umask 022
+mkdir -p "$root" && echo "$2" >>"$root/$1" && cat "$root/$1""#;
+const REMOVE_NAMES: &str = r#"rm -f "${GRID_RELEASE%/current}/$1""#;
 const UNSUPPORTED: &str = "`drain`, `assets` and `soak` need `Dispatch::couriers`, which this dispatcher does not implement";
 
 #[derive(Debug, Clone, Copy)]
@@ -31,6 +36,9 @@ pub(crate) enum Operation<'a> {
     Assets(AssetAction<'a>, AssetDirectories<'a>),
     MachineHealth(&'a HealthTest),
     BackendHealth(&'a BackendTest),
+    /// Appends the machine's name to this file in its root, and prints the file.
+    AppendName(&'a str),
+    RemoveNames(&'a str),
 }
 
 impl Operation<'_> {
@@ -76,40 +84,15 @@ pub(crate) trait Machines: std::fmt::Debug + Send + Sync {
         true
     }
 
+    /// Whether operations only pretend to succeed.
+    fn is_dry_run(&self) -> bool {
+        false
+    }
+
     /// The caller's own hook, which a push's hook must call.
     fn activation_hook(&self) -> Option<Arc<dyn ActivationHook>> {
         None
     }
-}
-
-/// The machines behind `dispatch`. If operations are needed and it has no couriers, a query tells whether it is a dry run.
-pub(crate) fn machines_of(
-    dispatch: &mut dyn Dispatch,
-    mesh: &Mesh,
-    needs_operations: bool,
-) -> Arc<dyn Machines> {
-    if let Some(couriers) = dispatch.couriers() {
-        return Arc::new(couriers.clone());
-    }
-    let mut is_dry_run = false;
-    if let Some(node) = mesh.nodes.values().next().filter(|_| needs_operations) {
-        let target = Target {
-            mesh: mesh.name.clone(),
-            node: Arc::new(node.clone()),
-        };
-        let query = QueryRequest {
-            target,
-            manner: QueryMode::Look(None),
-            secrets: Secrets::default(),
-        };
-        dispatch.ask(vec![query], &mut |_, event| {
-            is_dry_run |= matches!(event, DeliveryEvent::Answered(Answer::KeptBack))
-        });
-    }
-    Arc::new(PlainDispatch {
-        is_dry_run,
-        needs_operations,
-    })
 }
 
 impl Machines for Couriers {
@@ -157,6 +140,14 @@ impl Machines for Couriers {
             Operation::Assets(action, directories) => Some(directories.invocation(action)),
             Operation::MachineHealth(test) => test.invocation(target),
             Operation::BackendHealth(test) => test.invocation(),
+            Operation::AppendName(file) => Some(Invocation::new(
+                APPEND_NAME,
+                &[file, target.node.name.as_str()],
+                NAMES_TIMEOUT,
+            )),
+            Operation::RemoveNames(file) => {
+                Some(Invocation::new(REMOVE_NAMES, &[file], NAMES_TIMEOUT))
+            }
         })
     }
 
@@ -167,12 +158,46 @@ impl Machines for Couriers {
 
 /// A [`Dispatch`] that can only send and query. A dry run assumes that operations succeed.
 #[derive(Debug)]
-struct PlainDispatch {
+pub(crate) struct PlainDispatch {
     is_dry_run: bool,
     needs_operations: bool,
 }
 
+impl PlainDispatch {
+    pub const DRY_RUN: Self = Self {
+        is_dry_run: true,
+        needs_operations: true,
+    };
+
+    /// If operations are needed, a query tells whether `dispatch` is a dry run.
+    pub fn of(dispatch: &mut dyn Dispatch, mesh: &Mesh, needs_operations: bool) -> Self {
+        let mut is_dry_run = false;
+        if let Some(node) = mesh.nodes.values().next().filter(|_| needs_operations) {
+            let target = Target {
+                mesh: mesh.name.clone(),
+                node: Arc::new(node.clone()),
+            };
+            let query = QueryRequest {
+                target,
+                manner: QueryMode::Look(None),
+                secrets: Secrets::default(),
+            };
+            dispatch.ask(vec![query], &mut |_, event| {
+                is_dry_run |= matches!(event, DeliveryEvent::Answered(Answer::KeptBack))
+            });
+        }
+        Self {
+            is_dry_run,
+            needs_operations,
+        }
+    }
+}
+
 impl Machines for PlainDispatch {
+    fn is_dry_run(&self) -> bool {
+        self.is_dry_run
+    }
+
     fn send(
         &self,
         dispatch: &mut dyn Dispatch,
@@ -194,7 +219,7 @@ impl Machines for PlainDispatch {
 
     fn run(&self, operation: Operation<'_>, targets: &[Target], _: &Secrets) -> Results<String> {
         match operation {
-            Operation::Backend(..) => Results::new(),
+            Operation::Backend(..) | Operation::AppendName(_) => Results::new(),
             _ if self.is_dry_run => targets
                 .iter()
                 .map(|target| (target.node.name.clone(), Ok(operation.assumed_output())))

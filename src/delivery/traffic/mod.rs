@@ -3,18 +3,17 @@
 pub(crate) mod assets;
 pub(crate) mod balancer;
 pub(crate) mod health;
-mod invocation;
+
 mod machines;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 pub(crate) use self::assets::{AssetArchive, AssetDirectories};
 pub(crate) use self::balancer::Member;
-pub(crate) use self::machines::{Machines, Operation, machines_of};
+pub(crate) use self::machines::{Machines, Operation, PlainDispatch};
+pub(crate) use super::invocation::{Results, ScriptError};
 use super::protocol::message::sanitize;
 use super::{Secrets, Target};
-use crate::types::NodeName;
 
 /// Runs operations and interprets their output.
 #[derive(Debug, Clone)]
@@ -23,28 +22,6 @@ pub(crate) struct TrafficControl {
     /// Redacted from the causes of failures.
     pub secrets: Secrets,
 }
-
-#[derive(Debug, Clone)]
-pub(crate) struct ScriptError {
-    pub cause: String,
-    /// Whether the script may have changed the machine.
-    pub has_started: bool,
-}
-
-impl ScriptError {
-    fn on_all(targets: &[Target], cause: &str) -> Results<String> {
-        let error = Self {
-            cause: cause.to_owned(),
-            has_started: false,
-        };
-        targets
-            .iter()
-            .map(|target| (target.node.name.clone(), Err(error.clone())))
-            .collect()
-    }
-}
-
-pub(crate) type Results<T> = BTreeMap<NodeName, Result<T, ScriptError>>;
 
 /// The rest of each line of `output` that starts with `keyword`.
 fn fields<'a>(output: &'a str, keyword: &'a str) -> impl Iterator<Item = &'a str> {

@@ -24,7 +24,7 @@ impl<S> DryRunStore<S> {
     }
 }
 
-impl<S: Store> Store for DryRunStore<S> {
+impl<S: std::ops::DerefMut<Target: Store>> Store for DryRunStore<S> {
     fn load(&mut self) -> Result<State, StoreError> {
         self.memory.load()
     }

@@ -2,12 +2,14 @@
 
 mod dry_run_store;
 mod journaling_store;
+mod preview;
 mod take_over_preview;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(crate) use self::dry_run_store::DryRunStore;
 pub(crate) use self::journaling_store::JournalingStore;
+pub(crate) use self::preview::preview;
 pub(crate) use self::take_over_preview::TakeOverPreview;
 use crate::delivery::Failure;
 use crate::mesh::Mesh;

@@ -64,13 +64,6 @@ impl Dispatch for TakeOverPreview<'_> {
         mut queries: Vec<QueryRequest>,
         hear: &mut dyn FnMut(&NodeName, DeliveryEvent),
     ) {
-        if queries
-            .iter()
-            .all(|query| matches!(query.manner, QueryMode::Look(_)))
-        {
-            // The push asks whether this is a dry run.
-            return DryRunDispatch.ask(queries, hear);
-        }
         for query in &mut queries {
             query.manner = QueryMode::Look(None);
         }

@@ -15,9 +15,10 @@ use crate::compose::rules::services::{Kept, Wait};
 use crate::compose::{Composer, World};
 use crate::mesh::Mesh;
 use crate::provision::{Need, ProvisionId};
+use crate::push::problems::{OpenProblem, ProblemKind, open_problems};
 use crate::push::{
-    Blocker, Reason, RolloutStatus, blockers, locked_out, owes, pending_lockouts, rollout_statuses,
-    still_granted, survey,
+    Blocker, Named, Reason, RolloutStatus, Survey, blockers, locked_out, owes, pending_lockouts,
+    report, rollout_statuses, still_granted, survey,
 };
 use crate::state::health::FailedChecks;
 use crate::store::State;
@@ -62,6 +63,8 @@ pub(crate) struct NodeStatus {
     /// On hold: accounts for which the next push invalidates the node's secret.
     pub closing: BTreeSet<ProvisionId>,
     pub failed_checks: FailedChecks,
+    /// Whether an open problem names the node.
+    pub has_problem: bool,
     /// The services that may be drained, with the balancers that they may be out of.
     pub drained: BTreeMap<ServiceName, BTreeSet<NodeName>>,
     /// How to fix a node that cannot be composed, as a clause.
@@ -87,33 +90,64 @@ impl NodeStatus {
             NodeState::Undeclared | NodeState::OnHold | NodeState::Current
         )
     }
+}
 
-    /// Whether `grid status --exit-code` fails because of this node.
-    pub fn needs_attention(&self) -> bool {
-        self.needs_push()
-            || !self.owes.is_empty()
-            || self.is_unhealthy()
-            || (!self.drained.is_empty() && self.state != NodeState::OnHold)
+pub(crate) struct Evaluation {
+    pub nodes: BTreeMap<NodeName, NodeStatus>,
+    pub rollouts: BTreeMap<ServiceName, RolloutStatus>,
+    pub problems: Vec<OpenProblem>,
+}
+
+impl Evaluation {
+    /// Drops the rollouts and problems that concern only other machines. Problems with data concern all.
+    pub fn select(&mut self, mesh: &Mesh, selected: &BTreeSet<NodeName>) {
+        let runs_there = |name: &ServiceName| {
+            mesh.services
+                .get(name)
+                .is_some_and(|service| !service.nodes.is_disjoint(selected))
+        };
+        self.rollouts.retain(|name, _| runs_there(name));
+        self.problems.retain(|problem| match &problem.node {
+            Some(node) => selected.contains(node),
+            None => {
+                problem.kind == ProblemKind::Data || problem.service.as_ref().is_none_or(runs_there)
+            }
+        });
     }
 }
 
 /// Evaluates all nodes together, because a consumer can be blocked by any other node.
-pub(crate) fn evaluate(
-    composer: &Composer,
-    mesh: &Mesh,
-    state: &State,
-    today: Date,
-) -> BTreeMap<NodeName, NodeStatus> {
+pub(crate) fn evaluate(composer: &Composer, mesh: &Mesh, state: &State, today: Date) -> Evaluation {
     let world = state.world(mesh);
+    let mut survey = survey(composer, &world);
+    for node in renewals_due(&world, today) {
+        if let Some(summary) = survey.get_mut(&node) {
+            summary.reasons.push(Reason::NeedsRenewal);
+        }
+    }
+    let mut report = report(&world, &survey, &Named::Behind, today);
+    report.rollouts = rollouts(composer, mesh, state, today);
+    let problems = open_problems(&world, &report);
+    let mut nodes = node_statuses(world, survey, today);
+    for node in problems.iter().flat_map(|problem| &problem.node) {
+        if let Some(status) = nodes.get_mut(node) {
+            status.has_problem = true;
+        }
+    }
+    Evaluation {
+        nodes,
+        rollouts: report.rollouts,
+        problems,
+    }
+}
+
+fn node_statuses(world: World<'_>, survey: Survey, today: Date) -> BTreeMap<NodeName, NodeStatus> {
+    let mesh = world.mesh;
     let mut found: BTreeMap<NodeName, NodeStatus> = BTreeMap::new();
-    let renewals = renewals_due(&world, today);
     let mut older = still_granted(&world, today);
     let mut closed = locked_out(&world, today);
     let mut closing = pending_lockouts(&world, today);
-    for (node, mut summary) in survey(composer, &world) {
-        if renewals.contains(&node) {
-            summary.reasons.push(Reason::NeedsRenewal);
-        }
+    for (node, summary) in survey {
         let declared = mesh.nodes.get(&node);
         let on_hold = declared.is_some_and(|declared| declared.hold_in_force(today).is_some());
         let owes = match on_hold {
@@ -169,7 +203,7 @@ pub(crate) fn evaluate(
             status.identity = Some(identity);
         }
     }
-    for (node, machine) in &state.fleet {
+    for (node, machine) in world.fleet {
         if machine.is_known() && !mesh.nodes.contains_key(node) {
             let users = |name: &ServiceName| world.uses.users(name, node).cloned().collect();
             let status = NodeStatus {

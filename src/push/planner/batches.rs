@@ -14,12 +14,6 @@ impl Planner<'_> {
     /// Defers the sends of `batch` that cannot run with the others, or returns a step that must come first.
     pub(super) fn divide(&self, mut batch: Batch) -> Step {
         let observed = &self.progress.observed;
-        if !batch.sends.is_empty()
-            && !self.progress.unreturned.is_empty()
-            && !observed.has_retried_returns
-        {
-            return Step::RetryReturns;
-        }
         batch.round = self.progress.round_number();
         let (mut serving, mut unlisted) = (Serving::new(), BTreeMap::new());
         for send in &mut batch.sends {

@@ -1,81 +1,100 @@
-//! Plans the inspections and moves that rule 9 waits for. They precede every other step.
+//! Plans the data steps. A place is inspected before a service starts to use it, and before a send could create an
+//! empty database there.
 
 use std::collections::BTreeMap;
 
-use super::{Planner, Step};
+use super::{Batch, DumpWait, Planner, Send, Step};
 use crate::compose::World;
 use crate::compose::rules::data::{destination, is_sql};
+use crate::data::decision::Intent;
 use crate::data::moving::Route;
 use crate::data::tracking::{items, places};
 use crate::mesh::Service;
-use crate::state::data::{Place, ServiceData};
-use crate::types::NodeName;
+use crate::state::data::{LiveCopy, Place, ServiceData};
+use crate::types::ServiceName;
 
 impl Planner<'_> {
-    pub(super) fn data_step(&self) -> Option<Step> {
-        let (progress, records) = (&self.progress.data, &self.state.deployments.data.services);
-        let is_flagged =
-            |data: &ServiceData| data.copies.iter().any(|copy| copy.destination.is_some());
-        if self.gate.is_shut() || (progress.loaded.is_empty() && !records.values().any(is_flagged))
-        {
-            return None;
-        }
-        let (world, none) = (self.world(), ServiceData::default());
+    /// Finishes or undoes the transfers that earlier commands left.
+    pub(super) fn transfer_steps(&self) -> Vec<Step> {
+        let records = self.state.deployments.data.services.iter();
+        let unfinished = records.filter(|(name, data)| {
+            data.transfer.is_some() && self.mesh.services.contains_key(*name)
+        });
+        unfinished
+            .map(|(name, _)| Step::ResumeTransfer(name.clone()))
+            .collect()
+    }
+
+    /// The inspections and moves that rule 9 waits for.
+    pub(super) fn data_steps(&self) -> Vec<Step> {
+        let (world, none) = (
+            std::cell::LazyCell::new(|| self.world()),
+            ServiceData::default(),
+        );
+        let mut steps = Vec::new();
         for (name, service) in &self.mesh.services {
-            let data = records.get(name).unwrap_or(&none);
-            let is_loaded = is_sql(service) && progress.loaded.contains(name);
-            if data.transfer.is_some() || !(is_loaded || is_flagged(data)) {
+            let data = self
+                .state
+                .deployments
+                .data
+                .services
+                .get(name)
+                .unwrap_or(&none);
+            let is_loaded = is_sql(service) && self.progress.data.loaded.contains(name);
+
+            if !(is_loaded || data.is_flagged()) || data.transfer.is_some() || self.gate.is_shut() {
                 continue;
             }
             let routes = self.routes(&world, service, data);
-            let flagged = routes.iter().map(|route| route.to.clone());
-            let mut due = flagged.chain(places(&world, service).into_iter().filter(|_| is_loaded));
-            let is_new = |place: &Place| {
-                !progress
-                    .inspected
-                    .contains(&(place.node.clone(), name.clone()))
-            };
-            if let Some(place) = due.find(|place| self.is_reachable(&place.node) && is_new(place)) {
-                return Some(Step::InspectData(name.clone(), place));
+            steps.extend(
+                routes
+                    .iter()
+                    .filter_map(|route| self.inspection(name, &route.to)),
+            );
+            if is_loaded {
+                steps.extend(
+                    places(&world, service)
+                        .iter()
+                        .filter_map(|place| self.inspection(name, place)),
+                );
             }
-            let is_ready = |route: &Route| {
-                let node = &route.to.node;
-                let has_server = !is_sql(service)
-                    || (world.machine(node).holds(name).is_some() && !world.is_uncertain(node));
-                route.from != route.to
-                    && has_server
-                    && self.is_reachable(node)
-                    && !progress.moved.contains(&route.to.node)
-            };
-            if let Some(route) = routes
-                .into_iter()
-                .find(is_ready)
-                .filter(|_| progress.moves.as_ref() == Some(name))
-            {
-                return Some(Step::MoveData(name.clone(), route));
+            if self.inputs.hooks.data.intent(name) == Intent::Move {
+                let ready = routes
+                    .into_iter()
+                    .filter(|route| self.can_move(&world, service, route));
+                steps.extend(ready.map(|route| Step::MoveData(name.clone(), route)));
             }
         }
-        None
+        steps
+    }
+
+    /// The inspection of `place`, unless an earlier one still holds.
+    fn inspection(&self, name: &ServiceName, place: &Place) -> Option<Step> {
+        let is_inspected = self
+            .progress
+            .data
+            .inspected
+            .contains(&(place.node.clone(), name.clone()));
+        (!is_inspected && self.is_reachable(&place.node))
+            .then(|| Step::InspectData(name.clone(), place.clone()))
+    }
+
+    fn can_move(&self, world: &World<'_>, service: &Service, route: &Route) -> bool {
+        let node = &route.to.node;
+        let has_server =
+            world.machine(node).holds(&service.name).is_some() && !world.is_uncertain(node);
+        route.from != route.to && (has_server || !is_sql(service)) && self.is_reachable(node)
     }
 
     /// The flagged copies that `service` still needs, by their place and destination.
     fn routes(&self, world: &World<'_>, service: &Service, data: &ServiceData) -> Vec<Route> {
         let (items, mut routes) = (items(world, self.extensions, service), BTreeMap::new());
-        for (index, copy) in data
-            .copies
-            .iter()
-            .enumerate()
-            .filter(|(_, copy)| copy.destination.is_some())
-        {
-            let held = Vec::from_iter(
-                items
-                    .iter()
-                    .filter(|item| item.database() == copy.database.as_deref())
-                    .cloned(),
-            );
-            if let Some(to) =
-                destination(self.mesh, service, data, copy).filter(|_| !held.is_empty())
-            {
+        for (index, copy) in data.copies.iter().enumerate() {
+            let needed = copy.select(&items);
+            if copy.destination.is_none() || needed.is_empty() {
+                continue;
+            }
+            if let Some(to) = destination(self.mesh, service, data, copy) {
                 let route = Route {
                     from: copy.place.clone(),
                     to,
@@ -83,19 +102,106 @@ impl Planner<'_> {
                     copies: Vec::new(),
                 };
                 let route = routes.entry(copy.place.to_string()).or_insert(route);
-                route.items.extend(held);
+                route.items.extend(needed);
                 route.copies.push(index);
             }
         }
         routes.into_values().collect()
     }
 
-    pub fn is_reachable(&self, node: &NodeName) -> bool {
-        !self.is_on_hold(node)
-            && self
-                .progress
-                .failed
-                .get(node)
-                .is_none_or(|problem| !problem.is_lost())
+    /// The databases of `provider` that are where the declaration wants them, and can be inspected.
+    fn settled_databases(&self, provider: &ServiceName) -> impl Iterator<Item = &LiveCopy> {
+        let data = self.state.deployments.data.services.get(provider);
+        let data = data.filter(|data| data.transfer.is_none() && !self.gate.is_shut());
+        let copies = data.into_iter().flat_map(|data| &data.copies);
+        copies.filter(|copy| {
+            copy.database.is_some()
+                && copy.destination.is_none()
+                && self.is_reachable(&copy.place.node)
+        })
+    }
+
+    /// The settled databases that `consumer` writes to, each with its provider.
+    fn databases_of(&self, consumer: &ServiceName) -> Vec<(&ServiceName, &LiveCopy)> {
+        let consumed = self
+            .mesh
+            .services
+            .get(consumer)
+            .into_iter()
+            .flat_map(|service| &service.consumes);
+        let databases = consumed.filter_map(|(provider, consumption)| {
+            let database = consumption
+                .wants
+                .sql()
+                .filter(|wants| wants.writes())?
+                .database_of(consumer);
+            let copy = self
+                .settled_databases(provider)
+                .find(|copy| copy.database.as_deref() == Some(database))?;
+            Some((provider, copy))
+        });
+        databases.collect()
+    }
+
+    /// The steps that precede `batch`.
+    pub(super) fn data_steps_before(&self, batch: &Batch) -> Vec<Step> {
+        if self.state.deployments.data.services.is_empty() {
+            return Vec::new();
+        }
+        let inspections = batch
+            .sends
+            .iter()
+            .flat_map(|send| self.inspections_before(send, batch.is_verification));
+        let migrating = batch.sends.iter().filter(|_| !batch.is_verification);
+        let migrations = migrating.flat_map(|send| send.bundle.manifest.migrations().keys());
+        inspections
+            .chain(migrations.flat_map(|name| self.dump_waits(name)))
+            .collect()
+    }
+
+    /// Loading a grant list creates each database that is missing, which would hide its loss.
+    fn inspections_before(&self, send: &Send, is_verification: bool) -> Vec<Step> {
+        let loading = send
+            .bundle
+            .manifest
+            .services
+            .keys()
+            .filter(|name| is_verification || send.changes(name));
+        let inspect = |name| self.inspection(name, &self.settled_databases(name).next()?.place);
+        loading.filter_map(inspect).collect()
+    }
+
+    fn dump_waits(&self, name: &ServiceName) -> Vec<Step> {
+        let wait = |(provider, copy): (&ServiceName, &LiveCopy)| {
+            let items = items(
+                &self.world(),
+                self.extensions,
+                self.mesh.services.get(provider)?,
+            );
+            Some(Step::AwaitDumps(DumpWait {
+                service: name.clone(),
+                provider: provider.clone(),
+                place: copy.place.clone(),
+                items: copy.select(&items),
+                timeout: self.composer.policies.get(name)?.migrate_timeout,
+            }))
+        };
+        self.databases_of(name)
+            .into_iter()
+            .filter_map(wait)
+            .collect()
+    }
+
+    /// Inspects the databases that were empty before this push started or migrated their consumers.
+    pub(super) fn content_steps(&self) -> Vec<Step> {
+        let databases = self
+            .progress
+            .changed
+            .iter()
+            .flat_map(|name| self.databases_of(name));
+        let empty = databases.filter(|(_, copy)| !copy.has_content);
+        empty
+            .map(|(provider, copy)| Step::RecordContent(provider.clone(), copy.place.clone()))
+            .collect()
     }
 }

@@ -1,5 +1,6 @@
 //! Plans the health tests of a push: of earlier waves before a later one, the last soak, and the final test.
 
+use std::cell::LazyCell;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -7,7 +8,9 @@ use super::steps::Watch;
 use super::{Planner, Send, Step};
 use crate::compose::rules::rollouts::updated;
 use crate::delivery::traffic::health::HealthTest;
+use crate::push::Named;
 use crate::push::health::{Subjects, health_test};
+use crate::push::scope::Scope;
 use crate::types::{NodeName, ServiceName};
 
 impl Planner<'_> {
@@ -127,47 +130,58 @@ impl Planner<'_> {
             .collect()
     }
 
-    /// The test of the services that the push has changed or verified, or whose balancer it has changed. A push that sent
-    /// nothing tests the services that failed before, so that a retry cannot pass by itself.
-    pub(super) fn final_test(&self) -> Option<Step> {
-        let progress = self.progress;
-        if !self.tests_health || self.gate.is_shut() || progress.has_final_test {
-            return None;
-        }
-        let is_retry = progress.sent.is_empty() && self.options.named == crate::push::Named::Behind;
-        let mut subjects = Subjects::new();
-        for (node, machine) in self
+    /// Whether the push has changed or verified the service on `node`, or has changed its balancer.
+    fn is_affected(&self, node: &NodeName, name: &ServiceName) -> bool {
+        let (progress, settings) = (self.progress, self.extensions.service(name));
+        let balancer = settings.drain.as_ref().map(|drain| &drain.via);
+        let backend = settings.route.as_ref().map(|route| &route.service);
+        let mut partners = balancer.into_iter().chain(backend);
+        progress.changed.contains(name)
+            || partners
+                .any(|other| progress.changed.contains(other) || progress.contacted.contains(node))
+    }
+
+    /// Whether the last test of the service on `node` failed or did not take place.
+    fn is_in_doubt(&self, node: &NodeName, name: &ServiceName) -> bool {
+        let has_failed = self
             .state
             .fleet
-            .iter()
-            .filter(|(node, _)| !progress.failed.contains_key(*node))
-        {
-            let is_due = |name: &&ServiceName| {
-                let via = self
-                    .extensions
-                    .service(name)
-                    .drain
-                    .as_ref()
-                    .map(|drain| &drain.via);
-                let route = self.extensions.service(name).route.as_ref();
-                progress.changed.contains(*name)
-                    || route.is_some_and(|route| {
-                        progress.changed.contains(&route.service)
-                            || progress.contacted.contains(node)
-                    })
-                    || via.is_some_and(|via| {
-                        progress.changed.contains(via) || progress.contacted.contains(node)
-                    })
-                    || (is_retry && machine.unwell.services.contains_key(*name))
-            };
-            subjects.extend(
-                machine
-                    .services()
-                    .map(|(name, _)| name)
-                    .filter(is_due)
-                    .map(|name| (node.clone(), name.clone())),
-            );
+            .get(node)
+            .is_some_and(|machine| machine.unwell.services.contains_key(name));
+        has_failed
+            || self
+                .state
+                .deployments
+                .data
+                .untested_routes
+                .contains(&(node.clone(), name.clone()))
+    }
+
+    /// The services that the push has affected, and those in its scope whose health is in doubt.
+    fn final_subjects(&self) -> Subjects {
+        let scope = LazyCell::new(|| Scope::new(self.inputs, self.state, self.progress));
+        // Such a push has no other purpose than to try again.
+        let is_retry = self.progress.sent.is_empty() && self.options.named == Named::Behind;
+        let mut subjects = Subjects::new();
+        for (node, machine) in &self.state.fleet {
+            for (name, _) in machine.services() {
+                let is_retested =
+                    self.is_in_doubt(node, name) && (is_retry || scope.covers(node, Some(name)));
+                if is_retested || self.is_affected(node, name) {
+                    subjects.insert((node.clone(), name.clone()));
+                }
+            }
         }
+        subjects
+    }
+
+    pub(super) fn final_test(&self) -> Option<Step> {
+        let progress = self.progress;
+        if !self.tests_health || self.gate.is_shut() {
+            return None;
+        }
+        let mut subjects = self.final_subjects();
+        subjects.retain(|(node, _)| !progress.failed.contains_key(node));
         subjects.retain(|subject| !progress.unhealthy.contains_key(subject));
         let mut test = self.health_test(&subjects);
         test.orders_certificates = true;

@@ -3,8 +3,10 @@
 //! A round's machines are fixed when it opens. They go in batches, each planned from the state that the last one left.
 
 mod batches;
+mod clones;
 mod data;
 mod health;
+mod images;
 mod schedule;
 mod steps;
 mod traffic;
@@ -14,15 +16,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 pub(crate) use self::steps::{AssetTask, Batch, Deferral, DrainTask, Omission, Send, Tasks};
-pub(super) use self::steps::{Step, Watch};
+pub(super) use self::steps::{DumpWait, Step, Watch};
 use super::behind::evaluate;
 use super::cached_state::CachedState;
+use super::inputs::Inputs;
 use super::progress::{Progress, Round};
-use super::{Named, PushOptions};
+use super::{Named, Problem, PushOptions};
 use crate::compose::rules::provider_handover::continuing_providers;
 use crate::compose::rules::services::Wait;
 use crate::compose::{Composer, World};
-use crate::delivery::{Gate, Target};
+use crate::delivery::{FailedStep, Gate, failure};
 use crate::mesh::{Extensions, Mesh};
 use crate::provision;
 use crate::types::{NodeName, ServiceName};
@@ -34,7 +37,7 @@ const SPARE_ROUNDS: usize = 4;
 pub(super) struct Planner<'a> {
     pub mesh: &'a Mesh,
     pub options: &'a PushOptions,
-    pub resumes: bool,
+    pub inputs: &'a Inputs<'a>,
     pub composer: &'a Composer,
     pub extensions: &'a Extensions,
     pub state: &'a CachedState,
@@ -43,69 +46,129 @@ pub(super) struct Planner<'a> {
     pub tests_health: bool,
 }
 
-impl Planner<'_> {
-    pub fn next_step(&self) -> Step {
-        if let Some(step) = self.data_step() {
-            return step;
+impl<'a> Planner<'a> {
+    pub fn new(inputs: &'a Inputs<'a>, state: &'a CachedState, progress: &'a Progress) -> Self {
+        Self {
+            mesh: inputs.mesh,
+            options: inputs.options,
+            inputs,
+            composer: &inputs.composer,
+            extensions: &inputs.extensions,
+            state,
+            progress,
+            gate: &inputs.gate,
+            tests_health: inputs.remote.machines.tests_health(),
         }
-        let Some(round) = &self.progress.round else {
-            if self.gate.is_shut() {
-                return (self.verification()).unwrap_or(Step::Finish(BTreeSet::new()));
-            }
-            let (pending, awaited) = self.first_targets();
-            let round = Round {
-                number: 0,
-                pending,
-                remaining: self.max_rounds(),
-            };
-            return Step::OpenRound(round, awaited);
+    }
+
+    /// The steps that precede all composition.
+    pub fn preparations(&self) -> Vec<Step> {
+        let mut steps = self.transfer_steps();
+        steps.extend(self.image_steps());
+        steps
+    }
+
+    /// The steps that are due, the most urgent first. Only one may run before the push plans again.
+    pub fn steps(&self) -> impl Iterator<Item = Step> {
+        let stages: [fn(&Self) -> Vec<Step>; 9] = [
+            Self::data_steps,
+            |planner| planner.with_prerequisites(planner.continue_round()),
+            |planner| planner.with_prerequisites(planner.continue_verification()),
+            |planner| Vec::from_iter(planner.next_round()),
+            |planner| Vec::from_iter(planner.last_soak()),
+            |planner| planner.with_prerequisites(planner.verification()),
+            Self::content_steps,
+            |planner| Vec::from_iter(planner.final_test()),
+            Self::clone_steps,
+        ];
+        stages.into_iter().flat_map(|stage| stage(self))
+    }
+
+    fn with_prerequisites(&self, step: Option<Step>) -> Vec<Step> {
+        let mut steps = Vec::new();
+        let may_drain = match &step {
+            Some(Step::Send(batch)) => !batch.sends.is_empty(),
+            other => matches!(other, Some(Step::ListServers(_))),
         };
-        if !round.pending.is_empty() {
-            let wanted = provision::wanted_by(self.mesh, &self.state.provisions, &round.pending);
-            return match wanted.is_empty() {
-                true => self.next_batch(&round.pending),
-                false => Step::Mint(wanted),
-            };
+        if may_drain && !self.progress.unreturned.is_empty() {
+            steps.push(Step::RetryReturns);
         }
-        if self.progress.is_verifying
-            && let Some(step) = self.verification()
+        if let Some(Step::Send(batch)) = &step {
+            steps.extend(self.data_steps_before(batch));
+        }
+        steps.extend(step);
+        steps
+    }
+
+    fn continue_round(&self) -> Option<Step> {
+        let round = self
+            .progress
+            .round
+            .as_ref()
+            .filter(|round| !round.pending.is_empty())?;
+        let wanted = provision::wanted_by(self.mesh, &self.state.provisions, &round.pending);
+        Some(match wanted.is_empty() {
+            true => self.next_batch(&round.pending),
+            false => Step::Mint(wanted),
+        })
+    }
+
+    fn continue_verification(&self) -> Option<Step> {
+        self.progress.is_verifying.then(|| self.verification())?
+    }
+
+    fn next_round(&self) -> Option<Step> {
+        if self.gate.is_shut() {
+            return None;
+        }
+        let Some(last) = &self.progress.round else {
+            let (pending, awaited) = self.first_targets();
+            return Some(Step::OpenRound(
+                Round {
+                    number: 0,
+                    pending,
+                    remaining: self.max_rounds(),
+                },
+                awaited,
+            ));
+        };
+        let (pending, awaited) = self.next_targets();
+        if pending.is_empty() {
+            return None;
+        }
+        let round = Round {
+            number: last.number.saturating_add(1),
+            remaining: self.rounds_after(last, &pending)?,
+            pending,
+        };
+        Some(Step::OpenRound(round, awaited))
+    }
+
+    /// The rounds that remain after one for `pending`. `None` if there is none for it.
+    fn rounds_after(&self, last: &Round, pending: &BTreeSet<NodeName>) -> Option<usize> {
+        if self.progress.has_released {
+            // A released service may be the first of a chain of consumers.
+            Some(self.max_rounds())
+        } else if pending
+            .iter()
+            .any(|node| self.state.schedule.is_in_wave(node))
         {
-            return step;
+            // Every wave updates or fails a machine, so waves need no limit.
+            Some(last.remaining)
+        } else {
+            last.remaining.checked_sub(1)
+        }
+    }
+
+    /// The machines of a further round, and the providers that consumers wait for.
+    pub fn next_targets(&self) -> (BTreeSet<NodeName>, BTreeSet<ServiceName>) {
+        if self.progress.round.is_none() {
+            return Default::default();
         }
         let (mut pending, awaited) = self.behind();
         let postponed = self.postponed(&pending, &awaited);
         pending.retain(|node| !postponed.contains_key(node));
-        // A released service may be the first of a chain of consumers. Every wave updates or fails a machine, so waves
-        // need no limit.
-        let remaining = match self.progress.has_released {
-            true => Some(self.max_rounds()),
-            false
-                if pending
-                    .iter()
-                    .any(|node| self.state.schedule.is_in_wave(node)) =>
-            {
-                Some(round.remaining)
-            }
-            false => round.remaining.checked_sub(1),
-        };
-        match remaining.filter(|_| !pending.is_empty() && !self.gate.is_shut()) {
-            Some(remaining) => {
-                let number = round.number.saturating_add(1);
-                Step::OpenRound(
-                    Round {
-                        number,
-                        pending,
-                        remaining,
-                    },
-                    awaited,
-                )
-            }
-            None => (self
-                .last_soak()
-                .or_else(|| self.verification())
-                .or_else(|| self.final_test()))
-            .unwrap_or(Step::Finish(pending)),
-        }
+        (pending, awaited)
     }
 
     fn max_rounds(&self) -> usize {
@@ -119,16 +182,12 @@ impl Planner<'_> {
         self.state.scheduled_world(self.mesh)
     }
 
-    pub fn is_on_hold(&self, node: &NodeName) -> bool {
-        let node = self.mesh.nodes.get(node);
-        node.is_some_and(|node| node.hold_in_force(self.options.today).is_some())
+    fn is_on_hold(&self, node: &NodeName) -> bool {
+        self.inputs.is_on_hold(node)
     }
 
-    pub fn target(&self, node: &NodeName) -> Option<Target> {
-        Some(Target {
-            mesh: self.mesh.name.clone(),
-            node: Arc::new(self.mesh.nodes.get(node)?.clone()),
-        })
+    pub fn is_reachable(&self, node: &NodeName) -> bool {
+        !self.is_on_hold(node) && !self.progress.is_lost(node)
     }
 
     /// Whether `node` is assigned one of the `providers`.
@@ -164,7 +223,7 @@ impl Planner<'_> {
                 awaited.extend(awaited_by(&summary.waits));
             }
             let is_requested = self.options.requests(node)
-                || (self.resumes && self.state.schedule.is_in_wave(node));
+                || (self.inputs.deploy.resume && self.state.schedule.is_in_wave(node));
             if !has_failed
                 && summary.is_behind()
                 && !self.is_stalled(node)
@@ -254,7 +313,7 @@ impl Planner<'_> {
 
     /// Composes `node`, and adds its send to `batch` if it needs one.
     fn add_send(&self, world: &World<'_>, node: &NodeName, batch: &mut Batch) {
-        let Some(target) = self.target(node) else {
+        let Some(target) = self.inputs.target(node) else {
             return;
         };
         let evaluation = evaluate(self.composer, world, node);
@@ -262,9 +321,10 @@ impl Planner<'_> {
         let (mut bundle, outline) = match evaluation.composition {
             Ok(composition) => (composition.bundle, composition.outline),
             Err(error) => {
-                return batch
-                    .omitted
-                    .push((node.clone(), Omission::Uncomposable(Box::new(error))));
+                return batch.omitted.push((
+                    node.clone(),
+                    Omission::Fails(Problem::Uncomposable(Box::new(error))),
+                ));
             }
         };
         batch.awaited.extend(awaited_by(&outline.waits));
@@ -283,7 +343,7 @@ impl Planner<'_> {
             .sent
             .as_ref()
             .filter(|sent| sent.at.is_at(&target.node));
-        batch.sends.push(Send {
+        let send = Send {
             base: sent.map(|sent| Arc::clone(&sent.manifest)),
             target,
             bundle,
@@ -293,7 +353,26 @@ impl Planner<'_> {
             revoked: outline.revoked,
             tasks: Tasks::default(),
             soaks: Vec::new(),
-        });
+            images: BTreeMap::new(),
+        };
+        match self
+            .check_migrations(&send)
+            .and_then(|()| self.images_of(&send))
+        {
+            Ok(images) => batch.sends.push(Send { images, ..send }),
+            Err(cause) => {
+                let problem = Problem::Refused(failure(FailedStep::Source, cause));
+                batch.omitted.push((node.clone(), Omission::Fails(problem)));
+            }
+        }
+    }
+
+    fn check_migrations(&self, send: &Send) -> Result<(), String> {
+        let mut names = send.bundle.manifest.migrations().keys();
+        match names.find_map(|name| self.progress.data.blocked_migrations.get(name)) {
+            Some(cause) => Err(cause.clone()),
+            None => Ok(()),
+        }
     }
 }
 

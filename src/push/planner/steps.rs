@@ -3,21 +3,26 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::compose::ComposeError;
 use crate::compose::rules::services::Wait;
 use crate::delivery::Target;
 use crate::delivery::traffic::health::HealthTest;
 use crate::mesh::extensions::drain::Drain;
 use crate::provision::ProvisionId;
+use crate::push::Problem;
 use crate::push::behind::Reason;
 use crate::push::health::Subjects;
 use crate::push::progress::Round;
 use crate::state::Release;
 use crate::state::bundle::Bundle;
-use crate::types::{NodeName, ReleasePath, ServiceName};
+use crate::state::data::{Item, Place};
+use crate::types::{Digest, NodeName, ReleasePath, ServiceName};
 use std::time::Duration;
 
 pub(in crate::push) enum Step {
+    /// Builds, exports or reads the image of this service.
+    PrepareImage(ServiceName),
+    /// Finishes or undoes the transfer that an earlier command left.
+    ResumeTransfer(ServiceName),
     /// Opens a round, in which consumers wait for these providers.
     OpenRound(Round, BTreeSet<ServiceName>),
     Mint(Vec<ProvisionId>),
@@ -26,13 +31,25 @@ pub(in crate::push) enum Step {
     /// Tries again to return the machines that a balancer failed to take back.
     RetryReturns,
     /// Looks for the live copy of a service's data at this place.
-    InspectData(ServiceName, crate::state::data::Place),
+    InspectData(ServiceName, Place),
+    /// The same, to record that databases have got their first content.
+    RecordContent(ServiceName, Place),
+    AwaitDumps(DumpWait),
     MoveData(ServiceName, crate::data::moving::Route),
     Send(Batch),
     Watch(Watch),
     FinalTest(Subjects, HealthTest),
-    /// Ends the push, which leaves these machines behind for lack of rounds.
-    Finish(BTreeSet<NodeName>),
+    /// Finds out whether the first machine, which has the token of the second, is a clone of it.
+    DetectClone(NodeName, NodeName),
+}
+
+/// The wait of a migration for the dumps that run on its database.
+pub(in crate::push) struct DumpWait {
+    pub service: ServiceName,
+    pub provider: ServiceName,
+    pub place: Place,
+    pub items: Vec<Item>,
+    pub timeout: Duration,
 }
 
 /// The test of a service's earlier waves.
@@ -71,6 +88,8 @@ pub(crate) struct Send {
     pub waits: BTreeMap<ServiceName, Wait>,
     pub revoked: BTreeSet<ServiceName>,
     pub tasks: Tasks,
+    /// The images that the machine needs first. An ID is unknown only in a dry run.
+    pub images: BTreeMap<ServiceName, Option<Digest>>,
     /// The soaks that follow, in seconds.
     pub soaks: Vec<(ServiceName, u64)>,
 }
@@ -88,6 +107,12 @@ impl Batch {
 impl Send {
     pub fn node(&self) -> &NodeName {
         &self.target.node.name
+    }
+
+    /// Whether the send adds, changes or removes the service.
+    pub fn changes(&self, name: &ServiceName) -> bool {
+        let held = self.base.as_ref().and_then(|base| base.services.get(name));
+        held != self.bundle.manifest.services.get(name)
     }
 
     /// Whether the send removes an account from a grant list, or replaces a closed one.
@@ -132,7 +157,8 @@ pub(crate) enum Deferral {
 pub(crate) enum Omission {
     /// The machine is current, apart from the services that wait.
     Waits(BTreeMap<ServiceName, Wait>),
-    Uncomposable(Box<ComposeError>),
+    /// The release cannot be composed, or must not be sent.
+    Fails(Problem),
     /// The gate is closed, or an earlier repair of one of its services failed.
     Skipped,
 }

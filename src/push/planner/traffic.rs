@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::{AssetTask, DrainTask, Planner, Send, Tasks};
 use crate::compose::rules::serving::{has_acknowledged, marker};
 use crate::delivery::Target;
-use crate::push::report::Problem;
+
 use crate::state::steps::OVERLAP;
 use crate::types::{Digest, NodeName, ServiceName};
 
@@ -57,11 +57,6 @@ impl Planner<'_> {
             let drains = self.state.deployments.drains.get(*node);
             let open = drains.and_then(|drains| drains.get(service));
             let mut balancers = open.into_iter().flat_map(|open| &open.balancers);
-            let is_lost = self
-                .progress
-                .failed
-                .get(*node)
-                .is_some_and(Problem::is_lost);
             let host = self.mesh.nodes.get(*node).map_or("", |node| node.host());
             let answers = self.progress.observed.servers.get(service);
             let answers = (answers.into_iter().flatten())
@@ -69,7 +64,7 @@ impl Planner<'_> {
             has_acknowledged(&world, service, node)
                 && (self.is_assigned(service, node) || by.have_listed(&lists, node))
                 && !world.machine(node).unwell.services.contains_key(service)
-                && !is_lost
+                && !self.progress.is_lost(node)
                 && (matches!(by, Balancers::Any) || !lists.iter().any(|list| list.omits(node)))
                 && balancers.all(|balancer| self.is_on_hold(balancer))
                 && by.decide(answers).unwrap_or(true)
@@ -108,13 +103,8 @@ impl Planner<'_> {
         lists.collect()
     }
 
-    /// The declared machines that have acknowledged `service` and are not on hold.
-    pub fn holders(&self, service: &ServiceName) -> Vec<Target> {
-        let fleet = self.state.fleet.iter();
-        fleet
-            .filter(|(node, machine)| machine.holds(service).is_some() && !self.is_on_hold(node))
-            .filter_map(|(node, _)| self.target(node))
-            .collect()
+    fn holders(&self, service: &ServiceName) -> Vec<Target> {
+        self.inputs.holders(&self.state.fleet, service)
     }
 
     /// The tasks of `send`, except for [`DrainTask::is_last`], which depends on its batch.
@@ -123,7 +113,7 @@ impl Planner<'_> {
         let base = send.base.as_deref();
         for (name, settings) in &self.extensions.services {
             let is_staying = bundle.manifest.services.contains_key(name);
-            if base.and_then(|base| base.services.get(name)) != bundle.manifest.services.get(name) {
+            if send.changes(name) {
                 tasks.changed.insert(name.clone());
             }
             if is_staying && !settings.assets.is_empty() {

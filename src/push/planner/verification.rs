@@ -24,7 +24,7 @@ impl Planner<'_> {
             progress.unverified.get(*node).is_none_or(|left| !left.is_empty())
                 && !progress.contacted.contains(*node)
                 && !progress.skipped.contains(*node)
-                && !self.is_on_hold(node)
+                && self.is_reachable(node)
                 // It failed, or the rounds ran out before it.
                 && !survey.get(*node).is_some_and(NodeSummary::is_behind)
         });

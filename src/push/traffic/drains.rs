@@ -1,4 +1,4 @@
-//! Stores drains, and returns machines to their balancers.
+//! Stores drains, and returns machines to their balancers. A drain stays stored until every balancer has ended it.
 
 use std::collections::BTreeSet;
 
@@ -6,8 +6,11 @@ use super::hook::{BatchHook, SendLog};
 use crate::delivery::traffic::health::HealthTest;
 use crate::delivery::traffic::{Member, TrafficControl};
 use crate::delivery::{FailedStep, Outcome, SendRequest, Target, failure};
-use crate::push::Problem;
-use crate::push::run::Run;
+use crate::mesh::extensions::drain::Drain;
+use crate::push::inputs::Inputs;
+use crate::push::progress::Progress;
+use crate::push::report::{Failures, Problem};
+use crate::push::stored_state::StoredState;
 use crate::state::drains::{OpenDrain, OpenDrains};
 use crate::store::StoreError;
 use crate::types::{NodeName, ServiceName};
@@ -40,7 +43,13 @@ fn is_healthy(
     }
 }
 
-impl Run<'_> {
+pub(in crate::push) struct Drains<'a, 's> {
+    pub inputs: &'a Inputs<'a>,
+    pub state: &'a mut StoredState<'s>,
+    pub progress: &'a mut Progress,
+}
+
+impl Drains<'_, '_> {
     /// Stores every drain that the batch may start.
     pub(in crate::push) fn open_drains(&mut self, hook: &BatchHook) -> Result<(), StoreError> {
         for (node, tasks) in &hook.tasks {
@@ -49,10 +58,11 @@ impl Run<'_> {
                 let earlier = find(&self.state.deployments.drains, node, service);
                 balancers.extend(earlier.into_iter().flat_map(|open| open.balancers));
                 let drain = task.drain.clone();
-                self.set_drain(node, service, OpenDrain { drain, balancers });
+                self.state
+                    .set_drain(node, service, OpenDrain { drain, balancers });
             }
         }
-        self.commit(Vec::new())
+        self.state.commit(Vec::new())
     }
 
     /// Returns the machines of a finished batch that work. `earlier` has the drains from before the batch.
@@ -68,7 +78,7 @@ impl Run<'_> {
                 continue;
             };
             let notes = log.notes.iter().map(|note| format!("{node}: {note}"));
-            notes.for_each(|note| self.note(note));
+            notes.for_each(|note| self.inputs.note(note));
             for drain in tasks.reloads.iter().filter(|drain| !drain.is_managed()) {
                 if log.disturbed.contains(&drain.via) {
                     hook.control.after_reload(drain, &request.target);
@@ -88,42 +98,71 @@ impl Run<'_> {
                     // The end of the push tries again, and reports the failure.
                     let _ = self.enable(&hook.control, node, service, &mut open);
                 }
-                self.set_drain(node, service, open);
+                self.state.set_drain(node, service, open);
             }
             if is_applied {
                 self.enable_started(&hook.control, request);
             }
         }
-        self.commit(Vec::new())
+        self.state.commit(Vec::new())
     }
 
     /// Ends the drain from an earlier removal of each service that `request` started.
     fn enable_started(&mut self, control: &TrafficControl, request: &SendRequest) {
-        let (node, extensions) = (&request.target.node.name, Arc::clone(&self.extensions));
+        let (node, extensions) = (
+            &request.target.node.name,
+            Arc::clone(&self.inputs.extensions),
+        );
         for service in request.bundle.manifest.services.keys() {
             let base = request.base.as_ref();
             if let Some(drain) = extensions.service(service).drain.clone()
                 && base.is_none_or(|base| !base.services.contains_key(service))
             {
-                let balancers = names(&self.planner().holders(&drain.via));
+                let balancers = names(&self.inputs.holders(&self.state.fleet, &drain.via));
                 let mut open = OpenDrain { drain, balancers };
                 let _ = self.enable(control, node, service, &mut open);
-                self.set_drain(node, service, open);
+                self.state.set_drain(node, service, open);
             }
         }
     }
 
-    /// Returns each machine that is still drained and passes its check. At the end of the push, the others fail.
-    pub(in crate::push) fn end_open_drains(&mut self, is_final: bool) -> Result<(), StoreError> {
+    /// Returns each machine that is still drained and passes its check. The result has the causes for the others.
+    pub fn end_all(&mut self) -> Result<Vec<(NodeName, String)>, StoreError> {
+        let mut causes = Vec::new();
         for node in Vec::from_iter(self.state.deployments.drains.keys().cloned()) {
-            for cause in self.end_drains_of(&node)?.into_iter().filter(|_| is_final) {
-                match self.progress.failed.contains_key(&node) {
-                    true => self.note(format!("{node}: {cause}")),
-                    false => self.fail(&node, Problem::Unwell(failure(FailedStep::Switch, cause))),
-                }
+            causes.extend(
+                self.end_drains_of(&node)?
+                    .into_iter()
+                    .map(|cause| (node.clone(), cause)),
+            );
+        }
+        Ok(causes)
+    }
+
+    /// The last attempt of a push to return machines. Those that stay drained fail.
+    pub fn finish(&mut self) -> Result<Failures, StoreError> {
+        let mut failures = Failures::new();
+        for (node, cause) in self.end_all()? {
+            let has_failed = self.progress.failed.contains_key(&node)
+                || failures.iter().any(|(other, _)| *other == node);
+            match has_failed {
+                true => self.inputs.note(format!("{node}: {cause}")),
+                false => failures.push((node, Problem::Unwell(failure(FailedStep::Switch, cause)))),
             }
         }
-        Ok(())
+        Ok(failures)
+    }
+
+    /// Asks the balancers of `services` for their active servers.
+    pub fn list_servers(&mut self, services: BTreeMap<ServiceName, (Drain, Vec<Target>)>) {
+        let control = self.inputs.traffic_control(self.state);
+        for (name, (drain, balancers)) in services {
+            let answers = control.active_servers(&drain, &balancers).into_values();
+            self.progress
+                .observed
+                .servers
+                .insert(name, answers.flatten().collect());
+        }
     }
 
     /// Returns the causes for the services that stay drained.
@@ -134,18 +173,18 @@ impl Run<'_> {
         let Some(services) = self.state.deployments.drains.get(node).cloned() else {
             return Ok(Vec::new());
         };
-        self.store_push_number()?;
-        let (control, mut causes) = (self.traffic_control(), Vec::new());
+        self.state.store_push_number()?;
+        let (control, mut causes) = (self.inputs.traffic_control(self.state), Vec::new());
         for (service, mut open) in services {
             let result = self.end_drain(&control, node, &service, &mut open);
-            self.set_drain(node, &service, open);
+            self.state.set_drain(node, &service, open);
             causes.extend(
                 result
                     .err()
                     .map(|cause| format!("{service} stays drained: {cause}")),
             );
         }
-        self.commit(Vec::new()).map(|()| causes)
+        self.state.commit(Vec::new()).map(|()| causes)
     }
 
     fn end_drain(
@@ -157,19 +196,19 @@ impl Run<'_> {
     ) -> Result<(), String> {
         let recorded = self.state.fleet.get(node);
         let held = recorded.and_then(|machine| machine.holds(service));
-        let (Some(machine), Some(held)) = (self.planner().target(node), held) else {
+        let (Some(machine), Some(held)) = (self.inputs.target(node), held) else {
             open.balancers.clear();
             return Ok(());
         };
-        if self.planner().is_on_hold(node)
+        if self.inputs.is_on_hold(node)
             || open
                 .balancers
                 .iter()
-                .all(|other| self.planner().is_on_hold(other))
+                .all(|other| self.inputs.is_on_hold(other))
         {
             return Ok(());
         }
-        if crate::compose::is_uncertain(self.mesh, &self.state.fleet, node) {
+        if crate::compose::is_uncertain(self.inputs.mesh, &self.state.fleet, node) {
             return Err("the machine's state is unknown".to_owned());
         }
         let mut test = HealthTest::default();
@@ -186,7 +225,7 @@ impl Run<'_> {
         self.enable(control, node, service, open)?;
         if open.balancers.is_empty() {
             let note = format!("{node}: returned {service} to {}", open.drain.via);
-            self.note(note);
+            self.inputs.note(note);
         }
         Ok(())
     }
@@ -199,14 +238,14 @@ impl Run<'_> {
         service: &ServiceName,
         open: &mut OpenDrain,
     ) -> Result<(), String> {
-        let Some(machine) = self.planner().target(node) else {
+        let Some(machine) = self.inputs.target(node) else {
             return Ok(());
         };
         let via = &open.drain.via;
-        let mut balancers = self.planner().holders(via);
+        let mut balancers = self.inputs.holders(&self.state.fleet, via);
         balancers.retain(|balancer| open.balancers.contains(&balancer.node.name));
         open.balancers
-            .retain(|balancer| self.planner().is_on_hold(balancer));
+            .retain(|balancer| self.inputs.is_on_hold(balancer));
         let member = Member {
             service,
             machine: &machine,
@@ -218,7 +257,7 @@ impl Run<'_> {
                 Ok(notes) => {
                     notes
                         .iter()
-                        .for_each(|note| self.note(format!("{via} on {balancer}: {note}")));
+                        .for_each(|note| self.inputs.note(format!("{via} on {balancer}: {note}")));
                 }
                 Err(error) => {
                     let cause = error.cause;
@@ -235,26 +274,5 @@ impl Run<'_> {
             Err(cause) => self.progress.unreturned.insert(key, cause.clone()),
         };
         result
-    }
-
-    /// Replaces a drain, or removes it if it has no balancer. The next commit includes the change.
-    pub(in crate::push) fn set_drain(
-        &mut self,
-        node: &NodeName,
-        service: &ServiceName,
-        open: OpenDrain,
-    ) {
-        let open = Some(open).filter(|open| !open.balancers.is_empty());
-        if find(&self.state.deployments.drains, node, service) == open {
-            return;
-        }
-        let drains = self.state.drains_mut();
-        let services = drains.entry(node.clone()).or_default();
-        match open {
-            Some(open) => services.insert(service.clone(), open),
-            None => services.remove(service),
-        };
-        drains.retain(|_, services| !services.is_empty());
-        self.deployment_update.drains = Some(drains.clone());
     }
 }

@@ -8,3 +8,4 @@ mod record;
 pub use catalog::retained_contents;
 pub(super) use catalog::{Catalog, CatalogEntry};
 pub(super) use files::{load_large_files, store_files};
+pub(super) use record::record_versions;

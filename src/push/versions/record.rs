@@ -1,88 +1,93 @@
 //! Records the versions of services without a deploy policy, at the end of a push.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::{Catalog, store_files};
 use crate::mesh::Service;
 use crate::push::Survey;
-use crate::push::run::Run;
+use crate::push::inputs::Inputs;
+use crate::push::stored_state::StoredState;
 use crate::state::version::Version;
 use crate::store::StoreError;
 use crate::types::NodeName;
 
-impl Run<'_> {
-    /// Adds each declared version that at least one machine runs to the catalog.
-    pub(in crate::push) fn record_versions(&mut self, survey: &Survey) -> Result<(), StoreError> {
-        let is_idle = !self.has_committed() && !self.state.deployments.catalog.is_empty();
-        if !self.deploy.keeps_all_versions || is_idle {
-            return Ok(());
-        }
-        let mesh = self.mesh;
-        let mut catalog = Catalog::load(self.store, &self.state)?;
-        catalog.prune(mesh);
-        let declared: Vec<(&Service, Arc<Version>)> = mesh
-            .services
-            .values()
-            .filter(|service| !self.state.deployments.services.contains_key(&service.name))
-            .filter_map(|service| {
-                Some((
-                    service,
-                    self.composer
-                        .versions
-                        .get((mesh, &self.state.deployments.images), service, None)
-                        .ok()?,
-                ))
-            })
-            .collect();
-        let differing = declared.iter().filter_map(|(service, version)| {
-            catalog
-                .current(&service.name)
-                .filter(|entry| entry.id != version.id)
-        });
-        let previous = Catalog::versions(self.store, differing)?;
-        let mut changes = Vec::new();
-        for (service, declared) in &declared {
-            let (name, push) = (&service.name, self.state.push);
-            let current = catalog.current(name).map(|entry| entry.id);
-            let previous = current.and_then(|id| previous.get(&id));
-            let equivalent = previous.filter(|previous| {
-                self.composer
-                    .versions
-                    .is_equivalent(mesh, service, previous, declared)
-            });
-            let version = equivalent.unwrap_or(declared);
-            let running = service
-                .nodes
-                .iter()
-                .filter(|node| runs_declared(survey, service, node))
-                .count();
-            let is_everywhere = running == service.nodes.len();
-            if running == 0 {
-                catalog.supersede(name, version.id, push);
-            } else if current == Some(version.id) {
-                catalog.add(name, version, push, is_everywhere);
-            } else {
-                let mut small_files = Vec::new();
-                let stored = store_files(
-                    self.store,
-                    self.sources.as_ref(),
-                    version,
-                    previous.as_slice(),
-                    false,
-                    &mut small_files,
-                )?;
-                // A send has stored them already.
-                let was_sent = |node| {
-                    self.progress.sent.contains(node) && runs_declared(survey, service, node)
-                };
-                if !service.nodes.iter().any(was_sent) {
-                    changes.append(&mut small_files);
-                }
-                catalog.add(name, &stored, push, is_everywhere);
-            }
-        }
-        self.commit_catalog(catalog, changes)
+/// Adds each declared version that at least one machine runs to the catalog.
+pub(in crate::push) fn record_versions(
+    inputs: &Inputs<'_>,
+    state: &mut StoredState<'_>,
+    sent: &BTreeSet<NodeName>,
+) -> Result<(), StoreError> {
+    let is_idle = !state.has_committed() && !state.deployments.catalog.is_empty();
+    if !inputs.deploy.keeps_all_versions || is_idle {
+        return Ok(());
     }
+    let mesh = inputs.mesh;
+    let survey = &state.survey(mesh, &inputs.composer);
+    let mut catalog = state.catalog()?;
+    catalog.prune(mesh);
+    let declared: Vec<(&Service, Arc<Version>)> = mesh
+        .services
+        .values()
+        .filter(|service| !state.deployments.services.contains_key(&service.name))
+        .filter_map(|service| {
+            Some((
+                service,
+                inputs
+                    .composer
+                    .versions
+                    .get((mesh, &state.deployments.images), service, None)
+                    .ok()?,
+            ))
+        })
+        .collect();
+    let differing = declared.iter().filter_map(|(service, version)| {
+        catalog
+            .current(&service.name)
+            .filter(|entry| entry.id != version.id)
+    });
+    let previous = Catalog::versions(state.store, differing)?;
+    let mut changes = Vec::new();
+    for (service, declared) in &declared {
+        let (name, push) = (&service.name, state.push);
+        let current = catalog.current(name).map(|entry| entry.id);
+        let previous = current.and_then(|id| previous.get(&id));
+        let equivalent = previous.filter(|previous| {
+            inputs
+                .composer
+                .versions
+                .is_equivalent(mesh, service, previous, declared)
+        });
+        let version = equivalent.unwrap_or(declared);
+        let running = service
+            .nodes
+            .iter()
+            .filter(|node| runs_declared(survey, service, node))
+            .count();
+        let is_everywhere = running == service.nodes.len();
+        if running == 0 {
+            catalog.supersede(name, version.id, push);
+        } else if current == Some(version.id) {
+            catalog.add(name, version, push, is_everywhere);
+        } else {
+            let mut small_files = Vec::new();
+            let stored = store_files(
+                state.store,
+                inputs.sources.as_ref(),
+                version,
+                previous.as_slice(),
+                false,
+                &mut small_files,
+            )?;
+            // A send has stored them already.
+            let was_sent = |node| sent.contains(node) && runs_declared(survey, service, node);
+            if !service.nodes.iter().any(was_sent) {
+                changes.append(&mut small_files);
+            }
+            catalog.add(name, &stored, push, is_everywhere);
+        }
+    }
+    state.commit_catalog(catalog, changes)
 }
 
 fn runs_declared(survey: &Survey, service: &Service, node: &NodeName) -> bool {

@@ -9,11 +9,11 @@ use std::sync::{Arc, Mutex};
 use camino::Utf8PathBuf;
 use fastrand::Rng;
 
-use super::plan::record;
 use super::{
-    DeployOptions, DryRunDispatch, Hooks, Named, Ports, PushOptions, Report, Verdict,
+    DeployOptions, DryRunDispatch, Hooks, Named, Ports, PushOptions, Remote, Report, Verdict,
     push_with_hooks,
 };
+use crate::data::decision::Assumption;
 use crate::delivery::traffic::assets::{AssetAction, AssetDirectories};
 use crate::delivery::traffic::balancer::BalancerAction;
 use crate::delivery::traffic::{Machines, Operation, Results, ScriptError};
@@ -471,7 +471,7 @@ impl History {
             }
             10 => {
                 for (node, mut machine) in self.store.load().unwrap().fleet {
-                    machine.put_again([&service.parse().unwrap()]);
+                    machine.force_reapply([&service.parse().unwrap()]);
                     self.store
                         .commit(&[Change::Machine(node, machine)])
                         .unwrap();
@@ -492,9 +492,9 @@ impl History {
         };
         let no_identity = Box::new(|| Err(IdentityError::NoHome));
         let mut copy = self.store.clone();
-        let mut dry = DryRunStore::new(copy.load().unwrap(), Some(copy));
+        let mut dry = DryRunStore::new(copy.load().unwrap(), Some(&mut copy));
         let ports = Ports {
-            store: if hooks.machines.is_some() {
+            store: if hooks.remote.is_some() {
                 &mut self.store
             } else {
                 &mut dry
@@ -513,7 +513,9 @@ impl History {
             resume: true,
             ..DeployOptions::default()
         };
-        push_with_hooks(&loaded.mesh, &options, deploy, ports, hooks).unwrap()
+        push_with_hooks(&loaded.mesh, &options, deploy, ports, hooks)
+            .unwrap()
+            .report
     }
 
     fn push(&mut self) {
@@ -528,13 +530,12 @@ impl History {
                     .collect(),
             ),
         };
-        let rounds = RefCell::new(Vec::new());
-        let on_batch = Some(&(|batch: &_| record(&mut rounds.borrow_mut(), batch)) as _);
+        let plan = RefCell::default();
         let predicted = self.run(
             &loaded,
             &named,
             Hooks {
-                on_batch,
+                plan: Some(&plan),
                 ..Hooks::default()
             },
         );
@@ -553,12 +554,15 @@ impl History {
         ));
         let has_faults = !world.failing.is_empty() || !world.in_maintenance.is_empty();
         drop(world);
-        let machines = Some(Arc::clone(&self.machines) as _);
+        let remote = Some(Remote {
+            machines: Arc::clone(&self.machines) as _,
+            ..Remote::dry_run(Assumption::Available)
+        });
         let report = self.run(
             &loaded,
             &named,
             Hooks {
-                machines,
+                remote,
                 ..Hooks::default()
             },
         );
@@ -596,7 +600,7 @@ impl History {
             return;
         }
         let mut executed = std::mem::take(&mut world.batches).into_iter();
-        for round in rounds.into_inner() {
+        for round in plan.into_inner().rounds {
             world.seen.extend(
                 round
                     .sends

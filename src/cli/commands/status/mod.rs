@@ -22,8 +22,9 @@ use crate::cli::view::{
 use crate::compose::Composer;
 use crate::ops::background::drop_later;
 use crate::ops::processes::ProcessStatus;
-use crate::ops::status::{NodeStatus, annotate, evaluate, rollouts};
+use crate::ops::status::{Evaluation, NodeStatus, annotate, evaluate};
 use crate::ops::store::{MAX_JOURNAL_ENTRIES, superseded_by};
+use crate::push::problems::{ProblemKind, data_problems};
 use crate::push::{RolloutStatus, Superseded};
 use crate::state::health::FailedChecks;
 use crate::store::Holder;
@@ -93,7 +94,7 @@ impl Row {
     }
 
     fn needs_attention(&self) -> bool {
-        self.status.needs_attention()
+        self.status.has_problem
             || self.is_unhealthy()
             || self.probe.as_ref().is_some_and(|probe| !probe.is_well())
     }
@@ -109,15 +110,15 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     let sources = context.sources_of(&reading.folder, &reading.loaded, &reading.sealed_for);
     sources.preload(&reading.loaded, &reading.state.fleet);
     let composer = Composer::new(mesh, sources);
-    let mut all = evaluate(&composer, mesh, state, context.today);
-    let mut rollouts = rollouts(&composer, mesh, state, context.today);
+    let mut evaluation = evaluate(&composer, mesh, state, context.today);
     if let Some(selected) = &selected {
-        rollouts.retain(|name, _| {
-            mesh.services
-                .get(name)
-                .is_some_and(|service| !service.nodes.is_disjoint(selected))
-        });
+        evaluation.select(mesh, selected);
     }
+    let Evaluation {
+        nodes: mut all,
+        rollouts,
+        problems,
+    } = evaluation;
     let running = context.running(&reading.folder);
     let mut forgotten = BTreeSet::new();
     if reading.has_store && all.values().any(NodeStatus::needs_push) {
@@ -133,15 +134,8 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     if arguments.probe {
         probe::probe(context, &reading, &mut rows);
     }
-    let data = match state.deployments.data.services.is_empty() {
-        true => Vec::new(),
-        false => crate::data::tracking::problems(&state.world(mesh)),
-    };
-    let needs_attention = rows.values().any(Row::needs_attention)
-        || !data.is_empty()
-        || rollouts
-            .values()
-            .any(|rollout| rollout.halted.is_some() || !rollout.unsoaked.is_empty());
+    let data = data_problems(&problems);
+    let needs_attention = !problems.is_empty() || rows.values().any(Row::needs_attention);
     let access = context.pending_access();
     recipients::note_pending(context, &access);
     let superseded = match needs_attention {
@@ -187,6 +181,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
             certificates,
             drained,
             data,
+            problems,
         };
         context.ui.json(&output, false)?;
     } else {
@@ -197,8 +192,17 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
             rollouts,
         };
         table::print(context, &reading, &rows, &overall)?;
-        data.iter()
-            .for_each(|problem| context.ui.note(&Line::note(&problem.message)));
+        // The table shows the other kinds.
+        for problem in &problems {
+            match problem.kind {
+                ProblemKind::Data => context.ui.note(&Line::note(&problem.message)),
+                ProblemKind::Untested => context.ui.note(&Line::note(format!(
+                    "{}; `grid push --behind` tests it",
+                    problem.message
+                ))),
+                _ => {}
+            }
+        }
         for note in crate::push::pending_images(&state.world(mesh), &reading.loaded.extensions()) {
             context.ui.note(&Line::note(note));
         }

@@ -1,0 +1,176 @@
+//! The actions on a service's data, and the trait through which they reach machines.
+//!
+//! No other module contacts a machine about data, so `grid plan` and the simulation see every action.
+
+use std::io::Write;
+use std::sync::mpsc;
+use std::time::Duration;
+
+use super::Result;
+use super::decision::Assumption;
+use crate::compose::sources::Sources;
+use crate::delivery::exec::InputEvent;
+use crate::delivery::invocation::ScriptExit;
+use crate::mesh::{Mesh, Service};
+use crate::state::data::{Item, Place};
+use crate::types::StoreId;
+
+const INSPECTION_TIMEOUT: Duration = Duration::from_secs(300);
+/// For an action whose time grows with the data.
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Action {
+    /// Tests the connection and the fence.
+    Reach,
+    Inspect,
+    /// Counts the dumps that are running on each database.
+    CountDumps,
+    /// Writes the number of a copy on its server.
+    Mark,
+    /// Creates an empty database that no account can reach yet.
+    Create,
+    /// Keeps writers out.
+    Shut,
+    /// Prints the properties that a dump lacks.
+    Describe,
+    Dump,
+    /// Prints lines that are equal for equal contents.
+    Summarize,
+    Load,
+    /// Discards the new copy, and reopens the old one.
+    Undo,
+    /// Switches to the new copy.
+    Finish,
+    /// Leaves the source of a move closed.
+    Retire,
+}
+
+impl Action {
+    /// The value of `$action` in the scripts.
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Reach => "reach",
+            Self::Inspect => "inspect",
+            Self::CountDumps => "dumps",
+            Self::Mark => "mark",
+            Self::Create => "create",
+            Self::Shut => "shut",
+            Self::Describe => "describe",
+            Self::Dump => "dump",
+            Self::Summarize => "summarize",
+            Self::Load => "load",
+            Self::Undo => "undo",
+            Self::Finish => "finish",
+            Self::Retire => "retire",
+        }
+    }
+
+    /// Completes "failed to … the data".
+    pub(super) fn verb(self) -> &'static str {
+        match self {
+            Self::CountDumps => "look for dumps of",
+            Self::Shut => "shut the writers out of",
+            Self::Summarize => "verify",
+            Self::Undo => "reopen",
+            Self::Finish => "switch to",
+            other => other.name(),
+        }
+    }
+
+    pub(super) fn timeout(self) -> Duration {
+        match self {
+            Self::Reach | Self::Inspect | Self::CountDumps | Self::Mark | Self::Create => {
+                INSPECTION_TIMEOUT
+            }
+            _ => TRANSFER_TIMEOUT,
+        }
+    }
+}
+
+/// The copy that an action reads.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum CopyRole {
+    Live,
+    /// The copy that a transfer has closed.
+    Old,
+    /// The copy that a transfer has loaded.
+    New,
+}
+
+impl CopyRole {
+    /// The value of `$copy` in the scripts.
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Live => "live",
+            Self::Old => "old",
+            Self::New => "new",
+        }
+    }
+}
+
+/// An action with its arguments.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Call<'a> {
+    pub action: Action,
+    pub place: &'a Place,
+    pub items: &'a [Item],
+    pub copy: CopyRole,
+    /// Identifies the transfer.
+    pub tag: &'a str,
+    pub number: u64,
+    /// Whether a dump comes from the same mesh, provider and database.
+    pub is_same: bool,
+}
+
+impl<'a> Call<'a> {
+    pub fn new(action: Action, place: &'a Place, items: &'a [Item]) -> Self {
+        Self {
+            action,
+            place,
+            items,
+            copy: CopyRole::Live,
+            tag: "",
+            number: 0,
+            is_same: true,
+        }
+    }
+
+    pub fn in_transfer(self, tag: &'a str) -> Self {
+        Self { tag, ..self }
+    }
+
+    pub fn reading(self, copy: CopyRole) -> Self {
+        Self { copy, ..self }
+    }
+}
+
+/// A call for one service.
+#[derive(Clone, Copy)]
+pub(crate) struct Request<'a> {
+    pub call: Call<'a>,
+    pub mesh: &'a Mesh,
+    pub service: &'a Service,
+    pub sources: &'a dyn Sources,
+    pub store: StoreId,
+    /// Whether a restore proceeds although it cannot be rehearsed, or cannot keep the old data.
+    pub is_forced: bool,
+}
+
+/// The input of an action. It is incomplete unless it ends with [`InputEvent::End`].
+pub(crate) type InputQueue = mpsc::Receiver<InputEvent>;
+
+pub(crate) trait DataMachines: Send + Sync {
+    /// Runs an action. An error means that its outcome is unknown.
+    fn run_action(
+        &self,
+        request: Request<'_>,
+        input: Option<InputQueue>,
+        output: &mut dyn Write,
+    ) -> Result<ScriptExit>;
+
+    /// The substitute for inspections, if no machine is contacted.
+    fn assumption(&self) -> Option<Assumption> {
+        None
+    }
+}

@@ -1,0 +1,142 @@
+//! Runs data actions on real machines. A password travels on standard input, never in the script.
+
+use std::io::Write;
+use std::sync::Arc;
+
+use super::Result;
+use super::action::{DataMachines, InputQueue, Request};
+use super::streams::QueuedInput;
+use crate::delivery::invocation::{Invocation, ScriptExit};
+use crate::delivery::{Couriers, Target};
+use crate::kinds::{Connection, Endpoint, Owner, Provider, data_argument};
+use crate::mesh::{Mesh, Node};
+use crate::state::data::{Item, Place};
+use crate::state::persist;
+use crate::types::shell::ShellScript;
+
+const NO_DATABASES: &str = "the service no longer provides SQL databases";
+
+impl DataMachines for Couriers {
+    fn run_action(
+        &self,
+        request: Request<'_>,
+        input: Option<InputQueue>,
+        output: &mut dyn Write,
+    ) -> Result<ScriptExit> {
+        let call = request.call;
+        let target = target(request.mesh, call.place)?;
+        let mut script = ShellScript::default();
+        script
+            .set("action", call.action.name())
+            .set("copy", call.copy.name())
+            .set("tag", call.tag)
+            .set("is_forced", flag(request.is_forced))
+            .set("service", request.service.name.as_str())
+            .set("store", &request.store.to_string())
+            .include(include_str!("machine.sh"));
+        let first_line = match &call.place.server {
+            Some(server) => {
+                add_server_actions(&mut script, request, server)?;
+                password_line(request)?
+            }
+            None => {
+                add_file_actions(&mut script, request);
+                Vec::new()
+            }
+        };
+        let mut invocation = Invocation::of(&script, call.action.timeout());
+        invocation.input = Some(Box::new(QueuedInput::new(first_line, input)));
+        // An action may start the service, whose processes could write to the session.
+        invocation.shares_session = false;
+        invocation
+            .run(self, &target, Some(output))
+            .map_err(|error| error.cause)
+    }
+}
+
+fn flag(is_set: bool) -> &'static str {
+    if is_set { "1" } else { "" }
+}
+
+/// The machine of `place`, which may have a former address or root.
+fn target(mesh: &Mesh, place: &Place) -> Result<Target> {
+    let Some(mut node): Option<Node> = mesh.nodes.get(&place.node).cloned() else {
+        return Err(format!(
+            "{} is no longer declared, so it cannot be reached",
+            place.node
+        ));
+    };
+    if node.host() != place.address {
+        node.address = Some(place.address.clone());
+    }
+    node.root = place.root.clone();
+    Ok(Target {
+        mesh: mesh.name.clone(),
+        node: Arc::new(node),
+    })
+}
+
+fn owner(request: Request<'_>) -> Owner<'_> {
+    Owner {
+        mesh: &request.mesh.name,
+        provider: &request.service.name,
+    }
+}
+
+fn item_arguments(request: Request<'_>) -> Vec<String> {
+    let argument = |item: &Item| match item {
+        Item::Database { name, account } => data_argument(owner(request), name, account),
+        Item::Path(path) => persist::line(path.trim_end_matches('/'), path.ends_with('/')),
+    };
+    request.call.items.iter().map(argument).collect()
+}
+
+fn add_server_actions(
+    script: &mut ShellScript,
+    request: Request<'_>,
+    server: &Endpoint,
+) -> Result<()> {
+    let provides = request.service.provides.as_ref().ok_or(NO_DATABASES)?;
+    let variables = [
+        ("tag", request.call.tag),
+        ("number", &request.call.number.to_string()),
+        ("is_same", flag(request.call.is_same)),
+        ("is_forced", flag(request.is_forced)),
+    ];
+    let connection = Connection::new(server.clone());
+    let engine = provides
+        .provider
+        .data_script(owner(request), connection, &variables)
+        .ok_or(NO_DATABASES)?;
+    let loads_in_place = matches!(provides.provider.without_tls(), Provider::Mysql(_));
+    script
+        .set("engine", &provides.runs.of(engine).0)
+        .set("items", &item_arguments(request).join(" "))
+        .set("loads_in_place", flag(loads_in_place))
+        .include(include_str!("server.sh"));
+    Ok(())
+}
+
+/// The admin's password, or an empty line.
+fn password_line(request: Request<'_>) -> Result<Vec<u8>> {
+    let provides = request.service.provides.as_ref().ok_or(NO_DATABASES)?;
+    let mut line = Vec::new();
+    if let Some(name) = provides.provider.kind().admin_secret() {
+        let secret = request
+            .sources
+            .secret(name)
+            .map_err(|error| error.to_string())?;
+        line.extend(secret.expose().bytes());
+    }
+    line.push(b'\n');
+    Ok(line)
+}
+
+fn add_file_actions(script: &mut ShellScript, request: Request<'_>) {
+    let owner = request.service.owner.as_ref();
+    script
+        .set("items", &item_arguments(request).join("\n"))
+        .set("owner", owner.map_or("", |owner| owner.as_str()))
+        .include(include_str!("../delivery/receive/safe_paths.sh"))
+        .include(include_str!("files.sh"));
+}

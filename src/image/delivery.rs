@@ -1,0 +1,213 @@
+//! The trait through which a push obtains images and copies them to machines.
+//!
+//! An ID stands for one image for good: a missing image is copied from a place that has it, never built again.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, OnceLock};
+
+use camino::Utf8Path;
+
+use super::transfer::Transfer;
+use super::{Engine, ImageFiles, Result};
+use crate::delivery::invocation::ScriptError;
+use crate::delivery::{Couriers, Gate, Target};
+use crate::mesh::extensions::image::{BuildContext, ImageSource};
+use crate::state::images::{ImageRecord, repository};
+use crate::types::sync::MutexExt as _;
+use crate::types::{Digest, MeshName, ServiceName, StoreId};
+
+/// The controller keeps the tags of this many images of a service.
+const KEPT_TAGS: usize = 5;
+
+/// A request for the ID of a declared image.
+pub(crate) struct Lookup<'a> {
+    pub mesh: &'a MeshName,
+    pub service: &'a ServiceName,
+    pub source: &'a ImageSource,
+    pub key: Digest,
+    /// The ID that is stored under the key.
+    pub known: Option<Digest>,
+    pub earlier: &'a [ImageRecord],
+    pub note: &'a dyn Fn(String),
+}
+
+pub(crate) enum Resolution {
+    New(ImageRecord),
+    Unchanged,
+    /// This computer cannot look the name up, so the known image stays. The value is the cause.
+    Kept(String),
+    /// A dry run expects the push to get the image.
+    Assumed,
+}
+
+/// An image that a machine needs.
+pub(crate) struct Delivery<'a> {
+    pub target: &'a Target,
+    pub service: &'a ServiceName,
+    pub id: Digest,
+    pub source: Option<&'a ImageSource>,
+    /// The machines that may have the image.
+    pub holders: &'a [Target],
+    pub store: StoreId,
+    pub takes_over: bool,
+    pub gate: &'a Gate,
+}
+
+/// The bytes sent, or `None` if the machine needed none.
+pub(crate) type Delivered = std::result::Result<Option<u64>, ScriptError>;
+
+pub(crate) trait Images: Send + Sync {
+    /// Builds, exports or reads the image.
+    fn resolve(&self, lookup: &Lookup<'_>) -> Result<Resolution>;
+
+    fn deliver(&self, delivery: &Delivery<'_>) -> Delivered;
+}
+
+impl Lookup<'_> {
+    fn tag(&self, id: Digest) -> String {
+        format!("{}:{id}", repository(self.mesh, self.service))
+    }
+
+    fn resolution(&self, files: &ImageFiles) -> Resolution {
+        Resolution::New(ImageRecord {
+            key: self.key,
+            id: files.id(),
+            volumes: files.volumes.clone(),
+        })
+    }
+
+    /// The resolution as far as it needs no engine.
+    pub fn preview(&self) -> Result<Resolution> {
+        match self.source {
+            ImageSource::Path(path) => Ok(self.resolution(&read(path)?)),
+            ImageSource::Name(_) | ImageSource::Build(_) => Ok(Resolution::Assumed),
+        }
+    }
+
+    fn build(&self, context: &BuildContext) -> Result<ImageFiles> {
+        let (engine, tag) = (Engine::find()?, self.tag(self.key));
+        (self.note)(format!("building the image of {}", self.service));
+        engine.build(context, &tag)?;
+        let files = self.export(&engine, &engine.inspect(&tag)?)?;
+        engine.untag(&tag);
+        Ok(files)
+    }
+
+    /// Whether the engine's ID `local` stands for the known image.
+    fn is_known(&self, engine: &Engine, local: &str) -> bool {
+        self.known.is_some_and(|id| {
+            local.ends_with(&id.to_string())
+                || engine.inspect(&self.tag(id)).as_deref() == Ok(local)
+        })
+    }
+
+    /// Saves an image of the engine, and tags it for later pushes.
+    fn export(&self, engine: &Engine, local: &str) -> Result<ImageFiles> {
+        let files = engine.save(local)?;
+        engine.tag(local, &self.tag(files.id()))?;
+        let mut earlier = self
+            .earlier
+            .iter()
+            .rev()
+            .filter(|record| record.id != files.id());
+        if let Some(oldest) = earlier.nth(KEPT_TAGS - 1) {
+            engine.untag(&self.tag(oldest.id));
+        }
+        Ok(files)
+    }
+}
+
+fn read(path: &Utf8Path) -> Result<ImageFiles> {
+    let verified = ImageFiles::open(path.as_ref()).and_then(|files| files.verify().map(|()| files));
+    verified.map_err(|error| format!("failed to read {path}: {error}"))
+}
+
+fn find_name(name: &str) -> Result<(Engine, String)> {
+    let engine = Engine::find()?;
+    engine.inspect(name).map(|local| (engine, local))
+}
+
+/// The first machine that needs an archive opens it for all.
+type SharedArchive = Arc<OnceLock<Result<ImageFiles>>>;
+
+/// The engines of this computer and of the real machines.
+pub(crate) struct Engines {
+    couriers: Couriers,
+    archives: Mutex<BTreeMap<Digest, SharedArchive>>,
+}
+
+impl Engines {
+    pub fn new(couriers: Couriers) -> Self {
+        Self {
+            couriers,
+            archives: Mutex::default(),
+        }
+    }
+
+    fn archive(&self, id: Digest) -> SharedArchive {
+        Arc::clone(self.archives.locked().entry(id).or_default())
+    }
+}
+
+impl Images for Engines {
+    fn resolve(&self, lookup: &Lookup<'_>) -> Result<Resolution> {
+        let files = match lookup.source {
+            ImageSource::Path(path) => read(path)?,
+            ImageSource::Build(context) => lookup.build(context)?,
+            ImageSource::Name(name) => match find_name(name) {
+                Ok((engine, local)) if lookup.is_known(&engine, &local) => {
+                    return Ok(Resolution::Unchanged);
+                }
+                Ok((engine, local)) => lookup.export(&engine, &local)?,
+                // Another operator's computer may have the image.
+                Err(cause) if lookup.known.is_some() => return Ok(Resolution::Kept(cause)),
+                Err(cause) => return Err(cause),
+            },
+        };
+        let resolution = lookup.resolution(&files);
+        self.archive(files.id()).get_or_init(|| Ok(files));
+        Ok(resolution)
+    }
+
+    fn deliver(&self, delivery: &Delivery<'_>) -> Delivered {
+        let transfer = Transfer {
+            couriers: &self.couriers,
+            delivery,
+        };
+        let archive = self.archive(delivery.id);
+        transfer.send(|| {
+            archive
+                .get_or_init(|| find_image(&transfer))
+                .as_ref()
+                .map_err(Clone::clone)
+        })
+    }
+}
+
+/// Looks in the declared path, the controller's engine and the other machines.
+fn find_image(transfer: &Transfer<'_>) -> Result<ImageFiles> {
+    let Delivery {
+        source,
+        holders,
+        target,
+        id,
+        ..
+    } = transfer.delivery;
+    let from_path = std::iter::once_with(|| match source {
+        Some(ImageSource::Path(path)) => ImageFiles::open(path.as_ref()).ok(),
+        _ => None,
+    });
+    let from_engine = std::iter::once_with(|| Engine::find().ok()?.save(&transfer.tag()).ok());
+    let others = holders
+        .iter()
+        .filter(|other| other.node.name != target.node.name);
+    let from_machines = others.map(|holder| transfer.fetch(holder).ok());
+    let mut found = from_path.chain(from_engine).chain(from_machines).flatten();
+    found.find(|files| files.id() == *id).ok_or_else(|| {
+        format!(
+            "neither this computer nor a reachable machine has the image {}; push from the computer that built it, \
+             or change its source",
+            id.short()
+        )
+    })
+}

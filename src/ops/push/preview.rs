@@ -1,0 +1,69 @@
+//! The dry run behind `grid plan` and `--dry-run`. A wait that rests on an assumption does not change its verdict.
+
+use std::sync::Arc;
+
+use super::DryRunStore;
+use crate::data::decision::Assumption;
+use crate::data::tracking::track;
+use crate::delivery::Gate;
+use crate::mesh::Mesh;
+use crate::push::problems::OpenProblem;
+use crate::push::{
+    DeployOptions, DryRunDispatch, Hooks, Ports, PushError, PushOptions, PushResult, Remote,
+    push_with_hooks,
+};
+use crate::state::data::ServiceData;
+
+/// Like [`push_with_hooks`], without contacting a machine. The store of `ports` must be a copy.
+pub(crate) fn preview(
+    mesh: &Mesh,
+    options: &PushOptions,
+    deploy: DeployOptions,
+    mut ports: Ports<'_>,
+    mut hooks: Hooks<'_>,
+) -> Result<PushResult, PushError> {
+    // The records of a store that takes machines over are outdated.
+    if options.take_over {
+        hooks.remote = Some(Remote::dry_run(Assumption::Available));
+        return push_with_hooks(mesh, options, deploy, ports, hooks);
+    }
+    let certain = certain_problems(mesh, options, deploy, &mut ports, &hooks)?;
+    hooks.remote = Some(Remote::dry_run(Assumption::AsRecorded));
+    let mut result = push_with_hooks(mesh, options, deploy, ports, hooks)?;
+    if let Some(certain) = certain {
+        result.assume_all_but(certain);
+    }
+    Ok(result)
+}
+
+/// The problems that remain if every inspection succeeds. `None` if no service depends on one.
+fn certain_problems(
+    mesh: &Mesh,
+    options: &PushOptions,
+    deploy: DeployOptions,
+    ports: &mut Ports<'_>,
+    hooks: &Hooks<'_>,
+) -> Result<Option<Vec<OpenProblem>>, PushError> {
+    let state = ports.store.load()?;
+    let records = track(mesh, &ports.sources.extensions(), &state);
+    if !records.services.values().any(ServiceData::is_flagged) {
+        return Ok(None);
+    }
+    let ports = Ports {
+        store: &mut DryRunStore::new(state, Some(&mut *ports.store)),
+        couriers: &mut DryRunDispatch,
+        sources: Arc::clone(&ports.sources),
+        chance: ports.chance,
+        gate: Gate::default(),
+        hear: &mut drop,
+    };
+    let hooks = Hooks {
+        remote: Some(Remote::dry_run(Assumption::Available)),
+        data: hooks.data.clone(),
+        keeps_image_names: hooks.keeps_image_names,
+        ..Hooks::default()
+    };
+    Ok(Some(
+        push_with_hooks(mesh, options, deploy, ports, hooks)?.problems,
+    ))
+}

@@ -1,0 +1,215 @@
+//! Inspects a place, and applies the decision about each copy that belongs there.
+//!
+//! The decision is stored before any send relies on it.
+
+use super::DataSteps;
+use super::owners::ownership_notes;
+use crate::compose::rules::data::{destination, is_served_on};
+use crate::data::Observations;
+use crate::data::decision::{Candidate, Decision, Inspection, Usage};
+use crate::data::tracking::{self, databases};
+use crate::push::migrations::repeat_migration;
+use crate::state::data::{Finding, FormerCopy, Item, LiveCopy, Place};
+use crate::state::manifest::Grant;
+use crate::store::StoreError;
+
+impl DataSteps<'_, '_> {
+    pub fn inspect(&mut self, place: &Place) -> Result<(), StoreError> {
+        let (inputs, name) = (self.inputs, self.name);
+        self.progress
+            .data
+            .inspected
+            .insert((place.node.clone(), name.clone()));
+        let Some(service) = inputs.mesh.services.get(name) else {
+            return Ok(());
+        };
+        let items = tracking::items(&self.state.world(inputs.mesh), &inputs.extensions, service);
+        let observations = self.observe(place, &items)?;
+        let Some(before) = self.state.deployments.data.services.get(name).cloned() else {
+            return Ok(());
+        };
+        let (mut after, mut unnumbered, mut highest) = (before.clone(), Vec::new(), 0);
+        for (index, copy) in before.copies.iter().enumerate() {
+            let items = copy.select(&items);
+            if items.is_empty()
+                || destination(inputs.mesh, service, &before, copy).as_ref() != Some(place)
+            {
+                continue;
+            }
+            let candidate = Candidate {
+                records: &before,
+                copy,
+                place,
+                inspection: self.inspection_of(copy, &observations),
+                usage: self.usage(copy, place),
+                intent: inputs.hooks.data.intent(name),
+            };
+            let decision = self.apply(&candidate, &items)?;
+            candidate.record(decision, &mut after, index);
+            if candidate.needs_number(decision) {
+                highest = highest.max(candidate.number()).max(copy.number);
+                unnumbered.extend(items);
+            }
+        }
+        self.write_number(place, &unnumbered, highest + 1, &mut after.copies)?;
+        self.state
+            .edit_data(|records| _ = records.services.insert(name.clone(), after));
+        self.state.commit(Vec::new())
+    }
+
+    /// Empty after a failure, and in a dry run.
+    fn observe(&mut self, place: &Place, items: &[Item]) -> Result<Observations, StoreError> {
+        if items.is_empty() || self.inputs.remote.data.assumption().is_some() {
+            return Ok(Observations::new());
+        }
+        self.progress.data.errors.remove(self.name);
+        let found = self
+            .act(|control, _| control.inspect(place, items))?
+            .unwrap_or_else(|error| {
+                self.progress.data.errors.insert(self.name.clone(), error);
+                Observations::new()
+            });
+        for note in ownership_notes(&self.state.world(self.inputs.mesh), self.name, &found) {
+            self.inputs.note_once(note);
+        }
+        Ok(found)
+    }
+
+    fn inspection_of<'o>(&self, copy: &LiveCopy, observations: &'o Observations) -> Inspection<'o> {
+        match self.inputs.remote.data.assumption() {
+            Some(assumption) => Inspection::Assumed(assumption),
+            None => observations
+                .get(&copy.database)
+                .map_or(Inspection::Failed, Inspection::Found),
+        }
+    }
+
+    fn usage(&self, copy: &LiveCopy, place: &Place) -> Usage {
+        let (world, node) = (self.state.world(self.inputs.mesh), &place.node);
+        if is_served_on(&world, self.name, copy, node) {
+            Usage::InUse
+        } else if world.machine(node).holds(self.name).is_some() && !world.is_elsewhere(node) {
+            Usage::Installed
+        } else {
+            Usage::Absent
+        }
+    }
+
+    /// Runs the actions that the decision about `candidate` needs. Returns the decision that holds afterwards.
+    fn apply(&mut self, candidate: &Candidate<'_>, items: &[Item]) -> Result<Decision, StoreError> {
+        let Candidate { copy, place, .. } = *candidate;
+        let decision = match candidate.decide() {
+            Decision::UseIfSourceIsEmpty if self.is_empty(copy, items)? => Decision::Use,
+            Decision::UseIfSourceIsEmpty => Decision::Wait(Finding::Empty),
+            Decision::Accept => self.accept(candidate, items)?,
+            decision => decision,
+        };
+        match decision {
+            Decision::Use | Decision::Accept => {
+                self.progress.has_released |= copy.finding_at(place) != Finding::Usable
+            }
+            Decision::Wait(Finding::Empty)
+                if candidate.lacks_database() && candidate.usage != Usage::Absent =>
+            {
+                self.create_for_operator(copy, place, items)?;
+            }
+            _ => {}
+        }
+        if matches!(candidate.inspection, Inspection::Assumed(_))
+            && copy.finding_at(place) == Finding::Unknown
+        {
+            let subject = copy.describe(self.name);
+            self.inputs.note_once(format!(
+                "assuming that {subject} exists on {}; a push inspects it",
+                copy.place
+            ));
+        }
+        Ok(decision)
+    }
+
+    /// Whether the live copy is still in its place, and has no content.
+    fn is_empty(&mut self, copy: &LiveCopy, items: &[Item]) -> Result<bool, StoreError> {
+        if self.inputs.is_on_hold(&copy.place.node) || self.progress.is_lost(&copy.place.node) {
+            return Ok(false);
+        }
+        let found = self
+            .act(|control, _| control.inspect(&copy.place, items))?
+            .unwrap_or_default();
+        Ok(found
+            .get(&copy.database)
+            .is_some_and(|found| found.is_of(copy) && !found.has_content))
+    }
+
+    /// Prepares the use of data that is not the live copy: a move may have closed it, and it may lack migrations.
+    fn accept(
+        &mut self,
+        candidate: &Candidate<'_>,
+        items: &[Item],
+    ) -> Result<Decision, StoreError> {
+        let copy = candidate.copy;
+        let former = candidate
+            .records
+            .former_at(copy.database.as_deref(), candidate.place);
+        if let Some(FormerCopy {
+            place,
+            shut_by: Some(tag),
+            ..
+        }) = former
+            && let Err(error) = self.act(|control, _| control.reopen(place, items, tag))?
+        {
+            self.inputs.note_once(error);
+            return Ok(Decision::Wait(Finding::Outdated));
+        }
+        if copy.database.is_none() {
+            repeat_migration(self.inputs, self.state, self.name)?;
+        }
+        for grant in self.grants_of(copy) {
+            repeat_migration(self.inputs, self.state, &grant.consumer)?;
+        }
+        Ok(Decision::Accept)
+    }
+
+    /// A server that gets no account would otherwise have no database into which the operator could copy the data.
+    fn create_for_operator(
+        &mut self,
+        copy: &LiveCopy,
+        place: &Place,
+        items: &[Item],
+    ) -> Result<(), StoreError> {
+        if !self.grants_of(copy).iter().any(super::owners::is_existing)
+            && let Err(error) = self.act(|control, _| control.create(place, items))?
+        {
+            self.inputs.note_once(error);
+        }
+        Ok(())
+    }
+
+    fn grants_of(&self, copy: &LiveCopy) -> Vec<Grant> {
+        let grants =
+            |database| databases(&self.state.world(self.inputs.mesh), self.name).remove(database);
+        copy.database.as_ref().and_then(grants).unwrap_or_default()
+    }
+
+    /// Gives `items` their number on the server, and then in `copies`. A read-only server keeps its number.
+    fn write_number(
+        &mut self,
+        place: &Place,
+        items: &[Item],
+        number: u64,
+        copies: &mut [LiveCopy],
+    ) -> Result<(), StoreError> {
+        if !items.is_empty()
+            && self
+                .act(|control, _| control.mark(place, items, number))?
+                .is_ok()
+        {
+            for copy in copies
+                .iter_mut()
+                .filter(|copy| !copy.select(items).is_empty())
+            {
+                copy.number = number;
+            }
+        }
+        Ok(())
+    }
+}

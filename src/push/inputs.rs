@@ -1,0 +1,135 @@
+//! The inputs of a push, which stay the same from its first step to its last.
+
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use super::{DeployOptions, Hooks, PushOptions, Remote};
+use crate::compose::Composer;
+use crate::compose::sources::Sources;
+use crate::delivery::traffic::TrafficControl;
+use crate::delivery::{Dispatch, Gate, Secrets, Target};
+use crate::mesh::{Extensions, Mesh};
+use crate::state::manifest::Manifest;
+use crate::state::sent::Fleet;
+use crate::store::State;
+use crate::types::{NodeName, ServiceName};
+
+pub(super) struct Inputs<'a> {
+    pub mesh: &'a Mesh,
+    pub options: &'a PushOptions,
+    pub deploy: DeployOptions,
+    pub extensions: Arc<Extensions>,
+    pub composer: Composer,
+    pub sources: Arc<dyn Sources>,
+    pub gate: Gate,
+    pub remote: Remote,
+    pub hooks: Hooks<'a>,
+    shown_notes: RefCell<BTreeSet<String>>,
+}
+
+impl<'a> Inputs<'a> {
+    pub fn new(
+        (mesh, sources): (&'a Mesh, Arc<dyn Sources>),
+        (options, deploy): (&'a PushOptions, DeployOptions),
+        gate: Gate,
+        mut hooks: Hooks<'a>,
+        dispatch: &mut dyn Dispatch,
+        state: &State,
+    ) -> Self {
+        let extensions = sources.extensions();
+        let composer = Composer::new(mesh, Arc::clone(&sources));
+        let needs_operations = !state.deployments.drains.is_empty()
+            || extensions.has_traffic_tasks()
+            || composer
+                .policies
+                .values()
+                .any(|policy| policy.soak.is_some());
+        let remote = hooks
+            .remote
+            .take()
+            .unwrap_or_else(|| Remote::of(dispatch, mesh, needs_operations));
+        Self {
+            mesh,
+            options,
+            deploy,
+            extensions,
+            composer,
+            sources,
+            gate,
+            remote,
+            hooks,
+            shown_notes: RefCell::default(),
+        }
+    }
+
+    pub fn note(&self, text: String) {
+        if let Some(note) = self.hooks.note {
+            note(text);
+        }
+    }
+
+    pub fn note_once(&self, text: String) {
+        if self.shown_notes.borrow_mut().insert(text.clone()) {
+            self.note(text);
+        }
+    }
+
+    /// The declared machines that have acknowledged `service` and are not on hold.
+    pub fn holders(&self, fleet: &Fleet, service: &ServiceName) -> Vec<Target> {
+        let holders = fleet
+            .iter()
+            .filter(|(node, machine)| machine.holds(service).is_some() && !self.is_on_hold(node));
+        holders.filter_map(|(node, _)| self.target(node)).collect()
+    }
+
+    pub fn traffic_control(&self, state: &State) -> TrafficControl {
+        let sent = state.fleet.values().flat_map(|machine| &machine.sent);
+        TrafficControl {
+            machines: Arc::clone(&self.remote.machines),
+            secrets: self.secrets(state, sent.map(|sent| &**sent.manifest)),
+        }
+    }
+
+    pub fn is_on_hold(&self, node: &NodeName) -> bool {
+        let node = self.mesh.nodes.get(node);
+        node.is_some_and(|node| node.hold_in_force(self.options.today).is_some())
+    }
+
+    pub fn target(&self, node: &NodeName) -> Option<Target> {
+        Some(Target {
+            mesh: self.mesh.name.clone(),
+            node: Arc::new(self.mesh.nodes.get(node)?.clone()),
+        })
+    }
+
+    /// The secrets to redact from these releases' command output: bound and granted accounts, site keys, and the
+    /// declared secrets fetched so far.
+    pub fn secrets<'m>(
+        &self,
+        state: &State,
+        manifests: impl IntoIterator<Item = &'m Manifest>,
+    ) -> Secrets {
+        let provisions = &state.provisions;
+        let mut all = self.sources.told_secrets();
+        all.extend(provisions.secrets.values().cloned());
+        let manifests: Vec<&Manifest> = manifests.into_iter().collect();
+        let sites = manifests.iter().filter(|manifest| manifest.site.is_some());
+        let identities = sites.filter_map(|manifest| state.identities.of(&manifest.node));
+        let keys = identities.flat_map(|identity| identity.generations());
+        all.extend(keys.filter_map(|identity| identity.key.pem().ok()));
+        all.extend(state.identities.authorities().swim.secrets());
+        for (name, service) in manifests.iter().flat_map(|m| &m.services) {
+            let given = service
+                .bindings
+                .keys()
+                .filter_map(|provider| provisions.get(provider, name));
+            let listed = service.grants.iter().flat_map(|_| provisions.of(name));
+            let listed = listed.map(|(_, provision)| provision);
+            for provision in given.chain(listed) {
+                all.extend(provision.generations().map(|g| g.secret.clone()));
+            }
+        }
+        Secrets::new(all)
+    }
+}

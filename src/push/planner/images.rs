@@ -1,0 +1,97 @@
+//! Plans the work on images. No release is sent whose image is missing, outdated, or has an undeclared volume.
+
+use std::collections::BTreeMap;
+
+use super::{Planner, Send, Step};
+use crate::delivery::sanitize;
+use crate::mesh::extensions::image::ImageSource;
+use crate::state::images::marked;
+use crate::types::{Digest, ServiceName};
+
+impl Planner<'_> {
+    pub(super) fn image_steps(&self) -> Vec<Step> {
+        let assigned = self
+            .mesh
+            .services
+            .values()
+            .filter(|service| !service.nodes.is_empty());
+        let due = assigned.filter(|service| self.needs_image(&service.name));
+        due.map(|service| Step::PrepareImage(service.name.clone()))
+            .collect()
+    }
+
+    fn declared_image(&self, name: &ServiceName) -> Option<Digest> {
+        let image = self.extensions.service(name).application.image.as_ref()?;
+        self.state.deployments.images.id(name, image)
+    }
+
+    fn needs_image(&self, name: &ServiceName) -> bool {
+        let is_known = self.declared_image(name).is_some();
+        match self.extensions.service(name).image_source {
+            None => false,
+            Some(ImageSource::Name(_)) => !is_known || !self.inputs.hooks.keeps_image_names,
+            Some(_) => !is_known && !self.is_rolled_back(name),
+        }
+    }
+
+    fn is_rolled_back(&self, name: &ServiceName) -> bool {
+        let world = self.world();
+        let goal = self.composer.goals(&world).get(name);
+        goal.is_some_and(|goal| goal.target.id != goal.declared.id)
+    }
+
+    /// The value of [`Send::images`], or the reason to refuse the send.
+    pub(super) fn images_of(
+        &self,
+        send: &Send,
+    ) -> Result<BTreeMap<ServiceName, Option<Digest>>, String> {
+        let mut images = BTreeMap::new();
+        for (name, service) in &send.bundle.manifest.services {
+            // Spares the search through the files of other services.
+            let may_have_image = self.extensions.service(name).application.image.is_some()
+                || !self.state.deployments.images.of(name).is_empty();
+            if may_have_image && let Some(marker) = marked(name, service) {
+                images.insert(name.clone(), self.usable_image(send, name, marker)?);
+            }
+        }
+        Ok(images)
+    }
+
+    fn usable_image(
+        &self,
+        send: &Send,
+        name: &ServiceName,
+        marker: &str,
+    ) -> Result<Option<Digest>, String> {
+        let progress = &self.progress.images;
+        match (marker.parse::<Digest>().ok(), progress.errors.get(name)) {
+            (None, Some(cause)) => Err(cause.clone()),
+            (None, None) if progress.assumed.contains(name) => Ok(None),
+            (None, None) => Err(format!("{name} has no image: it was never built")),
+            // The name stands for a newer image, which the rest of the change may need.
+            (Some(id), Some(cause))
+                if send.changes(name) && self.declared_image(name) == Some(id) =>
+            {
+                Err(cause.clone())
+            }
+            (Some(id), _) => self.check_volumes(send, name, id).map(|()| Some(id)),
+        }
+    }
+
+    fn check_volumes(&self, send: &Send, name: &ServiceName, id: Digest) -> Result<(), String> {
+        let held = send
+            .base
+            .as_ref()
+            .and_then(|base| marked(name, base.services.get(name)?)?.parse().ok());
+        // The declaration may no longer fit the image that a machine keeps.
+        if held == Some(id) && self.declared_image(name) != Some(id) {
+            return Ok(());
+        }
+        let mut records = self.state.deployments.images.of(name).iter();
+        let Some(record) = records.find(|record| record.id == id) else {
+            return Ok(());
+        };
+        let checked = record.require_declared_volumes(self.extensions.service(name));
+        checked.map_err(|cause| format!("the image of {name} is refused: {}", sanitize(&cause)))
+    }
+}

@@ -1,0 +1,47 @@
+//! The services whose health a push answers for: those on the machines that it names or sends, with their providers and
+//! balancers. A repeated push also answers for the machines that made it fail before.
+
+use std::collections::BTreeSet;
+
+use super::inputs::Inputs;
+use super::progress::Progress;
+use crate::store::State;
+use crate::types::{NodeName, ServiceName};
+
+pub(super) struct Scope {
+    machines: BTreeSet<NodeName>,
+    /// The providers and balancers, on all of their machines.
+    dependencies: BTreeSet<ServiceName>,
+}
+
+impl Scope {
+    pub fn new(inputs: &Inputs<'_>, state: &State, progress: &Progress) -> Self {
+        let (mut machines, mut dependencies) = (BTreeSet::new(), BTreeSet::new());
+        for (node, machine) in &state.fleet {
+            if !inputs.options.names(node) && !progress.sent.contains(node) {
+                continue;
+            }
+            machines.insert(node.clone());
+            for (name, held) in machine.services() {
+                dependencies.extend(held.bindings.keys().cloned());
+                let drain = inputs.extensions.service(name).drain.as_ref();
+                dependencies.extend(drain.map(|drain| drain.via.clone()));
+            }
+        }
+        let targets = inputs.options.named.digest();
+        for (node, failed) in &state.deployments.data.failed_pushes {
+            if failed.contains(&targets) {
+                machines.insert(node.clone());
+            }
+        }
+        Self {
+            machines,
+            dependencies,
+        }
+    }
+
+    /// Whether the push answers for `service` on `node`, or without a service for the machine itself.
+    pub fn covers(&self, node: &NodeName, service: Option<&ServiceName>) -> bool {
+        self.machines.contains(node) || service.is_some_and(|name| self.dependencies.contains(name))
+    }
+}

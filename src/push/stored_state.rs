@@ -1,0 +1,218 @@
+//! The state that a push works on, with its store. A change is in memory at once, and on disk after the next commit.
+
+use std::collections::BTreeSet;
+use std::ops::{Deref, DerefMut};
+
+use super::cached_state::CachedState;
+use super::versions::Catalog;
+use crate::state::data::DataRecords;
+use crate::state::deployment::{Deployment, DeploymentUpdate};
+use crate::state::drains::OpenDrain;
+use crate::state::images::ImageRecord;
+use crate::state::sent::Machine;
+use crate::store::{Change, Contents, Store, StoreError};
+use crate::types::{Digest, NodeName, ServiceName};
+
+const MAX_BATCH_CHANGES: usize = 4096;
+
+pub(super) struct StoredState<'a> {
+    pub store: &'a mut dyn Store,
+    state: CachedState,
+    /// Machines with uncommitted changes.
+    unrecorded: BTreeSet<NodeName>,
+    /// The other uncommitted changes.
+    deployment_update: DeploymentUpdate,
+    /// Whether the push number is stored. It is written with the first commit.
+    is_numbered: bool,
+}
+
+impl<'a> StoredState<'a> {
+    /// Loads the state, with the number of the next push.
+    pub fn load(store: &'a mut dyn Store) -> Result<Self, StoreError> {
+        let mut state = store.load()?;
+        state.push = state.push.saturating_add(1);
+        Ok(Self {
+            store,
+            state: CachedState::of(state),
+            unrecorded: BTreeSet::new(),
+            deployment_update: DeploymentUpdate::default(),
+            is_numbered: false,
+        })
+    }
+
+    pub fn catalog(&mut self) -> Result<Catalog, StoreError> {
+        Catalog::load(self.store, &self.state)
+    }
+
+    /// The stored contents among `wanted`, including the large files of kept versions.
+    pub fn contents(&mut self, wanted: &BTreeSet<Digest>) -> Result<Contents, StoreError> {
+        let mut found = self.store.contents(wanted)?;
+        found.extend(super::versions::load_large_files(
+            self.store,
+            &self.state.deployments,
+            wanted,
+        )?);
+        Ok(found)
+    }
+
+    /// Commits, and lets other processes use the store while the push waits for machines.
+    pub fn before_contact(&mut self) -> Result<(), StoreError> {
+        self.commit(Vec::new())?;
+        self.store_push_number()?;
+        self.store.idle();
+        Ok(())
+    }
+
+    /// Commits `changes`, adding the push number to the first commit. A push without changes stores its number with its
+    /// journal entry instead.
+    pub fn commit(&mut self, mut changes: Vec<Change>) -> Result<(), StoreError> {
+        if self.deployment_update != DeploymentUpdate::default() {
+            changes.push(Change::Deployments(std::mem::take(
+                &mut self.deployment_update,
+            )));
+        }
+        if changes.is_empty() {
+            return Ok(());
+        }
+        if !self.is_numbered {
+            changes.insert(0, Change::Push(self.state.push));
+        }
+        self.store.commit(&changes)?;
+        self.is_numbered = true;
+        Ok(())
+    }
+
+    /// Commits independent changes in order. The database's memory use grows with the size of a commit.
+    pub fn commit_in_batches(
+        &mut self,
+        changes: impl IntoIterator<Item = Change>,
+    ) -> Result<(), StoreError> {
+        let mut changes = changes.into_iter().peekable();
+        while changes.peek().is_some() {
+            self.commit(changes.by_ref().take(MAX_BATCH_CHANGES).collect())?;
+        }
+        Ok(())
+    }
+
+    pub fn has_committed(&self) -> bool {
+        self.is_numbered
+    }
+
+    /// Stores the push number, and with it the store's record that the push began. Call before contacting a machine.
+    pub fn store_push_number(&mut self) -> Result<(), StoreError> {
+        if self.is_numbered {
+            return Ok(());
+        }
+        self.store.commit(&[Change::Push(self.state.push)])?;
+        self.is_numbered = true;
+        Ok(())
+    }
+
+    /// Borrows a machine's state mutably. The next [`Self::record_all`] commits it.
+    pub fn machine(&mut self, node: &NodeName) -> &mut Machine {
+        self.unrecorded.insert(node.clone());
+        self.state.edit().fleet.entry(node.clone()).or_default()
+    }
+
+    /// Commits all changed machine states at once.
+    pub fn record_all(&mut self) -> Result<(), StoreError> {
+        if self.unrecorded.is_empty() {
+            return Ok(());
+        }
+        let fleet = &self.state.fleet;
+        let changes = self.unrecorded.iter().map(|node| {
+            let machine = fleet.get(node).cloned().unwrap_or_default();
+            Change::Machine(node.clone(), machine)
+        });
+        let changes = changes.collect();
+        self.commit(changes)?;
+        self.unrecorded.clear();
+        Ok(())
+    }
+
+    /// Changes a service's deployment, if it has one. The next commit includes the change.
+    pub fn edit_deployment(&mut self, name: &ServiceName, edit: impl FnOnce(&mut Deployment)) {
+        if let Some(mut deployment) = self.state.deployments.services.get(name).cloned() {
+            edit(&mut deployment);
+            self.set_deployment(name, Some(deployment));
+        }
+    }
+
+    /// Replaces or removes a service's deployment. The next commit includes the change.
+    pub fn set_deployment(&mut self, name: &ServiceName, deployment: Option<Deployment>) {
+        if self.state.deployments.services.get(name) == deployment.as_ref() {
+            return;
+        }
+        self.state.edit().deployments.set(name, deployment.clone());
+        self.deployment_update
+            .services
+            .insert(name.clone(), deployment);
+    }
+
+    pub fn commit_catalog(
+        &mut self,
+        catalog: Catalog,
+        mut changes: Vec<Change>,
+    ) -> Result<(), StoreError> {
+        if let Some(chunks) = catalog.save(&mut changes) {
+            self.state.edit().deployments.catalog.clone_from(&chunks);
+            self.deployment_update.catalog = Some(chunks);
+        }
+        self.commit(changes)
+    }
+
+    /// Replaces a drain, or removes it if it has no balancer. The next commit includes the change.
+    pub fn set_drain(&mut self, node: &NodeName, service: &ServiceName, open: OpenDrain) {
+        let open = Some(open).filter(|open| !open.balancers.is_empty());
+        if self
+            .deployments
+            .drains
+            .get(node)
+            .and_then(|drains| drains.get(service))
+            == open.as_ref()
+        {
+            return;
+        }
+        let drains = self.state.drains_mut();
+        let services = drains.entry(node.clone()).or_default();
+        match open {
+            Some(open) => services.insert(service.clone(), open),
+            None => services.remove(service),
+        };
+        drains.retain(|_, services| !services.is_empty());
+        self.deployment_update.drains = Some(drains.clone());
+    }
+
+    pub fn set_data(&mut self, records: DataRecords) {
+        if records != self.state.deployments.data {
+            self.state.edit().deployments.data.clone_from(&records);
+            self.deployment_update.data = Some(records);
+        }
+    }
+
+    pub fn edit_data(&mut self, edit: impl FnOnce(&mut DataRecords)) {
+        let mut records = self.state.deployments.data.clone();
+        edit(&mut records);
+        self.set_data(records);
+    }
+
+    pub fn add_image(&mut self, name: &ServiceName, record: ImageRecord) {
+        let images = &mut self.state.edit().deployments.images;
+        images.add(name, record);
+        self.deployment_update.images = Some(images.clone());
+    }
+}
+
+impl Deref for StoredState<'_> {
+    type Target = CachedState;
+
+    fn deref(&self) -> &CachedState {
+        &self.state
+    }
+}
+
+impl DerefMut for StoredState<'_> {
+    fn deref_mut(&mut self) -> &mut CachedState {
+        &mut self.state
+    }
+}
