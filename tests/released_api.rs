@@ -9,6 +9,10 @@ mod release_9ff5d30;
 #[path = "released_api/7864271.rs"]
 mod release_7864271;
 
+#[rustfmt::skip]
+#[path = "released_api/30900c1.rs"]
+mod release_30900c1;
+
 use grid::cli::commands::{Command as _, Shell as _, completions as _, man_pages as _};
 use grid::cli::context::{Context as _, Reading as _, Writing as _};
 use grid::cli::exit::{CommandError as _, Exit as _};
