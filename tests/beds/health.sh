@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# bed: on a bare machine, a push and the probe read back the state of processes, jobs and packages
+# bed: on a bare machine, a push and the probe read back the state of processes, sockets, jobs and packages
 # needs: root ip nsenter cgroup2 bare
 # slow
 # all: full
@@ -65,6 +65,42 @@ done
 at one hello >/dev/null
 seen "the probe finds a disabled unit and a removed package, and a push repairs both"
 
+cat >"$MESH/app/server.pl" <<'END'
+# Answers on the socket from systemd, and deletes the files in its arguments when it stops.
+$SIG{TERM} = sub { unlink @ARGV; exit };
+open my $listener, "<&=", 3 or die $!;
+while (accept my $client, $listener) { print $client "answer" }
+END
+# shellcheck disable=SC2016 # for Perl
+ask() { at one perl -MIO::Socket -e 'alarm 30; print readline(IO::Socket::UNIX->new("/run/x/s") or die $!)'; }
+runtime='systemd.Service.RuntimeDirectory = "x"'
+group='systemd.Socket.SocketGroup = "www-data"'
+declare_app 'user = "app"' "run.web = { command = ['perl', 'server.pl'], socket = '/run/x/s', $runtime, $group }" \
+  "run.sweep = { command = ['true'], schedule = '2099-01-01', $runtime }"
+grid 0 push one
+socket=$(unit web.socket InvocationID)
+grid 0 restart app
+expect answer ask
+at one systemctl stop grid.bed.app.web.service 2>/dev/null
+at one systemctl start grid.bed.app.sweep.service
+expect answer ask
+expect "$socket" unit web.socket InvocationID
+expect www-data at one stat -c %G /run/x/s
+seen "a socket in a RuntimeDirectory keeps its group, and outlasts a restart, a stop, and a job with the same directory"
+
+at one rm /run/x/s
+probe 6
+says "the socket file /run/x/s of grid.bed.app.web.socket is missing"
+grid 0 push one
+expect answer ask
+declare_app "run.web = { command = ['perl', 'server.pl', '/run/x/s'], socket = '/run/x/s' }"
+grid 0 push one
+expect answer ask
+grid 0 restart app
+says "the restart deleted /run/x/s"
+expect answer ask
+seen "a push restores a socket file that an operator or the stopping process deleted"
+
 job() { echo "run.job = { command = [\"sh\", \"-c\", \"echo >>/srv/runs; $1\"], schedule = \"$2\"${3:+, $3} }"; }
 hours_ago() { date -u -d "$1 hours ago" +%H:%M; }
 backdate() { at one sh -c 'systemctl stop grid.bed.app.job.timer; touch -d "3 hours ago" /var/lib/systemd/timers/stamp-grid.bed.app.job.timer'; }
@@ -82,6 +118,18 @@ grid 0 push one
 sleep 2
 expect 0 lines /srv/runs
 seen "a push runs no job whose hour changes, or whose timer returns"
+
+# The new time of day lies between the timer's start and the push, as 04:00 does for a push at noon.
+for option in "" "systemd.Timer.Persistent = 'no'"; do
+  sleep 1
+  passed=$(date -u '+%T UTC')
+  declare_app "$(job true "$passed" "$option")"
+  grid 0 push one
+  sleep 2
+  expect 0 lines /srv/runs
+  expect "$passed" eval "unit job.timer NextElapseUSecRealtime | cut -d' ' -f3-"
+done
+seen "a job whose new time of day has passed since its timer started waits for the next day"
 
 declare_app "$(job 'sleep 60' 2099-01-01 'timeout = "1s"')"
 grid 0 push one

@@ -274,6 +274,28 @@ fn run_without_systemd_fails_before_the_activation() {
 }
 
 #[test]
+fn a_runtime_directory_is_preserved_if_it_holds_a_socket() {
+    for (socket, directory, is_preserved) in [
+        ("'/run/x/s'", "'x'", true),
+        ("'/var/run/x/y/s'", "'x/'", true),
+        ("'/run/x/y/s'", "['a', 'b \"x/y\"']", true),
+        ("'/run/grid.shop.app.web/s'", "'%N'", true),
+        ("'/run/xy/s'", "'x'", false),
+        ("'/run/x/s'", "'x/y'", false),
+        ("8000", "'%N'", false),
+    ] {
+        let keys = format!("command = ['true'], systemd.Service.RuntimeDirectory = {directory}");
+        let bench = one_service(&format!(
+            "run.web = {{ {keys}, socket = {socket} }}\nrun.job = {{ {keys}, schedule = 'daily' }}"
+        ));
+        let diff = bench.grid(&["diff", "m"]).exits(0).stdout();
+        let (units, _scripts) = diff.split_once("diff m commands/").unwrap();
+        let count = units.matches("RuntimeDirectoryPreserve=yes").count();
+        assert_eq!(count, if is_preserved { 2 } else { 0 }, "{units}");
+    }
+}
+
+#[test]
 fn a_secret_is_refused_in_a_unit_or_a_request() {
     for line in [
         "run.web = { command = [\"web\"], socket = \"{{ secrets.key }}\" }",

@@ -1,37 +1,48 @@
 # shellcheck shell=sh disable=SC2086,SC2154
-# Controls the units whose names start with $prefix. The other variables list units: $daemons and $jobs have the services
-# without and with a schedule, $sockets and $timers their triggers.
+# Controls the units whose names start with $prefix. After `restart_all`, exactly the listed units are active, every
+# Unix socket has its file, and no job has been started.
+#
+# $daemons and $jobs list the services without and with a schedule, $sockets and $timers their triggers.
+
+running_states=active,activating,deactivating,reloading
+list_units() { systemctl list-units --plain --full --no-legend --state "$1" "$2"; }
+should_run() { has "$daemons $sockets $timers" "$1"; }
 
 # Stops and disables the units that the lists lack. Their files may be gone, so systemd is asked for their names.
 stop_others() {
 	[ -d /run/systemd/system ] || return 0
 	for link in /etc/systemd/system/*.wants/"$prefix"*; do
-		has "$daemons $sockets $timers" "${link##*/}" || rm -f "$link"
+		should_run "${link##*/}" || rm -f "$link"
 	done
 	has_others || return 0
 	# The timers go first, or one could start its job after the listing.
 	stop_matching "$prefix*.timer"
 	stop_matching "$prefix*"
 	# A job's failure stays until its next run.
-	for unit in $(systemctl list-units --plain --full --no-legend --state failed "$prefix*" | cut -d' ' -f1); do
+	for unit in $(list_units failed "$prefix*" | cut -d' ' -f1); do
 		has "$jobs" "$unit" || systemctl reset-failed "$unit"
 	done
 }
 # Whether a unit has failed, or runs although the lists lack it.
 has_others() {
-	systemctl list-units --plain --full --no-legend --state active,activating,deactivating,reloading,failed "$prefix*" | {
-		while read -r listed _ activity _; do [ "$activity" != failed ] && has "$daemons $sockets $timers" "$listed" || exit 0; done
+	list_units $running_states,failed "$prefix*" | {
+		while read -r listed _ activity _; do
+			if [ "$activity" = failed ] || ! should_run "$listed"; then exit 0; fi
+		done
 		exit 1
 	}
 }
 stop_matching() {
 	others=""
-	for unit in $(systemctl list-units --plain --full --no-legend --state active,activating,deactivating,reloading "$1" | cut -d' ' -f1); do
-		has "$daemons $sockets $timers" "$unit" && continue
+	for unit in $(list_units $running_states "$1" | cut -d' ' -f1); do
+		should_run "$unit" && continue
 		# A running job may finish, but a daemon that became a job may not.
 		if [ "$(property "$unit" SubState)" = start ] && [ "$(property "$unit" Restart)" = no ]; then
 			has "$jobs" "$unit" && continue
-			[ -z "$daemons$jobs" ] || { echo "grid-note: $unit is no longer declared, but its current run continues" && continue; }
+			if [ "$daemons$jobs" ]; then
+				echo "grid-note: $unit is no longer declared, but its current run continues"
+				continue
+			fi
 			echo "grid-note: the current run of $unit was stopped"
 		fi
 		others="$others $unit"
@@ -39,7 +50,8 @@ stop_matching() {
 	[ -z "$others" ] || output=$(systemctl stop $others 2>&1) || fail "$output" "failed to stop$others"
 }
 
-# A reload is slow, so it needs a change since the last one. systemd's own test misses a file that an older one replaced.
+# A reload is slow, so it needs a change since the last one. systemd's own test misses a file that an older one
+# replaced.
 load_units() {
 	[ "$(list_unit_files)" != "$(cat "/run/${prefix}loaded" 2>/dev/null)" ] || return 0
 	[ -z "$daemons$timers" ] || systemctl enable --quiet --no-reload $daemons $sockets $timers || exit
@@ -47,32 +59,79 @@ load_units() {
 	systemctl daemon-reload || exit
 	printf '%s\n' "$unit_files" >"/run/${prefix}loaded"
 }
-list_unit_files() { echo "$daemons $sockets $timers" && { find /etc/systemd/system -printf '%i %C@\n' 2>/dev/null || date +%s%N; }; }
+list_unit_files() {
+	echo "$daemons $sockets $timers"
+	find /etc/systemd/system -printf '%i %C@\n' 2>/dev/null || date +%s%N
+}
 
-restart_all() {
-	since=@$(date +%s) watch=2
+# Each socket copies its unit file to /run when it starts.
+is_socket_current() { [ "$(cat "/run/$1" 2>/dev/null)" = "$(cat "/etc/systemd/system/$1")" ]; }
+# Prints the paths of socket $1 that have no socket file. systemd does not notice a deletion.
+missing_socket_files() {
+	property "$1" Listen | sed -n 's,^\(/.*\) (Stream)$,\1,p' | while IFS= read -r socket_path; do
+		[ -S "$socket_path" ] || printf '%s\n' "$socket_path"
+	done
+}
+has_socket_files() { [ -z "$(missing_socket_files "$1")" ]; }
+start_socket() { systemctl start "$1" 2>/dev/null || unit_failed "$1" "failed to listen"; }
+stop_socket() { systemctl stop "$1" "${1%.*}.service"; }
+# Stopping a socket drops the waiting connections, so only one that is changed or unreachable stops.
+start_sockets() {
+	for unit in $sockets; do
+		if ! is_socket_current "$unit" || ! has_socket_files "$unit"; then stop_socket "$unit"; fi
+	done
+	for unit in $sockets; do start_socket "$unit"; done
+}
+# Some programs delete their socket file when they exit, although it belongs to systemd.
+recreate_deleted_sockets() {
+	for unit in $sockets; do
+		has_socket_files "$unit" && continue
+		echo "grid-note: the restart deleted $(missing_socket_files "$unit"), so $unit was restarted too"
+		stop_socket "$unit"
+		start_socket "$unit"
+		systemctl start "${unit%.*}.service"
+	done
+}
+check_sockets() {
+	for unit in $sockets; do
+		has_socket_files "$unit" || fail "the socket file $(missing_socket_files "$unit") of $unit is missing"
+	done
+}
+
+# A timer that starts makes up for the runs since the time of its stamp or, without one, since its previous start.
+start_timer() {
+	if [ "$(property "$1" Persistent)" = yes ]; then
+		mkdir -p /var/lib/systemd/timers && touch "/var/lib/systemd/timers/stamp-$1" || exit
+	else
+		# This timer reads no stamp. systemd unloads it while it is disabled, and so forgets the previous start.
+		systemctl disable --quiet "$1" && systemctl enable --quiet "$1" || exit
+	fi
+	systemctl start "$1" || unit_failed "$1" "failed to start"
+}
+
+# Sets $watch. A restart alone would pass for the repair of a process that crashes some time after each start.
+choose_watch_time() {
+	watch=2 longest_watch=$((${GRID_TIMEOUT:-60} / 2))
 	for unit in $daemons; do
 		read_unit "$unit"
-		# A restart alone would pass for the repair of a process that crashes some time after each start.
-		! is_crashing "$unit" || [ "$lifetime" -lt $watch ] || watch=$((lifetime + 1))
+		if is_crashing "$unit" && [ "$lifetime" -ge $watch ]; then watch=$((lifetime + 1)); fi
 	done
-	[ $watch -le 2 ] || [ $watch -le $((${GRID_TIMEOUT:-60} / 2)) ] || watch=$((${GRID_TIMEOUT:-60} / 2))
+	if [ $watch -gt 2 ] && [ $watch -gt $longest_watch ]; then watch=$longest_watch; fi
+}
+
+restart_all() {
+	since=@$(date +%s)
+	choose_watch_time
 	stop_others
 	load_units
-	# Stopping a socket drops the waiting connections, so only a changed one stops. Each copies its file to /run on start.
-	for unit in $sockets; do
-		[ "$(cat "/run/$unit" 2>/dev/null)" = "$(cat "/etc/systemd/system/$unit")" ] || systemctl stop "$unit" "${unit%.*}.service"
-	done
-	for unit in $sockets; do systemctl start "$unit" 2>/dev/null || unit_failed "$unit" "failed to listen"; done
+	start_sockets
 	[ -z "$daemons" ] || restart_daemons
-	# A timer that starts with the time of an earlier run would make up for the runs since then.
-	for unit in $timers; do
-		is_active "$unit" || { rm -f "/var/lib/systemd/timers/stamp-$unit" && systemctl start "$unit"; } || unit_failed "$unit" "failed to start"
-	done
+	for unit in $timers; do is_active "$unit" || start_timer "$unit"; done
 }
 restart_daemons() {
 	earlier=$(property "$daemons" InvocationID | tr '\n' ' ')
 	output=$(systemctl restart $daemons 2>&1)
+	recreate_deleted_sockets
 	for unit in $daemons; do
 		read_unit "$unit"
 		[ "$active_state" = active ] || unit_failed "$unit" "exited right after starting"
@@ -85,8 +144,8 @@ restart_daemons() {
 	mark_applied
 }
 
-# Watches the daemons for $watch seconds. An interpreter can take longer to reach its first error, so the watch lasts up to 10
-# seconds while those in $unchecked use the CPU.
+# Watches the daemons for $watch seconds. An interpreter can take longer to reach its first error, so the watch lasts
+# up to 10 seconds while those in $unchecked use the CPU.
 watch_start() {
 	seconds=0 before=0
 	while [ "$daemons" ] && sleep 1; do

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
+use std::path::Path;
 
 use super::{Context, ShellScript};
 use crate::mesh::extensions::application::{
@@ -28,6 +29,8 @@ const STOP_PARENTS_FIRST: &str = r#"exec 2>/dev/null; set -- $MAINPID; while :; 
 [ $# = 0 ] || kill "$@" || exit; for p; do while kill -0 $p; do sleep 0.05; done; done; set --; \
 for p in $(cat "/sys/fs/cgroup$(sed -n s/^0:://p /proc/self/cgroup)/cgroup.procs"); do \
 [ $p = $$ ] || ! grep -qx PPid:.1 /proc/$p/status || set -- "$@" $p; done; [ $# != 0 ] || exit 0; done"#;
+/// Records the settings with which a socket started, so that `apply` can tell whether they have changed.
+const COPY_UNIT_FILE: &str = "/bin/cp /etc/systemd/system/%n /run/%n";
 /// systemd sets HOME only with `User`.
 const DEFAULT_HOME: &str = "export HOME=\"${HOME:-/root}\"; ";
 /// A job stays in the directory of its version, and the open descriptor keeps the receiver from deleting it.
@@ -85,9 +88,9 @@ impl Units<'_> {
         )];
         if let Some(address) = self.sockets.get(name) {
             let text = format!(
-                "{head}\n[Socket]\n{}ExecStartPost=/bin/cp /etc/systemd/system/%n /run/%n\n{}\n\
-                 [Install]\nWantedBy=sockets.target\n",
+                "{head}\n[Socket]\n{}{}{}\n[Install]\nWantedBy=sockets.target\n",
                 self.listen(address),
+                self.socket_commands(process),
                 directives(process, UnitSection::Socket),
             );
             files.push((self.unit(name, "socket"), text));
@@ -114,6 +117,28 @@ impl Units<'_> {
             SocketAddress::Ip(address) => format!("ListenStream={address}\nFreeBind=yes\n"),
             SocketAddress::Unix(path) => format!("ListenStream={path}\n"),
         }
+    }
+
+    /// The commands of a socket unit, with their settings.
+    fn socket_commands(&self, process: &Process) -> String {
+        let has_owner = ["SocketUser", "SocketGroup"]
+            .iter()
+            .any(|key| values(process, UnitSection::Socket, key).next().is_some());
+        if !has_owner || !runtime_directories(process).any(|name| self.may_hold_socket(name)) {
+            return format!("ExecStartPost={COPY_UNIT_FILE}\n");
+        }
+        // systemd gives the process every file in a runtime directory that it does not own yet, including the socket.
+        // Any command before the socket opens creates the directory with its final owner.
+        let mut text = format!("ExecStartPre=/bin/true\nExecStartPost=+{COPY_UNIT_FILE}\n");
+        if let Some(user) = &self.context.application.user {
+            let _ = writeln!(text, "User={user}");
+        }
+        for key in ["User", "Group", "RuntimeDirectory", "RuntimeDirectoryMode"] {
+            for value in values(process, UnitSection::Service, key) {
+                let _ = writeln!(text, "{key}={value}");
+            }
+        }
+        text + "RuntimeDirectoryPreserve=yes\n"
     }
 
     /// The name and text of the unit for the temporary instance of the web process, which runs in `@DIRECTORY@`.
@@ -223,10 +248,27 @@ impl Units<'_> {
             None => self.confinement(process, &directory),
         };
         text += &directives(process, UnitSection::Service);
+        // systemd deletes these directories when the unit stops, although a socket or the main instance still uses them.
+        let is_shared = |name| overlap_port.is_some() || self.may_hold_socket(name);
+        if runtime_directories(process).any(is_shared) {
+            text += "RuntimeDirectoryPreserve=yes\n";
+        }
         if is_daemon && overlap_port.is_none() {
             text += "\n[Install]\nWantedBy=multi-user.target\n";
         }
         text
+    }
+
+    /// Whether a socket of any process may be in this directory below `/run`.
+    fn may_hold_socket(&self, runtime_directory: &str) -> bool {
+        // Only systemd can expand a specifier.
+        let has_specifier = runtime_directory.contains('%');
+        let directories = ["/run", "/var/run"].map(|run| Path::new(run).join(runtime_directory));
+        let holds = |path: &Path| directories.iter().any(|parent| path.starts_with(parent));
+        self.sockets.values().any(|address| match address {
+            SocketAddress::Unix(path) => has_specifier || holds(Path::new(path)),
+            SocketAddress::Port(_) | SocketAddress::Ip(_) => false,
+        })
     }
 
     /// The directives that stop and confine a process that runs directly on the machine.
@@ -342,6 +384,7 @@ impl Units<'_> {
     pub(super) fn check(&self, script: &mut ShellScript) {
         self.include(script);
         script.line("check_units $sockets $timers $daemons");
+        script.line("check_sockets");
     }
 
     pub(super) fn stop(&self, script: &mut ShellScript) {
@@ -352,6 +395,23 @@ impl Units<'_> {
             .include(include_str!("systemd.sh"))
             .line("stop_others");
     }
+}
+
+/// The declared values of one directive.
+fn values<'p>(
+    process: &'p Process,
+    section: UnitSection,
+    key: &'static str,
+) -> impl Iterator<Item = &'p str> {
+    let lines = process.directives.get(&section).into_iter().flatten();
+    lines.filter_map(move |line| line.strip_prefix(key)?.strip_prefix('='))
+}
+
+/// The directories and links that the process's `RuntimeDirectory` directives name.
+fn runtime_directories(process: &Process) -> impl Iterator<Item = &str> {
+    values(process, UnitSection::Service, "RuntimeDirectory")
+        .flat_map(|value| value.split([' ', '\t', ':', '"', '\'']))
+        .filter(|name| !name.is_empty())
 }
 
 fn allows_new_privileges(process: &Process) -> bool {
