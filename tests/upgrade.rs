@@ -1,5 +1,6 @@
 //! Data written by a released grid opens whole. `fixtures/upgrade/generate.sh` describes the fixture of de2d415.
 
+mod data;
 mod deployments;
 
 use std::collections::BTreeMap;
@@ -208,4 +209,23 @@ fn the_site_check_passes_while_the_released_daemon_still_runs() {
     let lock = File::open(fixture.bench.path("site/status.json")).unwrap();
     lock.try_lock().unwrap();
     fixture.grid(&["site", "check", "--config", SITE_CONFIG]);
+}
+
+/// The bed `upgrade-web` runs this plan. `fixtures/upgrade/generate-web.sh` describes the fixture.
+#[test]
+fn the_plan_after_30900c1_restarts_only_the_services_with_run_or_image() {
+    let repository = env!("CARGO_MANIFEST_DIR");
+    let archive = format!("{repository}/tests/fixtures/upgrade/30900c1-web.tar.gz");
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().to_str().unwrap();
+    runs("tar", &["-xpzf", &archive, "-C", path, "mesh"]);
+    let mut bench = Bench::bare();
+    bench.mesh = directory.path().join("mesh");
+
+    let identity = ("GRID_IDENTITY", &*format!("{path}/mesh/identity.txt"));
+    let plan = bench.grid_with(identity, &["plan"]).exits(0).all();
+    let steps = plan.split("restart ").skip(1);
+    let restarted = steps.filter_map(|step| step.split([',', ';', ' ', '\n']).next());
+    assert_eq!(Vec::from_iter(restarted), ["app", "worker"], "{plan}");
+    assert!(!plan.contains("needs a build"), "{plan}");
 }

@@ -6,6 +6,8 @@
 #
 # The variant `full` has a hand-written balancer on two machines. It adds requests that last 5 s, a killed controller, and a
 # machine that joins and one that retires.
+#
+# With GRID_BASELINE=PROGRAM, that older release deploys production, and grid itself is upgraded under load.
 # shellcheck source=tests/beds/bed.sh
 . "$(dirname "$0")/bed.sh"
 # shellcheck source=tests/beds/bare.sh
@@ -42,6 +44,12 @@ survived() {
 release() {
   sed -i "s/^VERSION = .*/VERSION = \"$1\"/" "$MESH/app/server.py"
   echo "/* $1 */" >"$MESH/app/style.css"
+}
+starts() { at "$1" journalctl --quiet --output cat --unit "$2" | grep -c '^Started\|^Reloaded'; }
+server_starts() {
+  starts data 'postgresql@*'
+  starts data redis-server
+  if is_full; then starts edge haproxy; else starts edge grid-balancer; fi
 }
 is_activating() { at "$1" grep -q "^VERSION = .$2" /var/lib/grid/webapp/current/services/app/server.py; }
 
@@ -86,7 +94,7 @@ files = [{ path = "/etc/haproxy/haproxy.cfg", template = "haproxy.cfg.j2" }]
 units = ["haproxy"]
 END
 fi
-grid 0 push --all
+GRID=${GRID_BASELINE:-$GRID} grid 0 push --all
 expect "v1 v1 v1" versions
 for edge in "${edges[@]}"; do within 30 get "$edge" /health >/dev/null 2>&1; done
 expect UTF8 sql 'SHOW server_encoding'
@@ -104,6 +112,18 @@ if is_full; then
   done
 fi
 within 60 is "web1 web2 web3" responders
+
+if [ "${GRID_BASELINE:-}" ]; then
+  before=$(server_starts)
+  grid 0 plan
+  expect "app app app" eval "grep -oP 'restart \K\w+' '$OUT' | xargs"
+  grid 0 push --all
+  grid 0 push --all
+  grid 0 status --probe --exit-code
+  for name in web1 web2 web3; do expect 2 starts $name grid.webapp.app.web.service; done
+  expect "$before" server_starts
+  survived "upgraded from $("$GRID_BASELINE" --version): only the application restarted, once, as planned"
+fi
 
 grid 0 diff --exit-code
 echo "ALTER TABLE visits ADD COLUMN IF NOT EXISTS at timestamptz;
