@@ -9,13 +9,19 @@ PORT=$((PORT_BASE + 1)) SETTINGS=""
 export ADMIN_PASSWORD="planted \"admin\" \$word"
 [[ $variant != *+managed ]] || SETTINGS=', admin = { user = "operator", secret = "admin" }'
 
-start_server() { # MACHINE
+# Gives a server that has not started yet a disk of its own.
+in_memory() { # MACHINE SIZE
+  mkdir "$B/$1"
+  mount -t tmpfs -o "size=$2,mode=755" tmpfs "$B/$1"
+}
+start_server() { # MACHINE [SERVER OPTION...]
   if [ "$KIND" = postgresql ]; then
-    postgresql_start "$B/$1" "$PORT" -h "$(address "$1")" -c fsync=off
+    postgresql_start "$B/$1" "$PORT" -h "$(address "$1")" -c fsync=off "${@:2}"
     ln -sf "$(dirname "$(readlink "$B/$1/bin/psql")")"/pg_{dump,restore} "$B/$1/bin/"
     admin "$1" "CREATE USER operator CREATEROLE CREATEDB PASSWORD '$ADMIN_PASSWORD'"
   else
-    mysql_start "$B/$1" "$PORT" --bind-address="$(address "$1")" --event-scheduler=ON --innodb-flush-log-at-trx-commit=2
+    mysql_start "$B/$1" "$PORT" --bind-address="$(address "$1")" --event-scheduler=ON \
+      --innodb-flush-log-at-trx-commit=2 "${@:2}"
     sed "s|$(command -v mysql) |$(command -v mysqldump) |" "$B/$1/bin/mariadb" | install /dev/stdin "$B/$1/bin/mariadb-dump"
     local more='CONNECTION ADMIN'
     [ -z "${SERVER_BIN:-}" ] || more='CONNECTION_ADMIN, SHOW_ROUTINE'
@@ -81,7 +87,7 @@ kill_at() { # NOTE ARGUMENT...
 stop_servers() {
   local file
   for file in "$B"/*.pid; do [ ! -e "$file" ] || server_stop "${file%.pid}"; done
-  ! mountpoint -q "$B/db2" || umount "$B/db2"
+  for file in "$B"/db[12]; do ! mountpoint -q "$file" || umount --lazy "$file"; done
 }
 # shellcheck disable=SC2154
 trap 'code=$?; set +e; trap - ERR; stop_servers; (exit "$code"); bed_close' EXIT
