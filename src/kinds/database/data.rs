@@ -41,7 +41,20 @@ impl Provider {
             Self::Postgresql(_) => (
                 "export PGCONNECT_TIMEOUT",
                 "# A later -d",
-                include_str!("../postgresql/data.sh"),
+                concat!(
+                    include_str!("../postgresql/data/session.sh"),
+                    include_str!("../postgresql/data/inspect.sh"),
+                    include_str!("../postgresql/data/dump.sh"),
+                    include_str!("../postgresql/data/summary.sh"),
+                    include_str!("../postgresql/data/disk.sh"),
+                    include_str!("../postgresql/data/archive.sh"),
+                    include_str!("../postgresql/data/database.sh"),
+                    include_str!("../postgresql/data/roles.sh"),
+                    include_str!("../postgresql/data/history.sh"),
+                    include_str!("../postgresql/data/restore.sh"),
+                    include_str!("../postgresql/data/switch.sh"),
+                    "run_action\n",
+                ),
             ),
             Self::Mysql(_) => (
                 "default_socket=\n",

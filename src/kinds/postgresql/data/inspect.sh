@@ -1,0 +1,45 @@
+# shellcheck shell=sh disable=SC2154
+# Reports on a server's databases. Nothing here changes them, and a damaged database is an answer, not an error.
+
+# The number of a copy is the fifth word in the comment of its write role.
+# A database that no mesh created counts as that of another mesh which writes to it.
+on_inspect() {
+	found=$(sql "SELECT
+		coalesce((SELECT nullif(split_part(comment, ' ', 5), '') FROM $roles WHERE rolname = :'writer'), '-'),
+		coalesce((SELECT coalesce((
+			SELECT split_part(comment, ' ', 1) FROM $roles WHERE comment ~ '^grid[.]' AND (oid = datdba OR (
+				rolname <> :'writer' AND split_part(comment, ' ', 2) = 'write' AND split_part(comment, ' ', 3) = :'db'
+				AND oid IN (SELECT roleid FROM pg_auth_members WHERE pg_get_userbyid(member) <> current_user)))
+			ORDER BY oid <> datdba LIMIT 1), 'none') FROM pg_database WHERE datname = :'db'), '-')") || return
+	case ${found#* } in
+	-) content=0 ;;
+	"$mark") content=$(sql_in "$db" "$has_content" 2>/dev/null || content_after_failure) || return ;;
+	*) content=$(sql_in "$db" "$has_content" 2>/dev/null) || content=1 ;;
+	esac
+	echo "found $db $found $content"
+}
+
+# A database that stays unreadable on a working server may have data, unless a push stopped while creating it.
+content_after_failure() {
+	is_unused=$(sql "SELECT NOT datallowconn AND datacl IS NULL FROM pg_database WHERE datname = :'db'") || return
+	if [ "$is_unused" = t ]; then
+		echo 0
+	elif ! { error=$(sql_in "$db" "$has_content" 2>&1 >&3); } 3>&1; then
+		case $error in *'too many clients'* | *'connection slots'*) fail "$error" ;; esac
+		has_database "$db" || fail "$error"
+		note "the database $db cannot be read: $(one_line "$error")"
+		echo 1
+	fi
+}
+
+on_replaced() {
+	sql "SELECT 'replaced',
+		coalesce(CASE WHEN has_database_privilege(oid, 'CONNECT') THEN pg_database_size(oid) END, 0), datname
+		FROM pg_database WHERE substring(datname FROM '^(.*)[.]old-[0-9-]+\$') = :'stem' ORDER BY datname"
+}
+
+# A dump under another application name shows by the statement with which pg_dump reads a table.
+on_dumps() {
+	sql "SELECT 'dumps', :'db', count(*) FROM pg_stat_activity WHERE datname = :'db'
+		AND (application_name = 'pg_dump' OR (xact_start IS NOT NULL AND query ~ '^COPY .* TO stdout;\$'))"
+}
