@@ -6,6 +6,7 @@
 #   sums        its checksums, while they are in no release
 #   built       not empty once `build` succeeded
 #   dependencies  the name of the directory in dependencies/ to which it links
+#   applying    `apply` has started, and the links to persistent directories are not yet restored
 #   rewritten   the delivered files that `build` changed
 
 # The services that keep their directory in this send, and those that get a new one.

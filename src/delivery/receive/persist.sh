@@ -2,6 +2,9 @@
 #
 # Data that an application already wrote is adopted where it is: the entry becomes a link to it, which pins that part of
 # the directory. No move is safe while the application runs. SQLite, for one, finds its -wal file by the old path.
+#
+# A file or directory that the application renames over its link is newer than the entry, and is adopted too. A
+# directory that a command of the push leaves there, as "rm -r DIR; mkdir DIR" does, is not: the link is restored.
 
 # Calls function $2 for each persistent path of $svc in release directory $1, with $kind, $path, $stored and $data_owner.
 each_persistent() {
@@ -19,12 +22,12 @@ print_persistent() { say "$path"; }
 is_above() { case $nl$1 in *"$nl$2/"*) ;; *) return 1 ;; esac }
 # Sets $pinned to the adopted paths in the selected directory, with the files that SQLite keeps beside a database.
 find_pinned() {
-	local link target
+	local link target prefix="../..${directory#"$root"}/"
 	pinned=""
 	list_directory "$root/data/$svc"
 	for link in $entries; do
 		[ -L "$link" ] && target=$(readlink "$link") || continue
-		case $target in "../..${directory#"$root"}/"*) target=${target#"../..${directory#"$root"}/"} ;; *) continue ;; esac
+		case $target in "$prefix"*) target=${target#"$prefix"} ;; *) continue ;; esac
 		pinned=$pinned$target$nl$target-wal$nl$target-shm$nl$target-journal$nl
 	done
 }
@@ -36,7 +39,9 @@ holds_data() {
 	! is_bridge "$1" && ! find_parent_entry "$1"
 }
 # Whether $path in directory $1 leads to the same path of another version.
-is_bridge() { [ -L "$1/$path" ] && case $(readlink "$1/$path") in "$releases"/*"/services/$svc/$path") ;; *) return 1 ;; esac }
+is_bridge() {
+	[ -L "$1/$path" ] && case $(readlink "$1/$path") in "$releases"/*"/services/$svc/$path") ;; *) return 1 ;; esac
+}
 # Sets $parent_entry to $path below the entry of a parent directory that was persistent before, in directory $1.
 find_parent_entry() {
 	local parent="$path" entry="${stored##*/}"
@@ -57,6 +62,12 @@ has_child_entry() {
 	return 1
 }
 is_adopted_in() { [ -L "$stored" ] && [ "$(readlink "$stored")" = "../..${1#"$root"}/$path" ]; }
+# Whether the application put a directory in place of the link in directory $1. After an interrupted `apply`, the
+# directory may be that command's.
+has_replaced_directory() {
+	[ "$1" ] && is_directory "$1/$path" && [ ! "$1/$path" -ef "$stored" ] && holds_data "$1" &&
+		[ ! -f "${1%/services/*}/.service.$svc.applying" ]
+}
 # Whether the data in directory $1 is more recent than that in $2. Hard links differ only in the journal beside them,
 # and of two copies of a directory, the one in use has gained files.
 is_more_recent() {
@@ -75,6 +86,7 @@ set_aside_stored() {
 	local home="${stored%/*}" relative="${stored##*/}"
 	if [ -L "$stored" ]; then
 		relative=$(readlink "$stored")
+		case $relative in /*) note "$svc replaced $path, whose former data stays in $relative" ;; esac
 		home=${relative#../../releases/} && home=${home%%/*}
 		case $home in *[!0-9a-f]* | "") return 0 ;; esac
 		relative=${relative#"../../releases/$home/services/$svc/"} home=$releases/$home/services/$svc
@@ -118,19 +130,25 @@ needs_writable_parent() {
 	[ "$kind" = file ] && [ "$data_owner" != - ] && login=$(stat -c %U "$scratch") &&
 		[ "$(stat -c %U:%a "${file%/*}")" = "$login:755" ] && [ "$(stat -c %U "$file")" != "$login" ]
 }
-# Whether the data in directory $1 replaces that of $stored. Once a directory is persistent, only a command that
-# recreated it can have put another one in place of the link.
+# Whether the data in directory $1 replaces that of $stored.
 supersedes_stored() {
 	holds_data "$1" || return 1
 	exists "$stored" || return 0
 	[ "$kind" = directory ] || { ! is_as_delivered "$1"; return; }
-	! has_line "$(each_persistent "$releases/$old" print_persistent)" "$path" && ! has_child_entry
+	if has_line "$(each_persistent "$releases/$old" print_persistent)" "$path"; then
+		has_replaced_directory "$1"
+	else
+		! has_child_entry
+	fi
 }
 # Adopts $path from the running version, whose directory is $live. A daemon may still run in a twin.
 adopt_live_data() {
 	local source="" twins="" other
 	if ! exists "$stored"; then
-		[ -z "$live" ] || ! find_parent_entry "$live" || ! exists "$live/$path" || { ln -s -- "$parent_entry" "$stored"; return; }
+		if [ "$live" ] && find_parent_entry "$live" && exists "$live/$path"; then
+			ln -s -- "$parent_entry" "$stored"
+			return
+		fi
 		list_directory "$releases"
 		for other in $entries; do
 			select_directory "$other"
@@ -169,7 +187,9 @@ initialise_data() {
 		return
 	fi
 	if is_directory "$1" && data=$(cd -P "$stored" && pwd); then
-		case ${data#"$(cd -P "$root" && pwd)"/} in "data/$svc/"* | releases/*/services/"$svc"/*) add_initial_files "$1" "" ;; esac
+		case ${data#"$(cd -P "$root" && pwd)"/} in
+		"data/$svc/"* | releases/*/services/"$svc"/*) add_initial_files "$1" "" ;;
+		esac
 	fi
 	rm -rf -- "$1"
 }
@@ -188,8 +208,11 @@ give_to_user() {
 	(cd "${stored%/*}" && chown -hR -- "$data_owner" "./${stored##*/}")
 	list_directory "$releases"
 	for release in $entries; do
-		! is_adopted_in "$release/services/$svc" ||
-			(enter "$release/services/$svc" "$path" && chown -hR -- "$data_owner" "./$name" && { [ "$kind" != file ] || chown -- "$data_owner" .; })
+		is_adopted_in "$release/services/$svc" || continue
+		(
+			enter "$release/services/$svc" "$path" && chown -hR -- "$data_owner" "./$name" || exit
+			[ "$kind" != file ] || chown -- "$data_owner" .
+		)
 	done
 	return 0
 }
@@ -217,22 +240,31 @@ prepare_data() {
 	mkdir -p "$root/data/$svc" && each_persistent "$staging" prepare_path
 }
 
-# The old process may rename its last save over its link as it stops, just before the new one reads the file. So during
+# The old process may rename its last save over its link as it stops, just before the new one reads the data. So during
 # `apply`, the new version's link leads through the old one's.
 bridge_path() {
-	[ "$kind" = file ] && [ "$leaving" ] && [ -L "$leaving/$path" ] && [ -L "$arriving/$path" ] || return 0
+	[ "$leaving" ] && [ -L "$leaving/$path" ] && [ -L "$arriving/$path" ] || return 0
 	is_bridged=1
 	symlink_into "$arriving" "$path" "$leaving/$path"
 }
+# The other version gets its link first. After a crash, its outdated directory would otherwise pass for a replacement.
+hand_over_directory() {
+	if has_replaced_directory "$arriving"; then
+		give_up_directory "$leaving" && adopt "$arriving"
+	elif has_replaced_directory "$leaving"; then
+		give_up_directory "$arriving" && adopt "$leaving"
+	fi && link_outdated "$arriving"
+}
+give_up_directory() { ! holds_data "$1" || symlink_into "$1" "$path" "$stored"; }
 hand_over_path() {
 	local side
-	[ "$kind" = file ] || { link_outdated "$arriving"; return; }
 	for side in $leaving $arriving; do ! is_bridge "$side" || symlink_into "$side" "$path" "$stored" || return 1; done
+	[ "$kind" = file ] || { hand_over_directory; return; }
 	! is_more_recent "$leaving" "$arriving" || { adopt "$leaving" && link_outdated "$arriving"; return; }
 	if holds_data "$arriving"; then adopt "$arriving"; else link_if_missing "$arriving"; fi
 }
 # Passes the data of $svc from its directory in release $1 to that in release $2. Either version may have renamed a
-# file over its link since the data was prepared.
+# file or directory over its link since the data was prepared.
 hand_over_data() {
 	local leaving="" arriving
 	[ -f "$releases/$new/commands/$svc/persist" ] && locate_directory "$releases/$2" || return 0
@@ -243,9 +275,29 @@ hand_over_data() {
 }
 # Restores the links in the selected directory, which was reused or built.
 link_path() { link_outdated "$directory"; }
-# Restores the links to directories, which `apply` may have recreated.
 link_directory_path() { [ "$kind" = file ] || link_path; }
-adopt_path() { [ "$kind" != file ] || ! holds_data "$directory" || holds_data "$releases/$current/services/$svc" || adopt "$directory"; }
+# Selects the directory of $svc in release $1, if it has persistent paths.
+locate_persisting() { [ -f "$releases/$1/commands/$svc/persist" ] && locate_directory "$releases/$1"; }
+# Marks the directory of release $1 until restore_directory_links. A rollback must go on even on a full disk.
+mark_applying() { ! locate_persisting "$1" || true >"$record.applying" || :; }
+# Restores the links to directories in release $1, which a command may have recreated.
+restore_directory_links() {
+	locate_persisting "$1" || return 0
+	each_persistent "$releases/$1" link_directory_path 2>&6 || read_error || fail_persist || return
+	[ ! -f "$record.applying" ] || rm -f "$record.applying"
+}
+# A forced restore that fails after deleting the old data leaves this file. A service that starts has data again.
+forget_discarded_data() { [ ! -f "$root/data/.discarded.$svc" ] || rm -f "$root/data/.discarded.$svc"; }
+has_last_writes() {
+	local successor="$releases/$current/services/$svc"
+	if [ "$kind" = file ]; then
+		holds_data "$directory" && ! holds_data "$successor"
+	else
+		# A successor already writes in the directory that it was handed.
+		! has_service "$active_services" "$svc" && has_replaced_directory "$directory"
+	fi
+}
+adopt_path() { ! has_last_writes || adopt "$directory"; }
 # Adopts the last writes of a version that stopped, whose directory is selected.
 adopt_last_writes() { each_persistent "$releases/$1" adopt_path; }
 note_if_no_longer_persistent() {

@@ -66,7 +66,8 @@ stage() {
 # regular load.
 close_accounts_early() {
 	local relative="${svc_list#services/"$svc"/}" status=0
-	has "$request_closing" "$svc" && [ "$request_base" = "$old" ] && [ -z "$applies_all" ] && ! has "$closed_early" "$svc" &&
+	has "$request_closing" "$svc" && [ "$request_base" = "$old" ] && [ -z "$applies_all" ] &&
+		! has "$closed_early" "$svc" &&
 		[ -f "$staging/swap/$svc_list" ] || return 0
 	store_token || return 1
 	closed_early="$closed_early $svc" list=$staging/swap/$svc_list list_commands=$staging/commands/$svc
@@ -99,10 +100,12 @@ meets_requirements() {
 	[ "$run_code" != exit-3 ] || return 1
 	[ "$run_code" != exit-2 ] || report_repair "$svc: its server was stopped or disabled"
 }
-# Whether script $1 is the one that succeeded, and differs from $script only in grid's own functions, as after an upgrade of grid.
+# Whether script $1 is the one that succeeded, and differs from $script only in grid's own functions, as after an
+# upgrade of grid.
 has_same_setup() {
 	local earlier later
-	[ "$first_line" != "$hash" ] && [ -f "$1" ] && [ "$first_line" = "$(sha256sum <"$1")" ] && earlier=$(cat "$1") && later=$(cat "$script") &&
+	[ "$first_line" != "$hash" ] && [ -f "$1" ] && [ "$first_line" = "$(sha256sum <"$1")" ] &&
+		earlier=$(cat "$1") && later=$(cat "$script") &&
 		[ "${earlier#*"${nl}install_packages "}" = "${later#*"${nl}install_packages "}" ]
 }
 # Runs `setup` unless the same script has succeeded on this machine, and its results exist.
@@ -111,13 +114,15 @@ set_up_service() {
 	[ -f "$script" ] || return 0
 	hash=$(sha256sum <"$script")
 	read_line "$root/setup/$svc"
-	! has_same_setup "$releases/$old/commands/$svc/setup" || { write_durably "$root/setup/$svc" "$hash" && first_line=$hash; }
+	! has_same_setup "$releases/$old/commands/$svc/setup" ||
+		{ write_durably "$root/setup/$svc" "$hash" && first_line=$hash; }
 	[ "$first_line" != "$hash" ] || { [ "$changes" ] && ! meets_requirements "$staging"; } || return 0
 	# The files are all received again: the running version shares them, and its user could have written them.
 	[ "$transfer" = all ] || return 1
 	! has "$kept_services" "$svc" || { workdir=$staging/swap/services/$svc && mkdir -p "$workdir"; }
 	run_slow_step setup "$script" "$workdir" || return 1
-	{ make_private "$root/setup" && write_durably "$root/setup/$svc" "$hash"; } 2>&6 || read_error || write_failed "the record of setup"
+	{ make_private "$root/setup" && write_durably "$root/setup/$svc" "$hash"; } 2>&6 || read_error ||
+		write_failed "the record of setup"
 }
 
 prepare_directory() {
@@ -142,7 +147,9 @@ link_reused_directory() {
 # Runs script $1 with timeout $2 on the incoming files.
 run_incoming() {
 	select_incoming_workdir 2>&6 || read_error || fail unpack "$svc" "$error" root-io || return
-	run_step "$1" "$releases/$new/commands/$svc/$1" "$2" "$workdir"
+	run_step "$1" "$releases/$new/commands/$svc/$1" "$2" "$workdir" || return
+	# In a kept directory, the running application may have replaced a link.
+	is_live "$releases/$new/services/$svc" || restore_directory_links "$new"
 }
 test_service() {
 	has_step t && { [ "$applies_all" ] || has "$changes" apply || has "$changes" check; } || return 0
@@ -173,7 +180,8 @@ print_disturbed() {
 	for line in $new_services; do
 		compare_service "$line" "$old_services"
 		# One pause precedes all repairs, before it is known which services need one.
-		[ "$new" != "$current" ] && [ -z "$applies_all" ] && ! has "$changes" apply && ! has "$drifted_services" "$svc" || printf " %s" "$svc"
+		[ "$new" != "$current" ] && [ -z "$applies_all" ] && ! has "$changes" apply &&
+			! has "$drifted_services" "$svc" || printf " %s" "$svc"
 	done
 	for line in $old_services; do
 		parse_service "$line"
@@ -188,6 +196,7 @@ await_controller() {
 	# Otherwise the files of a build would be written out while the machine is drained.
 	[ -z "$has_built" ] || sync_disks || :
 	say "prepared$(print_disturbed)"
-	[ "$(timeout "$request_pause" head -n 1)" = activate ] || fail switch - "the controller did not confirm the activation" || return
+	[ "$(timeout "$request_pause" head -n 1)" = activate ] ||
+		fail switch - "the controller did not confirm the activation" || return
 	request_pause=0
 }

@@ -48,7 +48,9 @@ delete_directory() {
 		[ -z "$pinned" ] || { (cd "$directory" && delete_unpinned ""); true >"$record.time"; return 0; }
 	fi
 	discard "$directory"
-	for suffix in state time next files sums built rewritten dependencies; do [ ! -f "$record.$suffix" ] || discard "$record.$suffix"; done
+	for suffix in state time next files sums built rewritten dependencies applying; do
+		[ ! -f "$record.$suffix" ] || discard "$record.$suffix"
+	done
 }
 # Removes the secrets that left the machine from the selected directory. A provider's daemon may still read its grant
 # list there, which changes without an apply.

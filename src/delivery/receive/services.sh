@@ -28,20 +28,23 @@ apply_service() {
 	[ "$1" = "$new" ] || other=$new
 	[ "$rolling_back" ] || apply_attempts="$apply_attempts $svc"
 	hand_over_data "$other" "$1" bridged && stop_processes "$other" "$1" || return 1
-	# The files of a first apply belong to the deployment, unless the running version has already written through "current".
-	if [ "$1" = "$new" ] && has "$fresh_services" "$svc" && locate_directory "$releases/$1"; then has_new_files || is_unused=1; fi
+	# The files of a first apply belong to the deployment, unless the running version has written through "current".
+	if [ "$1" = "$new" ] && has "$fresh_services" "$svc" && locate_directory "$releases/$1"; then
+		has_new_files || is_unused=1
+	fi
 	if has_step a; then
+		mark_applying "$1"
 		select_workdir "$1" active
 		#@ apply
 		run_step apply "$releases/$1/commands/$svc/apply" "$svc_apply_timeout" "$workdir" || status=1
 		#@ applied
 		[ $status != 0 ] || release_units "$other" "$1" || status=1
-		[ ! -f "$releases/$1/commands/$svc/persist" ] || ! locate_directory "$releases/$1" ||
-			each_persistent "$releases/$1" link_directory_path 2>&6 || read_error || fail_persist || status=1
+		restore_directory_links "$1" || status=1
 	else
 		release_units "$other" "$1" || status=1
 	fi
 	[ -z "$is_bridged" ] || hand_over_data "$other" "$1" || status=1
+	forget_discarded_data
 	[ -z "$is_unused" ] || { locate_directory "$releases/$1" && record_deployed_state; }
 	return $status
 }
@@ -141,7 +144,8 @@ remove_service() {
 	if has_step r; then
 		select_workdir "$1"
 		#@ remove
-		run_step remove "$releases/$1/commands/$svc/remove" "$svc_remove_timeout" "$workdir" || ignore_if_forgotten "its remove command" || return 1
+		run_step remove "$releases/$1/commands/$svc/remove" "$svc_remove_timeout" "$workdir" ||
+			ignore_if_forgotten "its remove command" || return 1
 		#@ removed
 	elif has_step a && [ ! -f "$releases/$1/commands/$svc/release" ]; then
 		note "$svc has no remove command: its processes may still be running"

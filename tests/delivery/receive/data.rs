@@ -17,6 +17,9 @@ crate::under_every_shell!(
     persisting_a_parent_or_a_child_keeps_the_data,
     superseded_data_is_set_aside,
     command_that_recreates_a_directory_keeps_its_data,
+    directory_renamed_over_its_link_is_adopted,
+    directory_renamed_during_a_deploy_is_adopted,
+    interrupted_send_tells_a_replaced_directory_from_a_recreated_one,
 );
 
 const APP: &str = "[services.app]\nnode = 'atlas'\napply = ['sh', '-c', 'echo x >>../../../../applies; echo css >built.css']\n\
@@ -333,7 +336,7 @@ fn superseded_data_is_set_aside(shell: Shell) {
 }
 
 fn command_that_recreates_a_directory_keeps_its_data(shell: Shell) {
-    for step in ["build", "apply"] {
+    for step in ["build", "test", "apply"] {
         let mut bed = Bed::new(shell);
         let app = |code| persisting(service("app").file("code", code), &["media/"]);
         bed.applied(&[app("1")]);
@@ -343,6 +346,104 @@ fn command_that_recreates_a_directory_keeps_its_data(shell: Shell) {
         assert_eq!(bed.read("services/app/media/photo").unwrap(), "photo");
         bed.applied(&[cleaning]);
         assert_eq!(bed.read("services/app/media/photo").unwrap(), "photo");
+    }
+}
+
+/// The commands with which an application replaces `media` by a directory whose `photo` has `text`.
+fn swap(text: &str) -> String {
+    format!("mkdir next && echo {text} >next/photo && mv media last && mv next media && rm -r last")
+}
+
+fn swap_live(bed: &Bed, text: &str) {
+    let status = Command::new("sh")
+        .args(["-c", &swap(text)])
+        .current_dir(bed.current().join("services/app"))
+        .status();
+    assert!(status.unwrap().success());
+}
+
+fn with_media(code: &str) -> Service {
+    persisting(service("app").file("code", code), &["media/"])
+}
+
+#[track_caller]
+fn assert_photo(bed: &Bed, text: &str) {
+    for directory in ["current/services/app", "data/app"] {
+        let photo = fs::read_to_string(bed.root.join(directory).join("media/photo"));
+        assert_eq!(photo.unwrap().trim(), text, "{directory}");
+    }
+}
+
+fn directory_renamed_over_its_link_is_adopted(shell: Shell) {
+    let mut bed = Bed::new(shell);
+    let running = bed.state().join("running");
+    let app = |code| {
+        with_media(code)
+            .command("apply", format!("true >'{}'", running.display()))
+            .command("check", format!("test -f '{}'", running.display()))
+            .limit(1)
+    };
+    bed.applied(&[app("1")]);
+    fs::write(bed.root.join("data/app/media/photo"), "original").unwrap();
+    for (text, services) in [
+        ("deploy", vec![app("2")]),
+        ("return", vec![app("1")]),
+        ("neighbour", vec![app("1"), service("other").file("a", "1")]),
+        ("again", vec![app("3")]),
+    ] {
+        swap_live(&bed, text);
+        bed.applied(&services);
+        assert_photo(&bed, text);
+    }
+    assert_eq!(files_with(&bed.root.join("set-aside"), "original").len(), 1);
+
+    swap_live(&bed, "repair");
+    fs::remove_file(&running).unwrap();
+    assert!(bed.applied(&[app("3")]).has_mended());
+    assert_photo(&bed, "repair");
+
+    bed.applied(&[app("4")]);
+    swap_live(&bed, "removal");
+    bed.applied(&[]);
+    bed.applied(&[app("5")]);
+    assert_photo(&bed, "removal");
+}
+
+fn directory_renamed_during_a_deploy_is_adopted(shell: Shell) {
+    let mut bed = Bed::new(shell);
+    bed.applied(&[with_media("1")]);
+    // The old version swaps while the new one is built, and as it stops.
+    for (step, then) in [
+        ("build", "true"),
+        ("apply", "test $(cat media/photo) = apply"),
+    ] {
+        let old = fs::canonicalize(bed.current().join("services/app")).unwrap();
+        let old = old.to_str().unwrap().replace('\'', r"'\''");
+        let command = format!("(cd '{old}' && {}) && {then}", swap(step));
+        bed.applied(&[with_media(step).command(step, command)]);
+        assert_photo(&bed, step);
+    }
+    bed.applied(&[with_media("2").command("apply", "true")]);
+    let failing = with_media("3")
+        .command("apply", "true")
+        .command("check", swap("rollback"));
+    bed.rolled_back(&[failing, service("zulu").command("apply", "false")]);
+    assert_photo(&bed, "rollback");
+}
+
+fn interrupted_send_tells_a_replaced_directory_from_a_recreated_one(shell: Shell) {
+    let mut bed = Bed::new(shell);
+    bed.applied(&[with_media("1")]);
+    for place in ["adopted", "switched", "apply", "applied"] {
+        swap_live(&bed, place);
+        let cleaning = [with_media(place).command("apply", "rm -r media; mkdir media")];
+        bed.stop = Some(place);
+        bed.send(&cleaning);
+        bed.stop = None;
+        let state = bed.ask();
+        (bed.held, bed.base) = (state.token, state.manifest);
+        bed.applied(&cleaning);
+        assert_photo(&bed, place);
     }
 }
 
