@@ -138,5 +138,11 @@ fn add_file_actions(script: &mut ShellScript, request: Request<'_>) {
         .set("items", &item_arguments(request).join("\n"))
         .set("owner", owner.map_or("", |owner| owner.as_str()))
         .include(include_str!("../delivery/receive/safe_paths.sh"))
-        .include(include_str!("files.sh"));
+        .include(include_str!("files/paths.sh"))
+        .include(include_str!("files/volumes.sh"))
+        .include(include_str!("files/sqlite.sh"))
+        .include(include_str!("files/dump.sh"))
+        .include(include_str!("files/load.sh"))
+        .include(include_str!("files/switch.sh"))
+        .include(include_str!("files/actions.sh"));
 }
