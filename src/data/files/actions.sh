@@ -52,6 +52,12 @@ finish() {
 }
 
 case $action in
+dump | load | rehearse)
+	# Without one of these, the search for databases would find none.
+	for program in find grep sed xargs; do installed $program || fail "the program $program is not installed"; done
+	;;
+esac
+case $action in
 dump | summarize | load | rehearse | undo)
 	remove_abandoned_scratch
 	trap close_scratch EXIT

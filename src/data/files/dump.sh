@@ -79,6 +79,10 @@ print_member() {
 }
 print_overlay_members() { [ -z "$overlay" ] || (cd "$overlay" && find . -type f -print0); }
 write_with_gnu_tar() {
+	if [ -z "$overlay" ] && is_plain_tree; then
+		tar -cf - --warning=no-file-ignored .
+		return
+	fi
 	set -- --no-recursion --no-unquote --null -T -
 	if [ "$overlay" ]; then
 		(umask 077 && print_overlay_members >"$scratch/members") || return

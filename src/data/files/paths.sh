@@ -102,6 +102,11 @@ walk() {
 	fi
 	return 0
 }
+# Whether the walk has nothing to follow or skip but sockets. find and tar then do it several times faster.
+is_plain_tree() {
+	[ "$kind" = directory ] && [ ! -d "$root/data/.incoming.$service/%stages" ] && each_former_entry false &&
+		[ -z "$(find . -name '.grid-*' -o -name lost+found 2>/dev/null)" ]
+}
 walk_directory() {
 	local file
 	for file in "$1"/* "$1"/.[!.]* "$1"/..?*; do

@@ -10,16 +10,25 @@ is_database() {
 	[ "$(head -c 16 "$1" 2>/dev/null | tr '\000' .)" = "SQLite format 3." ] || { [ -f "$1-wal" ] && [ -f "$1-shm" ]; }
 }
 # Prints the list of the databases in $real, and of the files behind grid's own links, which may be databases.
-list_databases() {
-	local line
-	# A database consists of whole pages, so few other files need to be opened.
-	{
-		walk print_candidate | xargs -0 -r stat -c '%s %n' 2>/dev/null | while IFS= read -r line; do
-			case $line in "0 "*) continue ;; esac
-			if [ $((${line%% *} % 512)) = 0 ] && is_database "${line#* }"; then print_name "${line#* }"; fi
-		done
-	} 4>&1
+list_databases() (
+	exec 4>&1
+	sizes=$(print_candidates | xargs -0 -r stat -c '%s %n' 2>/dev/null)
+	IFS=$nl
+	set -f
+	for line in $sizes; do
+		size=${line%% *}
+		# A database consists of whole pages, so few other files need to be opened.
+		if [ $((size > 0 && size % 512 == 0)) = 1 ] && is_database "${line#* }"; then print_name "${line#* }"; fi
+	done
+)
+print_candidates() {
+	if is_plain_tree && [ -z "$(find . -name "*$nl*" 2>/dev/null)" ]; then
+		find . -type f -print0 2>/dev/null
+	else
+		walk print_candidate
+	fi
 }
+# Names that the output of stat cannot carry go straight to the list.
 print_candidate() {
 	case $1:$2 in
 	linked-file:*) print_name "$2" >&4 ;;

@@ -6,7 +6,8 @@
 # A file or directory that the application renames over its link is newer than the entry, and is adopted too. A
 # directory that a command of the push leaves there, as "rm -r DIR; mkdir DIR" does, is not: the link is restored.
 
-# Calls function $2 for each persistent path of $svc in release directory $1, with $kind, $path, $stored and $data_owner.
+# Calls function $2 for each persistent path of $svc in release directory $1, with $kind, $path, $stored and
+# $data_owner.
 each_persistent() {
 	local kind entry path stored data_owner
 	[ -f "$1/commands/$svc/persist" ] || return 0
@@ -172,7 +173,8 @@ add_initial_files() {
 		if is_directory "$entry"; then
 			add_initial_files "$entry" "$2${entry##*/}/"
 		else
-			exists "$data/$2${entry##*/}" || (enter "$data" "$2${entry##*/}" create && mv -nT -- "$entry" "./$name") || :
+			exists "$data/$2${entry##*/}" ||
+				(enter "$data" "$2${entry##*/}" create && mv -nT -- "$entry" "./$name") || :
 		fi
 	done
 }

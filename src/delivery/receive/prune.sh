@@ -141,7 +141,8 @@ prune_releases() {
 	local active_services="$new_services" replaced stale_secrets="" knows_secrets="" all release
 	read_line "$releases/$current/.previous"
 	replaced=${first_line:--}
-	[ "$replaced" != "$current" ] && [ -d "$releases/$replaced" ] && [ ! -f "$releases/$replaced/.pruned" ] || replaced=-
+	[ "$replaced" != "$current" ] && [ -d "$releases/$replaced" ] && [ ! -f "$releases/$replaced/.pruned" ] ||
+		replaced=-
 	read_line "$releases/$current/.stale-secrets"
 	[ "$first_line" != "$replaced" ] || knows_secrets=1 stale_secrets=$(cat "$releases/$current/.stale-secrets")
 	end_swaps
