@@ -42,9 +42,9 @@ pub(super) enum AnyCommand {
     Logs(commands::logs::Arguments),
     /// Restart a service, in its waves
     Restart(commands::restart::Arguments),
-    /// Write a service's databases or persistent files to an encrypted archive
+    /// Write the data of a service, or of the whole mesh, to encrypted archives
     Backup(commands::backup::Arguments),
-    /// Replace a service's data with a backup
+    /// Replace a service's data with a backup, or recover the whole mesh
     Restore(commands::restore::Arguments),
     /// Move a service to another machine, with its data
     Move(commands::move_data::Arguments),

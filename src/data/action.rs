@@ -26,6 +26,8 @@ pub(crate) enum Action {
     Inspect,
     /// Counts the dumps that are running on each database.
     CountDumps,
+    /// Lists the copies that restores and moves have replaced.
+    ListReplaced,
     /// Writes the number of a copy on its server.
     Mark,
     /// Creates an empty database that no account can reach yet.
@@ -38,6 +40,8 @@ pub(crate) enum Action {
     /// Prints lines that are equal for equal contents.
     Summarize,
     Load,
+    /// Loads a dump into a scratch place, and removes it again.
+    Rehearse,
     /// Discards the new copy, and reopens the old one.
     Undo,
     /// Switches to the new copy.
@@ -53,6 +57,7 @@ impl Action {
             Self::Reach => "reach",
             Self::Inspect => "inspect",
             Self::CountDumps => "dumps",
+            Self::ListReplaced => "replaced",
             Self::Mark => "mark",
             Self::Create => "create",
             Self::Shut => "shut",
@@ -60,6 +65,7 @@ impl Action {
             Self::Dump => "dump",
             Self::Summarize => "summarize",
             Self::Load => "load",
+            Self::Rehearse => "rehearse",
             Self::Undo => "undo",
             Self::Finish => "finish",
             Self::Retire => "retire",
@@ -70,6 +76,8 @@ impl Action {
     pub(super) fn verb(self) -> &'static str {
         match self {
             Self::CountDumps => "look for dumps of",
+            Self::ListReplaced => "list the replaced copies of",
+            Self::Rehearse => "rehearse a restore of",
             Self::Shut => "shut the writers out of",
             Self::Summarize => "verify",
             Self::Undo => "reopen",
@@ -80,9 +88,12 @@ impl Action {
 
     pub(super) fn timeout(self) -> Duration {
         match self {
-            Self::Reach | Self::Inspect | Self::CountDumps | Self::Mark | Self::Create => {
-                INSPECTION_TIMEOUT
-            }
+            Self::Reach
+            | Self::Inspect
+            | Self::CountDumps
+            | Self::ListReplaced
+            | Self::Mark
+            | Self::Create => INSPECTION_TIMEOUT,
             _ => TRANSFER_TIMEOUT,
         }
     }
@@ -107,6 +118,12 @@ impl CopyRole {
             Self::New => "new",
         }
     }
+}
+
+/// Names the copies of a transfer. It also names a set-aside directory, so it has only digits and hyphens.
+pub(super) fn new_tag() -> String {
+    let time = jiff::Timestamp::now().strftime("%Y%m%d-%H%M%S");
+    format!("{time}-{:04}", rand::random::<u16>() % 10_000)
 }
 
 /// An action with its arguments.

@@ -3,27 +3,35 @@
 //! The member `backup.json` is the [`Header`]. The stream of its N-th entry follows in the members `N/00000000` and so
 //! on, since tar needs each size in advance. The member `end` comes last.
 
-use std::collections::BTreeSet;
-use std::fs::File;
-use std::io::{self, BufReader, Read, Seek, Write};
+mod reader;
+mod tar_limits;
 
-use age::stream::{StreamReader, StreamWriter};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::io::{self, Write};
+
+use age::stream::StreamWriter;
 use serde::{Deserialize, Serialize};
 
+pub(crate) use self::reader::Archive;
 use crate::mesh::Recipient;
-use crate::store::Identity;
-use crate::types::{MeshName, NodeName, ServiceName};
+use crate::state::data::SchemaVersion;
+use crate::types::{EnvironmentName, MeshName, NodeName, ServiceName};
 
+/// The kind of an archive of persistent paths.
+pub(crate) const FILES: &str = "files";
 const FORMAT: u32 = 1;
 const HEADER: &str = "backup.json";
 const END: &str = "end";
 const MEMBER_BYTES: usize = 1 << 20;
-const MAX_HEADER_BYTES: u64 = 16 << 20;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Header {
     pub format: u32,
     pub mesh: MeshName,
+    /// Empty without `--env`. Absent in the archives of grid 0.1.2.
+    #[serde(default)]
+    environment: Option<String>,
     pub service: ServiceName,
     /// The provider's kind, or `files`.
     pub kind: String,
@@ -41,18 +49,43 @@ pub(crate) struct Entry {
     pub has_writers: bool,
     /// The output of the script's `describe`.
     pub description: String,
+    /// By service with `migrate`: the version that last migrated the data, or `None` for an unknown, earlier one.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub versions: BTreeMap<ServiceName, Option<SchemaVersion>>,
+}
+
+impl fmt::Display for Entry {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} on {}", self.name, self.node)
+    }
 }
 
 impl Header {
-    pub fn new(mesh: &MeshName, service: &ServiceName, kind: &str, entries: Vec<Entry>) -> Self {
+    pub fn new(
+        mesh: &MeshName,
+        environment: Option<&EnvironmentName>,
+        service: &ServiceName,
+        kind: &str,
+        entries: Vec<Entry>,
+    ) -> Self {
         Self {
             format: FORMAT,
             mesh: mesh.clone(),
+            environment: Some(environment.map_or("", EnvironmentName::as_str).to_owned()),
             service: service.clone(),
             kind: kind.to_owned(),
             time: jiff::Timestamp::now(),
             entries,
         }
+    }
+
+    pub fn is_from(&self, mesh: &MeshName, environment: Option<&EnvironmentName>) -> bool {
+        let environment = environment.map_or("", EnvironmentName::as_str);
+        self.mesh == *mesh
+            && self
+                .environment
+                .as_ref()
+                .is_none_or(|own| own == environment)
     }
 }
 
@@ -62,7 +95,8 @@ pub(super) struct Writer<W: Write> {
     entry: usize,
     member: u64,
     pending: Vec<u8>,
-    pub bytes: u64,
+    /// The size of the current entry.
+    bytes: u64,
 }
 
 impl<W: Write> Writer<W> {
@@ -106,13 +140,14 @@ impl<W: Write> Writer<W> {
         self.append(&format!("{}/{:08}", self.entry, self.member - 1))
     }
 
-    pub fn end_entry(&mut self) -> io::Result<()> {
-        if self.member == 0 && self.pending.is_empty() {
+    /// Returns the size of the entry.
+    pub fn end_entry(&mut self) -> io::Result<u64> {
+        if self.bytes == 0 {
             return Err(io::Error::other("the dump is empty"));
         }
         self.append_member()?;
         (self.entry, self.member) = (self.entry + 1, 0);
-        Ok(())
+        Ok(std::mem::take(&mut self.bytes))
     }
 
     pub fn finish(mut self) -> io::Result<()> {
@@ -133,83 +168,6 @@ impl<W: Write> Write for Writer<W> {
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        Ok(())
-    }
-}
-
-/// An archive that was read to its end.
-pub(crate) struct Archive {
-    file: File,
-    identity: Identity,
-    pub header: Header,
-}
-
-fn decrypt<'f>(
-    mut file: &'f File,
-    identity: &Identity,
-) -> io::Result<StreamReader<BufReader<&'f File>>> {
-    file.rewind()?;
-    let stream = age::Decryptor::new_buffered(BufReader::new(file))
-        .and_then(|file| file.decrypt(identity.keys()));
-    stream.map_err(|error| match error {
-        age::DecryptError::NoMatchingKeys => io::Error::other(format!(
-            "it is encrypted for other recipients; your identity is {}",
-            identity.public()
-        )),
-        other => corrupt(other),
-    })
-}
-
-fn corrupt(cause: impl std::fmt::Display) -> io::Error {
-    io::Error::other(format!("it is truncated, corrupt or no backup ({cause})"))
-}
-
-impl Archive {
-    /// Authenticates every byte of `file`.
-    pub fn verify(file: File, identity: Identity) -> io::Result<Self> {
-        let mut archive = tar::Archive::new(decrypt(&file, &identity)?);
-        let (mut header, mut entries, mut is_complete) = (None::<Header>, BTreeSet::new(), false);
-        for member in archive.entries().map_err(corrupt)?.raw(true) {
-            let member = member.map_err(corrupt)?;
-            let name = String::from_utf8_lossy(&member.path_bytes()).into_owned();
-            is_complete = name == END;
-            entries.extend(
-                name.split_once('/')
-                    .and_then(|(entry, _)| entry.parse::<usize>().ok()),
-            );
-            if name == HEADER {
-                header =
-                    Some(serde_json::from_reader(member.take(MAX_HEADER_BYTES)).map_err(corrupt)?);
-            }
-        }
-        io::copy(&mut archive.into_inner(), &mut io::sink()).map_err(corrupt)?;
-        match header {
-            Some(header) if header.format != FORMAT => Err(io::Error::other(
-                "its format is unknown: upgrade grid to read it",
-            )),
-            Some(header) if is_complete && entries.into_iter().eq(0..header.entries.len()) => {
-                Ok(Self {
-                    file,
-                    identity,
-                    header,
-                })
-            }
-            _ => Err(corrupt("a part is missing")),
-        }
-    }
-
-    /// Writes the stream of the entry at `index`.
-    pub(super) fn extract(&self, index: usize, output: &mut dyn Write) -> io::Result<()> {
-        let (mut archive, prefix) = (
-            tar::Archive::new(decrypt(&self.file, &self.identity)?),
-            format!("{index}/"),
-        );
-        for member in archive.entries_with_seek()?.raw(true) {
-            let mut member = member?;
-            if member.path_bytes().starts_with(prefix.as_bytes()) {
-                io::copy(&mut member, output)?;
-            }
-        }
         Ok(())
     }
 }

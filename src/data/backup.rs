@@ -1,144 +1,239 @@
 //! Writes the databases of a provider, or the persistent paths of a service, to an archive.
+//!
+//! Each deployed dataset is either in the archive or reported. Only the live copy is read, because an empty or
+//! outdated one would displace good backups.
 
 use std::io::Write;
+use std::slice;
 
-use super::Result;
-use super::action::{Action, Call};
-use super::archive::{Entry, Header, Writer};
-use super::control::DataControl;
-use super::tracking::{self, databases, writes};
+use super::action::{Action, Call, CopyRole, new_tag};
+use super::archive::{Archive, Entry, FILES, Header, Writer};
+use super::control::{DataControl, Defects, Observations};
+use super::inventory::{Dataset, Inventory};
 use super::transfer::Ledger;
-use crate::compose::World;
-use crate::compose::rules::data::is_sql;
-use crate::mesh::{Recipient, Service};
-use crate::state::data::{DataRecords, Item, Part};
+use super::{Result, schema};
+use crate::mesh::Recipient;
+use crate::state::data::{Item, LiveCopy, Part, Place};
+use crate::types::NodeName;
 
-/// The value of [`Header::kind`].
-pub(super) fn kind_of(service: &Service) -> &'static str {
-    service
-        .provides
-        .as_ref()
-        .filter(|_| is_sql(service))
-        .map_or("files", |provides| provides.provider.name())
+/// A dataset that is ready to be dumped.
+#[derive(Debug, Clone)]
+pub(crate) struct Source {
+    place: Place,
+    item: Item,
+    pub entry: Entry,
+    defects: Defects,
+}
+
+/// The data of a service before a backup.
+#[derive(Debug, Default)]
+pub(crate) struct Survey {
+    pub sources: Vec<Source>,
+    /// The causes for the data that cannot be read.
+    pub failures: Vec<String>,
+}
+
+/// The result of the dumps so far.
+#[derive(Debug, Default)]
+pub(crate) struct Progress {
+    /// The size of each finished dump, in the order of the sources.
+    pub sizes: Vec<u64>,
+    pub defects: Defects,
 }
 
 impl DataControl<'_> {
-    /// The live copies to back up. A copy that has lost its data must not displace good backups.
-    pub fn backup_parts(
+    /// Inspects and describes the data on the selected machines. `will_stop`: the service stops for the dumps.
+    pub fn survey(
         &self,
-        world: &World<'_>,
-        records: &DataRecords,
-        select: impl Fn(&Part) -> bool,
-    ) -> Result<Vec<Part>> {
-        let (name, items) = (
-            &self.service.name,
-            tracking::items(world, &self.sources.extensions(), self.service),
-        );
-        let data = records.services.get(name).cloned().unwrap_or_default();
-        if let Some(transfer) = &data.transfer {
+        inventory: &Inventory<'_>,
+        is_selected: impl Fn(&NodeName) -> bool,
+        will_stop: bool,
+    ) -> Result<Survey> {
+        if let Some(transfer) = &inventory.records.transfer {
             return Err(format!("its {} is unfinished", transfer.command));
         }
-        let mut parts: Vec<Part> = Vec::new();
-        for copy in &data.copies {
-            let held = items
-                .iter()
-                .filter(|item| item.database() == copy.database.as_deref())
-                .cloned();
-            match parts.iter_mut().find(|part| part.place == copy.place) {
-                Some(part) => part.items.extend(held),
-                None => parts.push(Part {
-                    place: copy.place.clone(),
-                    is_target: false,
-                    items: held.collect(),
-                }),
+        self.note_unused_databases(inventory);
+        let mut survey = Survey::default();
+        for node in inventory
+            .unrecorded_machines()
+            .filter(|node| is_selected(node))
+        {
+            survey
+                .failures
+                .push(format!("the store has no record of its data on {node}"));
+        }
+        let places = inventory.items_by_place();
+        for (place, items) in places.iter().filter(|(place, _)| is_selected(&place.node)) {
+            match self.inspect(place, items) {
+                Ok(found) => self.survey_place(inventory, place, &found, will_stop, &mut survey),
+                Err(cause) => survey.failures.push(cause),
             }
         }
-        parts.retain(|part| !part.items.is_empty() && select(part));
-        for part in &parts {
-            let seen = self.inspect(&part.place, &part.items)?;
-            let mut copies = data.copies.iter().filter(|copy| copy.place == part.place);
-            if let Some(lost) = copies.find(|copy| {
-                seen.get(&copy.database)
-                    .is_some_and(|seen| !seen.is_of(copy))
-            }) {
-                return Err(format!(
-                    "{} no longer has the live copy of {}",
-                    part.place,
-                    lost.database.as_deref().unwrap_or("its data")
+        Ok(survey)
+    }
+
+    fn note_unused_databases(&self, inventory: &Inventory<'_>) {
+        for copy in &inventory.records.copies {
+            if inventory.datasets_of(copy).is_empty() {
+                let subject = copy.describe(&self.service.name);
+                (self.note)(format!(
+                    "{subject} is not backed up: no service uses it any more"
                 ));
             }
         }
-        if parts.is_empty() {
-            Err("no machine has its data yet".to_owned())
-        } else {
-            Ok(parts)
+    }
+
+    fn survey_place(
+        &self,
+        inventory: &Inventory<'_>,
+        place: &Place,
+        found: &Observations,
+        will_stop: bool,
+        survey: &mut Survey,
+    ) {
+        for copy in inventory
+            .records
+            .copies
+            .iter()
+            .filter(|copy| copy.place == *place)
+        {
+            for dataset in inventory.datasets_of(copy) {
+                let source = require_live(copy, dataset, found)
+                    .and_then(|()| self.describe(inventory, place, dataset, will_stop));
+                match source {
+                    Ok(source) => survey.sources.push(source),
+                    Err(cause) => survey.failures.push(cause),
+                }
+            }
         }
     }
 
-    /// Returns the header and the size of the data. With a `ledger`, each machine's service is stopped meanwhile.
+    fn describe(
+        &self,
+        inventory: &Inventory<'_>,
+        place: &Place,
+        dataset: &Dataset,
+        will_stop: bool,
+    ) -> Result<Source> {
+        let item = &dataset.item;
+        let (description, defects) = match item {
+            // The script would warn of files that are in use.
+            Item::Path(_) if will_stop => (FILES.to_owned(), Defects::new()),
+            _ => {
+                self.ask_with_defects(Call::new(Action::Describe, place, slice::from_ref(item)))?
+            }
+        };
+        if description.trim().is_empty() {
+            return Err(format!("{} does not exist on {place}", item.name()));
+        }
+        let entry = Entry {
+            name: item.name().to_owned(),
+            node: place.node.clone(),
+            consumers: dataset.consumers.clone(),
+            has_writers: dataset.has_writers,
+            description: description.trim().to_owned(),
+            versions: schema::live_versions(inventory, schema::migrators(self.service, dataset)),
+        };
+        Ok(Source {
+            place: place.clone(),
+            item: item.clone(),
+            entry,
+            defects,
+        })
+    }
+
+    /// Writes the archive of `sources`, whose entries `header` has. With a `ledger`, the service stops on one machine
+    /// at a time. After a failure, `progress` ends before the source that failed.
     pub fn back_up(
         &self,
-        world: &World<'_>,
-        parts: &[Part],
+        header: &Header,
+        sources: &[Source],
         mut ledger: Option<&mut Ledger<'_>>,
-        (recipients, output): (&[Recipient], &mut dyn Write),
-    ) -> Result<(Header, u64)> {
-        let (databases, mut entries) = (databases(world, &self.service.name), Vec::new());
-        for (part, item) in parts
-            .iter()
-            .flat_map(|part| part.items.iter().map(move |item| (part, item)))
-        {
-            let grants = item
-                .database()
-                .and_then(|name| databases.get(name))
-                .map_or(&[][..], Vec::as_slice);
-            let description = match (item, &ledger) {
-                (Item::Path(_), Some(_)) => "files".to_owned(),
-                _ => self
-                    .ask(Call::new(
-                        Action::Describe,
-                        &part.place,
-                        std::slice::from_ref(item),
-                    ))?
-                    .trim()
-                    .to_owned(),
-            };
-            if description.is_empty() {
-                return Err(format!("{} does not exist on {}", item.name(), part.place));
-            }
-            entries.push(Entry {
-                name: item.name().to_owned(),
-                node: part.place.node.clone(),
-                consumers: grants.iter().map(|grant| grant.consumer.clone()).collect(),
-                has_writers: grants.iter().any(writes),
-                description,
-            });
-        }
-        let header = Header::new(
-            &self.mesh.name,
-            &self.service.name,
-            kind_of(self.service),
-            entries,
-        );
-        let unwritten = |error| format!("failed to write the archive: {error}");
-        let mut writer = Writer::new(output, recipients, &header).map_err(unwritten)?;
-        for part in parts {
+        recipients: &[Recipient],
+        output: &mut dyn Write,
+        progress: &mut Progress,
+    ) -> Result<()> {
+        let mut writer = Writer::new(output, recipients, header).map_err(write_error)?;
+        for sources in sources.chunk_by(|one, other| one.place == other.place) {
             let mut dump = || {
-                part.items.chunks(1).try_for_each(|item| {
-                    let call = Call::new(Action::Dump, &part.place, item);
-                    self.refuse_defects(call, &self.stream(call, &mut writer)?)?;
-                    writer.end_entry().map_err(unwritten)
-                })
+                sources
+                    .iter()
+                    .try_for_each(|source| self.dump(source, &mut writer, progress))
             };
             match &mut ledger {
                 Some(ledger) => {
-                    self.transfer(ledger, "backup", std::slice::from_ref(part), |_, _| dump())?
+                    self.transfer(ledger, "backup", part(sources).as_slice(), |_, _| dump())?
                 }
                 None => dump()?,
             }
         }
-        let bytes = writer.bytes;
-        writer.finish().map_err(unwritten)?;
-        Ok((header, bytes))
+        writer.finish().map_err(write_error)
     }
+
+    fn dump(
+        &self,
+        source: &Source,
+        writer: &mut Writer<impl Write>,
+        progress: &mut Progress,
+    ) -> Result<()> {
+        let call = Call::new(Action::Dump, &source.place, slice::from_ref(&source.item));
+        let mut defects = self.stream(call, writer)?;
+        progress
+            .sizes
+            .push(writer.end_entry().map_err(write_error)?);
+        defects.retain(|defect| !source.defects.contains(defect));
+        for defect in source.defects.iter().chain(&defects) {
+            progress.defects.push(format!(
+                "{} will not restore as it is: {defect}",
+                source.entry
+            ));
+        }
+        Ok(())
+    }
+
+    /// Restores the entry at `index` into a scratch place beside its `source`, and removes it again.
+    pub fn rehearse(&self, archive: &Archive, index: usize, source: &Source) -> Result<()> {
+        (self.note)(format!("rehearsing the restore of {}", source.entry));
+        let tag = new_tag();
+        let call = Call::new(
+            Action::Rehearse,
+            &source.place,
+            slice::from_ref(&source.item),
+        );
+        let call = call.in_transfer(&tag).reading(CopyRole::New);
+        let answer = self.feed_dump(call, &source.entry.description, |input| {
+            archive.extract(index, input)
+        })?;
+        match answer.lines().last() {
+            Some("rehearsed") => Ok(()),
+            _ => Err(self.error(call, "the script did not confirm the result")),
+        }
+    }
+}
+
+fn require_live(copy: &LiveCopy, dataset: &Dataset, found: &Observations) -> Result<()> {
+    match found
+        .get(&copy.database)
+        .is_some_and(|found| found.is_of(copy))
+    {
+        true => Ok(()),
+        false => Err(format!(
+            "{} no longer has the live copy of {}",
+            copy.place,
+            dataset.item.name()
+        )),
+    }
+}
+
+/// `sources` must have one place.
+fn part(sources: &[Source]) -> Option<Part> {
+    Some(Part {
+        place: sources.first()?.place.clone(),
+        is_target: false,
+        items: sources.iter().map(|source| source.item.clone()).collect(),
+    })
+}
+
+fn write_error(error: std::io::Error) -> String {
+    format!("failed to write the archive: {error}")
 }

@@ -173,6 +173,35 @@ impl DataControl<'_> {
         Ok(String::from_utf8_lossy(&answer.0).into_owned())
     }
 
+    /// Like [`Self::feed`], for the dump that `description` belongs to.
+    pub(super) fn feed_dump(
+        &self,
+        call: Call<'_>,
+        description: &str,
+        produce: impl FnOnce(&mut dyn Write) -> Result<()>,
+    ) -> Result<String> {
+        let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"_ ".contains(&byte);
+        if description.is_empty() || !description.bytes().all(is_plain) {
+            return Err(self.error(call, "the source's description is invalid"));
+        }
+        self.feed(call, |input| {
+            if call.place.server.is_some() {
+                writeln!(input, "{description}").map_err(|error| error.to_string())?;
+            }
+            produce(input)
+        })
+    }
+
+    /// The location and size of each replaced copy of `items` that is still kept.
+    pub fn replaced_copies(&self, place: &Place, items: &[Item]) -> Result<Vec<(String, u64)>> {
+        let parse = |line: &str| {
+            let (bytes, location) = line.strip_prefix("replaced ")?.split_once(' ')?;
+            Some((sanitize(location), bytes.parse().ok()?))
+        };
+        let answer = self.ask(Call::new(Action::ListReplaced, place, items))?;
+        Ok(answer.lines().filter_map(parse).collect())
+    }
+
     pub fn inspect(&self, place: &Place, items: &[Item]) -> Result<Observations> {
         let call = Call::new(Action::Inspect, place, items);
         let answer = self.ask(call)?;

@@ -1,10 +1,15 @@
 # shellcheck shell=sh disable=SC2154,SC2034
-# The start of every data script: it runs $action for $service. docs/backups.md describes the actions' sequence.
+# The start of every data script, which runs $action for $service. Data is copied or replaced only on a machine that no
+# other store has pushed to, and by one transfer at a time.
 PATH=$PATH:/usr/sbin:/sbin
 root=${GRID_RELEASE%/current}
 commands=$root/current/commands/$service live=$root/current/services/$service aside=$root/set-aside/$service/$tag
 note() { printf 'grid-note: %s\n' "$1" >&2; }
-make_aside() { mkdir -p "$root" && { [ -d "$root/set-aside" ] || mkdir -m 700 "$root/set-aside"; } && mkdir -p "$aside"; }
+make_aside() {
+	mkdir -p "$root" || return
+	[ -d "$root/set-aside" ] || mkdir -m 700 "$root/set-aside" || return
+	mkdir -p "$aside"
+}
 
 # Runs the release's script $1 as a push would. A daemon that it starts must not keep this script's streams or lock.
 run_step() (
@@ -18,16 +23,29 @@ load_accounts() (
 	run_step load "$list"
 )
 
+check_fence() {
+	[ -f "$root/token" ] || return 0
+	case $(cat "$root/token") in
+	"$store"-*) ;;
+	*) fail "$root has a release from another store" ;;
+	esac
+}
+# Locks the directory $1 until the script ends. The script of a killed controller may still be running.
+lock_directory() {
+	installed flock && [ -d "$1" ] || return 0
+	exec 8<"$1" && timeout 300 flock 8
+}
+
 case $action in
-inspect | mark | create) ;;
-*)
-	[ ! -f "$root/token" ] || case $(cat "$root/token") in "$store"-*) ;; *) fail "$root has a release from another store" ;; esac
-	;;
+inspect | dumps | replaced | mark | create) ;;
+*) check_fence ;;
 esac
-[ "$action" != reach ] || exit 0
-# The script of a killed controller may still be running.
 case $action in
-shut | load | undo | finish | retire)
-	! installed flock || [ ! -d "$root" ] || { exec 8<"$root" && timeout 300 flock 8; } || fail "another transfer still runs in $root"
+reach)
+	[ -f "$root/token" ] || echo bare
+	exit 0
 	;;
+shut | load | undo | finish | retire) lock_directory "$root" || fail "another transfer still runs in $root" ;;
+# A rehearsal removes the leftovers of others, and must not delay a restore.
+rehearse) lock_directory "$root/releases" || fail "another rehearsal still runs in $root" ;;
 esac

@@ -6,11 +6,14 @@
 pub(crate) mod action;
 pub(crate) mod archive;
 pub(crate) mod backup;
+mod compression;
 mod control;
 pub(crate) mod decision;
+pub(crate) mod inventory;
 pub(crate) mod moving;
 pub(crate) mod problems;
 pub(crate) mod restore;
+mod schema;
 mod script;
 mod streams;
 pub(crate) mod tracking;

@@ -1,15 +1,16 @@
 //! The open problems with data. They follow from the records alone.
 
+use super::schema::is_mismatched;
 use super::tracking::databases;
 use crate::compose::World;
 use crate::compose::rules::data::missing;
-use crate::state::data::{Finding, LiveCopy, Place, Transfer};
+use crate::state::data::{Finding, LiveCopy, Place, RestoredSchema, Transfer};
 use crate::types::ServiceName;
 
-/// A transfer that is unfinished, or data that a service waits for.
+/// A transfer that is unfinished, data that a service waits for, or data that may lack a migration.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, schemars::JsonSchema)]
 pub(crate) struct DataProblem {
-    /// The provider, or the service with `persist`.
+    /// The provider, or the service with `persist`. For `unmigrated`, the service with `migrate`.
     pub service: ServiceName,
     /// The problem.
     pub state: DataState,
@@ -29,6 +30,8 @@ pub(crate) enum DataState {
     Elsewhere,
     /// The place of the live copy no longer has it.
     Lost,
+    /// The data was restored from a backup of another version, and no migration has run since.
+    Unmigrated,
 }
 
 pub(crate) fn problems(world: &World<'_>) -> Vec<DataProblem> {
@@ -38,6 +41,8 @@ pub(crate) fn problems(world: &World<'_>) -> Vec<DataProblem> {
             problems.push(unfinished(name, transfer));
             continue;
         }
+        let schemas = data.restored_schemas.iter();
+        problems.extend(schemas.filter_map(|(user, schema)| unmigrated(world, name, user, schema)));
         let wanted = std::cell::LazyCell::new(|| databases(world, name));
         for (copy, place) in missing(world, name, |_| true) {
             if copy
@@ -65,6 +70,30 @@ fn unfinished(name: &ServiceName, transfer: &Transfer) -> DataProblem {
         state: DataState::ShutOut,
         message: format!("writers of {name} are shut out on {places}: its {command} {phase}"),
     }
+}
+
+fn unmigrated(
+    world: &World<'_>,
+    name: &ServiceName,
+    user: &ServiceName,
+    schema: &RestoredSchema,
+) -> Option<DataProblem> {
+    let is_in_use = user == name || world.mesh.consumption(name, user).is_some();
+    if !is_in_use || !is_mismatched(schema, world.deployments.services.get(user)?) {
+        return None;
+    }
+    let version = match schema.last_push {
+        Some(push) => format!("its version of push {push}"),
+        None => "another version".to_owned(),
+    };
+    Some(DataProblem {
+        service: user.clone(),
+        state: DataState::Unmigrated,
+        message: format!(
+            "the schema may not match the code of {user}: {name} was restored to {:.0}, when {user} ran {version}",
+            schema.backup
+        ),
+    })
 }
 
 fn awaited(name: &ServiceName, copy: &LiveCopy, place: &Place) -> DataProblem {

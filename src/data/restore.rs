@@ -1,190 +1,116 @@
-//! Maps the entries of an archive to a service's databases or paths, and loads them.
+//! Replaces the data of a service with the entries of an archive.
+//!
+//! The old data stays the live copy until every entry has loaded. One commit then decides for all the new copies.
 
-use std::collections::BTreeSet;
+mod plan;
 
+pub(crate) use self::plan::{Mapping, Plan, Replacement, Selection};
 use super::Result;
 use super::action::{Action, Call};
-use super::archive::{Archive, Entry, Header};
-use super::backup::kind_of;
+use super::archive::Archive;
 use super::control::DataControl;
-use super::tracking::{self, databases, places, writes};
 use super::transfer::Ledger;
-use crate::compose::World;
-use crate::compose::rules::data::{destination, is_sql};
-use crate::state::data::{Item, LiveCopy, Part, Place};
-use crate::types::NodeName;
-
-/// The archive's entry at `index` replaces `item` at `place`.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Replacement {
-    pub index: usize,
-    pub place: Place,
-    pub item: Item,
-}
+use crate::compose::rules::data::destination;
+use crate::state::data::{LiveCopy, Part, ServiceData};
 
 impl DataControl<'_> {
-    /// Databases are mapped by consumer, and paths by machine: `from`, the one with the same name, or the only one.
-    pub fn plan_restore(
+    pub fn restore(
         &self,
-        world: &World<'_>,
-        header: &Header,
-        nodes: &BTreeSet<NodeName>,
-        from: Option<&str>,
-    ) -> Result<Vec<Replacement>> {
-        let (service, name) = (self.service, &self.service.name);
-        if header.kind != kind_of(service) {
-            return Err(format!(
-                "the archive is of the kind {}, and {name} needs {}",
-                header.kind,
-                kind_of(service)
-            ));
-        }
-        let (items, databases) = (
-            tracking::items(world, &self.sources.extensions(), service),
-            databases(world, name),
-        );
-        let fits = |entry: &Entry, item: &Item| match item
-            .database()
-            .and_then(|database| databases.get(database))
-        {
-            Some(grants) => grants.iter().any(|grant| {
-                entry.consumers.contains(&grant.consumer) && (writes(grant) || !entry.has_writers)
-            }),
-            None => entry.name == item.name(),
-        };
-        let sources = BTreeSet::from_iter(header.entries.iter().map(|entry| entry.node.as_str()));
-        let mut plan = Vec::new();
-        for place in places(world, service)
-            .into_iter()
-            .filter(|place| is_sql(service) || nodes.contains(&place.node))
-        {
-            let source = from
-                .or(sources.first().copied().filter(|_| sources.len() == 1))
-                .unwrap_or(place.node.as_str());
-            if !is_sql(service) && !sources.contains(source) {
-                return Err(format!(
-                    "the archive has no files from {source}; choose one of {} with --from",
-                    Vec::from_iter(sources).join(", ")
-                ));
+        ledger: &mut Ledger<'_>,
+        archive: &Archive,
+        replacements: &[Replacement],
+    ) -> Result<()> {
+        self.settle(ledger)?;
+        let parts = parts(replacements);
+        let highest = self.check_targets(&parts)?;
+        self.transfer(ledger, "restore", &parts, |ledger, tag| {
+            for replacement in replacements {
+                self.load_entry(archive, replacement, tag)?;
             }
-            let entries = header
-                .entries
-                .iter()
-                .enumerate()
-                .filter(|(_, entry)| is_sql(service) || entry.node.as_str() == source);
-            for (index, entry) in entries {
-                let is_taken = |item: &Item| {
-                    plan.iter()
-                        .any(|other: &Replacement| other.place == place && other.item == *item)
-                };
-                match Vec::from_iter(items.iter().filter(|item| fits(entry, item)))[..] {
-                    [] => (self.note)(format!(
-                        "{} is not restored: {name} has no such path, or no database of its consumers",
-                        entry.name
-                    )),
-                    [item] if !is_taken(item) => plan.push(Replacement {
-                        index,
-                        place: place.clone(),
-                        item: item.clone(),
-                    }),
-                    _ => {
-                        return Err(format!(
-                            "the consumers of {} share their databases differently than in the archive",
-                            entry.name
-                        ));
-                    }
+            self.commit(ledger, highest, |data, number| {
+                for replacement in replacements {
+                    self.record_copy(data, replacement, number);
+                    record_schemas(data, replacement);
                 }
-            }
-        }
-        if plan.is_empty() {
-            Err(format!("nothing in the archive belongs to {name}"))
-        } else {
-            Ok(plan)
-        }
+                data.restored_backup = Some(archive.header.time);
+            })
+        })
     }
 
-    /// Refuses the databases of another mesh. Returns the highest number of a copy there.
-    pub fn check_targets(&self, plan: &[Replacement]) -> Result<u64> {
+    /// Refuses the databases of another mesh. Returns the highest number of a copy at the targets.
+    fn check_targets(&self, parts: &[Part]) -> Result<u64> {
         let mut highest = 0;
-        for part in parts(plan) {
-            for (database, seen) in self.inspect(&part.place, &part.items)? {
-                if let Some(owner) = self.other_owner(&seen) {
+        for Part { place, items, .. } in parts {
+            for (database, found) in self.inspect(place, items)? {
+                if let Some(owner) = self.other_owner(&found) {
+                    let database = database.unwrap_or_default();
                     return Err(format!(
-                        "the database {} on {} belongs to {owner}",
-                        database.unwrap_or_default(),
-                        part.place
+                        "the database {database} on {place} belongs to {owner}"
                     ));
                 }
-                highest = highest.max(seen.number.unwrap_or(0));
+                highest = highest.max(found.number.unwrap_or(0));
             }
         }
         Ok(highest)
     }
 
-    pub fn restore(
-        &self,
-        ledger: &mut Ledger<'_>,
-        archive: &Archive,
-        plan: &[Replacement],
-    ) -> Result<()> {
-        self.settle(ledger)?;
-        let (highest, header) = (self.check_targets(plan)?, &archive.header);
-        self.transfer(ledger, "restore", &parts(plan), |ledger, tag| {
-            for Replacement { index, place, item } in plan {
-                let entry = header
-                    .entries
-                    .get(*index)
-                    .ok_or("the archive lacks an entry")?;
-                let is_same = (&header.mesh, &header.service, entry.name.as_str())
-                    == (&self.mesh.name, &self.service.name, item.name());
-                let call = Call {
-                    tag,
-                    is_same,
-                    ..Call::new(Action::Load, place, std::slice::from_ref(item))
-                };
-                self.load(call, &entry.description, |input| {
-                    archive
-                        .extract(*index, input)
-                        .map_err(|error| format!("failed to read the archive: {error}"))
-                })?;
-            }
-            self.commit(ledger, highest, |data, number| {
-                for Replacement { place, item, .. } in plan {
-                    let is_replaced = |copy: &LiveCopy| {
-                        copy.database.as_deref() == item.database()
-                            && destination(self.mesh, self.service, data, copy).as_ref()
-                                == Some(place)
-                    };
-                    let index = data
-                        .copies
-                        .iter()
-                        .position(is_replaced)
-                        .unwrap_or(data.copies.len());
-                    if index == data.copies.len() {
-                        data.copies
-                            .push(LiveCopy::new(item.database(), place.clone()));
-                    }
-                    data.relocate(index, place, number, None);
-                    // The archive may be empty.
-                    data.copies
-                        .get_mut(index)
-                        .into_iter()
-                        .for_each(|copy| copy.has_content = false);
-                }
-            })
+    fn load_entry(&self, archive: &Archive, replacement: &Replacement, tag: &str) -> Result<()> {
+        let Replacement {
+            index, place, item, ..
+        } = replacement;
+        let header = &archive.header;
+        let entry = header
+            .entries
+            .get(*index)
+            .ok_or("the archive lacks an entry")?;
+        let is_same = header.mesh == self.mesh.name
+            && header.service == self.service.name
+            && entry.name == item.name();
+        let call = Call::new(Action::Load, place, std::slice::from_ref(item)).in_transfer(tag);
+        self.load(Call { is_same, ..call }, &entry.description, |input| {
+            archive.extract(*index, input)
         })
+    }
+
+    /// Makes the restored data the live copy.
+    fn record_copy(&self, data: &mut ServiceData, replacement: &Replacement, number: u64) {
+        let (place, database) = (&replacement.place, replacement.item.database());
+        let is_replaced = |copy: &LiveCopy| {
+            copy.database.as_deref() == database
+                && destination(self.mesh, self.service, data, copy).as_ref() == Some(place)
+        };
+        let replaced = data.copies.iter().position(is_replaced);
+        let index = replaced.unwrap_or(data.copies.len());
+        if replaced.is_none() {
+            data.copies.push(LiveCopy::new(database, place.clone()));
+        }
+        data.relocate(index, place, number, None);
+        if let Some(copy) = data.copies.get_mut(index) {
+            // The archive may be empty.
+            copy.has_content = false;
+        }
     }
 }
 
-fn parts(plan: &[Replacement]) -> Vec<Part> {
-    let part = |same: &[Replacement]| {
+fn record_schemas(data: &mut ServiceData, replacement: &Replacement) {
+    for (service, schema) in &replacement.schemas {
+        match schema {
+            Some(schema) => data.restored_schemas.insert(service.clone(), *schema),
+            None => data.restored_schemas.remove(service),
+        };
+    }
+}
+
+fn parts(replacements: &[Replacement]) -> Vec<Part> {
+    let part = |same_place: &[Replacement]| {
         Some(Part {
-            place: same.first()?.place.clone(),
+            place: same_place.first()?.place.clone(),
             is_target: true,
-            items: same.iter().map(|one| one.item.clone()).collect(),
+            items: same_place.iter().map(|one| one.item.clone()).collect(),
         })
     };
-    plan.chunk_by(|one, other| one.place == other.place)
+    replacements
+        .chunk_by(|one, other| one.place == other.place)
         .filter_map(part)
         .collect()
 }

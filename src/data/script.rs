@@ -4,9 +4,10 @@ use std::io::Write;
 use std::sync::Arc;
 
 use super::Result;
-use super::action::{DataMachines, InputQueue, Request};
+use super::action::{Action, DataMachines, InputQueue, Request};
+use super::compression::{self, Compression};
 use super::streams::QueuedInput;
-use crate::delivery::invocation::{Invocation, ScriptExit};
+use crate::delivery::invocation::ScriptExit;
 use crate::delivery::{Couriers, Target};
 use crate::kinds::{Connection, Endpoint, Owner, Provider, data_argument};
 use crate::mesh::{Mesh, Node};
@@ -44,14 +45,42 @@ impl DataMachines for Couriers {
                 Vec::new()
             }
         };
-        let mut invocation = Invocation::of(&script, call.action.timeout());
-        invocation.input = Some(Box::new(QueuedInput::new(first_line, input)));
+        let compression = choose_compression(self, &target, request)?;
+        let failed = |error| format!("failed to pass the dump on: {error}");
+        let input = Box::new(QueuedInput::new(first_line, input));
+        let mut output = compression.output(output).map_err(failed)?;
+        let mut invocation = compression.invocation(&script, call.action.timeout());
+        invocation.input = Some(compression.input(input).map_err(failed)?);
         // An action may start the service, whose processes could write to the session.
         invocation.shares_session = false;
-        invocation
-            .run(self, &target, Some(output))
-            .map_err(|error| error.cause)
+        let exit = invocation
+            .run(self, &target, Some(output.writer()))
+            .map_err(|error| error.cause)?;
+        if exit.code == 0 {
+            output.finish().map_err(failed)?;
+        }
+        Ok(exit)
     }
+}
+
+/// MySQL dumps and files are compressed, if the machine has a program for that.
+fn choose_compression(
+    couriers: &Couriers,
+    target: &Target,
+    request: Request<'_>,
+) -> Result<Compression> {
+    let provider = request
+        .service
+        .provides
+        .as_ref()
+        .map(|provides| provides.provider.without_tls());
+    let direction = match request.call.action {
+        _ if matches!(provider, Some(Provider::Postgresql(_))) => return Ok(Compression::None),
+        Action::Dump => Compression::Output,
+        Action::Load | Action::Rehearse => Compression::Input,
+        _ => return Ok(Compression::None),
+    };
+    Ok(compression::detect(couriers, target)?.map_or(Compression::None, direction))
 }
 
 fn flag(is_set: bool) -> &'static str {

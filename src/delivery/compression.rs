@@ -23,7 +23,7 @@ const MIN_CACHED_INPUT_BYTES: usize = 64 * 1024;
 
 /// A format that a machine can decompress.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Codec {
+pub(crate) enum Codec {
     Zstd,
     Gzip,
 }
@@ -42,7 +42,7 @@ impl Codec {
     }
 }
 
-pub(super) struct Compressor {
+pub(crate) struct Compressor {
     codec: Codec,
     zstd: zstd::bulk::Compressor<'static>,
 }

@@ -4,7 +4,7 @@
 //! machine, which verifies, activates and rolls back releases. The `manifests` courier writes files for GitOps instead.
 
 mod activation;
-mod compression;
+pub(crate) mod compression;
 mod courier;
 mod detail;
 mod dispatch;

@@ -2,6 +2,7 @@
 
 pub(crate) mod accounts;
 pub(crate) mod background;
+pub(crate) mod backup;
 pub(crate) mod data;
 pub(crate) mod diff;
 pub(crate) mod exec;
@@ -16,6 +17,7 @@ pub(crate) mod push;
 pub(crate) mod ranking;
 pub(crate) mod reports;
 pub(crate) mod restart;
+pub(crate) mod restore;
 pub(crate) mod secrets;
 pub(crate) mod sites;
 pub(crate) mod sources;

@@ -67,6 +67,16 @@ pub(super) fn repeat_migration(
     state.record_all()
 }
 
+/// Ends a repeated migration, and the mismatch that a restore has recorded.
+pub(super) fn record_migration(state: &mut StoredState<'_>, name: &ServiceName) {
+    state.edit_deployment(name, |deployment| deployment.migrates_on = None);
+    state.edit_data(|records| {
+        for data in records.services.values_mut() {
+            data.restored_schemas.remove(name);
+        }
+    });
+}
+
 /// Names a skipped migration if the service starts afresh, and grid cannot vouch for its database.
 pub(super) fn note_skipped_migrations(inputs: &Inputs<'_>, state: &State, send: &Send) {
     let (node, release) = (send.node(), &send.bundle.manifest);

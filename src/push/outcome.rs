@@ -26,8 +26,7 @@ impl Run<'_> {
             let bundle = &request.bundle;
             self.reload_elsewhere(node, &bundle.manifest, &bundle.goes_on);
             for name in bundle.manifest.migrations().keys() {
-                self.state
-                    .edit_deployment(name, |deployment| deployment.migrates_on = None);
+                super::migrations::record_migration(&mut self.state, name);
             }
         }
         if let Some(base) = &request.base

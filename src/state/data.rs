@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::kinds::Endpoint;
@@ -31,6 +32,34 @@ pub(crate) struct ServiceData {
     pub copies: Vec<LiveCopy>,
     pub former: Vec<FormerCopy>,
     pub transfer: Option<Transfer>,
+    /// The time of the last complete backup.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_backup: Option<Timestamp>,
+    /// The time of the backup that was last restored.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restored_backup: Option<Timestamp>,
+    /// The services that have run no migration since a restore gave them the data of another version.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub restored_schemas: BTreeMap<ServiceName, RestoredSchema>,
+}
+
+/// The version of a service whose migration ran last on some data. Archives have it too.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct SchemaVersion {
+    pub id: Digest,
+    /// The digest of the version's files, image and migration. Unlike the ID, it is equal across environments.
+    pub code: Digest,
+    /// A push that delivered the version, unless it comes from another environment.
+    pub push: Option<u64>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct RestoredSchema {
+    /// The time of the backup.
+    pub backup: Timestamp,
+    pub version: Option<SchemaVersion>,
+    /// The last push whose migration the data is known to have.
+    pub last_push: Option<u64>,
 }
 
 /// A database server, or a machine's root.

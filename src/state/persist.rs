@@ -39,6 +39,16 @@ pub(crate) fn paths(text: &str) -> Vec<&str> {
     lines.filter_map(|line| line.split('\t').nth(2)).collect()
 }
 
+/// Like [`paths`], with a trailing slash for each directory.
+pub(crate) fn as_declared(text: &str) -> Vec<String> {
+    let path = |line: &str| match Vec::from_iter(line.split('\t'))[..] {
+        ["directory", _, path] => Some(format!("{path}/")),
+        ["file", _, path] => Some(path.to_owned()),
+        _ => None,
+    };
+    text.lines().filter_map(path).collect()
+}
+
 /// The content of [`CACHES_FILE`].
 pub(crate) fn render_caches(patterns: &[CachePattern]) -> String {
     let slash = |is_set: bool| if is_set { "/" } else { "" };

@@ -15,7 +15,13 @@ start_server db1
 start_server db2
 grid 0 push --all
 create_schema
-grid 0 backup db "$B/db.age"
+cp "$MESH/mesh.toml" "$B/mesh.toml"
+sed -i '/services.shop/,$d' "$MESH/mesh.toml"
+grid 0 backup db "$B/db.age" --verify
+says 'backed up and verified shop on db1'
+cp "$B/mesh.toml" "$MESH/mesh.toml"
+seen "an unpushed edit hid no database from a backup, and the archive passed its rehearsal"
+
 order shop 10
 grid 0 rotate db/shop
 grid 0 push --behind
@@ -34,6 +40,8 @@ grid 6 status --exit-code
 says 'writers of db are shut out'
 grid 0 push db1
 says 'replaced copy of shop is kept'
+grid 0 status --probe
+says 'replaced copy of db on db1'
 has_total shop 2
 seen "a damaged archive changed nothing, and the next push finished a killed restore after a rotation"
 
@@ -108,3 +116,66 @@ grid 0 restore db "$B/db.age" --yes
 grid 0 push --behind
 has_total shop 2
 seen "a lost database kept its consumer out until it was restored"
+
+# No push has seen the tables of this database before it is dropped.
+cat >>"$MESH/mesh.toml" <<END
+[services.blog]
+node = "web"
+consumes = ["db"]
+END
+grid 0 push --behind
+as blog 'CREATE TABLE posts (n int); INSERT INTO posts VALUES (7)'
+grid 0 backup db "$B/both.age"
+admin db2 'DROP DATABASE blog'
+grid 1 backup db "$B/empty.age"
+for _ in 1 2; do
+  grid 4 push db2
+  says 'database blog of db is empty on db2'
+done
+order shop 1
+grid 0 restore db "$B/both.age" --only blog --yes
+grid 0 push --behind
+expect 7 as blog 'SELECT n FROM posts'
+has_total shop 4
+seen "a database that was dropped by hand stayed missing until it alone was restored"
+
+sed -i '/services.blog/,$d' "$MESH/mesh.toml"
+grid 0 push --behind
+grid 1 restore db "$B/both.age" --yes
+says 'db has no database for blog'
+has_total shop 4
+grid 0 --env staging restore db "$B/both.age" --yes
+says 'blog is not restored'
+has_total staging/shop 2
+seen "a consumer that the mesh lacks failed the restore, and was only named in another environment"
+
+# The dump exceeds every buffer on its way, so it runs until its output is read.
+as shop "CREATE TABLE ballast (n int, filler text);
+  $(head -c 12000000 /dev/urandom | base64 -w 60000 | sed "s/.*/INSERT INTO ballast VALUES (1, '&');/")"
+read_slowly() {
+  head -c 100000
+  touch "$B/dumping"
+  within 300 test -e "$B/resume"
+  cat
+}
+"$GRID" --mesh "$MESH" backup db 2>"$B/dump.log" | read_slowly >/dev/null &
+dump=$!
+within 120 test -e "$B/dumping"
+sed -i "/services.shop/a migrate = ['touch', '$B/migrated']" "$MESH/mesh.toml"
+"$GRID" --mesh "$MESH" push --behind >"$OUT" 2>&1 </dev/null &
+within 120 grep -q 'a dump that runs on db2' "$OUT"
+[ ! -e "$B/migrated" ] || fail "the migration did not wait for the dump"
+touch "$B/resume"
+wait $! || fail "the push failed"
+wait "$dump" || fail "the backup failed: $(cat "$B/dump.log")"
+rm "$B/migrated"
+seen "a migration waited for a running dump"
+
+grid 4 restore db "$B/db.age" --yes
+says 'the schema may not match the code of shop'
+grid 4 push --all
+says 'grid rollback shop'
+[ ! -e "$B/migrated" ] || fail "a restore caused a migration"
+grid 0 push --behind --migrate shop
+rm "$B/migrated"
+seen "an older backup was named until its migration had run"

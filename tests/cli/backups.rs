@@ -1,8 +1,12 @@
 //! Backups, restores and moves of `persist` paths. tests/beds/backups.sh covers databases.
 
+mod inputs;
+mod mesh;
+mod versions;
+
 use std::process::Stdio;
 
-use crate::support::{Bench, one_service};
+use crate::support::{Bench, Seen, one_service, schema};
 
 const SECOND_MACHINE: &str = "[nodes.n]\ncourier = 'local'\nroot = 'n'";
 
@@ -40,6 +44,182 @@ fn set_aside(bench: &Bench, root: &str) -> Vec<String> {
     files
         .map(|(_, bytes)| String::from_utf8(bytes).unwrap())
         .collect()
+}
+
+/// The output of a command with `--json`, which must match its schema.
+fn json(name: &str, seen: Seen) -> serde_json::Value {
+    let document = serde_json::from_slice(seen.raw()).unwrap();
+    schema::hold(name, std::slice::from_ref(&document));
+    document
+}
+
+fn on_two_machines() -> Bench {
+    let bench = with_data("");
+    bench.grid(&["assign", "app", "m", "n"]).exits(0);
+    bench.grid(&["push", "--behind"]).exits(0);
+    write(&bench, "n", "other");
+    bench
+}
+
+/// Puts a script in the place of `program` for the machines. It reaches the real one as `$real`.
+fn wrap(bench: &mut Bench, program: &str, script: &str) {
+    use std::os::unix::fs::PermissionsExt as _;
+    let (path, file) = (std::env::var("PATH").unwrap(), format!("bin/{program}"));
+    bench.file(
+        &file,
+        &format!("#!/bin/sh\nreal=$(PATH='{path}'; command -v {program})\n{script}\n"),
+    );
+    std::fs::set_permissions(bench.path(&file), std::fs::Permissions::from_mode(0o755)).unwrap();
+    let path = format!("{}:{path}", bench.path("bin").display());
+    bench.variables.insert("PATH".into(), path);
+}
+
+#[test]
+fn json_describes_a_backup_and_a_restore() {
+    let bench = with_data("");
+    bench
+        .grid(&["backup", "app", "--json"])
+        .exits(2)
+        .prints("name a regular file");
+    let saved = json(
+        "backup",
+        bench.grid(&["backup", "app", "app.age", "--json"]).exits(0),
+    );
+    assert_eq!(saved["archives"][0]["file"], "app.age");
+    assert_eq!(saved["archives"][0]["entries"][1]["name"], "var/my db");
+    let restored = json(
+        "restore",
+        bench
+            .grid(&["restore", "app", "app.age", "--yes", "--json"])
+            .exits(0),
+    );
+    assert_eq!(
+        restored["archives"][0]["time"],
+        saved["archives"][0]["time"]
+    );
+    assert_eq!(restored["archives"][0]["entries"][0]["node"], "m");
+}
+
+#[test]
+fn an_unpushed_edit_hides_no_path() {
+    for dropped in [", 'var/my db'", "persist = ['media/', 'var/my db']"] {
+        let bench = with_data("");
+        bench.edit(dropped, "");
+        bench.grid(&["backup", "app", "app.age"]).exits(0);
+        write(&bench, "m", "second");
+        bench.grid(&["restore", "app", "app.age", "--yes"]).exits(0);
+        assert_data(&bench, "m", "first");
+    }
+}
+
+#[test]
+fn a_restore_leaves_out_a_path_or_machine_only_on_request() {
+    let bench = on_two_machines();
+    bench.grid(&["assign", "app", "m"]).exits(0);
+    bench
+        .grid(&["backup", "app", "app.age"])
+        .exits(0)
+        .prints("media/ on n");
+    write(&bench, "m", "second");
+    let restore =
+        |options: &[&str]| bench.grid(&[&["restore", "app", "app.age", "--yes"], options].concat());
+    restore(&[]).exits(1).prints("has files from n");
+    bench.edit(", 'var/my db'", "");
+    bench.grid(&["push", "--all"]).exits(0);
+    restore(&["--node", "m"])
+        .exits(1)
+        .prints("does not persist that path");
+    restore(&["--node", "m", "--only", "medium"])
+        .exits(1)
+        .prints("has no medium");
+    assert_eq!(bench.read("m/data/app/media/a'b"), "second");
+    restore(&["--node", "m", "--only", "media"]).exits(0);
+    assert_eq!(bench.read("m/data/app/media/a'b"), "first");
+}
+
+#[test]
+fn status_shows_the_last_complete_backup_and_the_replaced_copies() {
+    let bench = on_two_machines();
+    bench
+        .grid(&["backup", "app", "m.age", "--node", "m"])
+        .exits(0);
+    bench
+        .grid(&["status", "--exit-code"])
+        .exits(0)
+        .prints("last backup: app none");
+    let saved = json(
+        "backup",
+        bench.grid(&["backup", "app", "app.age", "--json"]).exits(0),
+    );
+    bench.grid(&["restore", "app", "app.age", "--yes"]).exits(0);
+    bench.grid(&["push", "--all"]).exits(0);
+    bench
+        .grid(&["status", "--probe"])
+        .prints(" ago")
+        .prints("replaced copy of app on n");
+    let status = json(
+        "status",
+        bench.grid(&["status", "--probe", "--json"]).exits(0),
+    );
+    assert_eq!(status["last_backups"]["app"], saved["archives"][0]["time"]);
+    assert!(status["replaced"][0]["bytes"].as_u64().unwrap() > 0);
+}
+
+#[test]
+fn verify_reports_an_archive_that_does_not_load() {
+    let mut bench = with_data("");
+    bench
+        .grid(&["backup", "app", "good.age", "--verify"])
+        .exits(0)
+        .prints("backed up and verified");
+    wrap(
+        &mut bench,
+        "tar",
+        r#"case " $*" in *" -x"*) echo no room >&2; exit 2 ;; esac; exec "$real" "$@""#,
+    );
+    bench
+        .grid(&["backup", "app", "bad.age", "--verify"])
+        .exits(4)
+        .prints("no room");
+    assert!(bench.path("bad.age").exists());
+    assert_data(&bench, "m", "first");
+    assert!(set_aside(&bench, "m").is_empty());
+}
+
+#[test]
+fn files_travel_compressed_if_the_machine_can_do_that() {
+    let mut bench = with_data("");
+    let (large, wire) = (
+        "x".repeat(2 << 20),
+        bench.path("wire").display().to_string(),
+    );
+    let round_trip = |bench: &Bench| {
+        write(bench, "m", &large);
+        bench.grid(&["backup", "app", "app.age", "--yes"]).exits(0);
+        write(bench, "m", "second");
+        bench.grid(&["restore", "app", "app.age", "--yes"]).exits(0);
+        assert_data(bench, "m", &large);
+    };
+    round_trip(&bench);
+    wrap(&mut bench, "zstd", "exit 127");
+    let record = format!(
+        r#"if [ "$1" = -dc ]; then tee -a {wire}.in | "$real" "$@"; else "$real" "$@" | tee -a {wire}.out; fi"#
+    );
+    wrap(&mut bench, "gzip", &record);
+    round_trip(&bench);
+    for direction in ["wire.in", "wire.out"] {
+        let bytes = bench.path(direction).metadata().unwrap().len();
+        assert!((2_000..100_000).contains(&bytes), "{direction}: {bytes}");
+    }
+    wrap(
+        &mut bench,
+        "gzip",
+        r#""$real" "$@" | { head -c 500; cat >/dev/null; }"#,
+    );
+    bench.grid(&["backup", "app", "cut.age"]).exits(1);
+    assert!(!bench.path("cut.age").exists());
+    wrap(&mut bench, "gzip", "exit 127");
+    round_trip(&bench);
 }
 
 #[test]
@@ -104,10 +284,7 @@ fn damaged_archives_change_nothing() {
 
 #[test]
 fn each_machine_gets_its_own_files_back() {
-    let bench = with_data("");
-    bench.grid(&["assign", "app", "m", "n"]).exits(0);
-    bench.grid(&["push", "--behind"]).exits(0);
-    write(&bench, "n", "other");
+    let bench = on_two_machines();
     bench
         .grid(&["backup", "app", "app.age", "--stop", "--yes"])
         .exits(0);

@@ -1,34 +1,52 @@
 //! `grid backup`.
 
-use std::io::{self, IsTerminal, Write};
+use std::io::{self, IsTerminal};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
 
-use super::data::{choose, confirm, confirm_stopped, with_control};
-use crate::cli::context::Context;
+use super::data::{access, choose_deployed, confirm, confirm_stopped, report_problems};
+use crate::cli::context::{Context, Reading};
 use crate::cli::exit::{CommandError, Exit};
 use crate::cli::output::phrases::{bytes, short_list};
 use crate::cli::ui::Line;
+use crate::cli::view::backup::BackupView;
 use crate::compose::rules::data::is_sql;
-use crate::data::{Ledger, tracking};
-use crate::ops::data::write_atomically;
+use crate::data::archive::FILES;
+use crate::mesh::Service;
+use crate::ops::backup::{self, Backup, BackupReport, Destination, NO_DATA, SavedArchive};
+use crate::ops::data::services_with_data;
+use crate::store::{Change, MeshStore, Store as _};
 
 /// Arguments of `grid backup`.
 #[derive(Debug, Args)]
+#[command(
+    override_usage = "grid backup [OPTIONS] <SERVICE> [FILE]\n       grid backup [OPTIONS] --all <DIR>"
+)]
 #[command(after_help = "Examples:\n  \
-    grid backup db db.age             the databases of a PostgreSQL or MySQL provider\n  \
-    grid backup app app.age --stop    the `persist` paths of each machine, while the service is stopped\n  \
+    grid backup --all backups         all data and the store, into a new dated directory\n  \
+    grid backup db db.age --verify    the databases of a provider, with a trial restore\n  \
+    grid backup app app.age --stop    the `persist` paths, while the service is stopped\n  \
     grid backup db > db.age           to standard output\n\n\
-    The archive is encrypted for the store's recipients. A database is dumped by the server's own tool, in one \
-    transaction. Files are copied while the service runs, unless you pass --stop.")]
+    Archives are encrypted for the store's recipients. A database is dumped in one transaction. Files are copied while \
+    the service runs, unless you pass --stop. The exit status is 4 if the backup was written, but lacks a part or will \
+    not restore as it is.")]
 pub(in crate::cli) struct Arguments {
     /// An SQL provider, or a service with `persist`
-    #[arg(value_name = "SERVICE")]
-    service: String,
+    #[arg(value_name = "SERVICE", required_unless_present = "all")]
+    service: Option<String>,
     /// The file to write. Default: standard output
     file: Option<PathBuf>,
+    /// Save every database, all `persist` data and the store in a new directory below DIR
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["service", "node"], value_hint = clap::ValueHint::DirPath)]
+    all: Option<PathBuf>,
+    /// With --all: after a complete backup, delete those that are older than the newest N complete ones
+    #[arg(long, value_name = "N", conflicts_with = "service", value_parser = clap::value_parser!(u16).range(1..))]
+    keep: Option<u16>,
+    /// Restore each new archive into a scratch place, check it and remove it
+    #[arg(long)]
+    verify: bool,
     /// Stop the service on each machine while its files are copied
     #[arg(long)]
     stop: bool,
@@ -38,124 +56,222 @@ pub(in crate::cli) struct Arguments {
 }
 
 pub(in crate::cli) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
-    super::require_text_output(context, "backup")?;
+    context.warn_of_mesh_override();
     let reading = context.reading()?;
-    let (loaded, file) = (
-        &reading.loaded,
-        arguments
-            .file
-            .as_deref()
-            .filter(|file| *file != Path::new("-")),
-    );
-    let (service, nodes) = choose(
-        context,
-        (&reading.folder, loaded),
-        &arguments.service,
-        &arguments.node,
-    )?;
-    let name = &service.name;
-    match file {
-        None if io::stdout().is_terminal() => {
-            return Err(CommandError::usage(
-                "the archive is binary: name a file, or redirect the output",
-            ));
-        }
-        Some(file)
-            if file
-                .metadata()
-                .is_ok_and(|found| found.is_file() && found.len() > 0) =>
-        {
-            confirm(
-                context,
-                &format!(
-                    "{} exists, and may be the only copy of its data",
-                    file.display()
-                ),
-                "Replace it?",
-            )?;
-        }
-        _ => {}
+    let view = match &arguments.all {
+        Some(parent) => save_mesh(context, &reading, arguments, parent)?,
+        None => save_service(context, &reading, arguments)?,
+    };
+    if let Err(error) = record(context, &reading, &view.archives) {
+        context.ui.note(&Line::note(format!(
+            "`grid status` will not show this backup: {}",
+            error.cause
+        )));
     }
-    let stops = arguments.stop && !is_sql(service);
-    if stops {
-        confirm_stopped(context, loaded, service)?;
+    print(context, arguments, &view)?;
+    Ok(report_problems(context, &view.problems))
+}
+
+fn save_service(
+    context: &mut Context,
+    reading: &Reading,
+    arguments: &Arguments,
+) -> Result<BackupView, CommandError> {
+    let name = arguments.service.as_deref().unwrap_or_default();
+    let declaration = (reading.folder.as_path(), &reading.loaded);
+    let (service, nodes) =
+        choose_deployed(context, declaration, &reading.state, name, &arguments.node)?;
+    let file = arguments
+        .file
+        .as_deref()
+        .filter(|file| *file != Path::new("-"));
+    check_destination(context, arguments, file)?;
+    let failed = |cause: String| CommandError::failed(format!("failed to back up {name}: {cause}"));
+    if !reading.has_store {
+        return Err(failed(NO_DATA.to_owned()));
     }
-    let mut writing = stops
-        .then(|| context.writing("backup", Duration::ZERO))
-        .transpose()?;
-    let state = writing
-        .as_ref()
-        .map_or(&reading.state, |writing| &writing.state)
-        .clone();
-    let (gate, declaration) = (
-        context.gate()?,
-        (&*reading.folder, loaded, &*reading.sealed_for),
-    );
-    let result = with_control(
-        context,
-        declaration,
-        (service, &state, gate),
-        |_, control, _| {
-            let (world, mut records) = (
-                state.world(&loaded.mesh),
-                tracking::with_known_copies(&loaded.mesh, &loaded.extensions(), &state),
-            );
-            let mut ledger = writing
-                .as_mut()
-                .map(|writing| Ledger::new(&mut writing.store, records.clone()));
-            if let Some(ledger) = &mut ledger {
-                control.settle(ledger)?;
-                records.clone_from(&ledger.records);
-            }
-            let parts = control.backup_parts(&world, &records, |part| {
-                arguments.node.is_empty() || nodes.contains(&part.place.node)
-            })?;
-            let mut write = |output: &mut dyn Write| {
-                control.back_up(
-                    &world,
-                    &parts,
-                    ledger.as_mut(),
-                    (&reading.sealed_for, output),
-                )
-            };
-            let written = match file {
-                Some(file) => write_atomically(file, write),
-                None => {
-                    write(&mut super::exec::binary_output().map_err(|error| error.to_string())?)
-                }
-            };
-            written.map(|written| {
-                (
-                    written,
-                    ledger.is_some_and(|ledger| !ledger.unfinished.is_empty()),
-                )
-            })
-        },
-    );
-    let ((header, size), is_down) = result.map_err(|cause: String| {
-        CommandError::failed(format!("failed to back up {name}: {cause}"))
+    let mut output = super::exec::binary_output().map_err(|error| failed(error.to_string()))?;
+    let destination = file.map_or(Destination::Stream(&mut output), Destination::File);
+    let ((), view) = with_backup(context, reading, arguments, &[service], |backup| {
+        backup
+            .save_service(service, nodes.as_ref(), destination)
+            .map_err(failed)
     })?;
+    Ok(view)
+}
+
+fn check_destination(
+    context: &mut Context,
+    arguments: &Arguments,
+    file: Option<&Path>,
+) -> Result<(), CommandError> {
+    let existing = file.and_then(|file| file.metadata().ok());
+    let is_stream = file.is_none() || existing.as_ref().is_some_and(|found| !found.is_file());
+    if is_stream && (arguments.verify || context.ui.json) {
+        return Err(CommandError::usage(
+            "with --verify or --json, name a regular file for the archive",
+        ));
+    }
+    match file {
+        None if io::stdout().is_terminal() => Err(CommandError::usage(
+            "the archive is binary: name a file, or redirect the output",
+        )),
+        Some(file) if !is_stream && existing.is_some_and(|found| found.len() > 0) => {
+            let statement = format!(
+                "{} exists, and may be the only copy of its data",
+                file.display()
+            );
+            confirm(context, &statement, "Replace it?")
+        }
+        _ => Ok(()),
+    }
+}
+
+fn save_mesh(
+    context: &mut Context,
+    reading: &Reading,
+    arguments: &Arguments,
+    parent: &Path,
+) -> Result<BackupView, CommandError> {
+    let (loaded, state) = (&reading.loaded, &reading.state);
+    let names = services_with_data(loaded, state);
+    let services = Vec::from_iter(
+        names
+            .into_iter()
+            .filter_map(|name| loaded.mesh.services.get(name)),
+    );
+    let (directory, mut view) = with_backup(context, reading, arguments, &services, |backup| {
+        backup.save_mesh(parent).map_err(CommandError::failed)
+    })?;
+    if let Some(keep) = arguments.keep {
+        let pruned = directory.prune(loaded, keep.into(), &mut view.removed);
+        view.problems.extend(pruned.err());
+    }
+    view.unsupported = backup::unsupported(loaded, state);
+    view.directory = Some(directory.path);
+    Ok(view)
+}
+
+/// Runs `work`. Only a backup that stops one of the `services` takes the mesh lock, and is journaled.
+fn with_backup<T>(
+    context: &mut Context,
+    reading: &Reading,
+    arguments: &Arguments,
+    services: &[&Service],
+    work: impl FnOnce(&mut Backup<'_>) -> Result<T, CommandError>,
+) -> Result<(T, BackupView), CommandError> {
+    let stops = arguments.stop && services.iter().any(|service| !is_sql(service));
+    let mut gate = context.gate()?;
+    let mut writing = None;
+    let store = if stops {
+        for service in services {
+            confirm_stopped(context, &reading.loaded, service)?;
+        }
+        let store = &mut writing
+            .insert(context.writing("backup", Duration::ZERO)?)
+            .store;
+        gate = gate.while_allowed(store.watch_lock()?);
+        store
+    } else {
+        &mut context.open_reading(&reading.folder, "backup")?
+    };
+    let declaration = (reading.folder.as_path(), &reading.loaded);
+    let mut backup = Backup {
+        access: &access(
+            context,
+            declaration,
+            &reading.sealed_for,
+            &reading.state,
+            gate,
+        ),
+        store,
+        recipients: &reading.sealed_for,
+        stops,
+        verifier: arguments.verify.then(|| context.identity()).transpose()?,
+        report: BackupReport::default(),
+    };
+    let result = work(&mut backup);
+    let BackupReport { archives, problems } = backup.report;
+    let result = result.inspect_err(|_| _ = report_problems(context, &problems))?;
     if let Some(writing) = &mut writing {
-        context.commit(writing, Vec::new(), [])?;
+        let exit = if problems.is_empty() {
+            Exit::Done
+        } else {
+            Exit::Incomplete
+        };
+        let entry = context.entry(writing, exit);
+        writing.store.commit(&[Change::Journal(entry)])?;
     }
-    if !stops && !is_sql(service) {
-        context.ui.note(&Line::note(format!("{name} kept running, so files that it wrote meanwhile may not match; --stop stops it during a backup")));
+    Ok((
+        result,
+        BackupView {
+            archives,
+            problems,
+            ..BackupView::default()
+        },
+    ))
+}
+
+fn record(
+    context: &mut Context,
+    reading: &Reading,
+    archives: &[SavedArchive],
+) -> Result<(), CommandError> {
+    if !archives.iter().any(|archive| archive.complete) {
+        return Ok(());
     }
-    let entries = header
+    let location = context.location(&reading.folder)?;
+    let lock = context.lock(&location, "backup", Duration::ZERO)?;
+    location.check_not_moved()?;
+    let mut store = MeshStore::under(lock, context.identity()?, &[]);
+    Ok(backup::record(&mut store, archives)?)
+}
+
+fn print(
+    context: &mut Context,
+    arguments: &Arguments,
+    view: &BackupView,
+) -> Result<(), CommandError> {
+    if context.ui.json {
+        return context.ui.json(view, false);
+    }
+    for archive in &view.archives {
+        if archive.kind == FILES && !arguments.stop {
+            context.ui.note(&Line::note(format!(
+                "{} kept running, so files that it wrote meanwhile may not match; --stop stops it during a backup",
+                archive.service
+            )));
+        }
+        context.ui.chat(&Line::of(describe(archive)));
+    }
+    for data in &view.unsupported {
+        context
+            .ui
+            .note(&Line::note(format!("grid does not back up {data}")));
+    }
+    for path in &view.removed {
+        context
+            .ui
+            .chat(&Line::of(format!("removed {}", path.display())));
+    }
+    match &view.directory {
+        Some(path) => context
+            .ui
+            .result(&Line::of(format!("saved to {}", path.display()))),
+        None => Ok(()),
+    }
+}
+
+fn describe(archive: &SavedArchive) -> String {
+    let entries = archive
         .entries
         .iter()
         .map(|entry| format!("{} on {}", entry.name, entry.node));
-    context.ui.chat(&Line::of(format!(
-        "backed up {} ({})",
-        short_list(entries),
-        bytes(size)
-    )));
-    match is_down {
-        true => Err(CommandError::new(
-            Exit::Incomplete,
-            anyhow::anyhow!("{name} failed to start again"),
-        )
-        .hint(format!("`grid restart {name}` shows the cause"))),
-        false => Ok(Exit::Done),
-    }
+    let size = archive.entries.iter().map(|entry| entry.bytes).sum();
+    let verb = if archive.verified {
+        "backed up and verified"
+    } else {
+        "backed up"
+    };
+    format!("{verb} {} ({})", short_list(entries), bytes(size))
 }

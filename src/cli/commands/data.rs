@@ -1,17 +1,17 @@
-//! What `grid backup`, `grid restore` and `grid move` share.
+//! The arguments, questions and hints that `grid backup`, `grid restore` and `grid move` share.
 
 use std::collections::BTreeSet;
 
 use camino::Utf8Path;
 
 use crate::cli::context::Context;
-use crate::cli::exit::CommandError;
+use crate::cli::exit::{CommandError, Exit};
 use crate::cli::ui::Line;
-use crate::data::DataControl;
 use crate::data::problems::{DataProblem, DataState};
-use crate::delivery::{CourierSettings, Couriers, Gate};
+use crate::delivery::{CourierSettings, Gate};
 use crate::mesh::{Loaded, Recipient, Service};
-use crate::ops::{data, exec};
+use crate::ops::data::{self, DataAccess};
+use crate::ops::exec;
 use crate::store::State;
 use crate::types::NodeName;
 
@@ -29,6 +29,25 @@ pub(super) fn choose<'a>(
             "grid cannot copy the data of {name}: it has no `persist`, and provides neither PostgreSQL nor MySQL"
         ))),
     }
+}
+
+/// Like [`choose`], but accepts data that is only deployed. The machines are `None` unless some are selected.
+pub(super) fn choose_deployed<'a>(
+    context: &Context,
+    (directory, loaded): (&Utf8Path, &'a Loaded),
+    state: &State,
+    name: &str,
+    nodes: &[String],
+) -> Result<(&'a Service, Option<BTreeSet<NodeName>>), CommandError> {
+    let service = match loaded.mesh.services.get(name) {
+        Some(service) if data::services_with_data(loaded, state).contains(&service.name) => service,
+        _ => choose(context, (directory, loaded), name, &[])?.0,
+    };
+    if nodes.is_empty() {
+        return Ok((service, None));
+    }
+    let (_, nodes) = context.choose_service(directory, &loaded.mesh, name, nodes)?;
+    Ok((service, Some(nodes)))
 }
 
 /// Asks `question`, which states what `--yes` confirms.
@@ -65,36 +84,42 @@ pub(super) fn confirm_stopped(
     confirm(context, &statement, "Is it stopped?")
 }
 
-/// Runs `work` with access to the data of `service`. Ctrl-C and a lost lock close `gate`.
-pub(super) fn with_control<T>(
-    context: &mut Context,
-    (directory, loaded, recipients): (&Utf8Path, &Loaded, &[Recipient]),
-    (service, state, gate): (&Service, &State, Gate),
-    work: impl FnOnce(&mut Context, &DataControl<'_>, &Couriers) -> T,
-) -> T {
+/// Connects to the data of the services. Ctrl-C and a lost lock close `gate`.
+pub(super) fn access<'a>(
+    context: &Context,
+    (directory, loaded): (&Utf8Path, &'a Loaded),
+    recipients: &[Recipient],
+    state: &State,
+    gate: Gate,
+) -> DataAccess<'a> {
     let mut settings = CourierSettings::new(directory.to_owned());
     settings.passphrases = context.ui.passphrase_prompt(&gate);
-    let (sources, print) = (
-        context.sources_of(directory, loaded, recipients),
-        context.ui.stderr_printer(),
-    );
-    let couriers = context.couriers(settings, loaded);
-    let control = DataControl {
-        mesh: &loaded.mesh,
-        service,
-        sources: &*sources,
-        machines: &couriers,
-        is_forced: false,
-        secrets: &exec::secrets(&loaded.mesh, state, &*sources).0,
-        gate: &gate,
+    let sources = context.sources_of(directory, loaded, recipients);
+    let print = context.ui.stderr_printer();
+    DataAccess {
+        loaded,
+        couriers: context.couriers(settings, loaded),
+        secrets: exec::secrets(&loaded.mesh, state, &*sources).0,
+        sources,
+        gate,
         store: state.id,
-        note: &|note| {
+        note: Box::new(move |note| {
             print(&Line::note(&note));
             #[cfg(debug_assertions)]
             crate::cli::stop_after::on_note(&note);
-        },
-    };
-    work(context, &control, &couriers)
+        }),
+    }
+}
+
+/// Prints the problems of a backup or restore, and returns its exit code.
+pub(super) fn report_problems(context: &mut Context, problems: &[String]) -> Exit {
+    for problem in problems {
+        context.ui.error(&CommandError::failed(problem));
+    }
+    match problems.is_empty() {
+        true => Exit::Done,
+        false => Exit::Incomplete,
+    }
 }
 
 pub(super) fn hints(problems: &[DataProblem]) -> BTreeSet<String> {
@@ -105,6 +130,9 @@ pub(super) fn hints(problems: &[DataProblem]) -> BTreeSet<String> {
             DataState::ShutOut => "`grid push --behind` finishes or undoes the transfer".to_owned(),
             DataState::Elsewhere => format!(
                 "run `grid move {service}` to carry the data along; or run `grid restore {service} FILE` with a backup; {accept}"
+            ),
+            DataState::Unmigrated => format!(
+                "run `grid push --behind --migrate {service}` to migrate the data, or `grid rollback {service}` to return to its version"
             ),
             DataState::Lost => format!("run `grid restore {service} FILE` with a backup; {accept}"),
         }

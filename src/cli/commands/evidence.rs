@@ -284,7 +284,7 @@ fn row(process: &ProcessView) -> Vec<Line> {
 }
 
 /// Formats an age in the largest unit that gives a value of at least 2.
-fn ago(seconds: u64) -> String {
+pub(super) fn ago(seconds: u64) -> String {
     for (unit, name) in [(86_400, "d"), (3_600, "h"), (60, "min")] {
         if seconds >= 2 * unit {
             return format!("{} {name}", seconds / unit);

@@ -126,16 +126,6 @@ const fn without_json(command: &Command) -> Option<&'static str> {
     })
 }
 
-fn require_text_output(context: &mut Context, name: &str) -> std::result::Result<(), CommandError> {
-    context.warn_of_mesh_override();
-    match context.ui.json {
-        true => Err(CommandError::usage(format!(
-            "`grid {name}` does not support --json"
-        ))),
-        false => Ok(()),
-    }
-}
-
 pub(super) fn run(context: &mut Context, command: Command) -> Result {
     match without_json(&command) {
         Some(name) if context.ui.json => {

@@ -1,182 +1,238 @@
 //! `grid restore`.
 
-use std::path::PathBuf;
+mod recovery;
+
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
 
-use super::data::{choose, confirm, confirm_stopped, with_control};
+use super::data::{access, choose_deployed, confirm, confirm_stopped, hints, report_problems};
 use crate::cli::context::{Context, Writing};
-use crate::cli::exit::{CommandError, Exit};
+use crate::cli::exit::CommandError;
 use crate::cli::output::phrases::short_list;
 use crate::cli::ui::Line;
+use crate::cli::view::backup::RestoreView;
 use crate::data::archive::Archive;
-use crate::data::problems::{DataState, problems};
-use crate::data::{Ledger, tracking};
-use crate::ops::data::{open_archive, test_users};
+use crate::data::restore::Selection;
+use crate::delivery::Couriers;
+use crate::ops::restore::{Restore, RestoredArchive, open_archive};
 use crate::store::{Change, Store as _};
 
 /// Arguments of `grid restore`.
 #[derive(Debug, Args)]
+#[command(
+    override_usage = "grid restore [OPTIONS] <SERVICE> <FILE>\n       grid restore [OPTIONS] --all <DIR>"
+)]
 #[command(after_help = "Examples:\n  \
     grid restore db db.age                  each database goes to the one that its consumer has now\n  \
     grid --env staging restore db db.age    into another environment\n  \
-    grid restore app app.age --from web1    the files of one machine, to each of the service's machines\n\n\
-    Verifies the whole archive first, asks before it replaces data, and keeps what it replaces. Writers are shut out \
-    meanwhile. The exit status is 4 if the service or a consumer is unhealthy afterwards.")]
+    grid restore app app.age --from web1    the files of one machine, to each of the service's machines\n  \
+    grid restore --all backups              after losing machines or the store\n\n\
+    Verifies the whole archive first, asks before it replaces data, and keeps the replaced data. Writers are shut out \
+    meanwhile. The exit status is 4 if the service or a consumer is unhealthy afterwards, or if the data may lack a \
+    migration.\n\n\
+    --all imports the store if it is lost, pushes to every machine, restores the data that is missing, and starts the \
+    services. After an interruption, run it again.")]
 pub(in crate::cli) struct Arguments {
     /// An SQL provider, or a service with `persist`
-    #[arg(value_name = "SERVICE")]
-    service: String,
+    #[arg(value_name = "SERVICE", required_unless_present = "all")]
+    service: Option<String>,
     /// The file that `grid backup` wrote, or - for standard input
-    file: PathBuf,
+    #[arg(required_unless_present = "all")]
+    file: Option<PathBuf>,
+    /// Recover the mesh from this directory of a whole backup, or from the newest complete one below it
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["service", "node", "from", "only"], value_hint = clap::ValueHint::DirPath)]
+    all: Option<PathBuf>,
     /// Restore files only on this machine or @TAG
     #[arg(long, value_name = "NODE")]
     node: Vec<String>,
     /// Take the files of this machine of the archive. Default: the one with the same name, or the only one
     #[arg(long, value_name = "NAME")]
     from: Option<String>,
+    /// Restore only this database or path of the archive
+    #[arg(long, value_name = "NAME")]
+    only: Vec<String>,
     /// Proceed although the restore cannot be rehearsed, or the old data cannot be kept
     #[arg(long)]
     force: bool,
 }
 
 pub(in crate::cli) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
-    super::require_text_output(context, "restore")?;
-    let (directory, loaded) = context.load()?;
-    choose(
-        context,
-        (&directory, &loaded),
-        &arguments.service,
-        &arguments.node,
-    )?;
-    let identity = context.identity()?;
-    let archive = open_archive(&arguments.file).and_then(|file| Archive::verify(file, identity));
-    let archive = archive.map_err(|cause| {
-        CommandError::failed(format!(
-            "cannot restore {}: {cause}",
-            arguments.file.display()
-        ))
-    })?;
-    let mut writing = context.writing_to(directory, loaded, "restore", Duration::ZERO)?;
-    let result = restore(context, &mut writing, arguments, &archive);
-    let entry = context.entry(
-        &writing,
-        result
-            .as_ref()
-            .map_or_else(|error| error.exit, |exit| *exit),
-    );
-    let journaled = writing.store.commit(&[Change::Journal(entry)]);
-    result.and_then(|exit| Ok(journaled.map(|()| exit)?))
+    context.warn_of_mesh_override();
+    match (&arguments.all, &arguments.service, &arguments.file) {
+        (Some(directory), ..) => recovery::run(context, directory, arguments.force),
+        (None, Some(name), Some(file)) => restore_service(context, arguments, name, file),
+        _ => Err(CommandError::usage(
+            "name a service and a file, or pass --all",
+        )),
+    }
 }
 
-fn restore(
+fn restore_service(
+    context: &mut Context,
+    arguments: &Arguments,
+    name: &str,
+    file: &Path,
+) -> crate::cli::Result {
+    // Report an unknown name before reading the archive.
+    let reading = context.reading()?;
+    choose_deployed(
+        context,
+        (&reading.folder, &reading.loaded),
+        &reading.state,
+        name,
+        &arguments.node,
+    )?;
+    let archive = open_archive(file, context.identity()?).map_err(CommandError::failed)?;
+    let mut writing = context.writing("restore", Duration::ZERO)?;
+    let result = restore_locked(context, &mut writing, arguments, name, &archive);
+    let exit = result
+        .as_ref()
+        .map_or_else(|error| error.exit, |exit| *exit);
+    let entry = context.entry(&writing, exit);
+    let journaled = writing.store.commit(&[Change::Journal(entry)]);
+    result?;
+    journaled?;
+    Ok(exit)
+}
+
+fn restore_locked(
     context: &mut Context,
     writing: &mut Writing,
     arguments: &Arguments,
+    name: &str,
     archive: &Archive,
 ) -> crate::cli::Result {
-    let Writing {
-        loaded,
-        folder,
-        store,
-        state,
-        sealed_for,
-        ..
-    } = writing;
-    let (service, nodes) = choose(
-        context,
-        (folder, loaded),
-        &arguments.service,
-        &arguments.node,
-    )?;
-    let (name, mesh, header) = (&service.name, &loaded.mesh, &archive.header);
-    let failed = |cause| CommandError::failed(format!("failed to restore {name}: {cause}"));
-    state.deployments.data = tracking::track(mesh, &loaded.extensions(), state);
+    let (declaration, store) = (
+        (writing.folder.as_path(), &writing.loaded),
+        &mut writing.store,
+    );
+    let (service, nodes) =
+        choose_deployed(context, declaration, &writing.state, name, &arguments.node)?;
+    let selection = Selection {
+        nodes,
+        from: arguments.from.clone(),
+        names: arguments.only.clone(),
+    };
     let gate = context.gate()?.while_allowed(store.watch_lock()?);
-    with_control(
+    let access = access(
         context,
-        (folder, loaded, sealed_for),
-        (service, state, gate),
-        |context, control, couriers| {
-            let world = state.world(mesh);
-            let plan = control
-                .plan_restore(&world, header, &nodes, arguments.from.as_deref())
-                .map_err(failed)?;
-            let is_unready = |node| {
-                world.is_uncertain(node)
-                    || (world.machine(node).holds(name).is_none() && header.kind != "files")
-            };
-            if let Some(node) = plan
-                .iter()
-                .map(|one| &one.place.node)
-                .find(|node| is_unready(node))
-            {
-                return Err(failed(format!("{name} is not deployed on {node}"))
-                    .hint("run `grid push --behind` first"));
-            }
-            let replaced = short_list(
-                plan.iter()
-                    .map(|one| format!("{} on {}", one.item.name(), one.place.node)),
-            );
-            let origin = format!(
-                "the backup of {} in {} from {:.0}",
-                header.service, header.mesh, header.time
-            );
-            confirm(
-                context,
-                &format!("this replaces {replaced} in {} with {origin}", mesh.name),
-                "Continue?",
-            )?;
-            if plan
-                .iter()
-                .any(|one| world.machine(&one.place.node).holds(name).is_some())
-            {
-                confirm_stopped(context, loaded, service)?;
-            }
-            let was_awaited = problems(&world)
-                .iter()
-                .any(|problem| problem.service == *name && problem.state != DataState::ShutOut);
-            let mut ledger = Ledger::new(store, state.deployments.data.clone());
-            let control = crate::data::DataControl {
-                is_forced: arguments.force,
-                ..*control
-            };
-            let restored = control.restore(&mut ledger, archive, &plan);
-            restored.map_err(|cause| {
-                match ledger
-                    .records
-                    .services
-                    .get(name)
-                    .is_some_and(|data| data.transfer.is_some())
-                {
-                    true => {
-                        failed(cause).hint("`grid push --behind` finishes or undoes the transfer")
-                    }
-                    false => failed(cause),
-                }
-            })?;
-            context
-                .ui
-                .result(&Line::of(format!("restored {replaced} from {origin}")))?;
-            if was_awaited {
-                context
-                    .ui
-                    .hint("`grid push --behind` starts the services that waited for the data");
-                return Ok(Exit::Done);
-            }
-            let findings = test_users(&control, couriers, state, context.today);
-            for ((node, user), failure) in &findings {
-                context.ui.note(&Line::of(format!(
-                    "{user} is unhealthy on {node}: {}",
-                    failure.message()
-                )));
-            }
-            if findings.is_empty() && ledger.unfinished.is_empty() {
-                return Ok(Exit::Done);
-            }
-            context.ui.hint("`grid push --all` repairs the services; if the backup lacks a migration, add `--migrate SERVICE`");
-            Ok(Exit::Incomplete)
-        },
+        declaration,
+        &writing.sealed_for,
+        &writing.state,
+        gate,
+    );
+    let failed = |cause| CommandError::failed(format!("failed to restore {name}: {cause}"));
+
+    let mut restore = Restore::plan(
+        access.control(service),
+        writing.loaded.environment(),
+        store,
+        archive,
+        &selection,
+    )
+    .map_err(failed)?;
+    restore
+        .check_machines()
+        .map_err(|cause| failed(cause).hint("run `grid push --behind` first"))?;
+    confirm_replacement(
+        context,
+        writing.loaded.mesh.name.as_str(),
+        &restore.summary(),
+    )?;
+    if restore.may_have_writers() {
+        confirm_stopped(context, &writing.loaded, service)?;
+    }
+    let needs_push = restore.is_awaited();
+    match restore.run(store, arguments.force) {
+        Ok(problems) => report(context, &restore, &access.couriers, needs_push, problems),
+        Err(cause) if restore.is_unfinished() => {
+            Err(failed(cause).hint("`grid push --behind` finishes or undoes the transfer"))
+        }
+        Err(cause) => Err(failed(cause)),
+    }
+}
+
+fn confirm_replacement(
+    context: &mut Context,
+    mesh: &str,
+    archive: &RestoredArchive,
+) -> Result<(), CommandError> {
+    for database in &archive.skipped {
+        context.ui.note(&Line::note(format!(
+            "{database} is not restored: {mesh} has none of its consumers"
+        )));
+    }
+    let statement = format!(
+        "this replaces {} in {mesh} with {}",
+        targets(archive),
+        origin(archive)
+    );
+    confirm(context, &statement, "Continue?")
+}
+
+fn report(
+    context: &mut Context,
+    restore: &Restore<'_>,
+    couriers: &Couriers,
+    needs_push: bool,
+    mut problems: Vec<String>,
+) -> crate::cli::Result {
+    let summary = restore.summary();
+    print_restored(context, &summary)?;
+    if !needs_push {
+        problems.extend(restore.test_users(couriers, context.today));
+    }
+    let mismatches = restore.schema_mismatches();
+    problems.extend(mismatches.iter().map(|problem| problem.message.clone()));
+    let exit = report_problems(context, &problems);
+    if !mismatches.is_empty() {
+        hints(&mismatches)
+            .iter()
+            .for_each(|hint| context.ui.hint(hint));
+    } else if !problems.is_empty() {
+        context.ui.hint("`grid push --all` repairs the services");
+    } else if needs_push {
+        context
+            .ui
+            .hint("`grid push --behind` starts the services that waited for the data");
+    }
+    if context.ui.json {
+        let view = RestoreView {
+            archives: vec![summary],
+            needs_push,
+            problems,
+            ..RestoreView::default()
+        };
+        context.ui.json(&view, false)?;
+    }
+    Ok(exit)
+}
+
+fn print_restored(context: &mut Context, archive: &RestoredArchive) -> Result<(), CommandError> {
+    match context.ui.json {
+        true => Ok(()),
+        false => context.ui.result(&Line::of(format!(
+            "restored {} from {}",
+            targets(archive),
+            origin(archive)
+        ))),
+    }
+}
+
+fn targets(archive: &RestoredArchive) -> String {
+    short_list(
+        archive
+            .entries
+            .iter()
+            .map(|entry| format!("{} on {}", entry.name, entry.node)),
+    )
+}
+
+fn origin(archive: &RestoredArchive) -> String {
+    format!(
+        "the backup of {} in {} from {:.0}",
+        archive.from_service, archive.from_mesh, archive.time
     )
 }

@@ -2,6 +2,7 @@
 //! optional.
 
 mod access;
+pub(super) mod backup;
 mod change;
 mod check;
 mod compose;
@@ -57,6 +58,7 @@ fn output_schema<T: schemars::JsonSchema>() -> schemars::Schema {
 #[must_use]
 pub fn schemas() -> Vec<(&'static str, schemars::Schema)> {
     vec![
+        ("backup", output_schema::<backup::BackupView>()),
         ("change", output_schema::<ChangeView>()),
         ("check", output_schema::<CheckView>()),
         ("compose", output_schema::<ComposeView>()),
@@ -83,6 +85,7 @@ pub fn schemas() -> Vec<(&'static str, schemars::Schema)> {
         ("plan", output_schema::<plan::PlanView>()),
         ("provisions", output_schema::<ProvisionsView>()),
         ("push", output_schema::<PushOutput>()),
+        ("restore", output_schema::<backup::RestoreView>()),
         ("set-aside", output_schema::<set_aside::SetAsideView>()),
         ("signals", output_schema::<SignalsView>()),
         ("signals-diff", output_schema::<SitesDiffView>()),

@@ -44,6 +44,13 @@ pub(crate) struct StatusOutput {
     /// Unfinished restores and moves, and data that services wait for. Counted by `--exit-code`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub data: Vec<crate::data::problems::DataProblem>,
+    /// By service with data: the time of its last complete backup, or null.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(with = "BTreeMap<ServiceName, Option<String>>")]
+    pub last_backups: BTreeMap<ServiceName, Option<jiff::Timestamp>>,
+    /// With `--probe`: the copies that restores and moves have replaced.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub replaced: BTreeSet<crate::ops::status::backups::ReplacedCopy>,
     /// The open problems that the store shows. Counted by `--exit-code`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub problems: Vec<crate::push::problems::OpenProblem>,

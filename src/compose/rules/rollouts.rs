@@ -141,7 +141,7 @@ pub(crate) fn select<'a>(
             identify(stored, name, manifest).filter(|found| found.is_marked && cannot_wait)
         })?,
         None => Selected {
-            version: stored.versions.get(&stored.stable?)?,
+            version: version_for_new_machine(world, goal, name)?,
             is_marked: true,
         },
     };
@@ -163,6 +163,56 @@ pub(crate) fn select<'a>(
             .is_none()
             .then_some(current),
     }
+}
+
+/// The stable version, unless it could meet data that a later one has migrated. That is so after a restore of such
+/// data, and may be so after the loss of every machine, since the store may be older than the data.
+fn version_for_new_machine<'a>(
+    world: &World<'a>,
+    goal: &Goal,
+    name: &ServiceName,
+) -> Option<&'a Arc<Version>> {
+    let stored = world.deployments.services.get(name)?;
+    let stable = stored.versions.get(&stored.stable?)?;
+    if stable.id == goal.target.id {
+        return Some(stable);
+    }
+    let leader = goal.held.as_ref().map_or(name, |held| &held.leader);
+    let is_running = runs_stable_version(world, name) || runs_stable_version(world, leader);
+    // Without a further wave, the machine would stay without the service.
+    let is_stuck = goal.is_halted
+        || goal
+            .held
+            .as_ref()
+            .is_some_and(|held| held.state != LeaderState::Unfinished);
+    (is_running || (is_stuck && !has_data_of_other_version(world, leader))).then_some(stable)
+}
+
+fn runs_stable_version(world: &World<'_>, name: &ServiceName) -> bool {
+    let stable = world
+        .deployments
+        .services
+        .get(name)
+        .and_then(|stored| stored.stable);
+    let holders = world
+        .uses
+        .holders(name)
+        .filter(|node| !world.is_elsewhere(node));
+    holders
+        .filter_map(|node| acknowledged(world, name, node))
+        .any(|held| Some(held.version.id) == stable)
+}
+
+/// Whether a restore gave `name` data that its stable version did not migrate.
+fn has_data_of_other_version(world: &World<'_>, name: &ServiceName) -> bool {
+    let stable = world
+        .deployments
+        .services
+        .get(name)
+        .and_then(|stored| stored.stable);
+    let records = world.deployments.data.services.values();
+    let mut restored = records.filter_map(|data| data.restored_schemas.get(name));
+    restored.any(|schema| schema.version.map(|version| version.id) != stable)
 }
 
 /// Whether a held service gets its target on `node` anyway: the machine has the shared change already, or another

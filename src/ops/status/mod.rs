@@ -1,5 +1,6 @@
 //! Evaluates the status of each node from the declaration and the store, without contacting any machine.
 
+pub(crate) mod backups;
 pub(crate) mod health;
 mod journal;
 pub(crate) mod probe;

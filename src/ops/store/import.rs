@@ -6,7 +6,9 @@ use camino::Utf8Path;
 
 use super::ownership;
 use crate::mesh::Recipient;
-use crate::store::{Export, Identity, MeshStore, StoreError, StoreOwner, StoreProfile, has_key};
+use crate::store::{
+    Export, Identity, MeshStore, State, StoreError, StoreOwner, StoreProfile, has_key,
+};
 use crate::types::SecretName;
 
 /// A verified export, and the owner that the imported store gets.
@@ -63,6 +65,11 @@ impl Import {
     /// Whether the export is too old to record its mesh and environment.
     pub fn is_unlabelled(&self) -> bool {
         self.profile.owner.is_none()
+    }
+
+    /// Whether `state` is that of the exported store, at the same push or a later one.
+    pub fn is_continued_by(&self, state: &State) -> bool {
+        state.id == self.profile.state.id && state.push >= self.profile.state.push
     }
 
     pub fn has_secrets(&self) -> bool {

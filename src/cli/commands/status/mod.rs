@@ -1,5 +1,6 @@
 //! `grid status`. Read-only: takes no mesh lock, and contacts machines only with `--probe`.
 
+mod backups;
 mod hints;
 mod probe;
 mod processes;
@@ -22,6 +23,7 @@ use crate::cli::view::{
 use crate::compose::Composer;
 use crate::ops::background::drop_later;
 use crate::ops::processes::ProcessStatus;
+use crate::ops::status::backups::last_backups;
 use crate::ops::status::{Evaluation, NodeStatus, annotate, evaluate};
 use crate::ops::store::{MAX_JOURNAL_ENTRIES, superseded_by};
 use crate::push::problems::{ProblemKind, data_problems};
@@ -49,7 +51,7 @@ pub struct Arguments {
     /// or revocation
     #[arg(long)]
     exit_code: bool,
-    /// Connect to each machine to check its files for drift and its services' health, and list set-aside files
+    /// Connect to each machine to check its files for drift and its services' health, and list set-aside files and replaced data
     #[arg(long)]
     probe: bool,
 }
@@ -134,6 +136,8 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     if arguments.probe {
         probe::probe(context, &reading, &mut rows);
     }
+    let replaced = backups::probe(context, &reading, &rows)?;
+    let last_backups = last_backups(loaded, state);
     let data = data_problems(&problems);
     let needs_attention = !problems.is_empty() || rows.values().any(Row::needs_attention);
     let access = context.pending_access();
@@ -181,6 +185,8 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
             certificates,
             drained,
             data,
+            last_backups,
+            replaced,
             problems,
         };
         context.ui.json(&output, false)?;
@@ -192,6 +198,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
             rollouts,
         };
         table::print(context, &reading, &rows, &overall)?;
+        backups::print(context, &last_backups, &replaced)?;
         // The table shows the other kinds.
         for problem in &problems {
             match problem.kind {

@@ -1,0 +1,206 @@
+//! Reads an archive. Nothing is extracted before every byte is authenticated, and invalid input is refused where it
+//! starts, so that it takes neither memory nor disk space.
+
+use std::cell::Cell;
+use std::fs::File;
+use std::io::{self, BufReader, Read, Seek, Write};
+
+use age::stream::StreamReader;
+
+use super::tar_limits::TarLimits;
+use super::{END, FILES, FORMAT, HEADER, Header};
+use crate::store::Identity;
+
+/// Room for 1,000 recipients.
+const MAX_AGE_HEADER_BYTES: u64 = 128 << 10;
+const MAX_HEADER_BYTES: u64 = 16 << 20;
+const MAX_PADDING_BYTES: u64 = 1 << 20;
+
+/// An archive that was read to its end.
+pub(crate) struct Archive {
+    file: File,
+    identity: Identity,
+    pub header: Header,
+}
+
+impl Archive {
+    /// Authenticates every byte of `file`.
+    pub fn verify(mut file: File, identity: Identity) -> io::Result<Self> {
+        file.rewind()?;
+        let header = authenticate(&file, &identity)?;
+        Ok(Self {
+            file,
+            identity,
+            header,
+        })
+    }
+
+    /// Like [`Self::verify`], for a stream. At most `max_bytes` of it are copied to `file`, still encrypted.
+    pub fn spool(
+        input: impl Read,
+        file: File,
+        max_bytes: u64,
+        identity: Identity,
+    ) -> io::Result<Self> {
+        let mut spool = Spool {
+            input,
+            file: &file,
+            bytes: 0,
+            max_bytes,
+            error: None,
+        };
+        let header =
+            authenticate(&mut spool, &identity).map_err(|error| spool.error.unwrap_or(error))?;
+        Ok(Self {
+            file,
+            identity,
+            header,
+        })
+    }
+
+    /// Writes the stream of the entry at `index`.
+    pub fn extract(&self, index: usize, output: &mut dyn Write) -> Result<(), String> {
+        self.copy_members(index, output)
+            .map_err(|error| format!("failed to read the archive: {error}"))
+    }
+
+    fn copy_members(&self, index: usize, output: &mut dyn Write) -> io::Result<()> {
+        (&self.file).rewind()?;
+        let mut archive = tar::Archive::new(decrypt(&self.file, &self.identity)?);
+        for member in archive.entries_with_seek()?.raw(true) {
+            let mut member = member?;
+            if entry_index(&member.path_bytes()) == Some(index) {
+                io::copy(&mut member, output)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+fn corrupt(cause: impl std::fmt::Display) -> io::Error {
+    io::Error::other(format!("it is truncated, corrupt or no backup ({cause})"))
+}
+
+fn decrypt<R: Read>(input: R, identity: &Identity) -> io::Result<StreamReader<BufReader<R>>> {
+    let stream = age::Decryptor::new_buffered(BufReader::new(input))
+        .and_then(|file| file.decrypt(identity.keys()));
+    stream.map_err(|error| match error {
+        age::DecryptError::NoMatchingKeys => io::Error::other(format!(
+            "it is encrypted for other recipients; your identity is {}",
+            identity.public()
+        )),
+        other => corrupt(other),
+    })
+}
+
+fn authenticate(input: impl Read, identity: &Identity) -> io::Result<Header> {
+    // age keeps its whole header in memory.
+    let remaining = &Cell::new(MAX_AGE_HEADER_BYTES);
+    let mut archive = tar::Archive::new(decrypt(Limited { input, remaining }, identity)?);
+    remaining.set(u64::MAX);
+
+    // Raw members, because the tar crate would read a long name into memory.
+    let mut members = archive.entries().map_err(corrupt)?.raw(true);
+    let header = read_header(&mut members).map_err(corrupt)?;
+    if header.format != FORMAT {
+        return Err(io::Error::other(
+            "its format is unknown: upgrade grid to read it",
+        ));
+    }
+    check_entries(&mut members, &header).map_err(corrupt)?;
+
+    let mut padding = archive.into_inner().take(MAX_PADDING_BYTES);
+    match io::copy(&mut padding, &mut io::sink()).map_err(corrupt)? {
+        MAX_PADDING_BYTES => Err(corrupt("data follows its end")),
+        _ => Ok(header),
+    }
+}
+
+fn read_header(members: &mut tar::Entries<'_, impl Read>) -> io::Result<Header> {
+    let is_header = |member: &tar::Entry<'_, _>| member.path_bytes() == HEADER.as_bytes();
+    let Some(member) = members.next().transpose()?.filter(is_header) else {
+        return Err(io::Error::other(format!("it does not start with {HEADER}")));
+    };
+    if member.size() > MAX_HEADER_BYTES {
+        return Err(io::Error::other(format!("{HEADER} exceeds 16 MiB")));
+    }
+    Ok(serde_json::from_reader(BufReader::new(member))?)
+}
+
+/// Requires the members of each entry in turn, and then the last member.
+fn check_entries(members: &mut tar::Entries<'_, impl Read>, header: &Header) -> io::Result<()> {
+    let missing = || io::Error::other("a part is missing");
+    let mut member = members.next().ok_or_else(missing)??;
+    for index in 0..header.entries.len() {
+        if entry_index(&member.path_bytes()) != Some(index) {
+            return Err(missing());
+        }
+        let mut limits = TarLimits::default();
+        while entry_index(&member.path_bytes()) == Some(index) {
+            if header.kind == FILES {
+                io::copy(&mut member, &mut limits)?;
+            }
+            member = members.next().ok_or_else(missing)??;
+        }
+    }
+    match member.path_bytes() == END.as_bytes() && member.size() == 0 && members.next().is_none() {
+        true => Ok(()),
+        false => Err(io::Error::other("it has an unknown part")),
+    }
+}
+
+fn entry_index(member_name: &[u8]) -> Option<usize> {
+    let (index, _) = str::from_utf8(member_name).ok()?.split_once('/')?;
+    index.parse().ok()
+}
+
+/// Like [`io::Take`], with a limit that can change after the reader was given away.
+struct Limited<'a, R> {
+    input: R,
+    remaining: &'a Cell<u64>,
+}
+
+impl<R: Read> Read for Limited<'_, R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let mut input = (&mut self.input).take(self.remaining.get());
+        let count = input.read(buffer)?;
+        self.remaining.set(input.limit());
+        Ok(count)
+    }
+}
+
+/// Copies the bytes that are read to a file.
+struct Spool<'a, R> {
+    input: R,
+    file: &'a File,
+    bytes: u64,
+    max_bytes: u64,
+    /// Kept here, because the readers above report any error as a corrupt archive.
+    error: Option<io::Error>,
+}
+
+impl<R> Spool<'_, R> {
+    fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
+        self.bytes += bytes.len() as u64;
+        if self.bytes > self.max_bytes {
+            return Err(io::Error::other(format!(
+                "it exceeds the limit of {} MiB",
+                self.max_bytes >> 20
+            )));
+        }
+        self.file.write_all(bytes)
+    }
+}
+
+impl<R: Read> Read for Spool<'_, R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let count = self.input.read(buffer)?;
+        self.append(buffer.get(..count).unwrap_or_default())
+            .inspect_err(|cause| {
+                self.error = Some(io::Error::other(format!(
+                    "failed to copy the stream to $TMPDIR: {cause}"
+                )));
+            })?;
+        Ok(count)
+    }
+}

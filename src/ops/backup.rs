@@ -1,0 +1,252 @@
+//! `grid backup`. A file appears only once its archive is whole, and a backup without problems has all deployed data.
+
+pub(crate) mod directory;
+mod mesh;
+
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+
+use jiff::Timestamp;
+
+pub(crate) use self::mesh::unsupported;
+use super::data::DataAccess;
+use crate::compose::rules::data::is_sql;
+use crate::data::archive::{Archive, Header};
+use crate::data::backup::{Progress, Source, Survey};
+use crate::data::inventory::{Inventory, kind_of};
+use crate::data::{Ledger, Result};
+use crate::mesh::{Recipient, Service};
+use crate::state::deployment::DeploymentUpdate;
+use crate::store::{Change, Identity, MeshStore, Store, StoreError};
+use crate::types::atomic_file::{StagedFile, sync_parent};
+use crate::types::{NodeName, ServiceName};
+
+pub(crate) const NO_DATA: &str = "no machine has its data yet";
+
+/// An archive that was written.
+#[derive(Debug, serde::Serialize, schemars::JsonSchema)]
+pub(crate) struct SavedArchive {
+    /// The provider, or the service with `persist`.
+    pub service: ServiceName,
+    /// `postgresql`, `mysql` or `files`.
+    pub kind: String,
+    /// The archive's path.
+    pub file: Option<PathBuf>,
+    /// The start of the dumps.
+    #[schemars(with = "String")]
+    pub time: Timestamp,
+    /// The contents.
+    pub entries: Vec<SavedEntry>,
+    /// Whether the archive has all data of the service, without a known defect.
+    pub complete: bool,
+    /// Whether `--verify` restored every entry.
+    pub verified: bool,
+}
+
+/// A database, or a persistent path of one machine.
+#[derive(Debug, serde::Serialize, schemars::JsonSchema)]
+pub(crate) struct SavedEntry {
+    /// The database or path.
+    pub name: String,
+    /// The machine.
+    pub node: NodeName,
+    /// The size of the dump.
+    pub bytes: u64,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct BackupReport {
+    pub archives: Vec<SavedArchive>,
+    pub problems: Vec<String>,
+}
+
+pub(crate) enum Destination<'a> {
+    File(&'a Path),
+    Stream(&'a mut dyn Write),
+}
+
+/// A backup in progress.
+pub(crate) struct Backup<'a> {
+    pub access: &'a DataAccess<'a>,
+    /// Must be locked if `stops` is set.
+    pub store: &'a mut MeshStore,
+    pub recipients: &'a [Recipient],
+    /// Whether a service stops while its files are copied.
+    pub stops: bool,
+    /// Opens each new archive for a rehearsal of its restore.
+    pub verifier: Option<Identity>,
+    pub report: BackupReport,
+}
+
+impl Backup<'_> {
+    /// Backs up the data of `service` on `nodes`, or on all machines. Fails if any of it cannot be read.
+    pub fn save_service(
+        &mut self,
+        service: &Service,
+        nodes: Option<&BTreeSet<NodeName>>,
+        destination: Destination<'_>,
+    ) -> Result<()> {
+        let Survey { sources, failures } = self.survey(service, nodes)?;
+        if !failures.is_empty() {
+            return Err(failures.join("; "));
+        }
+        if sources.is_empty() {
+            return Err(NO_DATA.to_owned());
+        }
+        let mut archive = self.write(service, &sources, destination, &mut Progress::default())?;
+        archive.complete &= nodes.is_none_or(|nodes| *nodes == service.nodes);
+        self.verify(service, &sources, &mut archive);
+        self.report.archives.push(archive);
+        Ok(())
+    }
+
+    /// Runs `work` with the ledger that records a stop, if `service` is to stop.
+    fn with_ledger(
+        &mut self,
+        service: &Service,
+        work: impl FnOnce(Option<&mut Ledger<'_>>) -> Result<()>,
+    ) -> Result<()> {
+        if !self.stops || is_sql(service) {
+            return work(None);
+        }
+        let state = self.store.load().map_err(|error| error.to_string())?;
+        let mut ledger = Ledger::new(self.store, state.deployments.data);
+        let result = work(Some(&mut ledger));
+        for place in ledger.unfinished {
+            let (name, node) = (&service.name, place.node);
+            self.report.problems.push(format!(
+                "{name} failed to start again on {node}; `grid restart {name}` shows the cause"
+            ));
+        }
+        result
+    }
+
+    fn survey(&mut self, service: &Service, nodes: Option<&BTreeSet<NodeName>>) -> Result<Survey> {
+        let control = self.access.control(service);
+        self.with_ledger(service, |ledger| {
+            ledger.map_or(Ok(()), |ledger| control.settle(ledger))
+        })?;
+        let state = self.store.load().map_err(|error| error.to_string())?;
+        let inventory = Inventory::load(self.store, &state, &control)?;
+        self.store.idle();
+        control.survey(
+            &inventory,
+            |node| nodes.is_none_or(|nodes| nodes.contains(node)),
+            self.stops,
+        )
+    }
+
+    fn write(
+        &mut self,
+        service: &Service,
+        sources: &[Source],
+        destination: Destination<'_>,
+        progress: &mut Progress,
+    ) -> Result<SavedArchive> {
+        let (control, loaded, recipients) = (
+            self.access.control(service),
+            self.access.loaded,
+            self.recipients,
+        );
+        let entries = sources.iter().map(|source| source.entry.clone()).collect();
+        let header = Header::new(
+            &loaded.mesh.name,
+            loaded.environment(),
+            &service.name,
+            kind_of(service),
+            entries,
+        );
+        let mut write = |output: &mut dyn Write| {
+            self.with_ledger(service, |ledger| {
+                control.back_up(&header, sources, ledger, recipients, output, progress)
+            })
+        };
+        let file = match destination {
+            Destination::File(path) => {
+                write_atomically(path, write).map(|()| Some(path.to_owned()))?
+            }
+            Destination::Stream(output) => write(output).map(|()| None)?,
+        };
+        self.report.problems.extend_from_slice(&progress.defects);
+        Ok(SavedArchive::new(header, file, progress))
+    }
+
+    /// Rehearses the restore of the file that was written, if the operator asked for that.
+    fn verify(&mut self, service: &Service, sources: &[Source], saved: &mut SavedArchive) {
+        let (Some(identity), Some(path)) = (&self.verifier, &saved.file) else {
+            return;
+        };
+        let control = self.access.control(service);
+        let failures = match File::open(path)
+            .and_then(|file| Archive::verify(file, identity.clone()))
+        {
+            Ok(archive) => {
+                let rehearse = |(index, source)| control.rehearse(&archive, index, source).err();
+                sources.iter().enumerate().filter_map(rehearse).collect()
+            }
+            Err(cause) => vec![format!("failed to verify {}: {cause}", path.display())],
+        };
+        saved.verified = failures.is_empty();
+        saved.complete &= saved.verified;
+        self.report.problems.extend(failures);
+    }
+}
+
+impl SavedArchive {
+    fn new(header: Header, file: Option<PathBuf>, progress: &Progress) -> Self {
+        let entries = header.entries.into_iter().zip(&progress.sizes);
+        let entries = entries.map(|(entry, bytes)| SavedEntry {
+            name: entry.name,
+            node: entry.node,
+            bytes: *bytes,
+        });
+        Self {
+            service: header.service,
+            kind: header.kind,
+            file,
+            time: header.time,
+            entries: entries.collect(),
+            complete: progress.defects.is_empty(),
+            verified: false,
+        }
+    }
+}
+
+/// Stores the times of the complete archives, for `grid status`. The store must be locked.
+pub(crate) fn record(
+    store: &mut MeshStore,
+    archives: &[SavedArchive],
+) -> std::result::Result<(), StoreError> {
+    // A backup must not apply the recipients of a declaration that was not pushed.
+    store.keep_recipients()?;
+    let mut records = store.load()?.deployments.data;
+    for archive in archives.iter().filter(|archive| archive.complete) {
+        records
+            .services
+            .entry(archive.service.clone())
+            .or_default()
+            .last_backup = Some(archive.time);
+    }
+    let update = DeploymentUpdate {
+        data: Some(records),
+        ..DeploymentUpdate::default()
+    };
+    store.commit(&[Change::Deployments(update)])
+}
+
+/// Replaces the file at `path` only once `write` has succeeded. A pipe or device is written directly.
+fn write_atomically(path: &Path, write: impl FnOnce(&mut dyn Write) -> Result<()>) -> Result<()> {
+    let failed = |error: io::Error| format!("failed to write {}: {error}", path.display());
+    let target = std::fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
+    if target.metadata().is_ok_and(|found| !found.is_file()) {
+        return write(&mut File::options().write(true).open(&target).map_err(failed)?);
+    }
+    let temporary = target.with_file_name(format!(".grid-backup-{:016x}", rand::random::<u64>()));
+    let (staged, mut file) = StagedFile::create(&temporary, 0o600).map_err(failed)?;
+    write(&mut file)?;
+    file.sync_all().map_err(failed)?;
+    staged.rename(&target).map_err(failed)?;
+    sync_parent(&target).map_err(failed)
+}

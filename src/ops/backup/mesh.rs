@@ -1,0 +1,119 @@
+//! `grid backup --all`. A part that fails becomes a problem, and never keeps another part from being saved.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use super::directory::BackupDirectory;
+use super::{Backup, Destination};
+use crate::data::Result;
+use crate::data::backup::{Progress, Survey};
+use crate::mesh::Loaded;
+use crate::ops::data::services_with_data;
+use crate::state::persist;
+use crate::store::{State, Store as _};
+use crate::types::ServiceName;
+
+impl Backup<'_> {
+    /// Saves all data and the store in a new directory below `parent`.
+    pub fn save_mesh(&mut self, parent: &Path) -> Result<BackupDirectory> {
+        let loaded = self.access.loaded;
+        let before = self.store.load().map_err(|error| error.to_string())?;
+        let mut directory = BackupDirectory::create(parent, loaded)?;
+        for name in services_with_data(loaded, &before) {
+            if let Err(cause) = self.save_readable_data(name, &directory.archive(name)) {
+                self.add_failure(name, &cause);
+            }
+        }
+        // The store comes last, so that it has every secret that the data may depend on.
+        if let Err(error) = self.store.export(&directory.store()) {
+            self.report
+                .problems
+                .push(format!("failed to export the store: {error}"));
+        }
+        let services = self
+            .report
+            .archives
+            .iter()
+            .map(|archive| archive.service.clone());
+        directory.finish(services.collect(), self.report.problems.is_empty())?;
+        for archive in &mut self.report.archives {
+            archive.file = Some(directory.archive(&archive.service));
+        }
+        Ok(directory)
+    }
+
+    fn add_failure(&mut self, name: &ServiceName, cause: &str) {
+        self.report
+            .problems
+            .push(format!("failed to back up {name}: {cause}"));
+    }
+
+    /// An archive lists its entries first, so it is written again without a dump that fails.
+    fn save_readable_data(&mut self, name: &ServiceName, file: &Path) -> Result<()> {
+        let service = self.access.loaded.mesh.services.get(name);
+        let service = service.ok_or("it is deployed, but no longer declared")?;
+        self.check_gate()?;
+        let earlier_problems = self.report.problems.len();
+        let Survey {
+            mut sources,
+            failures,
+        } = self.survey(service, None)?;
+        for cause in &failures {
+            self.add_failure(name, cause);
+        }
+        while !sources.is_empty() {
+            self.check_gate()?;
+            let mut progress = Progress::default();
+            match self.write(service, &sources, Destination::File(file), &mut progress) {
+                Ok(mut archive) => {
+                    archive.complete &= self.report.problems.len() == earlier_problems;
+                    self.verify(service, &sources, &mut archive);
+                    self.report.archives.push(archive);
+                    break;
+                }
+                Err(cause) if progress.sizes.len() < sources.len() => {
+                    let failed = sources.remove(progress.sizes.len());
+                    self.add_failure(name, &format!("{} is left out: {cause}", failed.entry));
+                }
+                Err(cause) => return Err(cause),
+            }
+        }
+        Ok(())
+    }
+
+    fn check_gate(&self) -> Result<()> {
+        match self.access.gate.is_shut() {
+            true => Err("interrupted".to_owned()),
+            false => Ok(()),
+        }
+    }
+}
+
+/// Describes the deployed data that grid cannot copy.
+pub(crate) fn unsupported(loaded: &Loaded, state: &State) -> BTreeSet<String> {
+    let mut found = BTreeSet::new();
+    for (node, machine) in &state.fleet {
+        let is_observed = loaded
+            .mesh
+            .nodes
+            .get(node)
+            .is_none_or(|node| node.is_observed());
+        for (name, held) in machine.services() {
+            let has_paths = held.command(name, persist::FILE).is_some();
+            found.insert(match &held.provides {
+                None if !has_paths => continue,
+                _ if !is_observed => {
+                    format!("the data of {name} on {node}, where grid runs no commands")
+                }
+                Some(provider) if provider.is_sql() && has_paths => {
+                    format!("the files of {name}, apart from its databases")
+                }
+                Some(provider) if !provider.is_sql() && !has_paths => {
+                    format!("the data of {name}, a {} provider", provider.name())
+                }
+                _ => continue,
+            });
+        }
+    }
+    found
+}

@@ -1,0 +1,266 @@
+//! `grid restore`. Nothing changes before the whole archive is verified and has its targets.
+
+pub(crate) mod recovery;
+
+use std::fs::File;
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use jiff::Timestamp;
+use jiff::civil::Date;
+
+use crate::compose::rules::data::is_sql;
+use crate::data::archive::Archive;
+use crate::data::inventory::Inventory;
+use crate::data::problems::{DataProblem, DataState, problems};
+use crate::data::restore::{Mapping, Plan, Selection};
+use crate::data::{DataControl, Ledger, Result, tracking};
+use crate::delivery::Couriers;
+use crate::delivery::traffic::TrafficControl;
+use crate::mesh::Service;
+use crate::push::health::health_test;
+use crate::store::{Identity, JournalRecord, State, Store};
+use crate::types::{EnvironmentName, MeshName, NodeName, ServiceName};
+
+/// A process that crashed while it was shut out counts as unhealthy for 10 seconds after its restart.
+const RECOVERY_TIME: Duration = Duration::from_secs(30);
+
+/// An archive that was restored.
+#[derive(Debug, serde::Serialize, schemars::JsonSchema)]
+pub(crate) struct RestoredArchive {
+    /// The service that got the data.
+    pub service: ServiceName,
+    /// The mesh that was backed up.
+    pub from_mesh: MeshName,
+    /// The service that was backed up.
+    pub from_service: ServiceName,
+    /// The time of the backup.
+    #[schemars(with = "String")]
+    pub time: Timestamp,
+    /// The data that was replaced.
+    pub entries: Vec<RestoredEntry>,
+    /// The databases of the archive whose consumers this environment lacks.
+    pub skipped: Vec<String>,
+}
+
+/// A database, or a persistent path of one machine.
+#[derive(Debug, serde::Serialize, schemars::JsonSchema)]
+pub(crate) struct RestoredEntry {
+    /// The database or path.
+    pub name: String,
+    /// The machine.
+    pub node: NodeName,
+}
+
+/// Opens and verifies the archive at `path`, or on standard input for `-`.
+pub(crate) fn open_archive(path: &Path, identity: Identity) -> Result<Archive> {
+    let source = if path == Path::new("-") {
+        Path::new("/dev/stdin")
+    } else {
+        path
+    };
+    let archive = File::open(source).and_then(|file| verify(file, identity));
+    archive.map_err(|cause| format!("cannot restore {}: {cause}", path.display()))
+}
+
+/// A restore reads its archive several times, so a stream is copied. It may take half of the free temporary space.
+fn verify(file: File, identity: Identity) -> io::Result<Archive> {
+    if file.metadata()?.is_file() {
+        return Archive::verify(file, identity);
+    }
+    let copy = tempfile::tempfile()?;
+    let space = rustix::fs::fstatvfs(&copy)?;
+    Archive::spool(
+        file,
+        copy,
+        space.f_bavail.saturating_mul(space.f_frsize) / 2,
+        identity,
+    )
+}
+
+/// The restore of one archive, under the mesh lock.
+pub(crate) struct Restore<'a> {
+    control: DataControl<'a>,
+    archive: &'a Archive,
+    state: State,
+    plan: Plan,
+}
+
+impl<'a> Restore<'a> {
+    /// Finds the targets, without contacting a machine.
+    pub fn plan(
+        control: DataControl<'a>,
+        environment: Option<&EnvironmentName>,
+        store: &mut dyn Store,
+        archive: &'a Archive,
+        selection: &Selection,
+    ) -> Result<Self> {
+        let mut state = store.load().map_err(|error| error.to_string())?;
+        // Only a push may drop the records of data that is no longer declared.
+        let tracked = tracking::track(control.mesh, &control.sources.extensions(), &state);
+        state.deployments.data.services.extend(tracked.services);
+        let mapping = Mapping {
+            control: &control,
+            inventory: &Inventory::load(store, &state, &control)?,
+            header: &archive.header,
+            selection,
+            environment,
+            next_push: first_push_after(store, archive.header.time)?,
+        };
+        let plan = mapping.plan()?;
+        store.idle();
+        Ok(Self {
+            control,
+
+            archive,
+            state,
+            plan,
+        })
+    }
+
+    fn nodes(&self) -> impl Iterator<Item = &NodeName> {
+        self.plan.replacements.iter().map(|one| &one.place.node)
+    }
+
+    fn is_deployed_on(&self, node: &NodeName) -> bool {
+        let machine = self.state.fleet.get(node);
+        machine.is_some_and(|machine| machine.holds(&self.control.service.name).is_some())
+    }
+
+    /// Fails if a machine needs a push first. Files can arrive before their service, but a database needs its server.
+    pub fn check_machines(&self) -> Result<()> {
+        let (world, service) = (self.state.world(self.control.mesh), self.control.service);
+        let is_unready = |node: &&NodeName| {
+            world.is_uncertain(node) || (is_sql(service) && !self.is_deployed_on(node))
+        };
+        match self.nodes().find(is_unready) {
+            Some(node) => Err(format!("{} is not deployed on {node}", service.name)),
+            None => Ok(()),
+        }
+    }
+
+    pub fn may_have_writers(&self) -> bool {
+        self.nodes().any(|node| self.is_deployed_on(node))
+    }
+
+    /// Whether services wait for the data, so that only a push starts them.
+    pub fn is_awaited(&self) -> bool {
+        let is_awaited = |problem: &DataProblem| {
+            problem.service == self.control.service.name
+                && matches!(problem.state, DataState::Lost | DataState::Elsewhere)
+        };
+        problems(&self.state.world(self.control.mesh))
+            .iter()
+            .any(is_awaited)
+    }
+
+    pub fn is_unfinished(&self) -> bool {
+        let data = self
+            .state
+            .deployments
+            .data
+            .services
+            .get(&self.control.service.name);
+        data.is_some_and(|data| data.transfer.is_some())
+    }
+
+    pub fn summary(&self) -> RestoredArchive {
+        let header = &self.archive.header;
+        let entries = self.plan.replacements.iter().map(|one| RestoredEntry {
+            name: one.item.name().to_owned(),
+            node: one.place.node.clone(),
+        });
+        RestoredArchive {
+            service: self.control.service.name.clone(),
+            from_mesh: header.mesh.clone(),
+            from_service: header.service.clone(),
+            time: header.time,
+            entries: entries.collect(),
+            skipped: self.plan.skipped.clone(),
+        }
+    }
+
+    /// Replaces the data. Returns a problem for each machine on which the service did not come back.
+    pub fn run(&mut self, store: &mut dyn Store, is_forced: bool) -> Result<Vec<String>> {
+        let control = DataControl {
+            is_forced,
+            ..self.control
+        };
+        let mut ledger = Ledger::new(store, self.state.deployments.data.clone());
+        let result = control.restore(&mut ledger, self.archive, &self.plan.replacements);
+        self.state.deployments.data = ledger.records;
+        let stopped = ledger.unfinished.iter().map(|place| {
+            format!(
+                "{} failed to resume on {}",
+                control.service.name, place.node
+            )
+        });
+        result.map(|()| stopped.collect())
+    }
+
+    /// The service and its consumers.
+    fn users(&self) -> impl Iterator<Item = &Service> {
+        let name = &self.control.service.name;
+        let services = self.control.mesh.services.values();
+        services.filter(move |user| user.name == *name || user.consumes.contains_key(name))
+    }
+
+    pub fn schema_mismatches(&self) -> Vec<DataProblem> {
+        let mut found = problems(&self.state.world(self.control.mesh));
+        found.retain(|problem| {
+            problem.state == DataState::Unmigrated
+                && self.users().any(|user| user.name == problem.service)
+        });
+        found
+    }
+
+    /// Tests the service and its consumers, gives them time to reconnect, and describes the unhealthy ones.
+    pub fn test_users(&self, couriers: &Couriers, today: Date) -> Vec<String> {
+        let DataControl {
+            mesh,
+            sources,
+            secrets,
+            gate,
+            ..
+        } = self.control;
+        let subjects = self.users().flat_map(|user| {
+            user.nodes
+                .iter()
+                .map(|node| (node.clone(), user.name.clone()))
+        });
+        let is_reachable = |node: &_| {
+            mesh.nodes
+                .get(node)
+                .is_some_and(|node| node.hold_in_force(today).is_none())
+        };
+        let test = health_test(
+            &self.state.world(mesh),
+            &sources.extensions(),
+            &subjects.collect(),
+            is_reachable,
+        );
+        let machines = TrafficControl {
+            machines: Arc::new(couriers.clone()),
+            secrets: secrets.clone(),
+        };
+        let deadline = Instant::now() + RECOVERY_TIME;
+        let mut findings = machines.test_health(&test);
+        while !findings.is_empty() && Instant::now() < deadline && !gate.is_shut() {
+            std::thread::sleep(Duration::from_secs(1));
+            findings = machines.test_health(&test);
+        }
+        Vec::from_iter(findings.iter().map(|((node, user), failure)| {
+            format!("{user} is unhealthy on {node}: {}", failure.message())
+        }))
+    }
+}
+
+fn first_push_after(store: &mut dyn Store, time: Timestamp) -> Result<Option<u64>> {
+    let journal = store
+        .journal(JournalRecord::MAX_LISTED)
+        .map_err(|error| error.to_string())?;
+    let mut later = journal.iter().filter(|record| record.entry.started > time);
+    Ok(later.find_map(|record| record.entry.push))
+}

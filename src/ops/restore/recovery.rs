@@ -1,0 +1,148 @@
+//! The restores of `grid restore --all`.
+//!
+//! A recovery restores only data that is missing. So it never replaces a copy that survived, and a repeated one keeps
+//! the writes since the first.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::slice;
+
+use super::{Restore, RestoredArchive, open_archive};
+use crate::compose::rules::data::missing;
+use crate::data::Result;
+use crate::data::archive::Archive;
+use crate::data::restore::{Replacement, Selection};
+use crate::mesh::Service;
+use crate::ops::backup::directory::BackupDirectory;
+use crate::ops::data::DataAccess;
+use crate::state::data::Finding;
+use crate::store::{Identity, Store};
+use crate::types::ServiceName;
+
+#[derive(Debug, Default)]
+pub(crate) struct RecoveryReport {
+    pub archives: Vec<RestoredArchive>,
+    /// The services that keep live data instead of that in the backup.
+    pub kept: BTreeSet<ServiceName>,
+    /// Whether an earlier command had restored a part of this backup.
+    is_repeated: bool,
+    pub problems: Vec<String>,
+}
+
+impl RecoveryReport {
+    /// Whether the backup has data, and the live data took precedence over all of it.
+    pub fn has_only_kept_data(&self) -> bool {
+        !self.kept.is_empty()
+            && self.archives.is_empty()
+            && self.problems.is_empty()
+            && !self.is_repeated
+    }
+}
+
+/// The verified archives of a backup directory.
+pub(crate) struct Recovery {
+    archives: BTreeMap<ServiceName, Archive>,
+    is_forced: bool,
+}
+
+impl Recovery {
+    pub fn open(directory: &BackupDirectory, identity: &Identity, is_forced: bool) -> Result<Self> {
+        let mut archives = BTreeMap::new();
+        for name in &directory.index.services {
+            archives.insert(
+                name.clone(),
+                open_archive(&directory.archive(name), identity.clone())?,
+            );
+        }
+        Ok(Self {
+            archives,
+            is_forced,
+        })
+    }
+
+    /// Restores the data that a push has found missing. A failure does not stop the other services.
+    pub fn restore(&self, access: &DataAccess<'_>, store: &mut dyn Store) -> RecoveryReport {
+        let mut report = RecoveryReport::default();
+        for (name, archive) in &self.archives {
+            let result = match access.loaded.mesh.services.get(name) {
+                _ if access.gate.is_shut() => Err("interrupted".to_owned()),
+                Some(service) => self.restore_service(access, store, service, archive, &mut report),
+                None => Err("it is no longer declared".to_owned()),
+            };
+            if let Err(cause) = result {
+                report
+                    .problems
+                    .push(format!("failed to restore {name}: {cause}"));
+            }
+        }
+        report
+    }
+
+    fn restore_service(
+        &self,
+        access: &DataAccess<'_>,
+        store: &mut dyn Store,
+        service: &Service,
+        archive: &Archive,
+        report: &mut RecoveryReport,
+    ) -> Result<()> {
+        let state = store.load().map_err(|error| error.to_string())?;
+        let records = state.deployments.data.services.get(&service.name);
+        let was_restored =
+            records.is_some_and(|data| data.restored_backup == Some(archive.header.time));
+        report.is_repeated |= was_restored;
+        if was_restored
+            && missing(&state.world(&access.loaded.mesh), &service.name, |_| true).is_empty()
+        {
+            return Ok(());
+        }
+        let mut restore = Restore::plan(
+            access.control(service),
+            access.loaded.environment(),
+            store,
+            archive,
+            &selection(service, archive),
+        )?;
+        for replacement in std::mem::take(&mut restore.plan.replacements) {
+            match is_missing(&restore, &replacement) {
+                Ok(true) => restore.plan.replacements.push(replacement),
+                Ok(false) => _ = report.kept.insert(service.name.clone()),
+                Err(cause) => report.problems.push(cause),
+            }
+        }
+        if !restore.plan.replacements.is_empty() {
+            restore.check_machines()?;
+            report.problems.extend(restore.run(store, self.is_forced)?);
+            report.archives.push(restore.summary());
+        }
+        Ok(())
+    }
+}
+
+/// Keeps a machine that the backup lacks from getting the files of another one.
+fn selection(service: &Service, archive: &Archive) -> Selection {
+    let saved = BTreeSet::from_iter(
+        archive
+            .header
+            .entries
+            .iter()
+            .map(|entry| entry.node.clone()),
+    );
+    Selection {
+        nodes: saved.is_subset(&service.nodes).then_some(saved),
+        ..Selection::default()
+    }
+}
+
+/// Whether the target is empty, or a copy that the records do not accept.
+fn is_missing(restore: &Restore<'_>, replacement: &Replacement) -> Result<bool> {
+    let (control, Replacement { place, item, .. }) = (&restore.control, replacement);
+    let found = control.inspect(place, slice::from_ref(item))?;
+    let world = restore.state.world(control.mesh);
+    let awaited = missing(&world, &control.service.name, |copy| {
+        copy.database.as_deref() == item.database()
+    });
+    let is_refused = awaited
+        .iter()
+        .any(|(copy, _)| matches!(copy.finding_at(place), Finding::Empty | Finding::Outdated));
+    Ok(is_refused || found.values().all(|found| !found.has_content))
+}

@@ -1,0 +1,89 @@
+//! The last backup of each service, and the copies that restores have replaced. Neither affects the exit code.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::Timestamp;
+
+use crate::data::inventory::Inventory;
+use crate::mesh::{Loaded, Service};
+use crate::ops::data::{DataAccess, services_with_data};
+use crate::state::data::{Item, Place};
+use crate::store::{State, Store};
+use crate::types::{NodeName, ServiceName, parallel};
+
+const MAX_PARALLEL_QUERIES: usize = 8;
+
+/// Data that a restore or a move has replaced, and that still takes space.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, schemars::JsonSchema)]
+pub(crate) struct ReplacedCopy {
+    /// The provider, or the service with `persist`.
+    pub service: ServiceName,
+    /// The machine.
+    pub node: NodeName,
+    /// A database or a path.
+    pub location: String,
+    /// The size.
+    pub bytes: u64,
+}
+
+/// The time of the last complete backup of each service that has data.
+pub(crate) fn last_backups(
+    loaded: &Loaded,
+    state: &State,
+) -> BTreeMap<ServiceName, Option<Timestamp>> {
+    let mut times = BTreeMap::new();
+    for (name, data) in &state.deployments.data.services {
+        if loaded.mesh.services.contains_key(name) {
+            times.insert(name.clone(), data.last_backup);
+        }
+    }
+    times
+}
+
+/// Asks the machines in `nodes`. A failure becomes a note.
+pub(crate) fn replaced_copies(
+    access: &DataAccess<'_>,
+    store: &mut dyn Store,
+    state: &State,
+    nodes: &BTreeSet<NodeName>,
+) -> BTreeSet<ReplacedCopy> {
+    let mut queries = Vec::new();
+    let names = services_with_data(access.loaded, state);
+    for service in names
+        .into_iter()
+        .filter_map(|name| access.loaded.mesh.services.get(name))
+    {
+        match Inventory::load(store, state, &access.control(service)) {
+            Ok(inventory) => {
+                let places = inventory.items_by_place().into_iter();
+                queries.extend(places.map(|(place, items)| (service, place.clone(), items)));
+            }
+            Err(cause) => (access.note)(format!(
+                "failed to list the data of {}: {cause}",
+                service.name
+            )),
+        }
+    }
+    queries.retain(|(_, place, _)| nodes.contains(&place.node));
+    let found = parallel::map(queries, MAX_PARALLEL_QUERIES, |(service, place, items)| {
+        query(access, service, &place, &items)
+    });
+    found.into_iter().flatten().collect()
+}
+
+fn query(
+    access: &DataAccess<'_>,
+    service: &Service,
+    place: &Place,
+    items: &[Item],
+) -> Vec<ReplacedCopy> {
+    let found = access.control(service).replaced_copies(place, items);
+    let found = found.map_err(&access.note).unwrap_or_default();
+    let copy = |(location, bytes)| ReplacedCopy {
+        service: service.name.clone(),
+        node: place.node.clone(),
+        location,
+        bytes,
+    };
+    found.into_iter().map(copy).collect()
+}

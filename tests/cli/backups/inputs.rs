@@ -1,0 +1,82 @@
+//! Input that would exhaust the memory or the disk.
+
+use std::io::{self, Read as _, Write};
+use std::process::Stdio;
+
+use super::{assert_data, with_data};
+use crate::support::Bench;
+
+const INDEX: &str = r#"{"format": 1, "mesh": "shop", "service": "app", "kind": "files", "time": "2026-01-01T00:00:00Z",
+    "entries": [{"name": "media/", "node": "m", "consumers": [], "has_writers": false, "description": "files"}]}"#;
+
+fn header(name: &str, kind: tar::EntryType, size: usize) -> Vec<u8> {
+    let mut header = tar::Header::new_gnu();
+    header.set_path(name).unwrap();
+    header.set_entry_type(kind);
+    header.set_size(size as u64);
+    header.set_cksum();
+    header.as_bytes().to_vec()
+}
+
+fn member(name: &str, content: &[u8]) -> Vec<u8> {
+    let mut bytes = header(name, tar::EntryType::Regular, content.len());
+    bytes.extend(content);
+    bytes.resize(bytes.len().next_multiple_of(512), 0);
+    bytes
+}
+
+fn encrypt<W: Write>(bench: &Bench, output: W) -> impl Write + use<W> {
+    let text = bench.read("../config/grid/identity.txt");
+    let key = text
+        .lines()
+        .find_map(|line| line.parse::<age::x25519::Identity>().ok());
+    let recipient: &dyn age::Recipient = &key.unwrap().to_public();
+    age::Encryptor::with_recipients([recipient].into_iter())
+        .unwrap()
+        .wrap_output(output)
+        .unwrap()
+}
+
+#[test]
+fn endless_input_and_huge_names_are_refused_at_their_start() {
+    let bench = with_data("");
+    let index = member("backup.json", INDEX.as_bytes());
+    let huge_name = header("name", tar::EntryType::GNULongName, 1 << 30);
+    let whole = [
+        index.clone(),
+        member("0/00000000", &[0; 1024]),
+        member("end", b""),
+    ]
+    .concat();
+    for (is_encrypted, start, cause) in [
+        (false, Vec::new(), "no backup"),
+        (false, b"age-encryption.org/v1\n-> ".to_vec(), "no backup"),
+        (true, huge_name.clone(), "does not start with backup.json"),
+        (
+            true,
+            [index, member("0/00000000", &huge_name)].concat(),
+            "name or attributes exceed",
+        ),
+        (true, whole, "data follows its end"),
+    ] {
+        let arguments = ["restore", "app", "-", "--yes"];
+        let mut child = bench
+            .command(&arguments)
+            .stdin(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()
+            .unwrap();
+        let mut input: Box<dyn Write> = Box::new(child.stdin.take().unwrap());
+        if is_encrypted {
+            input = Box::new(encrypt(&bench, input));
+        }
+        let sent = io::copy(&mut start.chain(io::repeat(0).take(8 << 20)), &mut input);
+        drop(input);
+        bench
+            .seen(child.wait_with_output().unwrap(), &arguments)
+            .exits(1)
+            .prints(cause);
+        assert_eq!(sent.unwrap_err().kind(), io::ErrorKind::BrokenPipe);
+    }
+    assert_data(&bench, "m", "first");
+}

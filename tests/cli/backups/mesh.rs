@@ -1,0 +1,115 @@
+//! `grid backup --all` and `grid restore --all`.
+
+use super::{assert_data, json, on_two_machines, with_data, wrap, write};
+use crate::support::Bench;
+
+const RECOVER: [&str; 4] = ["restore", "--all", "safe", "--yes"];
+
+/// Returns the new directory.
+#[track_caller]
+fn save(bench: &Bench, exit: i32) -> String {
+    let seen = bench
+        .grid(&["backup", "--all", "safe", "--keep", "2", "--json"])
+        .exits(exit);
+    let directory = json("backup", seen)["directory"]
+        .as_str()
+        .unwrap()
+        .to_owned();
+    assert_eq!(directory.ends_with(".incomplete"), exit != 0);
+    directory
+}
+
+pub(super) fn lose(bench: &Bench, directories: &[&str]) {
+    for directory in directories {
+        std::fs::remove_dir_all(bench.path(directory)).unwrap();
+    }
+}
+
+#[test]
+fn a_recovery_restores_only_the_missing_data_and_can_be_repeated() {
+    let bench = on_two_machines();
+    save(&bench, 0);
+    bench.grid(&RECOVER).exits(4).prints("no data is missing");
+    lose(&bench, &["m", "n", ".grid"]);
+    bench.grid(&RECOVER[..3]).exits(2).prints("--yes");
+    let recovered = json(
+        "restore",
+        bench.grid(&[&RECOVER[..], &["--json"]].concat()).exits(0),
+    );
+    assert_eq!(
+        recovered["archives"][0]["entries"]
+            .as_array()
+            .unwrap()
+            .len(),
+        4
+    );
+    assert_data(&bench, "m", "first");
+    assert_data(&bench, "n", "other");
+
+    write(&bench, "m", "later");
+    bench.grid(&RECOVER).exits(0);
+    lose(&bench, &["n"]);
+    bench
+        .grid(&RECOVER)
+        .exits(0)
+        .prints("app keeps the live data");
+    assert_data(&bench, "m", "later");
+    assert_data(&bench, "n", "other");
+    bench.grid(&["status", "--probe", "--exit-code"]).exits(0);
+}
+
+#[test]
+fn a_recovery_does_not_replace_another_store() {
+    let bench = with_data("");
+    save(&bench, 0);
+    lose(&bench, &["m", ".grid"]);
+    bench.grid(&["push", "--all"]).exits(0);
+    bench.grid(&RECOVER).exits(1).prints("grid store import");
+}
+
+#[test]
+fn a_part_that_fails_leaves_a_backup_of_the_rest() {
+    let bench = on_two_machines();
+    lose(&bench, &["m"]);
+    let directory = save(&bench, 4);
+    lose(&bench, &["n", ".grid"]);
+    bench.grid(&RECOVER).exits(1).prints("no complete backup");
+    bench
+        .grid(&["restore", "--all", &directory, "--yes"])
+        .exits(4)
+        .prints("is empty on m");
+    assert_data(&bench, "n", "other");
+}
+
+#[test]
+fn a_dump_that_fails_leaves_the_other_entries() {
+    let mut bench = on_two_machines();
+    wrap(
+        &mut bench,
+        "tar",
+        r#"case $GRID_RELEASE in */m/current) exit 2 ;; esac; exec "$real" "$@""#,
+    );
+    bench
+        .grid(&["backup", "--all", "safe"])
+        .exits(4)
+        .prints("media/ on m is left out")
+        .prints("backed up media/ on n, var/my db on n");
+    bench.grid(&["status"]).prints("last backup: app none");
+}
+
+#[test]
+fn retention_counts_only_complete_backups() {
+    let bench = with_data("");
+    let exists = |directory: &String| bench.path(directory).exists();
+    let complete = [save(&bench, 0), save(&bench, 0)];
+    bench.copy(&complete[0], "safe/before-upgrade");
+    bench.edit("services.app", "services.renamed");
+    let incomplete = [save(&bench, 4), save(&bench, 4)];
+    assert!(complete.iter().all(exists));
+    bench.edit("services.renamed", "services.app");
+    save(&bench, 0);
+    assert_eq!(complete.each_ref().map(exists), [false, true]);
+    save(&bench, 0);
+    assert!(!complete.iter().chain(&incomplete).any(exists));
+    assert_eq!(bench.path("safe").read_dir().unwrap().count(), 3);
+}
