@@ -20,6 +20,7 @@ put_back() {
 
 case $action in
 load) { [ -z "$loads_in_place" ] || keep "$items" </dev/null; } && call load new "$items" with-input ;;
+rehearse) call rehearse new "$items" with-input ;;
 undo | finish)
 	[ "$action" = finish ] || for item in $items; do put_back "$item" || exit; done
 	call "$action" live "$items" || exit

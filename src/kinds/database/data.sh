@@ -5,6 +5,8 @@
 read -r action copy databases
 
 note() { printf 'grid-note: %s\n' "$1" >&2; }
+# Reports that a dump is known not to restore whole or exactly.
+problem() { printf 'grid-problem: %s\n' "$1" >&2; }
 quote() { for word; do printf "'%s' " "$(printf %s "$word" | sed "s/'/'\\\\''/g")"; done; }
 # Prints the client's command with another program: the pairs CLIENT=PROGRAM in $1 are tried on each word.
 sibling() {
