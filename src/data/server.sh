@@ -1,33 +1,68 @@
 # shellcheck shell=sh disable=SC2154
 # Runs an action on a database server. $engine is the kind's script, which `as` and `via` may wrap.
+#
+# An engine keeps the replaced copy on its server. If a forced MySQL restore has no room there, the copy is a dump on this
+# machine, as it was in earlier releases. An undo loads that dump before any writer returns, and never afterwards.
 IFS= read -r password
 # call ACTION COPY DATABASES [with-input]
 call() { { printf '%s\n' ${password:+"$password"} "$1 $2 $3" && { [ -z "${4-}" ] || cat; }; } | sh -c "$engine"; }
 
-# A server that loads in place has the replaced database as a dump here. Its first line is the description.
 kept() { echo "$aside/${1%%,*}.sql"; }
-keep() {
+# The first line of the dump is the description.
+keep() (
 	file=$(kept "$1")
-	make_aside && call create live "$1" && (umask 077 && { printf -- '-- ' && call describe live "$1" && call dump live "$1"; } >"$file.part") &&
+	make_aside && umask 077 || exit
+	{ printf -- '-- ' && call describe live "$1" && call dump live "$1"; } >"$file.part" &&
 		sync "$file.part" && mv "$file.part" "$file" && sync "$aside"
+)
+is_short_of_room() { [ "$(call room live "$1")" = short ]; }
+make_room() {
+	is_short_of_room "$1" || return 0
+	if ! keep "$1" 2>/dev/null; then
+		rm -f "$(kept "$1").part"
+		note "failed to dump the old tables of ${1%%,*}; they are dropped for good, even if the restore fails"
+	fi
+	call discard live "$1"
 }
-# The dump is deleted before any writer returns, so that it is never loaded over newer data.
 put_back() {
 	file=$(kept "$1")
 	rm -f "$file.part"
-	[ ! -f "$file" ] || { tail -c +4 "$file" | call load old "$1" with-input && rm "$file" && sync "$aside"; }
+	[ -f "$file" ] || return 0
+	outcome=$(tail -c +4 "$file" | call load old "$1" with-input) || return
+	if [ "$outcome" = incomplete ]; then
+		mv "$file" "$file.undone" && note "the definitions of those objects are in $file.undone"
+	else
+		rm "$file"
+	fi && sync "$aside"
+}
+report_kept() {
+	file=$(kept "$1")
+	if grep -q 'CREATE' "$file" 2>/dev/null; then
+		note "the replaced copy of ${1%%,*} is kept in $file"
+	else
+		rm -f "$file"
+	fi
+}
+list_kept() {
+	for file in "$root/set-aside/$service"/*/"${1%%,*}.sql"; do
+		[ ! -f "$file" ] || printf 'replaced %d %s\n' "$(wc -c <"$file")" "$file"
+	done
 }
 
 case $action in
-load) { [ -z "$loads_in_place" ] || keep "$items" </dev/null; } && call load new "$items" with-input ;;
+load)
+	if [ "$loads_in_place" ] && [ "$is_forced" ]; then make_room "$items" </dev/null || exit; fi
+	call load new "$items" with-input
+	;;
 rehearse) call rehearse new "$items" with-input ;;
+replaced)
+	for item in $items; do list_kept "$item"; done
+	call replaced live "$items"
+	;;
 undo | finish)
 	[ "$action" = finish ] || for item in $items; do put_back "$item" || exit; done
 	call "$action" live "$items" || exit
-	for item in $items; do
-		file=$(kept "$item")
-		if grep -q 'CREATE' "$file" 2>/dev/null; then note "the replaced copy of ${item%%,*} is kept in $file"; else rm -f "$file"; fi
-	done
+	for item in $items; do report_kept "$item"; done
 	rmdir "$aside" "${aside%/*}" 2>/dev/null
 	load_accounts || echo unfinished
 	;;

@@ -7,6 +7,28 @@ use crate::types::shell::ShellScript;
 /// Leaves room for a suffix with a transfer's tag in PostgreSQL's 63 bytes.
 const MAX_STEM_BYTES: usize = 38;
 
+const MYSQL_ACTIONS: &str = concat!(
+    include_str!("../mysql/data/session.sh"),
+    include_str!("../mysql/data/accounts.sh"),
+    include_str!("../mysql/data/dump.sh"),
+    include_str!("../mysql/data/scratch.sh"),
+    include_str!("../mysql/data/references.sh"),
+    include_str!("../mysql/data/swap.sh"),
+    include_str!("../mysql/data.sh"),
+);
+
+/// The awk programs of [`MYSQL_ACTIONS`], by the variable that holds each.
+const MYSQL_PROGRAMS: [(&str, &str); 8] = [
+    ("text_awk", include_str!("../mysql/data/text.awk")),
+    ("objects_awk", include_str!("../mysql/data/objects.awk")),
+    ("catalog_awk", include_str!("../mysql/data/catalog.awk")),
+    ("queries_awk", include_str!("../mysql/data/queries.awk")),
+    ("dump_awk", include_str!("../mysql/data/dump.awk")),
+    ("summary_awk", include_str!("../mysql/data/summary.awk")),
+    ("split_awk", include_str!("../mysql/data/split.awk")),
+    ("bind_awk", include_str!("../mysql/data/bind.awk")),
+];
+
 impl Wants {
     pub(crate) fn sql(&self) -> Option<&SqlWants> {
         match self {
@@ -56,11 +78,7 @@ impl Provider {
                     "run_action\n",
                 ),
             ),
-            Self::Mysql(_) => (
-                "default_socket=\n",
-                "set -- \"$@\" --batch",
-                include_str!("../mysql/data.sh"),
-            ),
+            Self::Mysql(_) => ("default_socket=\n", "set -- \"$@\" --batch", MYSQL_ACTIONS),
             _ => return None,
         };
         let [Script(load), _] = self.kind().scripts(owner, to);
@@ -71,6 +89,11 @@ impl Provider {
             .text(rest.get(rest.find(start)?..rest.find(end)?)?);
         for (name, value) in variables {
             script.set(name, value);
+        }
+        if matches!(self.without_tls(), Self::Mysql(_)) {
+            for (name, source) in MYSQL_PROGRAMS {
+                script.set(name, &ShellScript::default().include(source).finish());
+            }
         }
         Some(Script(
             script
