@@ -1,8 +1,8 @@
 # shellcheck shell=sh disable=SC2154
 # Runs an action on a database server. $engine is the kind's script, which `as` and `via` may wrap.
 #
-# An engine keeps the replaced copy on its server. If a forced MySQL restore has no room there, the copy is a dump on this
-# machine, as it was in earlier releases. An undo loads that dump before any writer returns, and never afterwards.
+# An engine keeps the replaced copy on its server. If a forced MySQL restore has no room there, the copy is a dump on
+# this machine, as in earlier releases. An undo loads that dump before any writer returns, and never afterwards.
 IFS= read -r password
 # call ACTION COPY DATABASES [with-input]
 call() { { printf '%s\n' ${password:+"$password"} "$1 $2 $3" && { [ -z "${4-}" ] || cat; }; } | sh -c "$engine"; }

@@ -13,7 +13,9 @@ sibling() {
 	pairs=$1 found=
 	shift
 	for argument; do
-		for pair in $pairs; do [ "${argument##*/}" != "${pair%=*}" ] || argument=${argument%"${pair%=*}"}${pair#*=} found=1; done
+		for pair in $pairs; do
+			[ "${argument##*/}" != "${pair%=*}" ] || argument=${argument%"${pair%=*}"}${pair#*=} found=1
+		done
 		quote "$argument"
 	done
 	[ "$found" ] || fail "\`client\` does not name the program ${pair%=*}, so ${pair#*=} cannot be run in its place"

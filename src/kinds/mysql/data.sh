@@ -14,7 +14,8 @@ on_inspect() {
 (SELECT MIN(mark) FROM _grid.marks, mysql.db JOIN ($open) o USING (User, Host)
 WHERE type = 'account' AND name = CAST(User AS BINARY) AND mark <> '$mark' AND '$db' LIKE Db AND Insert_priv = 'Y')"
 	fi
-	sql "SELECT CONCAT_WS(' ', 'found $db', COALESCE($number, '-'), IF($(database_exists), COALESCE($owner, 'none'), '-'),
+	sql "SELECT CONCAT_WS(' ', 'found $db', COALESCE($number, '-'),
+IF($(database_exists), COALESCE($owner, 'none'), '-'),
 EXISTS (SELECT 1 FROM information_schema.TABLES WHERE TABLE_SCHEMA = '$db')
 OR EXISTS (SELECT 1 FROM information_schema.ROUTINES WHERE ROUTINE_SCHEMA = '$db'))"
 }

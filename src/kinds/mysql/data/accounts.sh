@@ -40,7 +40,8 @@ WHERE ID <> CONNECTION_ID() AND COMMAND <> 'Daemon' AND USER <> 'system user' AN
 }
 # Inside a routine a session shows its definer, so the first passes end every session in the database.
 end_writers() {
-	end_sessions "USER <> SUBSTRING_INDEX(CURRENT_USER(), '@', 1) AND ((DB = '$db' AND (@pass < 1 OR COMMAND = 'Killed'))
+	end_sessions "USER <> SUBSTRING_INDEX(CURRENT_USER(), '@', 1)
+AND ((DB = '$db' AND (@pass < 1 OR COMMAND = 'Killed'))
 OR EXISTS (SELECT 1 FROM $(shut_rows) AND LOCATE(CAST(CONCAT(QUOTE(USER), '@') AS BINARY), mark) = 1))"
 }
 
@@ -105,11 +106,12 @@ create_user() {
 	# A pattern has at most 64 characters. Only a scratch name can exceed that, and its tag is unique.
 	[ "$2" = "$db" ] || pattern="'$2'"
 	pattern=$(sql "SELECT $pattern") || return
-	sql_with_secret "CREATE USER IF NOT EXISTS '$1'@'%' IDENTIFIED BY '$(new_secret)' PASSWORD EXPIRE NEVER ACCOUNT LOCK;
+	sql_with_secret "CREATE USER IF NOT EXISTS '$1'@'%' IDENTIFIED BY '$(new_secret)'
+PASSWORD EXPIRE NEVER ACCOUNT LOCK;
 GRANT SELECT, SHOW VIEW, INSERT, UPDATE, DELETE, CREATE, DROP, REFERENCES, INDEX, ALTER, LOCK TABLES, CREATE VIEW,
 CREATE ROUTINE, ALTER ROUTINE, EXECUTE, EVENT, TRIGGER ON \`$pattern\`.* TO '$1'@'%'"
 }
-# Marks a new account as the load of a grant list would. The next load sets its password, privileges and TLS requirement.
+# Marks a new account as the load of a grant list would. The next load sets its password, privileges and TLS rule.
 create_consumer() {
 	for type in ${require_tls:+tls} account; do
 		sql "INSERT IGNORE INTO _grid.marks (type, name, mark) SELECT '$type', '$account', '$mark' FROM DUAL

@@ -20,7 +20,7 @@ function replace_definer(    i, has_host, other) {
 	other = named_database()
 	if (other != "" && (name_at(i) "@" (has_host ? name_at(i + 2) : "")) in accounts) return
 	if (other != "")
-		warn("grid-note: " kind " " name " of " db " now runs as " definer ", which may need rights on the database " other)
+		warn("grid-note: " kind " " name " of " db " now runs as " definer ", which may need rights on " other)
 	token[i] = definer
 	if (has_host) token[i + 1] = token[i + 2] = ""
 }

@@ -1,4 +1,4 @@
-# Reads, parses and writes objects: views, triggers, routines and events. A view is written after the views that it reads.
+# Reads, parses and writes objects: views, triggers, routines and events. A view follows the views that it reads.
 #
 # An object in a dump starts with "-- grid-object LINES COLLATION". The count delimits its statement, whatever text that
 # contains. The collation is that of the database when the object was created, or "-" for the current one.

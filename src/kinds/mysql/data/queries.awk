@@ -100,7 +100,7 @@ function select_rows(t,    i, c, has_history, names, values, large) {
 	for (i = 1; i <= columns[t]; i++) {
 		c = t SUBSEP i
 		if (period[c] == "ROW START" && !has_history)
-			problem_if(all_rows(t), "the server does not let column " column_name[c] " be set, so the history is left out")
+			problem_if(all_rows(t), "column " column_name[c] " cannot be set, so the history is left out")
 		if (generated[c] || (period[c] != "" && !has_history)) continue
 		if (type_of[c] == "json") check_json(t, c)
 		names = join(names, column[c])
@@ -124,6 +124,9 @@ function probe_column(t, c,    i, lossy, value) {
 		print "INSERT INTO _grid_probe VALUES ();"
 		value = hexadecimal("v")
 		if (type_of[c] == "float") {
+			# MySQL rounds the default of a copied column too.
+			value = "(SELECT DEFAULT(" qualified[c] ") FROM (SELECT 1) _one LEFT JOIN " table[t] " ON TRUE LIMIT 1)"
+			print "SET @exact = " value "; UPDATE _grid_probe SET v = IFNULL(@exact, v);"
 			value = double(all_digits("v"))
 			lossy = "_grid_probe WHERE v * 1e0 <> CONCAT(v)"
 		}

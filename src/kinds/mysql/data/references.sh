@@ -41,7 +41,8 @@ check_parents() {
 WHERE is_live") && attempt "$checks" "$db"
 }
 note_orphans() {
-	generate "SELECT CONCAT('SELECT CONCAT(COUNT(*), ', QUOTE(CONCAT(' rows of ', child, ' have no parent in ', parent)),
+	generate "SELECT CONCAT('SELECT CONCAT(COUNT(*), ',
+QUOTE(CONCAT(' rows of ', child, ' have no parent in ', parent)),
 ') FROM ', child, ' WHERE CONCAT(', child_columns, ') IS NOT NULL AND ((', child_columns, ') IN (SELECT ',
 parent_columns, ' FROM ', parent, ')) IS NOT TRUE HAVING COUNT(*);') FROM $(incoming_keys) WHERE is_live" |
 		while IFS= read -r line; do note "$line"; done

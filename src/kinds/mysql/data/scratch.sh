@@ -1,4 +1,4 @@
-# shellcheck shell=sh disable=SC2154,SC2034,SC2030,SC2031
+# shellcheck shell=sh disable=SC2154,SC2034,SC2030,SC2031,SC2089,SC2090
 # Loads a dump into the database $scratch. Nothing there can write to another database: the rows are loaded before any
 # trigger exists, and events are disabled.
 reserve_mebibytes=64

@@ -1,5 +1,6 @@
-# Splits a dump by grid or mysqldump. Tables and rows go to standard output, bound to the database `target`. Objects go to
-# descriptor 3, so that no trigger or event exists while rows are loaded. Only a complete dump gets the label "end".
+# Splits a dump by grid or mysqldump. Tables and rows go to standard output, bound to the database `target`.
+# Objects go to descriptor 3, so that no trigger or event exists while rows are loaded.
+# Only a complete dump gets the label "end".
 
 BEGIN {
 	OBJECTS = "cat >&3"

@@ -16,7 +16,8 @@ function summarize_table(t,    i, c, value, lines, row, hash) {
 		c = t SUBSEP i
 		if (is_virtual[c]) continue
 		value = exact_value(c)
-		lines = lines ", CONCAT(" literal("column " column_name[c] ": checksum ") ", IFNULL(SUM(CRC32(" value ") + 1), 0))"
+		lines = lines ", CONCAT(" literal("column " column_name[c] ": checksum ") \
+			", IFNULL(SUM(CRC32(" value ") + 1), 0))"
 		value = is_large(c) ? "SHA2(" value ", 256)" : "HEX(CONCAT(" value "))"
 		row = row ", IFNULL(CAST(" value " AS BINARY), -1)"
 	}

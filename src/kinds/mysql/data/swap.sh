@@ -1,9 +1,9 @@
-# shellcheck shell=sh disable=SC2154,SC2034,SC2030,SC2031
+# shellcheck shell=sh disable=SC2154,SC2034,SC2030,SC2031,SC2016
 # Replaces the contents of $db with a rehearsed copy. The old tables are renamed into the database $kept, never read or
 # dropped, so an undo does not depend on their state. Other objects cannot be renamed, so their definitions are stored.
 #
-# A row of type "swap" in _grid.marks has the phase. It is written before the phase starts, and removed before any writer
-# returns:
+# A row of type "swap" in _grid.marks has the phase. It is written before the phase starts, and removed before any
+# writer returns:
 #   (none)    $db is whole
 #   old       each old table is in $db or $kept, and $db has nothing new
 #   new       all old tables are in $kept, and everything in $db may be dropped
@@ -155,7 +155,8 @@ on_discard() { drop_tables; }
 
 # An object that was already broken cannot be created again, and must not keep the writers out.
 restore_definitions() {
-	collation=$(describe "$kept") && objects=$(stored objects) && keys=$(stored keys) && grants=$(stored grants) || return
+	collation=$(describe "$kept") && objects=$(stored objects) || return
+	keys=$(stored keys) && grants=$(stored grants) || return
 	collation=${collation#* }
 	sql "ALTER DATABASE \`$db\` COLLATE $collation" && { [ -z "$keys" ] || drop_incoming_keys; } || return
 	failures=$(install_objects old && attach) || return
