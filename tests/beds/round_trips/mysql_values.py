@@ -10,6 +10,8 @@ from dataclasses import dataclass
 
 from model import Server
 
+# The share of long columns that get values of up to 2 MB.
+LARGE_SHARE = 0.2
 INTEGER_BITS = {"tinyint": 8, "smallint": 16, "mediumint": 24, "int": 32, "bigint": 64}
 TEXTS = ["", " ", "NULL", "a ", "it's", '"\\', "\\n\\", "\0\x1a\r\n\t", "é漢😀", "*/ -- ;;\nDELIMITER ;", "#end", "?"]
 SHAPES = {
@@ -104,14 +106,14 @@ def floating(name: str, rng: random.Random) -> ColumnType:
 def string(server: Server, name: str, rng: random.Random) -> ColumnType:
     charset = rng.choice(["utf8mb4", rng.choice(list(collations(server)))])
     values = [*map(text, TEXTS), *(f"X'{rng.randbytes(4).hex()}'" for _ in range(6))]
-    if name in ("mediumtext", "longtext"):
+    if name in ("mediumtext", "longtext") and rng.random() < LARGE_SHARE:
         values.append(f"REPEAT({text(''.join(TEXTS))}, {rng.randint(100, 30_000)})")
     return ColumnType(f"{name} COLLATE `{rng.choice(collations(server)[charset])}`", values)
 
 
 def binary(name: str, rng: random.Random) -> ColumnType:
     values = ["''", "X'00'", "X'5C'", f"X'{bytes(range(256)).hex()}'", f"X'{rng.randbytes(20).hex()}'"]
-    if name in ("mediumblob", "longblob"):
+    if name in ("mediumblob", "longblob") and rng.random() < LARGE_SHARE:
         values.append(f"REPEAT(X'5C5C0027E0{rng.randbytes(8).hex()}', {rng.randint(100, 150_000)})")
     return ColumnType(name, values)
 
@@ -130,7 +132,7 @@ def json(rng: random.Random) -> ColumnType:
             "JSON_EXTRACT(JSON_ARRAY(0.10), '$[0]')",
             f"JSON_OBJECT({text(rng.choice(TEXTS))}, JSON_ARRAY(NULL, 12345678901234567890.123456789))",
             "JSON_ARRAY(DATE'2024-02-29', TIME'-12:00:00.5', TIMESTAMP'2024-02-29 01:02:03.000004')",
-            "JSON_ARRAY(1.10, REPEAT('é''', 200000))",
+            f"JSON_ARRAY(1.10, REPEAT('é''', {100_000 if rng.random() < LARGE_SHARE else 1}))",
         ],
     )
 

@@ -78,6 +78,8 @@ NR < 9 && /^-- .*    Database: / {
 	next
 }
 /^\/\*!50(001|003|106) CREATE/ || (has_delimiter && /^CREATE/) { read_mysqldump_object(); has_delimiter = 0; next }
+# A lock would hide the sequences that the table uses.
+/^(UN)?LOCK TABLES/ { next }
 /^DELIMITER / { has_delimiter = $0 != "DELIMITER ;"; next }
 /^\/\*!50(001|003|106|032) (SET|DROP) / || /^--( |$)/ { next }
 { print }
