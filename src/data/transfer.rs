@@ -3,7 +3,7 @@
 use std::io::Write;
 
 use super::Result;
-use super::action::{Action, Call};
+use super::action::{Action, Call, new_tag};
 use super::control::DataControl;
 use crate::state::data::{DataRecords, Item, Part, Place, ServiceData, Transfer};
 use crate::state::deployment::DeploymentUpdate;
@@ -70,12 +70,7 @@ impl DataControl<'_> {
         for part in parts {
             self.ask(Call::new(Action::Reach, &part.place, &part.items))?;
         }
-        // Also the name of a set-aside directory, which may have only digits and hyphens.
-        let tag = format!(
-            "{}-{:04}",
-            jiff::Timestamp::now().strftime("%Y%m%d-%H%M%S"),
-            rand::random::<u16>() % 10_000
-        );
+        let tag = new_tag();
         let transfer = Transfer {
             command: command.to_owned(),
             tag: tag.clone(),
@@ -99,6 +94,11 @@ impl DataControl<'_> {
             .try_for_each(shut)
             .and_then(|()| work(ledger, &tag));
         match (worked, self.settle(ledger)) {
+            // This includes a forced load that has deleted the old data.
+            (Err(error), Ok(())) if !ledger.unfinished.is_empty() => Err(format!(
+                "{error}; then {} failed to resume",
+                self.service.name
+            )),
             (Err(error), Ok(())) => Err(format!("{error}; the data is as it was")),
             (Err(error), Err(cause)) => Err(format!("{error}; then {cause}")),
             (Ok(()), settled) => settled,
@@ -112,25 +112,12 @@ impl DataControl<'_> {
         description: &str,
         produce: impl FnOnce(&mut dyn Write) -> Result<()>,
     ) -> Result<()> {
-        if description.is_empty()
-            || !description
-                .bytes()
-                .all(|byte| byte.is_ascii_alphanumeric() || b"_ ".contains(&byte))
-        {
-            return Err(self.error(call, "the source's description is invalid"));
-        }
         let names = Vec::from_iter(call.items.iter().map(Item::name)).join(", ");
         (self.note)(format!(
             "copying {names} of {} to {}",
             self.service.name, call.place.node
         ));
-        self.feed(call, |input| {
-            if call.place.server.is_some() {
-                writeln!(input, "{description}").map_err(|error| error.to_string())?;
-            }
-            produce(input)
-        })
-        .map(drop)
+        self.feed_dump(call, description, produce).map(drop)
     }
 
     /// Decides for the new copies. `relocate` records them under their new number.

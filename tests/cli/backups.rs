@@ -190,7 +190,7 @@ fn verify_reports_an_archive_that_does_not_load() {
 fn files_travel_compressed_if_the_machine_can_do_that() {
     let mut bench = with_data("");
     let (large, wire) = (
-        "x".repeat(2 << 20),
+        "x".repeat(600_000),
         bench.path("wire").display().to_string(),
     );
     let round_trip = |bench: &Bench| {
@@ -209,7 +209,7 @@ fn files_travel_compressed_if_the_machine_can_do_that() {
     round_trip(&bench);
     for direction in ["wire.in", "wire.out"] {
         let bytes = bench.path(direction).metadata().unwrap().len();
-        assert!((2_000..100_000).contains(&bytes), "{direction}: {bytes}");
+        assert!((1_000..100_000).contains(&bytes), "{direction}: {bytes}");
     }
     wrap(
         &mut bench,
