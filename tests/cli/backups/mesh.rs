@@ -62,7 +62,7 @@ fn a_recovery_restores_only_the_missing_data_and_can_be_repeated() {
 fn a_recovery_does_not_replace_another_store() {
     let bench = with_data("");
     save(&bench, 0);
-    lose(&bench, &["m", ".grid"]);
+    lose(&bench, &["m", "n", ".grid"]);
     bench.grid(&["push", "--all"]).exits(0);
     bench.grid(&RECOVER).exits(1).prints("grid store import");
 }
