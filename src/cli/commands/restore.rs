@@ -7,7 +7,9 @@ use std::time::Duration;
 
 use clap::Args;
 
-use super::data::{access, choose_deployed, confirm, confirm_stopped, hints, report_problems};
+use super::data::{
+    access, choose, choose_deployed, confirm, confirm_stopped, hints, report_problems,
+};
 use crate::cli::context::{Context, Writing};
 use crate::cli::exit::CommandError;
 use crate::cli::output::phrases::short_list;
@@ -76,16 +78,19 @@ fn restore_service(
     file: &Path,
 ) -> crate::cli::Result {
     // Report an unknown name before reading the archive.
-    let reading = context.reading()?;
-    choose_deployed(
-        context,
-        (&reading.folder, &reading.loaded),
-        &reading.state,
-        name,
-        &arguments.node,
-    )?;
+    let (directory, loaded) = context.load()?;
+    let declaration = (directory.as_path(), &loaded);
+    if choose(context, declaration, name, &arguments.node).is_err() {
+        choose_deployed(
+            context,
+            declaration,
+            &context.reading()?.state,
+            name,
+            &arguments.node,
+        )?;
+    }
     let archive = open_archive(file, context.identity()?).map_err(CommandError::failed)?;
-    let mut writing = context.writing("restore", Duration::ZERO)?;
+    let mut writing = context.writing_to(directory, loaded, "restore", Duration::ZERO)?;
     let result = restore_locked(context, &mut writing, arguments, name, &archive);
     let exit = result
         .as_ref()
