@@ -54,7 +54,7 @@ seen "staging got the trigger and the function, with binary logging on"
 
 cp "$B/db2/bin/mariadb" "$B/client"
 sed -i 's|^exec |sed s/52.5200080871582/52.52/ \| |' "$B/db2/bin/mariadb"
-grid 1 move db db2
+grid 4 move db db2
 says 'column orders.latitude'
 is_original shop
 cp "$B/client" "$B/db2/bin/mariadb"

@@ -47,7 +47,8 @@ function read_mysqldump_object(    text, mode) {
 		setting["time_zone"]), database_collation, unwrap(text))
 }
 
-(unchecked += length($0)) > CHECK_BYTES { check_room() }
+# Only between statements: the syntax error of a partial one would hide the cause.
+(unchecked += length($0)) > CHECK_BYTES && /^(INSERT |SET @value)/ { check_room() }
 /^(\(|INSERT |SET @value)/ { print; next }
 NR < 9 && /^-- .*    Database: / {
 	source = substr($0, index($0, "    Database: ") + 14)
