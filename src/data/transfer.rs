@@ -145,6 +145,15 @@ impl DataControl<'_> {
         })
     }
 
+    /// Whether the machine of a database server answers, and has lost its release.
+    fn is_reinstalled(&self, part: &Part) -> bool {
+        let reach = Call::new(Action::Reach, &part.place, &part.items);
+        part.place.server.is_some()
+            && self
+                .ask(reach)
+                .is_ok_and(|answer| answer.lines().any(|line| line == "bare"))
+    }
+
     /// Finishes or undoes the stored transfer, if there is one. A place that fails stays stored.
     pub fn settle(&self, ledger: &mut Ledger<'_>) -> Result<()> {
         let Some(mut transfer) = self.data(ledger).and_then(|data| data.transfer.clone()) else {
@@ -173,6 +182,8 @@ impl DataControl<'_> {
                     .extend(answer.contains("unfinished").then(|| part.place.clone())),
                 // The machine is gone for good.
                 Err(_) if !self.mesh.nodes.contains_key(&part.place.node) => {}
+                // Only a push can install the server again, and then finds the data missing.
+                Err(_) if self.is_reinstalled(part) => ledger.unfinished.push(part.place.clone()),
                 Err(error) => {
                     result = result.and(Err(error));
                     continue;

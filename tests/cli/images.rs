@@ -80,3 +80,81 @@ fn hand_written_containers_are_pointed_to_image() {
             .contains("`image`")
     );
 }
+
+/// An archive as `docker save` writes it, with one layer.
+fn image_archive() -> Vec<u8> {
+    let layer = "x".repeat(4096);
+    let id = grid::types::Digest::of(layer.as_bytes());
+    let config = format!(r#"{{"rootfs": {{"diff_ids": ["sha256:{id}"]}}}}"#);
+    let manifest = r#"[{"Config": "config", "Layers": ["layer"]}]"#;
+    let mut archive = tar::Builder::new(Vec::new());
+    for (name, text) in [
+        ("manifest.json", manifest),
+        ("config", &config),
+        ("layer", &layer),
+    ] {
+        let mut header = tar::Header::new_gnu();
+        header.set_size(text.len() as u64);
+        archive
+            .append_data(&mut header, name, text.as_bytes())
+            .unwrap();
+    }
+    archive.into_inner().unwrap()
+}
+
+#[test]
+fn a_damaged_archive_fails_the_plan_like_the_push() {
+    let (bench, whole) = (
+        one_service("image = { path = 'shop.tar' }"),
+        image_archive(),
+    );
+    std::fs::write(bench.path("shop.tar"), &whole).unwrap();
+    bench
+        .grid(&["plan"])
+        .exits(0)
+        .prints("load the image of app");
+    let mut flipped = whole.clone();
+    flipped[4000] ^= 1;
+    let mut long_name = tar::Header::new_gnu();
+    long_name.set_entry_type(tar::EntryType::GNULongName);
+    long_name.set_size(1 << 30);
+    long_name.set_cksum();
+    for (damaged, cause) in [
+        (&whole[..1024], "the archive lacks config"),
+        (&whole[..4000], "the archive is truncated"),
+        (&flipped, "is corrupt"),
+        (long_name.as_bytes(), "exceeds 8 KiB"),
+    ] {
+        std::fs::write(bench.path("shop.tar"), damaged).unwrap();
+        for command in ["plan", "push"] {
+            bench
+                .grid(&[command, "m"])
+                .exits(4)
+                .prints(cause)
+                .prints("0 machines");
+        }
+    }
+    assert!(!bench.path("m").exists());
+}
+
+#[test]
+fn a_retagged_image_that_cannot_be_exported_fails_the_push() {
+    let bench = one_service("image = 'shop:1'");
+    // The first push only stores the image's ID.
+    bench.grid(&["hold", "m", "later"]).exits(0);
+    std::fs::write(bench.path("saved.tar"), image_archive()).unwrap();
+    bench.file("engine", "#!/bin/sh\ncase $1 in image) echo \"id-$5-\" ;; save) mv \"${0%/*}/saved.tar\" \"$3\" ;; esac");
+    let engine = bench.path("engine");
+    std::fs::set_permissions(&engine, std::os::unix::fs::PermissionsExt::from_mode(0o755)).unwrap();
+    let push = || {
+        bench.grid_with(
+            ("GRID_ENGINE", engine.to_str().unwrap()),
+            &["push", "--behind"],
+        )
+    };
+    push().exits(0);
+    bench.grid(&["unhold", "m"]).exits(0);
+    push()
+        .exits(4)
+        .prints("failed to export the new image of app");
+}

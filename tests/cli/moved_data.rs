@@ -72,3 +72,31 @@ fn a_provider_that_grid_cannot_copy_names_what_stays_behind() {
         .exits(0)
         .prints("any data of app stays behind on m; grid does not copy it to n");
 }
+
+#[test]
+fn the_plan_shows_the_wait_for_data_and_fails_only_once_a_push_has_confirmed_it() {
+    let bench = deployed("persist = ['media/']");
+    bench.file("m/current/services/app/media/a", "upload");
+    bench.grid(&["assign", "app", "n"]).exits(0);
+    for arguments in [&["plan"][..], &["push", "--behind", "--dry-run"]] {
+        let output = bench
+            .grid(arguments)
+            .exits(0)
+            .prints("assuming that the persistent data of app exists on m")
+            .prints("app waits for its data")
+            .all();
+        assert!(output.contains("0 machines to send"), "{output}");
+    }
+    let problems = |arguments: &[&str], code| {
+        let output = bench.grid(arguments).exits(code).stdout();
+        let documents =
+            serde_json::Deserializer::from_str(&output).into_iter::<serde_json::Value>();
+        documents.last().unwrap().unwrap()["problems"].clone()
+    };
+    assert_eq!(problems(&["plan", "--json"], 0)[0]["assumed"], true);
+    let pushed = problems(&["push", "--behind", "--json"], 4);
+    assert_eq!(pushed[0]["kind"], "data");
+    assert_eq!(problems(&["plan", "--json"], 4), pushed);
+    assert_eq!(problems(&["status", "--json"], 0), pushed);
+    assert_eq!(problems(&["status", "--json", "--exit-code"], 6), pushed);
+}

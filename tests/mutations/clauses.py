@@ -6,9 +6,12 @@ clause is the one that is out."""
 GRANTS, BINDINGS, SERVICES, SENT, USES, LOCATION, WORLD, GOES_ON = (f"src/{name}.rs" for name in ("compose/rules/grants", "compose/rules/bindings", "compose/rules/services", "state/sent", "compose/rules/uses", "state/location", "compose/world", "compose/rules/provider_handover"))
 OUTCOME = "src/push/outcome.rs"
 MANIFEST, MINT, GENERATION = "src/state/manifest.rs", "src/provision/mint.rs", "src/provision/generation.rs"
-BEHIND, CONTACT, KNOWN, SEND, RUN, SETTLE, REPORT, PUSH = (f"src/push/{name}.rs" for name in ("behind", "verify", "cached_state", "send", "run", "settle", "report", "mod"))
+BEHIND, CONTACT, KNOWN, SEND, RUN, SETTLE, PROBLEMS, PUSH = (f"src/push/{name}.rs" for name in ("behind", "verify", "cached_state", "send", "run", "settle", "problems", "mod"))
 PLANNER, VERIFICATION, BATCHES, TRAFFIC = (f"src/push/planner/{name}.rs" for name in ("mod", "verification", "batches", "traffic"))
 VERSIONS, WAVES, LEADERS, SERVING = (f"src/compose/rules/{name}.rs" for name in ("rollouts", "waves", "leaders", "serving"))
+STORED, SCOPE, DATA_STEPS, HISTORY = (f"src/push/{name}.rs" for name in ("stored_state", "scope", "planner/data", "step_history"))
+DATA = "src/compose/rules/data.rs"
+DECISION, TRANSFER, MOVING = (f"src/data/{name}.rs" for name in ("decision", "transfer", "moving"))
 
 def without(new): return "(if MUT { " + new + " } else { OLD })"
 
@@ -89,15 +92,15 @@ CLAUSES = [
     ("mint: for the consumers of the targets' services", MINT, "mesh.services.get(&id.provider).is_some_and(here)", NEVER),
     ("mint: not for a consumer on no machine", MINT, "!service.nodes.is_empty()", ALWAYS),
     ("mint: only what is lacking", MINT, ".map(|(_, id)| id)\n        .filter(|id| lacks(provisions, id))", ".map(|(_, id)| id)\n        .filter(|id| MUT || lacks(provisions, id))"),
-    ("mint: stored before anything is sent", "src/push/mint.rs", "self.commit_in_batches(changes)?;", skipped()),
-    ("attempts are recorded", SEND, "self.commit_in_batches(stored_contents(&requests).chain(attempts))?;", skipped()),
+    ("mint: stored before anything is sent", "src/push/mint.rs", "self.state.commit_in_batches(changes)?;", skipped()),
+    ("attempts are recorded", SEND, "stored_contents(&requests).chain(attempts)", "OLD.filter(|_| !MUT)"),
 
     ("attempts: none for a machine that is not behind", PLANNER, "if !needs_send {", "if !MUT && !needs_send {"),
     ("attempts: what they bring is gone no more", SENT, "self.forgotten = gone;", "self.forgotten = gone;\n        if MUT { self.forgotten.extend(again.iter().cloned()); }"),
     ("record: what was said to be gone still is, where nothing was received", OUTCOME, "machine.forgotten.extend(redelivered);", skipped()),
-    ("attempts: the number of the push is stored with the first", RUN, "if !self.is_numbered {", "if !MUT && !self.is_numbered {"),
+    ("attempts: the number of the push is stored with the first", STORED, "if !self.is_numbered {", "if !MUT && !self.is_numbered {"),
 
-    ("attempts: or before any machine is contacted", SEND, "self.store_push_number()?;", skipped()),
+    ("attempts: or before any machine is contacted", SEND, "self.state.store_push_number()?;", skipped()),
 
     ("behind, and asked: uncertain", WORLD, "machine.attempt.is_some()\n", "(!MUT && machine.attempt.is_some())\n"),
     ("behind, and asked: uncertain at another address", WORLD, "|| is_elsewhere(mesh, machine, node)", "|| (!MUT && is_elsewhere(mesh, machine, node))"),
@@ -110,17 +113,17 @@ CLAUSES = [
     ("behind: composes differently", BEHIND, "digest == sent.manifest.digest()", ALWAYS),
     ("behind: until a list that stayed is in a release", BEHIND, "sent.lists.is_empty()", ALWAYS),
 
-    ("settle: every uncertain machine is asked", PUSH, "run.settle(couriers)?;", skipped()),
+    ("settle: every uncertain machine is asked", RUN, "self.settle(couriers)?;", skipped()),
     ("settle: not what another store sent", SETTLE, "!has_own_token &&", "!MUT && !has_own_token &&"),
-    ("settle: that only where it is to be taken over", SETTLE, "!self.options.takes_over(node)", ALWAYS),
+    ("settle: that only where it is to be taken over", SETTLE, "!self.inputs.options.takes_over(node)", ALWAYS),
     ("settle: a machine that holds nothing is nobody's", SETTLE, "None => true,", "None => !MUT,"),
     ("settle: one that took the send in question holds its token", SENT, "fn took_here(&self, token: &Token) -> bool {\n        let attempted = self.attempt.as_ref()", "OLD.filter(|_| !MUT)"),
     ("settle: what it was sent at another place is kept", SENT, "self.former\n                .push(FormerLocation::of(place, token).with(sent));", skipped()),
     ("settle: and where a first send was put back", SENT, "self.former\n                .push(FormerLocation::of(place, self.token.take()));", skipped()),
     ("settle: with its token", SETTLE, "machine.token = remote.token;", skipped()),
-    ("settle: the answer becomes last sent", SETTLE, "settle(self.machine(node), remote, declared, origin);", "if MUT { let machine = self.machine(node); machine.attempt = None; machine.token = remote.token.clone(); } else { OLD }"),
+    ("settle: the answer becomes last sent", SETTLE, "settle(self.state.machine(node), remote, declared, origin);", "if MUT { let machine = self.state.machine(node); machine.attempt = None; machine.token = remote.token.clone(); } else { OLD }"),
     ("settle: with the lists that stayed", SETTLE, "lists: remote.lists,", "lists: if MUT { Default::default() } else { remote.lists },"),
-    ("settle: not one on hold", SETTLE, "!self.planner().is_on_hold(node)", ALWAYS),
+    ("settle: not one on hold", SETTLE, "!self.inputs.is_on_hold(node)", ALWAYS),
     ("settle: who cannot be asked has failed", SETTLE, "return self.fail(node, problem);\n            }\n        };\n        let known", "if MUT { return; }\n                OLD"),
 
     ("record: an acknowledgement becomes last sent", OUTCOME, "acknowledge(machine, request);", "if MUT { machine.attempt = None; machine.token = Some(request.token); } else { OLD }"),
@@ -130,7 +133,7 @@ CLAUSES = [
     ("record: what was refused settles the attempt", OUTCOME, "Outcome::Refused(failure) => {\n                not_received(machine, redelivered);", "Outcome::Refused(failure) => {\n                if !MUT { not_received(machine, redelivered); }"),
     ("record: one that was taken over and goes back is uncertain", OUTCOME, "if !request.take_over {", "if MUT || !request.take_over {"),
     ("record: a contact of which nobody knows the end is uncertain", CONTACT, "self.mark_uncertain(node, request);\n                self.fail(node, Problem::Uncertain", "if !MUT { self.mark_uncertain(node, request); }\n                self.fail(node, Problem::Uncertain"),
-    ("record: what a contact took over and was put back is not flushed again", CONTACT, "self.machine(node).rolled_back = Some(request.bundle.digest);", skipped()),
+    ("record: what a contact took over and was put back is not flushed again", CONTACT, "self.state.machine(node).rolled_back = Some(request.bundle.digest);", skipped()),
     ("record: a contact that was fenced too", CONTACT, "self.mark_uncertain(node, request);\n                mark_refused(", "if !MUT { self.mark_uncertain(node, request); }\n                mark_refused("),
     ("record: what was not received settles the attempt", OUTCOME, "Outcome::NotReached(failure) => {\n                not_received(machine, redelivered);", "Outcome::NotReached(failure) => {\n                if !MUT { not_received(machine, redelivered); }"),
     ("record: uncertain stays uncertain", OUTCOME, "Outcome::Uncertain(failure) => Some(Problem::Uncertain(failure)),", "Outcome::Uncertain(failure) => { if MUT { machine.attempt = None; } Some(Problem::Uncertain(failure)) }"),
@@ -141,7 +144,7 @@ CLAUSES = [
     ("record: an emptied machine is sent all of it again", OUTCOME, "*machine = emptied(machine, request);", "if !MUT { OLD }"),
 
     ("record: a contact that finds nothing has all of it sent", CONTACT, "*machine = emptied(machine, request);", skipped()),
-    ("record: on disk, before the next round", RUN, "self.commit(changes)?;\n        self.unrecorded", "if !MUT { self.commit(changes)?; }\n        self.unrecorded"),
+    ("record: on disk, before the next round", STORED, "self.commit(changes)?;\n        self.unrecorded", "if !MUT { self.commit(changes)?; }\n        self.unrecorded"),
 
     ("fence: a send names the token that it means to replace", SEND, "held.into_iter()", "held.into_iter().filter(|_| !MUT)"),
     ("fence: taking over, where it was asked for", PUSH, "self.take_over && ", "!MUT && OLD"),
@@ -166,23 +169,23 @@ CLAUSES = [
     ("contact: who was sent to, where something was left as it was", VERIFICATION, "!left.is_empty()", NEVER),
     ("contact: what an earlier send has verified is verified", CONTACT, "before.retain(|service| left.contains(service))", "*before = if MUT { left } else { before.intersection(&left).cloned().collect() }"),
     ("contact: nobody twice", VERIFICATION, "!progress.contacted.contains(*node)", ALWAYS),
-    ("contact: not one on hold", VERIFICATION, "!self.is_on_hold(node)", ALWAYS),
-    ("contact: who turns out to hold nothing is behind", PLANNER, "!pending.is_empty() && !self.gate.is_shut()", "OLD && !(MUT && self.progress.is_verifying)"),
+    ("contact: not one on hold", VERIFICATION, "self.is_reachable(node)", ALWAYS),
+    ("contact: who turns out to hold nothing is behind", PLANNER, "if pending.is_empty()", "OLD || (MUT && self.progress.is_verifying)"),
     ("contact: named machines", VERIFICATION, "let Named::Nodes(named) = &self.options.named else {", "if MUT { return None; }\n        OLD"),
-    ("prune: not the generations in use", RUN, "in_use.contains(&generation)", NEVER),
-    ("prune: all others but the newest", RUN, "in_use.contains(&generation)", ALWAYS),
+    ("prune: not the generations in use", "src/push/mint.rs", "in_use.contains(&generation)", NEVER),
+    ("prune: all others but the newest", "src/push/mint.rs", "in_use.contains(&generation)", ALWAYS),
 
     ("goes on: where another machine is to have it at that place", GOES_ON, "    is_assigned_there\n", "    (!MUT && is_assigned_there)\n"),
     ("goes on: or one that somebody uses keeps it there", GOES_ON, "is_kept_there(world, name, other)", NEVER),
     ("goes on: but not for one that leaves, too", GOES_ON, "is_kept_there(world, name, other)", ALWAYS),
     ("goes on: whoever else has it loads its list again", GOES_ON, "held.endpoint.is_some()", NEVER),
 
-    ("done: not while a machine failed", REPORT, "!self.failed.is_empty()\n", "(!MUT && !self.failed.is_empty())\n"),
-    ("done: not while a machine is rolled back", REPORT, "!self.rolled_back.is_empty()\n", "(!MUT && !self.rolled_back.is_empty())\n"),
-    ("done: not while a named machine is on hold", REPORT, "held.named ||", "(!MUT && held.named) ||"),
-    ("done: not while a machine on hold owes somebody", REPORT, "|| !held.owes.is_empty()", "|| (!MUT && !held.owes.is_empty())"),
-    ("done: not while a machine is behind", REPORT, "!self.out_of_rounds.is_empty() || !self.behind.is_empty()", NEVER),
-    ("done: not while a service waits", REPORT, "!self.waiting.is_empty()", NEVER),
+    ("done: not while a machine failed", PROBLEMS, "&report.failed", "report.failed.iter().filter(|_| !MUT)"),
+    ("done: not while a machine is rolled back", PROBLEMS, "&report.rolled_back", "report.rolled_back.iter().filter(|_| !MUT)"),
+    ("done: not while a named machine is on hold", PROBLEMS, "held.named ||", "(!MUT && held.named) ||"),
+    ("done: not while a machine on hold owes somebody", PROBLEMS, "|| !held.owes.is_empty()", "|| (!MUT && !held.owes.is_empty())"),
+    ("done: not while a machine is behind", PROBLEMS, ".chain(&report.out_of_rounds)", "OLD.filter(|_| !MUT)"),
+    ("done: not while a service waits", PROBLEMS, "services.keys().map(waits)", "OLD.filter(|_| !MUT)"),
 
     ("6: only the open wave gets the target", VERSIONS, "is_in_wave && !goal.is_halted", without("!goal.is_halted")),
     ("6: a halted rollout has no wave", VERSIONS, "policy.is_some() && stored.is_some_and(|stored| stored.halt.is_some())", NEVER),
@@ -204,4 +207,21 @@ CLAUSES = [
     ("drain: no balancer reloads meanwhile", BATCHES, "!send.tasks.reloads.is_empty()", NEVER),
     ("drain: a restart is drained", TRAFFIC, "is_gone || !base.services.contains_key(name)", ALWAYS),
     ("assets: they are shared", TRAFFIC, "is_staying && !settings.assets.is_empty()", NEVER),
+
+    ("9: a consumer waits for its database", SERVICES, "data::awaits_database(world, provider, service)", NEVER),
+    ("9: a service waits for its files", SERVICES, "data::awaits_files(world, &service.name, node)", NEVER),
+    ("9: a reinstalled server gets no account", DATA, "is_shut || is_alone,", "is_shut || (!MUT && is_alone),"),
+    ("9: nor does the source of a move", DATA, "former.shut_by.is_some()", NEVER),
+    ("9: an empty place is not used", DECISION, "(false, false) => Finding::Empty,", "(false, false) if MUT => Finding::Usable,\n            OLD"),
+    ("9: nor is a former copy", DECISION, "if is_former =>", "if !MUT && is_former =>"),
+    ("9: only the flag accepts other data", DECISION, "self.intent == Intent::Accept", ALWAYS),
+    ("9: an inspection precedes the load of a grant list", DATA_STEPS, "is_verification || send.changes(name)", NEVER),
+    ("9: an interrupted transfer is resumed", DATA_STEPS, "self.mesh.services.contains_key(*name)", NEVER),
+    ("9: a transfer is stored before it starts", TRANSFER, "data.transfer = Some(transfer)", "OLD.filter(|_| !MUT)"),
+    ("9: the source of a move stays closed", TRANSFER, "Action::Retire", without("Action::Undo")),
+    ("9: only the live copy moves", MOVING, "!found.is_of(copy)", NEVER),
+    ("a migration waits for a dump", DATA_STEPS, "|_| !batch.is_verification", "OLD && !MUT"),
+    ("a step that changed nothing does not run again", HISTORY, "self.0.insert((key, revision))", ALWAYS),
+    ("health: a push answers for its balancers", SCOPE, "self.dependencies.contains(name)", NEVER),
+    ("health: and for its earlier failure", SCOPE, "failed.contains(&targets)", NEVER),
 ]
