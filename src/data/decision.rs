@@ -118,16 +118,21 @@ impl Candidate<'_> {
     }
 
     fn compare(&self, found: &Observation) -> Finding {
-        if found.number.is_some_and(|number| number < self.copy.number) {
+        let former = self
+            .records
+            .former_at(self.copy.database.as_deref(), self.place);
+        // A live copy whose number could not be written is still newer than its predecessors.
+        let expected = match former {
+            Some(_) => self.copy.highest_number(),
+            None => self.copy.number,
+        };
+        if found.number.is_some_and(|number| number < expected) {
             return Finding::Outdated;
         }
         if self.has_vanished() {
             return Finding::Empty;
         }
-        let is_former = self
-            .records
-            .former_at(self.copy.database.as_deref(), self.place)
-            .is_some();
+        let is_former = former.is_some();
         match (self.is_live_copy(found), found.has_content) {
             (true, false) if self.copy.has_content => Finding::Empty,
             (true, _) => Finding::Usable,
@@ -144,6 +149,7 @@ impl Candidate<'_> {
             Some(0) => is_same_disk,
             // The number travels with the server's data.
             Some(_) => true,
+            None if self.copy.may_be_absent => is_same_disk,
             // A new copy has no number until its first inspection.
             None => is_same_disk && self.copy.number == 0 && self.copy.destination.is_none(),
         }
@@ -225,6 +231,8 @@ impl Candidate<'_> {
             let is_settled = is_live && self.usage == Usage::InUse;
             copy.destination = (!is_settled).then(|| (self.place.clone(), finding));
             copy.has_content = self.has_content_after(decision);
+            let is_empty = self.observation().is_none_or(|found| !found.has_content);
+            copy.may_be_absent |= decision == Decision::Accept && is_empty && !is_settled;
         }
     }
 
@@ -234,8 +242,10 @@ impl Candidate<'_> {
             return false;
         }
         if !self.becomes_live(decision) {
-            // The contents of a dropped database are unknown, so an empty one must not pass for it.
-            return self.copy.has_content || self.has_vanished();
+            // The contents of a lost database are unknown, so an empty one must not pass for it.
+            let is_lost =
+                decision == Decision::Wait(Finding::Empty) && self.copy.place == *self.place;
+            return self.copy.has_content || is_lost;
         }
         match self.observation() {
             Some(found) => found.has_content,

@@ -71,6 +71,7 @@ impl DataControl<'_> {
         let mut highest = 0;
         for copy in copies {
             let name = copy.database.as_deref().unwrap_or("the data");
+            highest = highest.max(copy.highest_number());
             let at_source = source.get(&copy.database);
             for found in at_source.into_iter().chain(target.get(&copy.database)) {
                 if let Some(owner) = self.other_owner(found) {
@@ -96,6 +97,7 @@ impl DataControl<'_> {
         route: &'r Route,
         number: u64,
     ) -> Result<&'r Place> {
+        self.record(ledger, |data| data.reserve_number(&route.items, number))?;
         self.mark(&route.from, &route.items, number)?;
         let target = self.inspect(&route.to, &route.items)?;
         let is_shared = target.values().all(|found| found.number == Some(number));

@@ -84,10 +84,17 @@ fn add_acknowledged_copies(mesh: &Mesh, service: &Service, state: &State, data: 
                 .into_iter()
                 .flatten()
                 .filter_map(database_of);
-            let new =
-                databases.filter(|database| known.insert((Some((*database).to_owned()), None)));
-            data.copies
-                .extend(new.map(|database| LiveCopy::new(Some(database), place.clone())));
+            for database in databases {
+                let key = (Some(database.to_owned()), None);
+                if !known.contains(&key)
+                    && (service.nodes.contains(node)
+                        || !is_used_elsewhere(state, name, database, node))
+                {
+                    known.insert(key);
+                    data.copies
+                        .push(LiveCopy::new(Some(database), place.clone()));
+                }
+            }
         } else if known.insert((None, Some(node.clone())))
             && (service.nodes.contains(node) || data.former_at(None, &place).is_none())
             && held.command(name, persist::FILE).is_some()
@@ -95,6 +102,23 @@ fn add_acknowledged_copies(mesh: &Mesh, service: &Service, state: &State, data: 
             data.copies.push(LiveCopy::new(None, place));
         }
     }
+}
+
+/// Whether the consumers of `database` all bind to other machines than `node`. A consumer that is added while its
+/// provider moves starts on the new server, although the old one gets the account too.
+fn is_used_elsewhere(
+    state: &State,
+    provider: &ServiceName,
+    database: &str,
+    node: &NodeName,
+) -> bool {
+    let services = state.fleet.values().flat_map(|machine| machine.possible());
+    let servers = services.filter_map(|(consumer, held)| {
+        let bound = held.bindings.get(provider)?;
+        (bound.wants.sql()?.database_of(consumer) == database).then_some(&bound.nodes)
+    });
+    let servers = BTreeSet::from_iter(servers.flatten());
+    !servers.is_empty() && !servers.contains(node)
 }
 
 /// The place at which `node` acknowledged `service`.

@@ -128,7 +128,7 @@ impl DataControl<'_> {
         relocate: impl FnOnce(&mut ServiceData, u64),
     ) -> Result<()> {
         self.record(ledger, |data| {
-            let numbers = data.copies.iter().map(|copy| copy.number);
+            let numbers = data.copies.iter().map(|copy| copy.highest_number());
             let number = numbers.fold(highest_seen, u64::max).saturating_add(1);
             if let Some(transfer) = &mut data.transfer {
                 transfer.committed = Some(number);

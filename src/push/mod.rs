@@ -9,6 +9,9 @@ mod blocker;
 mod cached_state;
 mod conclusion;
 mod data;
+#[cfg(test)]
+#[path = "../../tests/push/simulation/data/mod.rs"]
+mod data_simulation;
 mod diff;
 mod dry_run;
 mod event;

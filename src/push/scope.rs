@@ -30,7 +30,11 @@ impl Scope {
         }
         let targets = inputs.options.named.digest();
         for (node, failed) in &state.deployments.data.failed_pushes {
-            if failed.contains(&targets) {
+            // A send to any other machine is a new change.
+            if failed
+                .get(&targets)
+                .is_some_and(|unfinished| progress.sent.is_subset(unfinished))
+            {
                 machines.insert(node.clone());
             }
         }

@@ -1,6 +1,7 @@
 //! Runs the health tests of a push, and records their findings. A failure stays stored until a test or a send clears it.
 
 use std::cell::LazyCell;
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use super::health::Subjects;
@@ -153,7 +154,10 @@ impl HealthTests<'_, '_> {
             .iter()
             .filter(|(node, _)| !self.inputs.is_on_hold(node))
         {
-            let is_tested = test.backends.iter().any(|backend| backend.service == *name)
+            let is_tested = test
+                .backends
+                .iter()
+                .any(|backend| backend.service == *name || backend.drain.via == *name)
                 || test.machines.contains_key(node);
             let failed_in = self
                 .state
@@ -227,6 +231,14 @@ impl HealthTests<'_, '_> {
         nodes.filter_map(first_failure).collect()
     }
 
+    fn unfinished_machines(&self) -> BTreeSet<NodeName> {
+        let survey = self.state.survey(self.inputs.mesh, &self.inputs.composer);
+        let unfinished = survey
+            .iter()
+            .filter(|(_, summary)| summary.is_behind() || !summary.waits.is_empty());
+        unfinished.map(|(node, _)| node.clone()).collect()
+    }
+
     /// Puts the `unhealthy` machines in the scope of later pushes with the same targets, until they have recovered.
     fn remember_targets<'n>(
         &mut self,
@@ -241,7 +253,7 @@ impl HealthTests<'_, '_> {
             if pushes.len() >= MAX_FAILED_PUSHES {
                 pushes.pop_first();
             }
-            pushes.insert(targets);
+            pushes.insert(targets, self.unfinished_machines());
         }
         let is_unhealthy = |node: &NodeName| {
             self.state

@@ -21,9 +21,10 @@ pub(crate) struct DataRecords {
     /// The routes that a balancer may have got since their last test, which also orders their certificates.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub untested_routes: BTreeSet<(NodeName, ServiceName)>,
-    /// For each unhealthy machine: the pushes that it has failed, as digests of their targets.
+    /// For each unhealthy machine: the pushes that it has failed, by the digest of their targets, each with the
+    /// machines that it left unfinished.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub failed_pushes: BTreeMap<NodeName, BTreeSet<Digest>>,
+    pub failed_pushes: BTreeMap<NodeName, BTreeMap<Digest, BTreeSet<NodeName>>>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -82,6 +83,12 @@ pub(crate) struct LiveCopy {
     pub has_content: bool,
     /// The place that the service is about to use, unless that is known to have this copy.
     pub destination: Option<(Place, Finding)>,
+    /// Whether `--accept-data` has allowed an empty copy here, on which the service has yet to start.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub may_be_absent: bool,
+    /// The highest number that any server may have for this database, if grid has written one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reserved_number: Option<u64>,
 }
 
 /// The data at a place, compared with the live copy.
@@ -178,7 +185,14 @@ impl LiveCopy {
             number: 0,
             has_content: false,
             destination: None,
+            may_be_absent: false,
+            reserved_number: None,
         }
+    }
+
+    /// A new number must exceed this one.
+    pub fn highest_number(&self) -> u64 {
+        self.number.max(self.reserved_number.unwrap_or(0))
     }
 
     /// The copy's name in messages.
@@ -216,6 +230,17 @@ impl ServiceData {
         })
     }
 
+    /// Must be stored before `number` is written on a server, whose answer may be lost.
+    pub fn reserve_number(&mut self, items: &[Item], number: u64) {
+        for copy in self
+            .copies
+            .iter_mut()
+            .filter(|copy| !copy.select(items).is_empty())
+        {
+            copy.reserved_number = Some(number);
+        }
+    }
+
     /// Drops parts of the transfer, and the transfer with its last part.
     pub fn end_parts(&mut self, has_ended: impl Fn(&Part) -> bool) {
         self.transfer.take_if(|transfer| {
@@ -233,7 +258,10 @@ impl ServiceData {
             std::mem::replace(&mut copy.place, place.clone()),
             copy.database.clone(),
         );
-        (copy.number, copy.destination) = (number, None);
+        if number < copy.number {
+            copy.reserved_number = Some(copy.highest_number());
+        }
+        (copy.number, copy.destination, copy.may_be_absent) = (number, None, false);
         self.former
             .retain(|former| former.database != database || !former.place.is_same_disk(place));
         if !old.is_same_disk(place) {

@@ -211,6 +211,9 @@ CLAUSES = [
     ("9: a consumer waits for its database", SERVICES, "data::awaits_database(world, provider, service)", NEVER),
     ("9: a service waits for its files", SERVICES, "data::awaits_files(world, &service.name, node)", NEVER),
     ("9: a reinstalled server gets no account", DATA, "is_shut || is_alone,", "is_shut || (!MUT && is_alone),"),
+    ("9: also during a move", DATA, "may_have_lost(world, provider, copy, here)", NEVER),
+    ("9: a new database is where its consumer binds", "src/data/tracking.rs", "!servers.is_empty()", NEVER),
+    ("9: an accepted loss stays accepted", DECISION, "self.copy.may_be_absent", NEVER),
     ("9: nor does the source of a move", DATA, "former.shut_by.is_some()", NEVER),
     ("9: an empty place is not used", DECISION, "(false, false) => Finding::Empty,", "(false, false) if MUT => Finding::Usable,\n            OLD"),
     ("9: nor is a former copy", DECISION, "if is_former =>", "if !MUT && is_former =>"),
@@ -223,5 +226,5 @@ CLAUSES = [
     ("a migration waits for a dump", DATA_STEPS, "|_| !batch.is_verification", "OLD && !MUT"),
     ("a step that changed nothing does not run again", HISTORY, "self.0.insert((key, revision))", ALWAYS),
     ("health: a push answers for its balancers", SCOPE, "self.dependencies.contains(name)", NEVER),
-    ("health: and for its earlier failure", SCOPE, "failed.contains(&targets)", NEVER),
+    ("health: and for its earlier failure", SCOPE, "progress.sent.is_subset(unfinished)", NEVER),
 ]

@@ -143,6 +143,15 @@ pub(crate) fn is_served_on(
             || grants.any(|grant| database_of(grant) == copy.database.as_deref()))
 }
 
+/// Whether the recorded place of `copy` is `here`, has lost its accounts, and has passed no inspection since.
+fn may_have_lost(world: &World<'_>, provider: &ServiceName, copy: &LiveCopy, here: &Place) -> bool {
+    let is_confirmed = copy
+        .destination
+        .as_ref()
+        .is_none_or(|(place, finding)| place == here && *finding == Finding::Usable);
+    copy.place == *here && !is_confirmed && !is_served_on(world, provider, copy, &here.node)
+}
+
 /// The grant list of `provider` on `node`. A running consumer needs no push to reach a reinstalled server or the copy
 /// that a move left, so such a server gets no account for the database.
 pub(super) fn grants_on(world: &World<'_>, provider: &ServiceName, node: &NodeName) -> Grants {
@@ -171,6 +180,9 @@ pub(super) fn grants_on(world: &World<'_>, provider: &ServiceName, node: &NodeNa
                 || (!is_assigned && former.place.node == *node && copy.place.node != *node);
             former.database == copy.database && former.shut_by.is_some() && is_here
         });
+        if is_local && service.nodes.len() == 1 && may_have_lost(world, provider, copy, here) {
+            return true;
+        }
         match copy.finding_at(here) {
             Finding::Usable => false,
             // Another server may be the live one, on which closing accounts would lock the consumers out.

@@ -9,7 +9,7 @@ use crate::data::Observations;
 use crate::data::decision::{Candidate, Decision, Inspection, Usage};
 use crate::data::tracking::{self, databases};
 use crate::push::migrations::repeat_migration;
-use crate::state::data::{Finding, FormerCopy, Item, LiveCopy, Place};
+use crate::state::data::{Finding, FormerCopy, Item, LiveCopy, Place, ServiceData};
 use crate::state::manifest::Grant;
 use crate::store::StoreError;
 
@@ -47,13 +47,19 @@ impl DataSteps<'_, '_> {
             let decision = self.apply(&candidate, &items)?;
             candidate.record(decision, &mut after, index);
             if candidate.needs_number(decision) {
-                highest = highest.max(candidate.number()).max(copy.number);
+                highest = highest.max(candidate.number()).max(copy.highest_number());
                 unnumbered.extend(items);
             }
         }
-        self.write_number(place, &unnumbered, highest + 1, &mut after.copies)?;
+        if !unnumbered.is_empty() {
+            self.write_number(place, &unnumbered, highest + 1, &mut after)?;
+        }
+        self.store(after)
+    }
+
+    fn store(&mut self, data: ServiceData) -> Result<(), StoreError> {
         self.state
-            .edit_data(|records| _ = records.services.insert(name.clone(), after));
+            .edit_data(|records| _ = records.services.insert(self.name.clone(), data));
         self.state.commit(Vec::new())
     }
 
@@ -109,7 +115,7 @@ impl DataSteps<'_, '_> {
                 self.progress.has_released |= copy.finding_at(place) != Finding::Usable
             }
             Decision::Wait(Finding::Empty)
-                if candidate.lacks_database() && candidate.usage != Usage::Absent =>
+                if candidate.lacks_database() && candidate.usage == Usage::Installed =>
             {
                 self.create_for_operator(copy, place, items)?;
             }
@@ -190,20 +196,28 @@ impl DataSteps<'_, '_> {
         copy.database.as_ref().and_then(grants).unwrap_or_default()
     }
 
-    /// Gives `items` their number on the server, and then in `copies`. A read-only server keeps its number.
+    /// Gives `items` their number on the server, and then in `data`. A read-only server keeps its number.
     fn write_number(
         &mut self,
         place: &Place,
         items: &[Item],
         number: u64,
-        copies: &mut [LiveCopy],
+        data: &mut ServiceData,
     ) -> Result<(), StoreError> {
-        if !items.is_empty()
-            && self
-                .act(|control, _| control.mark(place, items, number))?
-                .is_ok()
+        data.reserve_number(items, number);
+        self.state.edit_data(|records| {
+            records
+                .services
+                .entry(self.name.clone())
+                .or_default()
+                .reserve_number(items, number)
+        });
+        if self
+            .act(|control, _| control.mark(place, items, number))?
+            .is_ok()
         {
-            for copy in copies
+            for copy in data
+                .copies
                 .iter_mut()
                 .filter(|copy| !copy.select(items).is_empty())
             {

@@ -162,17 +162,27 @@ impl Planner<'_> {
         let scope = LazyCell::new(|| Scope::new(self.inputs, self.state, self.progress));
         // Such a push has no other purpose than to try again.
         let is_retry = self.progress.sent.is_empty() && self.options.named == Named::Behind;
-        let mut subjects = Subjects::new();
-        for (node, machine) in &self.state.fleet {
-            for (name, _) in machine.services() {
-                let is_retested =
-                    self.is_in_doubt(node, name) && (is_retry || scope.covers(node, Some(name)));
-                if is_retested || self.is_affected(node, name) {
-                    subjects.insert((node.clone(), name.clone()));
-                }
-            }
-        }
-        subjects
+        let held = self
+            .state
+            .fleet
+            .iter()
+            .flat_map(|(node, machine)| machine.services().map(move |(name, _)| (node, name)));
+        let is_retested = |&(node, name): &(&NodeName, &ServiceName)| {
+            self.is_in_doubt(node, name) && (is_retry || scope.covers(node, Some(name)))
+        };
+        let (retested, mut others): (Vec<_>, Vec<_>) = held.partition(is_retested);
+        others.retain(|(node, name)| {
+            // The test of a backend is also that of its balancer.
+            let drain = self.extensions.service(name).drain.as_ref();
+            let has_retested_balancer =
+                drain.is_some_and(|drain| retested.iter().any(|(_, other)| **other == drain.via));
+            has_retested_balancer || self.is_affected(node, name)
+        });
+        retested
+            .into_iter()
+            .chain(others)
+            .map(|(node, name)| (node.clone(), name.clone()))
+            .collect()
     }
 
     pub(super) fn final_test(&self) -> Option<Step> {
@@ -188,6 +198,7 @@ impl Planner<'_> {
         test.machines.retain(|node, (_, services)| {
             services.retain(|name, _| {
                 self.extensions.service(name).route.is_some()
+                    || self.is_in_doubt(node, name)
                     || !progress
                         .observed
                         .checked

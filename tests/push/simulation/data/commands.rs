@@ -1,0 +1,258 @@
+//! Runs the operator's commands against the simulated machines.
+
+use std::cell::RefCell;
+use std::sync::{Arc, LazyLock};
+
+use camino::Utf8Path;
+use zeroize::Zeroizing;
+
+use super::machines::Network;
+use super::trace;
+use crate::compose::sources::Sources;
+use crate::data::DataControl;
+use crate::data::archive::{Archive, Header};
+use crate::data::inventory::{Inventory, kind_of};
+use crate::data::restore::Selection;
+use crate::delivery::{Gate, Secrets};
+use crate::mesh::{Loaded, Recipient};
+use crate::ops::push::{DryRunStore, preview};
+use crate::ops::restore::Restore;
+use crate::ops::sources::FsSources;
+use crate::push::plan::Plan;
+use crate::push::problems::OpenProblem;
+use crate::push::{
+    DataOptions, DeployOptions, DryRunDispatch, Hooks, Named, Ports, PushOptions, PushResult,
+    Remote, push_with_hooks,
+};
+use crate::store::{
+    BrokenLink, Change, Fault, Identity, IdentityError, JournalRecord, MemoryStore, State, Store,
+    StoreError, SystemRandom,
+};
+use crate::types::{Digest, Era, StoreId};
+
+const STORE: StoreId = StoreId([1; 8]);
+const TODAY: jiff::civil::Date = jiff::civil::date(2026, 1, 1);
+const DEPLOY: DeployOptions = DeployOptions {
+    resume: true,
+    keeps_all_versions: false,
+    now: None,
+};
+static IDENTITY: LazyLock<Identity> = LazyLock::new(Identity::generate);
+
+/// Takes no commit from a controller that has crashed.
+struct CrashingStore(MemoryStore, Network);
+
+impl Store for CrashingStore {
+    fn load(&mut self) -> Result<State, StoreError> {
+        self.0.load()
+    }
+
+    fn commit(&mut self, changes: &[Change]) -> Result<(), StoreError> {
+        if !self.1.world().step() {
+            self.0.fault_next(Fault::Fail);
+        }
+        self.0.commit(changes)
+    }
+
+    fn content(&mut self, digest: &Digest) -> Result<Option<Zeroizing<Vec<u8>>>, StoreError> {
+        self.0.content(digest)
+    }
+
+    fn journal(&mut self, last: usize) -> Result<Vec<JournalRecord>, StoreError> {
+        self.0.journal(last)
+    }
+
+    fn check_journal(&mut self) -> Result<Option<BrokenLink>, StoreError> {
+        self.0.check_journal()
+    }
+}
+
+pub struct Controller {
+    pub network: Network,
+    store: CrashingStore,
+    loaded: Loaded,
+    sources: Arc<dyn Sources>,
+}
+
+fn load(declaration: &str) -> (Loaded, Arc<dyn Sources>) {
+    trace(format_args!("{}", declaration.replace('\n', " ")));
+    let directory = tempfile::tempdir().unwrap();
+    let path = Utf8Path::from_path(directory.path()).unwrap();
+    let text =
+        format!("mesh.name = 'sim'\nnodes = {{ m0 = {{}}, m1 = {{}}, m2 = {{}} }}\n{declaration}");
+    std::fs::write(path.join("mesh.toml"), text).unwrap();
+    let loaded = crate::mesh::load(path).unwrap();
+    let sources = FsSources::for_declaration(
+        path.to_owned(),
+        &loaded,
+        Box::new(|| Err(IdentityError::NoHome)),
+    );
+    (loaded, Arc::new(sources))
+}
+
+/// Without `nodes`, the options of `--behind`.
+fn options(nodes: &[&str]) -> PushOptions {
+    let named = match nodes {
+        [] => Named::Behind,
+        _ => Named::Nodes(nodes.iter().map(|node| node.parse().unwrap()).collect()),
+    };
+    PushOptions {
+        named,
+        max_rounds: None,
+        max_failures: None,
+        take_over: false,
+        sender: "simulation".into(),
+        today: TODAY,
+    }
+}
+
+impl Controller {
+    pub fn new(declaration: &str) -> Self {
+        let (network, (loaded, sources)) = (Network::default(), load(declaration));
+        let store = CrashingStore(MemoryStore::new(STORE, Era(1)), network.clone());
+        Self {
+            network,
+            store,
+            loaded,
+            sources,
+        }
+    }
+
+    pub fn declare(&mut self, declaration: &str) {
+        (self.loaded, self.sources) = load(declaration);
+    }
+
+    fn begin(&self, command: std::fmt::Arguments<'_>) {
+        let mut world = self.network.world();
+        trace(format_args!("{command} with {:?}", world.fault));
+        world.steps = 0;
+        world.sends.clear();
+    }
+
+    /// `None` after a crash.
+    pub fn push(&mut self, nodes: &[&str], data: DataOptions) -> Option<PushResult> {
+        self.begin(format_args!("push {nodes:?} {data:?}"));
+        let network = Arc::new(self.network.clone());
+        let ports = Ports {
+            store: &mut self.store,
+            couriers: &mut self.network,
+            sources: Arc::clone(&self.sources),
+            chance: &mut SystemRandom,
+            gate: Gate::default(),
+            hear: &mut drop,
+        };
+        let hooks = Hooks {
+            remote: Some(Remote {
+                machines: network.clone(),
+                data: network.clone(),
+                images: network,
+            }),
+            data,
+            ..Hooks::default()
+        };
+        let result =
+            push_with_hooks(&self.loaded.mesh, &options(nodes), DEPLOY, ports, hooks).ok()?;
+        result
+            .problems
+            .iter()
+            .for_each(|problem| trace(format_args!("  => {}", problem.message)));
+        assert_eq!(result.verdict(), result.report.verdict());
+        Some(result)
+    }
+
+    pub fn plan(&mut self, nodes: &[&str]) -> (Plan, PushResult) {
+        let plan = RefCell::default();
+        let ports = Ports {
+            store: &mut DryRunStore::new(self.store.load().unwrap(), Some(&mut self.store)),
+            couriers: &mut DryRunDispatch,
+            sources: Arc::clone(&self.sources),
+            chance: &mut SystemRandom,
+            gate: Gate::default(),
+            hear: &mut drop,
+        };
+        let hooks = Hooks {
+            plan: Some(&plan),
+            ..Hooks::default()
+        };
+        let result = preview(&self.loaded.mesh, &options(nodes), DEPLOY, ports, hooks).unwrap();
+        (plan.into_inner(), result)
+    }
+
+    pub fn status(&mut self) -> Vec<OpenProblem> {
+        let mesh = &self.loaded.mesh;
+        let composer = crate::compose::Composer::new(mesh, Arc::clone(&self.sources));
+        crate::ops::status::evaluate(&composer, mesh, &self.store.load().unwrap(), TODAY).problems
+    }
+
+    fn with_data<T>(
+        &mut self,
+        service: &str,
+        work: impl FnOnce(DataControl<'_>, &mut dyn Store) -> Result<T, String>,
+    ) -> Option<T> {
+        let control = DataControl {
+            mesh: &self.loaded.mesh,
+            service: &self.loaded.mesh.services[service],
+            sources: &*self.sources,
+            machines: &self.network,
+            secrets: &Secrets::default(),
+            gate: &Gate::default(),
+            store: STORE,
+            is_forced: false,
+            note: &drop,
+        };
+        work(control, &mut self.store)
+            .inspect_err(|error| trace(format_args!("  => {error}")))
+            .ok()
+    }
+
+    pub fn back_up(&mut self, service: &str) -> Option<Archive> {
+        self.begin(format_args!("backup {service}"));
+        self.with_data(service, |control, store| {
+            let state = store.load().unwrap();
+            let survey =
+                control.survey(&Inventory::load(store, &state, &control)?, |_| true, false)?;
+            if survey.sources.is_empty() || !survey.failures.is_empty() {
+                return Err(survey.failures.join("; "));
+            }
+            let entries = survey
+                .sources
+                .iter()
+                .map(|source| source.entry.clone())
+                .collect();
+            let header = Header::new(
+                &control.mesh.name,
+                None,
+                &control.service.name,
+                kind_of(control.service),
+                entries,
+            );
+            let recipients = [Recipient {
+                name: "operator".to_owned(),
+                key: IDENTITY.public(),
+            }];
+            let mut file = tempfile::tempfile().unwrap();
+            control.back_up(
+                &header,
+                &survey.sources,
+                None,
+                &recipients,
+                &mut file,
+                &mut Default::default(),
+            )?;
+            Ok(Archive::verify(file, IDENTITY.clone()).unwrap())
+        })
+    }
+
+    /// Returns whether the restore succeeded.
+    pub fn restore(&mut self, service: &str, archive: &Archive) -> bool {
+        self.begin(format_args!("restore {service}"));
+        self.network.world().is_restoring = true;
+        let restored = self.with_data(service, |control, store| {
+            let mut restore = Restore::plan(control, None, store, archive, &Selection::default())?;
+            restore.check_machines()?;
+            restore.run(store, false)
+        });
+        self.network.world().is_restoring = false;
+        restored.is_some()
+    }
+}

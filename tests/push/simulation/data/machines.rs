@@ -1,0 +1,371 @@
+//! Answers a push's sends and actions as the scripts do. The database behaves like PostgreSQL's.
+
+use std::collections::BTreeSet;
+use std::io::Write;
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
+
+use super::trace;
+use super::world::{Connection, FILES, Rows, World};
+use crate::data::action::{Action, Call, CopyRole, DataMachines, InputQueue, Request};
+use crate::delivery::exec::InputEvent;
+use crate::delivery::invocation::ScriptExit;
+use crate::delivery::traffic::{Machines, Operation, Results, ScriptError};
+use crate::delivery::{
+    Answer, Applied, DeliveryEvent, Dispatch, FailedStep, Outcome, Progress, QueryRequest,
+    RemoteState, Secrets, SendHook, SendRequest, Target, failure,
+};
+use crate::image::{Delivered, Delivery, Images, Lookup, Resolution};
+use crate::kinds::Owner;
+use crate::state::images::{ImageRecord, marked};
+use crate::state::persist;
+use crate::types::sync::MutexExt as _;
+use crate::types::{Digest, NodeName, ServiceName};
+
+type OnEvent<'a> = &'a mut dyn FnMut(&NodeName, DeliveryEvent);
+
+#[derive(Debug, Clone, Default)]
+pub struct Network(Arc<Mutex<World>>);
+
+impl Network {
+    pub fn world(&self) -> MutexGuard<'_, World> {
+        self.0.locked()
+    }
+
+    /// Runs `action` if `node` can be reached.
+    fn on<T>(
+        &self,
+        node: &NodeName,
+        action: impl FnOnce(&mut World) -> T,
+    ) -> Result<T, ScriptError> {
+        let world = &mut *self.world();
+        let connection = world.connect(node.as_str());
+        let answer = (connection != Connection::Down).then(|| action(world));
+        answer
+            .filter(|_| connection == Connection::Up)
+            .ok_or_else(|| {
+                trace(format_args!("    {node}: {connection:?}"));
+                ScriptError {
+                    cause: "no answer".to_owned(),
+                    has_started: connection == Connection::Breaks,
+                }
+            })
+    }
+}
+
+fn receive(world: &mut World, request: &SendRequest) -> Outcome {
+    let (node, release) = (request.target.node.name.as_str(), &request.bundle.manifest);
+    assert!(
+        world.dump_polls == 0 || release.migrations().is_empty(),
+        "a migration runs during a dump"
+    );
+    let machine = world.machine(node);
+    if machine.token != request.replaces.iter().next().copied() {
+        trace(format_args!("  {node} has another token"));
+        return Outcome::Fenced {
+            held: machine.token,
+            log: Vec::new(),
+        };
+    }
+    let is_verification = machine.token.replace(request.token) == Some(request.token);
+    let old = machine.release.replace(Arc::clone(release));
+    let mut applied = Applied::default();
+    for (name, service) in &release.services {
+        if let Some(id) = marked(name, service) {
+            assert!(
+                machine.images.contains(&id.parse().unwrap()),
+                "{node} lacks its image"
+            );
+        }
+        if service.command(name, persist::FILE).is_some() {
+            machine.storage(FILES).live.get_or_insert_default();
+        }
+        let is_changed = old.as_ref().and_then(|old| old.services.get(name)) != Some(service);
+        applied.applied.extend(is_changed.then(|| name.clone()));
+        if name.as_str() == "db" && (is_changed || is_verification) {
+            machine.has_server = true;
+            machine.load_accounts();
+        }
+    }
+    machine.is_paused &= machine.holds("app");
+    machine.has_certificate &= machine.holds("app-web");
+    let before = BTreeSet::from_iter(
+        old.iter()
+            .flat_map(|old| old.services.keys())
+            .map(ToString::to_string),
+    );
+    let after = BTreeSet::from_iter(release.services.keys().map(ToString::to_string));
+    trace(format_args!(
+        "  {node} has {after:?} and {} grants, applied {:?}",
+        machine.grants().count(),
+        applied.applied
+    ));
+    if !is_verification {
+        world
+            .sends
+            .push((node.to_owned(), &after - &before, &before - &after));
+    }
+    world.write();
+    Outcome::Applied(applied)
+}
+
+impl Dispatch for Network {
+    fn send(&mut self, requests: Vec<SendRequest>, on_event: OnEvent<'_>) {
+        for request in requests {
+            let node = &request.target.node.name;
+            let outcome = match self.on(node, |world| receive(world, &request)) {
+                Ok(outcome) => outcome,
+                Err(error) if error.has_started => {
+                    Outcome::Uncertain(failure(FailedStep::Receipt, error.cause))
+                }
+                Err(error) => Outcome::NotReached(failure(FailedStep::Connect, error.cause)),
+            };
+            let provider: ServiceName = "db".parse().unwrap();
+            if matches!(&outcome, Outcome::Applied(applied) if applied.applied.contains(&provider))
+            {
+                on_event(
+                    node,
+                    DeliveryEvent::Progress(Progress::Step {
+                        step: "load".to_owned(),
+                        service: Some(provider),
+                    }),
+                );
+            }
+            on_event(node, DeliveryEvent::Settled(outcome));
+        }
+    }
+
+    fn ask(&mut self, queries: Vec<QueryRequest>, on_event: OnEvent<'_>) {
+        for query in queries {
+            let node = &query.target.node.name;
+            let answer = self.on(node, |world| {
+                let machine = world.machine(node.as_str());
+                Answer::Holds(RemoteState {
+                    token: machine.token,
+                    manifest: machine.release.clone(),
+                    ..RemoteState::default()
+                })
+            });
+            let answer = answer
+                .unwrap_or_else(|error| Answer::Unknown(failure(FailedStep::Connect, error.cause)));
+            on_event(node, DeliveryEvent::Answered(answer));
+        }
+    }
+}
+
+impl Machines for Network {
+    /// traffic.rs simulates drains.
+    fn send(
+        &self,
+        dispatch: &mut dyn Dispatch,
+        requests: Vec<SendRequest>,
+        _: Option<Arc<dyn SendHook>>,
+        on_event: OnEvent<'_>,
+    ) {
+        dispatch.send(requests, on_event);
+    }
+
+    fn run(&self, operation: Operation<'_>, targets: &[Target], _: &Secrets) -> Results<String> {
+        let answer = |world: &mut World, node: &NodeName| match operation {
+            Operation::MachineHealth(test) if test.machines[node].1.contains_key("app-web") => {
+                let is_issued = test.orders_certificates && !world.refuses_certificates;
+                let machine = world.machine(node.as_str());
+                machine.has_certificate |= is_issued;
+                match machine.has_certificate {
+                    true => "end".to_owned(),
+                    false => "unhealthy app-web no certificate\nend".to_owned(),
+                }
+            }
+            Operation::Backend(..) => "up m0\nup m1\nup m2".to_owned(),
+            _ => operation.assumed_output(),
+        };
+        let nodes = targets.iter().map(|target| &target.node.name);
+        nodes
+            .map(|node| (node.clone(), self.on(node, |world| answer(world, node))))
+            .collect()
+    }
+
+    fn sleep(&self, _: Duration) {}
+}
+
+impl Images for Network {
+    fn resolve(&self, lookup: &Lookup<'_>) -> Result<Resolution, String> {
+        let world = self.world();
+        match Digest::of(&[world.image]) {
+            id if lookup.known == Some(id) => Ok(Resolution::Unchanged),
+            _ if world.fails_export => Err("no space left".to_owned()),
+            id => Ok(Resolution::New(ImageRecord {
+                key: lookup.key,
+                id,
+                volumes: Vec::new(),
+            })),
+        }
+    }
+
+    /// Deliveries run in parallel, so they count no step: a history must be repeatable.
+    fn deliver(&self, delivery: &Delivery<'_>) -> Delivered {
+        let (world, node) = (&mut *self.world(), delivery.target.node.name.as_str());
+        let connection = world.connect(node);
+        world.steps -= 1;
+        if connection == Connection::Down {
+            return Err(ScriptError {
+                cause: "no answer".to_owned(),
+                has_started: false,
+            });
+        }
+        world.seen.insert("an image is loaded");
+        Ok(world.machine(node).images.insert(delivery.id).then_some(1))
+    }
+}
+
+/// The rows of a complete dump.
+fn read_dump(input: InputQueue) -> Result<Rows, String> {
+    let mut text = String::new();
+    for event in input {
+        match event {
+            InputEvent::Data(bytes) => text += str::from_utf8(&bytes).unwrap(),
+            _ => return Ok(serde_json::from_str(text.lines().last().unwrap()).unwrap()),
+        }
+    }
+    Err("the input is incomplete".to_owned())
+}
+
+impl DataMachines for Network {
+    fn run_action(
+        &self,
+        request: Request<'_>,
+        input: Option<InputQueue>,
+        output: &mut dyn Write,
+    ) -> Result<ScriptExit, String> {
+        let (call, dump) = (request.call, input.map(read_dump).transpose()?);
+        let mark = Owner {
+            mesh: &request.mesh.name,
+            provider: &request.service.name,
+        }
+        .mark();
+        let answer = self.on(&call.place.node, |world| {
+            let datasets = call
+                .items
+                .iter()
+                .map(|item| item.database().unwrap_or(FILES));
+            let answer: Result<Vec<_>, _> = datasets
+                .map(|dataset| act(world, call, dataset, &mark, dump.clone()))
+                .collect();
+            if answer.is_ok()
+                && call.place.server.is_some()
+                && matches!(call.action, Action::Undo | Action::Finish)
+            {
+                world.machine(call.place.node.as_str()).load_accounts();
+            }
+            trace(format_args!(
+                "  {:?} of {} on {}: {answer:?}",
+                call.action, request.service.name, call.place.node
+            ));
+            world.write();
+            answer
+        });
+        match answer.map_err(|error| error.cause)? {
+            Ok(lines) => writeln!(output, "{}", lines.join("\n"))
+                .map(|()| ScriptExit::default())
+                .map_err(|error| error.to_string()),
+            Err(cause) => Ok(ScriptExit {
+                code: 1,
+                text: cause.to_owned(),
+            }),
+        }
+    }
+}
+
+fn act(
+    world: &mut World,
+    call: Call<'_>,
+    dataset: &str,
+    mark: &str,
+    dump: Option<Rows>,
+) -> Result<String, &'static str> {
+    let (node, is_files) = (call.place.node.as_str(), dataset == FILES);
+    let machine = world.machine(node);
+    if call.action == Action::Reach {
+        return Ok(if machine.token.is_none() { "bare" } else { "" }.to_owned());
+    }
+    if !is_files && !machine.has_server {
+        return Err("no server");
+    }
+    match call.action {
+        Action::Shut if is_files => machine.is_paused = machine.holds("app"),
+        Action::Undo | Action::Finish if is_files => machine.is_paused = false,
+        _ => {}
+    }
+    let storage = machine.storage(dataset);
+    let selected = match call.copy {
+        CopyRole::New => storage.incoming.as_ref(),
+        CopyRole::Old if !is_files => storage.closed.get(call.tag),
+        _ => storage.live.as_ref(),
+    };
+    match call.action {
+        Action::Inspect => {
+            let number = if is_files {
+                selected.map(|_| 0)
+            } else {
+                storage.number
+            };
+            let number = number.map_or("-".to_owned(), |number| number.to_string());
+            let owner = if selected.is_some() && !is_files {
+                mark
+            } else {
+                "-"
+            };
+            let content = u8::from(selected.is_some_and(|rows| !rows.is_empty()));
+            return Ok(format!("found {dataset} {number} {owner} {content}"));
+        }
+        Action::Describe => return selected.map(|_| "plain".to_owned()).ok_or("no such data"),
+        Action::Dump | Action::Summarize => {
+            return Ok(serde_json::to_string(selected.ok_or("no such data")?).unwrap());
+        }
+        Action::CountDumps => {
+            world.dump_polls = world.dump_polls.saturating_sub(1);
+            return Ok(format!("dumps {dataset} {}", world.dump_polls));
+        }
+        Action::Mark => storage.number = Some(call.number),
+        Action::Create => _ = storage.live.get_or_insert_default(),
+        Action::Shut if !is_files => storage
+            .closed
+            .extend(storage.live.take().map(|rows| (call.tag.to_owned(), rows))),
+        Action::Load => {
+            storage.incoming = dump;
+            world
+                .restores
+                .extend(world.is_restoring.then(|| call.tag.to_owned()));
+        }
+        Action::Undo => {
+            storage.incoming = None;
+            storage.live = storage
+                .live
+                .take()
+                .or_else(|| storage.closed.remove(call.tag));
+            world.seen.insert("a transfer is undone");
+        }
+        Action::Finish => finish(world, call, dataset)?,
+        _ => {}
+    }
+    Ok(String::new())
+}
+
+fn finish(world: &mut World, call: Call<'_>, dataset: &str) -> Result<(), &'static str> {
+    let node = call.place.node.as_str();
+    let storage = world.machine(node).storage(dataset);
+    match (&storage.incoming, &storage.live) {
+        (None, None) if dataset != FILES => return Err("the copy has disappeared"),
+        (Some(_), Some(_)) if dataset != FILES => return Err("the database exists"),
+        (None, _) => return Ok(()),
+        (Some(_), _) => {}
+    }
+    storage.live = storage.incoming.take();
+    (storage.number, storage.is_abandoned) = (Some(call.number), false);
+    match dataset {
+        _ if world.restores.contains(call.tag) => world.start_over(dataset, node),
+        FILES => _ = world.seen.insert("files move"),
+        _ => _ = world.seen.insert("a database moves"),
+    }
+    Ok(())
+}

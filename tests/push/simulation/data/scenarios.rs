@@ -1,0 +1,112 @@
+//! Fixed histories on the same machines. `db` is on m0, `app` on m1, and its balancer on m2.
+
+use super::commands::Controller;
+use super::history::Declaration;
+use super::world::Fault;
+use crate::push::Verdict::{self, Done, Incomplete};
+use crate::push::problems::ProblemKind;
+use crate::push::{DataOptions, Problem};
+
+fn declaration() -> Declaration {
+    Declaration {
+        app: 1,
+        balancer: Some(2),
+        has_image: true,
+        migrates: true,
+        ..Declaration::default()
+    }
+}
+
+fn push(controller: &mut Controller, nodes: &[&str]) -> Verdict {
+    controller
+        .push(nodes, DataOptions::default())
+        .unwrap()
+        .verdict()
+}
+
+fn deployed() -> Controller {
+    let mut controller = Controller::new(&declaration().text());
+    assert_eq!(push(&mut controller, &[]), Done);
+    controller
+}
+
+#[test]
+fn the_verification_of_an_unreachable_machine_with_an_image_ends() {
+    let mut controller = deployed();
+    controller.network.world().fault = Some(Fault::Outage {
+        node: "m1".to_owned(),
+        step: 0,
+    });
+    let result = controller.push(&["m1"], DataOptions::default()).unwrap();
+    assert!(matches!(result.report.failed["m1"], Problem::NotReached(_)));
+}
+
+#[test]
+fn a_push_fails_until_a_retagged_image_is_exported() {
+    let mut controller = deployed();
+    controller.network.world().image += 1;
+    controller.network.world().fails_export = true;
+    for nodes in [&[][..], &[], &["m1"]] {
+        assert_eq!(push(&mut controller, nodes), Incomplete);
+    }
+    controller.network.world().fails_export = false;
+    assert_eq!(push(&mut controller, &[]), Done);
+    assert_eq!(controller.network.world().machine("m1").images.len(), 2);
+}
+
+#[test]
+fn every_command_reports_a_missing_certificate_until_it_is_issued() {
+    // The balancer serves m1. A push to m0 only flushes it.
+    for nodes in [&["m1"][..], &["m0"], &["m2"], &[]] {
+        let mut controller = Controller::new(&declaration().text());
+        controller.network.world().refuses_certificates = true;
+        for _ in 0..3 {
+            assert_eq!(push(&mut controller, nodes), Incomplete, "{nodes:?}");
+            assert_eq!(controller.plan(nodes).1.verdict(), Incomplete, "{nodes:?}");
+            assert_eq!(controller.status()[0].kind, ProblemKind::Unhealthy);
+        }
+        controller.network.world().refuses_certificates = false;
+        assert_eq!(push(&mut controller, nodes), Done);
+        assert_eq!(controller.status(), []);
+        controller.network.world().assert_working();
+    }
+}
+
+#[test]
+fn a_push_answers_for_the_balancers_of_its_own_services_only() {
+    let mut controller = Controller::new(&declaration().text());
+    controller.network.world().refuses_certificates = true;
+    assert_eq!(push(&mut controller, &[]), Incomplete);
+    assert_eq!(push(&mut controller, &["m0"]), Done);
+    assert_eq!(push(&mut controller, &["m1"]), Incomplete);
+}
+
+#[test]
+fn a_dropped_database_is_missing_data() {
+    let mut controller = deployed();
+    let archive = controller.back_up("db").unwrap();
+    controller.network.world().machine("m0").storage("app").live = None;
+    for _ in 0..2 {
+        assert_eq!(push(&mut controller, &["m0"]), Incomplete);
+    }
+    assert!(controller.restore("db", &archive));
+    assert_eq!(push(&mut controller, &[]), Done);
+    controller.network.world().assert_working();
+}
+
+#[test]
+fn a_migration_waits_for_a_dump_until_its_timeout() {
+    let mut controller = deployed();
+    controller.declare(
+        &Declaration {
+            version: 1,
+            ..declaration()
+        }
+        .text(),
+    );
+    // The timeout allows 300 polls.
+    controller.network.world().dump_polls = 400;
+    assert_eq!(push(&mut controller, &[]), Incomplete);
+    assert_eq!(controller.network.world().sends, []);
+    assert_eq!(push(&mut controller, &[]), Done);
+}
