@@ -82,6 +82,17 @@ works shop
 seen "an invalid index and a missing tablespace did not block the move"
 
 [ "${GRID_TEST_TIER:-}" = all ] || exit 0
+back_up 0 --verify
+has_no_leftovers db2
+admin db2 'ALTER SUBSCRIPTION feed ENABLE' shop
+grid 4 move db db1
+says 'subscription feed still writes to shop'
+grid 0 assign db db2
+restore 0
+expect 0 admin db2 'SELECT count(*) FROM pg_subscription WHERE subenabled'
+works shop
+seen "a rehearsal left nothing; a running subscription stopped a move, and ended with the copy that a restore replaced"
+
 admin db2 'ALTER SUBSCRIPTION feed SET (slot_name = NONE); DROP SUBSCRIPTION feed' shop
 if [ "${SERVER_BIN:-}" ]; then
   recreate db2 "LOCALE_PROVIDER icu ICU_LOCALE 'en' ICU_RULES '&z < a'"

@@ -22,17 +22,23 @@ start_server() { # MACHINE [SERVER OPTION...]
   else
     mysql_start "$B/$1" "$PORT" --bind-address="$(address "$1")" --event-scheduler=ON \
       --innodb-flush-log-at-trx-commit=2 "${@:2}"
-    sed "s|$(command -v mysql) |$(command -v mysqldump) |" "$B/$1/bin/mariadb" | install /dev/stdin "$B/$1/bin/mariadb-dump"
+    sed "s|$(command -v mysql) |$(command -v mysqldump) |" "$B/$1/bin/mariadb" |
+      install /dev/stdin "$B/$1/bin/mariadb-dump"
     local more='CONNECTION ADMIN'
     [ -z "${SERVER_BIN:-}" ] || more='CONNECTION_ADMIN, SHOW_ROUTINE'
     admin "$1" "CREATE USER operator IDENTIFIED BY '$ADMIN_PASSWORD';
-      GRANT SELECT, INSERT, UPDATE, DELETE, CREATE, DROP, REFERENCES, INDEX, ALTER, CREATE TEMPORARY TABLES, LOCK TABLES,
-        CREATE VIEW, SHOW VIEW, CREATE ROUTINE, ALTER ROUTINE, EXECUTE, EVENT, TRIGGER, CREATE USER, PROCESS, $more
+      GRANT SELECT, INSERT, UPDATE, DELETE, CREATE, DROP, REFERENCES, INDEX, ALTER, CREATE TEMPORARY TABLES,
+        LOCK TABLES, CREATE VIEW, SHOW VIEW, CREATE ROUTINE, ALTER ROUTINE, EXECUTE, EVENT, TRIGGER,
+        CREATE USER, PROCESS, $more
       ON *.* TO operator WITH GRANT OPTION"
   fi
 }
 admin() { # MACHINE SQL [DATABASE]
-  if [ "$KIND" = postgresql ]; then postgresql_admin "$B/$1" -d "${3:-postgres}" <<<"$2"; else mysql_admin "$B/$1" -e "$2" ${3:+"$3"}; fi
+  if [ "$KIND" = postgresql ]; then
+    postgresql_admin "$B/$1" -d "${3:-postgres}" <<<"$2"
+  else
+    mysql_admin "$B/$1" -e "$2" ${3:+"$3"}
+  fi
 }
 # Runs SQL with the binding that a consumer has. A name like staging/shop selects the environment.
 as() { # CONSUMER SQL
@@ -41,8 +47,8 @@ as() { # CONSUMER SQL
   if [ "$KIND" = postgresql ]; then
     psql -XqtAw -v ON_ERROR_STOP=1 "$(<"$binding/uri")" <<<"$2"
   else
-    MYSQL_PWD=$(<"$binding/password") mysql --no-defaults -NB ${SERVER_BIN:+--get-server-public-key} -h "$(<"$binding/host")" -P "$PORT" \
-      -u "$(<"$binding/username")" "$(<"$binding/database")" <<<"$2"
+    MYSQL_PWD=$(<"$binding/password") mysql --no-defaults -NB ${SERVER_BIN:+--get-server-public-key} \
+      -h "$(<"$binding/host")" -P "$PORT" -u "$(<"$binding/username")" "$(<"$binding/database")" <<<"$2"
   fi
 }
 is_refused() { ! as "$1" 'SELECT 1' >/dev/null 2>&1; }
@@ -59,7 +65,8 @@ create_schema() {
     as shop 'CREATE TABLE orders (id serial PRIMARY KEY, n int, note text); ALTER DATABASE COLLATE utf8mb4_bin;
       CREATE TRIGGER doubling BEFORE INSERT ON orders FOR EACH ROW SET NEW.n = NEW.n * 2;
       CREATE FUNCTION total() RETURNS int READS SQL DATA RETURN (SELECT sum(n) FROM orders);
-      CREATE EVENT tidy ON SCHEDULE EVERY 1 DAY DO DELETE FROM orders WHERE n < 0; ALTER DATABASE COLLATE utf8mb4_general_ci;'
+      CREATE EVENT tidy ON SCHEDULE EVERY 1 DAY DO DELETE FROM orders WHERE n < 0;
+      ALTER DATABASE COLLATE utf8mb4_general_ci;'
   fi
   as shop "CREATE VIEW sums AS SELECT sum(n) AS n FROM orders; INSERT INTO orders (n, note) VALUES (1, '$NOTE')"
 }

@@ -27,8 +27,8 @@ LITERALS = [
     *["{[2000-01-01,2001-01-01)}", "'a b':1A,16383 c", "!a <2> (b:* | c)", 'a=>NULL, "\\""=>""', "=r*/postgres"],
 ]
 # A number would be accepted as well, and would name another object on another server.
-OBJECT_NAMES = ["pg_class", "integer", "english", "simple", "public", "postgres", '"C"', "pi", "pi()", "||/", "+(int,int)"]
-# Without a modifier, `bit` holds one bit.
+OBJECT_NAMES = ["pg_class", "integer", "english", "simple", "public", "postgres", '"C"']
+OBJECT_NAMES += ["pi", "pi()", "||/", "+(int,int)"]
 MODIFIERS = {"numeric": "(1000,500)", "varchar": "(3)", "bpchar": "(7)", "timestamptz": "(0)", "bit": "(9)"}
 
 
@@ -96,7 +96,8 @@ def table(rng: random.Random, types: dict[str, list[str]], number: int) -> str:
     statements = [definition for definition, _, _ in columns]
     statements.append(f"CREATE {rng.choice(['', '', 'UNLOGGED'])} TABLE {name} (gone int, {', '.join(fields)});")
     for _ in range(rng.choice([0, 1, 20, 40])):
-        statements.append(f"INSERT INTO {name} VALUES (1, {', '.join(rng.choice(values) for _, _, values in columns)});")
+        row = ", ".join(rng.choice(values) for _, _, values in columns)
+        statements.append(f"INSERT INTO {name} VALUES (1, {row});")
     history = [
         f"ALTER TABLE {name} DROP gone;",
         f"ALTER TABLE {name} ADD late text DEFAULT {literal(rng.choice(LITERALS))};",

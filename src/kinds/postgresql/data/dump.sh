@@ -61,6 +61,7 @@ SELECT encode(convert_to(json_build_object(
 FROM pg_database d, to_jsonb(d) j WHERE datname = current_database()"
 
 # These queries call none of the database's functions, and read rows only for the rare types that name an object.
+# A table on which that query cannot be planned must not prevent the dump.
 find_problems="
 SELECT format('the extension pg_cron in %s installs only in the database that cron.database_name names, '
 	'and grid loads a copy under another name', :'db') FROM pg_extension WHERE extname = 'pg_cron';
@@ -97,6 +98,7 @@ FROM pg_inherits JOIN pg_attribute parent ON parent.attrelid = inhparent
 JOIN pg_attribute child ON (child.attrelid, child.attname) = (inhrelid, parent.attname)
 WHERE parent.attnotnull AND NOT child.attnotnull AND child.attnum > 0 AND :SERVER_VERSION_NUM < 180000;
 
+\\set ON_ERROR_STOP off
 SELECT format('SELECT %L FROM ONLY %s t WHERE t.%I::oid IN (%s) LIMIT 1',
 	format('the column %s.%I in %s names %s, which a restore cannot look up', o.oid::regclass, attname, :'db', kind),
 	o.oid::regclass, attname, unresolved)
