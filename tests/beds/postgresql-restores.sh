@@ -79,7 +79,7 @@ with_fault() { # FAULT PATTERN ARGUMENT...
   [ ! -e "$B/trap/pattern" ] || fail "no statement has $2"
   rm -f "$B/trap/reached" "$B/db1/filler"
 }
-before_commit=('RENAME TO :"old"' 'CREATE TEMP TABLE missing' 'CREATE DATABASE' 'CREATE TABLE public.orders'
+before_commit=('CREATE TEMP TABLE missing' 'CREATE DATABASE' 'CREATE TABLE public.orders'
   'CREATE TEMP TABLE pinned' 'COPY public.orders' 'CREATE TRIGGER' ':enable' 'COMMENT ON DATABASE')
 after_commit=(':"new" RENAME TO' "format('COMMENT ON ROLE" 'the replication slot')
 survives() { # FAULT PATTERN TOTAL-AFTER-A-FAILURE
@@ -93,12 +93,14 @@ survives() { # FAULT PATTERN TOTAL-AFTER-A-FAILURE
   [ "$total" = 4 ] || order shop 1
 }
 for fault in statement disk kill; do
+  # The first rename is tried again.
+  survives $fault 'RENAME TO :"old"' 4
   for pattern in "${before_commit[@]}"; do
     survives $fault "$pattern" 4
     [ $fault = disk ] || [ $code != 0 ] || fail "a failure at $pattern went unnoticed"
   done
   for pattern in "${after_commit[@]}"; do survives $fault "$pattern" 2; done
-  seen "the data was whole after the fault \"$fault\" at $((${#before_commit[@]} + ${#after_commit[@]})) statements"
+  seen "the data was whole after the fault \"$fault\" in each phase"
 done
 
 as shop 'CREATE MATERIALIZED VIEW share AS SELECT 1 / (n - 6) AS share FROM sums'

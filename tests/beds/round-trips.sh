@@ -12,9 +12,11 @@
 # shellcheck source=tests/beds/database/two-servers.sh
 . "$BEDS/database/two-servers.sh"
 if [ "${GRID_TEST_TIER:-}" = all ]; then cases=100; else cases=3; fi
+options=()
+[ "$KIND" = mysql ] || options=(-c autovacuum=off)
 for name in db1 db2; do
   in_memory "$name" 6g
-  start_server "$name"
+  start_server "$name" "${options[@]}"
 done
 sed '/^\[services.shop\]/,$d; s/^name = "bed"/name = "@MESH@"/; s,/machines/,&@MESH@-,' "$MESH/mesh.toml" \
   >"$B/provider.toml"

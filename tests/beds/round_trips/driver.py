@@ -125,6 +125,8 @@ def main() -> None:
             refused += 1
             [(database, case)] = members.items()
             print(f"   {database}: {', '.join(batch.refusals)} reported {case.refusal}", flush=True)
+        else:
+            print(f"   {batch.name}: {len(members)} equal", flush=True)
     print(f"   {len(cases)} cases: {len(cases) - refused} equal, {refused} refused with the live data unchanged")
 
 

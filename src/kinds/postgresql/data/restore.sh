@@ -92,9 +92,12 @@ complete_objects() {
 				CASE evtenabled WHEN 'A' THEN 'ALWAYS' WHEN 'R' THEN 'REPLICA' END), ''), '') AS enable
 		FROM pg_event_trigger WHERE evtenabled <> 'D' AND pg_has_role(evtowner, 'USAGE') \\gset
 		:disable
+		SELECT coalesce('ANALYZE ' || string_agg(o.oid::regclass::text, ', '), '') AS analyze
+		FROM pg_class o JOIN pg_namespace n ON n.oid = relnamespace
+		WHERE $user_schema AND relkind IN ('r', 'm', 'p') AND NOT relispartition \\gset
 		SET client_min_messages = error; $load_settings
 		\\set ON_ERROR_STOP off
-		ANALYZE;
+		:analyze;
 		\\set ON_ERROR_STOP on
 		SET search_path = pg_catalog, pg_temp; $unpin_functions
 		\\if :same
