@@ -84,12 +84,14 @@ before_commit=('CREATE TEMP TABLE missing' 'CREATE DATABASE' 'CREATE TABLE publi
 after_commit=(':"new" RENAME TO' "format('COMMENT ON ROLE" 'the replication slot')
 survives() { # FAULT PATTERN TOTAL-AFTER-A-FAILURE
   with_fault "$1" "$2" restore db "$B/db.age" --yes
-  local total=$3
+  local total=$3 is_left=
+  # A full disk can prevent the drop, which the next restore makes up for.
+  if [ "$1" = disk ] && grep -q 'failed to drop the unused copy' "$OUT"; then is_left=1; fi
   # A full disk can fail a later statement than the one that it precedes.
   if [ $code = 0 ] || grep -q 'switching to' "$OUT"; then total=2; fi
   [ $code = 0 ] || grid 0 push db1
   has_total shop "$total"
-  has_no_leftovers db1
+  [ "$is_left" ] || has_no_leftovers db1
   [ "$total" = 4 ] || order shop 1
 }
 for fault in statement disk kill; do

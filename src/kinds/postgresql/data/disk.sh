@@ -1,4 +1,4 @@
-# shellcheck shell=sh disable=SC2154,SC2016
+# shellcheck shell=sh disable=SC2154,SC2016,SC2034
 # Keeps a load from filling the disk. PostgreSQL stops, and cannot start again, when its write-ahead log finds no room.
 
 reserve_mib=256
@@ -7,6 +7,8 @@ too_full="$too_full and PostgreSQL stops when that disk is full"
 fail_below_reserve='NR == 2 && $4 < reserve * 1024 { exit 1 }'
 drop_largest="SELECT format('DROP TABLE IF EXISTS %s CASCADE', o.oid::regclass)
 	FROM $relations AND relkind = 'r' ORDER BY pg_total_relation_size(o.oid) DESC LIMIT 10 \\gexec"
+# Fails unless the server can write a mebibyte. DROP DATABASE makes a checkpoint, which stops a server that cannot.
+require_room="CREATE TEMP TABLE room AS SELECT repeat('x', 1024) FROM generate_series(1, 1024); DROP TABLE room"
 
 # Runs the load "$@", and stops it at the reserve. Only a superuser sees the disk.
 within_reserve() {

@@ -2,7 +2,9 @@
 # Loads a description and a dump into a new database. Neither the live database nor the replaced one is touched.
 
 on_load() {
-	drop_abandoned_rehearsals
+	drop_abandoned try
+	# Transfers run one at a time, so an earlier new copy is one that its undo failed to drop.
+	[ "$scratch" = try ] || drop_abandoned new
 	within_reserve create_and_load
 }
 
@@ -14,10 +16,10 @@ on_rehearse() {
 	[ $load_status = 0 ] && echo rehearsed
 }
 
-# A running rehearsal always has an idle session, which is there to free its space.
-drop_abandoned_rehearsals() (
-	scratch=try
-	for tag in $(sql "SELECT part[2] FROM pg_database, regexp_match(datname, '^(.*)[.]try-([0-9-]+)\$') part
+# Drops the copies of kind $1. A running load has an idle session, which is there to free its space.
+drop_abandoned() (
+	scratch=$1
+	for tag in $(sql "SELECT part[2] FROM pg_database, regexp_match(datname, '^(.*)[.]$1-([0-9-]+)\$') part
 		WHERE part[1] = :'stem' AND NOT EXISTS (SELECT FROM pg_stat_activity WHERE datid = oid AND state = 'idle')"); do
 		drop_scratch_or_note
 	done

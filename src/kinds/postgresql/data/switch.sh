@@ -74,7 +74,7 @@ make_live() {
 }
 
 # DROP DATABASE refuses a database with a subscription, whose slot at the publisher still serves the original.
-# It also makes a checkpoint before it frees any space, and on a full disk that stops the server.
+# It also needs room before it frees any.
 empty_scratch() {
 	has_database "$(copy_name "$scratch")" || return 0
 	{
@@ -89,7 +89,10 @@ empty_scratch() {
 
 drop_scratch() {
 	empty_scratch
-	sql "DROP DATABASE IF EXISTS :\"new\" WITH (FORCE); $drop_temporary_roles"
+	if has_database "$(copy_name "$scratch")"; then
+		sql "$require_room; DROP DATABASE :\"new\" WITH (FORCE)" || return
+	fi
+	sql "$drop_temporary_roles"
 }
 drop_scratch_or_note() {
 	error=$(drop_scratch 2>&1) || note "failed to drop the unused copy $(copy_name "$scratch"): $(one_line "$error")"
@@ -101,7 +104,7 @@ on_finish() {
 	on_mark || return
 	has_database "$(copy_name old)" || return 0
 	if [ "$(sql_in "$(copy_name old)" "$has_content" 2>/dev/null)" = 0 ]; then
-		sql 'DROP DATABASE :"old" WITH (FORCE)' 2>/dev/null && return
+		sql "$require_room; DROP DATABASE :\"old\" WITH (FORCE)" 2>/dev/null && return
 	fi
 	end_replication
 	note "the replaced copy of $db is kept as the database $(copy_name old)"
