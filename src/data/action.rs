@@ -42,7 +42,7 @@ pub(crate) enum Action {
     Load,
     /// Loads a dump into a scratch place, and removes it again.
     Rehearse,
-    /// Discards the new copy, and reopens the old one.
+    /// Discards the new copy, and reopens the old one. With [`CopyRole::Old`], the service and its accounts stay off.
     Undo,
     /// Switches to the new copy.
     Finish,

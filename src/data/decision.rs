@@ -108,23 +108,19 @@ impl Candidate<'_> {
             // A failed inspection must not stop consumers that already use this copy.
             (Inspection::Failed, Finding::Usable) if self.usage != Usage::InUse => Finding::Unknown,
             (Inspection::Assumed(Assumption::Available), Finding::Unknown) => Finding::Usable,
-            (Inspection::Assumed(Assumption::AsRecorded), Finding::Unknown)
-                if self.is_recorded_here() =>
-            {
-                Finding::Usable
+            (Inspection::Assumed(Assumption::AsRecorded), Finding::Unknown) => {
+                self.recorded_finding()
             }
             _ => previous,
         }
     }
 
     fn compare(&self, found: &Observation) -> Finding {
-        let former = self
-            .records
-            .former_at(self.copy.database.as_deref(), self.place);
+        let is_former = self.is_former();
         // A live copy whose number could not be written is still newer than its predecessors.
-        let expected = match former {
-            Some(_) => self.copy.highest_number(),
-            None => self.copy.number,
+        let expected = match is_former {
+            true => self.copy.highest_number(),
+            false => self.copy.number,
         };
         if found.number.is_some_and(|number| number < expected) {
             return Finding::Outdated;
@@ -132,7 +128,7 @@ impl Candidate<'_> {
         if self.has_vanished() {
             return Finding::Empty;
         }
-        let is_former = former.is_some();
+
         match (self.is_live_copy(found), found.has_content) {
             (true, false) if self.copy.has_content => Finding::Empty,
             (true, _) => Finding::Usable,
@@ -155,10 +151,22 @@ impl Candidate<'_> {
         }
     }
 
-    /// Whether the records put the live copy on this disk, or on a server that both machines only administer.
-    fn is_recorded_here(&self) -> bool {
-        let recorded = &self.copy.place;
-        recorded.is_same_disk(self.place) || recorded.is_same_server(self.place)
+    /// The finding of an inspection if the records are right.
+    fn recorded_finding(&self) -> Finding {
+        let live = &self.copy.place;
+        if live.is_same_disk(self.place) || live.is_same_server(self.place) {
+            Finding::Usable
+        } else if self.is_former() {
+            Finding::Outdated
+        } else {
+            Finding::Empty
+        }
+    }
+
+    fn is_former(&self) -> bool {
+        self.records
+            .former_at(self.copy.database.as_deref(), self.place)
+            .is_some()
     }
 
     /// Whether a database that is in use was dropped.

@@ -64,7 +64,7 @@ undo | finish)
 	call "$action" live "$items" || exit
 	for item in $items; do report_kept "$item"; done
 	rmdir "$aside" "${aside%/*}" 2>/dev/null
-	load_accounts || echo unfinished
+	[ "$copy" = old ] || load_accounts || echo unfinished
 	;;
 *) call "$action" "$copy" "$items" ;;
 esac

@@ -79,16 +79,14 @@ fn add_acknowledged_copies(mesh: &Mesh, service: &Service, state: &State, data: 
             continue;
         };
         if is_sql(service) {
-            let databases = sent
-                .grants(name)
-                .into_iter()
-                .flatten()
-                .filter_map(database_of);
-            for database in databases {
+            for grant in sent.grants(name).into_iter().flatten() {
+                let Some(database) = database_of(grant) else {
+                    continue;
+                };
                 let key = (Some(database.to_owned()), None);
                 if !known.contains(&key)
                     && (service.nodes.contains(node)
-                        || !is_used_elsewhere(state, name, database, node))
+                        || may_be_used_on(mesh, state, name, grant, node))
                 {
                     known.insert(key);
                     data.copies
@@ -104,21 +102,27 @@ fn add_acknowledged_copies(mesh: &Mesh, service: &Service, state: &State, data: 
     }
 }
 
-/// Whether the consumers of `database` all bind to other machines than `node`. A consumer that is added while its
-/// provider moves starts on the new server, although the old one gets the account too.
-fn is_used_elsewhere(
+/// Whether the consumer of `grant` may have written on `node`, which its provider is leaving. A consumer that is added
+/// during the move starts on the new server, although the old one gets the account too.
+fn may_be_used_on(
+    mesh: &Mesh,
     state: &State,
     provider: &ServiceName,
-    database: &str,
+    grant: &Grant,
     node: &NodeName,
 ) -> bool {
+    let is_external = !mesh.services.contains_key(&grant.consumer);
+    // Releases before the `data` record left no trace of a consumer that has stopped.
+    let is_untracked = !state.deployments.data.services.contains_key(provider);
     let services = state.fleet.values().flat_map(|machine| machine.possible());
-    let servers = services.filter_map(|(consumer, held)| {
-        let bound = held.bindings.get(provider)?;
-        (bound.wants.sql()?.database_of(consumer) == database).then_some(&bound.nodes)
-    });
-    let servers = BTreeSet::from_iter(servers.flatten());
-    !servers.is_empty() && !servers.contains(node)
+    let bindings = services
+        .filter(|(name, _)| **name == grant.consumer)
+        .filter_map(|(_, held)| held.bindings.get(provider));
+    let servers = BTreeSet::from_iter(bindings.flat_map(|bound| &bound.nodes));
+    match servers.is_empty() {
+        true => is_external || is_untracked,
+        false => servers.contains(node),
+    }
 }
 
 /// The place at which `node` acknowledged `service`.

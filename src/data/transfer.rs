@@ -3,7 +3,7 @@
 use std::io::Write;
 
 use super::Result;
-use super::action::{Action, Call, new_tag};
+use super::action::{Action, Call, CopyRole, new_tag};
 use super::control::DataControl;
 use crate::state::data::{DataRecords, Item, Part, Place, ServiceData, Transfer};
 use crate::state::deployment::DeploymentUpdate;
@@ -171,7 +171,14 @@ impl DataControl<'_> {
                 Some(_) => (Action::Retire, "retiring the old copy of"),
             };
             (self.note)(format!("{doing} {name} on {}", part.place.node));
+            let stays_closed = action == Action::Undo
+                && self.data(ledger).is_some_and(|data| is_retired(data, part));
             let call = Call {
+                copy: if stays_closed {
+                    CopyRole::Old
+                } else {
+                    CopyRole::Live
+                },
                 tag: &transfer.tag,
                 number: transfer.committed.unwrap_or(0),
                 ..Call::new(action, &part.place, &part.items)
@@ -193,4 +200,13 @@ impl DataControl<'_> {
         }
         result
     }
+}
+
+/// Whether `part` has a copy that an earlier move closed. Its machine may still have the release from before that move.
+fn is_retired(data: &ServiceData, part: &Part) -> bool {
+    let mut former = part
+        .items
+        .iter()
+        .filter_map(|item| data.former_at(item.database(), &part.place));
+    former.any(|former| former.shut_by.is_some())
 }

@@ -84,7 +84,7 @@ fn the_decision_follows_from_the_records_and_the_inspection() {
         ("new",    Some(Unknown), true,  current,   Absent,    Use,                Use),
         ("new",    Some(Unknown), true,  failed,    Absent,    Wait(Unknown),      Wait(Unknown)),
         ("new",    Some(Empty),   false, failed,    InUse,     Wait(Empty),        Accept),
-        ("new",    Some(Unknown), false, recorded,  Absent,    Wait(Unknown),      Accept),
+        ("new",    Some(Unknown), false, recorded,  Absent,    Wait(Empty),        Accept),
         ("new",    Some(Unknown), true,  available, Absent,    Use,                Use),
         ("new",    Some(Empty),   true,  available, Absent,    Wait(Empty),        Accept),
         ("former", Some(Unknown), true,  older,     Installed, Wait(Outdated),     Accept),

@@ -40,6 +40,8 @@ resume() {
 }
 undo() {
 	remove_workspace "$incoming" || note "failed to remove the new copy in $incoming"
+	# An earlier move has left these files behind.
+	[ "$copy" != old ] || return 0
 	[ -f "$discarded" ] || { resume; return; }
 	note "$service stays stopped until a restore succeeds, because --force deleted its old files"
 	echo unfinished

@@ -126,7 +126,7 @@ impl DataSteps<'_, '_> {
         {
             let subject = copy.describe(self.name);
             self.inputs.note_once(format!(
-                "assuming that {subject} exists on {}; a push inspects it",
+                "assuming that {subject} exists on {} only; a push inspects it",
                 copy.place
             ));
         }

@@ -8,11 +8,13 @@ use zeroize::Zeroizing;
 
 use super::machines::Network;
 use super::trace;
+use super::world::FILES;
 use crate::compose::sources::Sources;
 use crate::data::DataControl;
 use crate::data::archive::{Archive, Header};
 use crate::data::inventory::{Inventory, kind_of};
 use crate::data::restore::Selection;
+use crate::data::tracking::with_known_copies;
 use crate::delivery::{Gate, Secrets};
 use crate::mesh::{Loaded, Recipient};
 use crate::ops::push::{DryRunStore, preview};
@@ -176,6 +178,25 @@ impl Controller {
         };
         let result = preview(&self.loaded.mesh, &options(nodes), DEPLOY, ports, hooks).unwrap();
         (plan.into_inner(), result)
+    }
+
+    /// The datasets that a machine has reported to the controller.
+    pub fn reported_datasets(&mut self) -> Vec<String> {
+        let state = self.store.load().unwrap();
+        let records = with_known_copies(&self.loaded.mesh, &self.sources.extensions(), &state);
+        let copies = records.services.into_values().flat_map(|data| data.copies);
+        copies
+            .map(|copy| copy.database.unwrap_or(FILES.to_owned()))
+            .collect()
+    }
+
+    pub fn is_uncertain(&mut self, node: &str) -> bool {
+        self.store
+            .load()
+            .unwrap()
+            .fleet
+            .get(node)
+            .is_some_and(|machine| machine.attempt.is_some())
     }
 
     pub fn status(&mut self) -> Vec<OpenProblem> {

@@ -246,6 +246,22 @@ impl History {
         }
     }
 
+    fn reinstall(&mut self, node: &str) {
+        trace(format_args!("reinstall {node}"));
+        let (reported, is_uncertain) = (
+            self.controller.reported_datasets(),
+            self.controller.is_uncertain(node),
+        );
+        let mut world = self.controller.network.world();
+        for dataset in world.reinstall(node) {
+            // A first send whose receipt and disk are both lost cannot be told from one that never arrived.
+            if is_uncertain && !reported.contains(&dataset) {
+                world.acknowledged.remove(&dataset);
+            }
+        }
+        (self.has_hidden_damage, self.is_predictable) = (true, false);
+    }
+
     fn operate(&mut self) {
         let service = if self.declaration.has_files && self.random.bool() {
             "app"
@@ -255,10 +271,7 @@ impl History {
         let node = self.node();
         let choice = self.random.usize(..16);
         if choice < 2 {
-            trace(format_args!("reinstall {node}"));
-            self.controller.network.world().reinstall(node);
-            (self.has_hidden_damage, self.is_predictable) = (true, false);
-            return;
+            return self.reinstall(node);
         }
         self.edit();
         self.inject_fault();

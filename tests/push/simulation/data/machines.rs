@@ -253,6 +253,7 @@ impl DataMachines for Network {
                 .collect();
             if answer.is_ok()
                 && call.place.server.is_some()
+                && call.copy == CopyRole::Live
                 && matches!(call.action, Action::Undo | Action::Finish)
             {
                 world.machine(call.place.node.as_str()).load_accounts();
@@ -293,7 +294,9 @@ fn act(
     }
     match call.action {
         Action::Shut if is_files => machine.is_paused = machine.holds("app"),
-        Action::Undo | Action::Finish if is_files => machine.is_paused = false,
+        Action::Undo | Action::Finish if is_files && call.copy == CopyRole::Live => {
+            machine.is_paused = false
+        }
         _ => {}
     }
     let storage = machine.storage(dataset);

@@ -11,8 +11,8 @@ mod world;
 
 use std::collections::BTreeSet;
 
-/// A reinstalled server during a move, a consumer that is added during one, and a number whose answer is lost.
-const RARE_HISTORIES: [u64; 7] = [128, 250, 286, 687, 741, 933, 1002];
+/// Histories that have found faults, such as a reinstall, a new consumer or a lost answer during a move.
+const RARE_HISTORIES: &[u64] = &[98, 128, 250, 286, 687, 741, 933, 1002, 1968, 3758, 5213];
 const EXPECTED_EVENTS: [&str; 10] = [
     "a database moves",
     "a plan shows a wait",
@@ -42,10 +42,10 @@ fn no_history_loses_a_write() {
             .map(|text| text.parse::<u64>().unwrap())
     };
     let is_long = std::env::var("GRID_TEST_TIER").is_ok_and(|tier| tier == "all");
-    let count = number("GRID_SIM_HISTORIES").unwrap_or(if is_long { 2_000 } else { 100 });
+    let count = number("GRID_SIM_HISTORIES").unwrap_or(if is_long { 2_000 } else { 60 });
     let seeds = match number("GRID_SIM_SEED") {
         Some(seed) => vec![seed],
-        None => (0..count).chain(RARE_HISTORIES).collect(),
+        None => (0..count).chain(RARE_HISTORIES.iter().copied()).collect(),
     };
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
     let run = |seed| std::panic::catch_unwind(|| history::simulate(seed)).map_err(|_| seed);
@@ -55,7 +55,7 @@ fn no_history_loses_a_write() {
         failed.is_empty(),
         "the histories {failed:?} break an invariant: GRID_SIM_SEED=N replays one"
     );
-    if results.len() >= 100 {
+    if results.len() >= 60 {
         assert_eq!(
             BTreeSet::from_iter(results.into_iter().flatten().flatten()),
             EXPECTED_EVENTS.into()

@@ -230,9 +230,11 @@ impl World {
         self.acknowledged.insert(dataset.to_owned(), rows);
     }
 
-    pub fn reinstall(&mut self, node: &str) {
-        let old = std::mem::take(self.machine(node));
-        self.destroyed.extend(old.disk.into_keys());
+    /// Returns the datasets that the machine had.
+    pub fn reinstall(&mut self, node: &str) -> Vec<String> {
+        let datasets = Vec::from_iter(std::mem::take(self.machine(node)).disk.into_keys());
+        self.destroyed.extend(datasets.clone());
+        datasets
     }
 
     /// Checks the promise of exit code 0.
