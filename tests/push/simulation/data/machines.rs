@@ -60,7 +60,7 @@ fn receive(world: &mut World, request: &SendRequest) -> Outcome {
         "a migration runs during a dump"
     );
     let machine = world.machine(node);
-    if machine.token != request.replaces.iter().next().copied() {
+    if machine.token != request.replaces.first().copied() {
         trace(format_args!("  {node} has another token"));
         return Outcome::Fenced {
             held: machine.token,
