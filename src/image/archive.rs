@@ -8,11 +8,10 @@ use std::path::{Path, PathBuf};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use crate::types::Digest;
+use crate::types::{Digest, tar_file};
 
 const MAX_JSON_BYTES: u64 = 4 << 20;
 const MAX_MEMBERS: usize = 10_000;
-const MAX_EXTENSION_BYTES: u64 = 8192;
 const MAX_VOLUMES: usize = 64;
 const MAX_INDEX_DEPTH: usize = 4;
 /// The first bytes of gzip, zstd, bzip2 and xz.
@@ -231,21 +230,8 @@ impl ImageFiles {
     }
 }
 
-/// The tar reader loads a long name or an extended header whole.
-fn check_extensions(path: &Path) -> io::Result<()> {
-    let mut archive = tar::Archive::new(File::open(path)?);
-    // The second pass reports a damaged header.
-    for entry in archive.entries_with_seek()?.raw(true).map_while(Result::ok) {
-        if !entry.header().entry_type().is_file() && entry.size() > MAX_EXTENSION_BYTES {
-            return Err(invalid("a tar header exceeds 8 KiB"));
-        }
-    }
-    Ok(())
-}
-
 fn members(path: &Path) -> io::Result<BTreeMap<String, Member>> {
-    check_extensions(path)?;
-    let (mut archive, mut members) = (tar::Archive::new(File::open(path)?), BTreeMap::new());
+    let (mut archive, mut members) = (tar_file::open(path)?, BTreeMap::new());
     for entry in archive.entries_with_seek()?.take(MAX_MEMBERS) {
         let entry = entry?;
         let name = |bytes: &[u8]| {

@@ -32,6 +32,7 @@ mod signal;
 mod store_url;
 mod swim;
 pub(crate) mod sync;
+pub(crate) mod tar_file;
 mod token;
 mod transport;
 mod url;

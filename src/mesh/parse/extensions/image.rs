@@ -194,7 +194,7 @@ fn index_digest(path: &Utf8Path) -> io::Result<Digest> {
     if !path.is_file() {
         return read_text(&path.join("index.json")).map(|text| Digest::of(text.as_bytes()));
     }
-    let mut archive = tar::Archive::new(File::open(path)?);
+    let mut archive = crate::types::tar_file::open(path.as_ref())?;
     for entry in archive.entries_with_seek()?.map_while(Result::ok) {
         if [&b"manifest.json"[..], b"index.json"].contains(
             &entry
