@@ -162,7 +162,7 @@ restore_definitions() {
 	failures=$(install_objects old && attach) || return
 	failures=$(without_duplicates "$failures")
 	! is_transient "$failures" || fail "$failures"
-	note_each "not put back in $db, but defined in $definitions:" "$failures"
+	note_each "not recreated in $db, but defined in $definitions:" "$failures"
 }
 roll_back() {
 	name_copies
