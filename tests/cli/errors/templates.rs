@@ -635,12 +635,13 @@ mod limits {
                          {% endfor %}{% endfor %}{% endfor %}";
 
     /// Runs grid with 1 GiB of address space and a CPU limit, so that a regression cannot exhaust the machine.
+    /// The limit must not time the test: a debug build on a busy machine takes over 20 s to fill 384 MiB.
     fn assert_capped(bench: &Bench, arguments: &[&str], code: i32, message: &str) {
         let output = bench
             .around("sh")
             .args([
                 "-c",
-                "ulimit -c 0; ulimit -v 1048576; ulimit -t 20; exec \"$@\"",
+                "ulimit -c 0; ulimit -v 1048576; ulimit -t 200; exec \"$@\"",
                 "sh",
             ])
             .arg(env!("CARGO_BIN_EXE_grid"))
