@@ -170,13 +170,13 @@ fn root_change_makes_machine_uncertain_and_resends_everything() {
     round 0  cygnus    flushed  not yet deployed at its new location  sent [TIME] s
     done: 1 machine sent, 0 failed, 2 already current
     moved       cygnus  old files, including any secrets, remain at cygnus:[DIR]/mesh/machines/cygnus/grid
-    ! next: delete cygnus:[DIR]/mesh/machines/cygnus/grid, then run `grid forget cygnus --left-behind` to clear this warning
+    ! next: cygnus:[DIR]/mesh/machines/cygnus/grid may have the only copy of files that services wrote: copy any that you need, then run `grid forget cygnus --left-behind` to clear this warning
     $ grid status --exit-code cygnus
     try  last push 3
     NODE    STATE    DETAILS
     cygnus  current  old files, including any secrets, remain at cygnus:[DIR]/mesh/machines/cygnus/grid
     1 machine: 1 current
-    ! next: delete cygnus:[DIR]/mesh/machines/cygnus/grid, then run `grid forget cygnus --left-behind` to clear this warning
+    ! next: cygnus:[DIR]/mesh/machines/cygnus/grid may have the only copy of files that services wrote: copy any that you need, then run `grid forget cygnus --left-behind` to clear this warning
     $ grid forget cygnus --left-behind --yes
     forgot the deployments that cygnus left behind
     $ grid forget cygnus --left-behind --yes

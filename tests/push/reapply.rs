@@ -133,7 +133,7 @@ fn changing_root_and_back_reapplies_all_services_each_time() {
     round 0  atlas  named    api needs reapplying; web needs reapplying  sent [TIME] s, applied api, web
     done: 1 machine sent, 0 failed, 0 already current
     moved       atlas  old files, including any secrets, remain at atlas:[DIR]/mesh/n
-    ! next: delete atlas:[DIR]/mesh/n, then run `grid forget atlas --left-behind` to clear this warning
+    ! next: atlas:[DIR]/mesh/n may have the only copy of files that services wrote: copy any that you need, then run `grid forget atlas --left-behind` to clear this warning
     ");
 }
 

@@ -22,7 +22,7 @@ use crate::types::{NodeName, ServiceName, nearest};
 #[command(after_help = "Examples:\n  \
         grid forget eridanus --yes                  a permanently lost machine\n  \
         grid forget eridanus --service billing      let a moved service start elsewhere\n  \
-        grid forget eridanus --left-behind          after deleting files at a former address or root\n  \
+        grid forget eridanus --left-behind          clear the warning about a former address or root\n  \
         grid forget @attic --yes                    all machines with a tag\n\n\
         No machine is contacted. The next push closes accounts that only this machine used, and starts services that \
         were waiting to move off it.\n\n\
@@ -151,7 +151,7 @@ fn confirm(
             "this cannot be undone; pass --yes to confirm without a terminal",
         )
         .hint(match scope {
-            Scope::LeftBehind => "delete the leftover files, then pass --yes to clear the warning",
+            Scope::LeftBehind => "the files stay, and may be the only copy; --yes clears the warning",
             Scope::Service(_) => "once the service is gone, --yes unblocks services waiting for its removal",
             Scope::Machine if is_empty => "no services are recorded there; --yes removes the machine from the store",
             Scope::Machine => "forget only machines that are gone or renamed: a live one then needs `grid push NODE --take-over`. To decommission \

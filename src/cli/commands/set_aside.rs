@@ -130,7 +130,10 @@ fn confirm(
         view.machines.values().map(of).fold(0, u64::saturating_add)
     };
     let amount = amount(sum(|one| one.count), sum(|one| one.bytes));
-    let question = format!("Delete {amount}, on {}?", short_list(view.machines.keys()));
+    let question = format!(
+        "Delete {amount}, on {}? They may be the only copies.",
+        short_list(view.machines.keys())
+    );
     match context.ui.ask(&question) {
         Some(true) => Ok(()),
         Some(false) => Err(CommandError::failed("nothing was deleted")),

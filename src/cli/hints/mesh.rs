@@ -67,10 +67,12 @@ pub(crate) fn retire_old_secrets(node: &NodeName, ids: &BTreeSet<ProvisionId>) -
     )
 }
 
-/// The hint for files left at a machine's previous locations.
+/// The hint for files left at a machine's previous locations. Even after a move, grid has seen no other copy of
+/// their set-aside files or of the data of removed services, so it never suggests deleting a root.
 pub(crate) fn clear_left_behind(node: &NodeName, locations: &[String]) -> String {
     format!(
-        "delete {}, then run `grid forget {node} --left-behind` to clear this warning",
+        "{} may have the only copy of files that services wrote: copy any that you need, then run \
+         `grid forget {node} --left-behind` to clear this warning",
         list(locations)
     )
 }
@@ -114,7 +116,8 @@ pub(crate) fn undeclared(
              once it is gone, run `grid forget {node}`"
         ),
         (None, Some(services)) if services.is_empty() => format!(
-            "{node} has no services: run `grid forget {node}`, and delete its `root` directory manually"
+            "{node} has no services: run `grid forget {node}`; its `root` stays, and may have the only copy of files that \
+             services wrote"
         ),
         (None, Some(services)) => format!(
             "{node} may still run {}: to remove its services and close their accounts, declare {node} again with no \

@@ -42,7 +42,7 @@ fn ownership_hint(provider: &ServiceName, output: &[String]) -> Option<String> {
     if output.iter().any(|line| is_foreign(line, "user ")) {
         return Some(format!(
             "the user belongs to another owner (`rabbitmqctl list_users` shows its tag): if {provider} was renamed, restore \
-             its name; otherwise delete the conflicting user or rename the consumer"
+             its name; otherwise rename the consumer"
         ));
     }
     if output.iter().any(|line| is_foreign(line, "vhost ")) {
@@ -141,7 +141,7 @@ mod tests {
         let line = "vhost billing exists but is not tagged grid.prod.broker; set existing = true to use it unchanged";
         insta::assert_snapshot!(hint(line).unwrap(), @r#"the vhost belongs to another owner: in `consumes = { broker = { … } }`, set `existing = true` to use that vhost, or `vhost = "…"` to choose another name"#);
         let line = "user prod.billing.1 exists but is not tagged grid.prod.broker";
-        insta::assert_snapshot!(hint(line).unwrap(), @"the user belongs to another owner (`rabbitmqctl list_users` shows its tag): if broker was renamed, restore its name; otherwise delete the conflicting user or rename the consumer");
+        insta::assert_snapshot!(hint(line).unwrap(), @"the user belongs to another owner (`rabbitmqctl list_users` shows its tag): if broker was renamed, restore its name; otherwise rename the consumer");
         let line = "vhost billing is declared with existing = true but does not exist";
         insta::assert_snapshot!(hint(line).unwrap(), @"create the vhost, or remove `existing = true` from `consumes = { broker = … }` so that grid creates it");
         assert_eq!(

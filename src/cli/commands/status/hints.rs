@@ -151,7 +151,7 @@ pub(super) fn hints(
     }
     if rows.values().any(|row| row.set_aside.is_some()) {
         hints.push(
-            "`grid set-aside` lists the set-aside files, and `--remove` deletes them".to_owned(),
+            "`grid set-aside` lists the set-aside files, which may be the only copies".to_owned(),
         );
     }
     let mut held = rows
