@@ -300,6 +300,7 @@ impl Composer {
                     .cloned()
                     .collect();
             }
+            release.rolled_back = self.rolled_back(world, node);
             release.set_masks(masks::with_privacy_marker(masks));
         }
         Ok(release)

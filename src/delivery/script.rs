@@ -46,6 +46,7 @@ const RECEIVER: &[&str] = &[
     include_str!("receive/swap.sh"),
     include_str!("receive/persist.sh"),
     include_str!("receive/set_aside.sh"),
+    include_str!("receive/sqlite.sh"),
     include_str!("receive/prune.sh"),
     include_str!("receive/permissions.sh"),
     include_str!("receive/install.sh"),

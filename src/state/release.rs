@@ -24,6 +24,8 @@ pub struct Release {
     pub(crate) tested: Vec<ServiceName>,
     /// For one send: the services whose files on the machine may have secrets that another store generated.
     pub(crate) foreign: Vec<ServiceName>,
+    /// For one send: the services that return to an earlier version.
+    pub(crate) rolled_back: Vec<ServiceName>,
     masks: OnceLock<Masks>,
 }
 
@@ -46,6 +48,7 @@ impl Release {
             migrations: BTreeMap::new(),
             tested: Vec::new(),
             foreign: Vec::new(),
+            rolled_back: Vec::new(),
             masks: OnceLock::new(),
         }
     }

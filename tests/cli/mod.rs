@@ -38,6 +38,7 @@ mod screens;
 mod set_aside;
 mod shared_machines;
 mod special_files;
+mod sqlite;
 mod stale_checkouts;
 mod undefined;
 mod variables;

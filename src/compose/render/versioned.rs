@@ -115,6 +115,19 @@ impl Composer {
             .collect()
     }
 
+    /// The services that get an earlier version on `node`.
+    pub(super) fn rolled_back(&self, world: &World<'_>, node: &NodeName) -> Vec<ServiceName> {
+        let earlier = |service: &Service| {
+            let goal = self.goals(world).get(&service.name)?;
+            let stored = world.deployments.services.get(&service.name)?;
+            let id = select(world, goal, service, node)?.version.id;
+            // A rollback may also lead to the declared version.
+            let is_returning = stored.stable == Some(id) && !stored.is_complete;
+            (id != goal.declared.id || is_returning).then(|| service.name.clone())
+        };
+        world.services_on(node).filter_map(earlier).collect()
+    }
+
     /// The services whose migration runs on `node`, with the timeout in seconds.
     pub(super) fn migrations(
         &self,

@@ -59,6 +59,8 @@ pub(super) enum ErrorCode {
     Locked,
     /// `current` is not a link to a release.
     BadCurrent,
+    /// The new version would replace an SQLite database.
+    WrittenDatabase,
     /// A declared owner could not be set.
     Chown,
     /// The failed command was reading a grant list back.
@@ -82,6 +84,7 @@ impl ErrorCode {
             "obstructed" => Self::Obstructed,
             "locked" => Self::Locked,
             "bad-current" => Self::BadCurrent,
+            "written-database" => Self::WrittenDatabase,
             "chown" => Self::Chown,
             "read-back" => Self::ReadBack,
             "timeout" => Self::Timeout,

@@ -174,6 +174,7 @@ impl<'a> PreparedSend<'a> {
                 migrations: texts(migrations.map(|(name, limit)| format!("{name}:{limit}"))),
                 tested: texts(&manifest.tested),
                 foreign: texts(&manifest.foreign),
+                rolled_back: texts(&manifest.rolled_back),
                 secrets: changes.build_secrets(&request.secrets),
                 has_owners: manifest.files().any(|file| file.owner.is_some()),
                 reserve: MIN_RESERVE_BYTES

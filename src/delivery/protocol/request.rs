@@ -64,6 +64,8 @@ pub(super) struct SendFields {
     pub tested: Vec<String>,
     /// The services whose private files are set aside before they are replaced.
     pub foreign: Vec<String>,
+    /// The services that return to an earlier version.
+    pub rolled_back: Vec<String>,
     /// `SERVICE OFFSET LENGTH PATH` for each secret that a build can read.
     pub secrets: Vec<String>,
     pub has_owners: bool,
@@ -119,6 +121,7 @@ impl Request {
             ("migrations", send.migrations.join("\n")),
             ("tested", send.tested.join(" ")),
             ("foreign", send.foreign.join(" ")),
+            ("rolled_back", send.rolled_back.join(" ")),
             ("secrets", send.secrets.join("\n")),
             ("has_owners", u8::from(send.has_owners).to_string()),
             ("reserve", send.reserve.to_string()),

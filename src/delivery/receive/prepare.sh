@@ -7,11 +7,13 @@ prepare() {
 	receive_release &&
 		each_new_service prepare_directory &&
 		place &&
+		each_new_service refuse_database_loss &&
 		each_new_service own_unused_data &&
 		each_new_service link_dependencies &&
 		each_new_service build_service &&
 		each_new_service test_service &&
 		record_permissions &&
+		each_new_service refuse_late_database_loss &&
 		each_new_service migrate_service &&
 		each_new_service start_overlap_if_applied
 }

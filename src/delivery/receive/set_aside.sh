@@ -10,7 +10,9 @@ open_set_aside() {
 	make_private "$root/set-aside" && mkdir -p "${path%/*}"
 }
 # Only a successful send shows notes, so they wait in a file.
-announce_set_aside() { say "set aside $1 of $svc in $aside${2-}" >>"$root/set-aside/.unreported" || note "set aside $1 of $svc in $aside"; }
+announce_set_aside() {
+	say "set aside $1 of $svc in $aside${2-}" >>"$root/set-aside/.unreported" || note "set aside $1 of $svc in $aside"
+}
 report_set_aside() {
 	local line size
 	[ -d "$root/set-aside" ] || return 0
@@ -20,7 +22,7 @@ report_set_aside() {
 	fi
 	announce tidy - 60
 	size=$(du -sk "$root/set-aside") && size=${size%%"$tab"*} && [ "$size" -gt $set_aside_warning_kib ] || return 0
-	note "set-aside files take $((size / 1024)) MiB in $root/set-aside; \`grid set-aside\` lists and removes them"
+	note "set-aside files take $((size / 1024)) MiB in $root/set-aside; \`grid set-aside\` lists them"
 }
 
 # Moves the entry $1 of the working directory, which has the relative path $2, out of the way. A link holds no data.
@@ -35,10 +37,20 @@ displace() {
 set_aside_file() (
 	enter "$1" "$2" && is_file "./$name" || exit 0
 	open_set_aside "$2" && { ln -f -- "./$name" "$aside/$2" || cp -pP -- "./$name" "$aside/$2"; } || exit 1
-	for suffix in -wal -shm -journal; do ! is_file "./$name$suffix" || mv -T -- "./$name$suffix" "$aside/$2$suffix" || exit 1; done
+	for suffix in -wal -shm -journal; do
+		! is_file "./$name$suffix" || mv -T -- "./$name$suffix" "$aside/$2$suffix" || exit 1
+	done
 	announce_set_aside "the modified file $2"
 )
 
+# Sets $caches to the patterns of $svc in the given release directories.
+read_caches() {
+	local release
+	caches=$default_caches
+	for release; do
+		[ ! -f "$release/commands/$svc/caches" ] || caches=$caches$nl$(cat "$release/commands/$svc/caches")
+	done
+}
 # Whether the relative path $1, with a trailing slash for a directory, matches one of $caches.
 is_cache() {
 	local pattern subject
@@ -78,17 +90,16 @@ print_files() {
 }
 # Prints the files of the selected directory, as print_files does. $1 is the value of $live.
 print_listing() (
-	since=$record.time live=$1 caches=$default_caches
-	for release in "$new" "$old"; do
-		[ ! -f "$releases/$release/commands/$svc/caches" ] || caches=$caches$nl$(cat "$releases/$release/commands/$svc/caches")
-	done
+	since=$record.time live=$1
+	read_caches "$releases/$new" "$releases/$old"
 	find_pinned
 	cd "$directory" || exit
 	# Only a directory without a build has hard links into the live one.
-	{ [ "$live" = /dev/null ] || [ -s "$record.built" ]; } && [ -z "$pinned" ] && read_deployed_time && find_files || print_files ""
+	{ [ "$live" = /dev/null ] || [ -s "$record.built" ]; } && [ -z "$pinned" ] && read_deployed_time && find_files ||
+		print_files ""
 )
-# Sets $time for "-newermt", which then matches the entries that are not clearly older than the record. Fails without GNU find, and
-# for a small directory, which the shell lists faster than a process starts.
+# Sets $time for "-newermt", which then matches the entries that are not clearly older than the record. Fails without
+# GNU find, and for a small directory, which the shell lists faster than a process starts.
 read_deployed_time() {
 	[ "$request_indexed" ] || [ -s "$record.built" ] && time=$(LC_ALL=C find "$record.time" -printf %T@) || return 1
 	# The time has ten decimals, and -newermt needs the nanosecond before it.
@@ -105,11 +116,13 @@ find_files() {
 	done
 	LC_ALL=C find . -type l -o -name "*$nl*" -printf "+%h$nl*$nl" -prune -o \
 		-type d \( ! -path . \( "$@" \) -prune -o -newermt "$time" -printf "*$nl" \) -o \
-		-type f \( ! -newermt "$time" -printf "=%P$nl" -o \( "$@" \) -o -newer "$since" -printf "+%P$nl*$nl" -o -printf "=%P$nl*$nl" \)
+		-type f \( ! -newermt "$time" -printf "=%P$nl" -o \( "$@" \) -o \
+		-newer "$since" -printf "+%P$nl*$nl" -o -printf "=%P$nl*$nl" \)
 }
 is_untouched() {
 	local time found
-	read_deployed_time && found=$(cd "$directory" && LC_ALL=C find . \( -newermt "$time" -o -name "*$nl*" \) -print -quit) && [ -z "$found" ]
+	read_deployed_time &&
+		found=$(cd "$directory" && LC_ALL=C find . \( -newermt "$time" -o -name "*$nl*" \) -print -quit) && [ -z "$found" ]
 }
 # Records the files of the selected directory as deployed. Without room for the names, only the time is known.
 record_files() {
@@ -130,13 +143,15 @@ print_written() {
 	fi
 	written=$(say "$written" | cut -b2-)
 	if [ -f "$2" ]; then
-		delivered=$({ for path in $1; do say "services/$svc/${path#?}"; done | LC_ALL=C sort -u && cut -b69- "$2"; } | select_lines -d)
+		delivered=$({ for path in $1; do say "services/$svc/${path#?}"; done | LC_ALL=C sort -u && cut -b69- "$2"; } |
+			select_lines -d)
 		[ ! -s "$record.rewritten" ] || rewritten=$(cat "$record.rewritten")
 	fi
 	# A delivered file counts if its content changed, unless the build changed it.
 	for path in $delivered; do has_line "$rewritten" "${path#services/"$svc"/}" || files=$files$path$nl; done
 	for path in $(print_modified "${directory%/services/*}" "$2" "$files"); do say "${path#services/"$svc"/}"; done
-	for path in $files; do path=${path#services/"$svc"/} && say "$path$nl$path"; done | { cat && say "$written"; } | select_lines -u
+	for path in $files; do path=${path#services/"$svc"/} && say "$path$nl$path"; done |
+		{ cat && say "$written"; } | select_lines -u
 }
 link_aside() { cp -alf --parents -- "$@" "$aside/" || cp -af --parents -- "$@" "$aside/"; }
 # Sets aside the files that were written in the selected directory. They are linked, since old workers may still use

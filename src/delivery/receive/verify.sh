@@ -32,7 +32,8 @@ expect_batch() {
 	if [ $# -gt 20 ] && all=$(stat -c "%f %u:%g" -- "$@"); then
 		first=$(stat -c "%f %u:%g" -- "$1")
 		# The two orders are equal only if every line is the first.
-		[ "$first$nl$all" = "$all$nl$first" ] && [ -z "$(print_wrong_attributes "$batch_mode $full_owner $1")" ] && return
+		[ "$first$nl$all" = "$all$nl$first" ] &&
+			[ -z "$(print_wrong_attributes "$batch_mode $full_owner $1")" ] && return
 	fi
 	for path; do expected="$expected$batch_mode $full_owner $path$nl"; done
 }
@@ -60,7 +61,9 @@ print_special_files() {
 print_verified_sums() {
 	local range
 	say "$request_sums  ./sums"
-	for range in $request_verified; do print_range "$1" "${range% *}" "${range#* }" || say "$nl$request_sums  ./plan"; done
+	for range in $request_verified; do
+		print_range "$1" "${range% *}" "${range#* }" || say "$nl$request_sums  ./plan"
+	done
 }
 # Whether the working directory matches the sums file $1, by two processes that take alternate lines. sed is optional.
 passes_in_parallel() {
@@ -77,7 +80,8 @@ check_sums() {
 	[ "$special$skipped" ] || [ -z "$request_indexed" ] || ! passes_in_parallel "$1" >/dev/null || return 0
 	[ "$special$skipped" ] || { printf "%s  ./sums\n" "$request_sums" | sha256sum -c - "$1"; return; }
 	[ "$special" ] || { print_verified_sums "$1" | sha256sum -c; return; }
-	for line in "$request_sums  ./sums" $(cat "$1"); do has_line "$special" "${line#*  ./}" || say "$line"; done | sha256sum -c
+	for line in "$request_sums  ./sums" $(cat "$1"); do has_line "$special" "${line#*  ./}" || say "$line"; done |
+		sha256sum -c
 	for line in $special; do say "$line: FAILED"; done
 	return 1
 }
@@ -97,13 +101,14 @@ add_attribute_drift() {
 	local path
 	for path in $(
 		expected=""
-		cd "$1" && read_login_owner . && each_batch expect_batch && in_chunks print_wrong_attributes "$expected" || say sums
+		cd "$1" && read_login_owner . && each_batch expect_batch &&
+			in_chunks print_wrong_attributes "$expected" || say sums
 	); do
 		has_line "$drift" "$path" || drift=$drift$path$nl
 	done
 }
-# Removes the files that may differ from $drift: persistent paths, and files that a build rewrote. The services are in
-# release directory $1, and their declarations in $2.
+# Removes the files that may differ from $drift: persistent paths, live databases, and files that a build rewrote.
+# The services are in release directory $1, and their declarations in $2.
 drop_exempt_drift() {
 	local path all="$drift" svc=- exempt=""
 	drift=""
@@ -113,7 +118,7 @@ drop_exempt_drift() {
 		services/*/*) svc=${path#services/} && svc=${svc%%/*} && exempt=$(print_exempt "$1" "$2") ;;
 		*) drift=$drift$path$nl && continue ;;
 		esac
-		is_within "$exempt" "${path#services/"$svc"/}" || drift=$drift$path$nl
+		is_within "$exempt" "${path#services/"$svc"/}" || is_live_database "$1" "$2" "$path" || drift=$drift$path$nl
 	done
 }
 print_exempt() {

@@ -36,6 +36,10 @@ pub(super) fn failure_hint(
             "this `remove` is from an earlier push: assign {service} to the machine again with a working `remove`, push, then unassign it; \
              or remove it by hand and run `grid forget NODE --service {service}`"
         )),
+        Some(service) if codes.contains(&ErrorCode::WrittenDatabase) => Some(format!(
+            "put that `persist` line in {}; a database that {service} can recreate belongs in `caches` instead",
+            table_of(service)
+        )),
         Some(service) if step.runs_what_is_declared() => {
             command_hint(provider, DeployStep::named(name)?, service, codes, output)
         }

@@ -1,0 +1,66 @@
+# An SQLite database that the running version has written stays in use, unless `caches` names it or a rollback replaces
+# it. A version that needs a new directory is refused until `persist` has the database, and a repair leaves it alone.
+
+is_sqlite() { is_file "$1" && [ "$(timeout 10 head -c 15 -- "$1")" = "SQLite format 3" ]; }
+# Whether the relative path $1 or one of its parent directories matches $caches.
+is_within_cache() {
+	local path="$1"
+	until is_cache "$path"; do
+		path=${path%/}
+		case $path in */*) path=${path%/*}/ ;; *) return 1 ;; esac
+	done
+}
+# Whether the relative path $1 in the selected directory is a database with contents that the sums file $2 lacks.
+# Committed rows may be in the write-ahead log alone. A reader leaves that log empty.
+is_written_database() {
+	is_sqlite "$directory/$1" && ! is_within_cache "$1" || return 1
+	[ -s "$directory/$1-wal" ] || [ "$(print_modified "${directory%/services/*}" "$2" "services/$svc/$1")" ]
+}
+# Whether the drifted path $3 of release directory $1 is a database of the running version. $2 has the declarations.
+is_live_database() {
+	is_live "$1/services/$svc" && is_sqlite "$1/$3" || return 1
+	(locate_directory "$1" && read_caches "$2" && is_written_database "${3#services/"$svc"/}" "$2/sums")
+}
+
+# Prints the arguments whose size is a whole number of database pages, which saves a process for most other files.
+print_paged_files() {
+	local line
+	for line in $(cd "$directory" && stat -c "%s %n" -- "$@"); do
+		[ "${line%% *}" = 0 ] || [ $((${line%% *} % 512)) != 0 ] || say "${line#* }"
+	done
+}
+# Prints the databases that were written in the selected directory. The listing omits persistent paths.
+print_written_databases() {
+	local listing candidates path caches
+	! is_untouched || return 0
+	listing=$(print_listing /dev/null)
+	has_line "$listing" "*" || return 0
+	candidates=$(for path in $(print_written "$listing" ""); do say "${path%-wal}"; done | LC_ALL=C sort -u)
+	read_caches "$releases/$new" "$releases/$old"
+	for path in $(in_chunks print_paged_files "$candidates"); do
+		! is_written_database "$path" "$releases/$old/sums" || say "$path"
+	done
+}
+
+print_declared_path() { if [ "$kind" = directory ]; then say "$path/"; else say "$path"; fi; }
+# Prints the lines $1 as the items of a TOML array.
+print_toml_items() {
+	local item separator=""
+	for item in $1; do
+		case $item in *\"*) item="'''$item'''" ;; *) item=\"$item\" ;; esac
+		printf %s "$separator$item"
+		separator=", "
+	done
+}
+refuse_database_loss() {
+	local databases paths
+	! has "$kept_services $request_rolled_back" "$svc" && locate_directory "$releases/$old" || return 0
+	announce verify - 300
+	databases=$(print_written_databases)
+	[ "$databases" ] || return 0
+	paths=$(print_toml_items "$(each_persistent "$releases/$new" print_declared_path)$nl$databases")
+	databases="the SQLite data that $svc has written in $(print_toml_items "$databases")"
+	fail persist "$svc" "the new version would replace $databases; to keep it, set: persist = [$paths]" written-database
+}
+# The running version may have written its first row during a build.
+refuse_late_database_loss() { [ -z "$is_slow" ] || refuse_database_loss; }

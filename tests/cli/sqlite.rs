@@ -1,0 +1,112 @@
+//! SQLite databases that an application writes outside `persist`.
+
+use std::process::Command;
+
+use crate::support::{Bench, one_service};
+
+const LIVE: &str = "m/current/services/app/db.sqlite3";
+const TABLE: &str = "CREATE TABLE t (x)";
+const ROW: &str = "INSERT INTO t VALUES ('row')";
+const WAL: &str = "PRAGMA journal_mode = WAL";
+/// Leaves the log as a running application does.
+const NO_CHECKPOINT: &str = ".dbconfig no_ckpt_on_close on";
+
+fn sql(bench: &Bench, path: &str, commands: &[&str]) -> String {
+    let mut sqlite = Command::new("sqlite3");
+    let output = sqlite.arg(bench.path(path)).args(commands).output();
+    let output = output.unwrap();
+    assert!(output.status.success(), "{output:?}");
+    String::from_utf8(output.stdout).unwrap()
+}
+
+fn assert_has_row(bench: &Bench) {
+    assert!(sql(bench, LIVE, &[NO_CHECKPOINT, "SELECT x FROM t"]).ends_with("\nrow\n"));
+}
+
+/// `shipped` creates a database in the source.
+fn deployed(shipped: &[&str]) -> Bench {
+    let bench = one_service(
+        "persist = ['media/']\napply = ['true']\nfiles = [{ path = '.', source = 'app/' }]",
+    );
+    bench.file("app/code", "1");
+    if !shipped.is_empty() {
+        sql(&bench, "app/db.sqlite3", shipped);
+    }
+    bench.grid(&["push", "--all"]).exits(0);
+    bench
+}
+
+#[test]
+fn a_version_is_refused_until_the_printed_line_keeps_the_database() {
+    require!("sqlite3");
+    let line = r#"persist = ["media/", "db.sqlite3"]"#;
+    for (shipped, written) in [
+        (&[][..], &[TABLE, ROW][..]),
+        (&[], &[NO_CHECKPOINT, WAL, TABLE, ROW]),
+        (&[TABLE], &[ROW]),
+        (&[WAL, TABLE], &[NO_CHECKPOINT, ROW]),
+    ] {
+        let bench = deployed(shipped);
+        sql(&bench, LIVE, written);
+        bench.file("app/code", "2");
+        let refused = bench.grid(&["push", "--all"]).exits(4);
+        refused.prints(line).prints("[services.app]");
+        assert_eq!(bench.read("m/current/services/app/code"), "1");
+        assert_has_row(&bench);
+        bench.edit("persist = ['media/']", line);
+        for version in ["2", "3", "4"] {
+            bench.file("app/code", version);
+            bench.grid(&["push", "--all"]).exits(0);
+            assert_has_row(&bench);
+        }
+    }
+}
+
+#[test]
+fn a_database_that_is_only_read_or_is_a_cache_is_replaced() {
+    require!("sqlite3");
+    let bench = deployed(&[WAL, TABLE, ROW]);
+    assert_has_row(&bench);
+    bench.file("m/current/services/app/other.db", &"x".repeat(4096));
+    bench.file("app/code", "2");
+    bench.grid(&["push", "--all"]).exits(0);
+    sql(&bench, LIVE, &[NO_CHECKPOINT, ROW]);
+    bench.file("app/code", "3");
+    bench.grid(&["push", "--all"]).exits(4);
+    bench.edit("apply =", "caches = ['*.sqlite3']\napply =");
+    bench.grid(&["push", "--all"]).exits(0);
+}
+
+#[test]
+fn a_first_write_during_the_build_is_seen() {
+    require!("sqlite3");
+    let bench = deployed(&[]);
+    let live = bench.path(LIVE);
+    let build = format!("build = ['sqlite3', '{}', '{TABLE}']", live.display());
+    bench.edit("apply =", &format!("{build}\napply ="));
+    bench.grid(&["push", "--all"]).exits(4).prints("SQLite");
+}
+
+#[test]
+fn repairs_and_rotations_keep_the_database_and_a_rollback_sets_it_aside() {
+    require!("sqlite3");
+    let bench = deployed(&[TABLE]);
+    bench.file("key.j2", "{{ secrets.key }}");
+    bench.file("app/code", "2");
+    bench.edit(
+        "'app/' }]",
+        "'app/' }, { path = 'key', template = 'key.j2' }]\n[secrets]\nkey = { generate = 32 }",
+    );
+    bench.grid(&["push", "--all"]).exits(0);
+    sql(&bench, LIVE, &[ROW]);
+    bench.file("m/current/services/app/code", "edited");
+    bench.grid(&["push", "--all"]).exits(0);
+    assert_eq!(bench.read("m/current/services/app/code"), "2");
+    assert_has_row(&bench);
+    bench.grid(&["rotate", "--secret", "key", "--yes"]).exits(0);
+    bench.grid(&["push", "--all"]).exits(0);
+    assert_has_row(&bench);
+    let rolled_back = bench.grid(&["rollback", "app"]).exits(0);
+    rolled_back.prints("set aside db.sqlite3");
+    assert_eq!(bench.read("m/current/services/app/code"), "1");
+}
