@@ -109,6 +109,11 @@ start_load
 survived "deployed with a valid certificate" v1
 
 if is_variant default full several; then
+  expect v1 fetch shop.example "/cart?token=private" -H "Host: shop.example." -H "Cookie: a=$(printf %016384d 0)"
+  at box journalctl --sync
+  grid 0 logs app-web --since 10m
+  says "GET shop.example /cart 200"
+  silent token=
   process=$(worker) issued=$(serial)
   release v2
   grid 0 push --behind

@@ -1,75 +1,107 @@
 # shellcheck shell=sh disable=SC2015,SC2034,SC2154
-# The certificate of the route in directory $route. HAProxy reads certificate.pem, which is self-signed until the first order.
+# A domain keeps its certificate until a new one covers it, whichever route of its mesh answers it.
+#
+# $state/domains/MESH/DOMAIN has certificate.pem, and in `issuer` the authority's URL or "declared".
+# Earlier releases know one certificate for each route, so a route has a certificate.pem too: the declared one, or
+# that of most of its domains, or else a self-signed one. Its file `issued` has the issuer and the covered domains.
+select_domain() { record=$state/domains/${key%%.*}/$1; }
+x509() { openssl x509 -noout -in "$@" 2>/dev/null; }
+is_unexpired() { x509 "$1" -checkend 0 >/dev/null; }
+covers() { x509 "$1" -checkhost "$2" | grep -q 'does match'; }
+seconds_of() { date -d "$(x509 "$1" "$2" | cut -d= -f2)" +%s; }
+format_time() { date -u -d "@$1" '+%Y-%m-%d %H:%M UTC'; }
+
 encode() { base64 -w 0 | tr '+/' '-_' | tr -d =; }
 # The thumbprint of RFC 7638, for the usual exponent.
-write_thumbprint() {
+print_thumbprint() {
 	modulus=$(openssl rsa -in "$route/account.pem" -noout -modulus | cut -d= -f2 | basenc --base16 -d | encode)
 	[ "$modulus" ] || fail "the ACME account key of $key is invalid"
-	printf '{"e":"AQAB","kty":"RSA","n":"%s"}' "$modulus" | openssl dgst -sha256 -binary | encode >"$route/thumbprint"
+	printf '{"e":"AQAB","kty":"RSA","n":"%s"}' "$modulus" | openssl dgst -sha256 -binary | encode
 }
-# Replaces certificate.pem with the files "$@".
-replace_certificate() {
-	cat "$@" | grep . >"$route/certificate.new" && sync "$route/certificate.new" && mv "$route/certificate.new" "$route/certificate.pem" || exit
+print_placeholder() {
+	openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 3650 -subj /CN=not-issued \
+		-keyout - 2>/dev/null
 }
+# An empty line would end the upload to the admin socket.
+join_pem() { grep -h '[^[:space:]]' "$@"; }
 prepare_certificate() {
 	case $tls in
-	declared) rm -f "$route/issued" && replace_certificate "$route/declared.pem" ;;
+	declared) rm -f "$route/issued" && replace_file "$route/certificate.pem" join_pem "$route/declared.pem" ;;
 	acme)
-		write_thumbprint
-		[ -f "$route/certificate.pem" ] || openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 3650 \
-			-subj /CN=not-issued -keyout - 2>/dev/null | replace_certificate - || exit
+		replace_file "$route/thumbprint" print_thumbprint || exit
+		[ -f "$route/certificate.pem" ] || replace_file "$route/certificate.pem" print_placeholder
 		;;
-	esac
+	esac || exit
 }
-certificate() { openssl x509 -in "$route/certificate.pem" -noout "$@" 2>/dev/null; }
-is_loaded() { ask "show ssl cert $route/certificate.pem" | grep -q "$(certificate -fingerprint -sha1 | cut -d= -f2 | tr -d :)"; }
-load_certificate() {
-	[ "$tls" = none ] || is_loaded || {
-		answer=$(ask "set ssl cert $route/certificate.pem <<$nl$(cat "$route/certificate.pem")$nl" && ask "commit ssl cert $route/certificate.pem")
-		is_loaded || { ask "abort ssl cert $route/certificate.pem" >/dev/null; fail "HAProxy did not load the certificate of $key: $answer"; }
-	}
-}
-require_valid_certificate() {
-	certificate -checkend 0 >/dev/null || fail "the certificate for $domains has expired or is invalid$(cat "$route/order-error" 2>/dev/null)"
-	for domain in $domains; do certificate -checkhost "$domain" | grep -q 'does match' || fail "the certificate does not cover $domain"; done
+require_declared_certificate() {
+	is_unexpired "$route/certificate.pem" || fail "the certificate for $domains has expired or is invalid"
+	for domain in $domains; do
+		covers "$route/certificate.pem" "$domain" || fail "the certificate does not cover $domain"
+	done
 }
 
-is_issued() { [ "$(cat "$route/issued" 2>/dev/null)" = "$acme $domains" ] && certificate -checkend 0 >/dev/null; }
-seconds_of() { date -d "$(certificate "$1" | cut -d= -f2)" +%s; }
-is_due() { ! is_issued || [ $((($(seconds_of -enddate) - $(date +%s)) * 3)) -le $(($(seconds_of -enddate) - $(seconds_of -startdate))) ]; }
-# dehydrated's own lock would outlast a killed run.
-dehydrate() { timeout 120 dehydrated --config "$work/config" --no-lock --privkey "$account" "$@" 2>&1 8>&-; }
-order() {
-	work=$route/acme
-	account=$work/$({ echo "$acme $email" && cat "$route/account.pem"; } | sha256sum | cut -c-16).pem
-	mkdir -p "$work/challenges" && cp "$route/account.pem" "$account" || exit
-	printf "%s='%s'\n" BASEDIR "$work" WELLKNOWN "$work/challenges" CA "$acme" CONTACT_EMAIL "$email" KEY_ALGO prime256v1 >"$work/config"
-	rm -rf "$work/certs"
-	if { [ -s "${account}_id.json" ] || output=$(dehydrate --register --accept-terms); } && output=$(dehydrate --cron --alias site --domain "$domains"); then
-		lock
-		replace_certificate "$work/certs/site/fullchain.pem" "$work/certs/site/privkey.pem"
-		echo "$acme $domains" >"$route/issued" && rm -f "$route/order-error" && load_certificate
-	else
-		# The authority may have forgotten the account.
-		rm -f "${account}_id.json"
-		reason=$(printf '%s\n' "$output" | sed -n 's/.*"detail"[]:[:space:]]*"\(.*\)".*/\1/p' | head -n 1)
-		echo ": ${reason:-$(printf '%s\n' "$output" | grep . | tail -n 2 | tr '\n' ' ')}" >"$route/order-error"
-		fail "failed to order a certificate for $domains from $acme$(cat "$route/order-error")"
-	fi
+# --- between routes and domains
+
+store_certificate() { # FILE ISSUER DOMAINS
+	for domain in $3; do
+		covers "$1" "$domain" || continue
+		select_domain "$domain"
+		mkdir -p "$record" && replace_file "$record/certificate.pem" cat "$1" || exit
+		replace_file "$record/issuer" echo "$2" && rm -f "$record/error" "$record/failures" || exit
+	done
 }
-# Orders a certificate if function $1 says so. Orders take turns, without the lock of the balancer.
-order_if() (
-	[ "$tls" = acme ] && "$1" || exit 0
-	exec 8>"$run.renew.lock" && flock -w 240 8 || fail "timed out waiting for another certificate order"
-	! "$1" || order
+print_origin() { if [ "$tls" = declared ]; then echo "declared $domains"; else cat "$route/issued" 2>/dev/null; fi; }
+digest_certificate() { print_origin | cat - "$route/certificate.pem" | sha256sum; }
+# Gives the domains a certificate that is new in the route: a declared one, or one that an earlier release has ordered.
+record_certificate() {
+	[ "$tls" != none ] && origin=$(print_origin) || return 0
+	! digest_certificate | cmp -s - "$route/recorded" || return 0
+	! is_unexpired "$route/certificate.pem" || store_certificate "$route/certificate.pem" "${origin%% *}" "${origin#* }"
+	replace_file "$route/recorded" digest_certificate
+}
+# Prints the largest group of the route's domains that share a certificate.
+find_largest_group() (
+	cd "$state/domains/${key%%.*}" 2>/dev/null || exit 0
+	for domain in $domains; do set -- "$@" "$domain/certificate.pem"; done
+	sha256sum "$@" 2>/dev/null | cut -d/ -f1 | awk '
+		{ group[$1] = group[$1] " " $2 }
+		++size[$1] > size[largest] { largest = $1 }
+		END { print substr(group[largest], 2) }'
 )
-is_missing() { ! is_issued; }
-renew() { order_if is_due || failed=1; }
-report_certificate() {
-	[ -z "${GRID_ORDER-}" ] || order_if is_missing || exit
-	[ "$tls" != acme ] || is_issued || fail "no valid certificate for $domains has been issued$(cat "$route/order-error" 2>/dev/null)"
-	require_valid_certificate
-	# The failed order may have been for a domain that has left since.
-	[ ! -f "$route/order-error" ] || [ "${GRID_ORDER-}" ] || ! is_due || fail "failed to renew the certificate for $domains$(cat "$route/order-error")"
-	echo "certificate expires $(date -u -d "@$(seconds_of -enddate)" '+%Y-%m-%d %H:%M') UTC"
+adopt_certificate() {
+	[ "$tls" = acme ] && group=$(find_largest_group) && [ "$group" ] || return 0
+	select_domain "${group%% *}"
+	replace_file "$route/certificate.pem" cat "$record/certificate.pem" &&
+		replace_file "$route/issued" echo "$(cat "$record/issuer") $group" &&
+		replace_file "$route/recorded" digest_certificate
+}
+# Sets $served to the file that the route presents for the domain $1.
+select_certificate() {
+	select_domain "$1"
+	served=$route/certificate.pem
+	[ "$tls" = acme ] && [ -f "$record/certificate.pem" ] || return 0
+	cmp -s "$record/certificate.pem" "$served" || served=$record/certificate.pem
+}
+touch_domains() { for domain in $domains; do select_domain "$domain" && touch -c "$record" || exit; done; }
+# A domain without a route keeps its certificate for a week.
+forget_old_domains() {
+	[ -d "$state/domains" ] && each_route touch_domains || return 0
+	find "$state/domains" -mindepth 2 -maxdepth 2 -mtime +6 -exec rm -rf {} +
+}
+
+# --- the running process
+
+is_loaded() { ask "show ssl cert $1" | grep -q "$(x509 "$1" -fingerprint -sha1 | cut -d= -f2 | tr -d :)"; }
+# HAProxy has no digest of the rest of the chain, which may change alone. `loaded` has that of the last upload.
+load_certificate() {
+	file=$route/certificate.pem
+	grep -qF "$file " "$state/crt-list" || return 0
+	if sha256sum --check --status "$route/loaded" 2>/dev/null && is_loaded "$file"; then return 0; fi
+	answer=$(ask "set ssl cert $file <<$nl$(cat "$file")$nl" && ask "commit ssl cert $file")
+	case $answer in *Success*) is_loaded "$file" && sha256sum "$file" >"$route/loaded" && return ;; esac
+	ask "abort ssl cert $file" >/dev/null
+	# A chain may be too long for the socket.
+	reload
+	is_loaded "$file" || fail "HAProxy did not load the certificate of $key: $answer"
+	sha256sum "$file" >"$route/loaded"
 }

@@ -1,32 +1,32 @@
-# shellcheck shell=sh disable=SC2016,SC2034,SC2154
-# Writes HAProxy's configuration from a directory of routes. A route's directory has:
-#
-#   route      shell assignments: $domains with $tls (acme, declared or none) and $proxies, or else $bind for a local hop
-#   servers    a line NAME HOST PORT OPTIONS for each server
-#   backend    the further lines of its backend
-read_route() {
-	key=${1##*/} domains="" bind="" tls=none proxies="" acme="" email=""
-	# shellcheck disable=SC1091
-	. "$1/route"
-}
-# Calls function $2 for each route in directory $1, with its settings in variables.
-each_route() {
-	for route in "$1"/*; do [ ! -f "$route/route" ] || { read_route "$route" && "$2"; } || exit; done
-}
+# shellcheck shell=sh disable=SC2015,SC2016,SC2034,SC2154
+# Writes HAProxy's configuration for $state. Its identity changes exactly when the running process needs a reload.
 bind_port() {
 	echo "bind :$*"
 	! grep -qs . /proc/net/if_inet6 || echo "bind :::$* v6only"
 }
-print_certificate() { [ "$tls" = none ] || echo "$route/certificate.pem $domains"; }
-print_domains() { [ -z "$domains" ] || echo "$domains"; }
-print_match() {
-	[ "$domains" ] || return 0
-	echo "http-request set-var(txn.backend) str($key) if { var(txn.host) -m str $domains }"
-	[ -z "$proxies" ] || echo "http-request set-var(txn.trusted) bool(1) if { var(txn.backend) -m str $key } { src $proxies }"
-	# Every balancer of the route has the same account, so each can answer the challenge of another.
-	[ "$tls" != acme ] || echo "http-request return status 200 content-type text/plain lf-string %[path,field(4,/)].$(cat "$route/thumbprint") \
-		if { var(txn.backend) -m str $key } { path_reg ^/[.]well-known/acme-challenge/[-_A-Za-z0-9]+\$ }"
-	[ "$tls" = none ] || echo "http-request redirect scheme https code 308 if { var(txn.backend) -m str $key } !{ ssl_fc } !{ var(txn.trusted) -m found }"
+print_certificates() {
+	[ "$tls" != none ] || return 0
+	for domain in $(domains_in owners); do select_certificate "$domain" && echo "$served $domain $domain."; done
+}
+print_host_rules() {
+	echo "http-request set-var(txn.host) req.hdr(host),field(1,:),lower,rtrim(.)"
+	while read -r domain owner; do
+		echo "http-request set-var(txn.backend) str($owner) if { var(txn.host) -m str $domain }"
+	done <"$state/owners"
+}
+# Every balancer of a mesh has the same account, so each can answer the challenge of another.
+print_challenge_rule() {
+	[ "$tls" = acme ] || return 0
+	for domain in $domains; do echo "acl acme.$key var(txn.host) -m str $domain"; done
+	echo "http-request return status 200 content-type text/plain" \
+		"lf-string %[path,field(4,/)].$(cat "$route/thumbprint") if challenge acme.$key"
+}
+print_scheme_rules() {
+	is_route="{ var(txn.backend) -m str $key }"
+	[ -z "$proxies" ] || echo "http-request set-var(txn.trusted) bool(1) if $is_route { src $proxies }"
+	[ "$tls" != none ] || return 0
+	echo "http-request redirect scheme https code 308 if $is_route !trusted !{ ssl_fc }"
+	echo "http-request redirect scheme https code 308 if $is_route trusted { req.hdr(x-forwarded-proto,1) -i http }"
 }
 # A process that a reload has replaced knows no later drain, so it hands its last requests to its successor.
 print_dispatch() {
@@ -37,44 +37,84 @@ print_dispatch() {
 		use_backend %[var(txn.backend)]
 	END
 }
+print_hop_rule() {
+	[ -z "$bind" ] || echo "http-request set-var(txn.backend) str($key) if { req.hdr(x-grid-backend) -m str $key }"
+}
+# The successor looks at the host again, since the domain may have another route by now.
+print_handover() {
+	cat <<-END
+		backend handover
+		timeout server 1d
+		server successor unix@$run/handover.sock
+		frontend handover.in
+		bind unix@$run/handover.sock user haproxy mode 600
+		no log
+		timeout client 1d
+		http-request set-var(txn.backend) req.hdr(x-grid-backend)
+	END
+	print_host_rules && each_route print_hop_rule || exit
+	echo "http-request del-header x-grid-backend"
+	print_dispatch
+}
+print_hop_frontend() {
+	printf '%s\n' "frontend $key.in" "no log" "timeout client 1d"
+	case $bind in *:*) echo "bind $bind" ;; *) bind_port "$bind" ;; esac
+	printf '%s\n' "http-request del-header x-grid-backend" "http-request set-var(txn.backend) str($key)"
+	print_dispatch
+}
 print_backend() {
-	if [ "$bind" ]; then
-		printf '%s\n' "frontend $key.in" "timeout client 1h"
-		case $bind in *:*) echo "bind $bind" ;; *) bind_port "$bind" ;; esac
-		printf '%s\n' "http-request del-header x-grid-backend" "http-request set-var(txn.backend) str($key)"
-		print_dispatch
-	fi
+	[ -z "$bind" ] || print_hop_frontend
 	echo "backend $key"
-	sed "s|@FILES@|$files|" "$route/backend"
+	sed "s|@FILES@|$state|" "$route/backend"
+	echo "force-persist if { var(txn.fallback) -m found }"
+	echo "use-server %[var(txn.fallback)] if { var(txn.fallback) -m found }"
 	while read -r name host port options; do echo "server $name $host:$port $options"; done <"$route/resolved"
 }
+# A client is silent for as long as its server is, or while its request is held.
+print_client_timeouts() { printf '%s\n' $((silence_seconds + 5)) $((${drain_seconds:-10} + 55)); }
 print_public_frontend() {
 	echo "frontend public"
 	bind_port 80
-	[ ! -s "$1" ] || bind_port 443 ssl crt-list "$1" alpn h2,http/1.1
-	printf '%s\n' "http-request del-header x-grid-backend" "http-request set-var(txn.host) req.hdr(host),field(1,:),lower"
-	each_route "$2" print_match
+	[ ! -s "$state/crt-list" ] || bind_port 443 ssl crt-list "$state/crt-list" alpn h2,http/1.1
+	echo "timeout client $(each_route print_client_timeouts | sort -n | tail -n 1)s"
 	cat <<-'END'
-		http-request return status 404 content-type text/plain string "unknown host\n" unless { var(txn.backend) -m found }
+		option dontlognull
+		log-format "request %[var(txn.backend)] %ci %HM %[var(txn.host),json] %HPO %ST %B bytes %Ta ms %s %ts"
 		acl trusted var(txn.trusted) -m found
+		acl challenge path_reg ^/[.]well-known/acme-challenge/[-_A-Za-z0-9]+$
+		acl probe req.hdr(x-grid-probe) -m found
+		http-request del-header x-grid-backend
+	END
+	print_host_rules
+	cat <<-'END'
+		acl known var(txn.backend) -m found
+		http-request return status 404 content-type text/plain string "unknown host\n" unless known
+		http-request set-log-level silent if probe { src 127.0.0.1 }
+		http-request return content-type text/plain lf-string "route %[var(txn.backend)]\n" if probe { src 127.0.0.1 }
+	END
+	each_route print_challenge_rule && each_route print_scheme_rules || exit
+	cat <<-'END'
 		http-request del-header '^(x[-_]forwarded[-_].*|forwarded|x[-_]real[-_]ip)$' -m reg unless trusted
 		http-request add-header x-forwarded-for %[src]
-		http-request set-header x-forwarded-proto %[ssl_fc,iif(https,http)] unless { req.hdr(x-forwarded-proto) -m found }
+		acl has_scheme req.hdr(x-forwarded-proto) -m found
+		http-request set-header x-forwarded-proto %[ssl_fc,iif(https,http)] unless has_scheme
 		http-request set-header x-forwarded-host %[req.hdr(host)] unless { req.hdr(x-forwarded-host) -m found }
 	END
 	print_dispatch
 }
-# Prints the configuration for the routes in directory $1, whose certificates file $2 lists. Each request has a connection
-# of its own to its server, which could otherwise close an idle one just as a request is sent.
+# Each request has a connection of its own to its server, which could otherwise close an idle one just as a request is
+# sent. In HTTP/2, each cookie counts as a header.
 print_configuration() {
 	cat <<-END
-		global
 		user haproxy
 		group haproxy
-		log stdout format raw daemon notice
+		log stdout len 2048 format raw daemon info
 		stats socket $run/admin.sock mode 600 level admin
+		stats socket $run/states.sock user haproxy mode 600 level user
 		server-state-file $base/state
-		lua-load ${2%/*}/hold.lua
+		tune.bufsize 32768
+		tune.http.maxhdr 256
+		lua-load $state/hold.lua
 		hard-stop-after 1h
 		ssl-default-bind-options ssl-min-ver TLSv1.2
 		defaults
@@ -89,44 +129,32 @@ print_configuration() {
 		timeout connect 3s
 		timeout check 10s
 		timeout http-request 30s
-		timeout client 65s
 		timeout server 60s
 		timeout tunnel 1h
-		frontend handover.in
-		bind unix@$run/handover.sock user haproxy mode 600
-		timeout client 1h
-		http-request set-var(txn.backend) req.hdr(x-grid-backend)
-		http-request del-header x-grid-backend
 	END
-	print_dispatch
-	printf '%s\n' "backend handover" "timeout server 1h" "server successor unix@$run/handover.sock"
-	[ -z "$(each_route "$1" print_domains)" ] || print_public_frontend "$2" "$1"
-	each_route "$1" print_backend
+	print_handover
+	[ ! -s "$state/owners" ] || print_public_frontend
+	each_route print_backend
 }
-# A request waits for a server: for a minute if grid has drained the last one, and otherwise for a crashed process to return.
-print_hold_action() {
-	cat <<-END
-		core.register_action("hold", { "http-req" }, function(txn)
-		local backend = txn:get_var("txn.backend")
-		local mark = io.open("$run/holding." .. backend)
-		local seconds = mark and mark:close() and 60 or 5
-		for _ = 1, seconds * 20 do
-		local stopping = txn.f:stopping()
-		if txn.f:nbsrv(backend) > 0 or stopping == 1 or stopping == true then return end
-		core.msleep(50)
-		end
-		end)
-	END
+# Changes when apt upgrades HAProxy or one of its libraries.
+describe_program() {
+	program=$(command -v haproxy)
+	ldd "$program" 2>/dev/null | awk '$3 ~ /^\// { print $3 }' | xargs stat -Lc '%s %Y' "$program"
 }
-# Writes the files for the routes in directory $1 into directory $2, and sets $identity. Servers do not enter it, because
-# they change without a reload.
+# Servers and the certificates of routes are left out, because they change through the admin socket.
+print_identity() {
+	{
+		printf '%s\n' "$1" | grep -v '^server '
+		grep -o "^$state/domains/[^ ]*" "$state/crt-list" | xargs cat "$state/crt-list" "$state/hold.lua"
+		describe_program
+	} | sha256sum | cut -c-16
+}
+# Sets $identity.
 write_configuration() {
-	files=$2
-	[ -s "$2/refused.http" ] || printf 'HTTP/1.1 425 Too Early\r\ncontent-length: 0\r\n\r\n' >"$2/refused.http"
-	print_hold_action >"$2/hold.lua.new" && each_route "$1" print_certificate >"$2/crt-list.new" || exit
-	mv "$2/hold.lua.new" "$2/hold.lua" && mv "$2/crt-list.new" "$2/crt-list" || exit
-	text=$(print_configuration "$1" "$2/crt-list") || exit
-	identity=$({ printf '%s\n' "$text" | grep -v '^server ' && cat "$2/crt-list" "$2/hold.lua"; } | sha256sum | cut -c-16)
-	printf '%s\n' "$text" | sed "1a description $identity" >"$2/haproxy.cfg.new" && sync "$2/haproxy.cfg.new" "$2/crt-list" "$2/hold.lua" "$2/refused.http" &&
-		mv "$2/haproxy.cfg.new" "$2/haproxy.cfg" || exit
+	replace_file "$state/refused.http" printf 'HTTP/1.1 425 Too Early\r\ncontent-length: 0\r\n\r\n' &&
+		replace_file "$state/hold.lua" print_hold_action &&
+		replace_file "$state/crt-list" each_route print_certificates &&
+		text=$(print_configuration) &&
+		identity=$(print_identity "$text") &&
+		replace_file "$state/haproxy.cfg" printf '%s\n' global "description $identity" "$text" || exit
 }

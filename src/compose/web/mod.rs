@@ -19,8 +19,13 @@ pub(super) type CommandFiles = Vec<(String, String)>;
 fn balancer() -> (String, String) {
     let parts = [
         include_str!("ports.sh"),
+        include_str!("routes.sh"),
         include_str!("configuration.sh"),
+        include_str!("hold.sh"),
         include_str!("certificates.sh"),
+        include_str!("orders.sh"),
+        include_str!("process.sh"),
+        include_str!("read_back.sh"),
         include_str!("balancer.sh"),
     ];
     (

@@ -1,0 +1,162 @@
+# shellcheck shell=sh disable=SC2002,SC2015,SC2030,SC2031,SC2034,SC2154
+# The running HAProxy and its units. No change loses a request or a drain, and each is read back from the process.
+ask() { printf '%s\n' "$1" | socat -t 10 - "UNIX-CONNECT:$run/${2:-admin}.sock" 2>&1; }
+# Sets $answer.
+try_order() {
+	answer=$(ask "$1")
+	case $answer in
+	"" | "New server registered"* | *"changed from"* | "no need to change"* | "nothing changed"*) ;;
+	*) return 1 ;;
+	esac
+}
+order_server() { try_order "$1" || fail "HAProxy rejected \`$1\`: $answer"; }
+is_running() { systemctl is-active --quiet "$unit"; }
+live_servers() { ask "show servers state $1" | awk 'NF > 17 && $1 != "#"'; }
+
+# --- units
+
+write_unit() { # NAME LINE...
+	file=/etc/systemd/system/$1
+	shift
+	[ "$(cat "$file" 2>/dev/null)" != "$(printf '%s\n' "$@")" ] || return 0
+	(umask 022 && printf '%s\n' "$@" >"$file") || exit
+	is_unit_changed=1
+}
+install_script() { replace_file "$base/balancer" cat "$0" || exit; }
+install_units() {
+	is_unit_changed=""
+	write_unit "$unit.service" "[Unit]" "Description=The balancer of grid's web services" \
+		"After=network-online.target" StartLimitIntervalSec=0 \
+		"[Service]" Type=notify "RuntimeDirectory=$unit" "ExecStartPre=/bin/sh $base/balancer start" \
+		"ExecStart=$(command -v haproxy) -Ws -f $base/haproxy.cfg -S $run/master.sock,mode,600" \
+		"ExecReload=/bin/kill -USR2 \$MAINPID" KillMode=mixed Restart=always SuccessExitStatus=143 \
+		"[Install]" WantedBy=multi-user.target
+	write_unit "$unit-renew.service" "[Unit]" "Description=Renews the balancer's certificates" \
+		"[Service]" Type=oneshot "ExecStart=/bin/sh $base/balancer renew"
+	write_unit "$unit-renew.timer" "[Timer]" OnBootSec=5min OnCalendar=hourly RandomizedDelaySec=15min \
+		"[Install]" WantedBy=timers.target
+	[ "$is_unit_changed" ] || ! are_units_ready || return 0
+	systemctl enable --quiet "$unit.service" "$unit-renew.timer" && systemctl start "$unit-renew.timer" || exit
+}
+are_units_ready() {
+	systemctl is-enabled --quiet "$unit.service" && systemctl is-enabled --quiet "$unit-renew.timer" &&
+		systemctl is-active --quiet "$unit-renew.timer"
+}
+# The certificates stay in memory, for a route that arrives later in the same push.
+uninstall() {
+	systemctl disable --quiet --now "$unit-renew.timer" "$unit.service"
+	rm -rf "$run.domains"
+	[ ! -d "$base/domains" ] || mv "$base/domains" "$run.domains"
+	rm -rf "$base"
+	for suffix in .service -renew.service -renew.timer; do rm -f "/etc/systemd/system/$unit$suffix"; done
+	systemctl daemon-reload
+}
+recover_certificates() {
+	[ -d "$run.domains" ] && [ ! -d "$base/domains" ] || return 0
+	mkdir -p "$base" && cp -aT "$run.domains" "$base/domains.new" && mv "$base/domains.new" "$base/domains" || exit
+	rm -rf "$run.domains"
+}
+
+# --- servers
+
+# Saves the states of all servers for the next process. Later fields would override its TLS and check settings.
+save_states() {
+	states=$(live_servers "" | cut -d' ' -f1-20)
+	[ -z "$states" ] || replace_file "$base/state" printf '1\n%s\n' "$states" || exit
+}
+# After a restart, only the drains of machines that were not the last remain.
+keep_lasting_drains() {
+	grep -rlx last "$base/drained" 2>/dev/null | xargs -r rm
+	states=$(cat "$base/state" 2>/dev/null | while read -r id backend number name rest; do
+		[ ! -f "$base/drained/$backend/$name" ] || echo "$id $backend $number $name $rest"
+	done)
+	printf '1\n%s\n' "$states" >"$base/state"
+}
+# A new server starts in maintenance. HAProxy 2.4 refuses to add one, and so does any version with a static `balance`.
+add_server() {
+	if try_order "add server $key/$name $ip:$port $options"; then
+		true >"$route/left.$name" && order_server "enable health $key/$name"
+	else
+		rm -f "$route/left.$name"
+		needs_reload=1
+	fi
+}
+# Gives the backend the servers of the route.
+update_servers() {
+	live=$(live_servers "$key")
+	ask "show backend" | grep -qxF "$key" || return 0
+	while read -r name ip port options; do
+		case $(printf '%s\n' "$live" | awk -v name="$name" '$4 == name { print $5, $19 }') in
+		"") add_server ;;
+		"$ip $port") ;;
+		*) order_server "set server $key/$name addr $ip port $port" ;;
+		esac
+		[ -f "$route/left.$name" ] || continue
+		order_server "set server $key/$name state ready" && rm "$route/left.$name"
+	done <"$route/resolved"
+}
+# A server that has left stays in maintenance until the next reload.
+retire_servers() {
+	for name in $(live_servers "$key" | cut -d' ' -f4); do
+		! grep -q "^$name " "$route/resolved" || continue
+		true >"$route/left.$name" && order_server "set server $key/$name state maint"
+	done
+}
+
+# --- reloads
+
+process_info() { ask "show info" | awk -v field="$1:" 'tolower($1) == field { print $2 }'; }
+has_identity() { [ "$(process_info description)" = "$identity" ]; }
+# Replaces or starts the process.
+reload() {
+	started=$(date +%s) previous=$(process_info pid) end=$(($(date +%s) + 15))
+	if is_running; then
+		save_states
+		systemctl reload "$unit" 2>/dev/null
+	else
+		systemctl restart "$unit" 2>/dev/null || end=0
+	fi
+	until pid=$(process_info pid) && [ "${pid:-$previous}" != "$previous" ] && has_identity; do
+		[ "$(date +%s)" -lt $end ] || fail "$(print_messages "$started")" "HAProxy did not load its configuration"
+		sleep 0.1
+	done
+}
+print_messages() { journalctl --quiet --output cat --since "@$1" --unit "$unit" | grep -v '^request ' | tail -n 8; }
+load_configuration() {
+	[ -z "${needs_reload-}" ] && has_identity || reload
+	each_route load_certificate || exit
+}
+# Brings the files up to date with the routes, and also the process, unless an operator has stopped it.
+refresh() {
+	assign_domains
+	write_configuration
+	! is_running || load_configuration
+}
+
+# --- open requests
+
+# Prints the number of requests that the route has in all processes, or only those of its server $1.
+count_requests() {
+	for worker in $(ask "show proc" master | awk '$2 == "worker" { print $1 }'); do
+		ask "@!$worker show sess" master
+	done | grep -cF " be=$key ${1:+srv=$1 }"
+}
+await_idle() { # SERVER SECONDS
+	end=$(($(date +%s) + $2))
+	while [ "$(count_requests "$1")" != 0 ]; do
+		[ "$(date +%s)" -lt $end ] || { echo "grid-note: requests were still open after $2 s" && break; }
+		sleep 0.1
+	done
+}
+# Ends the drain of the last server if no controller does, before the held requests time out.
+watch_hold() {
+	holding=$run/holding.$name_of_route
+	read -r token seconds <"$holding" || return 0
+	for _ in $(seq $((${seconds:-60} - 5))); do sleep 1 && grep -qsw "^$token" "$holding" || return 0; done
+	lock
+	for mark in "$base/drained/$name_of_route"/*; do
+		grep -qsx last "$mark" || continue
+		order_server "set server $name_of_route/${mark##*/} state ready" && rm "$mark"
+	done
+	rm -f "$holding"
+}

@@ -1,0 +1,68 @@
+# shellcheck shell=sh disable=SC2015,SC2034,SC2154
+# Visits the route's domains on this machine, and compares the answers with the route. It changes nothing, and does not
+# depend on DNS. The controller reads the lines that start with "certificate", "warning" and "firewall".
+print_probe() { printf 'OPTIONS / HTTP/1.1\r\nhost: %s\r\nx-grid-probe: 1\r\nconnection: close\r\n\r\n' "$domain"; }
+# An earlier release's configuration passes the probe on to the application.
+answers_probes() { grep -q x-grid-probe "$state/haproxy.cfg"; }
+require_route() { # PORT ANSWER
+	! printf '%s\n' "$2" | grep -qxF "route $key" || return 0
+	found=$(printf '%s\n' "$2" | tr -d '\r' | grep -E '^(route |HTTP/)' | tail -n 1)
+	fail "port $1 does not lead $domain to its route: ${found:-no answer}"
+}
+only_certificates() { sed -n '/^-----BEGIN CERTIFICATE-----/,/^-----END CERTIFICATE-----/p'; }
+flatten_chain() { only_certificates | tr -d '[:space:]'; }
+connect_tls() { timeout 10 openssl s_client -connect 127.0.0.1:443 -servername "$domain" -showcerts "$@" 2>/dev/null; }
+visit_http() {
+	! answers_probes || require_route 80 "$(print_probe | timeout 10 socat -t 10 - TCP:127.0.0.1:80,shut-none 2>&1)"
+}
+visit_https() {
+	select_certificate "$domain"
+	! has_unrecorded_order || served=$route/certificate.pem
+	if answers_probes; then
+		answer=$(print_probe | connect_tls -ign_eof)
+		require_route 443 "$answer"
+	else
+		answer=$(connect_tls </dev/null)
+	fi
+	[ "$(printf '%s\n' "$answer" | flatten_chain)" = "$(flatten_chain <"$served")" ] ||
+		fail "port 443 presents other certificates for $domain than those in $served"
+	expiry=$(seconds_of "$served" -enddate)
+	[ "${first_expiry:=$expiry}" -le "$expiry" ] || first_expiry=$expiry
+}
+
+# The chain's own root counts as trusted. A private authority that signs with its root looks like a missing
+# intermediate, but only a public certificate always says where its issuer is published.
+verify_declared_chain() {
+	chain=$route/certificate.pem
+	result=$(openssl verify -purpose sslserver -CAfile "$chain" -untrusted "$chain" "$chain" 2>&1) && return
+	error=$(printf '%s\n' "$result" | grep -m 1 '^error [0-9]')
+	lack="the declared chain lacks the intermediate or root certificate $(x509 "$chain" -issuer | cut -d= -f2-)"
+	case $error in
+	"error 20 at 0 "*)
+		published=$(x509 "$chain" -ext authorityInfoAccess | sed -n 's/.*CA Issuers - URI:http/http/p' | head -n 1)
+		[ -z "$published" ] || [ "$proxies" ] || fail "$lack; append it from $published"
+		printf 'warning %s\n' "$lack, so clients without it refuse the site"
+		;;
+	"error 2 at "* | "error 20 at "*)
+		echo "warning the declared chain leads to no root that this machine trusts; an intermediate may be missing"
+		;;
+	*) fail "clients refuse the declared chain: ${error#*: }" ;;
+	esac
+}
+report_firewall() {
+	if installed ufw && LC_ALL=C ufw status 2>/dev/null | grep -q '^Status: active'; then
+		echo "firewall ufw"
+	elif systemctl is-active --quiet firewalld; then
+		echo "firewall firewalld"
+	fi
+}
+read_back() {
+	first_expiry=""
+	answers_probes || echo "warning another mesh has installed an earlier balancer, without fail-open or an access log"
+	[ "$tls" != declared ] || { require_declared_certificate && verify_declared_chain; }
+	for domain in $(domains_in owners); do
+		visit_http
+		[ "$tls" = none ] || visit_https
+	done
+	[ -z "$first_expiry" ] || echo "certificate expires $(format_time "$first_expiry")"
+}

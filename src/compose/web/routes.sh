@@ -1,0 +1,121 @@
+# shellcheck shell=sh disable=SC2002,SC2015,SC2030,SC2031,SC2034,SC2154
+# The routes in $state/routes. Exactly one route answers each domain, and all routes that claim it belong to one mesh.
+#
+# Another mesh may install the script of an earlier release, so the files of a route keep their meaning:
+#
+#   route      shell assignments: $domains with $tls (acme, declared or none) and $proxies, or $bind for a local hop
+#   servers    a line NAME HOST PORT OPTIONS for each server; `resolved` has the same with addresses
+#   backend    the further lines of its backend
+#
+# $state/claims has a line DOMAIN KEY for each claim, the oldest first. $state/owners has the claims that answer.
+read_route() {
+	key=${1##*/} domains="" bind="" tls=none proxies="" acme="" email="" silence_seconds=60 drain_seconds=""
+	# shellcheck disable=SC1091
+	. "$1/route"
+}
+select_route() { route=$state/routes/$name_of_route && [ -f "$route/route" ] && read_route "$route"; }
+# Runs the command "$@" for each route, in a subshell with the route's settings.
+each_route() (
+	for route in "$state/routes"/*; do
+		[ -f "$route/route" ] || continue
+		read_route "$route" && "$@" || exit
+	done
+)
+has_word() { case " $1 " in *" $2 "*) ;; *) return 1 ;; esac }
+# Replaces the file $1 with the output of a command, durably and in one step.
+replace_file() (
+	target=$1
+	shift
+	"$@" >"$target.new" || exit
+	if cmp -s "$target.new" "$target"; then rm "$target.new"; else sync "$target.new" && mv "$target.new" "$target"; fi
+)
+
+# --- claims
+
+print_claims() { for domain in $domains; do echo "$domain $key"; done; }
+# A claim keeps its place for as long as its route has the domain.
+sort_claims() {
+	current=$(each_route print_claims) || exit
+	{ grep -sxF -e "$current" "$state/claims"; echo "$current"; } | awk 'NF && !seen[$0]++'
+}
+print_if_served() { [ ! -s "$route/resolved" ] || printf ' %s ' "$key"; }
+# The latest claim wins, unless only an earlier one has a server.
+choose_owners() {
+	awk -v served="$(each_route print_if_served)" '
+		function has_server(key) { return index(served, " " key " ") }
+		!($1 in owner) { order[++count] = $1; owner[$1] = $2 }
+		has_server($2) || !has_server(owner[$1]) { owner[$1] = $2 }
+		END { for (i = 1; i <= count; i++) print order[i], owner[order[i]] }' "$state/claims"
+}
+# Prints the domains of the route whose last line in $state/$1 names no other route.
+domains_in() {
+	cat "$state/$1" 2>/dev/null | awk -v key="$key" -v domains="$domains" '
+		{ last[$1] = $2 }
+		END {
+			count = split(domains, name)
+			for (i = 1; i <= count; i++) if (!(name[i] in last) || last[name[i]] == key) print name[i]
+		}'
+}
+refuse_other_mesh() { # DOMAINS
+	[ "${key%%.*}" != "${name_of_route%%.*}" ] || return 0
+	for domain in $domains; do
+		has_word "$1" "$domain" || continue
+		fail "$domain belongs to the service ${key#*.} of the mesh ${key%%.*} on this machine"
+	done
+}
+
+# --- changes
+
+# Runs before and after each change, because the script of an earlier release changes routes without these records.
+record_routes() {
+	replace_file "$state/claims" sort_claims && each_route record_certificate || exit
+}
+# Decides which route and which certificate each domain gets.
+assign_domains() {
+	record_routes
+	replace_file "$state/owners" choose_owners && each_route adopt_certificate || exit
+}
+resolve_servers() {
+	while read -r name host port options; do
+		ip=$({ getent ahostsv4 "$host" || getent ahosts "$host"; } | awk '{ print $1; exit }')
+		case $host in *:*) ip=$host ;; esac
+		[ "$ip" ] || fail "the balancer failed to resolve $host, the address of $name"
+		echo "$name $ip $port $options"
+	done <"$source/servers"
+}
+# Copies the route from $source. The file "route" comes last, and makes it count.
+install_route() {
+	route=$state/routes/$name_of_route
+	mkdir -p "$route" || exit
+	record_routes
+	replace_file "$route/resolved" resolve_servers || exit
+	for file in servers backend account.pem declared.pem; do
+		if [ -f "$source/$file" ]; then
+			replace_file "$route/$file" cat "$source/$file"
+		else
+			rm -f "$route/$file"
+		fi || exit
+	done
+	read_route "$source"
+	key=$name_of_route
+	prepare_certificate
+	replace_file "$route/route" cat "$source/route" && sync -f "$route" || exit
+}
+print_ports() {
+	if [ "$bind" ]; then echo "${bind##*:}"; else echo 80; fi
+	[ "$tls" = none ] || echo 443
+}
+# Tries the route from $source on a copy of the state.
+validate() (
+	state=$(mktemp -d "$run.XXXXXX") || exit
+	trap 'rm -rf "$state"' EXIT
+	for part in routes domains claims; do [ ! -e "$base/$part" ] || cp -a "$base/$part" "$state/" || exit; done
+	install_route
+	[ "$tls" != declared ] || require_declared_certificate
+	for port in $(print_ports); do require_port "$port" "/${unit}[.]service" ", and the balancer needs it"; done
+	each_route refuse_other_mesh "$domains" || exit
+	assign_domains
+	write_configuration
+	output=$(haproxy -c -f "$state/haproxy.cfg" 2>&1) ||
+		fail "$(printf '%s\n' "$output" | grep ALERT)" "the balancer's configuration is invalid"
+)
