@@ -19,6 +19,7 @@ mod admin_password;
 mod adopted;
 mod application;
 mod connection;
+mod domains;
 mod serving;
 mod versioned;
 
@@ -96,6 +97,10 @@ impl Composer {
             policies: leaders::policies(sources.policies(), &sources.extensions()),
             sources,
         }
+    }
+
+    pub(crate) fn extensions(&self) -> Arc<crate::mesh::Extensions> {
+        self.sources.extensions()
     }
 
     pub(crate) fn has_rollout(&self, name: &ServiceName) -> bool {

@@ -14,6 +14,20 @@ pub(crate) struct Schedule {
     pub restarts: BTreeMap<ServiceName, RestartWave>,
     /// By consumer: the provider files that its new machines wait for.
     pub awaited_files: BTreeMap<ServiceName, Vec<AwaitedFiles>>,
+    /// The services that wait for a removal, and that none of their new machines has prepared.
+    pub unprepared: BTreeSet<ServiceName>,
+    /// The retained balancers that do not answer.
+    pub lost_balancers: BTreeSet<NodeName>,
+    /// Set for a standby send.
+    pub outlook: Option<Outlook>,
+}
+
+/// The waits that a standby send takes to be over.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Outlook {
+    AfterRemovals,
+    /// The removals, and the waits for data.
+    AfterMoves,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

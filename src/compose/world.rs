@@ -8,11 +8,12 @@ use super::rules::identities::Slowest;
 use super::rules::rollouts::Goals;
 use super::rules::serving::{Listings, ServingLists};
 use super::rules::uses::Uses;
-use super::schedule::Schedule;
+use super::schedule::{Outlook, Schedule};
 use super::site_files::Shared;
 use crate::mesh::{Mesh, Service};
 use crate::provision::{Identities, Provisions};
 use crate::state::deployment::Deployments;
+use crate::state::handovers::Handovers;
 use crate::state::sent::{Fleet, Machine};
 use crate::types::{NodeName, ServiceName};
 
@@ -93,6 +94,27 @@ impl<'a> World<'a> {
     pub(super) fn is_deferred(&self, service: &ServiceName, node: &NodeName) -> bool {
         self.schedule
             .is_some_and(|schedule| schedule.is_deferred(service, node))
+    }
+
+    pub(crate) fn handovers(&self) -> &'a Handovers {
+        &self.deployments.data.handovers
+    }
+
+    pub(super) fn outlook(&self) -> Option<Outlook> {
+        self.schedule?.outlook
+    }
+
+    pub(super) fn is_lost_balancer(&self, node: &NodeName) -> bool {
+        self.schedule
+            .is_some_and(|schedule| schedule.lost_balancers.contains(node))
+    }
+
+    /// Whether `node` should have the declared service `name`: by the declaration, or as a balancer that rule 10 keeps.
+    pub(super) fn is_assigned(&self, name: &ServiceName, node: &NodeName) -> bool {
+        let service = self.mesh.services.get(name);
+        service.is_some_and(|service| {
+            service.nodes.contains(node) || self.handovers().has_extra_route(name, node)
+        })
     }
 
     pub(super) fn lowest_serials(&self) -> &Slowest {

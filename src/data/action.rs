@@ -39,7 +39,11 @@ pub(crate) enum Action {
     Dump,
     /// Prints lines that are equal for equal contents.
     Summarize,
+    /// Prints each persistent file with its checksum.
+    List,
     Load,
+    /// Adds the files of a dump to the new copy.
+    Merge,
     /// Loads a dump into a scratch place, and removes it again.
     Rehearse,
     /// Discards the new copy, and reopens the old one. With [`CopyRole::Old`], the service and its accounts stay off.
@@ -64,7 +68,9 @@ impl Action {
             Self::Describe => "describe",
             Self::Dump => "dump",
             Self::Summarize => "summarize",
+            Self::List => "list",
             Self::Load => "load",
+            Self::Merge => "merge",
             Self::Rehearse => "rehearse",
             Self::Undo => "undo",
             Self::Finish => "finish",

@@ -113,12 +113,12 @@ impl DataControl<'_> {
     }
 
     pub(super) fn ask_with_defects(&self, call: Call<'_>) -> Result<(String, Defects)> {
-        let mut answer = Answer(Vec::new());
+        let mut answer = Answer::new();
         let exit = self
             .machines
             .run_action(self.request(call), None, &mut answer);
         let defects = self.interpret(call, exit)?;
-        Ok((String::from_utf8_lossy(&answer.0).into_owned(), defects))
+        Ok((String::from_utf8_lossy(&answer.bytes).into_owned(), defects))
     }
 
     /// Runs an action, and copies its output to `output` until the command is interrupted.
@@ -142,7 +142,7 @@ impl DataControl<'_> {
     ) -> Result<String> {
         let (machines, request) = (self.machines, self.request(call));
         let (sender, receiver) = mpsc::sync_channel(MAX_QUEUED_FRAMES);
-        let mut answer = Answer(Vec::new());
+        let mut answer = Answer::new();
         std::thread::scope(|scope| {
             let consumer =
                 scope.spawn(|| machines.run_action(request, Some(receiver), &mut answer));
@@ -170,7 +170,7 @@ impl DataControl<'_> {
                 false => produced.and_then(|()| self.interpret(call, exit).map(drop)),
             }
         })?;
-        Ok(String::from_utf8_lossy(&answer.0).into_owned())
+        Ok(String::from_utf8_lossy(&answer.bytes).into_owned())
     }
 
     /// Like [`Self::feed`], for the dump that `description` belongs to.

@@ -133,7 +133,9 @@ impl Candidate<'_> {
             (true, false) if self.copy.has_content => Finding::Empty,
             (true, _) => Finding::Usable,
             (false, false) => Finding::Empty,
-            (false, true) if is_former => Finding::Outdated,
+            (false, true) if is_former || self.copy.place.former_name.is_some() => {
+                Finding::Outdated
+            }
             // The operator has copied the data.
             (false, true) => Finding::Usable,
         }

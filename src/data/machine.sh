@@ -45,7 +45,7 @@ reach)
 	[ -f "$root/token" ] || echo bare
 	exit 0
 	;;
-shut | load | undo | finish | retire) lock_directory "$root" || fail "another transfer still runs in $root" ;;
+shut | load | merge | undo | finish | retire) lock_directory "$root" || fail "another transfer still runs in $root" ;;
 # A rehearsal removes the leftovers of others, and must not delay a restore.
 rehearse) lock_directory "$root/releases" || fail "another rehearsal still runs in $root" ;;
 esac

@@ -1,15 +1,23 @@
-//! Moves the live copies of a service to their destinations.
+//! Moves live copies to their destinations.
 //!
-//! The source stays live until the target has a copy with the same contents, and never accepts a write afterwards.
+//! The sources stay live until every target has a copy with the same contents, and never accept a write afterwards. One
+//! commit decides for all the services of a move.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Instant;
 
 use super::Result;
-use super::action::{Action, Call, CopyRole};
+use super::action::{Action, Call, CopyRole, new_tag};
 use super::control::DataControl;
+use super::decision::Observation;
 use super::transfer::Ledger;
+use crate::compose::rules::data::is_sql;
 use crate::delivery::sanitize;
-use crate::state::data::{Item, Part, Place};
+use crate::state::data::{Item, LiveCopy, Part, Place, ServiceData};
+use crate::types::ServiceName;
+
+/// The routes of the services that move together.
+pub(crate) type Moves = BTreeMap<ServiceName, Vec<Route>>;
 
 /// The copies that go from one place to another.
 #[derive(Debug, Clone)]
@@ -19,50 +27,166 @@ pub(crate) struct Route {
     pub items: Vec<Item>,
     /// Their positions among the service's copies.
     pub copies: Vec<usize>,
+    /// The files of further machines that go to the same place.
+    pub merged: Vec<LiveCopy>,
 }
 
-impl DataControl<'_> {
-    pub fn move_copies(&self, ledger: &mut Ledger<'_>, route: &Route) -> Result<()> {
-        let Route {
-            from, to, items, ..
-        } = route;
-        let mut highest = self.check_route(ledger, route)?;
-        if from.server.is_some() {
-            highest += 1;
-            if self.renumber(ledger, route, highest)? == to {
-                (self.note)(format!(
-                    "{from} and {to} share their databases, so nothing is copied"
-                ));
-                return Ok(());
+impl Route {
+    pub fn carries_data(&self) -> bool {
+        self.from != self.to || !self.merged.is_empty()
+    }
+
+    fn parts(&self) -> impl Iterator<Item = Part> {
+        let sources = std::iter::once(&self.from).chain(self.merged.iter().map(|copy| &copy.place));
+        let places = std::iter::once(&self.to).chain(sources.filter(|place| **place != self.to));
+        places.map(|place| Part {
+            place: place.clone(),
+            is_target: *place == self.to,
+            items: self.items.clone(),
+        })
+    }
+}
+
+/// Makes the copies at the targets of `routes` the live ones.
+pub(crate) fn record_move(data: &mut ServiceData, routes: &[Route], number: u64, tag: &str) {
+    for route in routes {
+        for index in &route.copies {
+            data.relocate(*index, &route.to, number, Some(tag));
+            if let Some(copy) = data.copies.get_mut(*index) {
+                copy.is_unique |= route.merged.iter().any(|source| source.is_unique);
             }
         }
-        let parts = [(to, true), (from, false)].map(|(place, is_target)| Part {
-            place: place.clone(),
-            is_target,
-            items: items.clone(),
-        });
-        self.transfer(ledger, "move", &parts, |ledger, tag| {
-            for item in items.chunks(1) {
-                self.copy_item(route, item, tag)?;
-            }
-            (self.note)(format!(
-                "verifying the copy of {} on {}",
-                self.service.name, to.node
-            ));
-            for item in items.chunks(1) {
-                self.compare_item(route, item, tag)?;
-            }
-            self.commit(ledger, highest, |data, number| {
-                for index in &route.copies {
-                    data.relocate(*index, to, number, Some(tag));
+    }
+    for source in routes.iter().flat_map(|route| &route.merged) {
+        data.retire_files(&source.place, Some(tag));
+    }
+}
+
+/// One service's share of a move, after its checks.
+struct CheckedMove<'a> {
+    control: DataControl<'a>,
+    routes: Vec<Route>,
+    parts: Vec<Part>,
+    /// The highest number of a copy.
+    highest: u64,
+}
+
+fn copy_and_commit(ledger: &mut Ledger<'_>, moves: &[CheckedMove<'_>], tag: &str) -> Result<()> {
+    for CheckedMove { control, parts, .. } in moves {
+        control.shut(ledger, "move", parts, tag)?;
+    }
+    for CheckedMove {
+        control, routes, ..
+    } in moves
+    {
+        routes
+            .iter()
+            .try_for_each(|route| control.copy_route(route, tag))?;
+    }
+    ledger.record(|records| {
+        for CheckedMove {
+            control,
+            routes,
+            highest,
+            ..
+        } in moves
+        {
+            let data = records
+                .services
+                .entry(control.service.name.clone())
+                .or_default();
+            let number = control.mark_committed(data, *highest);
+            record_move(data, routes, number, tag);
+        }
+    })
+}
+
+impl<'a> DataControl<'a> {
+    /// Returns the time at which the pause began, if anything had to be copied.
+    pub fn move_copies(&self, ledger: &mut Ledger<'_>, moves: &Moves) -> Result<Option<Instant>> {
+        let mut checked = Vec::new();
+        for (name, routes) in moves {
+            let service = self
+                .mesh
+                .services
+                .get(name)
+                .ok_or_else(|| format!("{name} is not declared"))?;
+            checked.push(Self { service, ..*self }.check_move(ledger, routes)?);
+        }
+        checked.retain(|one| !one.routes.is_empty());
+        if checked.is_empty() {
+            return Ok(None);
+        }
+        // Applications stop before their databases close, and start after those have opened.
+        checked.sort_by_key(|one| is_sql(one.control.service));
+        let start = Instant::now();
+        let worked = copy_and_commit(ledger, &checked, &new_tag());
+        let mut settled = Ok(());
+        for one in checked.iter().rev() {
+            settled = settled.and(one.control.settle(ledger));
+        }
+        self.outcome(ledger, worked, settled).map(|()| Some(start))
+    }
+
+    fn check_move(self, ledger: &mut Ledger<'_>, planned: &[Route]) -> Result<CheckedMove<'a>> {
+        let (mut routes, mut highest) = (Vec::new(), 0);
+        for mut route in planned.iter().cloned() {
+            highest = highest.max(self.check_route(ledger, &route)?);
+            if route.from.server.is_some() {
+                highest += 1;
+                if *self.renumber(ledger, &route, highest)? == route.to {
+                    (self.note)(format!(
+                        "{} and {} share their databases, so nothing is copied",
+                        route.from, route.to
+                    ));
+                    continue;
                 }
-            })
+            }
+            self.check_merge(&mut route)?;
+            routes.extend(route.carries_data().then_some(route));
+        }
+        let parts = Vec::from_iter(routes.iter().flat_map(Route::parts));
+        self.reach(&parts)?;
+        Ok(CheckedMove {
+            control: self,
+            routes,
+            parts,
+            highest,
         })
+    }
+
+    fn copy_route(&self, route: &Route, tag: &str) -> Result<()> {
+        for item in route.items.chunks(1) {
+            self.copy_item(route, item, tag)?;
+        }
+        (self.note)(format!(
+            "verifying the copy of {} on {}",
+            self.service.name, route.to.node
+        ));
+        for item in route.items.chunks(1) {
+            self.compare_item(route, item, tag)?;
+        }
+        self.merge(route, tag)
+    }
+
+    /// Refuses a place that has lost `copy`.
+    pub(super) fn check_source(&self, copy: &LiveCopy, items: &[Item]) -> Result<Observation> {
+        let found = self
+            .inspect(&copy.place, &copy.select(items))?
+            .remove(&copy.database);
+        let name = copy.database.as_deref().unwrap_or("the data");
+        found
+            .filter(|found| found.is_of(copy) || self.other_owner(found).is_some())
+            .ok_or_else(|| {
+                format!(
+                    "cannot move {name}: {} no longer has the live copy",
+                    copy.place
+                )
+            })
     }
 
     /// Refuses a source without the live copy, and another mesh's databases. Returns the highest number of a copy.
     fn check_route(&self, ledger: &Ledger<'_>, route: &Route) -> Result<u64> {
-        let source = self.inspect(&route.from, &route.items)?;
         let target = self.inspect(&route.to, &route.items)?;
         let copies = route
             .copies
@@ -70,20 +194,13 @@ impl DataControl<'_> {
             .filter_map(|index| self.data(ledger)?.copies.get(*index));
         let mut highest = 0;
         for copy in copies {
-            let name = copy.database.as_deref().unwrap_or("the data");
             highest = highest.max(copy.highest_number());
-            let at_source = source.get(&copy.database);
-            for found in at_source.into_iter().chain(target.get(&copy.database)) {
-                if let Some(owner) = self.other_owner(found) {
+            let source = self.check_source(copy, &route.items)?;
+            for found in std::iter::once(&source).chain(target.get(&copy.database)) {
+                if let Some((owner, name)) = self.other_owner(found).zip(copy.database.as_ref()) {
                     return Err(format!("cannot move {name}: it belongs to {owner}"));
                 }
                 highest = highest.max(found.number.unwrap_or(0));
-            }
-            if at_source.is_none_or(|found| !found.is_of(copy)) {
-                return Err(format!(
-                    "cannot move {name}: {} no longer has the live copy",
-                    route.from
-                ));
             }
         }
         Ok(highest)

@@ -3,8 +3,9 @@
 use super::schema::is_mismatched;
 use super::tracking::databases;
 use crate::compose::World;
-use crate::compose::rules::data::missing;
+use crate::compose::rules::data::{missing, unmerged};
 use crate::state::data::{Finding, LiveCopy, Place, RestoredSchema, Transfer};
+use crate::state::handovers::Succession;
 use crate::types::ServiceName;
 
 /// A transfer that is unfinished, data that a service waits for, or data that may lack a migration.
@@ -32,6 +33,8 @@ pub(crate) enum DataState {
     Lost,
     /// The data was restored from a backup of another version, and no migration has run since.
     Unmigrated,
+    /// The service would start without the data of one that it replaces.
+    Abandoned,
 }
 
 pub(crate) fn problems(world: &World<'_>) -> Vec<DataProblem> {
@@ -43,6 +46,10 @@ pub(crate) fn problems(world: &World<'_>) -> Vec<DataProblem> {
         }
         let schemas = data.restored_schemas.iter();
         problems.extend(schemas.filter_map(|(user, schema)| unmigrated(world, name, user, schema)));
+        if let Some(service) = world.mesh.services.get(name) {
+            problems
+                .extend(unmerged(world.mesh, service, data).map(|copy| left_behind(name, copy)));
+        }
         let wanted = std::cell::LazyCell::new(|| databases(world, name));
         for (copy, place) in missing(world, name, |_| true) {
             if copy
@@ -54,7 +61,66 @@ pub(crate) fn problems(world: &World<'_>) -> Vec<DataProblem> {
             }
         }
     }
+    for (name, succession) in &world.handovers().successions {
+        if succession.leaves_data() {
+            problems.extend(abandoned(world, name, succession));
+        }
+    }
     problems
+}
+
+fn left_behind(name: &ServiceName, copy: &LiveCopy) -> DataProblem {
+    DataProblem {
+        service: name.clone(),
+        state: DataState::Elsewhere,
+        message: format!(
+            "{name} has persistent files on {} that its remaining machines may lack",
+            copy.place
+        ),
+    }
+}
+
+fn abandoned(world: &World<'_>, name: &ServiceName, succession: &Succession) -> Vec<DataProblem> {
+    let is_renamed = |old: &ServiceName| {
+        old == name
+            || world
+                .handovers()
+                .former_names
+                .get(name)
+                .is_some_and(|names| names.contains(old))
+    };
+    let problem = |data: String, old: &ServiceName, other_key: String| {
+        let key = match is_renamed(old) {
+            true => other_key,
+            false => format!("`renamed_from = \"{old}\"`"),
+        };
+        DataProblem {
+            service: name.clone(),
+            state: DataState::Abandoned,
+            message: format!(
+                "{name} would start without {data}; {key} in `[services.{name}]` keeps that data"
+            ),
+        }
+    };
+    let files = succession
+        .abandoned_files
+        .difference(&succession.without_files);
+    let files = files.map(|old| {
+        problem(
+            format!("the persistent files of {old}"),
+            old,
+            "`persist`".to_owned(),
+        )
+    });
+    let databases = succession.abandoned_databases.iter().map(|database| {
+        let (old, provider, database) = (&database.consumer, &database.provider, &database.name);
+        problem(
+            format!("the database {database}, which {old} uses"),
+            old,
+            format!("`consumes.{provider}.database = \"{database}\"`"),
+        )
+    });
+    databases.chain(files).collect()
 }
 
 fn unfinished(name: &ServiceName, transfer: &Transfer) -> DataProblem {

@@ -32,7 +32,7 @@ impl DataMachines for Couriers {
             .set("copy", call.copy.name())
             .set("tag", call.tag)
             .set("is_forced", flag(request.is_forced))
-            .set("service", request.service.name.as_str())
+            .set("service", call.place.holder(&request.service.name).as_str())
             .set("store", &request.store.to_string())
             .include(include_str!("machine.sh"));
         let first_line = match &call.place.server {
@@ -77,7 +77,7 @@ fn choose_compression(
     let direction = match request.call.action {
         _ if matches!(provider, Some(Provider::Postgresql(_))) => return Ok(Compression::None),
         Action::Dump => Compression::Output,
-        Action::Load | Action::Rehearse => Compression::Input,
+        Action::Load | Action::Merge | Action::Rehearse => Compression::Input,
         _ => return Ok(Compression::None),
     };
     Ok(compression::detect(couriers, target)?.map_or(Compression::None, direction))
@@ -172,6 +172,7 @@ fn add_file_actions(script: &mut ShellScript, request: Request<'_>) {
         .include(include_str!("files/sqlite.sh"))
         .include(include_str!("files/dump.sh"))
         .include(include_str!("files/load.sh"))
+        .include(include_str!("files/merge.sh"))
         .include(include_str!("files/switch.sh"))
         .include(include_str!("files/actions.sh"));
 }

@@ -7,17 +7,36 @@ use std::time::Duration;
 use crate::delivery::Gate;
 use crate::delivery::exec::{Input, InputEvent};
 
-const MAX_ANSWER_BYTES: usize = 16 << 20;
+const MAX_ANSWER_MIB: usize = 16;
 /// The machine starts a process for each frame of input.
 pub(super) const FRAME_BYTES: usize = 512 * 1024;
 
-pub(super) struct Answer(pub Vec<u8>);
+pub(super) struct Answer {
+    pub bytes: Vec<u8>,
+    max_mib: usize,
+}
+
+impl Answer {
+    pub fn new() -> Self {
+        Self::with_limit(MAX_ANSWER_MIB)
+    }
+
+    pub fn with_limit(max_mib: usize) -> Self {
+        Self {
+            bytes: Vec::new(),
+            max_mib,
+        }
+    }
+}
 
 impl Write for Answer {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        match self.0.len() < MAX_ANSWER_BYTES {
-            true => self.0.write(bytes),
-            false => Err(io::Error::other("the answer exceeds 16 MiB")),
+        match self.bytes.len() < self.max_mib << 20 {
+            true => self.bytes.write(bytes),
+            false => Err(io::Error::other(format!(
+                "the answer exceeds {} MiB",
+                self.max_mib
+            ))),
         }
     }
 

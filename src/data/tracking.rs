@@ -5,7 +5,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::compose::World;
-use crate::compose::rules::data::{database_of, destination, is_served_on, is_sql, place_on};
+use crate::compose::handovers;
+use crate::compose::rules::data::{
+    database_of, destination, is_served_on, is_sql, leftovers, place_on,
+};
 use crate::compose::rules::grants;
 use crate::kinds::{Account, Owner};
 use crate::mesh::{Extensions, Mesh, Service};
@@ -33,6 +36,7 @@ pub(crate) fn with_known_copies(
             .get(node)
             .is_some_and(|machine| machine.attempt.is_some())
     });
+    super::renames::follow(mesh, extensions, &mut records);
     for (name, service) in &mesh.services {
         if !is_sql(service) && extensions.service(name).persist.is_empty() {
             records
@@ -42,61 +46,99 @@ pub(crate) fn with_known_copies(
             continue;
         }
         let data = records.services.entry(name.clone()).or_default();
-        add_acknowledged_copies(mesh, service, state, data);
+        if is_sql(service) {
+            add_databases(mesh, service, state, data);
+            continue;
+        }
+        for holder in extensions.service(name).renamed_from.iter().chain([name]) {
+            add_files(mesh, service, holder, state, data);
+        }
     }
     records
         .services
         .retain(|_, data| *data != ServiceData::default());
+    records.handovers = handovers::track(mesh, extensions, &state.fleet, &records);
     records
 }
 
-fn add_acknowledged_copies(mesh: &Mesh, service: &Service, state: &State, data: &mut ServiceData) {
-    let name = &service.name;
-    let mut holders = Vec::from_iter(
+/// Marks the files of each service that runs on one machine. Only the start of a push counts, not a first wave.
+pub(crate) fn mark_unique_files(records: &mut DataRecords) {
+    for data in records.services.values_mut() {
+        if let [copy] = data.copies.as_mut_slice() {
+            copy.is_unique = copy.database.is_none();
+        }
+    }
+}
+
+/// The places at which machines have acknowledged `service` as `holder`. During a move, the old machine has the data.
+fn held_places(mesh: &Mesh, service: &Service, holder: &ServiceName, state: &State) -> Vec<Place> {
+    let mut places = Vec::from_iter(
         state
             .fleet
-            .iter()
-            .filter(|(_, machine)| machine.holds(name).is_some()),
+            .keys()
+            .filter_map(|node| held_place(mesh, service, holder, node, state)),
     );
-    // During a move, the old machine has the data.
-    holders.sort_by_key(|(node, _)| service.nodes.contains(*node));
-    let mut known = BTreeSet::from_iter(data.copies.iter().map(|copy| {
-        (
-            copy.database.clone(),
-            copy.database.is_none().then(|| copy.place.node.clone()),
-        )
-    }));
-    known.extend(
-        data.copies
-            .iter()
-            .filter_map(|copy| Some((None, Some(destination(mesh, service, data, copy)?.node)))),
-    );
-    for (node, machine) in holders {
-        let (Some(sent), Some(held)) = (&machine.sent, machine.holds(name)) else {
-            continue;
-        };
-        let Some(place) = held_place(mesh, service, node, state) else {
-            continue;
-        };
-        if is_sql(service) {
-            for grant in sent.grants(name).into_iter().flatten() {
-                let Some(database) = database_of(grant) else {
-                    continue;
-                };
-                let key = (Some(database.to_owned()), None);
-                if !known.contains(&key)
-                    && (service.nodes.contains(node)
-                        || may_be_used_on(mesh, state, name, grant, node))
-                {
-                    known.insert(key);
-                    data.copies
-                        .push(LiveCopy::new(Some(database), place.clone()));
-                }
+    places.sort_by_key(|place| service.nodes.contains(&place.node));
+    places
+}
+
+fn add_databases(mesh: &Mesh, service: &Service, state: &State, data: &mut ServiceData) {
+    let name = &service.name;
+    let mut known =
+        BTreeSet::from_iter(data.copies.iter().filter_map(|copy| copy.database.clone()));
+    for place in held_places(mesh, service, name, state) {
+        let node = &place.node;
+        let grants = state
+            .fleet
+            .get(node)
+            .and_then(|machine| machine.sent.as_ref()?.grants(name));
+        for grant in grants.into_iter().flatten() {
+            if let Some(database) = database_of(grant)
+                && !known.contains(database)
+                && (service.nodes.contains(node) || may_be_used_on(mesh, state, name, grant, node))
+            {
+                known.insert(database.to_owned());
+                data.copies
+                    .push(LiveCopy::new(Some(database), place.clone()));
             }
-        } else if known.insert((None, Some(node.clone())))
-            && (service.nodes.contains(node) || data.former_at(None, &place).is_none())
-            && held.command(name, persist::FILE).is_some()
-        {
+        }
+    }
+}
+
+fn add_files(
+    mesh: &Mesh,
+    service: &Service,
+    holder: &ServiceName,
+    state: &State,
+    data: &mut ServiceData,
+) {
+    // A machine that starts because the source was empty has a copy of its own: the source may still gain files.
+    let expected = data
+        .copies
+        .iter()
+        .filter(|copy| !copy.is_redundant)
+        .filter_map(|copy| destination(mesh, service, data, copy));
+    let recorded = data
+        .copies
+        .iter()
+        .filter(|copy| copy.database.is_none())
+        .map(|copy| copy.place.clone());
+    let known = recorded
+        .chain(expected)
+        .filter(|place| place.holder(&service.name) == holder);
+    let known = BTreeSet::from_iter(known.map(|place| place.node));
+    for place in held_places(mesh, service, holder, state)
+        .into_iter()
+        .filter(|place| !known.contains(&place.node))
+    {
+        let is_assigned = service.nodes.contains(&place.node) && place.former_name.is_none();
+        let list = state
+            .fleet
+            .get(&place.node)
+            .and_then(|machine| machine.holds(holder)?.command(holder, persist::FILE));
+        if list.is_some() && (is_assigned || data.former_at(None, &place).is_none()) {
+            data.former
+                .retain(|former| !former.place.is_same_disk(&place));
             data.copies.push(LiveCopy::new(None, place));
         }
     }
@@ -126,11 +168,17 @@ fn may_be_used_on(
 }
 
 /// The place at which `node` acknowledged `service`.
-fn held_place(mesh: &Mesh, service: &Service, node: &NodeName, state: &State) -> Option<Place> {
+fn held_place(
+    mesh: &Mesh,
+    service: &Service,
+    holder: &ServiceName,
+    node: &NodeName,
+    state: &State,
+) -> Option<Place> {
     let machine = state.fleet.get(node)?;
     let (at, held, declared) = (
         &machine.sent.as_ref()?.at,
-        machine.holds(&service.name)?,
+        machine.holds(holder)?,
         mesh.nodes.get(node),
     );
     let server = service
@@ -159,6 +207,7 @@ fn held_place(mesh: &Mesh, service: &Service, node: &NodeName, state: &State) ->
             address: at.address.clone(),
             root,
             server,
+            former_name: (*holder != service.name).then(|| holder.clone()),
         })
 }
 
@@ -174,28 +223,27 @@ pub(crate) fn track(mesh: &Mesh, extensions: &Extensions, state: &State) -> Data
             continue;
         };
         let before = data.clone();
-        data.copies
-            .retain_mut(|copy| match destination(mesh, service, &before, copy) {
-                Some(place) => {
-                    flag_destination(&world, name, &before, copy, place);
-                    true
-                }
-                None => {
-                    copy.destination = None;
-                    !has_left_machine(&world, service, copy)
-                }
-            });
+        for copy in &mut data.copies {
+            match destination(mesh, service, &before, copy) {
+                Some(place) => flag_destination(&world, name, &before, copy, place),
+                None => copy.destination = None,
+            }
+        }
+        for copy in leftovers(mesh, service, &before).filter(|copy| is_given_up(&world, name, copy))
+        {
+            data.retire_files(&copy.place, None);
+        }
     }
     records
 }
 
-/// Whether `copy` has the files of a machine that the service has left, while it runs on others.
-fn has_left_machine(world: &World<'_>, service: &Service, copy: &LiveCopy) -> bool {
+/// Whether the service has left the machine of `copy`, and needs none of its files.
+fn is_given_up(world: &World<'_>, name: &ServiceName, copy: &LiveCopy) -> bool {
     let is_held = world
         .machine(&copy.place.node)
-        .holds(&service.name)
+        .holds(copy.place.holder(name))
         .is_some();
-    copy.database.is_none() && !service.nodes.is_empty() && !is_held
+    !is_held && (!copy.is_unique || copy.is_redundant)
 }
 
 /// Flags `place` for an inspection, unless it is flagged already or serves `copy`.
@@ -218,10 +266,12 @@ fn flag_destination(
     if is_served
         && copy.database.is_none()
         && copy.place.node == place.node
+        && copy.place.former_name.is_none()
         && data.former_at(None, &place).is_none()
     {
         copy.place = place.clone();
     }
+    copy.is_redundant = false;
     copy.destination = (!is_served || copy.place != place).then_some((place, Finding::Unknown));
 }
 

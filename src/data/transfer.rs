@@ -8,13 +8,14 @@ use super::control::DataControl;
 use crate::state::data::{DataRecords, Item, Part, Place, ServiceData, Transfer};
 use crate::state::deployment::DeploymentUpdate;
 use crate::store::{Change, Store};
+use crate::types::ServiceName;
 
 /// The records, with the locked store that has them.
 pub(crate) struct Ledger<'a> {
     pub store: &'a mut dyn Store,
     pub records: DataRecords,
     /// The places where the service or its accounts failed to come back after a transfer.
-    pub unfinished: Vec<Place>,
+    pub unfinished: Vec<(ServiceName, Place)>,
 }
 
 impl<'a> Ledger<'a> {
@@ -24,6 +25,21 @@ impl<'a> Ledger<'a> {
             records,
             unfinished: Vec::new(),
         }
+    }
+
+    pub(super) fn record(&mut self, change: impl FnOnce(&mut DataRecords)) -> Result<()> {
+        let mut records = self.records.clone();
+        change(&mut records);
+        let update = DeploymentUpdate {
+            data: Some(records.clone()),
+            ..DeploymentUpdate::default()
+        };
+        self.store
+            .commit(&[Change::Deployments(update)])
+            .map_err(|error| error.to_string())?;
+        self.store.idle();
+        self.records = records;
+        Ok(())
     }
 }
 
@@ -37,24 +53,14 @@ impl DataControl<'_> {
         ledger: &mut Ledger<'_>,
         change: impl FnOnce(&mut ServiceData),
     ) -> Result<()> {
-        let mut records = ledger.records.clone();
-        change(
-            records
-                .services
-                .entry(self.service.name.clone())
-                .or_default(),
-        );
-        let update = DeploymentUpdate {
-            data: Some(records.clone()),
-            ..DeploymentUpdate::default()
-        };
-        ledger
-            .store
-            .commit(&[Change::Deployments(update)])
-            .map_err(|error| error.to_string())?;
-        ledger.store.idle();
-        ledger.records = records;
-        Ok(())
+        ledger.record(|records| {
+            change(
+                records
+                    .services
+                    .entry(self.service.name.clone())
+                    .or_default(),
+            )
+        })
     }
 
     /// Shuts the writers out of `parts` and runs `work` with the tag. Unless that commits, everything is undone.
@@ -66,14 +72,34 @@ impl DataControl<'_> {
         work: impl FnOnce(&mut Ledger<'_>, &str) -> Result<()>,
     ) -> Result<()> {
         self.settle(ledger)?;
-        // A phase that is stored for a machine which refuses it could never be undone.
-        for part in parts {
-            self.ask(Call::new(Action::Reach, &part.place, &part.items))?;
-        }
+        self.reach(parts)?;
         let tag = new_tag();
+        let worked = self
+            .shut(ledger, command, parts, &tag)
+            .and_then(|()| work(ledger, &tag));
+        let settled = self.settle(ledger);
+        self.outcome(ledger, worked, settled)
+    }
+
+    /// A phase that is stored for a machine which refuses it could never be undone.
+    pub(super) fn reach(&self, parts: &[Part]) -> Result<()> {
+        parts.iter().try_for_each(|part| {
+            self.ask(Call::new(Action::Reach, &part.place, &part.items))
+                .map(drop)
+        })
+    }
+
+    /// Stores a new transfer, and shuts the writers out of its parts.
+    pub(super) fn shut(
+        &self,
+        ledger: &mut Ledger<'_>,
+        command: &str,
+        parts: &[Part],
+        tag: &str,
+    ) -> Result<()> {
         let transfer = Transfer {
             command: command.to_owned(),
-            tag: tag.clone(),
+            tag: tag.to_owned(),
             committed: None,
             parts: parts.to_vec(),
         };
@@ -84,16 +110,21 @@ impl DataControl<'_> {
                 self.service.name, part.place.node
             ));
             self.ask(Call {
-                tag: &tag,
+                tag,
                 ..Call::new(Action::Shut, &part.place, &part.items)
             })
             .map(drop)
         };
-        let worked = parts
-            .iter()
-            .try_for_each(shut)
-            .and_then(|()| work(ledger, &tag));
-        match (worked, self.settle(ledger)) {
+        parts.iter().try_for_each(shut)
+    }
+
+    pub(super) fn outcome(
+        &self,
+        ledger: &Ledger<'_>,
+        worked: Result<()>,
+        settled: Result<()>,
+    ) -> Result<()> {
+        match (worked, settled) {
             // This includes a forced load that has deleted the old data.
             (Err(error), Ok(())) if !ledger.unfinished.is_empty() => Err(format!(
                 "{error}; then {} failed to resume",
@@ -128,21 +159,24 @@ impl DataControl<'_> {
         relocate: impl FnOnce(&mut ServiceData, u64),
     ) -> Result<()> {
         self.record(ledger, |data| {
-            let numbers = data.copies.iter().map(|copy| copy.highest_number());
-            let number = numbers.fold(highest_seen, u64::max).saturating_add(1);
-            if let Some(transfer) = &mut data.transfer {
-                transfer.committed = Some(number);
-            }
-            // Only servers store a number.
-            relocate(
-                data,
-                if crate::compose::rules::data::is_sql(self.service) {
-                    number
-                } else {
-                    0
-                },
-            );
+            let number = self.mark_committed(data, highest_seen);
+            relocate(data, number);
         })
+    }
+
+    /// Returns the number of the new copies.
+    pub(super) fn mark_committed(&self, data: &mut ServiceData, highest_seen: u64) -> u64 {
+        let numbers = data.copies.iter().map(|copy| copy.highest_number());
+        let number = numbers.fold(highest_seen, u64::max).saturating_add(1);
+        if let Some(transfer) = &mut data.transfer {
+            transfer.committed = Some(number);
+        }
+        // Only servers store a number.
+        if crate::compose::rules::data::is_sql(self.service) {
+            number
+        } else {
+            0
+        }
     }
 
     /// Whether the machine of a database server answers, and has lost its release.
@@ -184,13 +218,17 @@ impl DataControl<'_> {
                 ..Call::new(action, &part.place, &part.items)
             };
             match self.ask(call) {
-                Ok(answer) => ledger
-                    .unfinished
-                    .extend(answer.contains("unfinished").then(|| part.place.clone())),
+                Ok(answer) => ledger.unfinished.extend(
+                    answer
+                        .contains("unfinished")
+                        .then(|| (name.clone(), part.place.clone())),
+                ),
                 // The machine is gone for good.
                 Err(_) if !self.mesh.nodes.contains_key(&part.place.node) => {}
                 // Only a push can install the server again, and then finds the data missing.
-                Err(_) if self.is_reinstalled(part) => ledger.unfinished.push(part.place.clone()),
+                Err(_) if self.is_reinstalled(part) => {
+                    ledger.unfinished.push((name.clone(), part.place.clone()))
+                }
                 Err(error) => {
                     result = result.and(Err(error));
                     continue;

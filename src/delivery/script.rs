@@ -59,6 +59,7 @@ const RECEIVER: &[&str] = &[
     include_str!("receive/build.sh"),
     include_str!("receive/prepare.sh"),
     include_str!("receive/activate.sh"),
+    include_str!("receive/standby.sh"),
     include_str!("receive/rollback.sh"),
     include_str!("receive/recover.sh"),
     include_str!("receive/repair.sh"),

@@ -258,6 +258,7 @@ fn load_all(
         service::assign(&mut drafts, &machines, &mut problems);
         extensions::web::find_local_hops(&mut drafts);
         consumption::read_all(&mut drafts, &mut problems);
+        extensions::renamed::inherit_databases(&mut drafts);
         extensions::validate(&drafts, &mut problems);
         validate::admin_secrets(&drafts, &items.secrets, &mut problems);
         extensions::setup::generate_admin_passwords(&mut drafts, &mut secrets, &mut problems);

@@ -114,7 +114,7 @@ impl Backup<'_> {
         let state = self.store.load().map_err(|error| error.to_string())?;
         let mut ledger = Ledger::new(self.store, state.deployments.data);
         let result = work(Some(&mut ledger));
-        for place in ledger.unfinished {
+        for (_, place) in ledger.unfinished {
             let (name, node) = (&service.name, place.node);
             self.report.problems.push(format!(
                 "{name} failed to start again on {node}; `grid restart {name}` shows the cause"

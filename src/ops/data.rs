@@ -21,11 +21,9 @@ pub(crate) fn has_data(loaded: &Loaded, service: &Service) -> bool {
             .is_empty()
 }
 
-/// Whether grid can keep the writers of `service` out. Packaged daemons also serve others.
+/// Whether grid can keep the writers of `service` out.
 pub(crate) fn can_shut_out(loaded: &Loaded, service: &Service) -> bool {
-    let extensions = loaded.extensions();
-    let application = &extensions.service(&service.name).application;
-    is_sql(service) || (!application.run.is_empty() && application.units.is_empty())
+    is_sql(service) || loaded.extensions().service(&service.name).can_be_stopped()
 }
 
 /// The services that have data on a machine or on record, whether or not the declaration still says so.

@@ -10,6 +10,7 @@ pub(crate) mod forget;
 pub(crate) mod git;
 pub(crate) mod identities;
 pub(crate) mod known_hosts;
+pub(crate) mod layout;
 pub(crate) mod lint;
 pub(crate) mod persist;
 pub(crate) mod processes;

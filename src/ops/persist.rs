@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::mesh::{Loaded, Mesh};
+use crate::mesh::{Loaded, Mesh, Service};
 use crate::ops::text::short_list;
 use crate::state::sent::Fleet;
 use crate::types::{NodeName, ServiceName};
@@ -14,7 +14,24 @@ pub(crate) fn data_left_behind(loaded: &Loaded, fleet: &Fleet) -> Vec<String> {
     let warnings = services.filter_map(|name| data_left_by(loaded, fleet, name));
     warnings
         .chain(databases_left(&loaded.mesh, fleet))
+        .chain(
+            loaded
+                .mesh
+                .services
+                .values()
+                .filter_map(|service| files_split(loaded, fleet, service)),
+        )
         .collect()
+}
+
+/// Warns when a service with `persist` grows beyond its only machine.
+fn files_split(loaded: &Loaded, fleet: &Fleet, service: &Service) -> Option<String> {
+    let (name, extensions) = (&service.name, loaded.extensions());
+    let paths = &extensions.service(name).persist;
+    let holders = fleet
+        .values()
+        .filter(|machine| machine.holds(name).is_some());
+    (!paths.is_empty() && service.nodes.len() > 1 && holders.count() == 1).then(|| format!("only one of the machines of {name} will have the present files in {}, and a new file exists only where it was written; keep uploads in object storage or on a shared mount", short_list(paths)))
 }
 
 /// The consumers that are no longer declared, or name another provider or database than the one that they write to.
@@ -30,7 +47,7 @@ fn databases_left(mesh: &Mesh, fleet: &Fleet) -> BTreeSet<String> {
         let Some(service) = mesh.services.get(name) else {
             let mut others = mesh.services.values().filter_map(|other| Some(other.consumes.get(provider)?.wants.sql()?.database_of(&other.name)));
             return others.all(|other| other != old).then(|| {
-                format!("database {old} of {provider} stays behind, and backups will omit it; if {name} was renamed, keep its data with `database = \"{old}\"` in `consumes.{provider}`")
+                format!("database {old} of {provider} stays behind, and backups will omit it; if {name} was renamed, keep its data with `renamed_from = \"{name}\"`, or with `database = \"{old}\"` in `consumes.{provider}`")
             });
         };
         let mut declared = service.consumes.iter().filter_map(|(provider, it)| Some((provider, it.wants.sql()?.database_of(name))));

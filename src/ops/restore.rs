@@ -100,7 +100,12 @@ impl<'a> Restore<'a> {
         let mut state = store.load().map_err(|error| error.to_string())?;
         // Only a push may drop the records of data that is no longer declared.
         let tracked = tracking::track(control.mesh, &control.sources.extensions(), &state);
-        state.deployments.data.services.extend(tracked.services);
+        let records = &mut state.deployments.data;
+        records
+            .services
+            .retain(|name, _| control.mesh.services.contains_key(name));
+        records.services.extend(tracked.services);
+        records.handovers = tracked.handovers;
         let mapping = Mapping {
             control: &control,
             inventory: &Inventory::load(store, &state, &control)?,
@@ -191,7 +196,7 @@ impl<'a> Restore<'a> {
         let mut ledger = Ledger::new(store, self.state.deployments.data.clone());
         let result = control.restore(&mut ledger, self.archive, &self.plan.replacements);
         self.state.deployments.data = ledger.records;
-        let stopped = ledger.unfinished.iter().map(|place| {
+        let stopped = ledger.unfinished.iter().map(|(_, place)| {
             format!(
                 "{} failed to resume on {}",
                 control.service.name, place.node

@@ -9,6 +9,7 @@ use super::problems::{OpenProblem, ProblemKind, open_problems, verdict};
 use super::progress::Progress;
 use super::report::{Report, Verdict, Waiting, report};
 use super::rollout_status::final_statuses;
+use crate::compose::rules::handover::is_only_retained;
 use crate::compose::rules::services::Wait;
 use crate::mesh::Mesh;
 use crate::types::{NodeName, ServiceName};
@@ -54,6 +55,15 @@ pub(super) fn conclude(
     {
         inputs.note(accounts.to_string());
     }
+    for pause in &progress.data.pauses {
+        inputs.note(pause.describe(|node| progress.failed.contains_key(node)));
+    }
+    super::retained::notes(&world, &inputs.extensions)
+        .into_iter()
+        .for_each(|note| inputs.note(note));
+    progress
+        .failed
+        .retain(|node, _| !is_only_retained(&world, node));
     let survey = state.survey(inputs.mesh, &inputs.composer);
     let mut report = report(&world, &survey, &inputs.options.named, inputs.options.today);
     report.rollouts = final_statuses(inputs, &world, state.push, &progress.ended_rollbacks);

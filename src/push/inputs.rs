@@ -1,7 +1,7 @@
 //! The inputs of a push, which stay the same from its first step to its last.
 
 use std::cell::RefCell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::{DeployOptions, Hooks, PushOptions, Remote};
@@ -26,6 +26,8 @@ pub(super) struct Inputs<'a> {
     pub remote: Remote,
     pub hooks: Hooks<'a>,
     shown_notes: RefCell<BTreeSet<String>>,
+    /// The retained balancers that did not answer at the start, and whether each has no other service.
+    lost_balancers: RefCell<BTreeMap<NodeName, bool>>,
 }
 
 impl<'a> Inputs<'a> {
@@ -60,6 +62,7 @@ impl<'a> Inputs<'a> {
             remote,
             hooks,
             shown_notes: RefCell::default(),
+            lost_balancers: RefCell::default(),
         }
     }
 
@@ -80,7 +83,10 @@ impl<'a> Inputs<'a> {
         let holders = fleet
             .iter()
             .filter(|(node, machine)| machine.holds(service).is_some() && !self.is_on_hold(node));
-        holders.filter_map(|(node, _)| self.target(node)).collect()
+        holders
+            .filter(|(node, _)| !self.lost_balancers.borrow().contains_key(*node))
+            .filter_map(|(node, _)| self.target(node))
+            .collect()
     }
 
     pub fn traffic_control(&self, state: &State) -> TrafficControl {
@@ -91,7 +97,21 @@ impl<'a> Inputs<'a> {
         }
     }
 
+    pub fn lose_balancer(&self, node: NodeName, is_only_balancer: bool) {
+        self.lost_balancers
+            .borrow_mut()
+            .insert(node, is_only_balancer);
+    }
+
+    pub fn lost_balancers(&self) -> BTreeSet<NodeName> {
+        self.lost_balancers.borrow().keys().cloned().collect()
+    }
+
+    /// A lost machine that is only a retained balancer is left alone in the same way.
     pub fn is_on_hold(&self, node: &NodeName) -> bool {
+        if self.lost_balancers.borrow().get(node) == Some(&true) {
+            return true;
+        }
         let node = self.mesh.nodes.get(node);
         node.is_some_and(|node| node.hold_in_force(self.options.today).is_some())
     }

@@ -37,6 +37,7 @@ mod recovery;
 mod remote;
 mod report;
 mod restarts;
+pub(crate) mod retained;
 mod rollback;
 mod rollout_status;
 mod rollouts;
@@ -47,6 +48,7 @@ mod settle;
 #[cfg(test)]
 #[path = "../../tests/push/simulation/traffic.rs"]
 mod simulation;
+mod standby;
 mod step_history;
 mod stored_state;
 mod superseded;

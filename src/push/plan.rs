@@ -121,6 +121,7 @@ pub(crate) enum ActionKind {
     InspectData,
     MoveData,
     AwaitDumps,
+    PrepareService,
 }
 
 #[derive(Debug, Default)]
@@ -131,21 +132,44 @@ pub(crate) struct Plan {
 
 impl Plan {
     pub(super) fn record(&mut self, step: &Step) {
-        let (action, service, place) = match step {
-            Step::Send(batch) => return record_batch(&mut self.rounds, batch),
-            Step::PrepareImage(name) => (ActionKind::PrepareImage, name, None),
-            Step::ResumeTransfer(name) => (ActionKind::ResumeTransfer, name, None),
-            Step::InspectData(name, place) | Step::RecordContent(name, place) => {
-                (ActionKind::InspectData, name, Some(place))
+        match step {
+            Step::Send(batch) => record_batch(&mut self.rounds, batch),
+            Step::PrepareImage(name) => self.add(ActionKind::PrepareImage, name, None),
+            Step::ResumeTransfer(name) => self.add(ActionKind::ResumeTransfer, name, None),
+            Step::InspectData(name, place)
+            | Step::RecordContent(name, place)
+            | Step::CompareFiles(name, place) => {
+                self.add(ActionKind::InspectData, name, Some(&place.node))
             }
-            Step::MoveData(name, route) => (ActionKind::MoveData, name, Some(&route.to)),
-            Step::AwaitDumps(wait) => (ActionKind::AwaitDumps, &wait.provider, Some(&wait.place)),
-            _ => return,
-        };
+            Step::InspectPredecessors(name) => self.add(ActionKind::InspectData, name, None),
+            Step::MoveData(moves) => {
+                for (name, routes) in moves {
+                    for route in routes {
+                        self.add(ActionKind::MoveData, name, Some(&route.to.node));
+                    }
+                }
+            }
+            Step::StandBy(batch) => {
+                for send in &batch.sends {
+                    for name in send.bundle.manifest.services.keys() {
+                        self.add(ActionKind::PrepareService, name, Some(send.node()));
+                    }
+                }
+            }
+            Step::AwaitDumps(wait) => self.add(
+                ActionKind::AwaitDumps,
+                &wait.provider,
+                Some(&wait.place.node),
+            ),
+            _ => {}
+        }
+    }
+
+    fn add(&mut self, action: ActionKind, service: &ServiceName, node: Option<&NodeName>) {
         let action = PlannedAction {
             action,
             service: service.clone(),
-            node: place.map(|place| place.node.clone()),
+            node: node.cloned(),
             after_rounds: self.rounds.len(),
         };
         if !self.actions.contains(&action) {

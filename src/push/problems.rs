@@ -2,6 +2,7 @@
 
 use super::report::{Problem, Report, Verdict};
 use crate::compose::World;
+use crate::compose::rules::handover::is_only_retained;
 use crate::data::problems::{DataProblem, DataState};
 use crate::types::{NodeName, ServiceName};
 
@@ -143,7 +144,7 @@ pub(crate) fn open_problems(world: &World<'_>, report: &Report) -> Vec<OpenProbl
         .mesh
         .nodes
         .keys()
-        .filter(|node| !report.on_hold.contains_key(*node))
+        .filter(|node| !report.on_hold.contains_key(*node) && !is_only_retained(world, node))
     {
         add_health(world, node, &mut problems);
     }

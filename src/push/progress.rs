@@ -29,6 +29,8 @@ pub(super) struct Progress {
     pub awaited: BTreeSet<ServiceName>,
     /// The services that a machine has applied.
     pub changed: BTreeSet<ServiceName>,
+    /// The services that a standby send has dealt with.
+    pub prepared: Subjects,
     pub unhealthy: Findings,
     pub images: super::images::ImageProgress,
     pub minted: usize,

@@ -10,6 +10,7 @@ use super::fence::FenceOwner;
 use super::held_credentials::{locked_out, still_granted};
 use super::{Named, RolloutStatus, problems};
 use crate::compose::rules::grants;
+use crate::compose::rules::handover::is_only_retained;
 use crate::compose::rules::identities::{Renewal, statuses};
 use crate::compose::rules::services::{Kept, Wait, revoked_accounts};
 use crate::compose::{ComposeError, World};
@@ -198,6 +199,9 @@ pub(crate) fn report(world: &World<'_>, survey: &Survey, named: &Named, today: D
                 .flat_map(|service| revoked_accounts(world, service));
             report.revoked_accounts.extend(accounts);
             report.revoked.insert(node.clone(), revoked);
+        }
+        if hold.is_none() && evaluation.is_behind() && is_only_retained(world, node) {
+            continue;
         }
         if hold.is_none() && !evaluation.waits.is_empty() {
             let waits = evaluation.waits.iter().map(|(service, wait)| {

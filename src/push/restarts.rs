@@ -10,6 +10,7 @@ use jiff::civil::Date;
 use super::behind::map_nodes;
 use crate::compose::parts::Parts;
 use crate::compose::rules::closed_accounts::has_closed_account;
+use crate::compose::rules::data::uses_closed_database;
 use crate::compose::rules::waves::reachable;
 use crate::compose::{Composer, World};
 use crate::delivery::applied_services;
@@ -92,10 +93,11 @@ pub(super) fn pending_restarts(
     pending.collect()
 }
 
-/// A service cannot wait if its account is closed, or if another store delivered it.
+/// A service cannot wait if its account or database is closed, or if another store delivered it.
 fn can_wait(world: &World<'_>, name: &ServiceName, node: &NodeName) -> bool {
     let held = world.machine(node).holds_composed(name);
     held.is_some_and(|held| !has_closed_account(world, name, held))
+        && !uses_closed_database(world, name, node)
 }
 
 /// The services of `old` that `new` applies again. A service without `apply` counts if its files change, because it may

@@ -18,7 +18,7 @@ use super::step_history::{Revision, StepHistory};
 use super::stored_state::StoredState;
 use super::traffic::{AssetExchanges, Drains};
 use super::watch::HealthTests;
-use super::{PushError, aliases, images, load_reports, migrations, persist, versions};
+use super::{PushError, aliases, images, load_reports, migrations, persist, retained, versions};
 use crate::data::tracking;
 use crate::delivery::Dispatch;
 use crate::store::StoreError;
@@ -58,8 +58,9 @@ impl<'a> Run<'a> {
     fn prepare(&mut self, couriers: &mut dyn Dispatch) -> Result<(), PushError> {
         self.minter().mint_secrets()?;
         // Settling forgets the release of a reinstalled machine, which may be the only trace of its data.
-        let records =
+        let mut records =
             tracking::with_known_copies(self.inputs.mesh, &self.inputs.extensions, &self.state);
+        tracking::mark_unique_files(&mut records);
         self.state.set_data(records);
         for step in self.planner().preparations() {
             self.run_step(step, couriers)?;
@@ -105,7 +106,18 @@ impl<'a> Run<'a> {
             Step::InspectData(name, place) | Step::RecordContent(name, place) => {
                 self.data(&name).inspect(&place)?
             }
-            Step::MoveData(name, route) => failures = self.data(&name).move_copies(&route)?,
+            Step::CompareFiles(name, place) => self.data(&name).compare_files(&place)?,
+            Step::InspectPredecessors(name) => self.data(&name).inspect_predecessors()?,
+            Step::MoveData(moves) => {
+                if let Some(name) = moves.keys().next() {
+                    failures = self.data(name).move_copies(&moves)?;
+                }
+            }
+            Step::ReachBalancers(nodes) => {
+                self.state.before_contact()?;
+                retained::reach(self.inputs, &self.state.world(self.inputs.mesh), &nodes);
+            }
+            Step::StandBy(batch) => failures = self.stand_by(batch)?,
             Step::AwaitDumps(wait) => self.data(&wait.provider).await_dumps(&wait)?,
             Step::Send(batch) => {
                 self.progress.observed = Observations::default();
@@ -113,7 +125,12 @@ impl<'a> Run<'a> {
                 // A new authority issues once all have acknowledged it.
                 self.minter().mint_identities()?;
             }
-            Step::Watch(watch) => self.health().watch(&watch)?,
+            Step::Watch(watch) => {
+                for pause in &mut self.progress.data.pauses {
+                    pause.observe_wave(&watch.service);
+                }
+                self.health().watch(&watch)?
+            }
             Step::FinalTest(subjects, test) => self.health().final_test(&subjects, &test)?,
             Step::DetectClone(node, other) => {
                 if aliases::are_distinct(self.inputs, &node, &other) {
@@ -186,6 +203,8 @@ impl<'a> Run<'a> {
             problem: problem.clone(),
         });
         self.progress.failed.insert(node.clone(), problem);
+        // A prepared machine that fails no longer lets the old one stop.
+        self.state.is_scheduled &= self.progress.prepared.is_empty();
         if self
             .inputs
             .options

@@ -16,7 +16,7 @@ use super::run::Run;
 use super::stored_state::StoredState;
 use super::traffic::{BatchHook, batch_hook};
 use crate::compose::render::MAX_STORED_BYTES;
-use crate::delivery::{DeliveryEvent, Dispatch, SendRequest};
+use crate::delivery::{DeliveryEvent, Dispatch, Outcome, SendRequest};
 use crate::state::bundle::Content;
 use crate::state::location::Location;
 use crate::state::sent::Attempt;
@@ -172,6 +172,11 @@ impl Run<'_> {
                     let Some(request) = by_node.get(node) else {
                         return;
                     };
+                    if let (Outcome::Applied(applied), Some(pause)) =
+                        (&outcome, self.progress.data.pauses.last_mut())
+                    {
+                        pause.observe(request, &applied.applied);
+                    }
                     if store_error.is_none() {
                         self.record_with_loads(node, request, outcome, record);
                     }
@@ -227,7 +232,10 @@ fn fits(bytes: &Zeroizing<Vec<u8>>) -> bool {
 }
 
 /// Loads the file contents of kept services from the store, in case a machine has lost them.
-fn load_kept_contents(state: &mut StoredState<'_>, sends: &mut [Send]) -> Result<(), PushError> {
+pub(super) fn load_kept_contents(
+    state: &mut StoredState<'_>,
+    sends: &mut [Send],
+) -> Result<(), PushError> {
     let is_kept = |content: &Content| matches!(content, Content::Kept);
     let kept: BTreeSet<Digest> = sends
         .iter()

@@ -17,7 +17,11 @@ enum StepKey {
     RetryReturns,
     InspectData(ServiceName, NodeName),
     RecordContent(ServiceName),
-    MoveData(ServiceName, Vec<usize>),
+    CompareFiles(ServiceName, String),
+    InspectPredecessors(ServiceName),
+    MoveData(BTreeSet<(ServiceName, String)>),
+    ReachBalancers,
+    StandBy,
     AwaitDumps(ServiceName, ServiceName),
     Send(bool, BTreeSet<NodeName>),
     Watch(ServiceName),
@@ -38,7 +42,18 @@ impl StepKey {
             Step::RetryReturns => Self::RetryReturns,
             Step::InspectData(name, place) => Self::InspectData(name.clone(), place.node.clone()),
             Step::RecordContent(name, _) => Self::RecordContent(name.clone()),
-            Step::MoveData(name, route) => Self::MoveData(name.clone(), route.copies.clone()),
+            Step::CompareFiles(name, place) => Self::CompareFiles(name.clone(), place.to_string()),
+            Step::InspectPredecessors(name) => Self::InspectPredecessors(name.clone()),
+            Step::MoveData(moves) => {
+                let sources = moves.iter().flat_map(|(name, routes)| {
+                    routes
+                        .iter()
+                        .map(move |route| (name.clone(), route.from.to_string()))
+                });
+                Self::MoveData(sources.collect())
+            }
+            Step::ReachBalancers(_) => Self::ReachBalancers,
+            Step::StandBy(_) => Self::StandBy,
             Step::AwaitDumps(wait) => Self::AwaitDumps(wait.service.clone(), wait.provider.clone()),
             Step::Send(batch) => Self::Send(
                 batch.is_verification,
@@ -54,7 +69,11 @@ impl StepKey {
     fn is_single(&self) -> bool {
         matches!(
             self,
-            Self::RecordContent(_) | Self::MoveData(..) | Self::FinalTest | Self::DetectClone(_)
+            Self::RecordContent(_)
+                | Self::InspectPredecessors(_)
+                | Self::MoveData(..)
+                | Self::FinalTest
+                | Self::DetectClone(_)
         )
     }
 }
@@ -72,6 +91,7 @@ impl Revision {
         Self {
             edits,
             handled_machines: progress.contacted.len()
+                + progress.prepared.len()
                 + progress.failed.len()
                 + progress.skipped.len(),
             pending_machines: progress

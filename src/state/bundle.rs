@@ -7,7 +7,9 @@ use camino::Utf8PathBuf;
 use zeroize::Zeroizing;
 
 use super::Release;
-use crate::types::{AbsolutePath, Digest, ServiceName};
+use super::manifest::{FileEntry, Manifest};
+use super::steps::STANDBY_FILE;
+use crate::types::{AbsolutePath, Digest, ReleasePath, ServiceName};
 
 /// The source of a file's content.
 #[derive(Clone)]
@@ -49,4 +51,42 @@ pub struct Bundle {
     /// The machine's previous roots, until the first delivery to the current one. They contain the backups of files
     /// that grid replaced at absolute paths.
     pub former_roots: BTreeSet<AbsolutePath>,
+}
+
+impl Bundle {
+    /// Keeps only `services`, and marks them so that the machine starts none. `label` gives the release a name of its own.
+    pub(crate) fn reduce_to_standby(
+        &mut self,
+        services: &BTreeSet<&ServiceName>,
+        label: String,
+    ) -> Option<()> {
+        let (sha256, size) = (
+            Digest::of(label.as_bytes()),
+            u64::try_from(label.len()).ok()?,
+        );
+        let mut manifest = Manifest {
+            site: None,
+            ..Manifest::clone(&self.manifest)
+        };
+        manifest.services.retain(|name, _| services.contains(name));
+        for (name, service) in &mut manifest.services {
+            let path = ReleasePath::new(&format!("commands/{name}/{STANDBY_FILE}")).ok()?;
+            let mut files = service.files.to_vec();
+            files.push(FileEntry {
+                path,
+                mode: 0o600,
+                owner: None,
+                sha256,
+                size,
+                install: None,
+            });
+            files.sort_by(|one, other| one.path.cmp(&other.path));
+            service.files = files.into();
+        }
+        self.contents
+            .insert(sha256, Content::Bytes(Arc::new(label.into_bytes().into())));
+        self.manifest = Arc::new(self.manifest.with_manifest(manifest));
+        self.digest = self.manifest.digest();
+        (!services.is_empty()).then_some(())
+    }
 }

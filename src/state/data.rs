@@ -6,6 +6,7 @@ use std::fmt;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use super::handovers::Handovers;
 use crate::kinds::Endpoint;
 use crate::mesh::extensions::setup::is_loopback;
 use crate::types::{AbsolutePath, Digest, NodeName, ServiceName};
@@ -25,6 +26,8 @@ pub(crate) struct DataRecords {
     /// machines that it left unfinished.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub failed_pushes: BTreeMap<NodeName, BTreeMap<Digest, BTreeSet<NodeName>>>,
+    #[serde(default, skip_serializing_if = "Handovers::is_empty")]
+    pub handovers: Handovers,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -70,6 +73,9 @@ pub(crate) struct Place {
     pub address: String,
     pub root: AbsolutePath,
     pub server: Option<Endpoint>,
+    /// For the files of a renamed service: the name under which they are still kept.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub former_name: Option<ServiceName>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -89,6 +95,12 @@ pub(crate) struct LiveCopy {
     /// The highest number that any server may have for this database, if grid has written one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reserved_number: Option<u64>,
+    /// Whether these files were once the service's only copy, so that they must not be left behind.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_unique: bool,
+    /// Whether the last inspection found no file here that the remaining machines lack.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_redundant: bool,
 }
 
 /// The data at a place, compared with the live copy.
@@ -165,14 +177,27 @@ impl Place {
     /// Ignores the machine's name.
     pub fn is_same_disk(&self, other: &Self) -> bool {
         (&self.address, &self.root, &self.server) == (&other.address, &other.root, &other.server)
+            && self.former_name == other.former_name
+    }
+
+    /// The name under which the machine keeps the data of `service`.
+    pub fn holder<'a>(&'a self, service: &'a ServiceName) -> &'a ServiceName {
+        self.former_name.as_ref().unwrap_or(service)
     }
 }
 
 impl fmt::Display for Place {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &self.server {
-            Some(server) => write!(f, "{} ({})", self.node, server.authority()),
-            None => write!(f, "{} ({}:{})", self.node, self.address, self.root),
+        let Self {
+            node,
+            address,
+            root,
+            ..
+        } = self;
+        match (&self.server, &self.former_name) {
+            (Some(server), _) => write!(f, "{node} ({})", server.authority()),
+            (None, Some(name)) => write!(f, "{node} ({address}:{root}/data/{name})"),
+            (None, None) => write!(f, "{node} ({address}:{root})"),
         }
     }
 }
@@ -187,6 +212,8 @@ impl LiveCopy {
             destination: None,
             may_be_absent: false,
             reserved_number: None,
+            is_unique: false,
+            is_redundant: false,
         }
     }
 
@@ -230,6 +257,13 @@ impl ServiceData {
         })
     }
 
+    /// The other names under which the service has or had files.
+    pub fn former_names(&self) -> impl Iterator<Item = &ServiceName> {
+        let live = self.copies.iter().map(|copy| &copy.place);
+        live.chain(self.former.iter().map(|copy| &copy.place))
+            .filter_map(|place| place.former_name.as_ref())
+    }
+
     /// Must be stored before `number` is written on a server, whose answer may be lost.
     pub fn reserve_number(&mut self, items: &[Item], number: u64) {
         for copy in self
@@ -262,16 +296,29 @@ impl ServiceData {
             copy.reserved_number = Some(copy.highest_number());
         }
         (copy.number, copy.destination, copy.may_be_absent) = (number, None, false);
+        copy.is_redundant = false;
         self.former
             .retain(|former| former.database != database || !former.place.is_same_disk(place));
         if !old.is_same_disk(place) {
-            self.former.push(FormerCopy {
-                database,
-                place: old,
-                shut_by: shut_by.map(str::to_owned),
-            });
-            self.former
-                .drain(..self.former.len().saturating_sub(MAX_FORMER_COPIES));
+            self.add_former(database, old, shut_by);
         }
+    }
+
+    /// Makes the files at `place` a former copy.
+    pub fn retire_files(&mut self, place: &Place, shut_by: Option<&str>) {
+        self.copies.retain(|copy| copy.place != *place);
+        self.add_former(None, place.clone(), shut_by);
+    }
+
+    fn add_former(&mut self, database: Option<String>, place: Place, shut_by: Option<&str>) {
+        self.former
+            .retain(|former| former.database != database || former.place != place);
+        self.former.push(FormerCopy {
+            database,
+            place,
+            shut_by: shut_by.map(str::to_owned),
+        });
+        self.former
+            .drain(..self.former.len().saturating_sub(MAX_FORMER_COPIES));
     }
 }

@@ -6,6 +6,7 @@ pub(crate) mod data;
 pub mod deployment;
 pub(crate) mod drains;
 mod file_list;
+pub(crate) mod handovers;
 pub mod health;
 pub(crate) mod images;
 pub mod location;

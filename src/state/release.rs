@@ -104,6 +104,16 @@ impl Release {
         })
     }
 
+    /// The release for a part of the same services, without migrations.
+    pub(super) fn with_manifest(&self, manifest: Manifest) -> Self {
+        Self {
+            digest: manifest.digest(),
+            manifest,
+            migrations: BTreeMap::new(),
+            ..self.clone()
+        }
+    }
+
     pub(crate) fn with_migrations(mut self, migrations: BTreeMap<ServiceName, u64>) -> Self {
         self.migrations = migrations;
         self

@@ -96,6 +96,8 @@ pub(crate) const USER_FILE: &str = "user";
 pub(crate) const DEPENDENCY_FILES: [&str; 2] = ["dependencies.key", "dependencies.env"];
 /// The file that lists `units`.
 pub(crate) const UNITS_FILE: &str = "units";
+/// The file that makes a send prepare the service without starting it.
+pub(crate) const STANDBY_FILE: &str = "standby";
 /// The script that manages the machine's balancer.
 pub(crate) const BALANCER_FILE: &str = "balancer";
 /// The start of the names of the files that describe a release to its balancers.
@@ -118,6 +120,7 @@ impl Effect {
     pub fn of(name: &str) -> Self {
         match name {
             USER_FILE => Self::Rebuild,
+            STANDBY_FILE => Self::None,
             _ if name == BALANCER_FILE
                 || DEPENDENCY_FILES.contains(&name)
                 || name.starts_with(WEB_MARKER) =>

@@ -1,6 +1,7 @@
 //! Backups, restores and moves of `persist` paths. tests/beds/backups.sh covers databases.
 
 mod inputs;
+mod layouts;
 mod mesh;
 mod versions;
 

@@ -10,7 +10,7 @@ BEHIND, CONTACT, KNOWN, SEND, RUN, SETTLE, PROBLEMS, PUSH = (f"src/push/{name}.r
 PLANNER, VERIFICATION, BATCHES, TRAFFIC = (f"src/push/planner/{name}.rs" for name in ("mod", "verification", "batches", "traffic"))
 VERSIONS, WAVES, LEADERS, SERVING = (f"src/compose/rules/{name}.rs" for name in ("rollouts", "waves", "leaders", "serving"))
 STORED, SCOPE, DATA_STEPS, HISTORY = (f"src/push/{name}.rs" for name in ("stored_state", "scope", "planner/data", "step_history"))
-DATA = "src/compose/rules/data.rs"
+DATA, HANDOVER = "src/compose/rules/data.rs", "src/compose/rules/handover.rs"
 DECISION, TRANSFER, MOVING = (f"src/data/{name}.rs" for name in ("decision", "transfer", "moving"))
 
 def without(new): return "(if MUT { " + new + " } else { OLD })"
@@ -64,21 +64,21 @@ CLAUSES = [
     ("3: not in use by a circle that leaves", USES, "let mut seen = BTreeSet::new();", "if MUT { return self.is_machine_in_use(provider, node); }\n        OLD"),
     ("3: leaves when it is not in use", SERVICES, "world.uses.is_kept(name, node, assigned)", ALWAYS),
 
-    ("3: only what the declaration took from the machine", SERVICES, "if is_assigned(world, name, node) {", "if !MUT && is_assigned(world, name, node) {"),
+    ("3: only what the declaration took from the machine", SERVICES, "if world.is_assigned(name, node) {", "if !MUT && world.is_assigned(name, node) {"),
 
     ("3: one that provides no more closes its accounts first", SERVICES, "|| stops_providing(world, service, node)", "|| (!MUT && stops_providing(world, service, node))"),
-    ("4: the removal is awaited", SERVICES, "!old.is_empty()", NEVER),
+    ("4: the removal is awaited", SERVICES, "world.outlook().is_some()", ALWAYS),
     ("4: also where the service is only attempted", USES, "uses.holders.entry(consumer).or_default().insert(node);", "if !MUT || machine.holds(consumer).is_some() { OLD }"),
-    ("4: start-first does not await it", SERVICES, "service.moves == Move::StartFirst || has_consumers", without("has_consumers")),
-    ("4: one that somebody binds to does not await it", SERVICES, "service.moves == Move::StartFirst || has_consumers", without("service.moves == Move::StartFirst")),
-    ("4: only one that is new there awaits", SERVICES, "!new_here ||", "(!MUT && !new_here) ||"),
-    ("4: from the machines that it leaves only", SERVICES, "!service.nodes.contains(*other)", ALWAYS),
-    ("4: start-first leaves once the new one has it", SERVICES, "!world.machine(new).surely_holds(name)", ALWAYS),
+    ("4: start-first does not await it", HANDOVER, "return new.moves == Move::StopFirst", "return (MUT || new.moves == Move::StopFirst)"),
+    ("4: one that somebody binds to does not await it", HANDOVER, "world.uses.is_bound_to(old)", NEVER),
+    ("4: only one that is new there awaits", HANDOVER, "world.machine(node).holds(&service.name).is_none()", ALWAYS),
+    ("4: from the machines that it leaves only", HANDOVER, "!new.nodes.contains(from)", ALWAYS),
+    ("4: start-first leaves once the new one has it", HANDOVER, "!world.machine(node).surely_holds(&service.name)", ALWAYS),
     ("4: and has it for certain", SENT, "attempt.is_none_or(|attempt| attempt.manifest.services.contains_key(service))", ALWAYS),
-    ("4: start-first stays until the new one has it", SERVICES, "    starts_first\n", "    !MUT && starts_first\n"),
+    ("4: start-first stays until the new one has it", HANDOVER, "is_pending && new.moves == Move::StartFirst", NEVER),
     ("2, 4: a service that is said to be gone is not held", SENT, "(!self.forgotten.contains(service))", ALWAYS),
     ("4: nor counted as attempted", SENT, "former.possible_by(counts)))\n            .filter(|(name, _)| ", "OLD(MUT && self.attempt.as_ref().is_some_and(|a| a.manifest.services.contains_key(*name))) || "),
-    ("4: start-first ends where rule 5 takes it away", SERVICES, "&& !has_revoked_account(world, service)", "&& (MUT || !has_revoked_account(world, service))"),
+    ("4: start-first ends where rule 5 takes it away", HANDOVER, "has_revoked_account(world, new)", NEVER),
 
     ("5: a revoked service is composed away", SERVICES, "    if has_revoked_account(world, service) {\n        outline", "    if !MUT && has_revoked_account(world, service) {\n        outline"),
     ("5: one in use stays", SERVICES, "if world.uses.is_machine_in_use(name, node)", "if !MUT && world.uses.is_machine_in_use(name, node)"),
@@ -208,8 +208,8 @@ CLAUSES = [
     ("drain: a restart is drained", TRAFFIC, "is_gone || !base.services.contains_key(name)", ALWAYS),
     ("assets: they are shared", TRAFFIC, "is_staying && !settings.assets.is_empty()", NEVER),
 
-    ("9: a consumer waits for its database", SERVICES, "data::awaits_database(world, provider, service)", NEVER),
-    ("9: a service waits for its files", SERVICES, "data::awaits_files(world, &service.name, node)", NEVER),
+    ("9: a consumer waits for its database", DATA, "awaits_database(world, provider, service)", NEVER),
+    ("9: a service waits for its files", DATA, "awaits_files(world, name, node)", NEVER),
     ("9: a reinstalled server gets no account", DATA, "is_shut || is_alone,", "is_shut || (!MUT && is_alone),"),
     ("9: also during a move", DATA, "may_have_lost(world, provider, copy, here)", NEVER),
     ("9: a new database is where its consumer binds", "src/data/tracking.rs", "servers.contains(node)", ALWAYS),
@@ -217,13 +217,13 @@ CLAUSES = [
     ("9: an accepted loss stays accepted", DECISION, "self.copy.may_be_absent", NEVER),
     ("9: nor does the source of a move", DATA, "former.shut_by.is_some()", NEVER),
     ("9: an empty place is not used", DECISION, "(false, false) => Finding::Empty,", "(false, false) if MUT => Finding::Usable,\n            OLD"),
-    ("9: nor is a former copy", DECISION, "if is_former =>", "if !MUT && is_former =>"),
+    ("9: nor is a former copy", DECISION, "if is_former ||", "if (!MUT && is_former) ||"),
     ("9: only the flag accepts other data", DECISION, "self.intent == Intent::Accept", ALWAYS),
     ("9: an inspection precedes the load of a grant list", DATA_STEPS, "is_verification || send.changes(name)", NEVER),
     ("9: an interrupted transfer is resumed", DATA_STEPS, "self.mesh.services.contains_key(*name)", NEVER),
     ("9: a transfer is stored before it starts", TRANSFER, "data.transfer = Some(transfer)", "OLD.filter(|_| !MUT)"),
     ("9: the source of a move stays closed", TRANSFER, "Action::Retire", without("Action::Undo")),
-    ("9: only the live copy moves", MOVING, "!found.is_of(copy)", NEVER),
+    ("9: only the live copy moves", MOVING, "found.is_of(copy)", ALWAYS),
     ("a migration waits for a dump", DATA_STEPS, "|_| !batch.is_verification", "OLD && !MUT"),
     ("a step that changed nothing does not run again", HISTORY, "self.0.insert((key, revision))", ALWAYS),
     ("health: a push answers for its balancers", SCOPE, "self.dependencies.contains(name)", NEVER),

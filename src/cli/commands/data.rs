@@ -123,11 +123,19 @@ pub(super) fn report_problems(context: &mut Context, problems: &[String]) -> Exi
 }
 
 pub(super) fn hints(problems: &[DataProblem]) -> BTreeSet<String> {
+    let misplaced = problems
+        .iter()
+        .filter(|problem| problem.state == DataState::Elsewhere);
+    let moves_several = BTreeSet::from_iter(misplaced.map(|problem| &problem.service)).len() > 1;
     let hint = |DataProblem { service, state, .. }: &DataProblem| {
         let accept =
             format!("to go on without the data, run `grid push --behind --accept-data {service}`");
         match state {
             DataState::ShutOut => "`grid push --behind` finishes or undoes the transfer".to_owned(),
+            DataState::Abandoned => format!("add the key and push again; {accept}"),
+            DataState::Elsewhere if moves_several => {
+                "run `grid move` to carry all the data along".to_owned()
+            }
             DataState::Elsewhere => format!(
                 "run `grid move {service}` to carry the data along; or run `grid restore {service} FILE` with a backup; {accept}"
             ),

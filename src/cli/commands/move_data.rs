@@ -1,4 +1,4 @@
-//! `grid move`: a push that carries the data of a service along.
+//! `grid move`: a push that carries data along.
 
 use std::time::Duration;
 
@@ -9,19 +9,22 @@ use super::push;
 use crate::cli::context::Context;
 use crate::cli::duration::parse_wait;
 use crate::mesh::set_nodes_in;
+use crate::ops::layout::services_to_move;
 
 /// Arguments of `grid move`.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  \
+    grid move           carry all the data that the declaration has relocated\n  \
     grid move db db2    assign db to db2, and move it there with its databases\n  \
     grid move app       after a change of its machines or of their `address`\n\n\
-    Shuts the writers out, copies and verifies the data, and switches the consumers. The old copy stays. After an \
+    Installs and builds on the new machines. Then shuts the writers out, copies and verifies the data, and switches the \
+    consumers. The relocated files and databases of one consumer always move together. The old copy stays. After an \
     interruption, run the command again.\n\n\
     A move is a push, so it also flushes all machines that are behind. Output and exit codes are those of `grid push`.")]
 pub(in crate::cli) struct Arguments {
-    /// An SQL provider, or a service with `persist`
+    /// An SQL provider, or a service with `persist`. Default: all whose data is relocated
     #[arg(value_name = "SERVICE")]
-    service: String,
+    service: Option<String>,
     /// Assign the service to this machine first
     #[arg(value_name = "NODE")]
     node: Option<String>,
@@ -33,9 +36,14 @@ pub(in crate::cli) struct Arguments {
 pub(in crate::cli) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
     context.warn_of_mesh_override();
     let (directory, loaded) = context.load()?;
-    let (service, _) = choose(context, (&directory, &loaded), &arguments.service, &[])?;
-    confirm_stopped(context, &loaded, service)?;
-    if let Some(node) = &arguments.node {
+    let service = match &arguments.service {
+        Some(name) => Some(choose(context, (&directory, &loaded), name, &[])?.0),
+        None => None,
+    };
+    if let Some(service) = service {
+        confirm_stopped(context, &loaded, service)?;
+    }
+    if let Some((service, node)) = service.zip(arguments.node.as_ref()) {
         context.choose(&directory, &loaded.mesh, std::slice::from_ref(node))?;
         let _lock = context.writing("move", arguments.wait.unwrap_or_default())?;
         let Ok(selector) = node.parse();
@@ -46,11 +54,21 @@ pub(in crate::cli) fn run(context: &mut Context, arguments: &Arguments) -> crate
             &[selector],
         )?;
     }
+    let (named, reading) = (service.map(|service| &service.name), context.reading()?);
+    let mesh = &reading.loaded.mesh;
+    let moves = services_to_move(mesh, &reading.loaded.extensions(), &reading.state, named);
+    for other in moves
+        .iter()
+        .filter(|name| Some(*name) != named)
+        .filter_map(|name| mesh.services.get(name))
+    {
+        confirm_stopped(context, &reading.loaded, other)?;
+    }
     let push_arguments = push::Arguments {
         behind: true,
         parallel: push::DEFAULT_PARALLEL,
         wait: arguments.wait,
-        moves: Some(service.name.clone()),
+        moves,
         ..push::Arguments::default()
     };
     push::run(context, &push_arguments)

@@ -189,6 +189,7 @@ fn action_line(action: &PlannedAction) -> Line {
         ActionKind::ResumeTransfer => "finish or undo the transfer of",
         ActionKind::InspectData => "inspect the data of",
         ActionKind::MoveData => "copy the data of",
+        ActionKind::PrepareService => "install and build, without starting,",
         ActionKind::AwaitDumps => "wait for any running dump of",
     };
     let place = action.node.as_ref().map(|node| format!(" on {node}"));

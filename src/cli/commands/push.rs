@@ -101,8 +101,11 @@ pub struct Arguments {
     /// Run the `migrate` command of SERVICE although this version has run it before
     #[arg(long, value_name = "SERVICE")]
     pub(super) migrate: Vec<String>,
+    /// Take the routes from NODE, a replaced balancer to which DNS no longer points. Without machines, implies --behind
+    #[arg(long, value_name = "NODE")]
+    pub(super) release: Vec<String>,
     #[arg(skip)]
-    pub(super) moves: Option<ServiceName>,
+    pub(super) moves: BTreeSet<ServiceName>,
     /// False in the pushes of other commands.
     #[arg(skip = true)]
     pub(super) resolves_images: bool,
@@ -119,12 +122,13 @@ impl Arguments {
             ..DataOptions::default()
         };
         for name in &self.accept_data {
-            options.accepted.insert(
-                data::choose(context, (directory, loaded), name, &[])?
-                    .0
-                    .name
-                    .clone(),
-            );
+            let service = context
+                .choose_service(directory, &loaded.mesh, name, &[])?
+                .0;
+            if !crate::ops::layout::may_replace_service(loaded, service) {
+                data::choose(context, (directory, loaded), name, &[])?;
+            }
+            options.accepted.insert(service.name.clone());
         }
         for name in &self.migrate {
             let name = &context
@@ -145,6 +149,10 @@ impl Arguments {
         Ok(options)
     }
 
+    fn implies_behind(&self) -> bool {
+        self.resume || !self.release.is_empty()
+    }
+
     pub(super) fn deploy_options(&self) -> DeployOptions {
         DeployOptions {
             resume: self.resume,
@@ -159,12 +167,25 @@ type Preparation<'a> =
     &'a dyn Fn(&Mesh, &mut dyn Store, &Arc<dyn Sources>) -> Result<(), CommandError>;
 
 pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
-    if arguments.nodes.is_empty() && !arguments.behind && !arguments.all && !arguments.resume {
+    if arguments.nodes.is_empty()
+        && !arguments.behind
+        && !arguments.all
+        && !arguments.implies_behind()
+    {
         return Err(CommandError::usage(
             "no machines specified: use `grid push NODE…` (names or @TAG), `grid push --behind` or `grid push --all`",
         ));
     }
-    run_after(context, arguments, &|_, _, _| Ok(()))
+    if arguments.release.is_empty() {
+        return run_after(context, arguments, &|_, _, _| Ok(()));
+    }
+    let (directory, loaded) = context.load()?;
+    let nodes = context.choose(&directory, &loaded.mesh, &arguments.release)?;
+    run_after(context, arguments, &|mesh, store, sources| {
+        let change =
+            crate::ops::layout::release(mesh, &sources.extensions(), &store.load()?, &nodes);
+        Ok(store.commit(&[change.map_err(CommandError::usage)?])?)
+    })
 }
 
 pub(super) fn run_after(
@@ -265,7 +286,7 @@ pub(super) fn push_locked(
     let left_behind = data_left_behind(&writing.loaded, &writing.state.fleet);
     for warning in left_behind
         .into_iter()
-        .filter(|_| arguments.moves.is_none() && !is_moving)
+        .filter(|_| arguments.moves.is_empty() && !is_moving)
     {
         context.ui.note(&Line::note(warning));
     }
@@ -445,7 +466,9 @@ fn named(
     mesh: &Mesh,
     arguments: &Arguments,
 ) -> Result<Named, CommandError> {
-    if arguments.behind || (arguments.resume && arguments.nodes.is_empty() && !arguments.all) {
+    if arguments.behind
+        || (arguments.implies_behind() && arguments.nodes.is_empty() && !arguments.all)
+    {
         return Ok(Named::Behind);
     }
     let is_sent_to = |node: &&crate::mesh::Node| node.hold_in_force(context.today).is_none();

@@ -125,17 +125,23 @@ impl Composer {
         })
         .filter(|it| !it.units.is_empty());
         if let Some(route) = &settings.route {
-            renderer.route(route, files)?;
+            renderer.route(
+                &super::domains::add_domains(world, &node.name, route, files)?,
+                files,
+            )?;
         }
         let web = application.web.as_ref().map(|web| WebService {
             mesh: &world.mesh.name,
             service: &service.name,
             web,
         });
-        for (name, text) in web
-            .iter()
-            .flat_map(|web| web.files(application.http_check.as_ref(), settings.has_local_balancer))
-        {
+        for (name, text) in web.iter().flat_map(|web| {
+            web.files(
+                application.http_check.as_ref(),
+                settings.has_local_balancer
+                    && !super::domains::has_extra_balancer(world, &service.name),
+            )
+        }) {
             files.command(&name, &text)?;
         }
         let commands = Commands {

@@ -53,8 +53,14 @@ impl Composer {
                 && !leaders(&self.sources.extensions(), name).any(|leader| leader == reader)
                 && !reads_lists()
         };
+        // A machine that a service is leaving may accept requests only from its old balancers.
+        let counts = |name: &ServiceName, server: &NodeName| {
+            world.is_assigned(name, server) || self.extensions().service(reader).route.is_none()
+        };
         let empty = serving.read().into_iter();
-        let empty = empty.filter_map(|(name, nodes)| nodes.is_empty().then_some(name));
+        let empty = empty.filter_map(|(name, nodes)| {
+            (!nodes.iter().any(|server| counts(name, server))).then_some(name)
+        });
         empty.filter(is_awaited).cloned().collect()
     }
 }

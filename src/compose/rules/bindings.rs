@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::outline::{Outline, Placed, has_revoked_account};
 use crate::compose::World;
+use crate::compose::schedule::Outlook;
 use crate::kinds::Wants;
 use crate::mesh::{Consumption, Service};
 use crate::provision::Provision;
@@ -64,7 +65,10 @@ pub fn bind(
             return Some(bound(&grant));
         }
     }
-    (!consumption.wait).then(|| bound(&declared))
+    // A server may get the account only together with the data.
+    let is_expected = world.outlook() == Some(Outlook::AfterMoves)
+        && super::data::awaits_database(world, provider, consumer);
+    (!consumption.wait || is_expected).then(|| bound(&declared))
 }
 
 /// The grant that the declaration requires: the consumer's newest generation with its current settings.

@@ -37,11 +37,11 @@ pub(crate) fn place_on(mesh: &Mesh, service: &Service, node: &NodeName) -> Optio
         address: node.host().to_owned(),
         root: node.root.clone(),
         server,
+        former_name: None,
     })
 }
 
-/// The place at which the declaration wants `copy`. The machines that lose `persist` paths pair with those that gain
-/// the service, in order of name.
+/// The place at which the declaration wants `copy`.
 pub(crate) fn destination(
     mesh: &Mesh,
     service: &Service,
@@ -50,23 +50,73 @@ pub(crate) fn destination(
 ) -> Option<Place> {
     let node = match &copy.database {
         _ if copy.database.is_some() != is_sql(service) => return None,
-        _ if service.nodes.contains(&copy.place.node) => &copy.place.node,
-        Some(_) => service.nodes.first()?,
-        None => {
-            let files = data.copies.iter().filter(|copy| copy.database.is_none());
-            let holders = BTreeSet::from_iter(files.map(|copy| &copy.place.node));
-            let mut leaving = holders
-                .iter()
-                .filter(|node| !service.nodes.contains(**node));
-            let position = leaving.position(|node| **node == copy.place.node)?;
-            service
-                .nodes
-                .iter()
-                .filter(|node| !holders.contains(node))
-                .nth(position)?
-        }
+        Some(_) => service
+            .nodes
+            .get(&copy.place.node)
+            .or(service.nodes.first())?,
+        None => machine_for_files(service, data, copy)?,
     };
     place_on(mesh, service, node)
+}
+
+/// The machines that lose `persist` paths pair with those that gain the service: unique copies first, then by name.
+fn machine_for_files<'a>(
+    service: &'a Service,
+    data: &ServiceData,
+    copy: &LiveCopy,
+) -> Option<&'a NodeName> {
+    let files = data.copies.iter().filter(|copy| copy.database.is_none());
+    if let Some(node) = service.nodes.get(&copy.place.node) {
+        // A renamed service may have files under several names there.
+        let is_outranked = || {
+            files.clone().any(|other| {
+                other.place.node == *node && other.place.former_name < copy.place.former_name
+            })
+        };
+        return (copy.place.former_name.is_none() || !is_outranked()).then_some(node);
+    }
+    let holders = BTreeSet::from_iter(files.clone().map(|copy| &copy.place.node));
+    let mut leaving =
+        Vec::from_iter(files.filter(|copy| !service.nodes.contains(&copy.place.node)));
+    leaving.sort_by_key(|copy| (!copy.is_unique, &copy.place.node));
+    let position = leaving.iter().position(|other| other.place == copy.place)?;
+    service
+        .nodes
+        .iter()
+        .filter(|node| !holders.contains(node))
+        .nth(position)
+}
+
+/// The files that `service` leaves without a machine to take their place.
+pub(crate) fn leftovers<'a>(
+    mesh: &'a Mesh,
+    service: &'a Service,
+    data: &'a ServiceData,
+) -> impl Iterator<Item = &'a LiveCopy> {
+    let files = data
+        .copies
+        .iter()
+        .filter(|copy| copy.database.is_none() && !service.nodes.is_empty());
+    files.filter(move |copy| destination(mesh, service, data, copy).is_none())
+}
+
+/// The leftovers that keep their machine until they are merged.
+pub(crate) fn unmerged<'a>(
+    mesh: &'a Mesh,
+    service: &'a Service,
+    data: &'a ServiceData,
+) -> impl Iterator<Item = &'a LiveCopy> {
+    leftovers(mesh, service, data).filter(|copy| copy.is_unique && !copy.is_redundant)
+}
+
+/// The copy with which the leftovers are compared and merged.
+pub(crate) fn merge_target<'a>(
+    mesh: &Mesh,
+    service: &Service,
+    data: &'a ServiceData,
+) -> Option<&'a LiveCopy> {
+    let mut files = data.copies.iter().filter(|copy| copy.database.is_none());
+    files.find(|copy| destination(mesh, service, data, copy).is_some())
 }
 
 /// The copies of `name` that `select` accepts and that their destination lacks, with that place.
@@ -110,18 +160,108 @@ pub(super) fn awaits_database(
     })
 }
 
-/// Whether persistent paths of `name` have yet to reach or to leave `node`.
-pub(super) fn awaits_files(world: &World<'_>, name: &ServiceName, node: &NodeName) -> bool {
-    let nodes = world.mesh.services.get(name).map(|service| &service.nodes);
+/// Whether persistent paths of `name` have yet to reach or to leave `node`. No new machine starts while a unique copy is
+/// on its way, since it would take requests for those files.
+fn awaits_files(world: &World<'_>, name: &ServiceName, node: &NodeName) -> bool {
+    let is_new = world.machine(node).holds(name).is_none();
     let may_concern = |copy: &LiveCopy| {
         let from = &copy.place.node;
         copy.database.is_none()
-            && (from == node || nodes.is_some_and(|nodes| !nodes.contains(from)))
+            && (from == node || copy.is_unique || !world.is_assigned(name, from))
     };
-    let missing = missing(world, name, may_concern);
-    missing
+    missing(world, name, may_concern)
         .iter()
-        .any(|(copy, place)| copy.place.node == *node || place.node == *node)
+        .any(|(copy, place)| {
+            copy.place.node == *node
+                || place.node == *node
+                || (is_new && copy.is_unique && copy.place != *place)
+        })
+}
+
+/// Whether `name` would start without the data of a service that it replaces.
+pub(super) fn leaves_data(world: &World<'_>, name: &ServiceName) -> bool {
+    world
+        .handovers()
+        .successions
+        .get(name)
+        .is_some_and(|succession| succession.leaves_data())
+}
+
+/// The services whose data `service` waits for on `node`.
+pub(crate) fn awaited(
+    world: &World<'_>,
+    service: &Service,
+    node: &NodeName,
+) -> BTreeSet<ServiceName> {
+    let own = Some(&service.name)
+        .filter(|name| awaits_files(world, name, node) || leaves_data(world, name));
+    let providers = service
+        .consumes
+        .keys()
+        .filter(|provider| awaits_database(world, provider, service));
+    providers.chain(own).cloned().collect()
+}
+
+/// Whether `holder` has files on `node` that `service` still needs from there.
+pub(super) fn keeps_files(
+    world: &World<'_>,
+    service: &Service,
+    holder: &ServiceName,
+    node: &NodeName,
+) -> bool {
+    let name = &service.name;
+    let is_here = |copy: &LiveCopy| {
+        copy.database.is_none() && copy.place.node == *node && copy.place.holder(name) == holder
+    };
+    let data = world.deployments.data.services.get(name);
+    !missing(world, name, is_here).is_empty()
+        || data.is_some_and(|data| unmerged(world.mesh, service, data).any(is_here))
+}
+
+/// Whether `name` on `node` is still bound to a database that a move has closed.
+pub(crate) fn uses_closed_database(world: &World<'_>, name: &ServiceName, node: &NodeName) -> bool {
+    let Some(held) = world.machine(node).holds(name) else {
+        return false;
+    };
+    held.bindings.iter().any(|(provider, bound)| {
+        let database = bound.wants.sql().map(|wants| wants.database_of(name));
+        let former = world
+            .deployments
+            .data
+            .services
+            .get(provider)
+            .into_iter()
+            .flat_map(|data| &data.former);
+        let mut closed =
+            former.filter(|copy| copy.shut_by.is_some() && copy.database.as_deref() == database);
+        closed.any(|copy| {
+            bound.nodes.contains(&copy.place.node)
+                && copy
+                    .place
+                    .server
+                    .as_ref()
+                    .is_some_and(|server| held.is_told(name, provider, server))
+        })
+    })
+}
+
+/// Whether a move of the files of `name` has stopped `holder` on `node`.
+pub(super) fn is_stopped_by_move(
+    world: &World<'_>,
+    name: &ServiceName,
+    holder: &ServiceName,
+    node: &NodeName,
+) -> bool {
+    let mut former = world
+        .deployments
+        .data
+        .services
+        .get(name)
+        .into_iter()
+        .flat_map(|data| &data.former);
+    former.any(|copy| {
+        copy.shut_by.is_some() && copy.place.node == *node && copy.place.holder(name) == holder
+    })
 }
 
 /// Whether `node` has acknowledged the service of `copy` at its declared location, with an account for its database.

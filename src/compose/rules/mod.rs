@@ -5,6 +5,7 @@ pub mod bindings;
 pub mod closed_accounts;
 pub(crate) mod data;
 pub mod grants;
+pub(crate) mod handover;
 pub mod identities;
 pub mod kind_change;
 pub(crate) mod leaders;

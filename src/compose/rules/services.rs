@@ -11,55 +11,38 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::bindings;
-use super::data;
 pub use super::outline::{Kept, Outline, Placed, Wait, has_revoked_account, revoked_accounts};
 use super::rollouts::{Goals, select};
 use super::serving::listed_by;
+use super::{data, handover};
 use crate::compose::World;
-use crate::mesh::{Move, Service};
+use crate::compose::schedule::Outlook;
+use crate::mesh::Service;
 use crate::types::{NodeName, ServiceName};
 
-/// Rule 4: the machines that must acknowledge the removal of `service` before it first starts on `node`.
+/// Rule 4: the machines that must acknowledge a removal before `service` first starts on `node`.
 fn removals_to_await(world: &World<'_>, service: &Service, node: &NodeName) -> BTreeSet<NodeName> {
-    let new_here = world.machine(node).holds(&service.name).is_none();
-    let has_consumers = world.uses.is_bound_to(&service.name);
-    if !new_here || service.moves == Move::StartFirst || has_consumers {
+    if world.outlook().is_some() {
         return BTreeSet::new();
     }
-    world
-        .uses
-        .holders(&service.name)
-        .filter(|other| !service.nodes.contains(*other))
-        .cloned()
-        .collect()
+    let mut old = handover::removals_before(world, service, node);
+    // One send replaces a predecessor on the same machine.
+    if old.contains(node) && !handover::is_unready(world, service) {
+        old.remove(node);
+    }
+    old
 }
 
-fn is_assigned(world: &World<'_>, name: &ServiceName, node: &NodeName) -> bool {
-    let service = world.mesh.services.get(name);
-    service.is_some_and(|service| service.nodes.contains(node))
-}
-
-/// Rules 3 and 4: whether a service unassigned from `node` must stay for now. `start-first` does not keep a revoked
-/// service, which would never start elsewhere.
+/// Rules 3 and 10: whether a service unassigned from `node` must stay for now.
 fn stays(world: &World<'_>, name: &ServiceName, node: &NodeName) -> bool {
-    let starts_first = world.mesh.services.get(name).is_some_and(|service| {
-        service.moves == Move::StartFirst
-            && !has_revoked_account(world, service)
-            && service
-                .nodes
-                .iter()
-                .any(|new| !world.machine(new).surely_holds(name))
-    });
-    let assigned = |machine: &NodeName, service: &ServiceName| is_assigned(world, service, machine);
-    starts_first
-        || world.uses.is_kept(name, node, assigned)
-        || data::awaits_files(world, name, node)
+    let assigned = |machine: &NodeName, service: &ServiceName| world.is_assigned(service, machine);
+    handover::awaits_successor(world, name, node) || world.uses.is_kept(name, node, assigned)
 }
 
 /// Whether a service must stay on `node` regardless of the declaration: it is in use there, or starts elsewhere first.
 #[must_use]
 pub fn is_kept_there(world: &World<'_>, name: &ServiceName, node: &NodeName) -> bool {
-    match is_assigned(world, name, node) {
+    match world.is_assigned(name, node) {
         true => world.uses.is_machine_in_use(name, node),
         false => stays(world, name, node),
     }
@@ -103,15 +86,16 @@ fn start(
     node: &NodeName,
     here: &BTreeMap<ServiceName, Placed>,
 ) -> Result<Placed, Wait> {
-    if data::awaits_files(world, &service.name, node) {
-        return Err(Wait::Grant(BTreeSet::from([service.name.clone()])));
+    let mut missing = data::awaited(world, service, node);
+    if world.outlook() == Some(Outlook::AfterMoves) && !data::leaves_data(world, &service.name) {
+        missing.clear();
     }
     let old = removals_to_await(world, service, node);
-    if !old.is_empty() {
+    // While rule 10 keeps the old instance, its removal is not the cause of the wait.
+    if missing.is_empty() && !old.is_empty() && !handover::is_unready(world, service) {
         return Err(Wait::Removal(old));
     }
     let mut bindings = BTreeMap::new();
-    let mut missing = BTreeSet::new();
     for (provider, consumption) in &service.consumes {
         match bindings::bind(world, provider, service, consumption, node, here) {
             Some(bound) => {
@@ -122,12 +106,6 @@ fn start(
             }
         }
     }
-    let providers = service.consumes.keys();
-    missing.extend(
-        providers
-            .filter(|provider| data::awaits_database(world, provider, service))
-            .cloned(),
-    );
     let awaited_files = world
         .schedule
         .into_iter()
@@ -137,6 +115,9 @@ fn start(
     }
     if !missing.is_empty() {
         return Err(Wait::Grant(missing));
+    }
+    if !old.is_empty() {
+        return Err(Wait::Removal(old));
     }
     let has_list = service.provides.is_some() || stops_providing(world, service, node);
     let grants = has_list.then(|| data::grants_on(world, &service.name, node));
@@ -153,6 +134,13 @@ pub fn outline(world: &World<'_>, node: &NodeName) -> Outline {
 pub(crate) fn outline_with(world: &World<'_>, goals: &Goals, node: &NodeName) -> Outline {
     let mut outline = Outline::default();
     let mut todo: Vec<&Service> = world.services_on(node).collect();
+    let extra_routes = world
+        .handovers()
+        .extra_routes
+        .get(node)
+        .into_iter()
+        .flatten();
+    todo.extend(extra_routes.filter_map(|name| world.mesh.services.get(name)));
     loop {
         let before = todo.len();
         todo.retain(|service| !try_place(world, goals, service, node, &mut outline));
@@ -168,7 +156,7 @@ pub(crate) fn outline_with(world: &World<'_>, goals: &Goals, node: &NodeName) ->
         }
     }
     for (name, _) in world.machine(node).services() {
-        if is_assigned(world, name, node) {
+        if world.is_assigned(name, node) {
             continue;
         }
         // Rule 8. A revocation waits for no proxy.

@@ -70,13 +70,9 @@ pub(crate) fn listed_by(
 }
 
 fn listings(world: &World<'_>) -> Listings {
-    let is_assigned = |name: &ServiceName, node: &NodeName| {
-        let service = world.mesh.services.get(name);
-        service.is_some_and(|service| service.nodes.contains(node))
-    };
     let leaving = world.fleet.iter().flat_map(|(node, machine)| {
         let held = machine.services().map(move |(name, _)| (name, node));
-        held.filter(|(name, node)| !is_assigned(name, node))
+        held.filter(|(name, node)| !world.is_assigned(name, node))
     });
     let unknown = world.mesh.services.iter().flat_map(|(name, service)| {
         let assigned = service.nodes.iter().map(move |node| (name, node));
@@ -89,7 +85,7 @@ fn listings(world: &World<'_>) -> Listings {
     let mut listings = Listings::new();
     for (node, machine) in world.fleet.iter().filter(|_| !markers.is_empty()) {
         for (reader, held) in machine.possible() {
-            if !is_assigned(reader, node) {
+            if !world.is_assigned(reader, node) || world.is_lost_balancer(node) {
                 continue;
             }
             for digest in held.files.digests() {

@@ -52,7 +52,9 @@ pub(crate) fn open_wave(
         let outline = outline_with(world, goals, node);
         !outline.waits.contains_key(name)
             && !outline.revoked.contains(name)
-            && (!migrates || has_local_accounts(world, service, node, &outline))
+            && (!migrates
+                || world.outlook().is_some()
+                || has_local_accounts(world, service, node, &outline))
     };
     let wave = Wave {
         nodes: pending

@@ -6,6 +6,7 @@ use crate::state::data::Finding::{Empty, Outdated, Unknown, Usable};
 
 fn place(node: &str) -> Place {
     Place {
+        former_name: None,
         node: node.parse().unwrap(),
         address: node.to_owned(),
         root: "/grid".parse().unwrap(),

@@ -70,7 +70,7 @@ case $action in
 inspect) inspect ;;
 shut) shut ;;
 describe) echo files ;;
-dump | summarize | load) each_path "${action}_path" ;;
+dump | summarize | list | load | merge) each_path "${action}_path" ;;
 rehearse) each_path rehearse_path && echo rehearsed ;;
 replaced) list_replaced ;;
 undo) undo ;;

@@ -60,7 +60,7 @@ impl Mapping<'_> {
             let source = self.source_machine(&place)?;
             for (index, entry) in self.selected_entries() {
                 if source.is_none_or(|source| entry.node.as_str() == source) {
-                    self.add(&mut plan, index, entry, &place)?;
+                    self.add(&mut plan, index, &self.with_current_names(entry), &place)?;
                 }
             }
         }
@@ -71,6 +71,21 @@ impl Mapping<'_> {
                 self.control.service.name
             )),
             false => Ok(plan),
+        }
+    }
+
+    /// `entry` with today's names of the services that were renamed since.
+    fn with_current_names(&self, entry: &Entry) -> Entry {
+        let handovers = &self.inventory.state.deployments.data.handovers;
+        let current = |name: &ServiceName| handovers.current_name(self.control.mesh, name).clone();
+        let versions = entry
+            .versions
+            .iter()
+            .map(|(name, version)| (current(name), *version));
+        Entry {
+            consumers: entry.consumers.iter().map(current).collect(),
+            versions: versions.collect(),
+            ..entry.clone()
         }
     }
 

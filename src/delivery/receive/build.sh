@@ -78,7 +78,7 @@ build_service() {
 	unset GRID_CACHE
 	[ -w "$directory" ] || chmod u+rwx "$directory"
 	[ $status = 0 ] || return 1
-	each_persistent "$releases/$new" link_path 2>&6 || read_error || fail_persist || return
+	[ "$is_standby" ] || each_persistent "$releases/$new" link_path 2>&6 || read_error || fail_persist || return
 	report_copied_secrets
 	announce verify - 0
 	stop_skipping || fail verify - "the plan is damaged" || return

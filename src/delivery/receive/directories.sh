@@ -7,6 +7,7 @@
 #   built       not empty once `build` succeeded
 #   dependencies  the name of the directory in dependencies/ to which it links
 #   applying    `apply` has started, and the links to persistent directories are not yet restored
+#   standby     the directory was built ahead of its release (standby.sh)
 #   rewritten   the delivered files that `build` changed
 
 # The services that keep their directory in this send, and those that get a new one.
@@ -55,10 +56,10 @@ keeps_directory() {
 # Links the kept directories into the staged release. The files received for them move to swap/.
 attach_kept_directories() {
 	local line targets="" received=""
-	kept_services=""
+	kept_services="" prebuilt_services=""
 	for line in $new_services; do
 		compare_service "$line" "$old_services"
-		keeps_directory || continue
+		keeps_directory || find_prebuilt_directory || continue
 		kept_services="$kept_services $svc" targets=$targets../../../${directory#"$root"/}$nl
 		[ ! -d "$staging/services/$svc" ] || received=$received$staging/services/$svc$nl
 	done

@@ -95,7 +95,7 @@ restore_current_link() {
 finish() {
 	local status="$1"
 	end_overlaps
-	[ "$request_mode" != send ] || append_log "$request_digest" "$status"
+	[ "$request_mode" != send ] || [ "$is_standby" ] || append_log "$request_digest" "$status"
 	# Clean up before the slow sync, so that a kill during it leaves no scratch files.
 	[ -z "$lock_number" ] || empty_trash "$scratch" "$root/lock/new.$$" "$root/lock/$((lock_number - 1))"
 	#@ ending

@@ -4,10 +4,12 @@ closed_early="" is_slow="" has_built=""
 
 prepare() {
 	select_previous_release
-	receive_release &&
-		each_new_service prepare_directory &&
+	receive_release || return 1
+	[ -z "$is_standby" ] || stand_by
+	each_new_service prepare_directory &&
 		place &&
 		each_new_service refuse_database_loss &&
+		each_new_service link_prebuilt_directory &&
 		each_new_service own_unused_data &&
 		each_new_service link_dependencies &&
 		each_new_service build_service &&
@@ -48,6 +50,7 @@ receive_release() {
 stage() {
 	drift=plan
 	receive_archive "$1" && select_new "$request_digest" "$staging" || return 1
+	each_new_service detect_standby
 	attach_kept_directories 2>&6 || read_error || fail unpack - "$error" root-io || return
 	each_new_service has_skipped_directory || return 1
 	announce verify - 0
@@ -68,7 +71,7 @@ stage() {
 # regular load.
 close_accounts_early() {
 	local relative="${svc_list#services/"$svc"/}" status=0
-	has "$request_closing" "$svc" && [ "$request_base" = "$old" ] && [ -z "$applies_all" ] &&
+	has "$request_closing" "$svc" && [ "$request_base" = "$old" ] && [ -z "$applies_all$is_standby" ] &&
 		! has "$closed_early" "$svc" &&
 		[ -f "$staging/swap/$svc_list" ] || return 0
 	store_token || return 1

@@ -48,7 +48,7 @@ delete_directory() {
 		[ -z "$pinned" ] || { (cd "$directory" && delete_unpinned ""); true >"$record.time"; return 0; }
 	fi
 	discard "$directory"
-	for suffix in state time next files sums built rewritten dependencies applying; do
+	for suffix in state time next files sums built rewritten dependencies applying standby; do
 		[ ! -f "$record.$suffix" ] || discard "$record.$suffix"
 	done
 }
@@ -98,7 +98,7 @@ prune_directories() {
 	for path in $entries; do
 		svc=${path##*/}
 		select_directory "$1"
-		! is_directory "$path" || is_live "$path" || prune_directory "$1" || :
+		! is_directory "$path" || is_live "$path" || is_standing_by || prune_directory "$1" || :
 	done
 }
 # Discards the files of release directory $1, except its service directories and their records.

@@ -18,7 +18,7 @@ select_changed_files() {
 	swaps="" checked_swaps=""
 	[ "$request_base" != "$old" ] || for path in $request_changed; do
 		split_path "$path"
-		! has "$kept_services" "$svc" || swaps=$swaps$path$nl
+		! has "$kept_services" "$svc" || has "$prebuilt_services" "$svc" || swaps=$swaps$path$nl
 	done
 }
 # Moves the files of kept directories from $drift to $swaps. Fails if $drift keeps a file, or a replacement is wrong.

@@ -1,5 +1,6 @@
 //! The trait through which a push sends to machines and operates their balancers and assets.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::assets::{AssetAction, AssetDirectories};
@@ -39,6 +40,8 @@ pub(crate) enum Operation<'a> {
     /// Appends the machine's name to this file in its root, and prints the file.
     AppendName(&'a str),
     RemoveNames(&'a str),
+    /// Only logs in.
+    Reach,
 }
 
 impl Operation<'_> {
@@ -74,6 +77,16 @@ pub(crate) trait Machines: std::fmt::Debug + Send + Sync {
         secrets: &Secrets,
     ) -> Results<String>;
 
+    /// Whether [`Self::stand_by`] works. Without that, a service counts as prepared once it can be composed.
+    fn can_stand_by(&self) -> bool {
+        false
+    }
+
+    /// Sends releases that the machines only prepare.
+    fn stand_by(&self, _requests: Vec<SendRequest>) -> BTreeMap<NodeName, Outcome> {
+        BTreeMap::new()
+    }
+
     /// Lets time pass for the machines.
     fn sleep(&self, time: Duration) {
         std::thread::sleep(time);
@@ -96,6 +109,20 @@ pub(crate) trait Machines: std::fmt::Debug + Send + Sync {
 }
 
 impl Machines for Couriers {
+    fn can_stand_by(&self) -> bool {
+        true
+    }
+
+    fn stand_by(&self, requests: Vec<SendRequest>) -> BTreeMap<NodeName, Outcome> {
+        let mut outcomes = BTreeMap::new();
+        Dispatch::send(&mut self.clone(), requests, &mut |node, event| {
+            if let DeliveryEvent::Settled(outcome) = event {
+                outcomes.insert(node.clone(), outcome);
+            }
+        });
+        outcomes
+    }
+
     fn send(
         &self,
         dispatch: &mut dyn Dispatch,
@@ -145,6 +172,7 @@ impl Machines for Couriers {
                 &[file, target.node.name.as_str()],
                 NAMES_TIMEOUT,
             )),
+            Operation::Reach => Some(Invocation::new(":", &[], LOGIN_TIMEOUT)),
             Operation::RemoveNames(file) => {
                 Some(Invocation::new(REMOVE_NAMES, &[file], NAMES_TIMEOUT))
             }

@@ -95,6 +95,15 @@ impl SqlWants {
         declared.map_or(consumer.as_str(), DatabaseName::as_str)
     }
 
+    pub(crate) fn names_database(&self) -> bool {
+        self.0.database.is_some()
+    }
+
+    /// Selects the default database of `consumer`. Every service name is a valid database name.
+    pub(crate) fn use_database_of(&mut self, consumer: &ServiceName) {
+        Arc::make_mut(&mut self.0).database = DatabaseName::new(consumer.as_str()).ok();
+    }
+
     pub(crate) fn writes(&self) -> bool {
         self.0.access == Access::Write
     }

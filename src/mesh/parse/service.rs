@@ -162,7 +162,10 @@ fn draft<'a>(
         service.signals = raw
             .signals
             .map(|signals| service_signals::read(signals, table, directory, problems));
-        service.moves = raw.moves.unwrap_or_default();
+        service.moves = raw.moves.unwrap_or(match draft.web {
+            Some(_) => Move::StartFirst,
+            None => Move::StopFirst,
+        });
         service.limits = limits(raw.limits);
     }
     if let Some(input) = table.get("provides") {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::DryRunStore;
+use crate::compose::rules::data::unmerged;
 use crate::data::decision::Assumption;
 use crate::data::tracking::track;
 use crate::delivery::Gate;
@@ -13,6 +14,7 @@ use crate::push::{
     push_with_hooks,
 };
 use crate::state::data::ServiceData;
+use crate::types::ServiceName;
 
 /// Like [`push_with_hooks`], without contacting a machine. The store of `ports` must be a copy.
 pub(crate) fn preview(
@@ -46,7 +48,14 @@ fn certain_problems(
 ) -> Result<Option<Vec<OpenProblem>>, PushError> {
     let state = ports.store.load()?;
     let records = track(mesh, &ports.sources.extensions(), &state);
-    if !records.services.values().any(ServiceData::is_flagged) {
+    let needs_inspection = |(name, data): (&ServiceName, &ServiceData)| {
+        data.is_flagged()
+            || mesh
+                .services
+                .get(name)
+                .is_some_and(|service| unmerged(mesh, service, data).next().is_some())
+    };
+    if !records.services.iter().any(needs_inspection) && records.handovers.successions.is_empty() {
         return Ok(None);
     }
     let ports = Ports {

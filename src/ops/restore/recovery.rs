@@ -62,8 +62,14 @@ impl Recovery {
     /// Restores the data that a push has found missing. A failure does not stop the other services.
     pub fn restore(&self, access: &DataAccess<'_>, store: &mut dyn Store) -> RecoveryReport {
         let mut report = RecoveryReport::default();
+        // Each restore reports a store that cannot be read.
+        let handovers = store
+            .load()
+            .map(|state| state.deployments.data.handovers)
+            .unwrap_or_default();
+        let mesh = &access.loaded.mesh;
         for (name, archive) in &self.archives {
-            let result = match access.loaded.mesh.services.get(name) {
+            let result = match mesh.services.get(handovers.current_name(mesh, name)) {
                 _ if access.gate.is_shut() => Err("interrupted".to_owned()),
                 Some(service) => self.restore_service(access, store, service, archive, &mut report),
                 None => Err("it is no longer declared".to_owned()),

@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::civil::Date;
 
 pub(crate) use self::journal::{Fenced, LastPush, annotate};
+use crate::compose::rules::handover::is_only_retained;
 use crate::compose::rules::identities;
 use crate::compose::rules::identities::IdentityStatus;
 use crate::compose::rules::services::{Kept, Wait};
@@ -66,6 +67,8 @@ pub(crate) struct NodeStatus {
     pub failed_checks: FailedChecks,
     /// Whether an open problem names the node.
     pub has_problem: bool,
+    /// Whether the node is only a retained balancer, whose faults do not change the exit code.
+    pub is_only_retained: bool,
     /// The services that may be drained, with the balancers that they may be out of.
     pub drained: BTreeMap<ServiceName, BTreeSet<NodeName>>,
     /// How to fix a node that cannot be composed, as a clause.
@@ -97,6 +100,8 @@ pub(crate) struct Evaluation {
     pub nodes: BTreeMap<NodeName, NodeStatus>,
     pub rollouts: BTreeMap<ServiceName, RolloutStatus>,
     pub problems: Vec<OpenProblem>,
+    /// The next steps for retained balancers.
+    pub balancer_notes: Vec<String>,
 }
 
 impl Evaluation {
@@ -119,7 +124,10 @@ impl Evaluation {
 
 /// Evaluates all nodes together, because a consumer can be blocked by any other node.
 pub(crate) fn evaluate(composer: &Composer, mesh: &Mesh, state: &State, today: Date) -> Evaluation {
-    let world = state.world(mesh);
+    let extensions = composer.extensions();
+    let deployments = super::layout::tracked(mesh, &extensions, state);
+    let world = state.world(mesh).with_deployments(&deployments);
+    let balancer_notes = crate::push::retained::notes(&world, &extensions);
     let mut survey = survey(composer, &world);
     for node in renewals_due(&world, today) {
         if let Some(summary) = survey.get_mut(&node) {
@@ -139,6 +147,7 @@ pub(crate) fn evaluate(composer: &Composer, mesh: &Mesh, state: &State, today: D
         nodes,
         rollouts: report.rollouts,
         problems,
+        balancer_notes,
     }
 }
 
@@ -190,6 +199,7 @@ fn node_statuses(world: World<'_>, survey: Survey, today: Date) -> BTreeMap<Node
             closed: closed.remove(&node).unwrap_or_default(),
             closing: closing.remove(&node).unwrap_or_default(),
             failed_checks: machine.unwell.clone(),
+            is_only_retained: is_only_retained(&world, &node),
             drained: (world.deployments.drains.get(&node).into_iter().flatten())
                 .map(|(service, open)| (service.clone(), open.balancers.clone()))
                 .collect(),

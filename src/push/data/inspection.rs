@@ -4,7 +4,7 @@
 
 use super::DataSteps;
 use super::owners::ownership_notes;
-use crate::compose::rules::data::{destination, is_served_on};
+use crate::compose::rules::data::{awaited, destination, is_served_on};
 use crate::data::Observations;
 use crate::data::decision::{Candidate, Decision, Inspection, Usage};
 use crate::data::tracking::{self, databases};
@@ -46,6 +46,16 @@ impl DataSteps<'_, '_> {
             };
             let decision = self.apply(&candidate, &items)?;
             candidate.record(decision, &mut after, index);
+            if let Some(files) = after
+                .copies
+                .get_mut(index)
+                .filter(|copy| copy.database.is_none())
+            {
+                files.is_redundant = decision == Decision::Use
+                    && candidate.decide() == Decision::UseIfSourceIsEmpty
+                    && files.place != *place;
+                files.is_unique |= files.is_redundant;
+            }
             if candidate.needs_number(decision) {
                 highest = highest.max(candidate.number()).max(copy.highest_number());
                 unnumbered.extend(items);
@@ -138,12 +148,30 @@ impl DataSteps<'_, '_> {
         if self.inputs.is_on_hold(&copy.place.node) || self.progress.is_lost(&copy.place.node) {
             return Ok(false);
         }
+        if self.has_stranded_writer(copy) {
+            return Ok(false);
+        }
         let found = self
             .act(|control, _| control.inspect(&copy.place, items))?
             .unwrap_or_default();
         Ok(found
             .get(&copy.database)
             .is_some_and(|found| found.is_of(copy) && !found.has_content))
+    }
+
+    /// Whether a consumer would go on writing to the database, because it waits for other data.
+    fn has_stranded_writer(&self, copy: &LiveCopy) -> bool {
+        let world = self.state.world(self.inputs.mesh);
+        let grants = self.grants_of(copy);
+        let mut writers = grants
+            .iter()
+            .filter_map(|grant| world.mesh.services.get(&grant.consumer));
+        writers.any(|writer| {
+            writer
+                .nodes
+                .iter()
+                .any(|node| awaited(&world, writer, node).contains(&writer.name))
+        })
     }
 
     /// Prepares the use of data that is not the live copy: a move may have closed it, and it may lack migrations.

@@ -3,18 +3,23 @@
 //! A machine with an unfinished transfer gets no send, which could let writers back in.
 
 mod inspection;
+mod leftovers;
 mod owners;
+mod pause;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
+use self::pause::Pause;
 use super::inputs::Inputs;
 use super::planner::DumpWait;
 use super::progress::Progress;
 use super::report::{Failures, Problem};
 use super::stored_state::StoredState;
+use crate::compose::rules::data::awaited;
 use crate::data::decision::Intent;
-use crate::data::moving::Route;
+use crate::data::moving::{Moves, record_move};
+use crate::data::relocations::users;
 use crate::data::{DataControl, Ledger};
 use crate::delivery::{FailedStep, failure};
 use crate::state::data::Place;
@@ -30,13 +35,13 @@ pub(crate) struct DataOptions {
     pub accepted: BTreeSet<ServiceName>,
     /// The services whose migration runs again.
     pub migrated: BTreeSet<ServiceName>,
-    /// The service that moves with its data.
-    pub moves: Option<ServiceName>,
+    /// The services that move with their data.
+    pub moves: BTreeSet<ServiceName>,
 }
 
 impl DataOptions {
     pub(super) fn intent(&self, name: &ServiceName) -> Intent {
-        if self.moves.as_ref() == Some(name) {
+        if self.moves.contains(name) {
             Intent::Move
         } else if self.accepted.contains(name) {
             Intent::Accept
@@ -50,6 +55,9 @@ impl DataOptions {
 pub(super) struct DataProgress {
     /// The inspections that no send has outdated.
     pub inspected: BTreeSet<(NodeName, ServiceName)>,
+    /// The machines whose files were compared with those of the remaining ones.
+    pub compared: BTreeSet<(NodeName, ServiceName)>,
+    pub pauses: Vec<Pause>,
     /// The providers that have loaded or verified a grant list.
     pub loaded: BTreeSet<ServiceName>,
     /// The last failure of each service's inspection.
@@ -104,8 +112,10 @@ impl DataSteps<'_, '_> {
         } = ledger;
         self.state.set_data(records);
         // The send repeats the step that failed, and reports the cause.
-        for place in unfinished {
-            self.state.machine(&place.node).force_reapply([name]);
+        for (service, place) in unfinished {
+            self.state
+                .machine(&place.node)
+                .force_reapply([place.holder(&service)]);
         }
         self.state.record_all()?;
         Ok(result)
@@ -113,42 +123,86 @@ impl DataSteps<'_, '_> {
 
     /// Finishes or undoes the transfer that an earlier command left.
     pub fn resume_transfer(&mut self) -> Result<Failures, StoreError> {
-        let result = self.act(|control, ledger| control.settle(ledger))?;
-        Ok(self.end_transfer(result))
+        if let Err(error) = self.act(|control, ledger| control.settle(ledger))? {
+            self.inputs.note(error);
+        }
+        let failures = self.unfinished_places(self.name);
+        if self.inputs.hooks.data.intent(self.name) == Intent::Accept {
+            self.abandon_former_places();
+        }
+        Ok(failures)
     }
 
-    pub fn move_copies(&mut self, route: &Route) -> Result<Failures, StoreError> {
-        let result = self.act(|control, ledger| control.move_copies(ledger, route))?;
-        self.progress
-            .data
-            .inspected
-            .remove(&(route.to.node.clone(), self.name.clone()));
+    /// Moves the data of this service, and of the others in `moves`.
+    pub fn move_copies(&mut self, moves: &Moves) -> Result<Failures, StoreError> {
         self.progress.has_released = true;
-        Ok(self.end_transfer(result))
+        for (name, routes) in moves {
+            for route in routes {
+                self.progress
+                    .data
+                    .inspected
+                    .remove(&(route.to.node.clone(), name.clone()));
+            }
+        }
+        if self.inputs.remote.data.assumption().is_some() {
+            self.state.edit_data(|records| {
+                for (name, routes) in moves {
+                    record_move(
+                        records.services.entry(name.clone()).or_default(),
+                        routes,
+                        0,
+                        "",
+                    );
+                }
+            });
+            return Ok(Failures::new());
+        }
+        let (world, mut services) = (
+            self.state.world(self.inputs.mesh),
+            BTreeSet::from_iter(moves.keys().cloned()),
+        );
+        let mut stopped = BTreeSet::new();
+        for user in users(world.mesh, &services) {
+            let waiting = user
+                .nodes
+                .iter()
+                .filter(|node| !awaited(&world, user, node).is_empty());
+            stopped.extend(waiting.map(|node| (node.clone(), user.name.clone())));
+            services.insert(user.name.clone());
+        }
+        match self.act(|control, ledger| control.move_copies(ledger, moves))? {
+            Ok(start) => self
+                .progress
+                .data
+                .pauses
+                .extend(start.map(|start| Pause::new(services, stopped, start))),
+            Err(error) => self.inputs.note(error),
+        }
+        Ok(moves
+            .keys()
+            .flat_map(|name| self.unfinished_places(name))
+            .collect())
     }
 
-    /// Returns the machines on which the transfer is unfinished.
-    fn end_transfer(&mut self, result: Result<(), String>) -> Failures {
-        let Err(error) = result else {
-            return Failures::new();
-        };
-        self.inputs.note(error);
-        let data = self.state.deployments.data.services.get(self.name);
-        let transfer = data.and_then(|data| data.transfer.as_ref());
+    /// The machines on which the transfer of `name` is unfinished.
+    fn unfinished_places(&self, name: &ServiceName) -> Failures {
+        let transfer = self
+            .state
+            .deployments
+            .data
+            .services
+            .get(name)
+            .and_then(|data| data.transfer.as_ref());
         let places = transfer
             .into_iter()
             .flat_map(|transfer| &transfer.parts)
             .map(|part| &part.place);
-        let cause = format!("a transfer of the data of {} is unfinished here", self.name);
+        let cause = format!("a transfer of the data of {name} is unfinished here");
         let problem = Problem::NotReached(failure(FailedStep::Start, cause));
-        let failures = places
+        places
             .filter(|place| is_declared(self.inputs, place))
             .map(|place| (place.node.clone(), problem.clone()))
-            .collect();
-        if self.inputs.hooks.data.intent(self.name) == Intent::Accept {
-            self.abandon_former_places();
-        }
-        failures
+            .collect()
     }
 
     /// Ends the transfer at the places that the service has left.

@@ -1,15 +1,13 @@
 //! Plans the data steps. A place is inspected before a service starts to use it, and before a send could create an
 //! empty database there.
 
-use std::collections::BTreeMap;
-
 use super::{Batch, DumpWait, Planner, Send, Step};
-use crate::compose::World;
-use crate::compose::rules::data::{destination, is_sql};
+
+use crate::compose::rules::data::{is_sql, unmerged};
 use crate::data::decision::Intent;
-use crate::data::moving::Route;
+use crate::data::relocations::routes;
 use crate::data::tracking::{items, places};
-use crate::mesh::Service;
+
 use crate::state::data::{LiveCopy, Place, ServiceData};
 use crate::types::ServiceName;
 
@@ -20,12 +18,16 @@ impl Planner<'_> {
         let unfinished = records.filter(|(name, data)| {
             data.transfer.is_some() && self.mesh.services.contains_key(*name)
         });
+        let mut unfinished = Vec::from_iter(unfinished);
+        // An application that resumes needs its database.
+        unfinished.sort_by_key(|(name, _)| !self.mesh.services.get(*name).is_some_and(is_sql));
         unfinished
+            .into_iter()
             .map(|(name, _)| Step::ResumeTransfer(name.clone()))
             .collect()
     }
 
-    /// The inspections and moves that rule 9 waits for.
+    /// The inspections that rule 9 waits for.
     pub(super) fn data_steps(&self) -> Vec<Step> {
         let (world, none) = (
             std::cell::LazyCell::new(|| self.world()),
@@ -45,7 +47,7 @@ impl Planner<'_> {
             if !(is_loaded || data.is_flagged()) || data.transfer.is_some() || self.gate.is_shut() {
                 continue;
             }
-            let routes = self.routes(&world, service, data);
+            let routes = routes(&world, self.extensions, service, data);
             steps.extend(
                 routes
                     .iter()
@@ -58,11 +60,66 @@ impl Planner<'_> {
                         .filter_map(|place| self.inspection(name, place)),
                 );
             }
-            if self.inputs.hooks.data.intent(name) == Intent::Move {
-                let ready = routes
-                    .into_iter()
-                    .filter(|route| self.can_move(&world, service, route));
-                steps.extend(ready.map(|route| Step::MoveData(name.clone(), route)));
+        }
+        // An empty database may stay behind only if its consumers wait for no files.
+        steps.sort_by_key(
+            |step| matches!(step, Step::InspectData(_, place) if place.server.is_some()),
+        );
+        steps
+    }
+
+    /// The inspections of the data that services would leave behind.
+    pub(super) fn leftover_steps(&self) -> Vec<Step> {
+        if self.gate.is_shut() {
+            return Vec::new();
+        }
+        let (records, mut steps) = (&self.state.deployments.data, Vec::new());
+        for (name, succession) in &records.handovers.successions {
+            if !succession.is_accepted
+                && (succession.leaves_data() || !succession.abandoned_files.is_empty())
+            {
+                steps.push(Step::InspectPredecessors(name.clone()));
+            }
+        }
+        for (name, data) in records
+            .services
+            .iter()
+            .filter(|(_, data)| data.transfer.is_none())
+        {
+            let Some(service) = self.mesh.services.get(name) else {
+                continue;
+            };
+            let is_accepted = self.inputs.hooks.data.intent(name) == Intent::Accept;
+            for place in unmerged(self.mesh, service, data).map(|copy| &copy.place) {
+                let is_compared = self
+                    .progress
+                    .data
+                    .compared
+                    .contains(&(place.node.clone(), name.clone()));
+                if is_accepted || (!is_compared && self.is_reachable(&place.node)) {
+                    steps.push(Step::CompareFiles(name.clone(), place.clone()));
+                }
+            }
+        }
+        steps
+    }
+
+    /// Files may have arrived since an inspection let the machine of `send` go.
+    fn inspections_before_removal(&self, send: &Send) -> Vec<Step> {
+        let mut steps = Vec::new();
+        for (name, data) in &self.state.deployments.data.services {
+            for copy in data
+                .copies
+                .iter()
+                .filter(|copy| copy.is_redundant && copy.place.node == *send.node())
+            {
+                let holder = copy.place.holder(name);
+                if send.changes(holder) && !send.bundle.manifest.services.contains_key(holder) {
+                    steps.push(match &copy.destination {
+                        Some((place, _)) => Step::InspectData(name.clone(), place.clone()),
+                        None => Step::CompareFiles(name.clone(), copy.place.clone()),
+                    });
+                }
             }
         }
         steps
@@ -77,36 +134,6 @@ impl Planner<'_> {
             .contains(&(place.node.clone(), name.clone()));
         (!is_inspected && self.is_reachable(&place.node))
             .then(|| Step::InspectData(name.clone(), place.clone()))
-    }
-
-    fn can_move(&self, world: &World<'_>, service: &Service, route: &Route) -> bool {
-        let node = &route.to.node;
-        let has_server =
-            world.machine(node).holds(&service.name).is_some() && !world.is_uncertain(node);
-        route.from != route.to && (has_server || !is_sql(service)) && self.is_reachable(node)
-    }
-
-    /// The flagged copies that `service` still needs, by their place and destination.
-    fn routes(&self, world: &World<'_>, service: &Service, data: &ServiceData) -> Vec<Route> {
-        let (items, mut routes) = (items(world, self.extensions, service), BTreeMap::new());
-        for (index, copy) in data.copies.iter().enumerate() {
-            let needed = copy.select(&items);
-            if copy.destination.is_none() || needed.is_empty() {
-                continue;
-            }
-            if let Some(to) = destination(self.mesh, service, data, copy) {
-                let route = Route {
-                    from: copy.place.clone(),
-                    to,
-                    items: Vec::new(),
-                    copies: Vec::new(),
-                };
-                let route = routes.entry(copy.place.to_string()).or_insert(route);
-                route.items.extend(needed);
-                route.copies.push(index);
-            }
-        }
-        routes.into_values().collect()
     }
 
     /// The databases of `provider` that are where the declaration wants them, and can be inspected.
@@ -155,6 +182,12 @@ impl Planner<'_> {
         let migrating = batch.sends.iter().filter(|_| !batch.is_verification);
         let migrations = migrating.flat_map(|send| send.bundle.manifest.migrations().keys());
         inspections
+            .chain(
+                batch
+                    .sends
+                    .iter()
+                    .flat_map(|send| self.inspections_before_removal(send)),
+            )
             .chain(migrations.flat_map(|name| self.dump_waits(name)))
             .collect()
     }

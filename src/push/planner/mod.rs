@@ -7,7 +7,9 @@ mod clones;
 mod data;
 mod health;
 mod images;
+mod moves;
 mod schedule;
+mod standby;
 mod steps;
 mod traffic;
 mod verification;
@@ -17,14 +19,14 @@ use std::sync::Arc;
 
 pub(crate) use self::steps::{AssetTask, Batch, Deferral, DrainTask, Omission, Send, Tasks};
 pub(super) use self::steps::{DumpWait, Step, Watch};
-use super::behind::evaluate;
+use super::behind::{Reason, evaluate};
 use super::cached_state::CachedState;
 use super::inputs::Inputs;
 use super::progress::{Progress, Round};
 use super::{Named, Problem, PushOptions};
 use crate::compose::rules::provider_handover::continuing_providers;
 use crate::compose::rules::services::Wait;
-use crate::compose::{Composer, World};
+use crate::compose::{Composer, Composition, World};
 use crate::delivery::{FailedStep, Gate, failure};
 use crate::mesh::{Extensions, Mesh};
 use crate::provision;
@@ -65,16 +67,23 @@ impl<'a> Planner<'a> {
     pub fn preparations(&self) -> Vec<Step> {
         let mut steps = self.transfer_steps();
         steps.extend(self.image_steps());
+        let retained = self.state.deployments.data.handovers.retained.keys();
+        let retained = BTreeSet::from_iter(retained.filter(|node| !self.is_on_hold(node)).cloned());
+        steps.extend((!retained.is_empty()).then_some(Step::ReachBalancers(retained)));
         steps
     }
 
     /// The steps that are due, the most urgent first. Only one may run before the push plans again.
     pub fn steps(&self) -> impl Iterator<Item = Step> {
-        let stages: [fn(&Self) -> Vec<Step>; 9] = [
+        let stages: [fn(&Self) -> Vec<Step>; 13] = [
             Self::data_steps,
+            Self::leftover_steps,
+            Self::merge_steps,
+            |planner| Vec::from_iter(planner.standby_for_removals()),
             |planner| planner.with_prerequisites(planner.continue_round()),
             |planner| planner.with_prerequisites(planner.continue_verification()),
             |planner| Vec::from_iter(planner.next_round()),
+            Self::move_steps,
             |planner| Vec::from_iter(planner.last_soak()),
             |planner| planner.with_prerequisites(planner.verification()),
             Self::content_steps,
@@ -313,13 +322,13 @@ impl<'a> Planner<'a> {
 
     /// Composes `node`, and adds its send to `batch` if it needs one.
     fn add_send(&self, world: &World<'_>, node: &NodeName, batch: &mut Batch) {
-        let Some(target) = self.inputs.target(node) else {
+        if !self.mesh.nodes.contains_key(node) {
             return;
-        };
+        }
         let evaluation = evaluate(self.composer, world, node);
         let needs_send = batch.is_verification || evaluation.is_behind();
-        let (mut bundle, outline) = match evaluation.composition {
-            Ok(composition) => (composition.bundle, composition.outline),
+        let composition = match evaluation.composition {
+            Ok(composition) => composition,
             Err(error) => {
                 return batch.omitted.push((
                     node.clone(),
@@ -327,13 +336,31 @@ impl<'a> Planner<'a> {
                 ));
             }
         };
-        batch.awaited.extend(awaited_by(&outline.waits));
+        batch.awaited.extend(awaited_by(&composition.outline.waits));
         if !needs_send {
-            let waits = Some(outline.waits).filter(|waits| !waits.is_empty());
+            let waits = Some(composition.outline.waits).filter(|waits| !waits.is_empty());
             return batch
                 .omitted
                 .extend(waits.map(|waits| (node.clone(), Omission::Waits(waits))));
         }
+        self.add_composed(world, composition, evaluation.reasons, batch);
+    }
+
+    fn add_composed(
+        &self,
+        world: &World<'_>,
+        composition: Composition,
+        reasons: Vec<Reason>,
+        batch: &mut Batch,
+    ) {
+        let Composition {
+            mut bundle,
+            outline,
+        } = composition;
+        let node = &bundle.manifest.node.clone();
+        let Some(target) = self.inputs.target(node) else {
+            return;
+        };
         if self.options.takes_over(node) {
             bundle.goes_on = continuing_providers(world, node, true);
         }
@@ -348,7 +375,7 @@ impl<'a> Planner<'a> {
             target,
             bundle,
             is_awaited: false,
-            reasons: evaluation.reasons,
+            reasons,
             waits: outline.waits,
             revoked: outline.revoked,
             tasks: Tasks::default(),

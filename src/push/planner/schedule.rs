@@ -15,7 +15,11 @@ impl Planner<'_> {
     /// The schedule, and the services whose restart halt ends because its input has changed.
     pub fn schedule(&self) -> (Schedule, Vec<ServiceName>) {
         let has_deployments = !self.state.deployments.services.is_empty();
-        let mut schedule = Schedule::default();
+        let mut schedule = Schedule {
+            unprepared: self.unprepared_for_removals(),
+            lost_balancers: self.inputs.lost_balancers(),
+            ..Schedule::default()
+        };
         if has_deployments {
             schedule.waves = self.version_waves(&schedule);
         }
@@ -55,7 +59,7 @@ impl Planner<'_> {
     }
 
     /// `schedule` must have no waves.
-    fn version_waves(&self, schedule: &Schedule) -> BTreeMap<ServiceName, Wave> {
+    pub(super) fn version_waves(&self, schedule: &Schedule) -> BTreeMap<ServiceName, Wave> {
         let world = self.state.world(self.mesh).with_schedule(schedule);
         let goals = self.composer.goals(&world);
         let wave = |name: &ServiceName| {

@@ -35,7 +35,15 @@ pub(in crate::push) enum Step {
     /// The same, to record that databases have got their first content.
     RecordContent(ServiceName, Place),
     AwaitDumps(DumpWait),
-    MoveData(ServiceName, crate::data::moving::Route),
+    /// Looks for files at this place, which the service leaves, that its remaining machines lack.
+    CompareFiles(ServiceName, Place),
+    /// Looks for files of the services that this one replaces without `renamed_from`.
+    InspectPredecessors(ServiceName),
+    MoveData(crate::data::moving::Moves),
+    /// Tests whether these retained balancers answer.
+    ReachBalancers(BTreeSet<NodeName>),
+    /// Installs and builds services without starting them.
+    StandBy(Batch),
     Send(Batch),
     Watch(Watch),
     FinalTest(Subjects, HealthTest),

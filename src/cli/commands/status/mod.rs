@@ -96,6 +96,9 @@ impl Row {
     }
 
     fn needs_attention(&self) -> bool {
+        if self.status.is_only_retained {
+            return false;
+        }
         self.status.has_problem
             || self.is_unhealthy()
             || self.probe.as_ref().is_some_and(|probe| !probe.is_well())
@@ -120,6 +123,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         nodes: mut all,
         rollouts,
         problems,
+        balancer_notes,
     } = evaluation;
     let running = context.running(&reading.folder);
     let mut forgotten = BTreeSet::new();
@@ -218,6 +222,9 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
                 .iter()
                 .for_each(|hint| context.ui.hint(hint));
         }
+    }
+    for note in balancer_notes {
+        context.ui.note(&Line::note(note));
     }
     drop_later((reading.loaded, reading.state.fleet));
     Ok(if arguments.exit_code && needs_attention {

@@ -71,6 +71,12 @@ pub(crate) struct ServiceExtensions {
     pub caches: Vec<CachePattern>,
     /// A declared service. Following these never leads to a cycle.
     pub follows: Option<ServiceName>,
+    /// The oldest name first. None is that of another declared service.
+    pub renamed_from: Vec<ServiceName>,
+    /// The SQL providers on which the service names no `database`.
+    pub default_databases: BTreeSet<ServiceName>,
+    /// Whether the service has `web.port` or a `socket`, which a rename leaves as they are.
+    pub has_fixed_port: bool,
     /// Its `via` is another declared service.
     pub drain: Option<Drain>,
     /// Directories in the service's directory, outside `persist`.
@@ -125,6 +131,11 @@ impl ServiceExtensions {
             .chain(self.application.units.iter().cloned())
             .chain(server)
             .collect()
+    }
+
+    /// Whether grid can stop all writers of the service's files. Packaged daemons also serve others.
+    pub fn can_be_stopped(&self) -> bool {
+        !self.application.run.is_empty() && self.application.units.is_empty()
     }
 
     /// Whether the service has an `apply` script even without that key.

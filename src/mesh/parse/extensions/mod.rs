@@ -9,6 +9,7 @@ mod drain;
 mod follows;
 pub(super) mod image;
 mod persist;
+pub(crate) mod renamed;
 pub(crate) mod setup;
 pub(crate) mod web;
 
@@ -32,6 +33,11 @@ pub(crate) fn service(raw: &raw::Service, problems: &mut Vec<Problem>) -> Servic
     let mut caches = caches::read(limited("caches", &raw.caches, problems), problems);
     let assets = assets::read(limited("assets", &raw.assets, problems), &persist, problems);
     caches.extend(assets::caches(&assets));
+    let has_fixed_port = raw.web.as_ref().is_some_and(|web| web.value.port.is_some())
+        || application
+            .run
+            .values()
+            .any(|process| process.socket.is_some());
     ServiceExtensions {
         has_local_balancer: false,
         application,
@@ -41,6 +47,14 @@ pub(crate) fn service(raw: &raw::Service, problems: &mut Vec<Problem>) -> Servic
         assets,
         drain: (raw.drain.as_ref()).and_then(|table| drain::read(table, problems)),
         follows: raw.follows.clone(),
+        renamed_from: raw
+            .renamed_from
+            .iter()
+            .flat_map(|names| names.as_slice())
+            .cloned()
+            .collect(),
+        default_databases: Default::default(),
+        has_fixed_port,
         route: None,
         image_source: None,
     }
@@ -66,6 +80,7 @@ pub(crate) fn validate(drafts: &Drafts<'_>, problems: &mut Vec<Problem>) {
         persist::validate(draft, problems);
     }
     follows::validate(drafts, problems);
+    renamed::validate(drafts, problems);
     drain::validate(drafts, problems);
 }
 

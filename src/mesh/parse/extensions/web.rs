@@ -107,6 +107,7 @@ pub(crate) fn expand(
             .chain(["haproxy", "openssl", "socat"]);
         balancer.extensions.setup.packages = packages.map(str::to_owned).collect();
         balancer.extensions.route = Some(route);
+        balancer.service.moves = crate::mesh::Move::StartFirst;
         generated.push(balancer);
     }
     for balancer in generated {

@@ -380,6 +380,9 @@ pub(crate) struct Service {
     /// A service whose versions this one follows: it changes only after that service's migration, and halts and rolls
     /// back with it.
     pub follows: Option<ServiceName>,
+    /// The service's former name, or all of them with the first one first. The service keeps its database, its `persist`
+    /// data and its backups.
+    pub renamed_from: Option<application::OneOrMany<ServiceName>>,
     /// Takes a machine out of its load balancers while the service restarts.
     pub drain: Option<At<drain::Drain>>,
     /// Directories of hashed assets in the service's directory, like ["static/"]. During a rollout, every machine has
@@ -412,7 +415,8 @@ pub(crate) struct Service {
     pub metrics: Option<Metrics>,
     /// Scoring, metric mappings, and settings for scraping and routing.
     pub signals: Option<ServiceSignals>,
-    /// The order of stopping and starting when a service without consumers moves. Default: "stop-first".
+    /// The order of stopping and starting when a service without consumers moves. Default: "stop-first", and with `web`
+    /// "start-first".
     #[serde(rename = "move")]
     pub moves: Option<Move>,
     /// The timeout of each step.

@@ -17,6 +17,7 @@ use crate::data::restore::Selection;
 use crate::data::tracking::with_known_copies;
 use crate::delivery::{Gate, Secrets};
 use crate::mesh::{Loaded, Recipient};
+use crate::ops::layout;
 use crate::ops::push::{DryRunStore, preview};
 use crate::ops::restore::Restore;
 use crate::ops::sources::FsSources;
@@ -128,6 +129,11 @@ impl Controller {
         let mut world = self.network.world();
         trace(format_args!("{command} with {:?}", world.fault));
         world.steps = 0;
+        for node in self.loaded.mesh.nodes.keys() {
+            let route = self.loaded.mesh.services.get("app-web");
+            world.machine(node.as_str()).is_declared_balancer =
+                route.is_some_and(|route| route.nodes.contains(node));
+        }
         world.sends.clear();
     }
 
@@ -150,6 +156,7 @@ impl Controller {
                 images: network,
             }),
             data,
+            note: Some(&|note| trace(format_args!("    note: {note}"))),
             ..Hooks::default()
         };
         let result =
@@ -160,6 +167,35 @@ impl Controller {
             .for_each(|problem| trace(format_args!("  => {}", problem.message)));
         assert_eq!(result.verdict(), result.report.verdict());
         Some(result)
+    }
+
+    /// The options of `grid move`.
+    pub fn move_options(&mut self, service: Option<&str>) -> DataOptions {
+        let (named, state) = (
+            service.map(|name| name.parse().unwrap()),
+            self.store.load().unwrap(),
+        );
+        DataOptions {
+            moves: layout::services_to_move(
+                &self.loaded.mesh,
+                &self.sources.extensions(),
+                &state,
+                named.as_ref(),
+            ),
+            ..DataOptions::default()
+        }
+    }
+
+    pub fn release(&mut self, node: &str) {
+        self.begin(format_args!("release {node}"));
+        let (nodes, state) = ([node.parse().unwrap()].into(), self.store.load().unwrap());
+        let change = layout::release(
+            &self.loaded.mesh,
+            &self.sources.extensions(),
+            &state,
+            &nodes,
+        );
+        self.store.commit(&[change.unwrap()]).unwrap();
     }
 
     pub fn plan(&mut self, nodes: &[&str]) -> (Plan, PushResult) {

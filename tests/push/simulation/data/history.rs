@@ -140,7 +140,8 @@ impl History {
     }
 
     fn push(&mut self, nodes: &[&str], data: DataOptions) -> Option<PushResult> {
-        let is_plain = data.moves.is_none() && data.accepted.is_empty() && data.migrated.is_empty();
+        let is_plain =
+            data.moves.is_empty() && data.accepted.is_empty() && data.migrated.is_empty();
         let plan = (is_plain && self.is_predictable).then(|| self.controller.plan(nodes));
         let result = self.controller.push(nodes, data)?;
         if let Some((plan, predicted)) = plan {
@@ -207,13 +208,8 @@ impl History {
     }
 
     fn move_data(&mut self, service: &str) {
-        self.push(
-            &[],
-            DataOptions {
-                moves: service.parse().ok(),
-                ..DataOptions::default()
-            },
-        );
+        let options = self.controller.move_options(Some(service));
+        self.push(&[], options);
     }
 
     fn accept(&mut self, service: &str) {
@@ -290,6 +286,13 @@ impl History {
         self.remove_fault();
     }
 
+    fn is_lost(&self, service: &str) -> bool {
+        let world = self.controller.network.world();
+        datasets(service)
+            .iter()
+            .any(|name| world.destroyed.contains(name) || world.accepted.contains(name))
+    }
+
     /// Only data that was destroyed may need `--accept-data`.
     fn recover(&mut self) {
         let mut moved = BTreeSet::new();
@@ -300,7 +303,7 @@ impl History {
             }
             let Some(problem) = data_problems(&result.problems)
                 .into_iter()
-                .min_by_key(|problem| problem.state)
+                .min_by_key(|problem| (!self.is_lost(problem.service.as_str()), problem.state))
             else {
                 continue;
             };
@@ -317,10 +320,8 @@ impl History {
             {
                 self.move_data(service);
             } else {
+                let is_lost = self.is_lost(service);
                 let mut world = self.controller.network.world();
-                let is_lost = datasets(service)
-                    .iter()
-                    .any(|name| world.destroyed.contains(name) || world.accepted.contains(name));
                 assert!(
                     is_lost,
                     "{}: intact data is out of reach: {}",

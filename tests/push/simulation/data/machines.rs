@@ -1,12 +1,12 @@
 //! Answers a push's sends and actions as the scripts do. The database behaves like PostgreSQL's.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use super::trace;
-use super::world::{Connection, FILES, Rows, World};
+use super::world::{Connection, FILES, Rows, World, files_of};
 use crate::data::action::{Action, Call, CopyRole, DataMachines, InputQueue, Request};
 use crate::delivery::exec::InputEvent;
 use crate::delivery::invocation::ScriptExit;
@@ -53,12 +53,30 @@ impl Network {
     }
 }
 
+/// The refusal of a machine on which a new application fails to build.
+fn build(world: &mut World, request: &SendRequest) -> Option<Outcome> {
+    let node = request.target.node.name.as_str();
+    let mut consumers = request
+        .bundle
+        .manifest
+        .services
+        .iter()
+        .filter(|(_, service)| !service.bindings.is_empty());
+    let fails = world.broken_builder.as_deref() == Some(node)
+        && consumers.any(|(name, _)| !world.machine(node).holds(name.as_str()));
+    world.seen.extend(fails.then_some("a build fails"));
+    fails.then(|| Outcome::Refused(failure(FailedStep::Test, "the build failed")))
+}
+
 fn receive(world: &mut World, request: &SendRequest) -> Outcome {
     let (node, release) = (request.target.node.name.as_str(), &request.bundle.manifest);
     assert!(
         world.dump_polls == 0 || release.migrations().is_empty(),
         "a migration runs during a dump"
     );
+    if let Some(refusal) = build(world, request) {
+        return refusal;
+    }
     let machine = world.machine(node);
     if machine.token != request.replaces.first().copied() {
         trace(format_args!("  {node} has another token"));
@@ -78,7 +96,10 @@ fn receive(world: &mut World, request: &SendRequest) -> Outcome {
             );
         }
         if service.command(name, persist::FILE).is_some() {
-            machine.storage(FILES).live.get_or_insert_default();
+            machine
+                .storage(&files_of(name.as_str()))
+                .live
+                .get_or_insert_default();
         }
         let is_changed = old.as_ref().and_then(|old| old.services.get(name)) != Some(service);
         applied.applied.extend(is_changed.then(|| name.clone()));
@@ -87,7 +108,9 @@ fn receive(world: &mut World, request: &SendRequest) -> Outcome {
             machine.load_accounts();
         }
     }
-    machine.is_paused &= machine.holds("app");
+    machine
+        .paused
+        .retain(|name| release.services.contains_key(name.as_str()));
     machine.has_certificate &= machine.holds("app-web");
     let before = BTreeSet::from_iter(
         old.iter()
@@ -104,6 +127,9 @@ fn receive(world: &mut World, request: &SendRequest) -> Outcome {
         world
             .sends
             .push((node.to_owned(), &after - &before, &before - &after));
+    }
+    if let Some(site) = &mut world.site {
+        site.receive(node, &request.bundle);
     }
     world.write();
     Outcome::Applied(applied)
@@ -185,6 +211,23 @@ impl Machines for Network {
             .collect()
     }
 
+    fn can_stand_by(&self) -> bool {
+        true
+    }
+
+    fn stand_by(&self, requests: Vec<SendRequest>) -> BTreeMap<NodeName, Outcome> {
+        let outcome = |request: &SendRequest| match self
+            .on(&request.target.node.name, |world| build(world, request))
+        {
+            Ok(refusal) => refusal.unwrap_or(Outcome::Applied(Applied::default())),
+            Err(error) => Outcome::NotReached(failure(FailedStep::Connect, error.cause)),
+        };
+        requests
+            .iter()
+            .map(|request| (request.target.node.name.clone(), outcome(request)))
+            .collect()
+    }
+
     fn sleep(&self, _: Duration) {}
 }
 
@@ -244,10 +287,13 @@ impl DataMachines for Network {
         }
         .mark();
         let answer = self.on(&call.place.node, |world| {
+            let holder = call.place.holder(&request.service.name).as_str();
+            let files = files_of(holder);
+            pause(world, call, holder);
             let datasets = call
                 .items
                 .iter()
-                .map(|item| item.database().unwrap_or(FILES));
+                .map(|item| item.database().unwrap_or(&files));
             let answer: Result<Vec<_>, _> = datasets
                 .map(|dataset| act(world, call, dataset, &mark, dump.clone()))
                 .collect();
@@ -277,6 +323,22 @@ impl DataMachines for Network {
     }
 }
 
+/// Stops or resumes the service that has the files of `call`.
+fn pause(world: &mut World, call: Call<'_>, service: &str) {
+    if let Some(site) = &mut world.site {
+        site.may_be_down |= call.action == Action::Shut;
+    }
+    let machine = world.machine(call.place.node.as_str());
+    match call.action {
+        _ if call.place.server.is_some() => {}
+        Action::Shut if machine.holds(service) => _ = machine.paused.insert(service.to_owned()),
+        Action::Undo | Action::Finish if call.copy == CopyRole::Live => {
+            _ = machine.paused.remove(service)
+        }
+        _ => {}
+    }
+}
+
 fn act(
     world: &mut World,
     call: Call<'_>,
@@ -284,20 +346,13 @@ fn act(
     mark: &str,
     dump: Option<Rows>,
 ) -> Result<String, &'static str> {
-    let (node, is_files) = (call.place.node.as_str(), dataset == FILES);
+    let (node, is_files) = (call.place.node.as_str(), call.place.server.is_none());
     let machine = world.machine(node);
     if call.action == Action::Reach {
         return Ok(if machine.token.is_none() { "bare" } else { "" }.to_owned());
     }
     if !is_files && !machine.has_server {
         return Err("no server");
-    }
-    match call.action {
-        Action::Shut if is_files => machine.is_paused = machine.holds("app"),
-        Action::Undo | Action::Finish if is_files && call.copy == CopyRole::Live => {
-            machine.is_paused = false
-        }
-        _ => {}
     }
     let storage = machine.storage(dataset);
     let selected = match call.copy {
@@ -324,6 +379,21 @@ fn act(
         Action::Describe => return selected.map(|_| "plain".to_owned()).ok_or("no such data"),
         Action::Dump | Action::Summarize => {
             return Ok(serde_json::to_string(selected.ok_or("no such data")?).unwrap());
+        }
+        Action::List => {
+            let lines = selected
+                .into_iter()
+                .flatten()
+                .map(|row| format!("0  ./{row}\n"));
+            return Ok(lines.chain(["end".to_owned()]).collect());
+        }
+        Action::Merge => {
+            storage
+                .incoming
+                .as_mut()
+                .ok_or("no new copy")?
+                .extend(dump.unwrap());
+            world.seen.insert("files merge");
         }
         Action::CountDumps => {
             world.dump_polls = world.dump_polls.saturating_sub(1);
@@ -358,8 +428,8 @@ fn finish(world: &mut World, call: Call<'_>, dataset: &str) -> Result<(), &'stat
     let node = call.place.node.as_str();
     let storage = world.machine(node).storage(dataset);
     match (&storage.incoming, &storage.live) {
-        (None, None) if dataset != FILES => return Err("the copy has disappeared"),
-        (Some(_), Some(_)) if dataset != FILES => return Err("the database exists"),
+        (None, None) if call.place.server.is_some() => return Err("the copy has disappeared"),
+        (Some(_), Some(_)) if call.place.server.is_some() => return Err("the database exists"),
         (None, _) => return Ok(()),
         (Some(_), _) => {}
     }
@@ -367,7 +437,7 @@ fn finish(world: &mut World, call: Call<'_>, dataset: &str) -> Result<(), &'stat
     (storage.number, storage.is_abandoned) = (Some(call.number), false);
     match dataset {
         _ if world.restores.contains(call.tag) => world.start_over(dataset, node),
-        FILES => _ = world.seen.insert("files move"),
+        _ if dataset.starts_with(FILES) => _ = world.seen.insert("files move"),
         _ => _ = world.seen.insert("a database moves"),
     }
     Ok(())

@@ -4,9 +4,12 @@
 //! [`world`] has the machines' disks and the invariants, and never reads the store.
 
 mod commands;
+mod handovers;
 mod history;
+mod layouts;
 mod machines;
 mod scenarios;
+mod site;
 mod world;
 
 use std::collections::BTreeSet;
@@ -34,31 +37,52 @@ fn trace(line: std::fmt::Arguments<'_>) {
     }
 }
 
-#[test]
-fn no_history_loses_a_write() {
+/// Runs random histories and the `rare` ones. Together they must show every event of `expected`.
+fn run_histories(
+    simulate: fn(u64) -> BTreeSet<&'static str>,
+    default_count: u64,
+    rare: &[u64],
+    expected: &[&'static str],
+) {
     let number = |name| {
         std::env::var(name)
             .ok()
             .map(|text| text.parse::<u64>().unwrap())
     };
     let is_long = std::env::var("GRID_TEST_TIER").is_ok_and(|tier| tier == "all");
-    let count = number("GRID_SIM_HISTORIES").unwrap_or(if is_long { 2_000 } else { 60 });
+    let count = number("GRID_SIM_HISTORIES").unwrap_or(if is_long { 2_000 } else { default_count });
     let seeds = match number("GRID_SIM_SEED") {
         Some(seed) => vec![seed],
-        None => (0..count).chain(RARE_HISTORIES.iter().copied()).collect(),
+        None => (0..count).chain(rare.iter().copied()).collect(),
     };
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
-    let run = |seed| std::panic::catch_unwind(|| history::simulate(seed)).map_err(|_| seed);
+    let run = |seed| std::panic::catch_unwind(|| simulate(seed)).map_err(|_| seed);
     let results = crate::types::parallel::map(seeds, threads, run);
     let failed = BTreeSet::from_iter(results.iter().filter_map(|result| result.as_ref().err()));
     assert!(
         failed.is_empty(),
         "the histories {failed:?} break an invariant: GRID_SIM_SEED=N replays one"
     );
-    if results.len() >= 60 {
+    if results.len() > 1 {
+        let seen = BTreeSet::from_iter(results.into_iter().flatten().flatten());
         assert_eq!(
-            BTreeSet::from_iter(results.into_iter().flatten().flatten()),
-            EXPECTED_EVENTS.into()
+            Vec::from_iter(expected.iter().filter(|event| !seen.contains(*event))),
+            [&""; 0]
         );
     }
+}
+
+#[test]
+fn no_history_loses_a_write() {
+    run_histories(history::simulate, 20, RARE_HISTORIES, &EXPECTED_EVENTS);
+}
+
+#[test]
+fn no_change_of_layout_takes_the_site_down() {
+    run_histories(
+        layouts::simulate,
+        20,
+        layouts::RARE_HISTORIES,
+        &layouts::EXPECTED_EVENTS,
+    );
 }

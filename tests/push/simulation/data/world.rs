@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::site::Site;
 use super::trace;
+use crate::compose::rules::data::database_of;
 use crate::state::Release;
 use crate::state::manifest::Grant;
 use crate::types::{Digest, Token};
@@ -12,6 +14,14 @@ use crate::types::{Digest, Token};
 pub const FILES: &str = "files";
 /// No command needs as many remote actions and commits.
 const MAX_STEPS: usize = 1_000;
+
+/// The dataset of the `persist` paths of `service`.
+pub fn files_of(service: &str) -> String {
+    match service {
+        "app" => FILES.to_owned(),
+        _ => format!("{FILES}-of-{service}"),
+    }
+}
 
 pub type Rows = BTreeSet<u32>;
 
@@ -32,9 +42,10 @@ pub struct Machine {
     pub token: Option<Token>,
     pub release: Option<Arc<Release>>,
     pub has_server: bool,
-    /// Whether a transfer has stopped `app`.
-    pub is_paused: bool,
+    /// The services that a transfer has stopped.
+    pub paused: BTreeSet<String>,
     pub has_certificate: bool,
+    pub is_declared_balancer: bool,
     pub images: BTreeSet<Digest>,
     pub disk: BTreeMap<String, Storage>,
 }
@@ -59,17 +70,24 @@ impl Machine {
 
     /// Like the load script, creates each database that is missing.
     pub fn load_accounts(&mut self) {
-        for database in Vec::from_iter(self.grants().map(|grant| grant.consumer.to_string())) {
+        for database in Vec::from_iter(
+            self.grants()
+                .map(|grant| database_of(grant).unwrap().to_owned()),
+        ) {
             self.storage(&database).live.get_or_insert_default();
         }
     }
 
-    fn open_copy(&self, dataset: &str) -> Option<&Storage> {
+    pub fn runs(&self, service: &str) -> bool {
+        self.holds(service) && !self.paused.contains(service)
+    }
+
+    pub fn open_copy(&self, dataset: &str) -> Option<&Storage> {
         let is_open = match dataset {
-            FILES => self.holds("app") && !self.is_paused,
+            FILES => self.runs("app"),
             _ => self
                 .grants()
-                .any(|grant| grant.consumer.as_str() == dataset),
+                .any(|grant| database_of(grant) == Some(dataset)),
         };
         self.disk
             .get(dataset)
@@ -116,6 +134,10 @@ pub struct World {
     pub is_restoring: bool,
     pub acknowledged: BTreeMap<String, Rows>,
     pub seen: BTreeSet<&'static str>,
+    /// Set in the histories that change the layout. Its visitors then write the files.
+    pub site: Option<Site>,
+    /// The machine on which no application builds.
+    pub broken_builder: Option<String>,
     last_row: u32,
 }
 
@@ -158,7 +180,7 @@ impl World {
     fn writers(&self) -> Vec<(String, Option<String>)> {
         let mut writers = Vec::new();
         for (node, machine) in &self.machines {
-            if machine.holds("app") && machine.disk.contains_key(FILES) {
+            if self.site.is_none() && machine.holds("app") && machine.disk.contains_key(FILES) {
                 writers.push((
                     FILES.to_owned(),
                     machine.open_copy(FILES).map(|_| node.clone()),
@@ -167,7 +189,8 @@ impl World {
             for (name, service) in machine.release.iter().flat_map(|release| &release.services) {
                 if let Some(bound) = service.bindings.get("db") {
                     let host = bound.nodes.first().unwrap().to_string();
-                    let is_open = self.machines[&host].open_copy(name.as_str()).is_some();
+                    let name = bound.wants.sql().unwrap().database_of(name);
+                    let is_open = self.machines[&host].open_copy(name).is_some();
                     writers.push((name.to_string(), is_open.then_some(host)));
                 }
             }
@@ -177,6 +200,9 @@ impl World {
 
     /// Lets every application write, and checks the invariants.
     pub fn write(&mut self) {
+        if let Some(site) = &mut self.site {
+            site.visit(&mut self.machines);
+        }
         for (dataset, host) in self.writers() {
             if let Some(host) = host {
                 self.write_row(&dataset, &host);
@@ -252,11 +278,9 @@ impl World {
             );
             self.destroyed.remove(&dataset);
         }
-        for machine in self
-            .machines
-            .values()
-            .filter(|machine| machine.holds("app-web"))
-        {
+        for machine in self.machines.values().filter(|machine| {
+            self.site.is_none() && machine.holds("app-web") && machine.is_declared_balancer
+        }) {
             assert!(
                 machine.has_certificate,
                 "{seed}: exit 0 without a certificate"

@@ -1,0 +1,38 @@
+//! Finds the services and domains that are changing hands, for rule 10. No I/O.
+//!
+//! The result follows from the declaration and the acknowledged releases. Only the operator's decisions, the results
+//! of inspections and the retained balancers carry over from the stored record.
+
+pub(crate) mod domains;
+mod successions;
+
+use crate::mesh::{Extensions, Mesh};
+use crate::state::data::DataRecords;
+use crate::state::handovers::Handovers;
+use crate::state::sent::Fleet;
+
+struct Layout<'a> {
+    mesh: &'a Mesh,
+    extensions: &'a Extensions,
+    fleet: &'a Fleet,
+    records: &'a DataRecords,
+}
+
+pub(crate) fn track(
+    mesh: &Mesh,
+    extensions: &Extensions,
+    fleet: &Fleet,
+    records: &DataRecords,
+) -> Handovers {
+    let layout = Layout {
+        mesh,
+        extensions,
+        fleet,
+        records,
+    };
+    let mut handovers = Handovers::default();
+    let claims = layout.claims();
+    layout.add_routes(&claims, &mut handovers);
+    layout.add_successions(&claims, &mut handovers);
+    handovers
+}

@@ -1,0 +1,95 @@
+//! Finds the data that the declaration has relocated, and the parts of it that must move together. No I/O.
+//!
+//! A consumer that waits for one copy cannot switch to another, so all the data of a consumer moves in one transfer.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::moving::Route;
+use super::problems::{DataState, problems};
+use super::tracking::items;
+use crate::compose::World;
+use crate::compose::rules::data::{destination, is_sql, leftovers, merge_target};
+use crate::mesh::{Extensions, Mesh, Service};
+use crate::state::data::ServiceData;
+use crate::types::ServiceName;
+
+/// The services whose live data is not where the declaration wants it.
+pub(crate) fn relocated(world: &World<'_>) -> BTreeSet<ServiceName> {
+    let misplaced = problems(world)
+        .into_iter()
+        .filter(|problem| matches!(problem.state, DataState::Elsewhere | DataState::ShutOut));
+    misplaced.map(|problem| problem.service).collect()
+}
+
+/// The assigned services that use the data of `group`.
+pub(crate) fn users<'a>(mesh: &'a Mesh, group: &BTreeSet<ServiceName>) -> Vec<&'a Service> {
+    let assigned = mesh
+        .services
+        .values()
+        .filter(|service| !service.nodes.is_empty());
+    assigned
+        .filter(|service| data_of(mesh, service).any(|name| group.contains(name)))
+        .collect()
+}
+
+/// The services that have the files and databases of `service`.
+fn data_of<'a>(mesh: &'a Mesh, service: &'a Service) -> impl Iterator<Item = &'a ServiceName> {
+    let providers = service
+        .consumes
+        .keys()
+        .filter(|name| mesh.services.get(*name).is_some_and(is_sql));
+    providers.chain((!is_sql(service)).then_some(&service.name))
+}
+
+/// `name`, and the `relocated` services that must move with it.
+pub(crate) fn group_of(
+    mesh: &Mesh,
+    relocated: &BTreeSet<ServiceName>,
+    name: &ServiceName,
+) -> BTreeSet<ServiceName> {
+    let mut group = BTreeSet::from([name.clone()]);
+    loop {
+        let before = group.len();
+        let used = users(mesh, &group)
+            .into_iter()
+            .flat_map(|user| data_of(mesh, user));
+        group.extend(used.filter(|name| relocated.contains(*name)).cloned());
+        if group.len() == before {
+            return group;
+        }
+    }
+}
+
+/// The copies of `service` that are flagged or take the files of other machines, by their place and destination.
+pub(crate) fn routes(
+    world: &World<'_>,
+    extensions: &Extensions,
+    service: &Service,
+    data: &ServiceData,
+) -> Vec<Route> {
+    let (items, mut routes) = (items(world, extensions, service), BTreeMap::new());
+    let target = merge_target(world.mesh, service, data);
+    for (index, copy) in data.copies.iter().enumerate() {
+        let needed = copy.select(&items);
+        let merged = match target == Some(copy) {
+            true => leftovers(world.mesh, service, data).cloned().collect(),
+            false => Vec::new(),
+        };
+        if (copy.destination.is_none() && merged.is_empty()) || needed.is_empty() {
+            continue;
+        }
+        if let Some(to) = destination(world.mesh, service, data, copy) {
+            let route = Route {
+                from: copy.place.clone(),
+                to,
+                items: Vec::new(),
+                copies: Vec::new(),
+                merged,
+            };
+            let route = routes.entry(copy.place.to_string()).or_insert(route);
+            route.items.extend(needed);
+            route.copies.push(index);
+        }
+    }
+    routes.into_values().collect()
+}

@@ -1,0 +1,80 @@
+//! The operator's orders during a change of layout: the data to move, and the balancers to release.
+
+use std::collections::BTreeSet;
+
+use crate::data::relocations::{group_of, relocated};
+use crate::data::tracking::with_known_copies;
+use crate::mesh::{Extensions, Loaded, Mesh, Service};
+use crate::push::retained::proven_balancers;
+use crate::state::deployment::{DeploymentUpdate, Deployments};
+use crate::store::{Change, State};
+use crate::types::{NodeName, ServiceName};
+
+/// The deployments as the next push begins with them.
+pub(crate) fn tracked(mesh: &Mesh, extensions: &Extensions, state: &State) -> Deployments {
+    Deployments {
+        data: with_known_copies(mesh, extensions, state),
+        ..state.deployments.clone()
+    }
+}
+
+/// The `named` service with those that must move with it, or else all whose data is relocated.
+pub(crate) fn services_to_move(
+    mesh: &Mesh,
+    extensions: &Extensions,
+    state: &State,
+    named: Option<&ServiceName>,
+) -> BTreeSet<ServiceName> {
+    let deployments = tracked(mesh, extensions, state);
+    let relocated = relocated(&state.world(mesh).with_deployments(&deployments));
+    match named {
+        Some(name) => group_of(mesh, &relocated, name),
+        None => relocated,
+    }
+}
+
+/// The change that lets the retained balancers `nodes` go. Releasing one twice is no error.
+pub(crate) fn release(
+    mesh: &Mesh,
+    extensions: &Extensions,
+    state: &State,
+    nodes: &BTreeSet<NodeName>,
+) -> Result<Change, String> {
+    let (world, mut records) = (
+        state.world(mesh),
+        with_known_copies(mesh, extensions, state),
+    );
+    for node in nodes {
+        let domains = records.handovers.retained.remove(node).unwrap_or_default();
+        if domains.is_empty()
+            && world
+                .services_on(node)
+                .any(|service| extensions.service(&service.name).route.is_some())
+        {
+            return Err(format!(
+                "cannot release {node}: it is a declared balancer, not a replaced one"
+            ));
+        }
+        if let Some(domain) = domains
+            .iter()
+            .find(|domain| proven_balancers(&world, extensions, domain).is_none())
+        {
+            return Err(format!(
+                "cannot release {node}: the new balancers of {domain} have yet to pass a push"
+            ));
+        }
+    }
+    Ok(Change::Deployments(DeploymentUpdate {
+        data: Some(records),
+        ..DeploymentUpdate::default()
+    }))
+}
+
+/// Whether `service` can wait for the data of a predecessor, even if it has none of its own.
+pub(crate) fn may_replace_service(loaded: &Loaded, service: &Service) -> bool {
+    let extensions = loaded.extensions();
+    let settings = extensions.service(&service.name);
+    settings.application.web.is_some()
+        || !settings.renamed_from.is_empty()
+        || !settings.default_databases.is_empty()
+}

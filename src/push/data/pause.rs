@@ -1,0 +1,78 @@
+//! Measures the pause of a move: from shutting the writers out until they run again and their balancers list them.
+
+use std::collections::BTreeSet;
+use std::time::Instant;
+
+use crate::compose::handovers::domains::backend_of;
+use crate::delivery::SendRequest;
+use crate::types::{NodeName, ServiceName};
+
+#[derive(Debug)]
+pub(in crate::push) struct Pause {
+    services: BTreeSet<ServiceName>,
+    start: Instant,
+    end: Instant,
+    /// Whether a first wave serves, so that later sends are no part of the pause.
+    is_over: bool,
+    /// The instances that have yet to get a release with the new copy.
+    stopped: BTreeSet<(NodeName, ServiceName)>,
+}
+
+impl Pause {
+    pub fn new(
+        services: BTreeSet<ServiceName>,
+        stopped: BTreeSet<(NodeName, ServiceName)>,
+        start: Instant,
+    ) -> Self {
+        Self {
+            services,
+            stopped,
+            start,
+            end: Instant::now(),
+            is_over: false,
+        }
+    }
+
+    /// Extends the pause to now if the applied send resumes a service, or changes a balancer that was serving.
+    pub fn observe(&mut self, request: &SendRequest, applied: &[ServiceName]) {
+        if self.is_over {
+            return;
+        }
+        let base = request.base.as_deref();
+        let was_balancer =
+            base.is_some_and(|base| base.services.keys().any(|name| backend_of(name).is_some()));
+        for (name, service) in &request.bundle.manifest.services {
+            let is_changed = applied.contains(name)
+                || base.and_then(|base| base.services.get(name)) != Some(service);
+            let is_route = was_balancer
+                && backend_of(name).is_some_and(|backend| self.services.contains(&backend));
+            if is_changed
+                && (self
+                    .stopped
+                    .remove(&(request.target.node.name.clone(), name.clone()))
+                    || is_route)
+            {
+                self.end = Instant::now();
+            }
+        }
+    }
+
+    /// Called before the earlier waves of `service` are watched.
+    pub fn observe_wave(&mut self, service: &ServiceName) {
+        self.is_over |=
+            self.services.contains(service) && self.stopped.iter().all(|(_, name)| name == service);
+    }
+
+    pub fn describe(&self, has_failed: impl Fn(&NodeName) -> bool) -> String {
+        let names = Vec::from_iter(self.services.iter().map(ServiceName::as_str)).join(", ");
+        match self.stopped.iter().find(|(node, _)| has_failed(node)) {
+            Some((node, name)) => {
+                format!("the data has moved, but {name} has not resumed on {node}")
+            }
+            None => format!(
+                "the move paused {names} for {:.1} s",
+                (self.end - self.start).as_secs_f64()
+            ),
+        }
+    }
+}

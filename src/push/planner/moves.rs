@@ -1,0 +1,127 @@
+//! Plans the moves of data. The pause of a move begins only when its servers are installed and its users are built.
+
+use std::collections::BTreeSet;
+
+use super::standby::Arrivals;
+use super::{Planner, Step};
+use crate::compose::World;
+use crate::compose::rules::data::{awaited, is_sql};
+use crate::compose::rules::services::has_revoked_account;
+use crate::compose::schedule::Outlook;
+use crate::data::moving::{Moves, Route};
+use crate::data::relocations::{group_of, relocated, routes, users};
+use crate::state::data::{Finding, ServiceData};
+use crate::types::ServiceName;
+
+impl<'a> Planner<'a> {
+    /// The moves into copies that are live already. They come before the sends that would remove their sources.
+    pub(super) fn merge_steps(&self) -> Vec<Step> {
+        let is_merge = |moves: &Moves| moves.values().flatten().all(|route| route.from == route.to);
+        self.possible_moves()
+            .into_iter()
+            .filter(is_merge)
+            .map(Step::MoveData)
+            .collect()
+    }
+
+    /// The other moves. They come after every possible send, so that none of those adds to the pause.
+    pub(super) fn move_steps(&self) -> Vec<Step> {
+        let step = |moves: Moves| {
+            let arrivals = self.waiting_users(&moves);
+            let is_ready = self.unprepared(&arrivals).is_empty();
+            self.standby(&arrivals, Outlook::AfterMoves)
+                .or(is_ready.then_some(Step::MoveData(moves)))
+        };
+        self.possible_moves().into_iter().filter_map(step).collect()
+    }
+
+    fn possible_moves(&self) -> Vec<Moves> {
+        let ordered = &self.inputs.hooks.data.moves;
+        let records = self.state.deployments.data.services.iter();
+        let wanted = records
+            .filter(|(name, data)| ordered.contains(*name) || self.is_only_renamed(name, data));
+        let wanted = BTreeSet::from_iter(wanted.map(|(name, _)| name.clone()));
+        if wanted.is_empty() || self.gate.is_shut() {
+            return Vec::new();
+        }
+        let world = self.world();
+        let relocated = relocated(&world);
+        let groups = BTreeSet::from_iter(
+            wanted
+                .iter()
+                .map(|name| group_of(self.mesh, &relocated, name)),
+        );
+        let complete = groups.iter().filter(|group| group.is_subset(&wanted));
+        complete
+            .filter_map(|group| self.moves_of(&world, group))
+            .collect()
+    }
+
+    /// Whether the files of `name` wait for a copy on their own machines, which a push makes without an order.
+    fn is_only_renamed(&self, name: &ServiceName, data: &ServiceData) -> bool {
+        let mut awaited = data
+            .copies
+            .iter()
+            .filter_map(|copy| {
+                let (to, _) = copy
+                    .destination
+                    .as_ref()
+                    .filter(|(_, finding)| *finding != Finding::Usable)?;
+                Some(copy.place.former_name.is_some() && copy.place.node == to.node)
+            })
+            .peekable();
+        awaited.peek().is_some()
+            && awaited.all(|is_renamed| is_renamed)
+            && self.extensions.service(name).can_be_stopped()
+    }
+
+    /// `None` unless all of them can start.
+    fn moves_of(&self, world: &World<'_>, group: &BTreeSet<ServiceName>) -> Option<Moves> {
+        let mut moves = Moves::new();
+        for name in group {
+            let (service, data) = (
+                self.mesh.services.get(name)?,
+                world.deployments.data.services.get(name)?,
+            );
+            let mut routes = routes(world, self.extensions, service, data);
+            for route in &mut routes {
+                route
+                    .merged
+                    .retain(|copy| copy.is_unique || self.is_reachable(&copy.place.node));
+            }
+            routes.retain(Route::carries_data);
+            let is_possible = |route: &Route| {
+                let node = &route.to.node;
+                let has_server =
+                    world.machine(node).holds(name).is_some() && !world.is_uncertain(node);
+                self.is_available(node) && (has_server || !is_sql(service))
+            };
+            if data.transfer.is_some() || !routes.iter().all(is_possible) {
+                return None;
+            }
+            if !routes.is_empty() {
+                moves.insert(name.clone(), routes);
+            }
+        }
+        (!moves.is_empty()).then_some(moves)
+    }
+
+    /// The services that `moves` stops, with the machines on which they wait to go on.
+    fn waiting_users(&self, moves: &Moves) -> Arrivals<'a> {
+        let (world, mut arrivals) = (self.world(), Arrivals::new());
+        for service in users(self.mesh, &moves.keys().cloned().collect()) {
+            let name = &service.name;
+            let is_running = world.uses.holders(name).next().is_some()
+                || world.handovers().successions.contains_key(name);
+            let waiting = service
+                .nodes
+                .iter()
+                .filter(|node| !awaited(&world, service, node).is_empty());
+            let nodes = Vec::from_iter(waiting.cloned());
+            if is_running && !nodes.is_empty() && !has_revoked_account(&world, service) {
+                arrivals.push((service, nodes));
+            }
+        }
+        arrivals
+    }
+}

@@ -1,0 +1,152 @@
+//! Fixed changes of layout. The site starts with everything on m0, and its visitors check every step.
+
+use super::history::NODES;
+use super::layouts::{Layout, Operator, nodes};
+use super::world::Fault;
+use crate::push::DataOptions;
+
+fn on_one_machine(has_files: bool, has_uploads: bool) -> Operator {
+    Operator::deploy(
+        Layout {
+            servers: nodes(&["m0"]),
+            on: nodes(&["m0"]),
+            has_files,
+            ..Layout::default()
+        },
+        has_uploads,
+    )
+}
+
+fn holders(operator: &Operator, service: &str) -> Vec<&'static str> {
+    let mut world = operator.controller.network.world();
+    NODES
+        .into_iter()
+        .filter(|node| world.machine(node).holds(service))
+        .collect()
+}
+
+fn problems(operator: &mut Operator) -> String {
+    operator
+        .controller
+        .status()
+        .into_iter()
+        .map(|problem| problem.message + "\n")
+        .collect()
+}
+
+#[test]
+fn one_edit_moves_everything_and_a_failed_build_pauses_nothing() {
+    let mut operator = on_one_machine(true, true);
+    operator.edit(|layout| {
+        (layout.db, layout.servers, layout.on) = (2, nodes(&["m1"]), nodes(&["m2"]))
+    });
+    assert!(!operator.push());
+    operator.controller.network.world().broken_builder = Some("m1".to_owned());
+    assert!(!operator.move_data(None));
+    assert!(
+        operator
+            .controller
+            .network
+            .world()
+            .machine("m0")
+            .storage("app")
+            .closed
+            .is_empty()
+    );
+    // The files go with the database.
+    assert!(operator.move_data(Some("db")));
+    assert_eq!(holders(&operator, "app-web"), ["m0", "m2"]);
+    operator.release();
+}
+
+#[test]
+fn a_replaced_balancer_follows_deploys_and_blocks_nothing_when_dead() {
+    let mut operator = Operator::deploy(
+        Layout {
+            servers: nodes(&["m0"]),
+            on: nodes(&["m2"]),
+            ..Layout::default()
+        },
+        false,
+    );
+    operator.edit(|layout| layout.on = nodes(&["m1"]));
+    assert!(operator.push());
+    operator.edit(|layout| layout.servers = nodes(&["m1"]));
+    assert!(operator.push());
+    operator.edit(|layout| layout.servers = nodes(&["m0"]));
+    operator.controller.network.world().fault = Some(Fault::Outage {
+        node: "m2".to_owned(),
+        step: 0,
+    });
+    assert!(operator.push());
+    assert_eq!(holders(&operator, "app"), ["m0"]);
+    assert_eq!(problems(&mut operator), "");
+}
+
+#[test]
+fn a_rename_waits_without_its_key_and_when_the_key_is_deleted() {
+    let mut operator = on_one_machine(true, true);
+    operator.edit(|layout| (layout.name, layout.lacks_renamed_from) = (1, true));
+    assert!(!operator.push());
+    assert!(problems(&mut operator).contains("`renamed_from = \"app\"`"));
+    operator.edit(|layout| layout.lacks_renamed_from = false);
+    assert!(operator.push());
+    assert!(holders(&operator, "app").is_empty());
+    operator.edit(|layout| layout.lacks_renamed_from = true);
+    assert!(!operator.push());
+    assert!(problems(&mut operator).contains("`consumes.db.database = \"app\"`"));
+    // Reverting the rename brings the files back too.
+    operator.edit(|layout| layout.name = 0);
+    assert!(operator.push());
+}
+
+#[test]
+fn a_rename_that_names_its_database_waits_only_for_files() {
+    for (has_files, has_uploads) in [(false, false), (true, false), (true, true)] {
+        let mut operator = on_one_machine(has_files, has_uploads);
+        operator.edit(|layout| (layout.name, layout.lacks_renamed_from) = (1, true));
+        operator.controller.declare(
+            &operator
+                .layout
+                .text()
+                .replace("consumes = ['db']", "consumes.db.database = 'app'"),
+        );
+        assert_eq!(operator.push(), !has_uploads);
+        operator.controller.push(
+            &[],
+            DataOptions {
+                accepted: ["shop".parse().unwrap()].into(),
+                ..DataOptions::default()
+            },
+        );
+        assert_eq!(problems(&mut operator), "");
+        assert!(holders(&operator, "app").is_empty());
+    }
+}
+
+#[test]
+fn a_backup_from_before_a_rename_restores() {
+    let mut operator = on_one_machine(false, false);
+    let archive = operator.controller.back_up("db").unwrap();
+    operator.edit(|layout| layout.name = 1);
+    assert!(operator.push());
+    assert!(operator.controller.restore("db", &archive));
+}
+
+#[test]
+fn an_upload_during_the_relocation_of_empty_paths_keeps_its_machine() {
+    let mut operator = on_one_machine(true, false);
+    operator.edit(|layout| layout.servers = nodes(&["m1"]));
+    operator.controller.network.world().broken_builder = Some("m1".to_owned());
+    assert!(!operator.push());
+    operator
+        .controller
+        .network
+        .world()
+        .site
+        .as_mut()
+        .unwrap()
+        .takes_uploads = true;
+    assert!(!operator.push());
+    assert!(operator.move_data(None));
+}
