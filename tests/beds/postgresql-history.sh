@@ -81,6 +81,30 @@ expect "$(address db2)" cat "$(binding web shop db)/host"
 works shop
 seen "an invalid index and a missing tablespace did not block the move"
 
+as shop "CREATE DOMAIN moment AS timestamp(3); ALTER DATABASE shop SET TimeZone = 'America/St_Johns';
+  CREATE TABLE \"The end\" (note text, \"a, b\" timestamptz(0), list moment[], n int);
+  INSERT INTO \"The end\" SELECT '294277-01-01 00:00:00', last::timestamptz, ARRAY[last, last]::moment[], 1
+    FROM unnest('{294276-12-31 23:59:59.999999+00, 294276-12-31 23:59:00+00}'::text[]) last;
+  CREATE TABLE lines AS SELECT repeat('é', n) AS line FROM unnest('{0,0,5000,500000,600001}'::int[]) n;
+  CREATE FUNCTION inverse(n int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN 1 / n; END';
+  CREATE INDEX inverses ON \"The end\" (inverse(n));
+  CREATE MATERIALIZED VIEW share AS SELECT inverse(n) FROM \"The end\";
+  CREATE OR REPLACE FUNCTION inverse(n int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN n / 0; END'"
+rows=$(as shop 'TABLE "The end"')
+back_up 0
+as shop 'DELETE FROM "The end"'
+restore 1
+matches 'timestamp out of range.*The end.*--force'
+expect '' as shop 'TABLE "The end"'
+restore 0 --force
+matches 'skipped.*INDEX inverses'
+matches 'skipped.*VIEW public.share'
+expect "$rows" as shop 'TABLE "The end"'
+expect '5|1105001' as shop 'SELECT count(*), sum(length(line)) FROM lines'
+works shop
+as shop 'DROP MATERIALIZED VIEW share; DROP TABLE "The end"'
+seen "--force restored timestamps that the server cannot read, and skipped an index and a view that no longer build"
+
 [ "${GRID_TEST_TIER:-}" = all ] || exit 0
 back_up 0 --verify
 has_no_leftovers db2

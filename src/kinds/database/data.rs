@@ -10,6 +10,7 @@ const MAX_STEM_BYTES: usize = 38;
 const MYSQL_ACTIONS: &str = concat!(
     include_str!("../mysql/data/session.sh"),
     include_str!("../mysql/data/accounts.sh"),
+    include_str!("../mysql/data/events.sh"),
     include_str!("../mysql/data/dump.sh"),
     include_str!("../mysql/data/scratch.sh"),
     include_str!("../mysql/data/references.sh"),
@@ -59,8 +60,9 @@ impl Provider {
         to: Connection,
         variables: &[(&str, &str)],
     ) -> Option<Script> {
-        let (start, end, actions) = match self.without_tls() {
+        let (programs, start, end, actions) = match self.without_tls() {
             Self::Postgresql(_) => (
+                "\nsession_sql=",
                 "export PGCONNECT_TIMEOUT",
                 "# A later -d",
                 concat!(
@@ -73,18 +75,28 @@ impl Provider {
                     include_str!("../postgresql/data/database.sh"),
                     include_str!("../postgresql/data/roles.sh"),
                     include_str!("../postgresql/data/history.sh"),
+                    include_str!("../postgresql/data/timestamps.sh"),
                     include_str!("../postgresql/data/restore.sh"),
                     include_str!("../postgresql/data/switch.sh"),
                     "run_action\n",
                 ),
             ),
-            Self::Mysql(_) => ("default_socket=\n", "set -- \"$@\" --batch", MYSQL_ACTIONS),
+            Self::Mysql(_) => (
+                "\nplan_awk=",
+                "default_socket=\n",
+                "set -- \"$@\" --batch",
+                MYSQL_ACTIONS,
+            ),
             _ => return None,
         };
         let [Script(load), _] = self.kind().scripts(owner, to);
         let (prelude, rest) = load.split_once("# Missing or truncated input")?;
+        // The last variables are the load's programs. With `as` and `via`, they would not fit in one argument.
+        let (settings, prelude) = prelude.split_once(programs)?;
+        let prelude = prelude.get(prelude.find("\nset -- ")?..)?;
         let mut script = ShellScript::default();
         script
+            .text(settings)
             .text(prelude)
             .text(rest.get(rest.find(start)?..rest.find(end)?)?);
         for (name, value) in variables {
@@ -112,4 +124,46 @@ pub(crate) fn data_argument(owner: Owner<'_>, database: &str, account: &str) -> 
         "{database},{},{writer},{account}",
         stem.strip_suffix('.').unwrap_or(&stem)
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::kinds::{Endpoint, ExecOptions, UserName};
+    use crate::types::Command;
+    use crate::types::shell::quote;
+
+    /// Linux's `MAX_ARG_STRLEN`.
+    const MAX_ARGUMENT_BYTES: usize = 128 * 1024;
+    /// For the scripts around the kind's own, and a list of about 150 databases.
+    const RESERVED_BYTES: usize = 20 * 1024;
+
+    /// `as` and `via` each quote the script once more.
+    #[test]
+    fn a_wrapped_script_fits_in_one_argument() {
+        let options = ExecOptions {
+            user: UserName::parse("admin"),
+            via: Command::new(vec!["env".into()]).ok(),
+        };
+        let owner = Owner {
+            mesh: &"shop".parse().unwrap(),
+            provider: &"db".parse().unwrap(),
+        };
+        for kind in ["mysql", "postgresql"] {
+            let provider: Provider =
+                serde_json::from_value(serde_json::json!({ "kind": kind })).unwrap();
+            let server = Endpoint {
+                host: "localhost".into(),
+                port: 1,
+            };
+            let script = provider
+                .data_script(owner, Connection::new(server), &[])
+                .unwrap();
+            let bytes = quote(&options.of(script).0).len();
+            assert!(
+                bytes + RESERVED_BYTES < MAX_ARGUMENT_BYTES,
+                "{kind}: {bytes}"
+            );
+        }
+    }
 }

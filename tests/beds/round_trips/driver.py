@@ -31,6 +31,7 @@ class Batch:
         self.live = servers["db1"]
         self.comparison = cast(Comparison, importlib.import_module(f"{self.live.kind}_snapshot"))
         self.refusals: list[str] = []
+        self.different: set[str] = set()
 
     def grid(self, *arguments: str, may_refuse: bool = False) -> bool:
         """Returns whether the command succeeded."""
@@ -70,7 +71,8 @@ class Batch:
             gained = [f"+ {line[:400]!r}" for line in found - expected[database]]
             if lost or gained:
                 lines = "\n".join(lost[:SHOWN_DIFFERENCES] + gained[:SHOWN_DIFFERENCES])
-                raise SystemExit(f"   FAILED: {database} differs after the {command}\n{lines}")
+                print(f"   FAILED: {database} differs after the {command}\n{lines}", flush=True)
+                self.different.add(database)
 
     def change(self, original: Snapshots) -> Snapshots:
         """Makes a restore that does nothing visible."""
@@ -121,6 +123,8 @@ def main() -> None:
     for members in batches(cases):
         batch = Batch(options.grid, options.bed, servers, members)
         batch.run()
+        if batch.different:
+            raise SystemExit(f"   FAILED: {batch.name}: {len(batch.different)} of {len(members)} cases differ")
         if batch.refusals:
             refused += 1
             [(database, case)] = members.items()

@@ -44,7 +44,8 @@ def identifier(text: str) -> str:
 def catalogue(server: Server) -> dict[str, list[str]]:
     """Maps each type to the literals that it accepts.
 
-    timestamptz(0) rounds the last timestamp to a value that the server prints but cannot read. No dump can carry that.
+    timestamptz(0) rounds the last timestamp to a value that the server prints but cannot read.
+    Restoring that takes --force, which postgresql-history.sh tests.
     """
     answer = server.sql(f"""BEGIN; {EXTENSIONS}
         CREATE FUNCTION accepts(type text, value text) RETURNS bool LANGUAGE plpgsql AS $$ BEGIN

@@ -18,14 +18,6 @@ can_define() {
 	sql "CREATE OR REPLACE DEFINER = 'grid.probe'@'%' VIEW _grid.probe AS SELECT 1; DROP VIEW IF EXISTS _grid.probe;" \
 		>/dev/null 2>&1
 }
-# Gives the events whose status matches $1 the status $2. Without the right to keep their definer, they go on running.
-# Altering an event also stores the session's mode and character set.
-set_events() {
-	changes=$(sql "SELECT CONCAT('SET sql_mode = ', QUOTE(SQL_MODE), '; ALTER DEFINER = ',
-QUOTE(SUBSTRING_INDEX(DEFINER, '@', 1)), '@', QUOTE(SUBSTRING_INDEX(DEFINER, '@', -1)), ' EVENT \`$db\`.',
-CAST($(identifier EVENT_NAME) AS BINARY), ' $2;') FROM $(objects_of EVENT "$db") AND STATUS LIKE '$1'") || return
-	[ -z "$changes" ] || ! can_define || sql "$changes"
-}
 
 # Ends the sessions that meet the condition $1, and waits for them. In the condition, @pass counts from 0.
 end_sessions() {
@@ -61,11 +53,11 @@ FROM ($grantees UNION SELECT User, Host FROM ($members) m WHERE Role IN (SELECT 
 UNION $global AND NOT EXISTS (SELECT 1 FROM information_schema.SCHEMATA
 WHERE NOT FIND_IN_SET(SCHEMA_NAME, '$known') AND SCHEMA_NAME NOT REGEXP $side_copy)) a JOIN $others" || return
 	generate "SELECT CONCAT('ALTER USER IF EXISTS ', mark, ' ACCOUNT LOCK;') FROM $(shut_rows)" || return
-	set_events ENABLED "DISABLE ON SLAVE" && left=$(sql "SELECT $name FROM ($global) g JOIN $others") || return
+	left=$(sql "SELECT $name FROM ($global) g JOIN $others") || return
 	[ -z "$left" ] ||
 		note "these accounts serve other databases too, so they can still write to $db: $(echo "$left" | tr '\n' ' ')"
 	# A login that began before the lock shows a moment later.
-	end_writers && sql "DO SLEEP(0.2)" && end_writers
+	end_writers && set_events ENABLED "DISABLE ON SLAVE" && sql "DO SLEEP(0.2)" && end_writers
 }
 
 reopen() {

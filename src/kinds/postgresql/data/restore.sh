@@ -53,16 +53,24 @@ choose_options() {
 fill_database() {
 	create_collations || return
 	load_settings=$(sql_in_new "$with_details $print_load_settings") || return
-	load_section pre-data <"$contents"
+	load_pre_data
 	unpin_functions=$(sql_in_new "$with_details $pin_functions") || return
 	add_checks=$(sql_in_new "$defer_checks $load_settings $drop_deferred_checks") || return
-	cat "$contents" - | load_section data || return
+	cat "$contents" - | load_data || return
 	load_post_data
 	complete_objects && set_properties
 }
 
-load_section() {
-	errors=$(print_section "$1" | run_section on) || fail_with_errors
+load_pre_data() {
+	errors=$(print_section pre-data <"$contents" | run_section on) || fail_with_errors
+}
+load_data() {
+	if [ "${is_forced-}" ]; then
+		errors=$(print_section data | clamp_timestamps | run_section on) || fail_with_errors
+	elif ! errors=$(print_section data | run_section on); then
+		printf '%s\n' "$errors" | grep -q "$timestamp_error" || fail_with_errors
+		fail_with_errors "; \`grid restore --force\` loads the last valid timestamp in its place"
+	fi
 }
 fail_with_errors() {
 	fail "the dump of $db did not load: $(printf '%s\n' "${errors:-it ended early}" | sed -n 1p)${1-}"
