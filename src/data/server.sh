@@ -3,6 +3,7 @@
 #
 # An engine keeps the replaced copy on its server. If a forced MySQL restore has no room there, the copy is a dump on
 # this machine, as in earlier releases. An undo loads that dump before any writer returns, and never afterwards.
+# No table is dropped before its dump is whole, exact and on disk.
 IFS= read -r password
 # call ACTION COPY DATABASES [with-input]
 call() { { printf '%s\n' ${password:+"$password"} "$1 $2 $3" && { [ -z "${4-}" ] || cat; }; } | sh -c "$engine"; }
@@ -12,15 +13,20 @@ kept() { echo "$aside/${1%%,*}.sql"; }
 keep() (
 	file=$(kept "$1")
 	make_aside && umask 077 || exit
-	{ printf -- '-- ' && call describe live "$1" && call dump live "$1"; } >"$file.part" &&
-		sync "$file.part" && mv "$file.part" "$file" && sync "$aside"
+	messages=$({ printf -- '-- ' && call describe live "$1" && call dump live "$1"; } 2>&1 >"$file.part") ||
+		fail "$messages"
+	defects=$(printf '%s\n' "$messages" | sed -n 's/^grid-problem: //p')
+	[ -z "$defects" ] || fail "$defects"
+	sync "$file.part" && mv "$file.part" "$file" && sync "$aside"
 )
 is_short_of_room() { [ "$(call room live "$1")" = short ]; }
 make_room() {
 	is_short_of_room "$1" || return 0
-	if ! keep "$1" 2>/dev/null; then
-		rm -f "$(kept "$1").part"
-		note "failed to dump the old tables of ${1%%,*}; they are dropped for good, even if the restore fails"
+	if ! cause=$(keep "$1" 2>&1); then
+		rm -f "$(kept "$1")" "$(kept "$1").part"
+		cause=$(printf %s "$cause" | tail -n 3 | tr '\n' ' ')
+		fail "there is no room for a second copy of ${1%%,*}, and its tables cannot be saved in $aside: $cause" \
+			"free some space, or drop the tables that you can do without"
 	fi
 	call discard live "$1"
 }
@@ -28,7 +34,10 @@ put_back() {
 	file=$(kept "$1")
 	rm -f "$file.part"
 	[ -f "$file" ] || return 0
-	outcome=$(tail -c +4 "$file" | call load old "$1" with-input) || return
+	outcome=$(tail -c +4 "$file" | call load old "$1" with-input) || {
+		note "the old tables of ${1%%,*} exist only in $file, which the next push loads"
+		return 1
+	}
 	if [ "$outcome" = incomplete ]; then
 		mv "$file" "$file.undone" && note "the definitions of those objects are in $file.undone"
 	else

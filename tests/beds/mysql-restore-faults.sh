@@ -87,6 +87,19 @@ matches 'is full.*--force'
 is_whole 6
 leave_little_room
 restore_arguments=(restore db "$B/large.age" --yes --force)
+keeps_tables() { # CAUSE
+  grid 1 "${restore_arguments[@]}"
+  matches "tables cannot be saved.*$1.*the data is as it was"
+  is_whole 6
+  expect '' find "$B/machines/db1" -name 'shop.sql*'
+}
+echo 'statement SHOW CREATE TABLE' >"$B/phase"
+keeps_tables 'ERROR 1064'
+as shop 'CREATE TABLE gone (n int); CREATE VIEW broken AS SELECT n FROM gone; DROP TABLE gone'
+keeps_tables 'view broken'
+as shop 'DROP VIEW broken'
+seen "a forced restore dropped no table whose dump failed or had a defect"
+leave_little_room
 echo 'statement CREATE DATABASE `shop.new-' >"$B/phase"
 grid 1 "${restore_arguments[@]}"
 is_whole 6

@@ -130,7 +130,7 @@ load_copy() {
 	remove_scratch 'new|try' || return
 	if ! fill_scratch; then
 		remove_scratch new || return
-		! lacks_room || require_force "there is no room for a second copy of $db" "drops the old tables first"
+		! lacks_room || require_force "there is no room for a second copy of $db" "dumps and drops the old tables first"
 		return 1
 	fi
 	failures=$(rehearse_objects) && accept_failures && swap
