@@ -144,6 +144,8 @@ pub(crate) struct Call<'a> {
     pub number: u64,
     /// Whether a dump comes from the same mesh, provider and database.
     pub is_same: bool,
+    /// The persistent directory that contains the path to load, if that path is not persistent itself.
+    pub parent: Option<&'a str>,
 }
 
 impl<'a> Call<'a> {
@@ -156,6 +158,7 @@ impl<'a> Call<'a> {
             tag: "",
             number: 0,
             is_same: true,
+            parent: None,
         }
     }
 

@@ -67,7 +67,12 @@ impl DataControl<'_> {
             && header.service == self.service.name
             && entry.name == item.name();
         let call = Call::new(Action::Load, place, std::slice::from_ref(item)).in_transfer(tag);
-        self.load(Call { is_same, ..call }, &entry.description, |input| {
+        let call = Call {
+            is_same,
+            parent: replacement.parent.as_deref(),
+            ..call
+        };
+        self.load(call, &entry.description, |input| {
             archive.extract(*index, input)
         })
     }

@@ -166,6 +166,7 @@ fn add_file_actions(script: &mut ShellScript, request: Request<'_>) {
     script
         .set("items", &item_arguments(request).join("\n"))
         .set("owner", owner.map_or("", |owner| owner.as_str()))
+        .set("parent", request.call.parent.unwrap_or_default())
         .include(include_str!("../delivery/receive/safe_paths.sh"))
         .include(include_str!("files/paths.sh"))
         .include(include_str!("files/volumes.sh"))
@@ -174,5 +175,6 @@ fn add_file_actions(script: &mut ShellScript, request: Request<'_>) {
         .include(include_str!("files/load.sh"))
         .include(include_str!("files/merge.sh"))
         .include(include_str!("files/switch.sh"))
+        .include(include_str!("files/widened.sh"))
         .include(include_str!("files/actions.sh"));
 }

@@ -91,3 +91,12 @@ grid 0 restore app "$B/app.age" --yes
 deploy storage/ notes
 expect "$first" contents
 seen "a directory that replaced its link was backed up, adopted and restored"
+
+head -c 3M /dev/zero >"$APP/storage/large"
+grid 0 backup app "$B/large.age"
+volume "$DISK/tmp" 4m
+TMPDIR=$DISK/tmp grid 1 restore app <(cat "$B/large.age" || :) --yes
+says "exceeds the limit of 2 MiB"
+TMPDIR=$DISK/tmp grid 0 restore app <(cat "$B/app.age") --yes
+expect "$first" contents
+seen "an archive from a pipe could take half of the temporary space"

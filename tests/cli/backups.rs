@@ -167,6 +167,39 @@ fn status_shows_the_last_complete_backup_and_the_replaced_copies() {
 }
 
 #[test]
+fn a_locked_store_costs_a_backup_only_its_record() {
+    let bench = with_data("");
+    let lock = std::fs::File::create(bench.path(".grid/lock")).unwrap();
+    lock.lock().unwrap();
+    bench
+        .grid(&["backup", "--all", "safe"])
+        .exits(0)
+        .prints("will not show this backup");
+    lock.unlock().unwrap();
+    bench.grid(&["status"]).prints("last backup: app none");
+    mesh::lose(&bench, &["m", "n", ".grid"]);
+    bench.grid(&["restore", "--all", "safe", "--yes"]).exits(0);
+    assert_data(&bench, "m", "first");
+}
+
+#[test]
+fn a_defect_of_a_dump_keeps_the_archive_and_exits_4() {
+    let mut bench = with_data("");
+    wrap(
+        &mut bench,
+        "tar",
+        r#"case $PWD:$1 in */app/media:-c*) mv "$PWD" "$PWD.old"; mkdir "$PWD" ;; esac; exec "$real" "$@""#,
+    );
+    bench
+        .grid(&["backup", "app", "app.age"])
+        .exits(4)
+        .prints("media/ on m will not restore as it is: the directory media was replaced");
+    bench.grid(&["status"]).prints("last backup: app none");
+    bench.grid(&["restore", "app", "app.age", "--yes"]).exits(0);
+    assert_data(&bench, "m", "first");
+}
+
+#[test]
 fn verify_reports_an_archive_that_does_not_load() {
     let mut bench = with_data("");
     bench

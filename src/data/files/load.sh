@@ -167,7 +167,7 @@ receive_copy() { unpack_new_copy "$1" && note_missing_part "$1" && check_databas
 load_path() {
 	mkdir -p "$root/data" && { [ -d "$incoming" ] || mkdir -m 700 "$incoming"; } || return
 	remove_stages "$incoming/%stages/$entry" && remove_tree "$incoming/$entry" || return
-	reserve_room "$incoming/%reserve" && create_entry_on_volume || return
+	reserve_room "$incoming/%reserve" && link_entry_into_parent && create_entry_on_volume || return
 	if find_volume; then
 		stage_on_volume receive_copy
 	else

@@ -127,7 +127,7 @@ install_path() {
 		remove_stages "$incoming/%stages/$entry" && stage_on_volume copy_incoming && sync && mark_installed || return
 	fi
 	if [ -d "$incoming/$entry" ]; then replace_entry; else each_stage replace_on_volume; fi || return
-	link_live_path && each_former_entry set_aside_former_entry
+	link_parent_to_entry && link_live_path && each_former_entry set_aside_former_entry
 }
 switch_to_new_copy() {
 	if [ -d "$incoming" ]; then

@@ -11,7 +11,7 @@ use crate::data::inventory::{Dataset, Inventory, kind_of};
 use crate::data::schema::{self, Origin};
 use crate::data::{Result, tracking};
 use crate::state::data::{Item, Place, RestoredSchema};
-use crate::types::{EnvironmentName, NodeName, ServiceName};
+use crate::types::{EnvironmentName, NodeName, ReleasePath, ServiceName};
 
 /// The part of an archive to restore. The default is all of it.
 #[derive(Debug, Clone, Default)]
@@ -30,6 +30,8 @@ pub(crate) struct Replacement {
     pub index: usize,
     pub place: Place,
     pub item: Item,
+    /// The persistent directory that contains `item`, if `persist` was widened after the backup.
+    pub(super) parent: Option<String>,
     /// For each service that migrates the item: the schema, if it differs from the deployed one.
     pub(super) schemas: BTreeMap<ServiceName, Option<RestoredSchema>>,
 }
@@ -178,12 +180,15 @@ impl Mapping<'_> {
                 return Err(self.no_target(entry));
             }
             [] => plan.skipped.push(entry.name.clone()),
-            [dataset] if !is_taken(&dataset.item) => plan.replacements.push(Replacement {
-                index,
-                place: place.clone(),
-                item: dataset.item.clone(),
-                schemas: self.schemas(entry, dataset),
-            }),
+            [dataset] if !is_taken(&target(entry, dataset)) => {
+                plan.replacements.push(Replacement {
+                    index,
+                    place: place.clone(),
+                    item: target(entry, dataset),
+                    parent: parent(entry, dataset).map(str::to_owned),
+                    schemas: self.schemas(entry, dataset),
+                })
+            }
             _ => {
                 return Err(format!(
                     "the consumers of {} share their databases differently than in the archive",
@@ -255,10 +260,29 @@ fn is_named(entry: &Entry, name: &str) -> bool {
 /// Databases are mapped by consumer, and paths by name.
 fn fits(entry: &Entry, dataset: &Dataset) -> bool {
     match &dataset.item {
-        Item::Path(path) => entry.name == *path,
+        Item::Path(path) => entry.name == *path || parent(entry, dataset).is_some(),
         Item::Database { .. } => {
             !entry.consumers.is_disjoint(&dataset.consumers)
                 && (dataset.has_writers || !entry.has_writers)
         }
+    }
+}
+
+/// The directory of `dataset`, without its trailing slash, if the path of `entry` lies inside it.
+fn parent<'d>(entry: &Entry, dataset: &'d Dataset) -> Option<&'d str> {
+    let Item::Path(directory) = &dataset.item else {
+        return None;
+    };
+    let inner = entry.name.strip_prefix(directory)?;
+    // The name comes from the archive, and must not lead out of the directory.
+    ReleasePath::new(inner.strip_suffix('/').unwrap_or(inner)).ok()?;
+    directory.strip_suffix('/')
+}
+
+/// The part of `dataset` that `entry` replaces.
+fn target(entry: &Entry, dataset: &Dataset) -> Item {
+    match dataset.item {
+        Item::Path(_) => Item::Path(entry.name.clone()),
+        Item::Database { .. } => dataset.item.clone(),
     }
 }

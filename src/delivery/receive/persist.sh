@@ -206,8 +206,15 @@ prepare_path() {
 }
 # Gives the data to a new `user`, including the directory in which SQLite creates journals.
 give_to_user() {
-	local release
-	(cd "${stored%/*}" && chown -hR -- "$data_owner" "./${stored##*/}")
+	local release sibling
+	# A widened directory links to the entries of the paths inside it.
+	list_directory "${stored%/*}"
+	for sibling in $entries; do
+		case $sibling in "$stored" | "$stored%2F"*)
+			(cd "${stored%/*}" && chown -hR -- "$data_owner" "./${sibling##*/}")
+			;;
+		esac
+	done
 	list_directory "$releases"
 	for release in $entries; do
 		is_adopted_in "$release/services/$svc" || continue

@@ -1,4 +1,4 @@
-//! Input that would exhaust the memory or the disk.
+//! Input that would exhaust the memory or the disk, or lead out of the data.
 
 use std::io::{self, Read as _, Write};
 use std::process::Stdio;
@@ -25,7 +25,7 @@ fn member(name: &str, content: &[u8]) -> Vec<u8> {
     bytes
 }
 
-fn encrypt<W: Write>(bench: &Bench, output: W) -> impl Write + use<W> {
+fn encrypt<W: Write>(bench: &Bench, output: W) -> age::stream::StreamWriter<W> {
     let text = bench.read("../config/grid/identity.txt");
     let key = text
         .lines()
@@ -79,4 +79,35 @@ fn endless_input_and_huge_names_are_refused_at_their_start() {
         assert_eq!(sent.unwrap_err().kind(), io::ErrorKind::BrokenPipe);
     }
     assert_data(&bench, "m", "first");
+}
+
+#[test]
+fn only_a_plain_path_counts_as_part_of_a_persistent_directory() {
+    let bench = with_data("");
+    for name in [
+        "media/../x/",
+        "media//",
+        "media/./",
+        r"media/a\nb",
+        r"media/a\tb",
+        "media2/",
+        "var/my db/x",
+    ] {
+        let index = INDEX.replace("media/", name);
+        let members = [
+            member("backup.json", index.as_bytes()),
+            member("0/00000000", &[0; 1024]),
+            member("end", b""),
+        ];
+        let mut archive = encrypt(
+            &bench,
+            std::fs::File::create(bench.path("app.age")).unwrap(),
+        );
+        archive.write_all(&members.concat()).unwrap();
+        archive.finish().unwrap();
+        bench
+            .grid(&["restore", "app", "app.age", "--yes"])
+            .exits(1)
+            .prints("does not persist that path");
+    }
 }

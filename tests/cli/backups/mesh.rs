@@ -1,7 +1,7 @@
 //! `grid backup --all` and `grid restore --all`.
 
 use super::{assert_data, json, on_two_machines, with_data, wrap, write};
-use crate::support::Bench;
+use crate::support::{Bench, one_service};
 
 const RECOVER: [&str; 4] = ["restore", "--all", "safe", "--yes"];
 
@@ -112,4 +112,17 @@ fn retention_counts_only_complete_backups() {
     save(&bench, 0);
     assert!(!complete.iter().chain(&incomplete).any(exists));
     assert_eq!(bench.path("safe").read_dir().unwrap().count(), 3);
+}
+
+#[test]
+fn an_unsupported_kind_is_named_and_leaves_the_backup_complete() {
+    let bench = one_service(
+        "provides = { kind = 'custom', port = 1, template = 'list', load = ['true'], check = ['true'] }",
+    );
+    bench.file("list", "");
+    bench.grid(&["push", "--all"]).exits(0);
+    bench
+        .grid(&["backup", "--all", "safe"])
+        .exits(0)
+        .prints("grid does not back up the data of app, a custom provider");
 }

@@ -109,3 +109,16 @@ fn a_recovery_with_a_newer_checkout_starts_only_that_version() {
     bench.grid(&["restore", "--all", "safe", "--yes"]).exits(0);
     assert_eq!(bench.read("log"), "migrate v2\nstart v2\nstart v2\n");
 }
+
+#[test]
+fn a_recovery_with_a_newer_store_causes_no_migration() {
+    let bench = deployed();
+    bench.grid(&["backup", "--all", "safe"]).exits(0);
+    upgrade(&bench, "v1", "v2");
+    lose(&bench, &["m", "n"]);
+    bench
+        .grid(&["restore", "--all", "safe", "--yes"])
+        .exits(4)
+        .prints(MISMATCH);
+    assert!(!bench.read("log").contains("migrate"));
+}
