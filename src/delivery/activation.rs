@@ -35,6 +35,9 @@ pub trait ActivationHook: std::fmt::Debug + Send + Sync {
 
 /// The hook of a push.
 pub(crate) trait SendHook: ActivationHook {
+    /// Runs once a web service has passed its check. An error becomes the cause of a rollback.
+    fn confirm_reach(&self, request: &SendRequest, service: &ServiceName) -> Result<(), String>;
+
     /// Runs on the send's thread once the machine's services have passed their checks, while the machine cleans up.
     fn after_activation(&self, request: &SendRequest);
 

@@ -338,6 +338,10 @@ impl Worker {
         let on_prepared = |services: &BTreeSet<ServiceName>| {
             hook.map_or(Ok(()), |hook| hook.before_disturbing(request, services))
         };
+        let on_started = |service: &ServiceName| {
+            let hook = self.send_hook.as_ref();
+            hook.map_or(Ok(()), |hook| hook.confirm_reach(request, service))
+        };
         let payload = match Payload::new(request) {
             Ok(payload) => payload,
             Err(failure) => return Outcome::NotReached(failure),
@@ -359,8 +363,15 @@ impl Worker {
                 _ => on_progress(progress),
             },
             |link, on_progress| {
-                let outcome =
-                    send::send(link, request, &prepared, timeout, &on_prepared, on_progress);
+                let outcome = send::send(
+                    link,
+                    request,
+                    &prepared,
+                    timeout,
+                    &on_prepared,
+                    &on_started,
+                    on_progress,
+                );
                 match outcome {
                     Outcome::Refused(failure) if failure.step == FailedStep::Start => link
                         .transport_failure()

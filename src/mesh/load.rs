@@ -257,6 +257,7 @@ fn load_all(
         }
         service::assign(&mut drafts, &machines, &mut problems);
         extensions::web::find_local_hops(&mut drafts);
+        extensions::web::validate_ports(&drafts, &mut problems);
         consumption::read_all(&mut drafts, &mut problems);
         extensions::renamed::inherit_databases(&mut drafts);
         extensions::validate(&drafts, &mut problems);

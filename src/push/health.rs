@@ -9,13 +9,28 @@ use crate::compose::rules::serving::has_acknowledged;
 use crate::delivery::Target;
 use crate::delivery::traffic::health::{BackendTest, HealthTest};
 use crate::mesh::extensions::drain::DrainMethod;
-use crate::mesh::{CourierKind, Extensions};
+use crate::mesh::{CourierKind, Extensions, Mesh};
 use crate::state::manifest::Step;
 use crate::state::steps::REQUIRE;
 use crate::types::{NodeName, ServiceName};
 
 /// Services on machines.
 pub(crate) type Subjects = BTreeSet<(NodeName, ServiceName)>;
+
+/// The time in which a managed balancer must find a server healthy, whatever the limit of its drains.
+const MANAGED_SECONDS: u64 = 30;
+
+/// Whether `name` is a route that `node` holds without being one of its declared balancers.
+pub(super) fn is_retained(
+    mesh: &Mesh,
+    extensions: &Extensions,
+    node: &NodeName,
+    name: &ServiceName,
+) -> bool {
+    let declared = mesh.services.get(name);
+    extensions.service(name).route.is_some()
+        && declared.is_some_and(|route| !route.nodes.contains(node))
+}
 
 /// The test of `subjects`. Services with a closed account are exempt, and so are the machines that are not `reachable`.
 pub(crate) fn health_test(
@@ -38,6 +53,18 @@ pub(crate) fn health_test(
         })
     };
     let (mut test, mut members) = (HealthTest::default(), BTreeMap::<_, Vec<_>>::new());
+    for (name, _) in extensions
+        .services
+        .iter()
+        .filter(|(_, settings)| settings.route.is_some())
+    {
+        let retained = world
+            .uses
+            .holders(name)
+            .filter(|node| is_retained(world.mesh, extensions, node, name));
+        test.retained
+            .extend(retained.map(|node| (node.clone(), name.clone())));
+    }
     for (node, name) in subjects {
         let held = world
             .machine(node)
@@ -79,10 +106,17 @@ pub(crate) fn health_test(
         let holders = Vec::from_iter(world.uses.holders(&drain.via));
         let balancers = Vec::from_iter(holders.iter().filter_map(|node| target(node, &drain.via)));
         if !balancers.is_empty() {
-            let requires_listing = balancers.len() == holders.len();
+            let is_declared =
+                |node: &&NodeName| !is_retained(world.mesh, extensions, node, &drain.via);
+            let requires_listing =
+                balancers.len() == holders.len() && holders.iter().any(is_declared);
+            let mut drain = drain.clone();
+            if drain.is_managed() {
+                drain.timeout_seconds = MANAGED_SECONDS;
+            }
             test.backends.push(BackendTest {
                 service: name.clone(),
-                drain: drain.clone(),
+                drain,
                 balancers,
                 members,
                 requires_listing,

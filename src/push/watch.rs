@@ -4,7 +4,7 @@ use std::cell::LazyCell;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use super::health::Subjects;
+use super::health::{Subjects, is_retained};
 use super::inputs::Inputs;
 use super::planner::{Send, Watch};
 use super::progress::Progress;
@@ -144,10 +144,12 @@ impl HealthTests<'_, '_> {
         self.state.before_contact()?;
         let mut findings = self.inputs.traffic_control(self.state).test_health_with(
             test,
-            &mut |node, via, fact| {
-                if let Fact::NoTraffic(cause) = fact {
-                    self.inputs.note(format!("{via} on {node}: {cause}"));
-                }
+            &mut |node, via, fact| match fact {
+                Fact::NoTraffic(cause) => self.inputs.note(format!("{via} on {node}: {cause}")),
+                Fact::Warning(text) => self
+                    .inputs
+                    .note_once(format!("warning: {via} on {node}: {text}")),
+                Fact::Certificate(_) => {}
             },
         );
         for subject @ (node, name) in subjects
@@ -217,6 +219,9 @@ impl HealthTests<'_, '_> {
             let services = checks
                 .services
                 .iter()
+                .filter(|(name, _)| {
+                    !is_retained(self.inputs.mesh, &self.inputs.extensions, node, name)
+                })
                 .map(|(name, push)| (Some(name), *push));
             let mut all = services.chain(checks.machine.map(|push| (None, push)));
             let (service, push) = all.find(|(service, _)| scope.covers(node, *service))?;

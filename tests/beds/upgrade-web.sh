@@ -11,6 +11,8 @@
 . "$BEDS/bare.sh"
 # shellcheck source=tests/beds/containers.sh
 . "$BEDS/containers.sh"
+# shellcheck source=tests/beds/acme.sh
+. "$BEDS/acme.sh"
 
 BM_NET=10.159.1
 # Without an engine, only the `images` record can name the image of the build context.
@@ -37,6 +39,12 @@ assert_data_is_kept() {
   expect 42 at box psql -At "$(at box cat $current/app/bindings/db/uri)" -c 'TABLE orders'
   "$GRID" --mesh "$MESH" provisions --show-secrets --json | diff - "$B/expected/provisions.json"
 }
+# A mesh that is still pushed with 30900c1, with a route to the same application.
+other_mesh() { # ACTION
+  released_balancer | at box sh -ec 'mkdir -p /srv/other; cd /srv/other; cat >balancer; : >backend
+    echo domains=other.example >route; cp /var/lib/grid-balancer/routes/shop.app/servers .'
+  at box sh /srv/other/balancer "$1" other.app
+}
 visit() {
   until [ -e "$B/stop" ]; do
     get box >>"$B/responses" 2>>"$B/failures" || :
@@ -51,20 +59,35 @@ within 60 is v2 worker_version
 "$GRID" --mesh "$MESH" history --json | diff - "$B/expected/history.json"
 visit &
 visitor=$!
+balancer=$(at box systemctl show --property MainPID grid-balancer)
 
 grid 0 plan
-expect "app worker" eval "grep -oP 'restart \K\w+' '$OUT' | sort | xargs"
+expect "app app-web worker" eval "grep -oP 'restart \K[-\w]+' '$OUT' | sort | xargs"
 silent "needs a build"
 grid 0 push --all
 grid 0 push --all
 grid 0 status --probe --exit-code
 for unit in grid.shop.app.web grid.shop.worker.main; do expect 2 starts $unit; done
-for unit in 'postgresql@*' redis-server grid-balancer daemon; do expect 1 starts "$unit"; done
+for unit in 'postgresql@*' redis-server daemon; do expect 1 starts "$unit"; done
+expect "$balancer" at box systemctl show --property MainPID grid-balancer
 expect "" at box cat /var/tmp/steps
 assert_data_is_kept
 seen "two pushes restarted the processes once, and ran no setup, installation, build, migration or other apply"
 
+other_mesh add
+expect "v2 library" get box / -H 'Host: other.example'
+grid 0 status --probe --exit-code
+says "an earlier balancer"
+grid 0 push box
+silent "an earlier balancer"
+other_mesh check
+expect "v2 library" get box / -H 'Host: other.example'
+# The rollback's overlap runs under the released script.
+other_mesh add
+seen "the balancers of both versions took turns"
+
 grid 0 rollback app
+other_mesh remove
 grid 0 rollback worker
 expect "v1 library" get box
 within 60 is v1 worker_version

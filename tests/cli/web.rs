@@ -31,6 +31,8 @@ fn invalid_settings_are_reported() {
         (RUN, with("acme = \"http://ca\""), "invalid URL"),
         (RUN, with("haproxy = [\"listen x\"]"), "invalid directive"),
         (RUN, with("proxies = [\"edge\"]"), "network"),
+        (RUN, with("timeout = '25h'"), "must be between"),
+        (RUN, with("drain_timeout = '2h'"), "must be between"),
         (RUN, with("on = \"edge\""), "edge"),
         (RUN, with("process = \"api\""), "finds no process"),
         ("", SITE.into(), "finds no process"),
@@ -119,4 +121,20 @@ fn a_rollback_to_a_version_without_web_is_refused() {
         .grid(&["rollback", "app"])
         .prints("deployed without this key");
     assert_ne!(seen.code(), 0);
+}
+
+#[test]
+fn services_with_the_same_derived_port_conflict_only_on_one_machine() {
+    let check = |node: &str| {
+        let web = "web = { domains = ['blog.example'], https = false }";
+        let blog = format!("[services.blog4791]\nnode = '{node}'\n{RUN}\n{web}");
+        declare(&format!("{RUN}\nweb = {{ {SITE} }}\n[nodes.other]\n{blog}")).grid(&["check"])
+    };
+    check("other").exits(0);
+    assert_ne!(
+        check("box")
+            .prints("port 30836 on box belongs to app")
+            .code(),
+        0
+    );
 }

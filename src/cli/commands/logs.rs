@@ -15,7 +15,8 @@ use crate::ops::processes::JournalQuery;
         grid logs app                         the last 100 lines of each machine\n  \
         grid logs app -f                      and new lines, until Ctrl-C\n  \
         grid logs app web1 --since 2h         one machine's last two hours\n  \
-        grid logs app --process worker        one process\n\n\
+        grid logs app --process worker        one process\n  \
+        grid logs app-web                     the access log of app's balancers\n\n\
         Shows the output of the processes in `run`, of `units` and of a provider's server, with secrets redacted. Output and exit codes are those of `grid exec`.")]
 pub(in crate::cli) struct Arguments {
     /// The service

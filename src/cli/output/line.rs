@@ -90,7 +90,12 @@ impl Line {
     /// A line prefixed with `note:`.
     #[must_use]
     pub fn note(text: impl Display) -> Self {
-        Self::new().look(TextStyle::Warn, "note: ").plain(text)
+        let text = text.to_string();
+        // A warning has its own label, and stands out as a whole.
+        match text.starts_with("warning: ") {
+            true => Self::new().look(TextStyle::Warn, text),
+            false => Self::new().look(TextStyle::Warn, "note: ").plain(text),
+        }
     }
 
     /// Appends styled text.

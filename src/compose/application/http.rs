@@ -16,7 +16,8 @@ pub(in crate::compose) struct HttpRequest<'a> {
 
 impl HttpRequest<'_> {
     /// A failure also shows the journal of `units`, a list for the shell.
-    pub(super) fn check(&self, units: &str, script: &mut ShellScript) {
+    /// A service that `has_balancer` may answer 429, because the balancer's checks can use up this machine's allowance.
+    pub(super) fn check(&self, units: &str, has_balancer: bool, script: &mut ShellScript) {
         let (url, contains) = (&self.url, self.check.contains.as_deref());
         let (authority, path) = (url.authority(), url.path());
         let scheme = if url.is_https() { "https" } else { "http" };
@@ -48,6 +49,12 @@ impl HttpRequest<'_> {
             "" => String::new(),
             _ => format!("for unit in {units}; do show_journal \"$unit\"; done; "),
         };
+        let rate_limit = match has_balancer {
+            true => {
+                r#" || { [ "$status" = 429 ] && echo "grid-note: $problem, which counts as alive"; }"#
+            }
+            false => "",
+        };
         script
             .set("url", &url.to_string())
             .set("named_url", &format!("{scheme}://{host}{path}"))
@@ -60,7 +67,7 @@ impl HttpRequest<'_> {
             .set("contains", contains.unwrap_or_default())
             .include(include_str!("http.sh"))
             .line(format!(
-                "check_http{0} || {{ {journal}show_body{0}; fail \"$problem\"; }}",
+                "check_http{0}{rate_limit} || {{ {journal}show_body{0}; fail \"$problem\"; }}",
                 String::from_iter(options)
             ));
     }

@@ -136,6 +136,7 @@ impl Commands<'_> {
             ];
             request.check(
                 &Vec::from_iter(lists.into_iter().flatten()).join(" "),
+                self.web.is_some(),
                 &mut script,
             );
         }
@@ -186,7 +187,7 @@ impl Commands<'_> {
             check: request.check,
             headers: request.headers.clone(),
         }
-        .check("$unit", &mut script);
+        .check("$unit", true, &mut script);
         Some(script.with_prelude())
     }
 

@@ -64,7 +64,8 @@ switch_hop() {
 # A push sets $GRID_ORDER. It takes the balancer back from an earlier release, and orders missing certificates.
 test_route() {
 	select_route || fail "the balancer lacks the route $name_of_route"
-	report_firewall
+	# The controller gets only the last lines.
+	trap report_ports EXIT
 	is_needed=is_due
 	if [ "${GRID_ORDER-}" ]; then
 		is_needed=is_missing

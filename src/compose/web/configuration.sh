@@ -44,12 +44,12 @@ print_hop_rule() {
 print_handover() {
 	cat <<-END
 		backend handover
-		timeout server 1d
+		timeout server 1h
 		server successor unix@$run/handover.sock
 		frontend handover.in
 		bind unix@$run/handover.sock user haproxy mode 600
 		no log
-		timeout client 1d
+		timeout client 1h
 		http-request set-var(txn.backend) req.hdr(x-grid-backend)
 	END
 	print_host_rules && each_route print_hop_rule || exit
@@ -57,7 +57,7 @@ print_handover() {
 	print_dispatch
 }
 print_hop_frontend() {
-	printf '%s\n' "frontend $key.in" "no log" "timeout client 1d"
+	printf '%s\n' "frontend $key.in" "no log" "timeout client 1h"
 	case $bind in *:*) echo "bind $bind" ;; *) bind_port "$bind" ;; esac
 	printf '%s\n' "http-request del-header x-grid-backend" "http-request set-var(txn.backend) str($key)"
 	print_dispatch

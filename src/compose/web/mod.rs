@@ -7,10 +7,26 @@ mod route;
 
 pub(super) use self::route::route_files;
 use crate::mesh::extensions::application::HttpCheck;
-use crate::mesh::extensions::web::{Overlap, WebProcess, route_key};
+use crate::mesh::extensions::web::{DRAIN_SECONDS, Overlap, WebProcess, route_key};
 use crate::state::steps::{BALANCER_FILE, WEB_MARKER};
 use crate::types::shell::ShellScript;
 use crate::types::{Digest, MeshName, ServiceName};
+
+/// A hop answers 425 only for a request that has reached no process, so the public balancer may send it elsewhere.
+/// The application's own 425 travels under another status.
+const HOP_BACKEND: &str = "timeout server 1h
+retries 0
+http-error status 503 errorfile @FILES@/refused.http
+http-response set-header x-grid-status 425 if { status 425 }
+http-response set-status 409 if { status 425 }
+";
+
+/// The counterpart of [`HOP_BACKEND`] on the public balancer.
+const BEFORE_HOPS: &str = "retry-on conn-failure 425
+http-response set-status 503 if { status 425 }
+http-response set-status 425 if { res.hdr(x-grid-status) -m str 425 }
+http-response del-header x-grid-status
+";
 
 /// Files in `commands/NAME/`, by name.
 pub(super) type CommandFiles = Vec<(String, String)>;
@@ -105,11 +121,10 @@ impl WebService<'_> {
         if let Some(Overlap {
             port: next,
             hop_port,
+            ..
         }) = self.web.overlap
         {
             let host = if is_local { "127.0.0.1:" } else { "" };
-            // The public balancer tries another machine after a 425, since the request reached no process.
-            let backend = "timeout server 1h\nretries 0\nhttp-error status 503 errorfile @FILES@/refused.http\n";
             files.extend([
                 balancer(),
                 ("route".to_owned(), format!("bind={host}{hop_port}\n")),
@@ -120,7 +135,7 @@ impl WebService<'_> {
                         self.web.port
                     ),
                 ),
-                ("backend".to_owned(), backend.to_owned()),
+                ("backend".to_owned(), HOP_BACKEND.to_owned()),
             ]);
         }
         files
@@ -128,7 +143,13 @@ impl WebService<'_> {
 
     /// Starts the script of the step `overlap`. The check of the temporary instance follows.
     pub fn overlap(&self, unit: &str, text: &str, script: &mut ShellScript) {
+        let declared = self.web.overlap.and_then(|overlap| overlap.drain_seconds);
+        // The receiver reads this line too.
         script
+            .line(format!(
+                "drain_seconds={}",
+                declared.unwrap_or(DRAIN_SECONDS)
+            ))
             .set("key", &self.hop())
             .set("unit", unit)
             .set("text", text)

@@ -1,6 +1,6 @@
 # shellcheck shell=sh disable=SC2015,SC2034,SC2154
 # Visits the route's domains on this machine, and compares the answers with the route. It changes nothing, and does not
-# depend on DNS. The controller reads the lines that start with "certificate", "warning" and "firewall".
+# depend on DNS. The controller reads the lines that start with "certificate", "warning" and "ports".
 print_probe() { printf 'OPTIONS / HTTP/1.1\r\nhost: %s\r\nx-grid-probe: 1\r\nconnection: close\r\n\r\n' "$domain"; }
 # An earlier release's configuration passes the probe on to the application.
 answers_probes() { grep -q x-grid-probe "$state/haproxy.cfg"; }
@@ -49,13 +49,14 @@ verify_declared_chain() {
 	*) fail "clients refuse the declared chain: ${error#*: }" ;;
 	esac
 }
-report_firewall() {
+print_firewall() {
 	if installed ufw && LC_ALL=C ufw status 2>/dev/null | grep -q '^Status: active'; then
-		echo "firewall ufw"
+		echo ufw
 	elif systemctl is-active --quiet firewalld; then
-		echo "firewall firewalld"
+		echo firewalld
 	fi
 }
+report_ports() { { print_ports && print_firewall; } | xargs echo ports; }
 read_back() {
 	first_expiry=""
 	answers_probes || echo "warning another mesh has installed an earlier balancer, without fail-open or an access log"

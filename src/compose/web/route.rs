@@ -3,13 +3,13 @@
 //! A server's port and health check follow from the release that its machine has acknowledged, because a balancer is
 //! updated before and during a rollout.
 
-use super::{CommandFiles, balancer, call, check_marker};
+use super::{BEFORE_HOPS, CommandFiles, balancer, call, check_marker};
 use crate::compose::World;
 use crate::mesh::Node;
 use crate::mesh::extensions::application::{HttpCheck, is_template};
 use crate::mesh::extensions::web::{Route, Tls, route_key};
 use crate::state::manifest::{ServiceManifest, Step};
-use crate::state::steps::{CERTIFICATE, WEB_MARKER};
+use crate::state::steps::{CERTIFICATE, OVERLAP, WEB_MARKER};
 use crate::types::NodeName;
 use crate::types::shell::ShellScript;
 
@@ -34,7 +34,7 @@ pub(in crate::compose) fn route_files(
                 .ok()
         })
     };
-    let (mut servers, mut check, mut has_hop) = (String::new(), check, false);
+    let (mut servers, mut check, mut has_hop) = (String::new(), check, Vec::new());
     for machine in serving
         .iter()
         .filter_map(|machine| world.mesh.nodes.get(machine))
@@ -53,20 +53,27 @@ pub(in crate::compose) fn route_files(
         };
         servers += &format!("{} {host} {port} {SERVER_OPTIONS}\n", machine.name);
         check = check.filter(|check| held.command(name, &check_marker(check)).is_some());
-        has_hop |= held
-            .command(name, crate::state::steps::OVERLAP.name)
-            .is_some();
+        has_hop.push(held.command(name, OVERLAP.name).is_some());
     }
-    let mut backend = check.and_then(health_check).unwrap_or_default();
-    if has_hop {
-        backend += "retry-on conn-failure 425\nhttp-response set-status 503 if { status 425 }\n";
-        if backend.starts_with("retry-on") {
-            // The hop accepts connections even without a process.
-            backend += "option httpchk\nhttp-check send meth OPTIONS uri /\nhttp-check expect ! status 425\n";
-        }
-    }
-    backend.extend(route.directives.iter().flat_map(|line| [line, "\n"]));
+    let mut files = vec![
+        balancer(),
+        ("route".to_owned(), settings(route)),
+        ("servers".to_owned(), servers),
+        ("backend".to_owned(), backend(route, check, &has_hop)),
+    ];
+    let steps = [
+        (Step::Test.name(), "test"),
+        (Step::Apply.name(), "add"),
+        (Step::Check.name(), "check"),
+        (Step::Remove.name(), "remove"),
+        (CERTIFICATE.name, "certificate"),
+    ];
+    files.extend(steps.map(|(step, action)| (step.to_owned(), call(action, &key) + "\n")));
+    files
+}
 
+/// The script of an earlier release ignores the variables that it does not know.
+fn settings(route: &Route) -> String {
     let mut settings = ShellScript::default();
     settings
         .set("domains", &route.domains.join(" "))
@@ -79,23 +86,37 @@ pub(in crate::compose) fn route_files(
         Tls::Declared { .. } => settings.set("tls", "declared"),
         Tls::None => settings.set("tls", "none"),
     };
-    let mut files = vec![
-        balancer(),
-        ("route".to_owned(), settings.finish()),
-        ("servers".to_owned(), servers),
-        ("backend".to_owned(), backend),
-    ];
-    let steps = [
-        (Step::Test.name(), "test"),
-        (Step::Apply.name(), "add"),
-        (Step::Check.name(), "check"),
-        (Step::Remove.name(), "remove"),
-    ];
-    let steps = steps
-        .into_iter()
-        .chain((route.tls != Tls::None).then_some((CERTIFICATE.name, "certificate")));
-    files.extend(steps.map(|(step, action)| (step.to_owned(), call(action, &key) + "\n")));
-    files
+
+    for (name, seconds) in [
+        ("silence_seconds", route.silence_seconds),
+        ("drain_seconds", route.drain_seconds),
+    ] {
+        if let Some(seconds) = seconds {
+            settings.set(name, &seconds.to_string());
+        }
+    }
+    settings.finish()
+}
+
+/// The lines of the backend, which must not depend on the rest of the configuration. `has_hop` has each server's entry.
+fn backend(route: &Route, check: Option<&HttpCheck>, has_hop: &[bool]) -> String {
+    let mut backend = check.and_then(health_check).unwrap_or_default();
+    if has_hop.contains(&true) {
+        if backend.is_empty() {
+            // The hop accepts connections even without a process.
+            backend += "option httpchk\nhttp-check send meth OPTIONS uri /\nhttp-check expect ! status 425\n";
+        }
+        backend += BEFORE_HOPS;
+        if has_hop.contains(&false) {
+            // During a rollout of `overlap`, a 425 may be the application's own.
+            backend += "http-request disable-l7-retry unless METH_GET\n";
+        }
+    }
+    if let Some(seconds) = route.silence_seconds {
+        backend += &format!("timeout server {seconds}s\n");
+    }
+    backend.extend(route.directives.iter().flat_map(|line| [line, "\n"]));
+    backend
 }
 
 /// `None` for a check with templates, whose values differ between machines.
@@ -103,7 +124,9 @@ fn health_check(check: &HttpCheck) -> Option<String> {
     let url = HttpCheck::parse_url(&check.url)
         .ok()
         .filter(|url| !url.is_https())?;
-    let quote = |text: &str| format!("'{}'", text.replace('%', "%%").replace('\'', r"'\''"));
+    let quote = |text: &str| format!("'{}'", text.replace('\'', r"'\''"));
+    // HAProxy reads a header's value as a format, but not the path.
+    let quote_value = |text: &str| quote(&text.replace('%', "%%"));
     let host = check
         .headers
         .get("host")
@@ -112,10 +135,10 @@ fn health_check(check: &HttpCheck) -> Option<String> {
     let mut send = format!(
         "http-check send meth GET uri {} ver HTTP/1.1 hdr host {}",
         quote(url.path()),
-        quote(&host)
+        quote_value(&host)
     );
     for (name, value) in check.headers.iter().filter(|(name, _)| *name != "host") {
-        send += &format!(" hdr {name} {}", quote(value));
+        send += &format!(" hdr {name} {}", quote_value(value));
     }
     let statuses = match check.statuses.is_empty() {
         true => "200-299".to_owned(),
@@ -126,6 +149,7 @@ fn health_check(check: &HttpCheck) -> Option<String> {
         .values()
         .chain([&check.url])
         .any(|text| is_template(text));
+    // A rate limit may count the checks themselves.
     (!has_templates)
-        .then(|| format!("option httpchk\n{send}\nhttp-check expect status {statuses}\n"))
+        .then(|| format!("option httpchk\n{send}\nhttp-check expect status {statuses},429\n"))
 }

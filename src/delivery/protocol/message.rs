@@ -107,6 +107,8 @@ pub(super) enum Message {
     ArchiveKind(ArchiveKind),
     /// The machine waits for the controller before it disturbs these services.
     Prepared(Vec<ServiceName>),
+    /// The machine waits to hear whether the balancers reach the new version of this service.
+    Started(ServiceName),
     /// A rollback to the current release failed.
     Broken,
     Step {
@@ -195,6 +197,7 @@ pub(super) fn message(line: &str) -> Option<Message> {
                 .map(service)
                 .collect::<Option<_>>()?,
         ),
+        "started" => Message::Started(service(rest)?),
         "broken" if rest.is_empty() => Message::Broken,
         "want" => Message::ArchiveKind(match rest {
             "delta" => ArchiveKind::Delta,

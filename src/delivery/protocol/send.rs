@@ -33,13 +33,15 @@ struct Received {
     log: Vec<String>,
 }
 
-/// Performs a send over an open link. A machine that was asked to pause is activated only if `on_prepared` succeeds.
+/// Performs a send over an open link. A machine that was asked to pause is activated only if `on_prepared` succeeds,
+/// and rolls back if `on_started` fails for one of its web services.
 pub(in crate::delivery) fn send(
     link: &mut dyn Link,
     request: &SendRequest,
     prepared: &PreparedSend<'_>,
     timeout: Duration,
     on_prepared: &dyn Fn(&BTreeSet<ServiceName>) -> Result<(), String>,
+    on_started: &dyn Fn(&ServiceName) -> Result<(), String>,
     on_progress: &mut dyn FnMut(Progress),
 ) -> Outcome {
     let end = Instant::now() + prepared.steps + timeout.saturating_mul(4);
@@ -130,6 +132,11 @@ pub(in crate::delivery) fn send(
                 veto = on_prepared(&BTreeSet::from_iter(services)).err();
                 let word = veto.as_ref().map_or("activate\n", |_| "abort\n");
                 // After a failed write, the next read reports how the script ended.
+                let _ = reader.link.write(word.as_bytes(), Instant::now() + timeout);
+            }
+            Message::Started(service) => {
+                veto = on_started(&service).err();
+                let word = veto.as_ref().map_or("keep\n", |_| "abort\n");
                 let _ = reader.link.write(word.as_bytes(), Instant::now() + timeout);
             }
             Message::Repaired(line) => received.applied.mended.push(line),

@@ -27,6 +27,7 @@ activate() {
 		install_new_files &&
 		each_new_service load_changed_list &&
 		each_new_service update_service &&
+		each_new_service confirm_reach &&
 		remove_old_services &&
 		inherit_backups &&
 		settle_claims &&

@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::{Operation, Results, TrafficControl, fields, notes};
 use crate::delivery::Target;
 use crate::delivery::invocation::Invocation;
+use crate::delivery::protocol::message::sanitize;
 use crate::mesh::extensions::drain::{Drain, DrainMethod};
 use crate::types::{Command, ServiceName};
 
@@ -37,6 +38,14 @@ pub(crate) struct Disabled {
     pub notes: Vec<String>,
 }
 
+/// The place at which the balancers must find a service after a send.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Endpoint {
+    pub port: u16,
+    /// Whether the balancers' current health check applies to the new version too.
+    pub has_same_check: bool,
+}
+
 /// The longest run of one script.
 fn time_limit(drain: &Drain) -> Duration {
     Duration::from_secs(drain.timeout_seconds).saturating_add(MARGIN)
@@ -53,6 +62,8 @@ pub(crate) enum BalancerAction {
     BeforeReload,
     AfterReload,
     Health,
+    /// Only for a managed balancer, after [`Self::Disable`].
+    Reach(Endpoint),
 }
 
 impl BalancerAction {
@@ -66,6 +77,7 @@ impl BalancerAction {
             Self::BeforeReload => "before-reload",
             Self::AfterReload => "after-reload",
             Self::Health => "health",
+            Self::Reach(_) => "reach",
         }
     }
 }
@@ -85,7 +97,12 @@ pub(super) fn haproxy(
         return None;
     };
     let (via, limit) = (drain.via.as_str(), drain.timeout_seconds.to_string());
-    let arguments = [action.word(), via, backend, node, address, &limit];
+    let endpoint = match action {
+        BalancerAction::Reach(new) => vec![new.port.to_string(), new.has_same_check.to_string()],
+        _ => Vec::new(),
+    };
+    let mut arguments = vec![action.word(), via, backend, node, address, &limit];
+    arguments.extend(endpoint.iter().map(String::as_str));
     let source = [HAPROXY, if *is_managed { MANAGED } else { "" }, "main"].concat();
     Some(Invocation::new(&source, &arguments, time_limit(drain)))
 }
@@ -168,6 +185,20 @@ impl TrafficControl {
             watchers,
             Operation::Member(BalancerAction::Wait, member),
             notes,
+        )
+    }
+
+    /// The cause for each balancer that reached the machine before its drain, and does not reach `endpoint`.
+    pub fn lost_reach(
+        &self,
+        member: Member<'_>,
+        balancers: &[Target],
+        endpoint: Endpoint,
+    ) -> Results<Option<String>> {
+        self.run(
+            balancers,
+            Operation::Member(BalancerAction::Reach(endpoint), member),
+            |output| fields(output, "unreached").next().map(sanitize),
         )
     }
 

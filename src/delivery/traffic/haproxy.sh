@@ -3,8 +3,8 @@
 # For the action `health`, NODE is a list of NAME=ADDRESS.
 #
 # A file in $marks records that grid drained a server, so that an operator's drain or maintenance is never ended.
-# The fields of `show servers state`: 4 name, 5 address, 6 health, 7 admin flags, 8 weight, 14 check flags, 15 agent flags, 18 host name,
-# 19 port.
+# The fields of `show servers state`: 4 name, 5 address, 6 health, 7 admin flags, 8 weight, 14 check flags,
+# 15 agent flags, 18 host name, 19 port.
 set -u
 action=$1 proxy=$2 declared=$3 node=$4 address=$5 limit=$6
 all_marks=${GRID_RELEASE%/current}/drained/haproxy
@@ -12,7 +12,8 @@ reloading=$all_marks/.${declared%% *}.pid
 end=$(($(date +%s) + limit))
 # The admin flag 1 is a forced maintenance, 4 one from the configuration, and 8 a forced drain.
 predicates='function drained() { return int($7 / 8) % 2 } function forced() { return $7 % 2 || drained() }
-	function healthy() { return $6 == 1 || $6 == 2 } function active() { return healthy() && $7 % 4 == 0 && $7 % 64 < 8 && $8 > 0 }'
+	function healthy() { return $6 == 1 || $6 == 2 }
+	function active() { return healthy() && $7 % 4 == 0 && $7 % 64 < 8 && $8 > 0 }'
 
 # Fails once the timeout has passed.
 pause() { [ "$(date +%s)" -lt "$end" ] && { sleep 0.2 2>/dev/null || sleep 1; }; }
@@ -20,7 +21,8 @@ pause() { [ "$(date +%s)" -lt "$end" ] && { sleep 0.2 2>/dev/null || sleep 1; };
 # --- the configuration
 
 settings() {
-	grep -rhE '^[[:space:]]*(global|backend|listen|server|stats|server-state-(file|base)|load-server-state-from-file|cookie|stick|use-server|persist)([[:space:]]|$)|shutdown-sessions' \
+	keywords='global|backend|listen|server|stats|server-state-(file|base)|load-server-state-from-file'
+	grep -rhE "^[[:space:]]*($keywords|cookie|stick|use-server|persist)([[:space:]]|\$)|shutdown-sessions" \
 		"$@" 2>/dev/null | sed "s/#.*//" | tr -d "\"'\r"
 }
 setting() { printf '%s\n' "$config" | awk "$1"; }
@@ -29,8 +31,10 @@ read_config() {
 	config=$(settings . "$GRID_RELEASE/installs/$proxy")
 	# The service may deliver only some sections.
 	[ "$(setting '$1 == "global"')" ] || config=$config$(echo && settings /etc/haproxy/haproxy.cfg)
-	socket=$(setting '$1 == "stats" && $2 == "socket" && /level[ \t]+admin/ { sub(/^unix@/, "", $3); if ($3 !~ /[@:]/) { print $3; exit } }')
-	[ "$socket" ] || fail "HAProxy has no admin socket: add \`stats socket /run/haproxy/admin.sock level admin\` to its global section"
+	socket=$(setting '$1 == "stats" && $2 == "socket" && /level[ \t]+admin/ {
+		sub(/^unix@/, "", $3); if ($3 !~ /[@:]/) { print $3; exit } }')
+	example="stats socket /run/haproxy/admin.sock level admin"
+	[ "$socket" ] || fail "HAProxy has no admin socket: add \`$example\` to its global section"
 	state_file=$(setting '$1 == "server-state-file" { file = $2 } $1 == "server-state-base" { base = $2 "/" }
 		$1 == "load-server-state-from-file" && $2 == "global" { loads = 1 }
 		END { if (loads && file) print (file ~ /^\// ? "" : base) file }')
@@ -45,8 +49,8 @@ ask() {
 		perl -MSocket -e 'socket(S, AF_UNIX, SOCK_STREAM, 0) && connect(S, sockaddr_un($ARGV[0])) or die "$!\n";
 			syswrite(S, "$ARGV[1]\n"); print while <S>' "$socket" "$1"
 	elif installed python3; then
-		python3 -c 'import socket, sys; s = socket.socket(socket.AF_UNIX); s.connect(sys.argv[1]); s.sendall(sys.argv[2].encode() + b"\n"); print(s.makefile().read())' \
-			"$socket" "$1"
+		connect='import socket, sys; s = socket.socket(socket.AF_UNIX); s.connect(sys.argv[1])'
+		python3 -c "$connect"'; s.sendall(sys.argv[2].encode() + b"\n"); print(s.makefile().read())' "$socket" "$1"
 	else
 		echo "add socat to the \`packages\` of $proxy" && return 1
 	fi 2>&1
@@ -65,7 +69,10 @@ order() {
 }
 read_servers() {
 	query "show servers state $backend"
-	case $answer in 1*) servers=$(printf '%s\n' "$answer" | awk 'NF > 17 && $1 != "#"') ;; *) fail "HAProxy has no backend $backend: $answer" ;; esac
+	case $answer in
+	1*) servers=$(printf '%s\n' "$answer" | awk 'NF > 17 && $1 != "#"') ;;
+	*) fail "HAProxy has no backend $backend: $answer" ;;
+	esac
 }
 # Prints the servers that match the awk condition $1, in which `name` is $2.
 select_servers() { printf '%s\n' "$servers" | awk -v name="${2-}" "$predicates NF && ($1) { print \$4 }"; }
@@ -94,7 +101,8 @@ find_backends() {
 	query "show servers state"
 	backends=$(printf '%s\n' "$answer" | awk -v targets="$targets" -v declared="$declared" '
 		BEGIN { print declared }
-		NF > 17 && $1 != "#" && index(targets, " " $5 ":" $19 " ") && !index(" " declared " ", " " $2 " ") && !seen[$2]++ { print $2 }')
+		NF > 17 && $1 != "#" && index(targets, " " $5 ":" $19 " ") &&
+			!index(" " declared " ", " " $2 " ") && !seen[$2]++ { print $2 }')
 }
 # A frontend may have the backend's name, so all proxies are listed.
 read_statistics() { query "show stat -1 4 -1" && statistics=$answer; }
@@ -123,8 +131,9 @@ old_workers() {
 # --- the state file
 
 # Brings the backend's forced states in the state file up to date. grid adds lines only while it has a drain or, with
-# $1, for a reload, because a line also restores a server's old port. A comment identifies the added lines. They end before
-# the fields that would restore old TLS and check settings, and leave out the servers that the configuration disables.
+# $1, for a reload, because a line also restores a server's old port. A comment identifies the added lines. They end
+# before the fields that would restore old TLS and check settings, and leave out the servers that the
+# configuration disables.
 save_state() {
 	read_servers
 	for mark in "$marks"/*; do [ ! -f "$mark" ] || server_is "${mark##*/}" 1 || rm -f "$mark"; done
@@ -145,8 +154,8 @@ save_state() {
 		}')
 	[ "$updated" != "$saved" ] || return 0
 	# The directory may belong to HAProxy's user, so no existing name is followed.
-	(umask 022 && set -C && rm -f "$state_file.grid" && printf '%s\n' "$updated" >"$state_file.grid" && mv -T "$state_file.grid" "$state_file") ||
-		fail "failed to write $state_file"
+	(umask 022 && set -C && rm -f "$state_file.grid" && printf '%s\n' "$updated" >"$state_file.grid" &&
+		mv -T "$state_file.grid" "$state_file") || fail "failed to write $state_file"
 }
 
 # Gives each server that grid saved for a reload its configured port, which the saved line has overridden.
@@ -158,7 +167,8 @@ correct_ports() {
 			$1 == "backend" || $1 == "listen" { section = $2 }
 			section == backend && $1 == "server" && $2 == name && sub(/.*:/, "", $3) { print $3 }' | sort -u)
 		case $port in "" | *[!0-9]*) continue ;; esac
-		host=$(printf '%s\n' "$servers" | awk -v name="$server" -v port="$port" '$4 == name && $19 != port { print $5 }')
+		host=$(printf '%s\n' "$servers" |
+			awk -v name="$server" -v port="$port" '$4 == name && $19 != port { print $5 }')
 		[ -z "$host" ] || query "set server $backend/$server addr $host port $port"
 	done
 	return 0
@@ -176,8 +186,8 @@ drain_server() {
 	read_servers
 	server_is "$1" 'forced()' || fail "HAProxy did not drain $backend/$1"
 }
-# A drain still admits requests that stick to the server. Marking it as down sends those elsewhere too. A server that tracks
-# another has no health of its own.
+# A drain still admits requests that stick to the server. Marking it as down sends those elsewhere too. A server
+# that tracks another has no health of its own.
 stop_sticky_requests() {
 	[ "$(setting '$1 ~ /^(cookie|stick|use-server|persist)$/')" ] && server_is "$1" 'healthy()' || return 0
 	read_statistics && find_row "$1"
@@ -190,6 +200,7 @@ stop_sticky_requests() {
 }
 # Fails, since only a managed balancer can let requests wait for its last server.
 hold_requests() { return 1; }
+takes_requests() { [ "$(select_servers 'active()')" ]; }
 drain_servers() {
 	[ "$own" ] || { [ "$backend" != "${declared%% *}" ] || echo unlisted; return; }
 	# A second server with the same address and port, such as a backup that tracks the first, is no alternative.
@@ -198,7 +209,7 @@ drain_servers() {
 		index(own, " " $4 " ") { is_own[target] = 1 }
 		NF && active() { is_active[target] = 1 }
 		END { for (target in is_active) if (!(target in is_own)) print target }')
-	[ "$others" ] || [ -z "$(select_servers 'active()')" ] || hold_requests || {
+	[ "$others" ] || ! takes_requests || hold_requests || {
 		[ "$backend" != "${declared%% *}" ] || { echo last && exit; }
 		echo "note $backend has no other server, so it was not drained" && return
 	}
@@ -208,7 +219,9 @@ drain_servers() {
 		drain_server "$server"
 	done
 	save_state
-	[ "$state_file" ] || [ "$backend" != "${declared%% *}" ] || echo "note HAProxy would forget the drain on a reload: set \`server-state-file\` and \`load-server-state-from-file global\`"
+	[ "$state_file" ] || [ "$backend" != "${declared%% *}" ] ||
+		echo "note HAProxy would forget the drain on a reload:" \
+			"set \`server-state-file\` and \`load-server-state-from-file global\`"
 }
 await_requests() {
 	[ "$backend" = "${declared%% *}" ] || [ -d "$marks" ] || return 0
@@ -223,7 +236,9 @@ await_requests() {
 		read_pid
 		[ $open != 0 ] || [ "$(old_workers)" ] || {
 			# With shutdown-sessions this had to wait for the open requests.
-			for server in $own; do [ ! -f "$marks/$server" ] || server_is "$server" '$7 % 2' || stop_sticky_requests "$server"; done
+			for server in $own; do
+				[ ! -f "$marks/$server" ] || server_is "$server" '$7 % 2' || stop_sticky_requests "$server"
+			done
 			return 0
 		}
 		pause || break
@@ -279,15 +294,19 @@ find_cause() {
 	cause=""
 	for server in $own; do
 		state=$(server_health "$server") || exit
-		target=$(printf '%s\n' "$servers" | awk -v name="$server" '$4 == name && $5 != "-" && $19 != 0 { print $5 "/" $19 }')
+		target=$(printf '%s\n' "$servers" |
+			awk -v name="$server" '$4 == name && $5 != "-" && $19 != 0 { print $5 "/" $19 }')
 		case $state in
 		up | exempt) ;;
-		unchecked) [ -z "$target" ] || ! installed bash || timeout 5 bash -c ': <>"/dev/tcp/$1"' connect "$target" 2>/dev/null ||
+		unchecked) [ -z "$target" ] || ! installed bash ||
+			timeout 5 bash -c ': <>"/dev/tcp/$1"' connect "$target" 2>/dev/null ||
 			cause="$backend/$server is down: ${target%/*} accepts no connection on port ${target#*/}" ;;
 		*) cause="$backend/$server is down: $state" ;;
 		esac
 	done
 }
+# Only a managed balancer fails open.
+report_fallback() { :; }
 report_health() {
 	backend=$1
 	read_servers && read_statistics
@@ -296,7 +315,9 @@ report_health() {
 		while find_own && find_cause && [ "$cause" ] && pause; do read_servers && read_statistics; done
 		if [ "$cause" ]; then echo "down $node $cause"; elif [ "$own" ]; then echo "listed $node"; fi
 	done
-	[ "$(select_servers '!forced() && $7 % 8 < 4')" ] || [ -z "$servers" ] || echo "idle every server of $1 is drained or in maintenance"
+	report_fallback
+	[ "$(select_servers '!forced() && $7 % 8 < 4')" ] || [ -z "$servers" ] ||
+		echo "idle every server of $1 is drained or in maintenance"
 }
 # A reload command may return before the new process has started.
 await_reload() {
@@ -310,7 +331,8 @@ main() {
 	case $action in
 	before-reload) [ -S "$socket" ] && read_pid && mkdir -p "$all_marks" && echo "$pid" >"$reloading" || exit 0 ;;
 	after-reload) [ ! -f "$reloading" ] || await_reload ;;
-	list) select_backend "${declared%% *}" && printf '%s\n' "$servers" | awk "$predicates"' NF && active() { print "up", $4, $5, $18 }' && exit ;;
+	list) select_backend "${declared%% *}" && printf '%s\n' "$servers" |
+		awk "$predicates"' NF && active() { print "up", $4, $5, $18 }' && exit ;;
 	health)
 		members=$node
 		for name in $declared; do report_health "$name"; done

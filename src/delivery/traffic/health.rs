@@ -4,9 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::balancer::{BalancerAction, haproxy};
+use super::public_ports::PublicPorts;
 use super::{Operation, Results, TrafficControl, fields};
 use crate::delivery::invocation::Invocation;
 use crate::delivery::protocol::message::sanitize;
+use crate::delivery::worker::uses_ssh;
 use crate::delivery::{FailedStep, Failure, Target, failure};
 use crate::mesh::extensions::drain::Drain;
 use crate::types::{NodeName, ServiceName};
@@ -24,6 +26,8 @@ pub(crate) enum Fact {
     Certificate(String),
     /// An operator has taken all servers out of a balancer's backend.
     NoTraffic(String),
+    /// A fault that visitors may meet.
+    Warning(String),
 }
 
 #[derive(Debug, Default)]
@@ -33,6 +37,8 @@ pub(crate) struct HealthTest {
     pub backends: Vec<BackendTest>,
     /// Whether a missing certificate is ordered.
     pub orders_certificates: bool,
+    /// The routes on retained balancers, whose findings are only warnings.
+    pub retained: BTreeSet<(NodeName, ServiceName)>,
 }
 
 #[derive(Debug)]
@@ -108,17 +114,13 @@ impl TrafficControl {
         let answers = self
             .machines
             .run(Operation::MachineHealth(test), &targets, &self.secrets);
-        for (node, (_, services)) in &test.machines {
+        for (node, (target, services)) in &test.machines {
+            if let Ok(output) = complete(&answers, node) {
+                self.report_facts(target, services, output, on_info);
+            }
             for service in services.keys() {
                 let found = match complete(&answers, node) {
-                    Ok(output) => {
-                        let facts =
-                            fields(output, "info").flat_map(|line| fields(line, service.as_str()));
-                        facts.take(1).for_each(|fact| {
-                            on_info(node, service, Fact::Certificate(sanitize(fact)))
-                        });
-                        self.unhealthy(output, service)
-                    }
+                    Ok(output) => self.unhealthy(output, service),
                     Err(unknown) => Some(unknown),
                 };
                 findings.extend(found.map(|found| finding(node, service, found)));
@@ -126,11 +128,42 @@ impl TrafficControl {
         }
         for backend in &test.backends {
             // The machine's own cause says more than the balancer's.
-            let mut found = self.test_backend(backend, on_info);
+            let mut found = self.test_backend(backend, &test.retained, on_info);
             found.append(&mut findings);
             findings = found;
         }
+        for route @ (node, service) in &test.retained {
+            if let Some(found) = findings.remove(route) {
+                on_info(node, service, Fact::Warning(found.cause));
+            }
+        }
         findings
+    }
+
+    fn report_facts(
+        &self,
+        target: &Target,
+        services: &BTreeMap<ServiceName, u64>,
+        output: &str,
+        on_info: &mut dyn FnMut(&NodeName, &ServiceName, Fact),
+    ) {
+        let (node, host) = (&target.node.name, target.node.host());
+        let has_address = uses_ssh(target) || target.node.address.is_some();
+        for service in services.keys() {
+            let lines =
+                |keyword| fields(output, keyword).flat_map(|line| fields(line, service.as_str()));
+            if let Some(expiry) = lines("info").next() {
+                on_info(node, service, Fact::Certificate(sanitize(expiry)));
+            }
+            let mut warnings = Vec::from_iter(lines("warning").map(sanitize));
+            if has_address {
+                let ports = PublicPorts::parse(lines("ports"));
+                warnings.extend(ports.warnings(host, |port| self.machines.connect(host, port)));
+            }
+            for warning in warnings {
+                on_info(node, service, Fact::Warning(warning));
+            }
+        }
     }
 
     fn unhealthy(&self, output: &str, service: &ServiceName) -> Option<Failure> {
@@ -155,6 +188,7 @@ impl TrafficControl {
     fn test_backend(
         &self,
         test: &BackendTest,
+        retained: &BTreeSet<(NodeName, ServiceName)>,
         on_info: &mut dyn FnMut(&NodeName, &ServiceName, Fact),
     ) -> Findings {
         let (service, via) = (&test.service, &test.drain.via);
@@ -171,6 +205,16 @@ impl TrafficControl {
                 ""
             });
             listed.extend(fields(output, "listed"));
+            fields(output, "warning")
+                .for_each(|text| on_info(balancer, via, Fact::Warning(sanitize(text))));
+            if retained.contains(&(balancer.clone(), via.clone())) {
+                let causes =
+                    fields(output, "down").filter_map(|line| Some(line.split_once(' ')?.1));
+                for cause in causes.chain(fields(output, "idle")) {
+                    on_info(balancer, via, Fact::Warning(sanitize(cause)));
+                }
+                continue;
+            }
             fields(output, "idle")
                 .for_each(|text| on_info(balancer, via, Fact::NoTraffic(sanitize(text))));
             for node in test.members.iter().map(|member| &member.node.name) {

@@ -8,25 +8,39 @@ shift
 # Runs script $1, if it exists, with the input $2. Sets $output.
 passes() {
 	[ -f "$1" ] || return 0
-	output=$({ timeout -k 5 "$limit" sh "$1" <"$2" 2>&1; printf '\nexit %s\n' $?; } | cut -c-1000 | grep . | tail -n 21)
+	output=$({ timeout -k 5 "$limit" sh "$1" <"$2" 2>&1; printf '\nexit %s\n' $?; } |
+		cut -c-1000 | grep . | tail -n 21)
 	case $output in *"exit 0") ;; *) return 1 ;; esac
 }
 is_healthy() {
-	commands=$release/commands/$service GRID_RELEASE=$release/services/$service output="its release is not fully active"
-	[ -f "$release/.applied" ] && output="$GRID_RELEASE is missing" && cd "$GRID_RELEASE" 2>/dev/null || return 1
+	commands=$release/commands/$service GRID_RELEASE=$release/services/$service
+	output="its release is not fully active"
+	[ -f "$release/.applied" ] && output="$GRID_RELEASE is missing" &&
+		cd "$GRID_RELEASE" 2>/dev/null || return 1
 	[ ! -L "$GRID_RELEASE" ] || { cd -P . && GRID_RELEASE=$PWD; }
 	passes "$commands/require" /dev/null && passes "$commands/check" /dev/null || return 1
 	# A grant list that outlasted a rollback replaces that of the release.
 	list=$(readlink "$release") && list=${release%/*}/lists/${list##*/}/$service
-	if [ -f "$list/list" ]; then passes "$list/verify" "$list/list"; else set -- grants.* && passes "$commands/verify" "$1"; fi
+	if [ -f "$list/list" ]; then
+		passes "$list/verify" "$list/list"
+	else
+		set -- grants.* && passes "$commands/verify" "$1"
+	fi
 }
-has_certificate() {
+# A route reports its facts even if it fails, since a closed port may be the cause.
+serves_visitors() {
 	[ -f "$commands/certificate" ] || return 0
-	limit=500 && passes "$commands/certificate" /dev/null && printf '%s\n' "$output" | sed -n "s/^certificate /info $service &/p"
+	limit=550
+	passes "$commands/certificate" /dev/null
+	status=$?
+	printf '%s\n' "$output" | sed -nE "s/^certificate /info $service &/p; s/^(warning|ports) /&$service /p"
+	output=$(printf '%s\n' "$output" | grep -vE '^(warning|ports) ')
+	return $status
 }
 
 for subject; do
 	service=${subject%:*} limit=${subject#*:}
-	{ is_healthy || { sleep 1 && is_healthy; }; } && has_certificate || printf '%s\n' "$output" | sed "s/^/unhealthy $service /"
+	{ is_healthy || { sleep 1 && is_healthy; }; } && serves_visitors ||
+		printf '%s\n' "$output" | sed "s/^/unhealthy $service /"
 done
 echo end

@@ -87,6 +87,11 @@ pub(crate) trait Machines: std::fmt::Debug + Send + Sync {
         BTreeMap::new()
     }
 
+    /// Opens a TCP connection from the controller, and closes it.
+    fn connect(&self, _host: &str, _port: u16) -> std::io::Result<()> {
+        Ok(())
+    }
+
     /// Lets time pass for the machines.
     fn sleep(&self, time: Duration) {
         std::thread::sleep(time);
@@ -181,6 +186,10 @@ impl Machines for Couriers {
 
     fn activation_hook(&self) -> Option<Arc<dyn ActivationHook>> {
         self.worker().activation
+    }
+
+    fn connect(&self, host: &str, port: u16) -> std::io::Result<()> {
+        super::public_ports::connect(host, port)
     }
 }
 

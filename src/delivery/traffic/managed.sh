@@ -1,27 +1,97 @@
-# shellcheck shell=sh disable=SC2015,SC2034,SC2154
+# shellcheck shell=sh disable=SC2015,SC2016,SC2034,SC2154
 # Replaces the functions of haproxy.sh that differ for the balancer of `web` (compose/web/balancer.sh).
-tool=/var/lib/grid-balancer/balancer holding=/run/grid-balancer/holding.$declared
-all_marks=/var/lib/grid-balancer/drained
+# The installed script may be that of an earlier release, so only its released actions are used.
+#
+# The action `reach` has two more arguments: the port of the new version, and "true" if its health check is unchanged.
+tool=/var/lib/grid-balancer/balancer run=/run/grid-balancer all_marks=/var/lib/grid-balancer/drained
+holding=$run/holding.$declared baseline=$run/reached.$declared.$node new_port=${7-} has_same_check=${8-}
 
+set_limit() { limit=$1 end=$(($(date +%s) + $1)); }
+# New requests wait during the drain of the last server, so its default is short.
+last_drain_seconds() (
+	# shellcheck disable=SC1090
+	. "/var/lib/grid-balancer/routes/$declared/route"
+	echo "${drain_seconds:-10}"
+)
 read_config() {
-	config="" socket=/run/grid-balancer/admin.sock state_file=managed
-	case $action in disable | withdraw | enable) exec 9>/run/grid-balancer.lock && flock -w 25 9 || fail "timed out waiting for another change of the balancer" ;; esac
-	case $action in health | list) return ;; esac
+	config="" socket=$run/admin.sock state_file=managed
+	case $action in
+	health | list) return ;;
+	disable | withdraw | enable)
+		exec 9>$run.lock && flock -w 25 9 || fail "timed out waiting for another change of the balancer"
+		;;
+	esac
 	# A balancer that does not serve the route must not block the send that repairs it.
 	ask "show backend" | grep -qxF "$declared" || exit 0
-	# New requests wait meanwhile.
-	[ "$action" != wait ] || [ ! -f "$holding" ] || limit=10 end=$(($(date +%s) + 10))
+	case $action in
+	disable) record_baseline ;;
+	wait) [ ! -f "$holding" ] || set_limit "$(last_drain_seconds)" ;;
+	enable) [ "$limit" -le 30 ] || set_limit 30 ;;
+	reach) compare_with_baseline; exit ;;
+	esac
 }
 find_backends() { backends=$declared; }
 correct_ports() { :; }
 old_workers() { for server in $own; do sh $tool requests "$backend" "$server" | grep -vx 0; done; }
+# When the balancer fails open, a server that is down takes requests too.
+takes_requests() {
+	[ -z "$(select_servers 'active()')" ] || return 0
+	[ "$action" = disable ] && [ "$(select_servers '!forced()')" = "$own" ]
+}
 hold_requests() {
 	[ "$action" = disable ] && mkdir -p "$marks" || return 1
 	for server in $own; do echo last >>"$marks/$server"; done
-	(umask 022 && echo $$ >"$holding") && systemd-run --quiet --collect sh $tool watch "$backend"
+	(umask 022 && echo "$$ $(($(last_drain_seconds) + 50))" >"$holding") &&
+		systemd-run --quiet --collect sh $tool watch "$backend"
 }
 save_state() {
 	[ "$action" != enable ] || rm -f "$holding"
 	sh $tool save
 	exec 9>&-
+}
+report_fallback() {
+	[ -z "$(select_servers 'active()')" ] && grep -q txn.fallback /var/lib/grid-balancer/haproxy.cfg || return 0
+	[ "$(select_servers '!forced()')" ] || return 0
+	echo "warning every server fails its health check, so the balancer fails open to those that accept connections"
+}
+
+# --- whether the balancer reaches a new version as well as the previous one
+
+own_field() { printf '%s\n' "$servers" | awk -v name="$node" -v field="$1" '$4 == name { print $field }'; }
+accepts_connections() { # PORT
+	host=$(own_field 5)
+	case $host in *:*) host="[$host]" ;; esac
+	refusal=$(socat -u /dev/null "TCP:$host:$1,connect-timeout=3" 2>&1)
+}
+record_baseline() {
+	select_backend "$declared"
+	rm -f "$baseline"
+	[ "$(own_field 5)" ] && accepts_connections "$(own_field 19)" || return 0
+	if server_is "$node" 'healthy()'; then echo healthy; else echo connected; fi >"$baseline"
+}
+await_connection() {
+	set_limit 5
+	until accepts_connections "$new_port"; do
+		pause && continue
+		echo "unreached $host:$new_port: ${refusal##*: }"
+		return 1
+	done
+}
+await_health() {
+	# The last result may be from the previous version.
+	query "set server $backend/$node health down"
+	set_limit 15
+	until read_servers && server_is "$node" 'healthy()'; do
+		pause && continue
+		read_statistics && find_row "$node"
+		echo "unreached $host:$new_port: its health check fails ($(printf '%s\n' "$row" | cut -d, -f37,38 | tr , ' '))"
+		return
+	done
+}
+compare_with_baseline() {
+	select_backend "$declared"
+	[ -f "$baseline" ] && [ "$(own_field 5)" ] && await_connection || return 0
+	# On the balancer's own machine, the service's check has sent the same request from the same address.
+	[ "$has_same_check" = true ] && [ "$host" != 127.0.0.1 ] && grep -qx healthy "$baseline" || return 0
+	await_health
 }

@@ -5,6 +5,7 @@ pub(crate) mod balancer;
 pub(crate) mod health;
 
 mod machines;
+mod public_ports;
 
 use std::sync::Arc;
 

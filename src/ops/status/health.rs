@@ -20,6 +20,8 @@ pub(crate) struct MachineHealth {
     pub unhealthy: BTreeMap<ServiceName, String>,
     /// The expiry of each route's certificate.
     pub certificates: BTreeMap<ServiceName, String>,
+    /// The faults of each route that do not make it unhealthy.
+    pub warnings: BTreeMap<ServiceName, String>,
 }
 
 pub(crate) fn probe(
@@ -62,6 +64,11 @@ pub(crate) fn probe(
         let machine = machines.entry(node.clone()).or_default();
         match fact {
             Fact::Certificate(expiry) => machine.certificates.insert(service.clone(), expiry),
+            Fact::Warning(text) => {
+                let earlier = machine.warnings.remove(service);
+                let all = Vec::from_iter(earlier.into_iter().chain([text])).join("; ");
+                machine.warnings.insert(service.clone(), all)
+            }
             Fact::NoTraffic(cause) => machine.unhealthy.insert(service.clone(), cause),
         };
     });

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use crate::compose::rules::services::Wait;
 use crate::delivery::Target;
+use crate::delivery::traffic::balancer::Endpoint;
 use crate::delivery::traffic::health::HealthTest;
 use crate::mesh::extensions::drain::Drain;
 use crate::provision::ProvisionId;
@@ -186,6 +187,10 @@ pub(crate) struct Tasks {
 pub(crate) struct DrainTask {
     pub drain: Drain,
     pub balancers: Vec<Target>,
+    /// The retained ones among the balancers. Their failures do not stop the send.
+    pub retained: BTreeSet<NodeName>,
+    /// Set if the balancers must confirm that they reach the new version.
+    pub endpoint: Option<Endpoint>,
     /// Whether the send removes the service.
     pub is_leaving: bool,
     /// Whether no other machine serves.

@@ -6,7 +6,10 @@ use super::{AssetTask, DrainTask, Planner, Send, Tasks};
 use crate::compose::rules::serving::{has_acknowledged, marker};
 use crate::delivery::Target;
 
-use crate::state::steps::OVERLAP;
+use crate::delivery::traffic::balancer::Endpoint;
+use crate::push::health::is_retained;
+use crate::state::manifest::Manifest;
+use crate::state::steps::{OVERLAP, WEB_MARKER};
 use crate::types::{Digest, NodeName, ServiceName};
 
 /// The balancers that must list a machine. Their lists differ while they reload one after the other.
@@ -171,12 +174,18 @@ impl Planner<'_> {
             let mut unreturned = self.progress.unreturned.iter();
             let obstacle =
                 unreturned.find(|((service, other), _)| service == name && other != send.node());
+            let balancers = self.holders(&drain.via);
+            let mut retained =
+                BTreeSet::from_iter(balancers.iter().map(|one| one.node.name.clone()));
+            retained.retain(|node| is_retained(self.mesh, self.extensions, node, &drain.via));
             let task = DrainTask {
                 obstacle: obstacle.map(|((_, other), cause)| {
                     format!("{name} is still drained on {other}: {cause}")
                 }),
                 drain: drain.clone(),
-                balancers: self.holders(&drain.via),
+                balancers,
+                retained,
+                endpoint: endpoint(name, base, &bundle.manifest).filter(|_| drain.is_managed()),
                 is_leaving: !is_staying,
                 is_last: false,
             };
@@ -186,4 +195,25 @@ impl Planner<'_> {
         }
         tasks
     }
+}
+
+/// The names of the markers of one `kind` that describe `service` to its balancers, without their common start.
+fn web_markers(release: &Manifest, service: &ServiceName, kind: &str) -> Vec<String> {
+    let prefix = format!("commands/{service}/{WEB_MARKER}{kind}.");
+    let files = release
+        .services
+        .get(service)
+        .into_iter()
+        .flat_map(|held| held.files.iter());
+    files
+        .filter_map(|file| file.path.as_str().strip_prefix(&prefix).map(str::to_owned))
+        .collect()
+}
+
+fn endpoint(service: &ServiceName, old: &Manifest, new: &Manifest) -> Option<Endpoint> {
+    let is_same = |kind| web_markers(old, service, kind) == web_markers(new, service, kind);
+    Some(Endpoint {
+        port: web_markers(new, service, "port").first()?.parse().ok()?,
+        has_same_check: is_same("port") && is_same("check"),
+    })
 }

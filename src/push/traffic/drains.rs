@@ -7,6 +7,7 @@ use crate::delivery::traffic::health::HealthTest;
 use crate::delivery::traffic::{Member, TrafficControl};
 use crate::delivery::{FailedStep, Outcome, SendRequest, Target, failure};
 use crate::mesh::extensions::drain::Drain;
+use crate::push::health::is_retained;
 use crate::push::inputs::Inputs;
 use crate::push::progress::Progress;
 use crate::push::report::{Failures, Problem};
@@ -258,6 +259,12 @@ impl Drains<'_, '_> {
                     notes
                         .iter()
                         .for_each(|note| self.inputs.note(format!("{via} on {balancer}: {note}")));
+                }
+                Err(error)
+                    if is_retained(self.inputs.mesh, &self.inputs.extensions, &balancer, via) =>
+                {
+                    let cause = error.cause;
+                    self.inputs.note_once(format!("warning: failed to return {node} to the retained {via} on {balancer}: {cause}"));
                 }
                 Err(error) => {
                     let cause = error.cause;

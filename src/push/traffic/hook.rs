@@ -146,15 +146,25 @@ impl BatchHook {
                     log.notes.extend(notes.map(|note| format!("{subject}: {note}")));
                     disabled.insert(balancer);
                 }
-                Err(failure) => {
-                    error.get_or_insert_with(|| failed(&balancer, &failure.cause));
+                Err(failure) if task.retained.contains(&balancer) => {
+watching.retain(|other| other.node.name != balancer);
+log.notes.push(failed(&balancer, &failure.cause));
+disabled.extend(failure.has_started.then_some(balancer));
+}
+Err(failure) => { error.get_or_insert_with(|| failed(&balancer, &failure.cause));
                     disabled.extend(failure.has_started.then_some(balancer));
                 }
             }
         }
         error.map_or(Ok(()), Err)?;
         for (watcher, answer) in self.control.await_requests(member, &watching) {
-            let notes = answer.map_err(|failure| failed(&watcher, &failure.cause))?;
+            let notes = match answer.map_err(|failure| failed(&watcher, &failure.cause)) {
+                Err(cause) if task.retained.contains(&watcher) => {
+                    log.notes.push(cause);
+                    continue;
+                }
+                answer => answer?,
+            };
             let timed_out = |note| format!("the drain of {service} timed out on {watcher}: {note}");
             log.notes.extend(notes.into_iter().map(timed_out));
         }
@@ -200,6 +210,39 @@ impl ActivationHook for BatchHook {
 }
 
 impl SendHook for BatchHook {
+    /// A balancer that does not answer says nothing about the version. The final test reports it.
+    fn confirm_reach(&self, request: &SendRequest, service: &ServiceName) -> Result<(), String> {
+        let node = &request.target.node.name;
+        let task = self
+            .tasks
+            .get(node)
+            .and_then(|tasks| tasks.drains.get(service));
+        let Some((task, endpoint)) = task.and_then(|task| Some((task, task.endpoint?))) else {
+            return Ok(());
+        };
+        let disabled = self.log(node, |log| {
+            log.disabled.get(service).cloned().unwrap_or_default()
+        });
+        let mut balancers = task.balancers.clone();
+        balancers.retain(|one| {
+            disabled.contains(&one.node.name) && !task.retained.contains(&one.node.name)
+        });
+        let member = Member {
+            service,
+            machine: &request.target,
+            drain: &task.drain,
+        };
+        for (balancer, answer) in self.control.lost_reach(member, &balancers, endpoint) {
+            if let Ok(Some(cause)) = answer {
+                let via = &task.drain.via;
+                return Err(format!(
+                    "{via} on {balancer} reached the previous version, but not this one at {cause}"
+                ));
+            }
+        }
+        Ok(())
+    }
+
     fn expected_targets(&self) -> Vec<Target> {
         let (mut first, mut others) = (BTreeMap::new(), BTreeMap::new());
         for (node, tasks) in &self.tasks {

@@ -177,6 +177,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
             by_machine(|row| &row.health.unhealthy),
             by_machine(|row| &row.health.certificates),
         );
+        let route_warnings = by_machine(|row| &row.health.warnings);
         let mut view = view(&reading, context.today, rows);
         view.running = running;
         view.rollouts = rollouts;
@@ -187,6 +188,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
             processes,
             unhealthy,
             certificates,
+            route_warnings,
             drained,
             data,
             last_backups,

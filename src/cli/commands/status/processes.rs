@@ -40,6 +40,7 @@ pub(super) fn probe(
             found
                 .unhealthy
                 .values_mut()
+                .chain(found.warnings.values_mut())
                 .for_each(|cause| UNREDACTED.clone_into(cause));
         }
         rows.entry(node).and_modify(|row| row.health = found);

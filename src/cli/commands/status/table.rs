@@ -119,6 +119,8 @@ fn details(reading: &Reading, node: &NodeName, row: &Row, today: Date, verbose: 
             .iter()
             .map(|(name, cause)| format!("{name} is unhealthy: {cause}")),
     );
+    let warnings = row.health.warnings.iter();
+    details.extend(warnings.map(|(name, text)| format!("warning: {name}: {text}")));
     details.extend(super::processes::describe(&row.processes));
     if let Some(location) = previous_location(reading, node) {
         details.push(format!("last reached at {location}"));

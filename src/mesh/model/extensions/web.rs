@@ -7,6 +7,8 @@ use crate::types::{MeshName, SecretName, ServiceName};
 
 /// The generated secret with the key of the mesh's ACME account.
 pub(crate) const ACME_ACCOUNT: &str = "grid-acme-account";
+/// The default of `drain_timeout`.
+pub(crate) const DRAIN_SECONDS: u64 = 30;
 /// The packages of the hop that `overlap` puts on the service's machines.
 pub(crate) const OVERLAP_PACKAGES: [&str; 2] = ["haproxy", "socat"];
 
@@ -25,6 +27,9 @@ pub(crate) struct Overlap {
     pub port: u16,
     /// The port on which the balancers reach whichever instance serves.
     pub hop_port: u16,
+    /// The declared `drain_timeout`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub drain_seconds: Option<u64>,
 }
 
 /// The settings of the generated service that runs on the balancers.
@@ -38,6 +43,10 @@ pub(crate) struct Route {
     pub proxies: Vec<String>,
     /// Lines for HAProxy's backend.
     pub directives: Vec<String>,
+    /// The declared `timeout`.
+    pub silence_seconds: Option<u64>,
+    /// The declared `drain_timeout`.
+    pub drain_seconds: Option<u64>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

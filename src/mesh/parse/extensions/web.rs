@@ -2,12 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use super::drain::DEFAULT_TIMEOUT_SECONDS;
 use super::setup::network;
 use crate::mesh::diagnostics::span::{At, Problem, Span};
 use crate::mesh::extensions::application::ProcessName;
 use crate::mesh::extensions::drain::{Drain, DrainMethod};
-use crate::mesh::extensions::web::OVERLAP_PACKAGES;
+use crate::mesh::extensions::web::{DRAIN_SECONDS, OVERLAP_PACKAGES};
 use crate::mesh::extensions::web::{Overlap, Route, Tls, WebProcess, route_key};
 use crate::mesh::parse::raw::web::Web;
 use crate::mesh::parse::read_error::quoted;
@@ -63,17 +62,7 @@ pub(crate) fn expand(
                 .err()
                 .map(|(message, hint)| Problem::new(span, message, hint)),
         );
-        let ports = draft.extensions.application.web.iter().flat_map(|web| {
-            [web.port].into_iter().chain(
-                web.overlap
-                    .into_iter()
-                    .flat_map(|overlap| [overlap.port, overlap.hop_port]),
-            )
-        });
-        let derived = ports
-            .filter(|port| web.port.is_none_or(|fixed| fixed.0 != *port))
-            .map(|port| format!("port {port}"));
-        for claim in route.domains.iter().cloned().chain(derived) {
+        for claim in &route.domains {
             if let Some(other) = owners.insert(claim.clone(), name.clone()) {
                 problems.push(Problem::bare(
                     span,
@@ -99,11 +88,14 @@ pub(crate) fn expand(
                 .collect(),
             _ => draft.named.clone(),
         };
-        let acme =
-            matches!(route.tls, Tls::Acme { .. }).then_some(["ca-certificates", "dehydrated"]);
-        let packages = acme
-            .into_iter()
-            .flatten()
+        let for_tls: &[&str] = match route.tls {
+            Tls::Acme { .. } => &["ca-certificates", "dehydrated"],
+            Tls::Declared { .. } => &["ca-certificates"],
+            Tls::None => &[],
+        };
+        let packages = for_tls
+            .iter()
+            .copied()
             .chain(["haproxy", "openssl", "socat"]);
         balancer.extensions.setup.packages = packages.map(str::to_owned).collect();
         balancer.extensions.route = Some(route);
@@ -141,7 +133,7 @@ fn configure(
         .replace(Drain {
             via: via.clone(),
             method,
-            timeout_seconds: DEFAULT_TIMEOUT_SECONDS,
+            timeout_seconds: route.drain_seconds.unwrap_or(DRAIN_SECONDS),
         })
         .is_some()
     {
@@ -169,16 +161,7 @@ fn configure(
     let process = selected
         .filter(|_| socket.is_none())
         .map(|(name, _)| (*name).clone());
-    let slot = u16::from_str_radix(
-        Digest::of(key.as_bytes())
-            .short()
-            .get(..4)
-            .unwrap_or_default(),
-        16,
-    )
-    .unwrap_or_default()
-        % PORT_SLOTS;
-    let derived = FIRST_PORT + 3 * slot;
+    let derived = derived_port(&key);
     let fixed = web
         .port
         .map(|port| port.0)
@@ -239,6 +222,7 @@ fn configure(
     let overlap = web.overlap.then_some(Overlap {
         port: derived + 1,
         hop_port: derived + 2,
+        drain_seconds: route.drain_seconds,
     });
     application.web = Some(WebProcess {
         process,
@@ -254,6 +238,56 @@ fn configure(
         settings.setup.packages.dedup();
     }
     Ok(())
+}
+
+/// The first of the three ports of the route `key`.
+fn derived_port(key: &str) -> u16 {
+    let digest = Digest::of(key.as_bytes()).short();
+    let number = u16::from_str_radix(digest.get(..4).unwrap_or_default(), 16);
+    FIRST_PORT + 3 * (number.unwrap_or_default() % PORT_SLOTS)
+}
+
+/// The ports on which the service's own processes listen. Services may share the fixed port of another daemon.
+fn own_ports(draft: &Draft<'_>) -> Vec<u16> {
+    let application = &draft.extensions.application;
+    let Some(web) = &application.web else {
+        return Vec::new();
+    };
+    let suffix = format!(":{}", web.port);
+    let mut sockets = application
+        .run
+        .values()
+        .filter_map(|process| process.socket.as_ref());
+    let has_socket = sockets.any(|socket| format!(":{socket}").ends_with(&suffix));
+    let is_derived =
+        web.process.is_some() && (FIRST_PORT..FIRST_PORT + 3 * PORT_SLOTS).contains(&web.port);
+    let overlap = web
+        .overlap
+        .iter()
+        .flat_map(|overlap| [overlap.port, overlap.hop_port]);
+    (has_socket || is_derived)
+        .then_some(web.port)
+        .into_iter()
+        .chain(overlap)
+        .collect()
+}
+
+/// Reports services that have the same port on one machine. Runs after machines are assigned.
+pub(crate) fn validate_ports(drafts: &Drafts<'_>, problems: &mut Vec<Problem>) {
+    let mut owners = BTreeMap::new();
+    for (name, draft) in drafts {
+        let mut conflict = None;
+        for port in own_ports(draft) {
+            for node in &draft.service.nodes {
+                if let Some(other) = owners.insert((node, port), name) {
+                    conflict
+                        .get_or_insert(format!("port {port} on {node} belongs to {other} already"));
+                }
+            }
+        }
+        let hint = "set `web.port`, or rename a service if both have `overlap`";
+        problems.extend(conflict.map(|message| Problem::new(draft.span, message, hint)));
+    }
 }
 
 /// Notes where a hop need not listen on the network. Runs after machines are assigned.
@@ -385,6 +419,8 @@ fn route(
         ));
     }
     Route {
+        silence_seconds: web.timeout.as_ref().map(|limit| limit.0.as_secs()),
+        drain_seconds: web.drain_timeout.as_ref().map(|limit| limit.0.as_secs()),
         service: service.clone(),
         domains: web
             .domains

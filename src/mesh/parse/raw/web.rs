@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::application::OneOrMany;
-use super::{At, Machines, Port};
+use super::{At, Limit, Machines, Port};
 use crate::types::{SecretName, ServiceName};
 
 /// Serves the service on its domains, through an HAProxy that grid manages.
@@ -35,7 +35,11 @@ pub(crate) struct Web {
     /// Lets a temporary instance of the new version serve while the web process restarts.
     #[serde(default)]
     pub overlap: bool,
-    /// Additional lines for HAProxy's backend, like "timeout server 5m".
+    /// The longest silence of the application before or within a response, up to "1h". Default: "60s".
+    pub timeout: Option<Limit>,
+    /// The longest wait for open requests before a process stops, up to "1h". Default: "30s", or "10s" while new requests are held.
+    pub drain_timeout: Option<Limit>,
+    /// Additional lines for HAProxy's backend, like "balance leastconn".
     #[serde(default)]
     pub haproxy: Vec<At<String>>,
 }
