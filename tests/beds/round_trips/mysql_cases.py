@@ -51,8 +51,9 @@ OBJECTS = [
     """SET time_zone = '+05:30';; CREATE {definer} EVENT {name} ON SCHEDULE EVERY '1:30' HOUR_MINUTE
     STARTS '2037-01-01' COMMENT 'PRESERVE ENABLE' DO DELETE FROM {db}.base WHERE 'é' = '' -- all\n""",
     """CREATE {definer} EVENT {name} ON SCHEDULE AT '2020-01-01' ON COMPLETION PRESERVE DISABLE DO DELETE FROM base""",
-    """SET NAMES latin1;; CREATE {definer} PROCEDURE western() SELECT 'é';;
-    CREATE {definer} EVENT `é` ON SCHEDULE EVERY 1 DAY STARTS '2037-01-01' DO DO 'é';;
+    """SET NAMES latin1;; CREATE {definer} PROCEDURE `ß`(`é` int) COMMENT 'é a ß' SELECT 'é';;
+    CREATE TABLE `é` (n int);; CREATE {definer} TRIGGER `ß` BEFORE INSERT ON `é` FOR EACH ROW DO 'é';;
+    CREATE {definer} EVENT `é` ON SCHEDULE EVERY 1 DAY STARTS '2037-01-01' COMMENT 'ß' DO DO 'é';;
     CREATE {definer} VIEW western AS SELECT 'é' AS e;; ALTER DATABASE COLLATE latin1_bin""",
 ]
 MARIADB = [

@@ -45,6 +45,8 @@ $1 == "object" {
 	object_kind[++objects] = $2
 	object_name[objects] = unescape($3)
 	object_table[objects] = unescape($4)
+	object_charset[objects] = $5
+	object_comment[objects] = unescape($6)
 }
 
 END {

@@ -55,6 +55,27 @@ function check_trigger(table,    i, column) {
 	}
 }
 
+function recode_token(i,    rest, part) {
+	rest = token[i]
+	token[i] = ""
+	while (match(rest, NON_ASCII)) {
+		part = substr(rest, RSTART, RLENGTH)
+		token[i] = token[i] substr(rest, 1, RSTART - 1) (part in recoding ? recoding[part] : part)
+		rest = substr(rest, RSTART + RLENGTH)
+	}
+	token[i] = token[i] rest
+}
+
+# Gives the names and the comment of the latest object the character set of its body.
+function recode_header() {
+	parse_object(objects)
+	recode_token(name_index)
+	recode_token(find_word(kind == "trigger" ? "ON" : "COMMENT", name_index + 1) + 1)
+	statement_of[objects] = token_text()
+	split("", recoding)
+	needs_recoding = 0
+}
+
 function read_definition(kind, name, table) {
 	next_line()
 	if (kind == "VIEW") add_object(object_settings($3, $4), "", unescape($2))
@@ -63,6 +84,7 @@ function read_definition(kind, name, table) {
 	else add_object(object_settings($4, $5, $2), $6, unescape($3))
 	if (statement_of[objects] == "NULL") abort("the admin may not read the definition of " tolower(kind) " " name)
 	if (table in has_table) check_trigger(table)
+	if (needs_recoding) recode_header()
 }
 
 /^\(/ {
@@ -87,6 +109,7 @@ $1 == "#rows" {
 	insert = unescape($2)
 	for (i = 3; i <= NF; i++) large_name[i - 2] = $i
 }
+$1 == "#recoding" { recoding[$2] = unescape($3); needs_recoding = 1 }
 $1 == "#object" { read_definition($2, $3, unescape($4)); next }
 $1 == "#default" { defaults = defaults unescape($2) "\n" }
 $1 == "#problem" { problem($2) }

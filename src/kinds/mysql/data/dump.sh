@@ -27,10 +27,13 @@ FROM information_schema.COLUMNS WHERE $(is_named TABLE_SCHEMA "$db") ORDER BY OR
 object_queries() {
 	echo "/*!90200 SELECT 'object', 'LIBRARY', LIBRARY_NAME FROM information_schema.LIBRARIES
 WHERE LIBRARY_SCHEMA = '$db' */;
-SELECT 'object', ROUTINE_TYPE, ROUTINE_NAME FROM $(objects_of ROUTINE "$db") ORDER BY 2, 3;
+SELECT 'object', ROUTINE_TYPE, ROUTINE_NAME, '', CHARACTER_SET_CLIENT, ROUTINE_COMMENT
+FROM $(objects_of ROUTINE "$db") ORDER BY 2, 3;
 SELECT 'object', 'VIEW', TABLE_NAME FROM $(objects_of VIEW "$db") ORDER BY 3;
-SELECT 'object', 'TRIGGER', TRIGGER_NAME, EVENT_OBJECT_TABLE FROM $(objects_of TRIGGER "$db") ORDER BY ACTION_ORDER;
-SELECT 'object', 'EVENT', EVENT_NAME FROM $(objects_of EVENT "$db") ORDER BY 3;"
+SELECT 'object', 'TRIGGER', TRIGGER_NAME, EVENT_OBJECT_TABLE, CHARACTER_SET_CLIENT
+FROM $(objects_of TRIGGER "$db") ORDER BY ACTION_ORDER;
+SELECT 'object', 'EVENT', EVENT_NAME, '', CHARACTER_SET_CLIENT, EVENT_COMMENT
+FROM $(objects_of EVENT "$db") ORDER BY 3;"
 }
 catalog() { query "$(table_queries) $(object_queries)"; }
 

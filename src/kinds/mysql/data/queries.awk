@@ -165,7 +165,19 @@ function select_table(t,    i, names) {
 	if (stores_rows(t)) select_rows(t)
 }
 
+# SHOW CREATE prints a body in the character set of its client, but may print names and the comment in UTF-8.
+function select_recodings(n,    text, part) {
+	if (object_charset[n] ~ /^(utf8|$)/) return
+	text = object_name[n] " " object_table[n] " " object_comment[n]
+	while (match(text, NON_ASCII)) {
+		part = literal(substr(text, RSTART, RLENGTH))
+		text = substr(text, RSTART + RLENGTH)
+		select("recoding", part ", CONVERT(" part " USING " object_charset[n] ")")
+	}
+}
+
 function select_object(n,    is_package) {
+	select_recodings(n)
 	is_package = object_kind[n] ~ /^PACKAGE/
 	select("object", literal(object_kind[n]) ", " literal(object_name[n]) ", " literal(object_table[n]))
 	if (is_package) print "SET sql_mode = ORACLE;"

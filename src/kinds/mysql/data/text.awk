@@ -1,7 +1,7 @@
 # The start of every awk program here. Names and values stay text: they enter SQL only through these functions.
 # The programs run in the C locale, so that a character is a byte.
 
-BEGIN { FS = "\t"; QUOTE = "\047" }
+BEGIN { FS = "\t"; QUOTE = "\047"; NON_ASCII = "[^\001-\177]+" }
 
 function literal(text) {
 	gsub(/\\/, "&&", text)
